@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -25,8 +26,8 @@ import (
 type rotation struct {
 	t       *testing.T
 	members [3]*process
-	pkis    [3]*clitest.PKI
-	client  *clitest.PKI
+	pkis    [3]*testcerts.PKI
+	client  *testcerts.PKI
 	files   *certs.Files // the client's
 
 	written sync.Map // keys that were acknowledged
@@ -34,7 +35,7 @@ type rotation struct {
 }
 
 func newRotation(t *testing.T) *rotation {
-	e := &rotation{t: t, client: clitest.NewPKI(t, "client")}
+	e := &rotation{t: t, client: testcerts.NewPKI(t, "client")}
 	port, dir := freePorts(t, 3), t.TempDir()
 	var initial []string
 	for i := range e.members {
@@ -45,7 +46,7 @@ func newRotation(t *testing.T) *rotation {
 		initial = append(initial, e.members[i].name+"="+e.members[i].peer)
 	}
 	for i, p := range e.members {
-		e.pkis[i] = &clitest.PKI{T: t, Dir: t.TempDir(), CA: e.client.CA}
+		e.pkis[i] = &testcerts.PKI{T: t, Dir: t.TempDir(), CA: e.client.CA}
 		e.pkis[i].Write("ca.crt", e.client.CA.Cert)
 		e.pkis[i].Issue("server")
 		p.args = []string{"server", "--name", p.name, "--data-dir", filepath.Join(dir, p.name),
@@ -135,7 +136,7 @@ func (e *rotation) watch(member int) (seen *sync.Map) {
 // awaitServed waits until a member presents a certificate from the CA to new connections.
 func (e *rotation) awaitServed(member int, ca *certs.CA) {
 	e.t.Helper()
-	only := &clitest.PKI{T: e.t, Dir: e.t.TempDir(), CA: ca}
+	only := &testcerts.PKI{T: e.t, Dir: e.t.TempDir(), CA: ca}
 	only.Write("ca.crt", ca.Cert)
 	config := certs.Config{Cert: e.client.Path("client.crt"), Key: e.client.Path("client.key"), CA: only.Path("ca.crt")}
 	await(e.t, e.members[member].name+" to show the new certificate", func() bool {
@@ -161,15 +162,15 @@ func TestProcessCertificates(t *testing.T) {
 		writers.Go(func() { e.write(i, done) })
 	}
 
-	old, next := e.client.CA, clitest.NewPKI(t).CA
-	all := append([]*clitest.PKI{e.client}, e.pkis[:]...)
+	old, next := e.client.CA, testcerts.NewPKI(t).CA
+	all := append([]*testcerts.PKI{e.client}, e.pkis[:]...)
 	for _, p := range all { // from now on both CAs are trusted
 		p.Write("ca.crt", append(append([]byte(nil), old.Cert...), next.Cert...))
 		p.CA = next
 	}
 	time.Sleep(rereadTime) // the reload is not observable from outside
 	for i, p := range e.pkis {
-		whole := &clitest.PKI{T: t, Dir: t.TempDir(), CA: next}
+		whole := &testcerts.PKI{T: t, Dir: t.TempDir(), CA: next}
 		whole.Issue("server")
 		for _, step := range []struct {
 			file  string

@@ -11,9 +11,9 @@ import (
 
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 )
 
 // TestCertsInit: all certificates come from one CA, also in later runs. Only the owner can read the keys, and existing
@@ -77,7 +77,7 @@ func TestCertsInit(t *testing.T) {
 
 // TestCerts: the output of "balsa certs".
 func TestCerts(t *testing.T) {
-	p := clitest.NewPKI(t, "a")
+	p := testcerts.NewPKI(t, "a")
 	old, err := p.CA.Issue(certs.Request{CommonName: "old", Valid: -time.Minute})
 	if err != nil {
 		t.Fatal(err)

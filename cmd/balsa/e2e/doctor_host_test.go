@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -267,7 +267,7 @@ func TestDoctorCertificate(t *testing.T) {
 // TestDoctorUntrustedPeer: the network is not blamed for a peer certificate of another CA.
 func TestDoctorUntrustedPeer(t *testing.T) {
 	t.Parallel()
-	s, other := secure(t), clitest.NewPKI(t, "m2")
+	s, other := secure(t), testcerts.NewPKI(t, "m2")
 	c := startCluster(t)
 	doctor, m := c.doctor(t), c.processes[2]
 	m.Kill()
@@ -290,7 +290,7 @@ func TestDoctorClientPort(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	secure(t)
-	other, c := clitest.NewPKI(t, "m2"), startCluster(t)
+	other, c := testcerts.NewPKI(t, "m2"), startCluster(t)
 	doctor, m := c.doctor(t), c.processes[2]
 	startWithOther := func(prefix string) {
 		m.Kill()

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -42,7 +42,7 @@ func TestEntrypointLogLines(t *testing.T) {
 func TestPeerTLSByMemberUpdate(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	pki := clitest.NewPKI(t, "peer")
+	pki := testcerts.NewPKI(t, "peer")
 	c := startCluster(t, "--peer-cert-file", pki.Path("peer.crt"), "--peer-key-file", pki.Path("peer.key"),
 		"--peer-trusted-ca-file", pki.Path("ca.crt"))
 	for i, p := range c.processes {

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 )
 
 // security turns on mutual TLS and authentication for all servers and commands of one test. Nil changes nothing.
-type security struct{ *clitest.PKI }
+type security struct{ *testcerts.PKI }
 
 const rootPassword = "s3cr3t"
 
@@ -39,7 +39,7 @@ func plainAndSecure(t *testing.T, test func(*testing.T)) {
 
 // secure applies to what the test starts from now on. The certificate "laptop" names no user, so it needs a password.
 func secure(t *testing.T) *security {
-	s := &security{clitest.NewPKI(t, "member", "root", "laptop")}
+	s := &security{testcerts.NewPKI(t, "member", "root", "laptop")}
 	securedTests.Store(t, s)
 	return s
 }

@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 )
 
 // TestTLSNotes: the server warns about TLS settings that are valid, but do not do what the operator expects.
 func TestTLSNotes(t *testing.T) {
-	p := clitest.NewPKI(t, "a")
+	p := testcerts.NewPKI(t, "a")
 	const sent, open = "sends clients to http://localhost:1", "need no certificate at http://localhost:1"
 	for _, test := range []struct{ listen, advertise, want string }{
 		{"https://localhost:1", "http://localhost:1", sent},

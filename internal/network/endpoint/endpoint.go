@@ -52,6 +52,9 @@ func (e Endpoint) Authority() string {
 // IsSocket reports whether address is unix://PATH.
 func IsSocket(address string) bool { return strings.HasPrefix(address, socketPrefix) }
 
+// IsSecure reports whether a URL uses TLS.
+func IsSecure(u string) bool { return strings.HasPrefix(u, "https:") || strings.HasPrefix(u, "unixs:") }
+
 // IsLocal reports whether only this host can reach address: it is a Unix socket, localhost or a loopback IP address.
 func IsLocal(address string) bool {
 	host, _, _ := net.SplitHostPort(address)

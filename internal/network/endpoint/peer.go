@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -26,6 +27,20 @@ func PeerURL(s string) (string, error) {
 		return "", fmt.Errorf("%q, %s", s, Undialable)
 	}
 	return u, err
+}
+
+// PeerURLs parses a comma-separated list of peer URLs.
+func PeerURLs(value string) (urls []string, err error) {
+	for _, s := range strings.Split(value, ",") {
+		u, err := PeerURL(s)
+		if err != nil {
+			return nil, fmt.Errorf("contains %w", err)
+		}
+		if !slices.Contains(urls, u) {
+			urls = append(urls, u)
+		}
+	}
+	return urls, nil
 }
 
 // Undialable is the explanation for a URL that fails IsDialable.

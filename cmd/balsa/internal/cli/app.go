@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/suggest"
 )
 
 // The exit codes. Those below 20 are etcdctl's.
@@ -105,7 +106,7 @@ func UnknownCommand(cmd *cobra.Command, args []string) error {
 	for _, c := range cmd.Commands() {
 		names = append(append(names, c.Name()), c.Aliases...)
 	}
-	return InputError("unknown command %q%s; see %s --help", args[0], DidYouMean(word, names, ""),
+	return InputError("unknown command %q%s; see %s --help", args[0], suggest.DidYouMean(word, names, ""),
 		cmd.CommandPath())
 }
 

@@ -31,7 +31,7 @@ type Client struct {
 	hex                  bool
 	hasText              bool // the command also has the format "text"
 	TLS                  tlsFlags
-	Login                *Login // nil: anonymous
+	Login                *dial.Login // nil: anonymous
 	// Hint is the advice if no server is reachable. The default is startHint.
 	Hint string
 }
@@ -48,8 +48,8 @@ func AddFlags(a *cli.App, cmd *cobra.Command, c *Client) {
 	fs.StringVarP(&c.Format, "write-out", "w", "simple", "output format: simple, json, fields or table")
 	fs.BoolVar(&c.hex, "hex", false, "print keys and values as \\x.., and IDs in hexadecimal")
 	c.TLS.addFlags(fs)
-	c.Login = &Login{}
-	c.Login.register(fs)
+	c.Login = &dial.Login{}
+	addLoginFlags(fs, c.Login)
 	addEtcdctlFlags(fs)
 	inner := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -62,7 +62,7 @@ func AddFlags(a *cli.App, cmd *cobra.Command, c *Client) {
 		if err := c.check(); err != nil {
 			return err
 		}
-		if err := c.Login.check(cmd.Context(), a); err != nil {
+		if err := completeLogin(cmd.Context(), a, c.Login); err != nil {
 			return err
 		}
 		return inner(cmd, args)

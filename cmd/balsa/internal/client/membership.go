@@ -8,8 +8,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
-
-	"github.com/balsa-raft/balsa/internal/network/endpoint"
 )
 
 // ChangeError is a membership change that was rejected, or whose outcome is unknown.
@@ -80,18 +78,4 @@ func (l MemberList) Role(m *pb.Member) string {
 		return "leader"
 	}
 	return "voter"
-}
-
-// ParsePeerURLs parses a comma-separated list of peer URLs.
-func ParsePeerURLs(value string) (urls []string, err error) {
-	for _, s := range strings.Split(value, ",") {
-		u, err := endpoint.PeerURL(s)
-		if err != nil {
-			return nil, fmt.Errorf("contains %w", err)
-		}
-		if !slices.Contains(urls, u) {
-			urls = append(urls, u)
-		}
-	}
-	return urls, nil
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"crypto/tls"
-	"strings"
 
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
@@ -48,6 +47,3 @@ func (s *tlsFlags) load() error {
 	s.Config = files.Dial
 	return nil
 }
-
-// IsSecure reports whether a URL uses TLS.
-func IsSecure(u string) bool { return strings.HasPrefix(u, "https:") || strings.HasPrefix(u, "unixs:") }

@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/suggest"
 	"github.com/spf13/cobra"
 )
 
@@ -94,7 +95,7 @@ func checkNames(given []string) error {
 	for i, name := range given {
 		if given[i] = strings.ToLower(strings.TrimSpace(name)); !slices.Contains(names, given[i]) {
 			return cli.InputError("--ignore: there is no check %q%s; the checks are %s", name,
-				cli.DidYouMean(given[i], names, ""), strings.Join(names, ", "))
+				suggest.DidYouMean(given[i], names, ""), strings.Join(names, ", "))
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -99,10 +100,10 @@ var errPlaintextOnly = errors.New("it advertises no TLS URL, so the password wou
 // and without it. The scheme of the first of --endpoints then decides: a user who chose TLS never has the password sent
 // in plaintext.
 func memberTargets(c *client.Client, m *pb.Member) (all []target) {
-	secure := client.IsSecure(c.Endpoints[0])
+	secure := endpoint.IsSecure(c.Endpoints[0])
 	for _, u := range m.ClientURLs {
 		address, err := client.NormalizeEndpoint(u)
-		if err == nil && secure && !client.IsSecure(address) && c.Login.DialOptions() != nil {
+		if err == nil && secure && !endpoint.IsSecure(address) && c.Login.DialOptions() != nil {
 			err = errPlaintextOnly
 		}
 		all = append(all, target{u, address, err})
@@ -111,7 +112,7 @@ func memberTargets(c *client.Client, m *pb.Member) (all []target) {
 		switch {
 		case e.err != nil:
 			return 2
-		case client.IsSecure(e.address) != secure:
+		case endpoint.IsSecure(e.address) != secure:
 			return 1
 		}
 		return 0

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/network/dial"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -22,7 +23,7 @@ func TestMemberTargets(t *testing.T) {
 		{"a:1", "root", "https://b:1 http://b:1", "b:1 https://b:1"},
 		{"a:1", "root", "https://b:1", "https://b:1"},
 	} {
-		c := &client.Client{Endpoints: []string{test.chosen}, Login: &client.Login{User: test.user}}
+		c := &client.Client{Endpoints: []string{test.chosen}, Login: &dial.Login{User: test.user}}
 		var got []string
 		for _, e := range memberTargets(c, &pb.Member{ClientURLs: strings.Fields(test.urls)}) {
 			if e.err != nil {

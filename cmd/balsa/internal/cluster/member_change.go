@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/bootstrap"
 	"github.com/spf13/cobra"
@@ -121,7 +122,7 @@ func memberText(m *pb.Member) string {
 
 // peerURLsOf parses the argument PEER-URL, a comma-separated list.
 func peerURLsOf(arg string) ([]string, error) {
-	urls, err := client.ParsePeerURLs(arg)
+	urls, err := endpoint.PeerURLs(arg)
 	if err != nil {
 		return nil, cli.InputError("PEER-URL %w", err)
 	}

@@ -18,9 +18,9 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/server"
 )
 
@@ -278,7 +278,7 @@ func (d *Cluster) removedMarker(name string) string { return filepath.Join(d.Dir
 func (d *Cluster) level(interactive bool) (slog.Level, error) {
 	switch {
 	case d.logLevel != "":
-		level, err := logging.ParseLevel(d.logLevel)
+		level, err := settings.ParseLogLevel(d.logLevel)
 		if err != nil {
 			return 0, cli.InputError("--log-level %q %w", d.logLevel, err)
 		}

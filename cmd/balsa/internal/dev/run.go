@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/supervisor"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
+	"github.com/balsa-raft/balsa/internal/lifecycle/supervisor"
 	"github.com/balsa-raft/balsa/server"
 )
 

@@ -16,12 +16,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/asynclog"
 )
 
-// Levels maps etcd's level names to log levels. Those above error also log errors.
-var Levels = map[string]slog.Level{
-	"debug": slog.LevelDebug, "info": slog.LevelInfo, "warn": slog.LevelWarn, "error": slog.LevelError,
-	"warning": slog.LevelWarn, "dpanic": slog.LevelError, "panic": slog.LevelError, "fatal": slog.LevelError,
-}
-
 // New returns a logger that writes JSON lines with etcd's keys, or text for the format "console".
 func New(w io.Writer, level slog.Leveler, format string) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level, ReplaceAttr: etcdKeys}
@@ -93,11 +87,3 @@ func openOutput(a *cli.App, name string) (io.Writer, error) {
 // IgnoreSIGPIPE makes a write to stdout or stderr fail with EPIPE when its reader has gone. By default Go kills the
 // process with SIGPIPE, so a log collector that restarts would take the member down.
 func IgnoreSIGPIPE() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
-
-func ParseLevel(name string) (slog.Level, error) {
-	level, ok := Levels[name]
-	if !ok {
-		return 0, fmt.Errorf("is not a log level: choose debug, info, warn or error")
-	}
-	return level, nil
-}

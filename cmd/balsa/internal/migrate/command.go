@@ -13,7 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 )
 
@@ -81,7 +81,7 @@ func (r *report) checkSettings(a *cli.App, configFile string, args []string) {
 	if configFile != "" {
 		args = append([]string{"--config-file=" + configFile}, args...)
 	}
-	_, warnings, err := settings.LoadArgs(a, args)
+	_, warnings, err := serverflags.LoadArgs(a, args)
 	if err != nil {
 		r.block("settings", `Balsa would not start: %v ("balsa config check" lists all errors)`, err)
 	}

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/spf13/cobra"
 )
 
@@ -28,9 +28,9 @@ func arguments(argv []string) []string {
 func commandLine(root *cobra.Command, args []string) []string {
 	server, _, _ := root.Find([]string{"server"})
 	serversOwn := func(name string) bool { return root.Flags().Lookup(name) == nil }
-	if slices.ContainsFunc(settings.OnlyFlags(server, args), serversOwn) {
+	if slices.ContainsFunc(serverflags.OnlyFlags(server, args), serversOwn) {
 		args = append([]string{"server"}, args...)
 	}
 	cmd, _, _ := root.Find(args) // cobra reports an error when it runs the command
-	return settings.Normalize(cmd, args)
+	return serverflags.Normalize(cmd, args)
 }

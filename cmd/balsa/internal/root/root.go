@@ -23,7 +23,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/recorder"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serve"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/simulate"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/undo"
@@ -89,7 +89,7 @@ To try it, run "balsa dev".`,
 		}
 		root.AddCommand(commands...)
 	}
-	group("Run servers", dev.Command(a), serve.Command(a), settings.Command(a), migrate.Command(a))
+	group("Run servers", dev.Command(a), serve.Command(a), serverflags.Command(a), migrate.Command(a))
 	group("Read and write keys", keys.PutCommand(a), keys.GetCommand(a), keys.DelCommand(a), keys.TxnCommand(a),
 		keys.WatchCommand(a), keys.LeaseCommand(a), keys.LockCommand(a), keys.ElectCommand(a))
 	group("Operate a cluster", cluster.StatusCommand(a), cluster.DoctorCommand(a), cluster.TopCommand(a),

@@ -3,21 +3,24 @@ package serve
 
 import (
 	"context"
+	"runtime/debug"
 
 	"github.com/spf13/cobra"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/supervisor"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/supervisor"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/settings"
 )
 
 // Command returns "balsa server".
 func Command(a *cli.App) *cobra.Command {
 	var showVersion bool
-	cmd := settings.NewServerCommand()
+	cmd := serverflags.NewServerCommand()
 	cmd.Short = "Run one member of a cluster"
 	cmd.Long = `Run one member of a cluster. The flags are etcd's. Each can also be set as
 BALSA_NAME or ETCD_NAME in the environment, or under its own name in a
@@ -41,7 +44,7 @@ the advice in the error: see docs/operate/member-stopped.md.`
 			PrintVersion(a)
 			return nil
 		}
-		c, warnings, err := settings.Load(a, cmd)
+		c, warnings, err := serverflags.Load(a, cmd)
 		if err != nil {
 			return err
 		}
@@ -53,10 +56,6 @@ the advice in the error: see docs/operate/member-stopped.md.`
 
 // runServer runs the member until ctx is done or the member fails.
 func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []string) (err error) {
-	unused, err := c.CheckEtcdData()
-	if err != nil {
-		return err
-	}
 	logging.IgnoreSIGPIPE()
 	log, closeLog, err := logging.Open(a, c.LogOutputs, c.LogLevel, c.LogFormat)
 	if err != nil {
@@ -64,10 +63,10 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	}
 	defer closeLog()
 	c.Config.Logger = log
-	defer func() { err = logging.Fatal(c.Config.Logger, err) }()
+	defer func() { err = logging.Fatal(c.Config.Logger, cli.WithExitCode(err)) }()
 	storeHeapBytes := c.ConfigureStore()
 	c.LogStartup()
-	for _, w := range append(warnings, unused...) {
+	for _, w := range warnings {
 		c.Config.Logger.Warn(w)
 	}
 	if err := c.ConfigureTLS(); err != nil {
@@ -88,6 +87,19 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	go tuneGC(tuning, storeHeapBytes)
 	notifier := systemd.New(c.Config.Logger)
 	c.Config.Progress = notifier.Progress
-	start := &starter{Server: c, notifier: notifier, force: c.ForceNew}
-	return (&supervisor.Supervisor{Config: c.Config, Notifier: notifier, Start: start.start}).Run(ctx)
+	s, err := supervisor.New(c, memoryFreer{notifier})
+	if err != nil {
+		return err
+	}
+	return s.Run(ctx)
+}
+
+// memoryFreer returns a stopped member's memory to the operating system while the disk is full.
+type memoryFreer struct{ *systemd.Notifier }
+
+func (f memoryFreer) Waiting(reason error) {
+	f.Notifier.Waiting(reason)
+	if condition.Of(reason) == condition.DiskFull {
+		debug.FreeOSMemory()
+	}
 }

@@ -14,8 +14,9 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/internal/archiveurl"
+	"github.com/balsa-raft/balsa/internal/settings"
 )
 
 // BackupCommand returns "balsa backup".
@@ -48,9 +49,9 @@ type archiveFlags struct {
 
 func addArchiveFlags(fs *pflag.FlagSet) *archiveFlags {
 	f := &archiveFlags{fs: fs}
-	settings.AddTextFlag(fs, "revision", "", "n", "restore the state at this revision")
-	settings.AddTextFlag(fs, "time", "", "time", `restore the state at this time, in RFC 3339 or as "10m ago"`)
-	settings.AddTextFlag(fs, "index", "", "n", "restore the state after this log entry")
+	serverflags.AddTextFlag(fs, "revision", "", "n", "restore the state at this revision")
+	serverflags.AddTextFlag(fs, "time", "", "time", `restore the state at this time, in RFC 3339 or as "10m ago"`)
+	serverflags.AddTextFlag(fs, "index", "", "n", "restore the state after this log entry")
 	fs.StringVar(&f.history, "history", "", "`ID` of the history (default: the current one)")
 	fs.StringVar(&f.identity, "identity", "", "age identity `file` for an encrypted archive")
 	return f

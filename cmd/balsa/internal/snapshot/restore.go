@@ -15,10 +15,11 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/internal/archiveurl"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore/detach"
+	"github.com/balsa-raft/balsa/internal/settings"
 )
 
 // restoreSettings are the server settings that identify the member and the new cluster.
@@ -57,12 +58,12 @@ revisions and the history.`,
 
 func (r *restoreFlags) register(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	settings.AddFlags(cmd)
+	serverflags.AddFlags(cmd)
 	fs.VisitAll(func(f *pflag.Flag) { f.Hidden = !slices.Contains(restoreSettings, f.Name) })
 	fs.Lookup("config-file").Usage = "configuration file of the server"
-	settings.AddTextFlag(fs, "bump-revision", strconv.Itoa(backup.RaiseDefault), "n",
+	serverflags.AddTextFlag(fs, "bump-revision", strconv.Itoa(backup.RaiseDefault), "n",
 		"amount to add to the revision; 0 keeps the history")
-	settings.AddTextFlag(fs, "mark-compacted", "", "bool", "")
+	serverflags.AddTextFlag(fs, "mark-compacted", "", "bool", "")
 	fs.BoolVar(&r.skipHashCheck, "skip-hash-check", false,
 		"accept a file without a checksum, such as a copy of etcd's db file")
 	fs.BoolVar(&r.withoutUsers, "without-users", false,
@@ -110,7 +111,7 @@ func (r *restoreFlags) newMember(a *cli.App, cmd *cobra.Command) (*newMember, er
 	if err != nil {
 		return nil, err
 	}
-	c, warnings, err := settings.Load(a, cmd)
+	c, warnings, err := serverflags.Load(a, cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -226,7 +227,7 @@ func dirInUse(err error) error {
 // printNextSteps prints how to start the cluster. same says how the other members get the same state.
 func (m *newMember) printNextSteps(a *cli.App, cmd *cobra.Command, cluster uint64, same string) {
 	c := m.server
-	words := append([]string{a.Program, "server"}, settings.ServerFlags(cmd)...)
+	words := append([]string{a.Program, "server"}, serverflags.ServerFlags(cmd)...)
 	if urls := c.MissingListenPeerURLs(); urls != "" {
 		words = append(words, "--listen-peer-urls", cli.Quote(urls))
 	}

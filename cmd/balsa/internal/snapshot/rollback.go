@@ -15,12 +15,13 @@ import (
 
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/migration"
 	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
 	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
+	"github.com/balsa-raft/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
@@ -54,7 +55,7 @@ served as Balsa gets etcd's own files back. Nothing is deleted.`,
 					args = append(args, "--"+name+"="+f.Value.String())
 				}
 			}
-			if r.server, _, err = settings.LoadArgs(a, args); err != nil {
+			if r.server, _, err = serverflags.LoadArgs(a, args); err != nil {
 				return err
 			}
 			return cli.WithExitCode(r.run(cmd.Context()))

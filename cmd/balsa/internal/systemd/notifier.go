@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/supervisor"
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
@@ -97,11 +98,7 @@ func (s *Notifier) mayBeReady(serves bool) bool {
 }
 
 // Member is the part of a running server that the Notifier monitors.
-type Member interface {
-	Ready() <-chan struct{}
-	Err() error
-	Status() balsa.Status
-}
+type Member = supervisor.Monitored
 
 // Follow reports a running member's state to systemd, until Follow or Stopping is called.
 func (s *Notifier) Follow(m Member) {

@@ -1,0 +1,22 @@
+package supervisor
+
+import "github.com/balsa-raft/balsa"
+
+// Notifier is told what a supervised member does, for example to report it to a service manager.
+type Notifier interface {
+	// Waiting reports why the member is not running.
+	Waiting(reason error)
+	// Follow reports that the member runs.
+	Follow(Monitored)
+	// Stopping reports that the member is stopping, or why it failed to start.
+	Stopping(cause error, restarts bool)
+	// Reopening reports that a stopped member is started again.
+	Reopening()
+}
+
+// Monitored is the part of a running member that a Notifier monitors.
+type Monitored interface {
+	Ready() <-chan struct{}
+	Err() error
+	Status() balsa.Status
+}
