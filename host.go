@@ -50,7 +50,7 @@ const hostsGroup raft.GroupID = 1<<64 - 1
 // Host.Groups lists the groups to join again.
 func OpenHost(ctx context.Context, config Config) (*Host, error) {
 	config.manyGroups = true
-	hosts, err := openWithLogQueue(ctx, config, hostsGroup, nothing{})
+	hosts, err := startProcess(ctx, config, hostsGroup, nothing{})
 	if err != nil {
 		return nil, err
 	}

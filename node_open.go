@@ -2,9 +2,7 @@ package balsa
 
 import (
 	"context"
-	"errors"
 
-	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -23,21 +21,9 @@ const soleGroup = 1
 // The member has exclusive use of config.Dir and its address. For many groups in one process use OpenHost: Open rejects
 // a host's data directory.
 func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R]) (*Node[C, R], error) {
-	n, err := openWithLogQueue(ctx, config, soleGroup, user)
+	n, err := startProcess(ctx, config, soleGroup, user)
 	if err == nil {
 		n.running.Go(func() { n.replaceSelf(func() error { return nil }) })
-	}
-	return n, err
-}
-
-// openWithLogQueue puts a queue in front of config.Logger, which could otherwise block Raft.
-func openWithLogQueue[C, R any](
-	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
-) (*Node[C, R], error) {
-	config.Logger, config.flushLog = asynclog.Wrap(config.Logger)
-	n, err := openOrReplace(ctx, config, id, user)
-	if err != nil {
-		config.flushLog()
 	}
 	return n, err
 }
@@ -46,10 +32,6 @@ func openWithLogQueue[C, R any](
 func open[C, R any](
 	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
 ) (*Node[C, R], error) {
-	config = config.withDefaults()
-	if err := errors.Join(ctx.Err(), config.validate()); err != nil {
-		return nil, err
-	}
 	m, err := newMachine(user)
 	if err != nil {
 		return nil, err

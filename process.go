@@ -5,7 +5,6 @@ import (
 	cryptorand "crypto/rand"
 	"encoding/binary"
 	"errors"
-	"io/fs"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -56,16 +55,13 @@ type process struct {
 	stray atomic.Pointer[func(NodeID, raft.GroupID)]
 }
 
-// openProcess locks the data directory and reads the log. Either connect or abandon must follow.
+// openProcess reads the log of a locked data directory. Either connect or abandon must follow.
 func openProcess(ctx context.Context, config Config) (*process, error) {
-	bound, bindErr := config.bind()
-	if bindErr != nil {
-		// If a process runs on this directory, that is the cause, and ErrLocked the error.
-		if _, err := host.ReadIdentity(config.FS, config.Dir); errors.Is(err, fs.ErrNotExist) {
-			return nil, bindErr
-		}
+	bound, err := config.bind()
+	if err != nil {
+		return nil, err
 	}
-	files := cancelfs.New(ctx, config.FS)
+	files := cancelfs.New(ctx, config.lockingFS())
 	p := &process{config: config, feed: newFeed(), stage: stagefs.New(files), bound: bound}
 	p.fullBackups = make(chan struct{}, fullBackupsMax)
 	hostConfig := config.host()
@@ -83,10 +79,7 @@ func openProcess(ctx context.Context, config Config) (*process, error) {
 			(*stray)(from, group)
 		}
 	}
-	var err error
-	if p.host, err = host.Open(hostConfig); err == nil {
-		err = bindErr
-	}
+	p.host, err = host.Open(hostConfig)
 	if canceled := files.Detach(); canceled != nil { // an interrupted read says nothing about the file
 		err = errorf("balsa: recovery of %s was interrupted: %w", config.Dir, canceled)
 	}

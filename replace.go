@@ -7,9 +7,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -41,31 +39,13 @@ func Replace(ctx context.Context, config Config) error {
 			"set Config.Join instead of Config.Members", config.Dir)
 	}
 	r := newReplacer(config, id)
-	err := datadir.Replace(ctx, config.FS, config.Dir, datadir.Identity(id), func() error { return r.awaitQuorum(ctx) })
+	err := datadir.Replace(config.lockingFS(), config.Dir, datadir.Identity(id), config.start().Others,
+		func() error { return r.awaitQuorum(ctx) })
 	if err == nil {
 		config.Logger.Warn("replaced the data directory; any former contents are in its subdirectory corrupt/replaced",
 			"data-dir", config.Dir)
 	}
 	return err
-}
-
-// openOrReplace calls open. With Config.AutoReplace it replaces an unusable, non-empty data directory, and retries.
-func openOrReplace[C, R any](
-	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
-) (*Node[C, R], error) {
-	n, err := open(ctx, config, id, user)
-	if _, decided := datadir.Inspected(ctx); decided || !config.AutoReplace || !errors.Is(err, ErrDataDirLost) {
-		return n, err
-	}
-	if _, durable := user.(OnDiskStateMachine); durable { // its files are open, and would be ahead of the empty log
-		return nil, condition.New(condition.Of(err), err,
-			"Close the state machine, call balsa.Replace, and open the member with an empty state machine")
-	}
-	config.withDefaults().Logger.Error("the data directory is unusable; replacing it", "error", err)
-	if failed := Replace(ctx, config); failed != nil {
-		return nil, errors.Join(err, failed)
-	}
-	return open(ctx, config, id, user)
 }
 
 // checkDataLost asks the peers, before the member starts, whether an empty directory means lost data. Otherwise a

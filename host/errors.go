@@ -70,7 +70,7 @@ var (
 	// before it completed.
 	ErrSuperseded = errors.New("balsa: the membership change was superseded by another one")
 	// ErrFailed is wrapped by every call once the host, or the group, has stopped by itself.
-	ErrFailed = errors.New("balsa: stopped after a failure")
+	ErrFailed = datadir.ErrFailed
 )
 
 // errorf replaces fmt.Errorf wherever an argument is an error, whose prefix would otherwise repeat.

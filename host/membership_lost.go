@@ -1,7 +1,6 @@
 package host
 
 import (
-	"context"
 	"path"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
@@ -52,5 +51,5 @@ func (h *Host) Expect(id raft.GroupID) error {
 // await, and changes nothing if that fails. The previous contents replace those of the subdirectory corrupt/replaced.
 // After a crash the directory is unchanged, complete, or rejected with ErrReplaced.
 func Discard(fsys vfs.FS, dir string, id Identity, await func() error) error {
-	return datadir.Replace(context.Background(), fsys, dir, datadir.Identity(id), await)
+	return datadir.Replace(fsys, dir, datadir.Identity(id), datadir.OfStateMachine, await)
 }

@@ -84,7 +84,8 @@ type Config struct {
 	ClusterID uint64
 	// Join is set instead of Members to join an existing cluster. It is the cluster ID that clients see.
 	Join uint64
-	// AutoReplace is balsa.Config.AutoReplace. Only package bootstrap replaces a directory that is not empty.
+	// AutoReplace is balsa.Config.AutoReplace. With OpenStore, Open itself replaces only a directory that is empty:
+	// package embed replaces any.
 	AutoReplace bool
 	// LeaderPriority is recorded as this member's balsa.Member.Priority at each start. Zero keeps the recorded one.
 	LeaderPriority uint8
@@ -231,6 +232,7 @@ type Config struct {
 	// Progress receives the progress of long operations: see balsa.Config.Progress.
 	Progress func(balsa.Progress)
 
+	startOptions
 	env serverenv.Env // set by Open and AwaitRoom, from their context
 
 	metrics *metrics.Metrics // set by withDefaults, like disk and signer

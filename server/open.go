@@ -12,10 +12,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/renewal"
-	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
-	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
@@ -81,42 +80,47 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		config.disk.MergeBytes = func() int64 { return min(st.Size(), resources.MergeBytesMax) }
 		config.disk.FullSnapshotBytes = st.Size
 	}
-	var moved map[balsa.NodeID]string
-	if config.Moved {
-		moved = map[balsa.NodeID]string{}
-		for _, m := range config.peers() {
-			moved[m.ID] = m.Address
-		}
-	}
-	files, dir := config.files()
-	n, err := balsa.Open[kv.Command, kv.Response](datadir.ForServer(ctx), balsa.Config{
-		FS: files, Dir: dir, ID: balsa.NodeID(config.ID), ClusterID: config.ClusterID,
-		Members: config.peers(), Join: config.Join, Addresses: moved, Seek: config.seek(serverenv.From(ctx), st),
-		Listen: config.ListenPeer, ListenAlso: config.ListenPeerAlso, Advertise: config.AdvertisePeer,
-		Network: config.env.Network, TLS: config.PeerTLS,
-		HeartbeatInterval: config.HeartbeatInterval, ElectionTimeout: config.ElectionTimeout,
-		// An encoded command is shorter than its request, except for a few bytes per operation.
-		CommandBytesMax: max(2*config.MaxRequestBytes, 8<<20),
-		PendingBytesMax: config.pendingBytes(),
-		Logger:          config.Logger, Progress: config.progress, Meter: config.metrics,
-		AutoReplace: config.AutoReplace, AutoTransfer: true, Archive: config.archive(),
-		MaySnapshot: config.disk.MaySnapshot, ScrubInterval: config.ScrubInterval,
-	}, sm)
+	n, err := balsa.Open(ctx, config.nodeConfig(st), sm)
+	err = config.explainLostState(n, err)
 	if err != nil {
 		return nil, nil, errors.Join(err, closeStore(sm))
 	}
 	return storedNode{n, sm, config.repair}, st, nil
 }
 
+// nodeConfig returns the configuration of the node that replicates st. c has its defaults filled in.
+func (c Config) nodeConfig(st raftnode.Store) balsa.Config {
+	var moved map[balsa.NodeID]string
+	if c.Moved {
+		moved = map[balsa.NodeID]string{}
+		for _, m := range c.peers() {
+			moved[m.ID] = m.Address
+		}
+	}
+	files, dir := c.files()
+	node := balsa.Config{
+		FS: files, Dir: dir, ID: balsa.NodeID(c.ID), ClusterID: c.ClusterID,
+		Members: c.peers(), Join: c.Join, Addresses: moved, Seek: c.seek(c.env, st),
+		Listen: c.ListenPeer, ListenAlso: c.ListenPeerAlso, Advertise: c.AdvertisePeer,
+		Network: c.env.Network, TLS: c.PeerTLS,
+		HeartbeatInterval: c.HeartbeatInterval, ElectionTimeout: c.ElectionTimeout,
+		// An encoded command is shorter than its request, except for a few bytes per operation.
+		CommandBytesMax: max(2*c.MaxRequestBytes, 8<<20),
+		PendingBytesMax: c.pendingBytes(),
+		Logger:          c.Logger, Progress: c.progress, Meter: c.metrics,
+		AutoReplace: c.AutoReplace, AutoTransfer: true, Archive: c.archive(),
+		MaySnapshot: c.disk.MaySnapshot, ScrubInterval: c.ScrubInterval,
+	}
+	*private.OptionOf[startup.Options](&node) = startup.Options{Locked: c.start().Locked, Others: datadir.OfOperator}
+	return node
+}
+
 // files returns the file system and the directory of the WAL and the snapshots.
 func (c Config) files() (vfs.FS, string) {
-	switch {
-	case c.InMemory:
+	if c.InMemory {
 		return memfs.New(), "data"
-	case c.UnsafeNoFsync && c.env.FS == nil:
-		return nosyncfs.OS(), c.Dir
 	}
-	return c.env.FS, c.Dir
+	return c.env.DataFiles(c.UnsafeNoFsync), c.Dir
 }
 
 // newDisk returns the monitor of the data directory's free space.

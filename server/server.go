@@ -56,7 +56,8 @@ type Server struct {
 // An error from Open says what to fix, such as an address in use or an unusable data directory.
 func Open(ctx context.Context, config Config) (*Server, error) {
 	config.Logger, config.flushLog = asynclog.Wrap(config.Logger)
-	s, err := openServer(ctx, config)
+	config.env = serverenv.From(ctx)
+	s, err := startServer(ctx, config)
 	if err != nil {
 		config.flushLog()
 	}
@@ -64,7 +65,6 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 }
 
 func openServer(ctx context.Context, config Config) (*Server, error) {
-	config.env = serverenv.From(ctx)
 	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err

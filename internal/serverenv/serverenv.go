@@ -14,6 +14,7 @@ import (
 	"net"
 
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -57,4 +58,12 @@ func (e Env) Files() vfs.FS {
 		return vfs.OS()
 	}
 	return e.FS
+}
+
+// DataFiles is Files for the WAL and the snapshots, given server.Config.UnsafeNoFsync.
+func (e Env) DataFiles(noFsync bool) vfs.FS {
+	if noFsync && e.FS == nil {
+		return nosyncfs.OS()
+	}
+	return e.Files()
 }

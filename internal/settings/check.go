@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/archiveurl"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
 // Report is the result of Check.
@@ -29,9 +30,10 @@ func (r *loadResult) checkDataDirState() {
 	if len(r.errs) > 0 {
 		return // invalid settings may point to the wrong directory
 	}
-	warnings, err := c.CheckEtcdData()
-	r.warnings = append(r.warnings, warnings...)
-	r.fail(err)
+	r.warnings = append(r.warnings, c.UnusedEtcdData()...)
+	if state, _ := c.InspectDataDir(); state.Kind == datadir.Mixed || state.Kind == datadir.StrayEtcd {
+		r.fail(state.Condition())
+	}
 	if c.ForceNew && !c.HasDataDir() {
 		r.fail(Invalid("--force-new-cluster needs the data of a surviving member, and there is none in %s",
 			c.Config.Dir))

@@ -55,29 +55,48 @@ func (c *Server) Migration() migration.Config {
 	return migration.Config{Config: c.Config, WALDir: c.etcdDirs.wal, Alone: c.ForceNew, OpenStore: c.openStoreAt}
 }
 
-// CheckEtcdData returns an error if the server would start empty where etcd would start with data. A member that joins
-// gets its data from the cluster, and only a warning.
-func (c *Server) CheckEtcdData() (warnings []string, err error) {
-	state, _ := migration.Inspect(c.Config.Dir, c.etcdDirs.wal) // the start reports the error
-	if state.Kind == datadir.Mixed {
-		return nil, state.Condition()
+// InspectDataDir is the inspection of a start. It also finds a directory in which the server would start empty,
+// although etcd with the same settings would start with data.
+func (c *Server) InspectDataDir() (datadir.State, error) {
+	state, err := migration.Inspect(c.Config.Dir, c.etcdDirs.wal)
+	if err != nil {
+		return state, err
 	}
-	if c.store == "memory" && state.Kind == datadir.Etcd {
-		return nil, Invalid("--store memory cannot convert etcd's data directory %s: use --store disk, or "+
-			"\"balsa snapshot restore %[1]s --data-dir NEW-DIR\"", c.Config.Dir)
+	if cause := c.checkStrayEtcd(state.Kind); cause != nil {
+		state.Kind, state.Err = datadir.StrayEtcd, cause
 	}
-	if err := checkDataDir(c.Config.Dir, c.etcdDirs.wal); err != nil || c.HasDataDir() {
-		return nil, err
+	return state, nil
+}
+
+func (c *Server) checkStrayEtcd(kind datadir.Kind) error {
+	dir := c.Config.Dir
+	if kind == datadir.Etcd && c.InMemory() {
+		return Invalid("--store memory cannot convert etcd's data directory %s: use --store disk, or "+
+			"\"balsa snapshot restore %[1]s --data-dir NEW-DIR\"", dir)
 	}
-	found, remedy := c.etcdDirs.find()
-	switch {
-	case found == "":
-		return nil, nil
-	case c.join != nil || c.state == "existing":
-		return []string{found + ": not used, because this member joins a cluster"}, nil
+	if kind != datadir.Empty {
+		return nil
 	}
-	return nil, Invalid("%s, and this member would start empty in %s: %s, or move that directory away", found,
-		c.Config.Dir, remedy)
+	_, member := os.Stat(filepath.Join(dir, datadir.EtcdDir))
+	if _, snap := os.Stat(etcddata.SnapDir(dir)); member == nil && snap != nil {
+		return Invalid("%s is etcd's data directory, but its db cannot be read: %v; put it back, or empty "+
+			"the directory", dir, snap)
+	}
+	if found, remedy := c.etcdDirs.find(); found != "" && !c.joins() {
+		return Invalid("%s, and this member would start empty in %s: %s, or move that directory away", found, dir,
+			remedy)
+	}
+	return nil
+}
+
+func (c *Server) joins() bool { return c.join != nil || c.state == "existing" }
+
+// UnusedEtcdData returns a warning if a new member ignores etcd's data, because it gets its own from the cluster.
+func (c *Server) UnusedEtcdData() (warnings []string) {
+	if found, _ := c.etcdDirs.find(); found != "" && c.joins() && !c.HasDataDir() {
+		return []string{found + ": not used, because this member joins a cluster"}
+	}
+	return nil
 }
 
 // etcdSegment matches the files of etcd's WAL.
@@ -100,14 +119,4 @@ func (d etcdDirs) find() (found, remedy string) {
 		return d.wal + " contains etcd's WAL", "set --data-dir to the data directory that belongs to it"
 	}
 	return "", ""
-}
-
-// checkDataDir rejects a directory that has only a part of etcd's data.
-func checkDataDir(dir, walDir string) error {
-	_, member := os.Stat(filepath.Join(dir, datadir.EtcdDir))
-	if _, snap := os.Stat(etcddata.SnapDir(dir)); member == nil && snap != nil && !hasData(dir, walDir) {
-		return Invalid("%s is etcd's data directory, but its db cannot be read: %v; put it back, or empty "+
-			"the directory", dir, snap)
-	}
-	return nil
 }

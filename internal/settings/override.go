@@ -46,7 +46,7 @@ var overrideRisks = func() map[string]func(override) risk {
 		}
 	}
 	// The member's own certificates are for others to verify. For data-dir see checkDataDirConflict and
-	// CheckEtcdData.
+	// InspectDataDir.
 	add(func(override) risk { return noRisk }, `
 		name data-dir store heartbeat-interval election-timeout clock-drift memory store-cache-bytes
 		quota-backend-bytes max-txn-ops max-request-bytes max-learners max-concurrent-streams

@@ -55,7 +55,7 @@ func (s *starter) listed(cluster, id uint64, hasDirectory bool) response {
 }
 
 func (s *starter) ask(ctx context.Context) (response, error) {
-	switch kind := s.state.Kind; {
+	switch kind := s.step.State.Kind; {
 	case kind == datadir.Usable:
 		return s.askAboutDirectory(ctx), nil
 	case kind == datadir.NoWAL:
@@ -71,7 +71,7 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 		}
 		s.checked = true
 	}
-	switch s.settings().Mode {
+	switch s.step.Settings.Mode {
 	case startup.ModeJoin:
 		return s.askByClient(ctx)
 	case startup.ModeExisting:
@@ -203,11 +203,11 @@ func (s *starter) failedCall(err error) (response, error) {
 // askAboutDirectory compares a usable data directory with the cluster to join.
 func (s *starter) askAboutDirectory(ctx context.Context) response {
 	all, err := s.toJoin(askTimeout).members(ctx)
-	switch own := s.state.ClusterID; {
+	switch own := s.step.State.ClusterID; {
 	case err != nil:
 		s.log.Info("failed to query the cluster to join; starting from the data directory", "cause", err.Error())
 		return response{peers: startup.Silent}
-	case slices.Contains(s.state.Former, all.Cluster): // its members may be running, which must not stop this one
+	case slices.Contains(s.step.State.Former, all.Cluster): // its members may be running, which must not stop this one
 		s.log.Warn("--join names the cluster that this data directory belonged to before it was forced into a new " +
 			"one; starting from the data directory")
 		return response{peers: startup.Silent}
@@ -229,7 +229,7 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 // one.
 func (s *starter) askForRepair(ctx context.Context) response {
 	peers, endKnown := s.readSummary()
-	own := s.state.Identity
+	own := s.step.State.Identity
 	ask := func(ctx context.Context, peer string) (balsa.MemberLookup, error) {
 		p, err := s.findSelf(ctx, peer)
 		if err != nil || endKnown || p.Cluster != own.ClusterID {
@@ -261,14 +261,14 @@ func (s *starter) askForRepair(ctx context.Context) response {
 func (s *starter) readSummary() (addresses []string, complete bool) {
 	const group = 1 // of balsa.Open
 	log, err := wal.Salvage(vfs.OS(), filepath.Join(s.Server.Dir, datadir.WALDir), wal.Options{
-		ID: s.state.Incarnation, Summary: filepath.Join(s.Server.Dir, datadir.SummaryName),
+		ID: s.step.State.Incarnation, Summary: filepath.Join(s.Server.Dir, datadir.SummaryName),
 	})
 	if err != nil {
 		return nil, false
 	}
 	c, _ := raft.DecodeConfiguration(log.Group(group).Members.Data) // without one there are none
 	for _, m := range c.Members {
-		if m.ID != s.state.Member {
+		if m.ID != s.step.State.Member {
 			addresses = append(addresses, m.Address)
 		}
 	}
@@ -278,7 +278,7 @@ func (s *starter) readSummary() (addresses []string, complete bool) {
 // askForReplacement checks whether this server is the member that owns its data directory. If the directory has lost
 // its identity, the server is the member with its peer URL.
 func (s *starter) askForReplacement(ctx context.Context) response {
-	own, peers := s.state.Identity, slices.Concat(s.seek(ctx), s.callers())
+	own, peers := s.step.State.Identity, slices.Concat(s.seek(ctx), s.callers())
 	if len(s.PeerURLs) == 0 && own.Member != 0 {
 		return response{peers: startup.Known}
 	}

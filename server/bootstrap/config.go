@@ -9,6 +9,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/transport"
 	"google.golang.org/grpc"
 )
@@ -63,7 +64,20 @@ func (c Config) normalize() (Config, error) {
 	if u := c.undialable(); u != "" && (len(c.InitialCluster) > 1 || c.Existing || len(c.Join) > 0) {
 		return c, invalid("a cluster of several members has the peer URL %q, %s", u, endpoint.Undialable)
 	}
+	// Package server has this default only for an initial member, which a replaced or migrated one is not.
+	if urls := c.ownURLs(); c.Server.ListenPeer == "" && len(urls) > 0 {
+		c.Server.ListenPeer = etcdapi.PeerAddress(urls[0])
+	}
 	return c, nil
+}
+
+// ownURLs returns this server's peer URLs, if the settings have any.
+func (c Config) ownURLs() []string {
+	i := slices.IndexFunc(c.InitialCluster, func(m server.Member) bool { return m.Name == c.Server.Name })
+	if len(c.PeerURLs) > 0 || i < 0 {
+		return c.PeerURLs
+	}
+	return c.InitialCluster[i].PeerURLs
 }
 
 // undialable returns a peer URL that no other member could dial, or "".

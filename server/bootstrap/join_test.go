@@ -14,10 +14,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
-	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/server"
@@ -62,22 +58,20 @@ func TestJoinInVain(t *testing.T) { synctest.Test(t, testJoinInVain) }
 func testJoinInVain(t *testing.T) {
 	c := testConfig(t, "a")
 	ctx := serverenv.With(t.Context(), serverenv.Env{Network: memnet.New().Host("a")})
-	s := &starter{Config: c, log: c.Server.Logger, standby: standby.New(ctx, c.Server), started: time.Now()}
-	defer s.standby.Close()
-	s.state.Kind = datadir.Empty
-	wait := startup.Decision{Action: startup.Wait, Condition: condition.Unreachable, Limit: 2 * waitPause}
-	var err error
-	tries := 0
-	for ; err == nil; tries++ {
-		_, err = s.act(ctx, wait, negative(startup.Silent, "not yet"))
+	c.Join = []string{"b:2379"}
+	started := time.Now()
+	_, err := Open(ctx, c)
+	e, ok := errors.AsType[*Error](err)
+	if !ok || e.Reason != Unreachable || !strings.HasPrefix(e.Error(), "cannot reach") {
+		t.Errorf("got %v", err)
 	}
-	if e, ok := errors.AsType[*Error](err); !ok || e.Reason != Unreachable || e.Error() != "not yet" || tries != 3 {
-		t.Errorf("%v after %d tries", err, tries)
+	if took := time.Since(started); took < 30*time.Second || took > 30*time.Second+joinTimeout {
+		t.Errorf("gave up after %v", took)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	cancel()
-	wait.Limit = 0
-	if _, err := s.act(ctx, wait, negative(startup.Silent, "not yet")); err != context.Canceled {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	c.Server.AutoReplace = true // it waits without a limit
+	if _, err := Open(ctx, c); err != context.DeadlineExceeded {
 		t.Errorf("stopped: %v", err)
 	}
 }

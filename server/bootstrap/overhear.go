@@ -54,7 +54,7 @@ func (s *starter) listenForPeers(ctx context.Context) response {
 		config.PeerTLS.OrClear = true // a member that has no TLS yet is a member, too
 	}
 	port := standby.New(ctx, config)
-	if s.wasMember { // it does not bootstrap, and listens while it waits
+	if s.step.Settings.WasMember { // it does not bootstrap, and listens while it waits
 		port, wait = s.standby, 0
 	} else if wait == 0 || port.ServePeers(port.Reject) != nil { // server.Open reports the error
 		return response{peers: startup.None}
@@ -70,7 +70,7 @@ func (s *starter) listenForPeers(ctx context.Context) response {
 	for ; wait > 0 && ctx.Err() == nil && !slices.ContainsFunc(port.Callers(), isPreviousPeer); wait -= peerWaitStep {
 		<-step.C
 	}
-	if !s.wasMember {
+	if !s.step.Settings.WasMember {
 		port.Close() // waits for the handshakes, or a slow one would hide a peer that dialed in time
 	}
 	for _, h := range port.Callers() {

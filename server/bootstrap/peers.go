@@ -78,9 +78,18 @@ func newest(replies []peerReply) (best peerReply, ok bool) {
 	return best, ok
 }
 
+// others returns the addresses of the other members that are known without a query.
+func (s *starter) others() []string {
+	addresses := s.Config.others()
+	if survivor := s.step.Survivor; survivor != nil && !slices.Contains(addresses, survivor.Address) {
+		addresses = append(addresses, survivor.Address)
+	}
+	return addresses
+}
+
 // seek implements server.Config.Seek: it returns possible current addresses of the other members.
 func (s *starter) seek(ctx context.Context) []string {
-	addresses := slices.Clone(s.Config.others())
+	addresses := s.others()
 	if len(s.Join) > 0 {
 		addresses = append(addresses, s.toJoin(askTimeout).peerAddresses(ctx)...)
 	}
@@ -108,7 +117,7 @@ func (s *starter) askOrigin(ctx context.Context, r response) (o datadir.Origin, 
 // callers returns the addresses of the members that have dialed this one while it waits.
 func (s *starter) callers() (addresses []string) {
 	for _, h := range s.standby.Callers() {
-		if s.state.Member == 0 || h.ClusterID == s.state.ClusterID {
+		if s.step.State.Member == 0 || h.ClusterID == s.step.State.ClusterID {
 			addresses = append(addresses, h.Address)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/vfs"
@@ -99,8 +100,11 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 }
 
 func (r *restorer) checkEmpty() error {
+	if r.Dir.IsExchanged() {
+		return startup.ErrRetry
+	}
 	if s, err := datadir.Inspect(vfs.OS(), r.self.Dir); s.Kind != datadir.Empty && s.Kind != datadir.Restoring {
-		return cmp.Or(err, datadir.ErrChanged)
+		return cmp.Or(err, startup.ErrRetry)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 // Package host exports these errors.
 var (
+	ErrFailed   = errors.New("balsa: stopped after a failure")
 	ErrCorrupt  = condition.Sentinel(condition.Corrupt, "balsa: corrupt data directory")
 	ErrFenced   = condition.Sentinel(condition.Fenced, "balsa: this member is fenced")
 	ErrReplaced = condition.Sentinel(condition.Lost,
@@ -36,6 +37,9 @@ func (s State) Condition() error {
 	case Restoring, Restored:
 		return invalid("a restore into %s was interrupted: run it again, which for an automatic one is a start with "+
 			"--backup-auto-restore, or delete %[1]s/%s to start without that data", s.Dir, Restore.Work)
+	case Etcd:
+		return invalid(`%s has etcd's data, which only "balsa server" and package embed convert: start one of them `+
+			"on it, or use another data directory", s.Dir)
 	case Mixed:
 		return invalid("%s has both Balsa's data and etcd's, which is in member/: to keep Balsa's, move member/ "+
 			"away; to convert etcd's, move everything else out of the directory", s.Dir)
@@ -55,11 +59,24 @@ func (s State) Condition() error {
 		return s.Reverts[0].Err(s.Dir, s.Member)
 	case Diverged:
 		return s.Divergences[0].Err(s.Dir)
-	case Unreadable, Unusable:
+	case Unreadable, Unusable, ForeignFiles, StrayEtcd:
 		return s.Err
 	}
 	return nil
 }
+
+// StartError is Condition. If a failure has stopped the member for good, it also wraps ErrFailed, as that failure did.
+func (s State) StartError() error {
+	switch s.Kind {
+	case Forked, Diverged, Reverted, Superseded, BootstrappedTwice:
+		return failedError{s.Condition()}
+	}
+	return s.Condition()
+}
+
+type failedError struct{ error }
+
+func (e failedError) Unwrap() []error { return []error{e.error, ErrFailed} }
 
 func invalid(format string, args ...any) error {
 	return condition.New(condition.Invalid, errorf(format, args...), "")

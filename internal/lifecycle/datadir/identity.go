@@ -61,8 +61,10 @@ func Open(fsys vfs.FS, dir string, want Identity) (Manifest, error) {
 	case err != nil:
 		return m, err
 	case m.ClusterID != want.ClusterID && !slices.Contains(m.Former, want.ClusterID):
-		return m, fmt.Errorf("balsa: %s belongs to cluster %x, not to %x: use another data directory, or set the "+
-			"members and the cluster ID or token that it was created with", dir, m.ClusterID, want.ClusterID)
+		return m, fmt.Errorf("balsa: %s belongs to cluster %x, not to %x: set the members and the cluster ID "+
+			"or token that it was created with, or use another data directory. The initial members never change: "+
+			`to add one, call Node.AddMember or run "balsa members add", and start the new one with Config.Join`,
+			dir, m.ClusterID, want.ClusterID)
 	case m.Member != want.Member:
 		return m, fmt.Errorf("balsa: %s belongs to member %x, not to %x: every member needs its own data directory",
 			dir, m.Member, want.Member)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"io"
 	"path"
 	"slices"
 
@@ -23,9 +22,9 @@ type Kind string
 const (
 	// RollingBack is in the middle of "balsa migrate rollback", which has to be run again.
 	RollingBack Kind = "rolling back"
-	// Etcd has etcd's files, or an incomplete migration. Mixed has Balsa's files too. Only package migration can
-	// distinguish them, so Inspect returns neither.
-	Etcd, Mixed Kind = "etcd", "mixed"
+	// Etcd has etcd's files, or an incomplete migration. Mixed has Balsa's files too. StrayEtcd would start empty
+	// although etcd has left data. Inspect returns none of them: see InspectWithEtcd.
+	Etcd, Mixed, StrayEtcd Kind = "etcd", "mixed", "stray etcd"
 	// Forked has committed entries that the leader is missing. It may be the only copy, so nothing may replace it.
 	Forked Kind = "lost write"
 	// Discarding is in the middle of Replace, which has to be called again.
@@ -58,8 +57,8 @@ const (
 	NoWAL Kind = "no WAL"
 	// Usable has no marker that keeps it from starting. Its WAL, snapshots and store may still be corrupt.
 	Usable Kind = "usable"
-	// Unusable looked Usable, but a start failed with condition.Unusable. Inspect does not return it.
-	Unusable Kind = "unusable"
+	// Unusable and ForeignFiles looked Usable, but a start has failed with that condition. Inspect returns neither.
+	Unusable, ForeignFiles Kind = "unusable", "foreign files"
 )
 
 // State is the result of Inspect.
@@ -68,7 +67,7 @@ type State struct {
 	Kind Kind
 	Manifest
 	Stopped
-	Err       error       // from ReadManifest, or from the start that found it Unusable
+	Err       error       // from ReadManifest, or why it is StrayEtcd, Unusable or ForeignFiles
 	Replacing bool        // see ReplacingName
 	Plan      string      // if Recovering: the path of the plan
 	Successor uint64      // if Fenced: the new cluster
@@ -238,18 +237,6 @@ func kindWithoutIdentity(fsys vfs.FS, dir string, names []string) (Kind, error) 
 		}
 	}
 	return Empty, nil
-}
-
-// Lock locks the data directory against other processes until the result is closed.
-func Lock(fsys vfs.FS, dir string) (io.Closer, error) {
-	lock, err := fsys.Lock(path.Join(dir, LockName))
-	if errors.Is(err, vfs.ErrLocked) {
-		return nil, errorf("balsa: the data directory %s is in use: %w", dir, vfs.ErrLocked)
-	}
-	if err != nil {
-		return nil, errorf("balsa: lock the data directory %s: %w", dir, err)
-	}
-	return lock, nil
 }
 
 // FirstStray returns the first of a directory's names that rules it out as a new data directory, or "". An interrupted

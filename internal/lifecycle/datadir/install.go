@@ -1,15 +1,12 @@
 package datadir
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -153,33 +150,20 @@ func (in Install) fill() error {
 	return moveAll(in.FS, in.path(in.Filling), in.Dir, names)
 }
 
-type serverKey struct{}
+// Owner says whose the entries of a data directory are that Balsa has not created.
+type Owner int
 
-// ForServer makes Replace treat unknown entries as the operator's. In an application's directory they belong to its
-// state machine.
-func ForServer(ctx context.Context) context.Context { return context.WithValue(ctx, serverKey{}, true) }
-
-type inspectedKey struct{}
-
-// WithInspected records the state on which the caller based its decision. That caller also decides whether to replace
-// the directory.
-func WithInspected(ctx context.Context, s State) context.Context {
-	return context.WithValue(ctx, inspectedKey{}, s)
-}
-
-// Inspected returns the state of WithInspected.
-func Inspected(ctx context.Context) (s State, ok bool) {
-	s, ok = ctx.Value(inspectedKey{}).(State)
-	return s, ok
-}
-
-// ErrChanged reports that the directory is no longer the one that was inspected, as after a mount. Start over.
-var ErrChanged = condition.Sentinel(condition.Restarting, "balsa: the data directory has changed")
+const (
+	// OfStateMachine entries are state, and are replaced with the member.
+	OfStateMachine Owner = iota
+	// OfOperator entries, such as a server's certificates, stay.
+	OfOperator
+)
 
 // Replace makes dir an empty data directory with the identity id, and marks it with ReplacingName. It locks dir, calls
 // await, and changes nothing if that fails. The old files replace those that the last replacement has kept.
 // After a crash the directory is unchanged, complete, or Discarding.
-func Replace(ctx context.Context, fsys vfs.FS, dir string, id Identity, await func() error) error {
+func Replace(fsys vfs.FS, dir string, id Identity, others Owner, await func() error) error {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return errorf("balsa: create the data directory: %w", err)
 	}
@@ -188,11 +172,6 @@ func Replace(ctx context.Context, fsys vfs.FS, dir string, id Identity, await fu
 		return err
 	}
 	defer lock.Close()
-	if then, ok := Inspected(ctx); ok {
-		if now, err := Inspect(fsys, dir); err != nil || !now.Is(then) {
-			return cmp.Or(err, ErrChanged)
-		}
-	}
 	if m, err := ReadManifest(fsys, dir); err == nil && (m.Member != id.Member || m.ClusterID != id.ClusterID) {
 		return fmt.Errorf("balsa: %s belongs to member %x of cluster %x, and was not replaced: use this member's own "+
 			"data directory", dir, uint64(m.Member), m.ClusterID)
@@ -201,7 +180,7 @@ func Replace(ctx context.Context, fsys vfs.FS, dir string, id Identity, await fu
 		return err
 	}
 	in := Install{fsys, dir, Replacement}
-	if err = in.discard(ctx.Value(serverKey{}) == nil); err == nil {
+	if err = in.discard(others == OfStateMachine); err == nil {
 		err = SetMarker(fsys, in.path(ReplacingName), true)
 	}
 	if err == nil {

@@ -87,7 +87,7 @@ func TestInstallCrashes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			install := func(fsys vfs.FS, dir string) error {
 				if layout.Filling == "" {
-					return Replace(ForServer(t.Context()), fsys, dir, next, func() error { return nil })
+					return Replace(fsys, dir, next, OfOperator, func() error { return nil })
 				}
 				in := Install{fsys, dir, layout}
 				if _, err := os.Stat(path.Join(dir, "built")); err == nil {

@@ -24,7 +24,10 @@ func ClaimStore(fsys vfs.FS, dir string) error {
 	return ownerFile.Write(fsys, path.Join(dir, StoreDir), s.Identity.body())
 }
 
-const placeholderName = EtcdDir + "/snap"
+const (
+	placeholderName = EtcdDir + "/snap"
+	etcdSegments    = EtcdDir + "/wal/[0-9]*.wal"
+)
 
 // BlockEtcd puts a file at the path of etcd's directory member/snap. Without it, an etcd that is started on dir by
 // mistake bootstraps an empty cluster. 0.1.0 and 0.2.0 do not start there either.
@@ -63,4 +66,57 @@ func (s *State) readServerFiles(fsys vfs.FS) {
 	s.BlocksEtcd = blocksEtcd(fsys, s.Dir)
 	_, err := fsys.List(path.Join(s.Dir, placeholderName))
 	s.HasEtcdDir = err == nil
+}
+
+// InspectWithEtcd is Inspect, but also detects the kinds Etcd, Mixed and StrayEtcd. These hide the state of Balsa's own
+// files, which the tools for a stopped member need.
+func InspectWithEtcd(fsys vfs.FS, dir string) (State, error) {
+	s, err := Inspect(fsys, dir)
+	if err != nil || s.Kind == RollingBack {
+		return s, err
+	}
+	// An application may have files of its own with the names of these directories, so errors do not count.
+	isMigrating, _ := exists(fsys, path.Join(dir, Migration.Filling))
+	hasEtcdWAL, _ := hasFile(fsys, dir, etcdSegments)
+	switch {
+	//mutant:false etcd-directory-taken-for-empty
+	case s.Member == 0 && (s.HasEtcdDir || isMigrating && s.HasEtcdFiles):
+		s.Kind = Etcd
+	case s.HasEtcdDir:
+		s.Kind = Mixed
+	case s.Kind == Empty && hasEtcdWAL:
+		s.Kind = StrayEtcd
+		s.Err = invalid("%s is etcd's data directory, but its db cannot be read: put %s back, or empty the directory",
+			dir, placeholderName)
+	}
+	return s, nil
+}
+
+// FindStores returns the subdirectories that have a disk store, unless that is known to be another member's. An
+// application that opens the store itself may have chosen another name than StoreDir.
+func FindStores(fsys vfs.FS, dir string) (paths []string) {
+	own, _ := ReadManifest(fsys, dir)
+	names, _ := fsys.List(dir)
+	for _, name := range names {
+		has, _ := hasFile(fsys, path.Join(dir, name), path.Base(Stores))
+		body, err := ownerFile.Read(fsys, path.Join(dir, name))
+		isForeign := err == nil && identityOf(body).Incarnation != own.Incarnation
+		isTemporary := path.Ext(name) == ".tmp"
+		if has && !isForeign && !isTemporary {
+			paths = append(paths, path.Join(dir, name))
+		}
+	}
+	return paths
+}
+
+// StorePath returns the disk store of a stopped member: StoreDir or, if that does not exist, the only other one.
+func StorePath(fsys vfs.FS, dir string) string {
+	standard := path.Join(dir, StoreDir)
+	if has, err := exists(fsys, standard); has || err != nil {
+		return standard
+	}
+	if found := FindStores(fsys, dir); len(found) == 1 {
+		return found[0]
+	}
+	return standard
 }

@@ -1,7 +1,6 @@
 package migration
 
 import (
-	"fmt"
 	"path/filepath"
 	"time"
 
@@ -34,11 +33,6 @@ func (l layout) setAside() (name string, err error) {
 	if !exists(filepath.Join(l.dir, datadir.IdentityName)) && !exists(moving) {
 		return "", nil
 	}
-	lock, err := datadir.Lock(vfs.OS(), l.dir)
-	if err != nil {
-		return "", fmt.Errorf("a server still runs on %s; stop it first: %w", l.dir, err)
-	}
-	defer lock.Close()
 	if err := in.Clear(KeptName); err != nil {
 		return "", err
 	}

@@ -44,22 +44,18 @@ func (m *member) report(message, members string) {
 	}
 }
 
-// Inspect is datadir.Inspect, but also detects the kinds Etcd and Mixed. Next to Balsa's data, only a restore counts as
-// etcd's: an etcd that was started there by mistake must not replace Balsa's data.
+// Inspect is datadir.InspectWithEtcd, except that files which etcdutl has restored beside Balsa's count as Etcd. Any
+// others stay Mixed: an etcd that was started there by mistake must not replace Balsa's data.
 func Inspect(dir, walDir string) (datadir.State, error) {
-	s, err := datadir.Inspect(vfs.OS(), dir)
-	switch l := (layout{dir, walDir}); {
-	case s.Kind == datadir.RollingBack:
-	case s.Member == 0 && (etcddata.IsDir(dir) || l.isCommitted()), l.isRestored():
+	s, err := datadir.InspectWithEtcd(vfs.OS(), dir)
+	if s.Kind == datadir.Mixed && (layout{dir, walDir}).isRestored() {
 		s.Kind = datadir.Etcd
-	case etcddata.IsDir(dir):
-		s.Kind = datadir.Mixed
 	}
 	return s, err
 }
 
 // Run makes c.Dir a Balsa data directory. It waits for the other members as long as it takes. Until a majority of them
-// is swapped, it modifies none of etcd's files.
+// is swapped, it modifies none of etcd's files. The caller holds the directory's lock.
 func Run(ctx context.Context, c Config) error {
 	files := layout{c.Dir, c.WALDir}
 	lock, err := files.lock()

@@ -12,15 +12,15 @@ import (
 
 // ForMemory converts a data directory that was restored without Options.Memory, and has not been started yet. It leaves
 // any other directory alone.
-func ForMemory(ctx context.Context, dir string) error {
+func ForMemory(ctx context.Context, fsys vfs.FS, dir string) error {
 	w := &workspace{ctx: ctx, dir: dir, inPlace: true}
 	if _, err := os.Stat(w.path(storeDir)); err != nil {
 		return nil
 	}
-	if f, err := balsa.InspectDataDir(balsa.Config{Dir: dir}); err != nil || !f.StateElsewhere {
+	if f, err := balsa.InspectDataDir(balsa.Config{FS: fsys, Dir: dir}); err != nil || !f.StateElsewhere {
 		return nil // the start repairs or reports an error
 	}
-	filled, err := host.FillSnapshot(vfs.OS(), dir, func(to io.Writer) error {
+	filled, err := host.FillSnapshot(fsys, dir, func(to io.Writer) error {
 		store, err := w.open()
 		if err != nil {
 			return err

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Snapshot is a file in etcd's format, or the data directory of a stopped etcd or Balsa server.
@@ -89,7 +89,7 @@ func (w *workspace) copy(from *kv.Store, progress func(done, total int64)) (kv.D
 
 // OpenCopy is disk.OpenCopy for the store in a data directory. It fails if that is missing.
 func OpenCopy(o disk.Options, dataDir string) (kv.Disk, error) {
-	store := filepath.Join(dataDir, storeDir)
+	store := datadir.StorePath(vfs.OS(), dataDir)
 	if _, err := os.Stat(store); err != nil {
 		return nil, fmt.Errorf("the only copy of the keys is in %s, which cannot be read: %w: put that directory "+
 			"back, or use a backup or another member's data directory", store, err)

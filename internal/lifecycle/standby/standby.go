@@ -12,7 +12,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/server"
@@ -49,13 +51,6 @@ func New(ctx context.Context, config server.Config) *Standby {
 	return &Standby{ctx: ctx, config: config, callers: map[wire.Hello]time.Time{}}
 }
 
-type observerKey struct{}
-
-// WithObserver returns a context in which each Standby reports what it waits for, such as to a service manager.
-func WithObserver(ctx context.Context, observe func(reason error)) context.Context {
-	return context.WithValue(ctx, observerKey{}, observe)
-}
-
 // Wait publishes why the member is not running, and opens the probes. It reports whether that is worth logging.
 func (s *Standby) Wait(kind condition.Kind, text string) (shouldLog bool) {
 	s.mu.Lock()
@@ -67,7 +62,7 @@ func (s *Standby) Wait(kind condition.Kind, text string) (shouldLog bool) {
 		return false
 	}
 	s.reason, s.loggedAt = condition.Sentinel(kind, text), time.Now()
-	if observe, ok := s.ctx.Value(observerKey{}).(func(error)); ok {
+	if observe := private.OptionOf[startup.Options](&s.config).Waiting; observe != nil {
 		observe(s.reason)
 	}
 	return true

@@ -12,7 +12,10 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
@@ -26,11 +29,11 @@ import (
 // forceNewCluster turns the data directory into a new one-member cluster if --force-new-cluster is set, and otherwise
 // records that it was not. It must run before anything reads the cluster ID from the directory or compares it with
 // other servers'.
-func forceNewCluster(ctx context.Context, c *settings.Server) error {
-	if err := dryRun(ctx, c); err != nil {
+func forceNewCluster(ctx context.Context, c *settings.Server, dir *datadir.Locked) error {
+	if err := dryRun(ctx, c, dir); err != nil {
 		return err
 	}
-	dataDir := balsa.Config{Dir: c.Config.Dir, TLS: c.Config.PeerTLS, Logger: c.Config.Logger}
+	dataDir := balsa.Config{FS: dir, Dir: c.Config.Dir, TLS: c.Config.PeerTLS, Logger: c.Config.Logger}
 	_, err := balsa.ForceNewCluster(ctx, dataDir, c.ForceNew)
 	if errors.Is(err, fs.ErrNotExist) {
 		return settings.Invalid("--force-new-cluster needs the data of a surviving member, and there is none in %s: "+
@@ -44,8 +47,8 @@ func forceNewCluster(ctx context.Context, c *settings.Server) error {
 
 // dryRun returns the error that startup would hit after forceNewCluster has changed the data directory. That change is
 // irreversible, so a survivor with a corrupt store must be rejected first.
-func dryRun(ctx context.Context, c *settings.Server) (err error) {
-	stage := stagefs.New(cancelfs.New(ctx, vfs.OS()))
+func dryRun(ctx context.Context, c *settings.Server, dir *datadir.Locked) (err error) {
+	stage := stagefs.New(cancelfs.New(ctx, dir))
 	defer stage.Discard()
 	if c.ForceNew {
 		_, err = host.ForceNewCluster(stage, c.Config.Dir, rand.Uint64()|1, func(host.Folder) error { return nil })
@@ -55,14 +58,14 @@ func dryRun(ctx context.Context, c *settings.Server) (err error) {
 	if err != nil || !stage.Changed() {
 		return nil // forceNewCluster has the same error, or changes nothing
 	}
-	if f, err := balsa.InspectDataDir(balsa.Config{Dir: c.Config.Dir}); err == nil && f.Groups != nil {
+	if f, err := balsa.InspectDataDir(balsa.Config{FS: dir, Dir: c.Config.Dir}); err == nil && f.Groups != nil {
 		return fmt.Errorf("%s is the data directory of a host with many groups, not of a server: choose another with "+
 			"--data-dir", c.Config.Dir)
 	}
 	if err := dryRunRecovery(c, stage); err != nil {
 		return err
 	}
-	return dryRunListeners(ctx, c)
+	return dryRunListeners(ctx, c, dir)
 }
 
 // dryRunRecovery recovers the log, the snapshot and the store.
@@ -100,9 +103,10 @@ func dryRunRecovery(c *settings.Server, stage vfs.FS) error {
 }
 
 // dryRunListeners starts the server up to where it would open the store.
-func dryRunListeners(ctx context.Context, c *settings.Server) error {
+func dryRunListeners(ctx context.Context, c *settings.Server, dir *datadir.Locked) error {
 	passed := errors.New("passed")
 	start := c.Config
+	private.OptionOf[startup.Options](&start).Locked = dir
 	start.Join, start.ID, start.PeerURLs, start.Logger = 1, 1, c.PeerURLs, slog.New(slog.DiscardHandler)
 	start.OpenStore = func() (kv.Disk, error) { return nil, passed }
 	if _, err := server.Open(ctx, start); !errors.Is(err, passed) && !server.IsDiskFull(err) {

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server"
 )
@@ -33,11 +35,7 @@ type Supervisor struct {
 
 // Run runs the member until ctx is done, or until it needs an operator.
 func (s *Supervisor) Run(ctx context.Context) error {
-	ctx = standby.WithObserver(ctx, func(reason error) {
-		if condition.Of(reason) != condition.Joining { // a join may still fail, and "systemctl start" should say so
-			s.Notifier.Waiting(reason)
-		}
-	})
+	private.OptionOf[startup.Options](&s.Config).Waiting = s.Notifier.Waiting
 	for {
 		restarts, err := s.runOnce(ctx)
 		if !restarts {

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
 	"github.com/spf13/cobra"
 )
 
@@ -97,7 +97,7 @@ func newDataDirJSON(f balsa.DataDirInfo) DataDirJSON {
 
 // storeNote says where the keys are if the newest snapshot does not contain them.
 func storeNote(dir string) string {
-	store := filepath.Join(dir, settings.StoreDir)
+	store := datadir.StorePath(vfs.OS(), dir)
 	if _, err := os.Stat(store); err != nil {
 		return fmt.Sprintf("The only copy of the keys was in %s, which cannot be read: %v. This directory is "+
 			"unusable without them: use another survivor, or a backup.", store, err)

@@ -11,6 +11,9 @@ import (
 // Waiting reports why the member is not running, and feeds the watchdog, until Follow or Stopping is called. A waiting
 // member reports READY=1, or a rolling restart would never reach the members that it waits for.
 func (s *Notifier) Waiting(reason error) {
+	if condition.Of(reason) == condition.Joining { // a join may still fail, and "systemctl start" should say so
+		return
+	}
 	s.mu.Lock()
 	known := s.waitsFor != nil
 	s.mu.Unlock()

@@ -1,12 +1,6 @@
-// Package startup decides what a server does when it starts. It does no I/O. The table in docs/operate/startup.md
-// specifies Decide, and is its test.
-//
-// A start inspects the data directory, decides, and carries out the action. After each action that does not end the
-// start, it does all that again. Package serve carries out Migrate, Force and Restore, and package bootstrap the rest.
 package startup
 
 import (
-	"context"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
@@ -19,20 +13,8 @@ type Settings struct {
 	Force, AutoRestore, AutoReplace bool
 	// WasMember means that this process has run the member, or has learned that its cluster exists.
 	WasMember bool
-}
-
-type supervisedKey struct{}
-
-// Supervised returns the context of a start whose caller carries out Migrate, Force and Restore. That start ends with
-// datadir.ErrChanged if the directory changes meanwhile.
-func Supervised(ctx context.Context, wasMember bool) context.Context {
-	return context.WithValue(ctx, supervisedKey{}, wasMember)
-}
-
-// IsSupervised returns what Supervised has stored.
-func IsSupervised(ctx context.Context) (wasMember, supervised bool) {
-	wasMember, supervised = ctx.Value(supervisedKey{}).(bool)
-	return wasMember, supervised
+	// ManyGroups is for balsa.OpenHost, where a lost write or a divergence stops only its own group.
+	ManyGroups bool
 }
 
 // Mode says how a server without data gets a cluster.
@@ -104,9 +86,10 @@ var stops = map[datadir.Kind]condition.Kind{
 	datadir.Reverted: condition.Reverted, datadir.Superseded: condition.Superseded,
 	datadir.Discarding: condition.HalfReplaced, datadir.Unidentified: condition.Unusable,
 	datadir.ForeignStore: condition.Unusable, datadir.Unusable: condition.Unusable,
+	datadir.ForeignFiles: condition.ForeignFiles,
 }
 
-// Decide returns the next step for a data directory.
+// Decide returns the next step for a data directory. It does no I/O.
 func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 	switch stop, stopped := stops[dir]; {
 	case dir == datadir.Etcd:
@@ -117,12 +100,15 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return exit("")
 	case dir == datadir.Recovering:
 		return exit(condition.Fenced)
-	case dir == datadir.Mixed, dir == datadir.RollingBack, dir == datadir.Restoring && !s.AutoRestore:
+	case dir == datadir.Mixed, dir == datadir.StrayEtcd, dir == datadir.RollingBack,
+		dir == datadir.Restoring && !s.AutoRestore:
 		return exit(condition.Invalid)
 	case s.Force:
 		return Decision{Action: Force}
 	case s.AutoRestore && (dir == datadir.Empty || dir == datadir.Restoring):
 		return Decision{Action: Restore}
+	case s.ManyGroups && (dir == datadir.Forked || dir == datadir.Diverged):
+		return Decision{Action: Run}
 	case stopped && !(stop.Replaceable() && s.AutoReplace):
 		return exit(stop)
 	case dir == datadir.Usable && s.Mode != ModeJoin:

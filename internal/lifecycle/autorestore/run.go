@@ -1,0 +1,36 @@
+package autorestore
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/server/bootstrap"
+)
+
+// Config configures Run.
+type Config struct {
+	// Start needs Server.Archive and Server.Logger. Its InitialCluster lists all members, even with Join or Existing.
+	Start bootstrap.Config
+	// History is the one to restore: see archive.Restorer.
+	History string
+	Dir     *datadir.Locked
+}
+
+// Run restores an empty data directory from the archive, if the cluster has lost all of its data directories. If it has
+// not, Run returns a member that has data.
+func Run(ctx context.Context, c Config) (*startup.Survivor, error) {
+	r, err := newRestorer(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	p, err := r.run(ctx)
+	if p == nil || err != nil {
+		return nil, err
+	}
+	return &startup.Survivor{
+		Address:         p.address,
+		AwaitsBootstrap: p.Cluster == r.self.Cluster() && p.Member == r.self.ID && p.Incarnation == 0,
+		IsRunning:       func(ctx context.Context) bool { return r.query(ctx, p.address).state == running },
+	}, nil
+}

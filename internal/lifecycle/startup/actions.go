@@ -1,0 +1,86 @@
+package startup
+
+import (
+	"context"
+	"errors"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+)
+
+// Actions carry out decisions. Only Open is required.
+type Actions struct {
+	// Inspect replaces datadir.InspectWithEtcd, for a caller that knows etcd's settings.
+	Inspect func() (datadir.State, error)
+	// Begin precedes each action, also an exit.
+	Begin func(Step)
+
+	// Ask, Add and Wait come together, and run without the lock. Without them the peers count as Expected: they check
+	// the member when it connects. Wait publishes the cause, and pauses.
+	Ask, Add func(context.Context, Step) (Response, error)
+	Wait     func(_ context.Context, _ Step, cause error) error
+
+	// Without Migrate, etcd's data directory is rejected. The others are needed only with their Settings.
+	Migrate, Force, Replace func(context.Context, Step) error
+	// Restore returns a Survivor if it has restored nothing because the cluster still has its data.
+	Restore func(context.Context, Step) (*Survivor, error)
+
+	// Prepare precedes Open for a directory that has a member.
+	Prepare func(context.Context, Step) error
+	// Open carries out Bootstrap, Join and Run.
+	Open func(context.Context, Step) error
+}
+
+// ErrRetry is returned by an action that has waited in vain. The start inspects and asks again.
+var ErrRetry = errors.New("balsa: the start has to be repeated")
+
+// Step is a decision, and what it was based on.
+type Step struct {
+	Decision
+	State    datadir.State
+	Settings Settings
+	Survivor *Survivor
+	// Locked is the file system for everything in the action that locks the data directory. It is nil for Ask, Add and
+	// Wait.
+	Locked *datadir.Locked
+}
+
+// Response is what the other members report.
+type Response struct {
+	Peers   Peers
+	Cluster uint64
+	Cause   error // the reason to wait or exit
+}
+
+// Survivor is a member that has data, and has so prevented an automatic restore.
+type Survivor struct {
+	Address string
+	// AwaitsBootstrap means that it knows this server as an initial member that has never run.
+	AwaitsBootstrap bool
+	IsRunning       func(context.Context) bool
+}
+
+// Options are what Balsa's own packages add to a balsa.Config or a server.Config: see private.Option.
+type Options struct {
+	// Locked is set if the call is an action of Execute. It then decides nothing.
+	Locked *datadir.Locked
+	// Others is for datadir.Replace.
+	Others datadir.Owner
+
+	// Settings and Actions are those that need a store on disk, which package bootstrap must not link. It adds its own.
+	Settings Settings
+	Actions  Actions
+	// Waiting is called with each new reason for which the member does not run yet, a *condition.Condition.
+	Waiting func(reason error)
+}
+
+// failedAs returns the state of a directory whose member has failed to open with err, or "" if the table has none.
+func failedAs(err error) datadir.Kind {
+	switch kind := condition.Of(err); {
+	case kind.Replaceable():
+		return datadir.Unusable
+	case kind == condition.ForeignFiles:
+		return datadir.ForeignFiles
+	}
+	return ""
+}

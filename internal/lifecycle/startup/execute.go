@@ -1,0 +1,296 @@
+package startup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// Execute starts the member in dir. It returns nil once Actions.Open has succeeded.
+//
+// Every action that changes the directory is decided and carried out under one hold of its lock. The lock is free while
+// the start waits for peers, so that an operator can examine, unmount or restore the directory.
+func Execute(ctx context.Context, fsys vfs.FS, dir string, settings Settings, actions Actions) error {
+	e := &executor{fs: fsys, dir: dir, settings: settings, actions: actions}
+	if actions.Inspect == nil {
+		e.actions.Inspect = func() (datadir.State, error) { return datadir.InspectWithEtcd(fsys, dir) }
+	}
+	if actions.Begin == nil {
+		e.actions.Begin = func(Step) {}
+	}
+	// Nobody uses a directory that has no lock file, and a start that is rejected there must not create one.
+	e.needsLock = datadir.HasLockFile(fsys, dir)
+	for !e.isOpen {
+		if err := e.step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+type executor struct {
+	fs       vfs.FS
+	dir      string
+	settings Settings
+	actions  Actions
+
+	known     findings
+	locked    *datadir.Locked // during a step
+	needsLock bool            // in the next step
+	hasWaited bool
+	isOpen    bool
+}
+
+// findings are what actions have found out about a directory. They are void once an inspection finds another state: a
+// volume may have been mounted.
+type findings struct {
+	state    datadir.State
+	since    time.Time // for Decision.Limit
+	response Response
+
+	failure        error // of Open
+	isFailureStale bool  // the start has waited since then
+	isReplacement  bool  // this start has created the directory in place of another
+	skipsRestore   bool
+	survivor       *Survivor
+}
+
+// step locks, inspects, decides and acts.
+func (e *executor) step(ctx context.Context) error {
+	if err := e.lock(); err != nil {
+		return e.awaitLock(ctx, err)
+	}
+	defer e.unlock()
+	if err := e.inspect(); err != nil {
+		return e.retryOrFail(ctx, err)
+	}
+	s := e.decide()
+	e.needsLock = s.Action.changesDirectory()
+	if !e.needsLock {
+		e.unlock()
+		e.actions.Begin(s)
+		return e.consult(ctx, s)
+	}
+	//mutant:false start-acts-without-the-lock
+	if e.locked == nil {
+		return nil // the next step decides again, under the lock
+	}
+	s.Locked = e.locked
+	e.actions.Begin(s)
+	return e.retryOrFail(ctx, e.change(ctx, s))
+}
+
+func (a Action) changesDirectory() bool { return a != Ask && a != Add && a != Wait && a != Exit }
+
+func (e *executor) lock() (err error) {
+	if e.needsLock {
+		e.locked, err = datadir.Acquire(e.fs, e.dir)
+	}
+	return err
+}
+
+func (e *executor) unlock() {
+	if e.locked != nil {
+		_ = e.locked.Release() // the lock file has no content to lose
+		e.locked = nil
+	}
+}
+
+// awaitLock keeps a waiting member from exiting because an operator's command is using its directory.
+func (e *executor) awaitLock(ctx context.Context, err error) error {
+	if !e.hasWaited || !errors.Is(err, vfs.ErrLocked) {
+		return err
+	}
+	return e.wait(ctx, Step{Decision: Decision{Action: Wait, Condition: condition.Restarting}}, err)
+}
+
+func (e *executor) inspect() error {
+	state, err := e.actions.Inspect()
+	if err != nil {
+		return err
+	}
+	//mutant:false findings-outlive-their-directory
+	if !e.known.state.Is(state) {
+		e.known = findings{since: time.Now()}
+	}
+	e.known.state = state
+	return nil
+}
+
+// decide applies the table to the inspection and the findings.
+func (e *executor) decide() Step {
+	k := e.known
+	s := Step{State: k.state, Settings: e.settings, Survivor: k.survivor}
+	if k.failure != nil {
+		s.State.Kind, s.State.Err = failedAs(k.failure), k.failure
+	}
+	//mutant:false replacement-replaced-again
+	if k.isReplacement { // a second one would delete the files that the first has kept
+		s.Settings.AutoReplace = false
+	}
+	if k.skipsRestore {
+		s.Settings.AutoRestore = false
+	}
+	joinsSurvivor := k.survivor != nil && !k.survivor.AwaitsBootstrap
+	//mutant:false bootstrap-beside-a-survivor
+	if joinsSurvivor && s.Settings.Mode == ModeNew { // or it would bootstrap an empty cluster if that stopped now
+		s.Settings.Mode = ModeExisting
+	}
+	peers := k.response.Peers
+	if e.actions.Ask == nil {
+		peers = Expected
+	}
+	s.Decision = Decide(s.State.Kind, s.Settings, peers)
+	if s.Action == Migrate && e.actions.Migrate == nil {
+		s.Decision = exit(condition.Invalid)
+	}
+	if s.Limit > 0 && time.Since(k.since) >= s.Limit {
+		s.Action = Exit
+	}
+	return s
+}
+
+// consult carries out the actions that leave the directory as it is.
+func (e *executor) consult(ctx context.Context, s Step) (err error) {
+	switch s.Action {
+	case Exit:
+		return e.exitError(s)
+	case Wait:
+		return e.wait(ctx, s, e.waitCause(s))
+	case Ask:
+		e.known.response, err = e.actions.Ask(ctx, s)
+	case Add:
+		e.known.response, err = e.actions.Add(ctx, s)
+	}
+	if e.known.response.Peers == Known {
+		e.settings.WasMember = true
+	}
+	return cmp.Or(ctx.Err(), err)
+}
+
+// change carries out the actions that need the lock.
+func (e *executor) change(ctx context.Context, s Step) (err error) {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	switch s.Action {
+	case Migrate:
+		return e.actions.Migrate(ctx, s)
+	case Install:
+		return datadir.Install{FS: e.fs, Dir: e.dir, Layout: datadir.Restore}.Finish()
+	case Force:
+		err = e.actions.Force(ctx, s)
+		e.settings.Force = err != nil
+		return err
+	case Restore:
+		return e.restore(ctx, s)
+	case Fence:
+		own, successor := s.State.ClusterID, e.known.response.Cluster
+		return cmp.Or(datadir.Fence(e.fs, e.dir, own, successor), datadir.FencedError(e.dir, own, successor))
+	case Replace:
+		return e.replace(ctx, s)
+	}
+	return e.open(ctx, s)
+}
+
+func (e *executor) restore(ctx context.Context, s Step) error {
+	survivor, err := e.actions.Restore(ctx, s)
+	if err != nil {
+		return err
+	}
+	err = e.inspect()
+	e.known = findings{state: e.known.state, since: time.Now(), skipsRestore: true, survivor: survivor}
+	return err
+}
+
+func (e *executor) replace(ctx context.Context, s Step) error {
+	//mutant:false replaced-for-an-old-failure
+	if e.known.isFailureStale { // an operator may have put the right files back
+		e.known.failure, e.known.isFailureStale, e.known.response = nil, false, Response{}
+		return nil
+	}
+	if err := e.actions.Replace(ctx, s); err != nil {
+		return err
+	}
+	err := e.inspect()
+	e.known = findings{state: e.known.state, since: time.Now(), response: Response{Peers: Known}, isReplacement: true}
+	return err
+}
+
+// open starts the member. A failure that the table has a row for is an input of the next step.
+func (e *executor) open(ctx context.Context, s Step) (err error) {
+	if s.Action == Run && e.actions.Prepare != nil {
+		err = e.actions.Prepare(ctx, s)
+	}
+	if err == nil {
+		err = e.actions.Open(ctx, s)
+	}
+	e.isOpen = err == nil
+	if failedAs(err) == "" || e.locked.IsExchanged() {
+		return err
+	}
+	e.known.failure, e.known.response, e.known.since = err, Response{}, time.Now()
+	return nil
+}
+
+// retryOrFail returns nil if the start continues after an action has returned err.
+func (e *executor) retryOrFail(ctx context.Context, err error) error {
+	// An application's state machine may have restored the previous directory's state, so only servers start over.
+	isExchanged := e.actions.Wait != nil && e.locked != nil && e.locked.IsExchanged()
+	switch {
+	case isExchanged && !e.isOpen:
+		//mutant:false unmount-during-a-start-bootstraps
+		if kind := e.known.state.Kind; kind != datadir.Empty && kind != datadir.Restoring {
+			e.settings.WasMember = true
+		}
+		e.known = findings{}
+	case !errors.Is(err, ErrRetry):
+		return err
+	}
+	e.expireFindings(ctx)
+	return ctx.Err()
+}
+
+func (e *executor) wait(ctx context.Context, s Step, cause error) error {
+	err := e.actions.Wait(ctx, s, cause)
+	e.expireFindings(ctx)
+	return cmp.Or(err, ctx.Err())
+}
+
+// expireFindings is called after time has passed, in which operators and peers may have acted.
+func (e *executor) expireFindings(ctx context.Context) {
+	k := &e.known
+	e.hasWaited, e.needsLock = true, false
+	k.response, k.isFailureStale = Response{}, k.failure != nil
+	// It may have lost its data too, as when all pods and volumes are deleted within seconds.
+	if k.survivor != nil && !k.survivor.IsRunning(ctx) {
+		k.survivor, k.skipsRestore = nil, false
+	}
+}
+
+func (e *executor) cause(s Step) error {
+	return cmp.Or(e.known.response.Cause, s.State.StartError(),
+		errors.New("the data directory is empty, but its cluster exists"))
+}
+
+func (e *executor) waitCause(s Step) error {
+	own, ok := errors.AsType[*condition.Condition](s.State.Condition())
+	if ok && e.known.response.Cause != nil {
+		return fmt.Errorf("%w; %w", own.Cause, e.known.response.Cause)
+	}
+	return e.cause(s)
+}
+
+func (e *executor) exitError(s Step) error {
+	cause := e.cause(s)
+	if condition.Of(cause) != s.Condition {
+		return condition.New(s.Condition, cause, "")
+	}
+	return cause
+}

@@ -1,0 +1,97 @@
+package balsa
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/balsa-raft/balsa/internal/asynclog"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// startOptions is the part of a Config that only package server sets.
+type startOptions = private.Option[startup.Options]
+
+func (c *Config) start() *startup.Options { return private.OptionOf[startup.Options](c) }
+
+// lockingFS returns the file system through which to lock the data directory.
+func (c *Config) lockingFS() vfs.FS {
+	if locked := c.start().Locked; locked != nil {
+		return locked
+	}
+	return c.FS
+}
+
+// starter has the actions with which package startup starts a process and its first group.
+type starter[C, R any] struct {
+	config Config
+	id     raft.GroupID
+	user   StateMachine[C, R]
+	node   *Node[C, R]
+}
+
+// startProcess puts a queue in front of config.Logger, which could otherwise block Raft, and starts the member.
+func startProcess[C, R any](
+	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
+) (*Node[C, R], error) {
+	config.Logger, config.flushLog = asynclog.Wrap(config.Logger)
+	s := &starter[C, R]{config: config.withDefaults(), id: id, user: user}
+	if err := s.execute(ctx); err != nil {
+		config.flushLog()
+		return nil, err
+	}
+	return s.node, nil
+}
+
+func (s *starter[C, R]) execute(ctx context.Context) error {
+	c := s.config
+	if err := s.validate(ctx); err != nil {
+		return err
+	}
+	if locked := c.start().Locked; locked != nil {
+		return s.open(ctx, startup.Step{Locked: locked})
+	}
+	settings := startup.Settings{Mode: startup.ModeNew, AutoReplace: c.AutoReplace, ManyGroups: c.manyGroups}
+	if len(c.Members) == 0 {
+		settings.Mode = startup.ModeExisting
+	}
+	return startup.Execute(ctx, c.FS, c.Dir, settings, startup.Actions{Replace: s.replace, Open: s.open})
+}
+
+// validate precedes all actions, or a call that is going to be rejected could replace the data directory.
+func (s *starter[C, R]) validate(ctx context.Context) error {
+	if err := errors.Join(ctx.Err(), s.config.validate()); err != nil {
+		return err
+	}
+	m, err := newMachine(s.user)
+	if err != nil {
+		return err
+	}
+	quiet := s.config
+	quiet.Logger = slog.New(slog.DiscardHandler) // open logs the warnings
+	return m.checkTypes(quiet)
+}
+
+func (s *starter[C, R]) open(ctx context.Context, step startup.Step) (err error) {
+	s.config.start().Locked = step.Locked
+	s.node, err = open(ctx, s.config, s.id, s.user)
+	return err
+}
+
+func (s *starter[C, R]) replace(ctx context.Context, step startup.Step) error {
+	cause := step.State.StartError()
+	if _, onDisk := s.user.(OnDiskStateMachine); onDisk { // its files are open, and would be ahead of the empty log
+		return condition.New(condition.Of(cause), cause,
+			"Close the state machine, call balsa.Replace, and open the member with an empty state machine")
+	}
+	s.config.Logger.Error("the data directory is unusable; replacing it", "error", cause)
+	s.config.start().Locked = step.Locked
+	if err := Replace(ctx, s.config); err != nil {
+		return errors.Join(cause, err)
+	}
+	return nil
+}

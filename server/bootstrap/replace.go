@@ -1,0 +1,76 @@
+package bootstrap
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/wakeup"
+)
+
+const (
+	// replaceTimeout is how long one attempt to replace the data directory lasts. The next one asks the peers again,
+	// because an operator may have changed the members or recovered the cluster meanwhile.
+	replaceTimeout = 30 * time.Second
+	// obsoleteInterval is how often an attempt checks that its reasons still hold.
+	obsoleteInterval = time.Second
+)
+
+// replace makes one attempt to have the cluster replace the data directory.
+func (s *starter) replace(ctx context.Context, step startup.Step) error {
+	cause := step.State.Condition()
+	if cause != nil {
+		s.log.Error("the data directory is unusable; replacing it", "error", s.explain(cause, nil))
+	}
+	s.standby.ClosePeers() // balsa.Replace serves that port
+	s.standby.Wait(condition.Replacing, "waiting for a quorum to replace this member's data directory")
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	attempt, cancel := context.WithTimeout(ctx, replaceTimeout)
+	defer cancel()
+	watching.Go(func() {
+		defer cancel()
+		awaitObsolete(attempt, step)
+	})
+	switch err := balsa.Replace(attempt, s.replaceConfig(ctx, step.Locked)); {
+	case errors.Is(err, balsa.ErrNoLeader): // it has no peers
+		return cmp.Or(cause, s.last.cause, err)
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return startup.ErrRetry
+	default:
+		return err
+	}
+}
+
+// awaitObsolete returns when ctx ends, the member's volume is back, or the last member with data is gone.
+func awaitObsolete(ctx context.Context, step startup.Step) {
+	for wakeup.Sleep(ctx, obsoleteInterval) {
+		isSurvivorGone := step.Survivor != nil && !step.Survivor.IsRunning(ctx)
+		if isSurvivorGone || step.Locked.IsExchanged() {
+			return
+		}
+	}
+}
+
+func (s *starter) replaceConfig(ctx context.Context, dir *datadir.Locked) balsa.Config {
+	c := s.Server
+	config := balsa.Config{
+		Dir: c.Dir, ID: balsa.NodeID(c.ID), Join: c.Join, TLS: c.PeerTLS, Logger: s.log,
+		Listen: c.ListenPeer, ListenAlso: c.ListenPeerAlso, Network: serverenv.From(ctx).Network,
+		HeartbeatInterval: c.HeartbeatInterval, ElectionTimeout: c.ElectionTimeout,
+		Seek: func(ctx context.Context) []string { return append(s.seek(ctx), s.last.responded...) },
+	}
+	if len(s.PeerURLs) > 0 && s.undialable() == "" {
+		config.Advertise = addressOf(s.PeerURLs[0])
+	}
+	*private.OptionOf[startup.Options](&config) = startup.Options{Locked: dir, Others: datadir.OfOperator}
+	return config
+}

@@ -1,0 +1,95 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/kv"
+)
+
+// startOptions is the part of a Config that only Balsa's own packages set.
+type startOptions = private.Option[startup.Options]
+
+func (c *Config) start() *startup.Options { return private.OptionOf[startup.Options](c) }
+
+// startServer has package startup open the server, unless this call is one of its actions already.
+func startServer(ctx context.Context, config Config) (s *Server, err error) {
+	if config.start().Locked != nil || config.InMemory { // the node creates a directory in memory
+		return openServer(ctx, config)
+	}
+	checked, err := config.withDefaults()
+	if err != nil {
+		return nil, err
+	}
+	// The store may be anywhere, and would be ahead of an empty log.
+	settings := startup.Settings{Mode: startup.ModeNew, AutoReplace: config.AutoReplace && config.OpenStore == nil}
+	if config.Join != 0 {
+		settings.Mode = startup.ModeExisting
+	}
+	open := func(ctx context.Context, step startup.Step) (err error) {
+		config.start().Locked = step.Locked
+		s, err = openServer(ctx, config)
+		return err
+	}
+	files, dir := config.files()
+	err = startup.Execute(ctx, files, dir, settings, startup.Actions{Replace: checked.replace, Open: open})
+	return s, err
+}
+
+func (c Config) replace(ctx context.Context, step startup.Step) error {
+	cause := step.State.StartError()
+	c.Logger.Error("the data directory is unusable; replacing it", "error", cause)
+	c.start().Locked = step.Locked
+	if err := balsa.Replace(ctx, c.nodeConfig(kv.New())); err != nil {
+		return errors.Join(cause, err)
+	}
+	return nil
+}
+
+// explainLostState points to a disk store that the server has not opened, if the node lacks its state. The usual
+// advice, to replace the member, would discard the keys. A node that has peers runs anyway, and fetches their state.
+func (c Config) explainLostState(n *balsa.Node[kv.Command, kv.Response], err error) error {
+	lost := err
+	if err == nil {
+		lost = n.CheckCaughtUp()
+	}
+	if !errors.Is(lost, balsa.ErrStateLost) {
+		return err
+	}
+	unused := c.unusedStore()
+	if unused == "" {
+		return err
+	}
+	cause := fmt.Errorf("server: this member has no keys, and has not opened the disk store in %s", unused)
+	remedy := "Start it with package embed, or let Config.OpenStore open that directory"
+	if standard := path.Join(c.Dir, datadir.StoreDir); unused != standard {
+		remedy = "If that is its store, rename it to " + standard + ", or let Config.OpenStore open it"
+	}
+	if err == nil {
+		c.Logger.Warn("fetching the keys from another member", "cause", cause.Error(), "advice", remedy)
+		return nil
+	}
+	return condition.New(condition.Invalid, cause, remedy, err)
+}
+
+// unusedStore returns a disk store in the data directory that is not open, or "".
+func (c Config) unusedStore() string {
+	files, dir := c.files()
+	for _, store := range datadir.FindStores(files, dir) {
+		if !datadir.HasLockFile(files, store) {
+			return store
+		}
+		if lock, err := datadir.Lock(files, store); err == nil {
+			lock.Close()
+			return store
+		}
+	}
+	return ""
+}
