@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,10 @@ func startServer(ctx context.Context, config Config) (s *Server, err error) {
 }
 
 func (c Config) replace(ctx context.Context, step startup.Step) error {
+	// A start that is going to be rejected must change nothing.
+	if err := cmp.Or(c.checkDisk(), c.CanListen(), c.checkAuditLog()); err != nil {
+		return err
+	}
 	cause := step.State.StartError()
 	c.Logger.Error("the data directory is unusable; replacing it", "error", cause)
 	c.start().Locked = step.Locked

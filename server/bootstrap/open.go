@@ -65,7 +65,7 @@ func (s *starter) execute(ctx context.Context) error {
 	settings.Mode, settings.AutoReplace = s.mode(), s.Server.AutoReplace
 	actions.Begin = s.begin
 	actions.Ask, actions.Add, actions.Wait = s.query(s.ask), s.query(s.add), s.wait
-	actions.Replace, actions.Open = s.replace, s.open
+	actions.Install, actions.Replace, actions.Open = install, s.replace, s.open
 	err := startup.Execute(ctx, files, s.Server.Dir, settings, actions)
 	return s.explain(err, s.last.endpoints)
 }
@@ -99,9 +99,15 @@ func (s *starter) begin(step startup.Step) {
 	if step.State.Member != 0 {
 		s.configureExisting(step.State.ClusterID, uint64(step.State.Member))
 	}
-	if step.Locked != nil && step.Action != startup.Replace { // these actions open the ports themselves
+	switch step.Action {
+	case startup.Ask, startup.Add, startup.Wait, startup.Replace:
+	default: // these open the ports themselves
 		s.standby.Close()
 	}
+}
+
+func install(_ context.Context, step startup.Step) error {
+	return datadir.Install{FS: step.Locked, Dir: step.Locked.Dir, Layout: datadir.Restore}.Finish()
 }
 
 func (s *starter) wait(ctx context.Context, step startup.Step, cause error) error {

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -432,12 +431,12 @@ func stopProcess(t *testing.T, limit time.Duration) {
 		p := &process{name: "default", binary: binary, args: args}
 		p.start(t)
 		p.awaitReady(t)
-		second := exec.Command(binary, args...)
-		var said bytes.Buffer
-		second.Stderr = &said
-		if err := second.Run(); second.ProcessState.ExitCode() != cli.ExitFailure ||
-			!strings.Contains(said.String(), "is in use by another process") {
-			t.Errorf("a second server: %v %s", err, &said)
+		for dir, want := range map[string]string{dir: dir + " is in use", dir + "2": "is in use by another process"} {
+			second := exec.Command(binary, append(args, "--data-dir", dir)...)
+			said, err := second.CombinedOutput()
+			if second.ProcessState.ExitCode() != cli.ExitFailure || !strings.Contains(string(said), want) {
+				t.Errorf("a second server: %v %s", err, said)
+			}
 		}
 		start := time.Now()
 		p.Signal(signal)

@@ -1,7 +1,9 @@
 package autorestore
 
 import (
+	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -92,4 +94,9 @@ func TestDirectoryWithoutIdentity(t *testing.T) {
 	if staging(dir).prepare("plan", restoreEmpty) == nil {
 		t.Error("restored beside a WAL")
 	}
+}
+
+func hasNoIdentity(dir string) bool {
+	_, _, err := balsa.DataDirOwner(dir)
+	return errors.Is(err, fs.ErrNotExist)
 }

@@ -100,13 +100,27 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 }
 
 func (r *restorer) checkEmpty() error {
-	if r.Dir.IsExchanged() {
-		return startup.ErrRetry
-	}
 	if s, err := datadir.Inspect(vfs.OS(), r.self.Dir); s.Kind != datadir.Empty && s.Kind != datadir.Restoring {
 		return cmp.Or(err, startup.ErrRetry)
 	}
 	return nil
+}
+
+// whileLocked changes the data directory, unless another process uses it or has filled it.
+func (r *restorer) whileLocked(change func() error) error {
+	dir, err := datadir.Acquire(vfs.OS(), r.self.Dir)
+	if err != nil {
+		return err
+	}
+	defer dir.Release()
+	if err := r.checkEmpty(); err != nil {
+		return err
+	}
+	err = change()
+	if dir.IsExchanged() {
+		return startup.ErrRetry
+	}
+	return err
 }
 
 // isEmptyForAll reports whether every member sees an empty archive, and otherwise publishes what it waits for. Members
@@ -135,7 +149,7 @@ func (r *restorer) mayCommit(peers []peer, staged uint64) bool {
 }
 
 func (r *restorer) commit(cluster uint64) error {
-	if err := r.staging.commit(); err != nil {
+	if err := r.whileLocked(r.staging.commit); err != nil {
 		return err
 	}
 	r.log.Warn("restored the data directory from the backup archive; writes that were not archived are lost",
@@ -163,7 +177,7 @@ func (r *restorer) step(ctx context.Context, peers []peer) error {
 		return nil
 	}
 	if prepared == 0 {
-		return r.prepare(ctx)
+		return r.whileLocked(func() error { return r.prepare(ctx) })
 	}
 	i := slices.IndexFunc(peers, func(p peer) bool { return p.Cluster != 0 && p.Cluster != prepared })
 	if i < 0 {
@@ -175,7 +189,7 @@ func (r *restorer) step(ctx context.Context, peers []peer) error {
 	if time.Since(r.archiveReadAt) < recheckInterval {
 		return nil
 	}
-	return r.prepare(ctx)
+	return r.whileLocked(func() error { return r.prepare(ctx) })
 }
 
 func (r *restorer) wait(cause string, err error) {

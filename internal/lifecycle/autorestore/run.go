@@ -3,7 +3,6 @@ package autorestore
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/server/bootstrap"
 )
@@ -14,7 +13,6 @@ type Config struct {
 	Start bootstrap.Config
 	// History is the one to restore: see archive.Restorer.
 	History string
-	Dir     *datadir.Locked
 }
 
 // Run restores an empty data directory from the archive, if the cluster has lost all of its data directories. If it has

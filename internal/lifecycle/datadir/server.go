@@ -2,8 +2,10 @@ package datadir
 
 import (
 	"errors"
+	"io/fs"
 	"path"
 	"strings"
+	"syscall"
 
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -75,7 +77,9 @@ func InspectWithEtcd(fsys vfs.FS, dir string) (State, error) {
 	if err != nil || s.Kind == RollingBack {
 		return s, err
 	}
-	// An application may have files of its own with the names of these directories, so errors do not count.
+	// An application may have files of its own with the names of these directories, so not every error counts.
+	_, errSnap := fsys.List(path.Join(dir, placeholderName))
+	isHidden := errors.Is(errSnap, fs.ErrPermission) || errors.Is(errSnap, syscall.EIO)
 	isMigrating, _ := exists(fsys, path.Join(dir, Migration.Filling))
 	hasEtcdWAL, _ := hasFile(fsys, dir, etcdSegments)
 	switch {
@@ -84,6 +88,11 @@ func InspectWithEtcd(fsys vfs.FS, dir string) (State, error) {
 		s.Kind = Etcd
 	case s.HasEtcdDir:
 		s.Kind = Mixed
+	//mutant:false unreadable-etcd-directory-taken-for-empty
+	case s.Kind == Empty && isHidden:
+		s.Kind = StrayEtcd
+		s.Err = invalid("%s is etcd's data directory, but its db cannot be read: %v; give this user access to all "+
+			"of its files", dir, errSnap)
 	case s.Kind == Empty && hasEtcdWAL:
 		s.Kind = StrayEtcd
 		s.Err = invalid("%s is etcd's data directory, but its db cannot be read: put %s back, or empty the directory",

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/server"
@@ -20,7 +21,7 @@ func TestStoreWithAnotherName(t *testing.T) {
 	check(t, err)
 	c := server.Config{
 		Name: "a", ID: 1, Dir: filepath.Join(t.TempDir(), "data"), ListenClients: []string{"127.0.0.1:0"},
-		Members: []server.Member{{ID: 1, PeerURLs: []string{"http://127.0.0.1:0"}}},
+		Members: []server.Member{{ID: 1, PeerURLs: []string{"http://" + loopback.Address(t)}}},
 		Logger:  slog.New(slog.DiscardHandler),
 	}
 	first, err := FromSnapshot(t.Context(), c.Founder(), Snapshot{Path: released.Unpack(t, packed)},

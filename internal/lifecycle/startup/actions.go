@@ -20,15 +20,29 @@ type Actions struct {
 	Ask, Add func(context.Context, Step) (Response, error)
 	Wait     func(_ context.Context, _ Step, cause error) error
 
-	// Without Migrate, etcd's data directory is rejected. The others are needed only with their Settings.
-	Migrate, Force, Replace func(context.Context, Step) error
-	// Restore returns a Survivor if it has restored nothing because the cluster still has its data.
+	// Without Migrate or Install, a directory that needs them is rejected. The others go with their Settings.
+	Migrate, Install, Force, Replace func(context.Context, Step) error
+	// Restore returns a Survivor if it has restored nothing because the cluster still has its data. It locks the
+	// directory only while it writes there: if a peer is gone for good, an operator has to restore it meanwhile.
 	Restore func(context.Context, Step) (*Survivor, error)
 
 	// Prepare precedes Open for a directory that has a member.
 	Prepare func(context.Context, Step) error
 	// Open carries out Bootstrap, Join and Run.
 	Open func(context.Context, Step) error
+}
+
+// has reports whether the caller can carry out an action that any directory may need.
+func (a Actions) has(action Action) bool {
+	switch action {
+	case Migrate:
+		return a.Migrate != nil
+	case Install:
+		return a.Install != nil
+	case Wait:
+		return a.Wait != nil
+	}
+	return true
 }
 
 // ErrRetry is returned by an action that has waited in vain. The start inspects and asks again.
@@ -40,8 +54,8 @@ type Step struct {
 	State    datadir.State
 	Settings Settings
 	Survivor *Survivor
-	// Locked is the file system for everything in the action that locks the data directory. It is nil for Ask, Add and
-	// Wait.
+	// Locked is the file system for everything in the action that locks the data directory. It is nil for Ask, Add,
+	// Wait and Restore.
 	Locked *datadir.Locked
 }
 

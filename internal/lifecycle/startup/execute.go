@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
@@ -14,8 +15,8 @@ import (
 
 // Execute starts the member in dir. It returns nil once Actions.Open has succeeded.
 //
-// Every action that changes the directory is decided and carried out under one hold of its lock. The lock is free while
-// the start waits for peers, so that an operator can examine, unmount or restore the directory.
+// Every action that changes a member's files is decided and carried out under one hold of its lock. The lock is free
+// while the start waits for peers, so that an operator can examine, unmount or restore the directory.
 func Execute(ctx context.Context, fsys vfs.FS, dir string, settings Settings, actions Actions) error {
 	e := &executor{fs: fsys, dir: dir, settings: settings, actions: actions}
 	if actions.Inspect == nil {
@@ -45,6 +46,8 @@ type executor struct {
 	needsLock bool            // in the next step
 	hasWaited bool
 	isOpen    bool
+	// replacement is the incarnation of the directory that this start has created in place of another.
+	replacement uint64
 }
 
 // findings are what actions have found out about a directory. They are void once an inspection finds another state: a
@@ -56,7 +59,6 @@ type findings struct {
 
 	failure        error // of Open
 	isFailureStale bool  // the start has waited since then
-	isReplacement  bool  // this start has created the directory in place of another
 	skipsRestore   bool
 	survivor       *Survivor
 }
@@ -71,7 +73,7 @@ func (e *executor) step(ctx context.Context) error {
 		return e.retryOrFail(ctx, err)
 	}
 	s := e.decide()
-	e.needsLock = s.Action.changesDirectory()
+	e.needsLock = s.Action.needsLock()
 	if !e.needsLock {
 		e.unlock()
 		e.actions.Begin(s)
@@ -86,7 +88,7 @@ func (e *executor) step(ctx context.Context) error {
 	return e.retryOrFail(ctx, e.change(ctx, s))
 }
 
-func (a Action) changesDirectory() bool { return a != Ask && a != Add && a != Wait && a != Exit }
+func (a Action) needsLock() bool { return !slices.Contains([]Action{Ask, Add, Wait, Restore, Exit}, a) }
 
 func (e *executor) lock() (err error) {
 	if e.needsLock {
@@ -120,6 +122,10 @@ func (e *executor) inspect() error {
 		e.known = findings{since: time.Now()}
 	}
 	e.known.state = state
+	//mutant:false unmount-during-a-start-bootstraps
+	if state.Kind != datadir.Empty && state.Kind != datadir.Restoring { // if it is empty later, it was unmounted
+		e.settings.WasMember = true
+	}
 	return nil
 }
 
@@ -131,7 +137,7 @@ func (e *executor) decide() Step {
 		s.State.Kind, s.State.Err = failedAs(k.failure), k.failure
 	}
 	//mutant:false replacement-replaced-again
-	if k.isReplacement { // a second one would delete the files that the first has kept
+	if e.replacement != 0 && k.state.Incarnation == e.replacement { // that would delete the files of the first
 		s.Settings.AutoReplace = false
 	}
 	if k.skipsRestore {
@@ -147,8 +153,8 @@ func (e *executor) decide() Step {
 		peers = Expected
 	}
 	s.Decision = Decide(s.State.Kind, s.Settings, peers)
-	if s.Action == Migrate && e.actions.Migrate == nil {
-		s.Decision = exit(condition.Invalid)
+	if !e.actions.has(s.Action) {
+		s.Decision = exit(cmp.Or(s.Condition, condition.Invalid))
 	}
 	if s.Limit > 0 && time.Since(k.since) >= s.Limit {
 		s.Action = Exit
@@ -156,13 +162,15 @@ func (e *executor) decide() Step {
 	return s
 }
 
-// consult carries out the actions that leave the directory as it is.
+// consult carries out the actions that need no lock.
 func (e *executor) consult(ctx context.Context, s Step) (err error) {
 	switch s.Action {
 	case Exit:
 		return e.exitError(s)
 	case Wait:
 		return e.wait(ctx, s, e.waitCause(s))
+	case Restore:
+		return e.retryOrFail(ctx, e.restore(ctx, s))
 	case Ask:
 		e.known.response, err = e.actions.Ask(ctx, s)
 	case Add:
@@ -183,13 +191,11 @@ func (e *executor) change(ctx context.Context, s Step) (err error) {
 	case Migrate:
 		return e.actions.Migrate(ctx, s)
 	case Install:
-		return datadir.Install{FS: e.fs, Dir: e.dir, Layout: datadir.Restore}.Finish()
+		return e.actions.Install(ctx, s)
 	case Force:
 		err = e.actions.Force(ctx, s)
 		e.settings.Force = err != nil
 		return err
-	case Restore:
-		return e.restore(ctx, s)
 	case Fence:
 		own, successor := s.State.ClusterID, e.known.response.Cluster
 		return cmp.Or(datadir.Fence(e.fs, e.dir, own, successor), datadir.FencedError(e.dir, own, successor))
@@ -219,7 +225,8 @@ func (e *executor) replace(ctx context.Context, s Step) error {
 		return err
 	}
 	err := e.inspect()
-	e.known = findings{state: e.known.state, since: time.Now(), response: Response{Peers: Known}, isReplacement: true}
+	e.known = findings{state: e.known.state, since: time.Now(), response: Response{Peers: Known}}
+	e.replacement = e.known.state.Incarnation
 	return err
 }
 
@@ -232,7 +239,8 @@ func (e *executor) open(ctx context.Context, s Step) (err error) {
 		err = e.actions.Open(ctx, s)
 	}
 	e.isOpen = err == nil
-	if failedAs(err) == "" || e.locked.IsExchanged() {
+	isEvidence := s.State.Condition() != nil // a host with a lost write or a divergence runs, but is never replaced
+	if failedAs(err) == "" || isEvidence || e.locked.IsExchanged() {
 		return err
 	}
 	e.known.failure, e.known.response, e.known.since = err, Response{}, time.Now()
@@ -245,10 +253,6 @@ func (e *executor) retryOrFail(ctx context.Context, err error) error {
 	isExchanged := e.actions.Wait != nil && e.locked != nil && e.locked.IsExchanged()
 	switch {
 	case isExchanged && !e.isOpen:
-		//mutant:false unmount-during-a-start-bootstraps
-		if kind := e.known.state.Kind; kind != datadir.Empty && kind != datadir.Restoring {
-			e.settings.WasMember = true
-		}
 		e.known = findings{}
 	case !errors.Is(err, ErrRetry):
 		return err

@@ -68,7 +68,7 @@ func (s *script) next(step Step) expected {
 	}
 	e := s.steps[0]
 	s.steps = s.steps[1:]
-	changes := step.Action != Ask && step.Action != Wait
+	changes := step.Action != Ask && step.Action != Wait && step.Action != Restore
 	if step.Condition != condition.Restarting && s.isLocked() != changes {
 		s.Fatalf("%s: the directory is locked: %v", step.Action, !changes)
 	}
@@ -113,6 +113,14 @@ func TestUnmountDuringAnOpenDoesNotBootstrap(t *testing.T) {
 	s := newScript(t)
 	s.create(1)()
 	s.run(Settings{Mode: ModeNew}, nil, expected{action: Run, do: s.unmount, err: errUnusable},
+		expected{action: Ask, peers: Silent}, expected{action: Wait, do: s.create(1)}, expected{action: Run})
+}
+
+func TestUnmountDuringAWaitDoesNotBootstrap(t *testing.T) {
+	s := newScript(t)
+	s.create(1)()
+	s.run(replacing, nil, expected{action: Run, err: errUnusable},
+		expected{action: Ask, peers: Silent}, expected{action: Wait, do: s.unmount},
 		expected{action: Ask, peers: Silent}, expected{action: Wait, do: s.create(1)}, expected{action: Run})
 }
 
@@ -198,5 +206,25 @@ func TestEtcdFilesAreRejectedWithoutMigrate(t *testing.T) {
 		if condition.Of(err) != condition.Invalid || datadir.HasLockFile(vfs.OS(), s.dir) {
 			t.Errorf("%s: %v; lock file: %v", paths, err, datadir.HasLockFile(vfs.OS(), s.dir))
 		}
+	}
+}
+
+// etcdOwns is a file system on which etcd's directories are another user's.
+type etcdOwns struct{ vfs.FS }
+
+func (f etcdOwns) List(dir string) ([]string, error) {
+	if strings.Contains(dir, "/member") {
+		return nil, os.ErrPermission
+	}
+	return f.FS.List(dir)
+}
+
+func TestUnreadableEtcdFilesAreRejected(t *testing.T) {
+	s := newScript(t)
+	s.must(os.MkdirAll(filepath.Join(s.dir, "member"), 0o700))
+	open := func(context.Context, Step) error { return nil }
+	err := Execute(t.Context(), etcdOwns{vfs.OS()}, s.dir, replacing, Actions{Open: open})
+	if condition.Of(err) != condition.Invalid {
+		t.Error(err)
 	}
 }

@@ -55,8 +55,8 @@ func (s *starter) forceOnce(ctx context.Context, step startup.Step) error {
 	return err
 }
 
-func (s *starter) restore(ctx context.Context, step startup.Step) (*startup.Survivor, error) {
-	return autorestore.Run(ctx, autorestore.Config{Start: s.Bootstrap(), History: s.Backup.History, Dir: step.Locked})
+func (s *starter) restore(ctx context.Context, _ startup.Step) (*startup.Survivor, error) {
+	return autorestore.Run(ctx, autorestore.Config{Start: s.Bootstrap(), History: s.Backup.History})
 }
 
 // prepare brings a member's directory in line with the flags.
