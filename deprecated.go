@@ -6,6 +6,9 @@ import (
 )
 
 // This file has every deprecated name. Each keeps working, and "go fix" replaces those with a go:fix directive.
+//
+// Some functions must not have one. A State literal in a call of RestoreFolder makes two fixes conflict, and Go 1.26
+// then applies none to the package. The lookups would put a Config literal into if headers, where it does not parse.
 
 // Deprecated: Use [CodecProvider].
 //
@@ -117,8 +120,6 @@ func LoadFolder[C, R any](config Config, user StateMachine[C, R]) (DataDirInfo, 
 }
 
 // Deprecated: Use [InitDataDir].
-//
-//go:fix inline
 func RestoreFolder(config Config, s InitialState) error { return InitDataDir(config, s) }
 
 // Deprecated: Use [StartGroup].
@@ -160,29 +161,21 @@ func (c Config) FindPlace(ctx context.Context, peer, address string) (MemberLook
 }
 
 // Deprecated: Use [Config.FindMemberByAddress].
-//
-//go:fix inline
 func FindPlace(ctx context.Context, peer, address string) (MemberLookup, error) {
 	return Config{}.FindMemberByAddress(ctx, peer, address)
 }
 
 // Deprecated: Use [Config.FindMember].
-//
-//go:fix inline
 func FindMember(ctx context.Context, peer string, id NodeID) (MemberLookup, error) {
 	return Config{}.FindMember(ctx, peer, id)
 }
 
 // Deprecated: Use [Config.FindMemberByAddress].
-//
-//go:fix inline
 func (t *TLS) FindPlace(ctx context.Context, peer, address string) (MemberLookup, error) {
 	return Config{TLS: t}.FindMemberByAddress(ctx, peer, address)
 }
 
 // Deprecated: Use [Config.FindMember].
-//
-//go:fix inline
 func (t *TLS) FindMember(ctx context.Context, peer string, id NodeID) (MemberLookup, error) {
 	return Config{TLS: t}.FindMember(ctx, peer, id)
 }

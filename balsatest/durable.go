@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-// Disk is a test disk on which a Durable state machine stores its state. Open and Crash are required; the other fields
+// Disk is a test disk on which an on-disk state machine stores its state. Open and Crash are required; the other fields
 // may be nil.
 type Disk[C, R any] struct {
 	// Open opens the state machine on the disk, or a new one if the disk is empty.

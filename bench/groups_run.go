@@ -68,8 +68,8 @@ func (b *balsaHosts) join(id balsa.GroupID) ([]*balsa.Node[[]byte, struct{}], []
 	for i, h := range b.hosts {
 		var err error
 		machines[i] = &counter{}
-		if nodes[i], err = balsa.Join(context.Background(), h, balsa.GroupConfig{ID: id, Members: b.members},
-			machines[i]); err != nil {
+		group := balsa.GroupConfig{ID: id, Members: b.members}
+		if nodes[i], err = balsa.StartGroup(context.Background(), h, group, machines[i]); err != nil {
 			return nil, nil, err
 		}
 	}
