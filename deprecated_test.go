@@ -80,7 +80,8 @@ func TestDeprecatedLookups(t *testing.T) {
 // TestDeprecatedCalls takes a member from a restore to an offline read, by the deprecated names.
 func TestDeprecatedCalls(t *testing.T) {
 	ctx := t.Context()
-	config := Config{Dir: t.TempDir(), ID: 26, Listen: "127.0.0.1:0", Members: []Member{{ID: 26, Address: "127.0.0.1:1"}}}
+	config := Config{Dir: t.TempDir(), ID: 26, Listen: "127.0.0.1:0",
+		Members: []Member{{ID: 26, Address: "127.0.0.1:1"}}}
 	if err := RestoreFolder(config, State{Index: 40, Write: func(io.Writer) error { return nil }}); err != nil {
 		t.Fatal(err)
 	}
