@@ -59,8 +59,8 @@ type Member struct {
 	PeerURLs []string // see PeerURL; https:// and unixs:// need Config.PeerTLS; peers use the first
 }
 
-// Config configures one member. Name, ID, ListenClients, either Dir or InMemory, and either Members or Join are
-// required. The zero value of every other field selects its default.
+// Config configures one member. Name, ID, either Dir or InMemory, and either Members or Join are required. The zero
+// value of every other field selects its default.
 type Config struct {
 	// Name is the member's human-readable name.
 	Name string
@@ -93,7 +93,7 @@ type Config struct {
 	Moved bool
 
 	// ListenClients are the addresses on which to serve clients: host:port, or a URL with the scheme http, https, unix
-	// or unixs. The next two fields use the same format.
+	// or unixs. Without any, the member has no client port. The next two fields use the same format.
 	ListenClients []string
 	// ListenHTTP are addresses that serve only health checks, /metrics and /version; none by default.
 	ListenHTTP []string
@@ -284,9 +284,6 @@ func (c Config) withDefaults() (Config, error) {
 		return c, errors.New("server: Config.InMemory excludes Config.Dir and Config.OpenStore: leave them unset")
 	case !c.InMemory && c.Dir == "":
 		return c, errors.New("server: Config.Dir is empty: set a data directory")
-	}
-	if len(c.ListenClients) == 0 {
-		return c, errors.New("server: Config.ListenClients is empty: set an address to serve clients on")
 	}
 	if c.MaxTxnOps < 0 || c.MaxRequestBytes < 0 || c.MaxLearners < 0 {
 		return c, fmt.Errorf("server: Config.MaxTxnOps %d, MaxRequestBytes %d and MaxLearners %d must not be negative",

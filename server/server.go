@@ -30,6 +30,8 @@ const closeGrace = time.Second
 
 // Server is one running member. It is safe for concurrent use.
 type Server struct {
+	offersDialer
+
 	config        Config
 	member        *member.Member
 	events        member.EventSource // nil if a test has replaced the node
@@ -151,6 +153,7 @@ func (s *Server) serve(ds listener.Set) *Server {
 	clients, probes := httpapi.Handlers(s.member, s.gateway, options, ds.ClientHTTP)
 	s.http, s.probes = listener.NewHTTP(clients, s.rejections), listener.NewHTTP(probes, s.rejections)
 	s.start(func() { s.grpc.Serve(s.gateway.Listener) })
+	s.serveInProcess()
 	for _, d := range ds.Clients {
 		s.serveClients(s.member.Conns.Guard(d, s.member.Clients))
 	}
