@@ -29,6 +29,10 @@ type remote struct {
 	responses    *atomic.Uint64 // counts successes and ErrBusy responses
 }
 
+var _ IdleCloser = (*remote)(nil)
+
+func (r *remote) CloseIdleArchiveConnections() { CloseIdle(r.store) }
+
 var _ VersionLister = (*remote)(nil)
 
 const (

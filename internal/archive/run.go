@@ -36,6 +36,7 @@ func Start(ctx context.Context, u *Uploader, fulls chan struct{}) *Runner {
 
 func (r *Runner) run(ctx, steps context.Context, fulls chan struct{}) {
 	defer close(r.done)
+	defer CloseIdle(r.archive.Store)
 	var running sync.WaitGroup
 	defer running.Wait()
 	busy := make(chan struct{}, 1)

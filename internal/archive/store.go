@@ -38,6 +38,16 @@ func ListVersions(ctx context.Context, s Store, prefix, after string) (map[strin
 	return versions, err
 }
 
+// IdleCloser is a Store that keeps connections open between requests.
+type IdleCloser interface{ CloseIdleArchiveConnections() }
+
+// CloseIdle closes a store's idle connections, which would otherwise outlive the member. The store remains usable.
+func CloseIdle(s Store) {
+	if c, ok := s.(IdleCloser); ok {
+		c.CloseIdleArchiveConnections()
+	}
+}
+
 // Zstd is the server's compression. The standard library has none, so the library uses gzip.
 type Zstd interface {
 	CompressZstd(dst, src []byte) []byte

@@ -236,7 +236,7 @@ func TestAge(t *testing.T) {
 }
 
 func TestZstd(t *testing.T) {
-	var z store
+	z := newZstdCodec()
 	for _, n := range []int{1, 100, 1 << 20} {
 		data := bytes.Repeat([]byte("abc"), n)
 		packed := z.CompressZstd(nil, data)

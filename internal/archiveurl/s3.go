@@ -30,11 +30,17 @@ var errTooLarge = errors.New("the object is too large to belong to an archive")
 // s3Store implements balsa.ObjectStore.
 type s3Store struct {
 	client         *minio.Core
+	transport      *http.Transport
 	bucket, prefix string
 	failed         func(error) // see Options.Failed
 }
 
-var _ archive.VersionLister = (*s3Store)(nil)
+var (
+	_ archive.VersionLister = (*s3Store)(nil)
+	_ archive.IdleCloser    = (*s3Store)(nil)
+)
+
+func (s *s3Store) CloseIdleArchiveConnections() { s.transport.CloseIdleConnections() }
 
 func (s *s3Store) Put(ctx context.Context, name string, data []byte) error {
 	// Buckets with Object Lock require Content-MD5. DisableContentSha256 only turns off aws-chunked bodies, which

@@ -117,7 +117,7 @@ func openS3(l s3Location, o Options) (*s3Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid S3 endpoint: %w", err)
 	}
-	return &s3Store{client, l.bucket, l.prefix, o.Failed}, nil
+	return &s3Store{client, transport, l.bucket, l.prefix, o.Failed}, nil
 }
 
 // dialer prefers a simulated network: that of a server, or that of a command's request.

@@ -36,15 +36,19 @@ type Options struct {
 type store struct {
 	balsa.ObjectStore
 	archive.Settings
+	zstdCodec
 }
 
 var (
 	_ archive.SettingsProvider = store{}
 	_ archive.VersionLister    = store{}
+	_ archive.IdleCloser       = store{}
 	_ archive.Zstd             = store{}
 )
 
 func (s store) ArchiveSettings() archive.Settings { return s.Settings }
+
+func (s store) CloseIdleArchiveConnections() { archive.CloseIdle(s.ObjectStore) }
 
 func (s store) ListVersions(ctx context.Context, prefix, after string) (map[string]string, error) {
 	return archive.ListVersions(ctx, s.ObjectStore, prefix, after)
@@ -60,7 +64,7 @@ func Open(url string, o Options) (*balsa.Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, s := &balsa.Archive{}, store{}
+	a, s := &balsa.Archive{}, store{zstdCodec: newZstdCodec()}
 	s.URL, s.History, s.Listed = cmp.Or(l.dir, strings.TrimSpace(url)), o.History, o.Listed
 	if l.dir != "" {
 		s.ObjectStore = balsa.DirStore(l.dir)
