@@ -16,6 +16,9 @@ func (s *Store) offerLeases() {
 	s.leaseCapability = private.Offer[capability.LeaseStore](s, leaseStore{s})
 }
 
+// Count implements capability.LeaseStore.
+func (ls leaseStore) Count() int64 { return ls.s.gauges.leases.Load() }
+
 // AffectsLeases implements capability.LeaseStore. A command that this version cannot read may affect anything.
 func (leaseStore) AffectsLeases(command []byte) bool {
 	d := decoder{rest: command}

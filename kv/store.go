@@ -82,6 +82,7 @@ const workPerSlice = 64
 // after each command and each trim step.
 type gauges struct {
 	bytes   atomic.Int64
+	leases  atomic.Int64
 	alarmed atomic.Bool
 }
 
@@ -91,6 +92,7 @@ func (g *gauges) update(s *state) {
 		size -= s.disk.disk.Trimmed()
 	}
 	g.bytes.Store(size)
+	g.leases.Store(int64(len(s.leases.byID)))
 	g.alarmed.Store(len(s.visibleAlarms().active) > 0)
 }
 

@@ -137,7 +137,8 @@ type Config struct {
 	Seek func(ctx context.Context) []string
 
 	// OpenStore opens the on-disk storage engine, which the server then owns: see package kv/disk. By default the keys
-	// are kept in memory. StoreCacheBytes is the size of the cache in front of the engine; 64 MiB by default.
+	// are kept in memory. StoreCacheBytes is the size of the cache in front of the engine; by default 64 MiB, or a
+	// quarter of MemoryBytes if that is less.
 	OpenStore       func() (kv.Disk, error)
 	StoreCacheBytes int64
 
@@ -160,8 +161,8 @@ type Config struct {
 	// MaxLearners is the maximum number of learners, checked when a client adds one through this member; 1 by default,
 	// as in etcd.
 	MaxLearners int
-	// MemoryBytes is the memory limit of the process. The default is the cgroup limit, or else the host's memory.
-	// LimitMemory applies it to the garbage collector.
+	// MemoryBytes is the memory limit of this member. The default is the cgroup limit, or else the host's memory. The
+	// application's memory and that of other members do not count, unless it calls LimitMemory.
 	MemoryBytes int64
 	// OutsideBytes is the part of MemoryBytes that is used outside the Go heap, such as the storage engine's cache.
 	OutsideBytes int64
@@ -254,7 +255,7 @@ func (c Config) withDefaults() (Config, error) {
 	setDefault(&c.HeartbeatInterval, 100*time.Millisecond)
 	setDefault(&c.ElectionTimeout, time.Second)
 	setDefault(&c.ClockDrift, clockDriftDefault)
-	setDefault(&c.StoreCacheBytes, 64<<20)
+	setDefault(&c.StoreCacheBytes, min(64<<20, c.memory()/4))
 	setDefault(&c.ScrubInterval, 24*time.Hour)
 	setDefault(&c.MaxTxnOps, maxTxnOpsDefault)
 	setDefault(&c.MaxRequestBytes, maxRequestBytesDefault)
@@ -471,6 +472,7 @@ func (c Config) memberConfig() member.Config {
 		OnDisk:                   c.OpenStore != nil,
 		MemoryBytes:              c.memory(),
 		GoMemoryBytes:            c.goMemory(),
+		StoreCacheBytes:          c.StoreCacheBytes,
 		ClientLimits: clientlimit.Limits{
 			clientlimit.Connections:   int64(c.MaxClientConnections),
 			clientlimit.Streams:       int64(c.MaxClientStreams),

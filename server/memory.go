@@ -2,6 +2,7 @@ package server
 
 import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 )
 
@@ -31,7 +32,11 @@ func (c Config) pendingBytes() int {
 // LimitMemory sets the Go runtime's soft memory limit from MemoryBytes and OutsideBytes, leaving a tenth or 80 MiB for
 // memory outside the runtime. Without it, garbage alone can take the process to its limit. It affects the whole
 // process. GOMEMLIMIT takes precedence.
+//
+// Call it only in a program that runs nothing but the server. Servers that are opened afterwards count the whole heap
+// against their limit, and force garbage collections near it.
 func (c Config) LimitMemory() error {
+	memory.OwnsProcess.Store(true)
 	_, err := memlimit.Set(memlimit.WithRatio(1),
 		memlimit.WithProvider(func() (uint64, error) { return uint64(resources.GoLimit(c.goMemory())), nil }))
 	return err

@@ -22,6 +22,8 @@ type LogObserver interface {
 
 // LeaseStore is what a *kv.Store offers, through package private, so that renewals need not wait for its disk.
 type LeaseStore interface {
+	// Count returns the number of leases, without locking the store.
+	Count() int64
 	// AffectsLeases reports whether an encoded command changes leases, the lessor, alarms or auth.
 	AffectsLeases(command []byte) bool
 	// CheckWriter returns the result of check, which verifies that a user may write all keys of a lease. It skips the

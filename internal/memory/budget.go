@@ -1,6 +1,6 @@
 // Package memory accounts for the memory that a server's calls hold.
 //
-// A process has one Budget, and each call has an Account with it. Code that allocates in proportion to a request or to
+// A member has one Budget, and each call has an Account with it. Code that allocates in proportion to a request or to
 // stored data charges the call's account first, at the allocation site. So no table has to predict the cost of each
 // request type. The owner of an account closes it, which releases everything that was charged.
 package memory

@@ -42,6 +42,7 @@ type Config struct {
 	MemoryBytes, QuotaBackendBytes          int64
 	GoMemoryBytes                           int64 // MemoryBytes without the store's cache outside the Go heap
 	OnDisk                                  bool  // the store keeps its keys on disk
+	StoreCacheBytes                         int64
 
 	CompactionPeriod                               time.Duration
 	CompactionRevisions                            int64

@@ -69,10 +69,6 @@ type Member struct {
 // New returns the member that runs on a node and its store. start runs a goroutine that the caller waits for at
 // shutdown.
 func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peers, start func(func())) *Member {
-	b := membudget.New(membudget.Config{
-		TotalBytes: config.MemoryBytes, GoBytes: config.GoMemoryBytes, MaxRequestBytes: config.MaxRequestBytes,
-		Received: config.Metrics.Calls.ReceivedBytes, Sent: config.Metrics.Calls.SentBytes, Logger: config.Logger,
-	})
 	s := &Member{
 		Config: config, Node: n, Store: st, Peers: others,
 		View:           NewView(n),
@@ -82,8 +78,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		Routing:        &routing{relayedLate: make(chan struct{}, 1)},
 		levels:         newLevels(),
 		Quota:          config.quota(),
-		Budget:         b,
-		WatchMemory:    &membudget.WatchMemory{Budget: b},
+		WatchMemory:    &membudget.WatchMemory{},
 		Clients:        clientlimit.NewTracker(config.ClientLimits, config.Logger),
 		Conns:          listener.NewConnBudget(config.MemoryBytes, config.Logger),
 		RangeScheduler: ranges.NewScheduler(),
@@ -99,6 +94,8 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		History:        newHistory(config),
 		Timeout:        5*time.Second + 2*config.ElectionTimeout,
 	}
+	s.Budget = s.newBudget()
+	s.WatchMemory.Budget = s.Budget
 	s.Watches.SetBudget(s.WatchMemory)
 	s.levels.capped.Store(HasDowngradeFile(config.Env.Files(), config.Dir, n.Status().Cluster))
 	s.Tokens.RemainingAtPeers = s.tokenRemainingAtPeers

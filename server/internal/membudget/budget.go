@@ -33,19 +33,22 @@ import (
 //
 // Everything else is measured after each garbage collection: caches, connections, and a store in memory. It shrinks the
 // budget, and near the limit the member admits no calls that need much memory: see shed.go.
+//
+// An embedded member shares the heap with an application, so it estimates that part instead: see Config.Estimate.
 
 // Budget is the memory that calls may hold. It is safe for concurrent use.
 type Budget struct {
 	memory.Budget
 	Meter       grpcmem.Meter
-	total       int64        // the configured memory limit of the process
-	Limit       int64        // bytes for Go's part of the process: see GoLimit
-	CapacityMax atomic.Int64 // if not zero, caps the capacity; for tests, which share their heap
+	total       int64        // the configured memory limit
+	Limit       int64        // bytes for the part of it that is in the Go runtime
+	CapacityMax atomic.Int64 // if not zero, caps the capacity; for tests
 	Shedding    atomic.Int32 // a value of type shedding
 	Rejected    [rejectionKinds]atomic.Int64
 
-	read    func() heap
-	collect func()
+	read      func() heap
+	collect   func()
+	estimated bool // read is current without a collection
 }
 
 // rejection is the reason for rejecting a call.
@@ -78,11 +81,14 @@ const (
 
 // Config configures a budget.
 type Config struct {
-	TotalBytes      int64 // the memory limit of the process
+	TotalBytes      int64 // the memory limit
 	GoBytes         int64 // TotalBytes without the store's cache outside the Go heap
 	MaxRequestBytes int
 	Received, Sent  prometheus.Counter // of gRPC bytes
 	Logger          *slog.Logger
+	// Estimate returns the member's memory outside the budget: its store, connections and watchers. If it is set, the
+	// budget ignores the heap and GOMEMLIMIT, and forces no garbage collections.
+	Estimate func() int64
 }
 
 // New returns a budget whose capacity is set from the current heap.
@@ -90,6 +96,9 @@ func New(c Config) *Budget {
 	b := &Budget{
 		total: c.TotalBytes, Limit: min(resources.GoLimit(c.GoBytes), debug.SetMemoryLimit(-1)),
 		read: readHeap, collect: runtime.GC,
+	}
+	if c.Estimate != nil {
+		b.useEstimate(c)
 	}
 	b.Meter.Budget, b.Meter.MessageBytesMax = &b.Budget, c.MaxRequestBytes+etcdapi.GRPCOverheadBytes
 	b.Meter.ClientStreams = map[string]bool{}
@@ -102,6 +111,13 @@ func New(c Config) *Budget {
 			c.MaxRequestBytes, "request-bytes-that-fit", b.Room()/grpcmem.RequestCopies, "advice", "raise --memory")
 	}
 	return b
+}
+
+// useEstimate makes the budget independent of the rest of the process. It leaves a tenth of the memory for what the
+// estimate omits, such as Raft's buffers.
+func (b *Budget) useEstimate(c Config) {
+	b.Limit, b.estimated, b.collect = c.GoBytes/10*9, true, func() {}
+	b.read = func() heap { return heap{live: c.Estimate() + b.Meter.Streams.Held() + b.Allocated()} }
 }
 
 // isOvercommitted reports whether requests and responses hold all the memory that the rest of the process leaves free.
@@ -171,9 +187,9 @@ func (b *Budget) updateCapacity(h heap) {
 	b.Shedding.Store(int32(sheddingAt(h.live, b.Limit)))
 }
 
-// Run adjusts the budget after each garbage collection and logs rejections, until ctx ends.
+// Run adjusts the budget after each garbage collection or change of the estimate, and logs rejections, until ctx ends.
 func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
-	var last heap
+	last := heap{live: -1} // unlike any estimate
 	var collected, evicted time.Time
 	logged := ratelog.Limiter{Single: true}
 	pause := collectAfter
@@ -183,7 +199,7 @@ func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
 			period *= 2 // an idle member wakes that often anyway
 		}
 		now, all := b.read(), b.rejectedTotal()
-		if now.collections != last.collections {
+		if now.collections != last.collections || b.estimated && now != last {
 			last, collected = now, time.Now()
 			b.updateCapacity(now)
 		} else if (all > seen || b.isOvercommitted() || b.Shedding.Load() != 0) && time.Since(collected) >= pause {
