@@ -13,6 +13,17 @@
 // What etcd's messages have no field for, such as the reason for a rejected membership change, is sent as gRPC
 // metadata: see [MetadataForce] and the constants after it.
 //
+// # Process-wide state
+//
+// A server does not exit, handle signals or tune the garbage collector, and counts only its own memory: see
+// [Config.LimitMemory]. It registers no flags, metrics, HTTP handlers or gRPC codecs. Its protobuf messages are under
+// the name balsa, so a program can link etcd's server too. Two of its dependencies add to http.DefaultServeMux: gRPC
+// adds /debug/requests and /debug/events, and Prometheus's client adds /debug/vars.
+//
+// Requests may be compressed with gzip. Their responses are compressed only if the program imports
+// google.golang.org/grpc/encoding/gzip. Likewise, delta profiles such as /debug/pprof/heap?seconds=30 need an import of
+// net/http/pprof.
+//
 // # The path of a put
 //
 // The implementation is in the packages under server/internal. A put passes through them in this order:

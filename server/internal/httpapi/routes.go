@@ -4,7 +4,9 @@ import (
 	"expvar"
 	"maps"
 	"net/http"
-	"net/http/pprof"
+	"runtime/pprof"
+	"runtime/trace"
+	"time"
 
 	"github.com/balsa-raft/balsa/server/internal/listener"
 )
@@ -34,12 +36,13 @@ func (s *endpoints) routes(httpOnly []listener.Listener) map[string]http.Handler
 	}
 	maps.Copy(all, s.probeRoutes())
 	if s.options.Pprof {
+		cpu := serveRecording("profile", 30*time.Second, pprof.StartCPUProfile, pprof.StopCPUProfile)
 		maps.Copy(all, map[string]http.HandlerFunc{
-			"/debug/pprof/":        onlyAt(httpOnly, pprof.Index),
-			"/debug/pprof/cmdline": onlyAt(httpOnly, pprof.Cmdline),
-			"/debug/pprof/profile": onlyAt(httpOnly, pprof.Profile),
-			"/debug/pprof/symbol":  onlyAt(httpOnly, pprof.Symbol),
-			"/debug/pprof/trace":   onlyAt(httpOnly, pprof.Trace),
+			"/debug/pprof/":        onlyAt(httpOnly, serveProfile),
+			"/debug/pprof/cmdline": onlyAt(httpOnly, serveCommandLine),
+			"/debug/pprof/profile": onlyAt(httpOnly, cpu),
+			"/debug/pprof/symbol":  onlyAt(httpOnly, serveSymbols),
+			"/debug/pprof/trace":   onlyAt(httpOnly, serveRecording("trace", time.Second, trace.Start, trace.Stop)),
 		})
 	}
 	return all
