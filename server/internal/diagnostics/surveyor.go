@@ -112,7 +112,7 @@ func (s *surveyor) observe(ctx context.Context, id balsa.NodeID) diagnosis.Obser
 // olderReport queries the state of a member that runs 0.2.0. For 0.1.0 it learns only that the member is up.
 func olderReport(ctx context.Context, conn grpc.ClientConnInterface, id balsa.NodeID) (*diagnosis.Report, error) {
 	var s usagepb.MemberState
-	err := conn.Invoke(ctx, "/balsa.InitialState/Own", &emptypb.Empty{}, &s)
+	err := conn.Invoke(ctx, "/balsa.State/Own", &emptypb.Empty{}, &s)
 	if status.Code(err) == codes.Unimplemented {
 		s.Version, err = "0.1.0", nil
 	}

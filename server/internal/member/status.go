@@ -13,7 +13,7 @@ import (
 
 // StateService reports this member's state to other members.
 func StateService(m *Member) *grpc.ServiceDesc {
-	const name = "balsa.InitialState"
+	const name = "balsa.State"
 	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
 		etcdapi.UnaryMethod(name, "Own", func(context.Context, *emptypb.Empty) (*usagepb.MemberState, error) {
 			return m.LocalState(), nil

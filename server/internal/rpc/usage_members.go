@@ -90,7 +90,7 @@ func (s *states) stateOf(ctx context.Context, m balsa.Member) *usagepb.MemberSta
 	conn, err := s.Peers.Conn(m.ID)
 	if err == nil {
 		state := &usagepb.MemberState{}
-		if err = conn.Invoke(ctx, "/balsa.InitialState/Own", &emptypb.Empty{}, state); err == nil {
+		if err = conn.Invoke(ctx, "/balsa.State/Own", &emptypb.Empty{}, state); err == nil {
 			return state
 		}
 		err = raftnode.Explain(conn, err)
