@@ -6,7 +6,7 @@
 // the page, main.js is the entry point, and style.css is shared with other pages. The simulator is static/play.wasm.gz,
 // which "bash page/build" builds from package page/play/wasm; docs/internals/playground.md says when to rebuild it.
 //
-// Only cmd/balsa imports this package, so applications that embed the library do not link it.
+// Only cmd/balsa and package embed link this package. Applications that use only the library do not.
 package page
 
 import (

@@ -30,6 +30,9 @@ func certifiedName(address string) string {
 
 // ListenAt is like net.Listen, but replaces a stale Unix socket left by a killed server.
 func ListenAt(network, address string) (net.Listener, error) {
+	if network+"://"+address == endpoint.Nowhere {
+		return endpoint.ListenNowhere(), nil
+	}
 	l, err := net.Listen(network, address)
 	if network != "unix" || !errors.Is(err, syscall.EADDRINUSE) {
 		return l, err

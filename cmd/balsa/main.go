@@ -7,11 +7,11 @@ package main
 import (
 	"os"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/balsa-raft/balsa/internal/buildinfo"
 )
 
 // version is set in a release build with -ldflags "-X main.version=...".
-var version = cli.DevVersion
+var version = buildinfo.DevVersion
 
 func main() { os.Exit(root.Main(version)) }

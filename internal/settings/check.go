@@ -74,7 +74,7 @@ func (r *loadResult) valueOf(name string) string {
 	case name == "data-dir":
 		return c.Config.Dir
 	case name == "advertise-client-urls":
-		return strings.Join(c.advertise, ",")
+		return strings.Join(c.listenClient, ",")
 	}
 	return value
 }

@@ -15,6 +15,8 @@ type Input struct {
 	ClientFlags []string
 	JoinLogin   *dial.Login // for the servers in --join; nil: anonymous
 	Version     string
+	// Embedded means that Flags come from an application's code: see embedded.go.
+	Embedded bool
 }
 
 func (in Input) getenv(variable string) string {

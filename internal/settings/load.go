@@ -53,8 +53,13 @@ func load(in Input) *loadResult {
 		file, r.warnings, err = readConfigFile(path)
 		r.fail(err)
 	}
-	r.resolve(in, file, path != "")
+	r.fail(in.checkNames())
+	r.resolve(in, file, path != "" && !in.Embedded)
 	r.settings.etcdDirs = findEtcdDirs(r.values, file, in.getenv, path != "")
+	if in.Embedded { // etcd's embed uses the merged values, as its binary uses a file's
+		r.settings.etcdDirs = findEtcdDirs(r.values, r.values, in.getenv, true)
+		r.disableListeners(in.Flags)
+	}
 	if path != "" && len(file) == 0 && len(r.errs) == 0 { // a failed export leaves an empty file
 		r.warnings = append(r.warnings, fmt.Sprintf("--config-file %s sets nothing", path))
 	}
@@ -115,6 +120,7 @@ func (r *loadResult) checkTogether() {
 	c.adoptListedURLs(r.values["initial-advertise-peer-urls"].origin != fromDefault, net.DefaultResolver.LookupHost)
 	c.checkUndialable(again)
 	r.fail(c.checkPeerScheme())
+	r.fail(c.checkNoPeerListener())
 	if err == nil && !again {
 		err = c.checkFirstStart(r.values)
 	}
@@ -194,7 +200,8 @@ func (c *Server) finish(values map[string]sourcedValue) error {
 		return Invalid("--election-timeout (%v) must be at least five times --heartbeat-interval (%v)",
 			c.Config.ElectionTimeout, c.Config.HeartbeatInterval)
 	}
-	if c.advertise == nil {
+	hasAnyPort := slices.ContainsFunc(uniqueAddresses(c.listenClient), transport.AnyPort)
+	if c.advertise == nil && !hasAnyPort { // otherwise the server advertises the ports that it gets
 		c.advertise = c.listenClient
 	}
 	c.Config.AdvertiseClientURLs = c.advertise
@@ -209,6 +216,7 @@ func (c *Server) finish(values map[string]sourcedValue) error {
 	switch {
 	case values["initial-advertise-peer-urls"].origin != fromDefault:
 		c.onlyAdvertised = values["listen-peer-urls"].origin == fromDefault
+	case c.Config.ListenPeer == endpoint.Nowhere: // without the default URL, it would advertise that address
 	case c.HasDataDir():
 		c.PeerURLs = nil // the cluster knows where this member is, or finds it
 	case c.join != nil && (len(c.wildcardAddresses(c.listenPeer)) > 0 ||

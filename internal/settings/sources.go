@@ -44,7 +44,7 @@ var unsetIfEmpty = strings.Fields(`listen-client-urls listen-peer-urls initial-a
 
 // resolve finds the value of each setting. As far as guardFile allows, the order of precedence is flag, environment,
 // file, default. file has the file's values by name. The warnings name values that are not used.
-func (r *loadResult) resolve(in Input, file map[string]sourcedValue, hasFile bool) {
+func (r *loadResult) resolve(in Input, file map[string]sourcedValue, isGuarded bool) {
 	values := defaults()
 	warn := func(format string, args ...any) { r.warnings = append(r.warnings, fmt.Sprintf(format, args...)) }
 	maps.Copy(values, file)
@@ -56,7 +56,7 @@ func (r *loadResult) resolve(in Input, file map[string]sourcedValue, hasFile boo
 		}
 	}
 	rename(values)
-	if hasFile {
+	if isGuarded {
 		warnings, errs := guardFile(values, file)
 		r.warnings, r.errs = append(r.warnings, warnings...), append(r.errs, errs...)
 	}

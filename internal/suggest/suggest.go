@@ -1,4 +1,4 @@
-// Package suggest finds the name that a misspelled one was meant to be.
+// Package suggest adds advice to errors: the name that was probably meant, or the remedy for a system error.
 package suggest
 
 import "fmt"

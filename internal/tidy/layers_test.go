@@ -35,9 +35,12 @@ var (
 		"github.com/gorilla/websocket", "github.com/grpc-ecosystem/grpc-gateway", "github.com/prometheus",
 		"golang.org/x/crypto/bcrypt", bbolt,
 	})
-	binaryModules = slices.Concat(serverModules, []string{
-		"filippo.io/age", "github.com/coreos/go-systemd/v22", "github.com/klauspost/compress/zstd",
-		"github.com/minio/minio-go/v7", "github.com/spf13", "go.yaml.in/yaml", "golang.org/x/term", "gopkg.in/ini.v1",
+	embedModules = slices.Concat(serverModules, []string{
+		"filippo.io/age", "github.com/klauspost/compress/zstd", "github.com/minio/minio-go/v7", "go.yaml.in/yaml",
+		"gopkg.in/ini.v1",
+	})
+	binaryModules = slices.Concat(embedModules, []string{
+		"github.com/coreos/go-systemd/v22", "github.com/spf13", "golang.org/x/term",
 	})
 	// testModules may be imported by every test.
 	testModules = []string{"filippo.io/age", "github.com/anishathalye/porcupine", "pgregory.net/rapid"}
@@ -68,6 +71,8 @@ var layers = []layer{
 	{trees: []string{"server", "etcdtest"}, modules: serverModules, tests: []string{"kv/disk"}},
 	{trees: []string{"kv/disk"}, only: []string{"internal", root, "vfs", "kv"}, modules: []string{pebble}},
 	{trees: []string{"server/bootstrap"}, modules: etcdModules},
+	{trees: []string{"embed"}, modules: embedModules},
+	{trees: []string{"examples/embedded"}, only: []string{"embed"}, modules: etcdModules},
 	{trees: []string{"cmd"}, modules: binaryModules},
 	{trees: []string{"test"}},
 }

@@ -190,8 +190,8 @@ func (s *starter) failedCall(err error) (response, error) {
 		return response{peers: startup.Silent, cause: err}, nil
 	}
 	if isOneOf(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound, rpctypes.ErrGRPCPermissionDenied) {
-		err = fmt.Errorf("%w: authentication is on, so set BALSA_USER and BALSA_PASSWORD to a user with the root role",
-			err)
+		err = fmt.Errorf("%w: authentication is on, so set BALSA_USER and BALSA_PASSWORD to a user with the root role"+
+			" (in package embed, Config.JoinUser and JoinPassword)", err)
 	}
 	r := negative(startup.NoQuorum, "cannot join the cluster at %s: %w", strings.Join(s.Join, ","), err)
 	if isTransient(err) {

@@ -19,8 +19,9 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/balsa-raft/balsa/internal/buildinfo"
+	"github.com/balsa-raft/balsa/internal/serverlog"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
@@ -53,7 +54,7 @@ Web console and Raft playground:
 
 Ctrl-C stops the cluster. The data is kept for the next run.
 
-`, cli.DevVersion, d.port, d.port+100, d.port+200, dir, d.endpoints(), page)
+`, buildinfo.DevVersion, d.port, d.port+100, d.port+200, dir, d.endpoints(), page)
 	if got := d.out.String(); strings.Count(got, leader) != 1 || strings.Replace(got, leader, "", 1) != want {
 		t.Errorf("got\n%s\nwant, with a leader,\n%s", got, want)
 	}
@@ -212,7 +213,7 @@ func TestStatusWithMemberDown(t *testing.T) {
 	d.stop()
 	// This is the same cluster, but one member does not come back.
 	one := &dev.Cluster{Dir: dir, Nodes: 3, ClientPort: d.port}
-	servers, err := dev.OpenAll(context.Background(), one.Configs(logging.New(io.Discard, slog.LevelError,
+	servers, err := dev.OpenAll(context.Background(), one.Configs(serverlog.New(io.Discard, slog.LevelError,
 		"console"))[:2])
 	if err != nil {
 		t.Fatal(err)

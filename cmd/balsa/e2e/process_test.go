@@ -21,6 +21,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/balsa-raft/balsa/internal/buildinfo"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -78,7 +79,7 @@ func binary(t *testing.T) string {
 
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "balsa" {
-		os.Exit(root.Main(cli.DevVersion))
+		os.Exit(root.Main(buildinfo.DevVersion))
 	}
 	debug.SetGCPercent(400)      // the live heap is small, and each command builds the whole command tree
 	os.Unsetenv("NOTIFY_SOCKET") // if systemd started the tests, their servers must not notify it

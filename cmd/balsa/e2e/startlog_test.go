@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/balsa-raft/balsa/internal/buildinfo"
 	"github.com/balsa-raft/balsa/server"
 )
 
@@ -42,7 +43,7 @@ func TestFirstLine(t *testing.T) {
 			t.Fatalf("%s: %v", first, err)
 		}
 		for key, want := range map[string]any{
-			"balsa-version": cli.DevVersion, "etcd-version": server.EtcdVersion, "name": "n",
+			"balsa-version": buildinfo.DevVersion, "etcd-version": server.EtcdVersion, "name": "n",
 			"local-member-id":    test.id,
 			"data-dir":           dir,
 			"listen-client-urls": []any{"http://127.0.0.1:11011"}, "listen-peer-urls": []any{peer},

@@ -1,6 +1,9 @@
 package supervisor
 
-import "github.com/balsa-raft/balsa"
+import (
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/settings"
+)
 
 // Notifier is told what a supervised member does, for example to report it to a service manager.
 type Notifier interface {
@@ -20,3 +23,20 @@ type Monitored interface {
 	Err() error
 	Status() balsa.Status
 }
+
+// Binary is what "balsa server" adds to an embed.Config, as the owner of the process.
+type Binary struct {
+	Settings *settings.Server // also from the environment; they replace those of the embed.Config
+	Warnings []string
+	Notifier Notifier
+	// TuneRuntime is called before the member starts, with the result of Settings.ConfigureStore.
+	TuneRuntime func(storeHeapBytes int64)
+}
+
+// Discard is a Notifier that reports nothing.
+type Discard struct{}
+
+func (Discard) Waiting(error)        {}
+func (Discard) Follow(Monitored)     {}
+func (Discard) Stopping(error, bool) {}
+func (Discard) Reopening()           {}

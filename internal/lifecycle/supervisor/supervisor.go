@@ -1,4 +1,4 @@
-// Package supervisor runs one member for "balsa server" and "balsa dev". It restarts the member after each failure that
+// Package supervisor runs one member for package embed and "balsa dev". It restarts the member after each failure that
 // a restart can fix, and serves its ports in the meantime.
 package supervisor
 
@@ -33,11 +33,7 @@ type Supervisor struct {
 
 // Run runs the member until ctx is done, or until it needs an operator.
 func (s *Supervisor) Run(ctx context.Context) error {
-	ctx = standby.WithObserver(ctx, func(reason error) {
-		if condition.Of(reason) != condition.Joining { // a join may still fail, and "systemctl start" should say so
-			s.Notifier.Waiting(reason)
-		}
-	})
+	ctx = standby.WithObserver(ctx, s.Notifier.Waiting)
 	for {
 		restarts, err := s.runOnce(ctx)
 		if !restarts {

@@ -128,7 +128,7 @@ func TestPrograms(t *testing.T) {
 var (
 	printsComment = regexp.MustCompile(`(?m)// prints (.*)$`)
 	anyAddress    = regexp.MustCompile(`"[^" ]*:[0-9]+"`)
-	loopbackHost  = regexp.MustCompile(`^"127\.0\.0\.1:`)
+	loopbackHost  = regexp.MustCompile(`^"(http://)?127\.0\.0\.1:`)
 )
 
 // expectedOutput returns what a program prints at its first start, at its second, and so on. Its comments specify that,
@@ -159,7 +159,7 @@ func onLoopback(t *testing.T, b Block) string {
 		if !loopbackHost.MatchString(address) {
 			t.Fatalf("%s: %s is not an address of this machine, 127.0.0.1:PORT", b.At(), address)
 		}
-		return fmt.Sprintf("%q", loopback.Address(t))
+		return fmt.Sprintf("%q", loopbackHost.FindStringSubmatch(address)[1]+loopback.Address(t))
 	})
 }
 

@@ -39,10 +39,10 @@ func (p *PKI) Write(name string, content []byte) {
 	}
 }
 
-func (p *PKI) Issue(name string) {
+func (p *PKI) Issue(name string, hosts ...string) {
 	p.T.Helper()
 	pair, err := p.CA.Issue(certs.Request{
-		CommonName: name, Hosts: []string{"localhost", "127.0.0.1"}, Valid: time.Hour,
+		CommonName: name, Hosts: append([]string{"localhost", "127.0.0.1"}, hosts...), Valid: time.Hour,
 	})
 	if err != nil {
 		p.T.Fatal(err)

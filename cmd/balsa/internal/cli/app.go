@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/balsa-raft/balsa/internal/buildinfo"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/suggest"
@@ -47,6 +48,14 @@ func WithExitCode(err error) error {
 	return err
 }
 
+// WithHint adds advice to the most common startup errors.
+func WithHint(err error) error {
+	if errors.As(err, new(*ExitError)) {
+		return err // it already has advice
+	}
+	return suggest.Remedy(err)
+}
+
 // InputError returns an error for an invalid flag, argument or input.
 func InputError(format string, args ...any) error {
 	return &ExitError{ExitInput, fmt.Errorf(format, args...)}
@@ -69,7 +78,7 @@ type App struct {
 // New returns an App that uses the streams and the environment of the process.
 func New(version string) *App {
 	return &App{
-		Version: buildVersion(version),
+		Version: buildinfo.Version(version),
 		Program: programName(os.Args[0]),
 		Stdin:   os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
 		Getenv: os.Getenv, Environ: os.Environ, IsTerminal: isTerminal,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/buildinfo"
 )
 
 // Timeout is how long a test waits for something that takes at most a second on an idle host.
@@ -16,7 +17,8 @@ const Timeout = 30 * time.Second
 
 func NewApp(environ []string) *cli.App {
 	return &cli.App{
-		Version: cli.DevVersion, Program: "balsa", Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard,
+		Version: buildinfo.DevVersion, Program: "balsa", Stdin: strings.NewReader(""),
+		Stdout: io.Discard, Stderr: io.Discard,
 		Getenv: func(name string) string {
 			for _, pair := range environ {
 				if variable, value, _ := strings.Cut(pair, "="); variable == name {

@@ -17,9 +17,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/serverlog"
 	"github.com/balsa-raft/balsa/internal/settings"
 	"github.com/balsa-raft/balsa/server"
 )
@@ -212,7 +212,7 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 		// Connection warnings are expected until all members are up.
 		threshold.Set(max(level, slog.LevelError))
 	}
-	logger, flushLog := asynclog.Wrap(logging.New(a.Stderr, &threshold, "console"))
+	logger, flushLog := asynclog.Wrap(serverlog.New(a.Stderr, &threshold, "console"))
 	defer flushLog()
 	configs := d.Configs(logger)
 	if len(configs) == 0 {

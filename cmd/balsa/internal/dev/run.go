@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
 	"github.com/balsa-raft/balsa/internal/lifecycle/supervisor"
 	"github.com/balsa-raft/balsa/server"
 )
@@ -75,7 +74,7 @@ func (d *Cluster) supervise(
 		}
 		go func() {
 			defer started()
-			s := supervisor.Supervisor{Config: config, Notifier: systemd.None(), Start: start}
+			s := supervisor.Supervisor{Config: config, Notifier: supervisor.Discard{}, Start: start}
 			r.exits <- memberExit{config.Name, s.Run(ctx)}
 		}()
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/balsa-raft/balsa/internal/buildinfo"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/transport"
 )
@@ -53,7 +54,8 @@ func (d *drill) spawn(h *host, args ...string) *process {
 		p.stderr.echo = func(text string) { fmt.Printf("%7s      | %s %s", clock(time.Now()), name, text) }
 	}
 	app := &cli.App{
-		Version: cli.DevVersion, Program: "balsa", Stdin: strings.NewReader(""), Stdout: &p.stdout, Stderr: slowLog{p},
+		Version: buildinfo.DevVersion, Program: "balsa", Stdin: strings.NewReader(""),
+		Stdout: &p.stdout, Stderr: slowLog{p},
 		Getenv: func(string) string { return "" }, Environ: func() []string { return nil },
 		IsTerminal: func(io.Writer) bool { return false },
 	}

@@ -10,10 +10,8 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/asynclog"
+	"github.com/balsa-raft/balsa/internal/serverlog"
 )
-
-// levelFatal is the level of the error with which a server exits.
-const levelFatal = slog.LevelError + 4
 
 // loggedError is an error that Fatal has logged.
 type loggedError struct{ error }
@@ -31,7 +29,7 @@ func Fatal(log *slog.Logger, err error) error {
 	if exit := (*cli.ExitError)(nil); errors.As(err, &exit) && exit.Code == cli.ExitRemoved {
 		message = "the member has been permanently removed from the cluster"
 	}
-	log.Log(context.Background(), levelFatal, message, "error", err)
+	log.Log(context.Background(), serverlog.LevelFatal, message, "error", err)
 	return loggedError{err}
 }
 

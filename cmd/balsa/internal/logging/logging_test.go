@@ -8,12 +8,14 @@ import (
 	"testing/synctest"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/serverlog"
+	"github.com/balsa-raft/balsa/internal/settings"
 )
 
 // TestLogKeys: programs that read etcd's log find the time, the level and the caller where etcd has them.
 func TestLogKeys(t *testing.T) {
 	var out strings.Builder
-	New(&out, slog.LevelInfo, "json").Warn("connected to peer", "member-id", "cba48311f94c89ab")
+	serverlog.New(&out, slog.LevelInfo, "json").Warn("connected to peer", "member-id", "cba48311f94c89ab")
 	for _, want := range []string{
 		`{"ts":"20`, `"level":"warn"`, `"caller":"logging/logging_test.go:`, `"member-id":"cba48311f94c89ab"`,
 	} {
@@ -26,7 +28,8 @@ func TestLogKeys(t *testing.T) {
 // TestFatal: the last error is logged once, and keeps its exit code.
 func TestFatal(t *testing.T) {
 	var out strings.Builder
-	log := New(&out, Levels["fatal"], "json")
+	level, _ := settings.ParseLogLevel("fatal")
+	log := serverlog.New(&out, level, "json")
 	cause := cli.InputError("no such flag")
 	if err := Fatal(log, Fatal(log, cause)); !errors.Is(err, cause) || Fatal(log, nil) != nil {
 		t.Errorf("got %v", err)

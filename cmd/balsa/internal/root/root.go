@@ -28,6 +28,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/undo"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/users"
+	"github.com/balsa-raft/balsa/internal/serverlog"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/grpclog"
 )
@@ -45,7 +46,7 @@ func Run(ctx context.Context, a *cli.App, args []string) int {
 		return ended.Code
 	}
 	if a.AsEtcd { // includes an invalid setting, which is found before the server has a logger
-		err = logging.Fatal(logging.New(a.Stderr, slog.LevelInfo, "json"), err)
+		err = logging.Fatal(serverlog.New(a.Stderr, slog.LevelInfo, "json"), err)
 	}
 	logging.PrintError(a.Stderr, err)
 	var withCode *cli.ExitError

@@ -1,8 +1,10 @@
-// Package serve implements "balsa server" and "balsa version". It runs one member under a supervisor.
+// Package serve implements "balsa server" and "balsa version". It adds to package embed what belongs to
+// the process: flags, the environment, signals, systemd and the garbage collector.
 package serve
 
 import (
 	"context"
+	"errors"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
@@ -11,10 +13,12 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
+	"github.com/balsa-raft/balsa/embed"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/supervisor"
-	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/server"
 )
 
 // Command returns "balsa server".
@@ -62,44 +66,50 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 		return err
 	}
 	defer closeLog()
-	c.Config.Logger = log
-	defer func() { err = logging.Fatal(c.Config.Logger, cli.WithExitCode(err)) }()
-	storeHeapBytes := c.ConfigureStore()
-	c.LogStartup()
-	for _, w := range warnings {
-		c.Config.Logger.Warn(w)
-	}
-	if err := c.ConfigureTLS(); err != nil {
-		return err
-	}
-	c.Backup.Keys.Dial = endpoint.SimulatedDial(ctx)
-	if err := c.ConfigureBackup(); err != nil {
-		return err
-	}
-	if err := c.Config.LimitMemory(); err != nil {
-		c.Config.Logger.Warn("failed to set the Go memory limit", "error", err)
-	}
-	if !c.Config.Pprof {
-		stopHeapProfile()
-	}
-	tuning, stopTuning := context.WithCancel(ctx)
+	defer func() { err = logging.Fatal(log, cli.WithExitCode(err)) }()
+	ctx, stopTuning := context.WithCancel(ctx)
 	defer stopTuning()
-	go tuneGC(tuning, storeHeapBytes)
-	notifier := systemd.New(c.Config.Logger)
-	c.Config.Progress = notifier.Progress
-	s, err := supervisor.New(c, memoryFreer{notifier})
+	service := notifier{systemd.New(log)}
+	c.Config.Progress = service.Progress
+	config := embed.Config{Logger: log}
+	*private.OptionOf[*supervisor.Binary](&config) = &supervisor.Binary{
+		Settings: c, Warnings: warnings, Notifier: service,
+		TuneRuntime: func(storeHeapBytes int64) { tuneRuntime(ctx, c.Config, storeHeapBytes) },
+	}
+	s, err := embed.Start(ctx, config)
 	if err != nil {
+		if errors.Is(err, ctx.Err()) {
+			return nil // stopped before it was open
+		}
 		return err
 	}
-	return s.Run(ctx)
+	select {
+	case <-ctx.Done():
+	case <-s.Err():
+	}
+	return s.Close()
 }
 
-// memoryFreer returns a stopped member's memory to the operating system while the disk is full.
-type memoryFreer struct{ *systemd.Notifier }
+// tuneRuntime dedicates the process's memory to the member, until ctx is done.
+func tuneRuntime(ctx context.Context, c server.Config, storeHeapBytes int64) {
+	if err := c.LimitMemory(); err != nil {
+		c.Logger.Warn("failed to set the Go memory limit", "error", err)
+	}
+	if !c.Pprof {
+		stopHeapProfile()
+	}
+	go tuneGC(ctx, storeHeapBytes)
+}
 
-func (f memoryFreer) Waiting(reason error) {
-	f.Notifier.Waiting(reason)
-	if condition.Of(reason) == condition.DiskFull {
-		debug.FreeOSMemory()
+// notifier is the binary's supervisor.Notifier.
+type notifier struct{ *systemd.Notifier }
+
+func (n notifier) Waiting(reason error) {
+	kind := condition.Of(reason)
+	if kind != condition.Joining { // a join may still fail, and "systemctl start" should say so
+		n.Notifier.Waiting(reason)
+	}
+	if kind == condition.DiskFull {
+		debug.FreeOSMemory() // the stopped member's data
 	}
 }

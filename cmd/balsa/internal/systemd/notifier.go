@@ -43,9 +43,6 @@ type Notifier struct {
 	waitsFor     error     // see Waiting
 }
 
-// None returns a Notifier that reports nothing.
-func None() *Notifier { return &Notifier{stop: func() {}} }
-
 // New returns a Notifier for the socket and the watchdog that the environment names.
 func New(log *slog.Logger) *Notifier {
 	s := &Notifier{log: log, stop: func() {}}

@@ -1,4 +1,4 @@
-package cli
+package suggest
 
 import (
 	"fmt"
@@ -22,7 +22,7 @@ func TestExplain(t *testing.T) {
 		{syscall.ENOTDIR, "choose a directory that this user may write to with --data-dir"},
 	} {
 		cause := fmt.Errorf("wal: %w", &fs.PathError{Op: "write", Path: "/data/wal/1", Err: test.err})
-		got := WithHint(cause).Error()
+		got := Remedy(cause).Error()
 		if !strings.HasPrefix(got, cause.Error()) || !strings.Contains(got, test.want) ||
 			test.want == "" && got != cause.Error() {
 			t.Errorf("%v: %s", test.err, got)

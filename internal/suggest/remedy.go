@@ -1,4 +1,4 @@
-package cli
+package suggest
 
 import (
 	"errors"
@@ -10,12 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// WithHint adds advice to the most common startup errors.
-func WithHint(err error) error {
-	var coded *ExitError
-	if errors.As(err, &coded) {
-		return err // it already has advice
-	}
+// Remedy adds advice to the operating system's most common errors at a start.
+func Remedy(err error) error {
 	var op *net.OpError
 	var path *fs.PathError
 	at := errors.As(err, &op) && op.Addr != nil

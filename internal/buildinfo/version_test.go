@@ -1,4 +1,4 @@
-package cli
+package buildinfo
 
 import (
 	"runtime/debug"
@@ -20,5 +20,13 @@ func TestInstalledVersion(t *testing.T) {
 		if got := installedVersion(test.linked, test.module); got != test.want {
 			t.Errorf("linked as %s, module %+v: version %s, want %s", test.linked, test.module, got, test.want)
 		}
+	}
+}
+
+func TestVersionInAnApplication(t *testing.T) {
+	own := debug.Module{Path: modulePath, Version: "v0.4.1", Sum: "h1:x"}
+	application := debug.Module{Path: "example.com/app", Version: "v9.0.0", Sum: "h1:y"}
+	if got := ownModule(&debug.BuildInfo{Main: application, Deps: []*debug.Module{&own}}); got != own {
+		t.Errorf("%+v", got)
 	}
 }

@@ -1,0 +1,91 @@
+package embed
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"os"
+
+	"github.com/balsa-raft/balsa/internal/asynclog"
+	"github.com/balsa-raft/balsa/internal/buildinfo"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
+	"github.com/balsa-raft/balsa/internal/lifecycle/supervisor"
+	"github.com/balsa-raft/balsa/internal/network/dial"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/serverlog"
+	"github.com/balsa-raft/balsa/internal/settings"
+)
+
+// Config configures one member. The zero value is a one-member cluster with etcd's default ports on localhost, and the
+// data directory default.balsa.
+type Config struct {
+	binaryOption
+
+	// File is a configuration file in etcd's format, YAML or JSON; none by default.
+	File string
+	// Settings are flags of "balsa server" by name, such as "data-dir": see docs/reference/settings.md. They override
+	// File. An unknown name is an error.
+	//
+	// If "listen-client-urls" is "", the member serves clients only through Server.Dial. If "listen-peer-urls" is "",
+	// it has no peer port, and must be the only member.
+	Settings map[string]string
+	// Logger receives the server's log. If it is nil, the settings log-level, log-format and log-outputs apply: by
+	// default, JSON on standard error.
+	Logger *slog.Logger
+	// JoinUser and JoinPassword authenticate at the servers in the setting "join". The user needs the role root.
+	JoinUser, JoinPassword string
+}
+
+type binaryOption = private.Option[*supervisor.Binary]
+
+// binary returns nil in an application.
+func (c Config) binary() *supervisor.Binary { return *private.OptionOf[*supervisor.Binary](&c) }
+
+func (c Config) load() (_ *settings.Server, warnings []string, _ error) {
+	if b := c.binary(); b != nil {
+		return b.Settings, b.Warnings, nil
+	}
+	flags := map[string]string{"config-file": c.File}
+	maps.Copy(flags, c.Settings)
+	if c.File != "" && flags["config-file"] != c.File {
+		return nil, nil, settings.Invalid("Config.File and the setting config-file differ: remove one of them")
+	}
+	return settings.Load(settings.Input{
+		Flags: flags, Embedded: true, Version: buildinfo.Version(buildinfo.DevVersion),
+		JoinLogin: &dial.Login{User: c.JoinUser, Password: c.JoinPassword},
+	})
+}
+
+// openLog sets the member's logger.
+func (c Config) openLog(s *settings.Server) (closeLog func(), err error) {
+	if c.Logger != nil {
+		s.Config.Logger, closeLog = asynclog.Wrap(c.Logger)
+		return closeLog, nil
+	}
+	streams := serverlog.Streams{Stdout: os.Stdout, Stderr: os.Stderr}
+	s.Config.Logger, closeLog, err = serverlog.Open(streams, s.LogOutputs, s.LogLevel, s.LogFormat)
+	return closeLog, err
+}
+
+// configure completes the member's settings with its store, certificates and archive.
+func (c Config) configure(ctx context.Context, s *settings.Server, warnings []string) error {
+	storeHeapBytes := s.ConfigureStore()
+	s.LogStartup()
+	for _, w := range warnings {
+		s.Config.Logger.Warn(w)
+	}
+	if err := s.ConfigureTLS(); err != nil {
+		return err
+	}
+	s.Backup.Keys.Dial = endpoint.SimulatedDial(ctx)
+	if err := s.ConfigureBackup(); err != nil {
+		return err
+	}
+	if b := c.binary(); b != nil {
+		b.TuneRuntime(storeHeapBytes)
+		return nil
+	}
+	// A member that first waits for its peers would report a port in use only after Start has returned.
+	return standby.CanListen(ctx, s.Config)
+}

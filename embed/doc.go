@@ -1,0 +1,20 @@
+// Package embed runs an etcd-compatible Balsa server inside a Go program. This package is stable. It replaces etcd's
+// package embed: see docs/embed/from-etcd-embed.md.
+//
+//	s, err := embed.Start(ctx, embed.Config{Settings: map[string]string{"data-dir": "data"}})
+//	if err != nil {
+//		return err
+//	}
+//	defer s.Close()
+//	select {
+//	case <-s.Ready():
+//	case err := <-s.Err():
+//		return err
+//	}
+//
+// "balsa server" calls this package, so both have the same settings and data directory, and the same disk store, TLS,
+// migration from etcd, repair, replacement and backups.
+//
+// A server does not exit the process, handle signals, tune the garbage collector, or read ETCD_ and BALSA_ variables.
+// Several can run in one process.
+package embed

@@ -1,0 +1,28 @@
+package embed
+
+import (
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/suggest"
+)
+
+// sentinels are the library's errors for the conditions that a start can also find without it, such as from a peer.
+var sentinels = map[condition.Kind]error{
+	condition.Removed: balsa.ErrRemoved,
+	condition.Fenced:  balsa.ErrFenced,
+	condition.Lost:    balsa.ErrReplaced,
+	condition.Corrupt: balsa.ErrCorrupt,
+}
+
+// explain gives an application the advice that the binary prints, and a sentinel in place of its exit code.
+func explain(err error) error {
+	switch kind := condition.Of(err); {
+	case err == nil:
+		return nil
+	case kind == "":
+		return condition.New(kind, suggest.Remedy(err), "", err)
+	case sentinels[kind] != nil:
+		return condition.New(kind, err, "", sentinels[kind])
+	}
+	return err
+}

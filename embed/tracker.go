@@ -1,0 +1,83 @@
+package embed
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/supervisor"
+	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/server/bootstrap"
+)
+
+// tracker is the supervisor.Notifier that follows a member through its restarts.
+type tracker struct {
+	// Set before the supervisor runs.
+	supervisor.Notifier // gets all calls too
+	settings            *settings.Server
+
+	started, ready       chan struct{}
+	setStarted, setReady func()
+	watching             sync.WaitGroup
+
+	mu        sync.Mutex
+	dial      capability.InProcessDialer // nil while the member is not running
+	nextStart chan struct{}              // closed and replaced whenever it starts to run
+	urls      []string
+}
+
+func newTracker() *tracker {
+	t := &tracker{
+		Notifier: supervisor.Discard{},
+		started:  make(chan struct{}), ready: make(chan struct{}), nextStart: make(chan struct{}),
+	}
+	t.setStarted = sync.OnceFunc(func() { close(t.started) })
+	t.setReady = sync.OnceFunc(func() { close(t.ready) })
+	return t
+}
+
+func (t *tracker) Waiting(reason error) {
+	t.Notifier.Waiting(reason)
+	if condition.Of(reason) != "" { // a reason without one is a status, such as before etcd's files are validated
+		t.setStarted()
+	}
+}
+
+func (t *tracker) Follow(m supervisor.Monitored) {
+	t.Notifier.Follow(m)
+	running := m.(*bootstrap.Member).Server
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.dial, t.urls = private.Of[capability.InProcessDialer](running), t.settings.PinClientPorts(running.Addrs())
+	close(t.nextStart)
+	t.nextStart = make(chan struct{})
+	t.setStarted()
+	t.watching.Go(func() {
+		select {
+		case <-running.Ready():
+			t.setReady()
+		case <-running.Done():
+		}
+	})
+}
+
+func (t *tracker) Stopping(cause error, restarts bool) {
+	t.Notifier.Stopping(cause, restarts)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.dial = nil // it would keep the stopped member's memory
+}
+
+func (t *tracker) dialer() (_ capability.InProcessDialer, nextStart <-chan struct{}) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.dial, t.nextStart
+}
+
+func (t *tracker) clientURLs() []string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Clone(t.urls)
+}
