@@ -51,7 +51,9 @@ func (m *member) load(ctx context.Context) (*kv.Store, error) {
 	}
 	l := kv.NewLoaderOnDisk(disk, m.StoreCacheBytes, m.etcd.Compacted)
 	store, err := m.etcd.Load(ctx, l, func(done, total int64) {
-		m.Progress(balsa.Progress{Phase: host.RestoringSnapshot, Done: done, Total: total})
+		if m.Progress != nil {
+			m.Progress(balsa.Progress{Phase: host.RestoringSnapshot, Done: done, Total: total})
+		}
 	})
 	if err != nil {
 		l.Abort()
