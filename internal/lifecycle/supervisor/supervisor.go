@@ -1,4 +1,4 @@
-// Package supervisor runs one member for "balsa server" and "balsa dev". It restarts the member after each failure that
+// Package supervisor runs one member for package embed and "balsa dev". It restarts the member after each failure that
 // a restart can fix, and serves its ports in the meantime.
 package supervisor
 
