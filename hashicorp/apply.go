@@ -17,7 +17,7 @@ const queueMax = 256
 type proposal struct {
 	future
 	log       raft.Log
-	pending   *balsa.Pending[any]
+	pending   *balsa.Future[any]
 	submitted chan struct{} // closed once pending is set
 }
 
@@ -85,7 +85,7 @@ func (l *leadership) outcome(p *proposal) (balsa.Result[any], error) {
 func (l *leadership) submit() {
 	defer close(l.ended)
 	pipeline := l.node.Pipeline()
-	var last *balsa.Pending[any]
+	var last *balsa.Future[any]
 	for {
 		select {
 		case <-l.ctx.Done():
@@ -106,7 +106,7 @@ func (l *leadership) submit() {
 	}
 }
 
-func (l *leadership) rejected(p *balsa.Pending[any]) bool {
+func (l *leadership) rejected(p *balsa.Future[any]) bool {
 	select {
 	case <-p.Done():
 		_, err := p.Wait(l.ctx)

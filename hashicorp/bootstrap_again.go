@@ -22,7 +22,7 @@ func (r *Raft) detectEmptyCluster(ctx context.Context, n *node, c balsa.Config) 
 		if m.ID == c.ID {
 			return false
 		}
-		peer, err := c.FindPlace(ctx, m.Address, "")
+		peer, err := c.FindMemberByAddress(ctx, m.Address, "")
 		return err != nil || peer.Member != m.ID || peer.Version > 0
 	}
 	for r.options.InMemory && sleep(ctx, emptyCheckTimeouts*r.conf.HeartbeatTimeout) {

@@ -32,12 +32,12 @@ func HasExistingState(o Options) (bool, error) {
 
 // checkOwner fails if the data directory is that of another server. Balsa's own error has only the hashes of the IDs.
 func (o Options) checkOwner(c balsa.Config, id raft.ServerID) error {
-	_, owner, err := balsa.FolderOwner(c.Dir)
+	_, owner, err := balsa.DataDirOwner(c.Dir)
 	if o.InMemory || err != nil || owner == c.ID {
 		return nil
 	}
 	name := owner.Hex()
-	stored, _ := balsa.ReadFolder(c)
+	stored, _ := balsa.InspectDataDir(c)
 	if m, _ := find(balsa.Status{Members: stored.Members}, owner); m.Name != "" {
 		name = m.Name
 	}
@@ -66,7 +66,7 @@ func (o Options) dataDir() (string, error) {
 
 // hasIdentity reports whether dir has an identity file. An unreadable one counts, so that Open reports the error.
 func hasIdentity(dir string) bool {
-	_, _, err := balsa.FolderOwner(dir)
+	_, _, err := balsa.DataDirOwner(dir)
 	return !errors.Is(err, fs.ErrNotExist)
 }
 

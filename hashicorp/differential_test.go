@@ -41,7 +41,8 @@ func errorName(err error) string {
 		}
 	}
 	for name, known := range map[string]error{
-		"ErrRejected": balsa.ErrRejected, "ErrTooLarge": balsa.ErrTooLarge, "ErrNotUnderstood": balsa.ErrNotUnderstood,
+		"ErrRejected": balsa.ErrRejected, "ErrTooLarge": balsa.ErrTooLarge,
+		"ErrUnsupportedVersion": balsa.ErrUnsupportedVersion,
 	} {
 		if errors.Is(err, known) {
 			return "balsa." + name

@@ -14,7 +14,7 @@ import (
 // leadership is the state of one term in which this server is the leader.
 type leadership struct {
 	node  *node
-	ctx   context.Context // from Node.Lead
+	ctx   context.Context // from Node.WaitLeadership
 	queue chan *proposal
 	ended chan struct{} // closed when queue is no longer consumed
 }
@@ -22,7 +22,7 @@ type leadership struct {
 // lead serves each term in which n is the leader.
 func (r *Raft) lead(n *node) {
 	for r.ctx.Err() == nil && n.Err() == nil {
-		ctx, _, err := n.Lead(r.ctx)
+		ctx, _, err := n.WaitLeadership(r.ctx)
 		if err != nil {
 			sleep(r.ctx, pollInterval)
 			continue
@@ -130,7 +130,7 @@ func (r *Raft) VerifyLeader() raft.Future {
 
 // LeadershipTransfer transfers leadership to an up-to-date voter.
 func (r *Raft) LeadershipTransfer() raft.Future {
-	return r.asLeader(func(l *leadership) error { return l.node.Transfer(r.ctx, 0) })
+	return r.asLeader(func(l *leadership) error { return l.node.TransferLeadership(r.ctx, 0) })
 }
 
 // LeadershipTransferToServer transfers leadership to the voter id, at its address in the configuration.
@@ -139,6 +139,6 @@ func (r *Raft) LeadershipTransferToServer(id raft.ServerID, _ raft.ServerAddress
 		if id == r.conf.LocalID {
 			return fmt.Errorf("balsa: %q is the leader already: transfer leadership to another voter", id)
 		}
-		return l.node.Transfer(r.ctx, ID(id))
+		return l.node.TransferLeadership(r.ctx, ID(id))
 	})
 }

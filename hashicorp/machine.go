@@ -50,8 +50,8 @@ type machine struct {
 }
 
 var (
-	_ balsa.Coded[*raft.Log, any] = (*machine)(nil)
-	_ balsa.Versioned[*raft.Log]  = (*machine)(nil)
+	_ balsa.CodecProvider[*raft.Log, any]    = (*machine)(nil)
+	_ balsa.VersionedStateMachine[*raft.Log] = (*machine)(nil)
 )
 
 func newMachine(fsm raft.FSM, conf *raft.Config, o Options) *machine {

@@ -90,7 +90,7 @@ func (r *Raft) watch(n *node) {
 			r.snapshotIndex.Store(uint64(event.Index))
 		}
 		// A server that joins can install a snapshot before this loop starts, and then gets no event for it.
-		if event.Kind == balsa.EventNow && uint64(status.FirstIndex) > r.snapshotIndex.Load()+1 {
+		if event.Kind == balsa.EventResync && uint64(status.FirstIndex) > r.snapshotIndex.Load()+1 {
 			r.snapshotIndex.Store(uint64(status.FirstIndex - 1))
 		}
 		if status.Leader != status.ID {

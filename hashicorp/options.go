@@ -45,7 +45,7 @@ func (o Options) config(conf *raft.Config) (balsa.Config, error) {
 	}
 	if conf.NoSnapshotRestoreOnStart {
 		return balsa.Config{}, errors.New("balsa: NoSnapshotRestoreOnStart is not supported: unset it, or " +
-			"implement balsa.Durable on the native API")
+			"implement balsa.OnDiskStateMachine on the native API")
 	}
 	// Followers learn of a commit within a tenth of a heartbeat interval.
 	heartbeat := min(conf.HeartbeatTimeout/10, conf.LeaderLeaseTimeout/5, 10*min(conf.CommitTimeout, time.Hour))

@@ -50,7 +50,7 @@ func TestRestoredDirectory(t *testing.T) {
 			s := cluster.server()
 			c := balsa.Config{Dir: filepath.Join(s.options.Dir, sub), ID: hashicorp.ID(s.ID)}
 			c.Members = []balsa.Member{{ID: c.ID, Address: string(s.Address)}}
-			is(t, balsa.RestoreFolder(c, balsa.State{Write: func(w io.Writer) error {
+			is(t, balsa.InitDataDir(c, balsa.InitialState{Write: func(w io.Writer) error {
 				_, err := io.WriteString(w, `["a"]`)
 				return err
 			}}), nil)

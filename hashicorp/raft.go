@@ -156,7 +156,7 @@ func (r *Raft) await(n *node) (next func() error) {
 		case <-r.ctx.Done():
 			return nil
 		case <-n.Done():
-			if !errors.Is(n.Err(), balsa.ErrRemoved) && !errors.Is(n.Err(), balsa.ErrReplaced) {
+			if !errors.Is(n.Err(), balsa.ErrRemoved) && !errors.Is(n.Err(), balsa.ErrDataDirLost) {
 				r.stop()
 				return n.Err
 			}

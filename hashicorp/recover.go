@@ -49,7 +49,7 @@ func checkAlone(call string, conf *raft.Config, o Options, configuration raft.Co
 // setAddress lists the only member of a stopped cluster at self.Address. That takes a log entry, so it runs the member
 // on a private network.
 func setAddress(c balsa.Config, m *machine, self balsa.Member) error {
-	stored, err := balsa.ReadFolder(c)
+	stored, err := balsa.InspectDataDir(c)
 	if err != nil || transport.CheckAdvertise(self.Address) != nil || stored.Members[0].Address == self.Address {
 		return err
 	}

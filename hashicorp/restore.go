@@ -264,7 +264,7 @@ func (s *spool) close() {
 func RestoreArchive(
 	ctx context.Context, conf *raft.Config, scratch raft.FSM, o Options, configuration raft.Configuration,
 	from *balsa.Archive, target balsa.ArchiveTarget,
-) (balsa.Replayed, error) {
+) (balsa.ReplayResult, error) {
 	c, err := o.config(conf)
 	if err == nil {
 		err = checkAlone("RestoreArchive", conf, o, configuration)
@@ -273,7 +273,7 @@ func RestoreArchive(
 		err = os.MkdirAll(o.Dir, 0o700)
 	}
 	if err != nil {
-		return balsa.Replayed{}, err
+		return balsa.ReplayResult{}, err
 	}
 	c.Members = []balsa.Member{memberOf(configuration.Servers[0])}
 	m := newMachine(scratch, conf, o)

@@ -62,7 +62,7 @@ func (f snapshotFuture) Open() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	c := balsa.Config{FS: memfs.New(), Dir: dataName, ID: 1, Members: []balsa.Member{{ID: 1, Address: "unused:1"}}}
 	var state bytes.Buffer
 	if _, err = balsa.Restore(c, &file); err == nil {
-		_, err = balsa.LoadFolder(c, newMachine(copyingFSM{&state}, &f.raft.conf, Options{InMemory: true}))
+		_, err = balsa.LoadDataDir(c, newMachine(copyingFSM{&state}, &f.raft.conf, Options{InMemory: true}))
 	}
 	if err != nil {
 		return nil, nil, err

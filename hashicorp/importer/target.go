@@ -40,7 +40,7 @@ func (c Config) checkDirectories() error {
 			return err
 		}
 		if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }) {
-			return fmt.Errorf("%s is not empty; use a new directory in Config.To: %w", dir, balsa.ErrFolderInUse)
+			return fmt.Errorf("%s is not empty; use a new directory in Config.To: %w", dir, balsa.ErrDataDirNotEmpty)
 		}
 	}
 	return nil
@@ -97,14 +97,14 @@ func writeTargets(ctx context.Context, fsm raft.FSM, targets []balsa.Config, at 
 	return nil
 }
 
-// restoreAll nests the calls of RestoreFolder, so that one call of write streams to all directories. A second call
+// restoreAll nests the calls of InitDataDir, so that one call of write streams to all directories. A second call
 // could write other bytes, and members with different initial bytes reject each other.
 func restoreAll(targets []balsa.Config, at position, write func(io.Writer) error) error {
 	if len(targets) == 0 {
 		return write(io.Discard)
 	}
 	var inner error
-	err := balsa.RestoreFolder(targets[0], balsa.State{
+	err := balsa.InitDataDir(targets[0], balsa.InitialState{
 		Index: balsa.Index(at.index), Term: balsa.Term(at.term),
 		Write: func(first io.Writer) error {
 			inner = restoreAll(targets[1:], at, func(rest io.Writer) error {
