@@ -41,6 +41,7 @@ type machine[C, R any] struct {
 // adapter is what the host must find in every result of forHost.
 type adapter interface {
 	host.Machine
+	host.RestorerAt
 	host.Versioned
 	capability.Archived
 	capability.JoinCanceler

@@ -1,8 +1,6 @@
 package balsa
 
 import (
-	"io"
-
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
@@ -15,9 +13,8 @@ type durableMachine[C, R any] struct {
 }
 
 var (
-	_ adapter         = durableMachine[int, int]{}
-	_ host.Durable    = durableMachine[int, int]{}
-	_ host.RestorerAt = durableMachine[int, int]{}
+	_ adapter      = durableMachine[int, int]{}
+	_ host.Durable = durableMachine[int, int]{}
 )
 
 // Applied implements host.Durable.
@@ -28,14 +25,6 @@ func (m durableMachine[C, R]) Applied() (Index, Term, error) {
 // Sync implements host.Durable.
 func (m durableMachine[C, R]) Sync() error { return m.durable.Sync() }
 
-// RestoreAt implements host.RestorerAt.
-func (m durableMachine[C, R]) RestoreAt(r io.Reader, i Index, t Term) error {
-	if at, ok := m.user.(RestorerAt); ok {
-		return at.RestoreAt(r, i, t)
-	}
-	return m.Restore(r)
-}
-
 // soleKeeper is the host's view of a StateMachine that is an OnDemandSnapshotter.
 type soleKeeper[C, R any] struct {
 	durableMachine[C, R]
@@ -45,7 +34,6 @@ type soleKeeper[C, R any] struct {
 var (
 	_ adapter                 = soleKeeper[int, int]{}
 	_ host.SoleKeeper         = soleKeeper[int, int]{}
-	_ host.RestorerAt         = soleKeeper[int, int]{}
 	_ capability.Diagnoser    = soleKeeper[int, int]{}
 	_ capability.Checkpointer = soleKeeper[int, int]{}
 )

@@ -27,6 +27,14 @@ func (m *machine[C, R]) Snapshot() (func(io.Writer) error, error) {
 // Restore implements host.Machine.
 func (m *machine[C, R]) Restore(r io.Reader) error { return m.user.Restore(r) }
 
+// RestoreAt implements host.RestorerAt.
+func (m *machine[C, R]) RestoreAt(r io.Reader, i Index, t Term) error {
+	if at, ok := m.user.(RestorerAt); ok {
+		return at.RestoreAt(r, i, t)
+	}
+	return m.Restore(r)
+}
+
 // snapshotCheckBytes is how much of a snapshot is written between two calls of Config.MaySnapshot.
 const snapshotCheckBytes = 1 << 20
 

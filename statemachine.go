@@ -151,8 +151,8 @@ type OnDiskStateMachine interface {
 	Sync() error
 }
 
-// RestorerAt is implemented by an OnDiskStateMachine whose snapshots do not contain the applied index. Balsa calls
-// RestoreAt instead of Restore, with the index and term that the new state must record.
+// RestorerAt is implemented by a state machine that needs its applied index, as an OnDiskStateMachine does, and whose
+// snapshots do not contain it. Balsa calls RestoreAt instead of Restore, with the index and term of the new state.
 type RestorerAt interface {
 	RestoreAt(r io.Reader, i Index, t Term) error
 }

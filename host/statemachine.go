@@ -51,8 +51,7 @@ type Durable interface {
 	Sync() error
 }
 
-// RestorerAt is a Durable state machine whose snapshots do not contain their index. RestoreAt is called instead of
-// Restore.
+// RestorerAt is a state machine whose snapshots do not contain their index. RestoreAt is called instead of Restore.
 type RestorerAt interface {
 	RestoreAt(r io.Reader, i raft.Index, t raft.Term) error
 }
