@@ -32,9 +32,21 @@ func (g *shardGroup) checkRemoval() {
 	case g.silentTicks <= 2*g.raft.ElectionTicks():
 	case g.wasMember && !in && !wasIn:
 		g.fail(ErrRemoved)
-	case g.removalReporter != 0:
+	case g.removalReporter != 0 && !g.awaitsResults():
 		g.fail(errorf("%w, according to member %x", ErrRemoved, uint64(g.removalReporter)))
 	}
+}
+
+// awaitsResults reports whether pending proposals may be among the committed entries that are not applied yet. A stop
+// would make their outcome unknown.
+func (g *shardGroup) awaitsResults() bool {
+	s := g.raft.Status()
+	if s.AppliedIndex >= min(s.CommitIndex, s.DurableIndex) || g.shared.recovery.stateLost.Load() {
+		return false
+	}
+	g.shared.mu.Lock()
+	defer g.shared.mu.Unlock()
+	return g.shared.pendingBytes > 0
 }
 
 // reportedRemoved is called when another member reports that this server is not in the cluster.
