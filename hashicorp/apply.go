@@ -1,6 +1,7 @@
 package hashicorp
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -17,12 +18,16 @@ const queueMax = 256
 type proposal struct {
 	future
 	log       raft.Log
-	pending   *balsa.Future[any]
-	submitted chan struct{} // closed once pending is set
+	submitted chan struct{} // closed once the fields below are set
+
+	leadership *leadership // nil if it ended while the proposal was queued
+	pending    *balsa.Future[any]
 }
 
 // Apply replicates a command. Commands are applied in the order of the calls. timeout bounds only the wait for space in
 // the queue; zero means no limit. cmd must not be modified until the future completes.
+//
+// The FSM may call Apply, but must not wait for the future.
 func (r *Raft) Apply(cmd []byte, timeout time.Duration) raft.ApplyFuture {
 	return r.ApplyLog(raft.Log{Data: cmd}, timeout)
 }
@@ -39,79 +44,72 @@ func (r *Raft) Barrier(timeout time.Duration) raft.Future {
 }
 
 func (r *Raft) apply(log raft.Log, timeout time.Duration) *future {
-	l, err := r.leadership(timeout)
-	if err != nil {
-		return completed(err)
+	term := r.electedTerm()
+	if term == 0 {
+		return completed(r.translate(raft.ErrNotLeader))
 	}
-	return r.enqueue(l, log, timeout)
-}
-
-func (r *Raft) enqueue(l *leadership, log raft.Log, timeout time.Duration) *future {
 	// In the pipeline, a rejection could fail other callers' commands too.
 	if size := logHeaderBytes + len(log.Data) + len(log.Extensions); size > r.commandBytesMax {
 		return completed(fmt.Errorf("%w: %d bytes, the limit is %d", balsa.ErrTooLarge, size, r.commandBytesMax))
 	}
 	p := &proposal{log: log, submitted: make(chan struct{})}
 	p.wait = func() {
-		result, err := l.outcome(p)
+		result, err := p.outcome()
 		p.index, p.response, p.err = r.machine.index(result.Index), result.Value, r.translate(err)
 	}
-	select {
-	case l.queue <- p: // fast path without a timer
-		return &p.future
-	default:
-	}
-	select {
-	case l.queue <- p:
-	case <-l.ended:
-	case <-after(timeout):
-		return completed(raft.ErrEnqueueTimeout)
+	err := r.proposals.add(r.ctx, timeout, func() {
+		defer close(p.submitted)
+		if l, err := r.leadership(0); err == nil && l.term == term {
+			p.leadership, p.pending = l, l.submit(&p.log)
+		}
+	})
+	if err != nil {
+		return completed(err)
 	}
 	return &p.future
 }
 
-func (l *leadership) outcome(p *proposal) (balsa.Result[any], error) {
-	select {
-	case <-p.submitted:
-	case <-l.ended:
-	}
-	if p.pending == nil {
+func (p *proposal) outcome() (balsa.Result[any], error) {
+	<-p.submitted
+	if p.leadership == nil {
 		return balsa.Result[any]{}, raft.ErrNotLeader
 	}
-	return p.pending.Wait(l.ctx)
+	return p.pending.Wait(p.leadership.results)
 }
 
-// submit moves proposals from the queue to a pipeline until the leadership ends.
-func (l *leadership) submit() {
-	defer close(l.ended)
-	pipeline := l.node.Pipeline()
-	var last *balsa.Future[any]
-	for {
-		select {
-		case <-l.ctx.Done():
-			return
-		case p := <-l.queue:
-			p.log.AppendedAt = time.Now()
-			if p.pending = pipeline.Propose(l.ctx, &p.log); l.rejected(p.pending) {
-				// One failure breaks a pipeline permanently. Its successor must not overtake it.
-				if last != nil {
-					last.Wait(l.ctx)
-				}
-				pipeline = l.node.Pipeline()
-				p.pending = pipeline.Propose(l.ctx, &p.log)
-			}
-			last = p.pending
-			close(p.submitted)
-		}
+// submit adds log to the pipeline.
+func (l *leadership) submit(log *raft.Log) *balsa.Future[any] {
+	log.AppendedAt = time.Now()
+	pending := l.pipeline.Propose(l.ctx, log)
+	if rejection(pending) != nil {
+		// One failure breaks a pipeline permanently. Its successor must not overtake it.
+		l.flush()
+		l.pipeline = l.node.Pipeline()
+		pending = l.pipeline.Propose(l.ctx, log)
 	}
+	l.last = pending
+	return pending
 }
 
-func (l *leadership) rejected(p *balsa.Future[any]) bool {
+// flush waits until the pipeline is empty, or the leadership ends.
+func (l *leadership) flush() {
+	if l.last == nil {
+		return
+	}
 	select {
-	case <-p.Done():
-		_, err := p.Wait(l.ctx)
-		return errors.Is(err, balsa.ErrNotCommitted)
-	default:
-		return false
+	case <-l.last.Done(): // Wait would abandon the command at a step-down
+	case <-l.ctx.Done():
 	}
+}
+
+// rejection returns the error of a command that is already known to have no effect, or nil.
+func rejection(f *balsa.Future[any]) error {
+	select {
+	case <-f.Done():
+		if _, err := f.Wait(context.Background()); errors.Is(err, balsa.ErrNotCommitted) {
+			return err
+		}
+	default:
+	}
+	return nil
 }

@@ -37,6 +37,9 @@ func (r *Raft) BootstrapCluster(configuration raft.Configuration) raft.Future {
 	if !voter {
 		return completed(raft.ErrNotVoter)
 	}
+	if r.status().LastIndex > 0 { // run may be waiting for free space, or for an FSM that is the caller
+		return completed(r.translate(raft.ErrCantBootstrap))
+	}
 	if b.isOnlyVoter(r.conf.LocalID) && r.status().Cluster == 0 && r.awaitCluster() {
 		return completed(nil)
 	}
@@ -86,6 +89,7 @@ func (r *Raft) bootstrap(b bootstrap) error {
 		b.result <- nil
 		return nil
 	}
-	defer func() { b.result <- r.translate(err) }()
-	return r.open(r.config)
+	reopenErr := r.open(r.config)
+	b.result <- r.translateLocal(err)
+	return r.reopenWhileFull(reopenErr)
 }

@@ -60,12 +60,20 @@ type list struct {
 	index   uint64   // of the last command
 
 	blocked atomic.Pointer[chan struct{}] // if set, Apply waits until it is closed
+	hook    func(call string)             // optional; gets each command, "Snapshot" and "Restore"
+}
+
+func (f *list) callHook(call string) {
+	if f.hook != nil {
+		f.hook(call)
+	}
 }
 
 func (f *list) Apply(l *raft.Log) any {
 	if c := f.blocked.Load(); c != nil {
 		<-*c
 	}
+	f.callHook(string(l.Data))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.items = append(f.items, string(l.Data))
@@ -102,6 +110,7 @@ func (f *list) read() ([]string, int) {
 }
 
 func (f *list) Snapshot() (raft.FSMSnapshot, error) {
+	f.callHook("Snapshot")
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.calls = append(f.calls, "Snapshot")
@@ -109,6 +118,7 @@ func (f *list) Snapshot() (raft.FSMSnapshot, error) {
 }
 
 func (f *list) Restore(r io.ReadCloser) error {
+	f.callHook("Restore")
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.calls, f.items = append(f.calls, "Restore"), nil
@@ -201,6 +211,7 @@ type server struct {
 	wrap         func(*list) raft.FSM // optional
 	observations chan raft.Observation
 
+	disk      disk
 	options   hashicorp.Options
 	store     *raft.InmemStore
 	snapshots *raft.InmemSnapshotStore
@@ -211,8 +222,10 @@ type cluster struct {
 	network                 *memnet.Network
 	firewalls               sync.Map
 	balsa, onDisk, batching bool
+	shortLogs               bool // for serverOnDisk
 	servers                 []*server
-	seen                    []observed // see differential_test.go
+	hook                    func(r api, call string) // see list.hook; not called before NewRaft has returned
+	seen                    []observed               // see differential_test.go
 }
 
 const electionTimeout = 500 * time.Millisecond
@@ -228,6 +241,8 @@ func onBalsa(t *testing.T, test func(*testing.T, *cluster)) { withCluster(t, tru
 func withCluster(t *testing.T, balsa bool, test func(*testing.T, *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // hashicorp/raft's goroutines outlive Shutdown
+		// The clock advances during a deadlock too, so the test would run until its timeout.
+		defer time.AfterFunc(time.Hour, func() { panic(t.Name() + " hangs") }).Stop()
 		test(t, &cluster{t: t, network: memnet.New(), balsa: balsa})
 	})
 }
@@ -260,6 +275,12 @@ func (s *server) start() *server {
 
 func (s *server) open() error {
 	s.fsm, s.observations = &list{}, make(chan raft.Observation, 1000)
+	var opened atomic.Pointer[api]
+	s.fsm.hook = func(call string) {
+		if r := opened.Load(); r != nil && s.hook != nil {
+			s.hook(*r, call)
+		}
+	}
 	var fsm raft.FSM = s.fsm
 	if s.batching {
 		fsm = batchingList{s.fsm}
@@ -284,11 +305,13 @@ func (s *server) open() error {
 		}
 		transport := raft.NewNetworkTransport(s.options.Stream, 3, time.Second, io.Discard)
 		s.t.Cleanup(func() { transport.Close() }) // a server that has removed itself leaves it open
-		r, err := raft.NewRaft(s.conf, fsm, s.store, s.store, s.snapshots, transport)
+		r, err := raft.NewRaft(s.conf, fsm, logsOnDisk{s.store, &s.disk}, s.store,
+			snapshotsOnDisk{s.snapshots, &s.disk}, transport)
 		is(s.t, err, nil)
 		r.RegisterObserver(raft.NewObserver(s.observations, false, nil))
 		s.api = r
 	}
+	opened.Store(new(s.api))
 	s.t.Cleanup(s.stop)
 	return nil
 }

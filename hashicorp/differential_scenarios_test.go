@@ -111,7 +111,10 @@ var scenarios = map[string]func(*testing.T, *cluster){
 			votes = votes || vote
 		}
 		c.see("Observers get `RequestVoteRequest`", votes)
-		c.see("LastContact on a follower", time.Since(s.LastContact()) < 2*electionTimeout)
+		for range 20 {
+			time.Sleep(electionTimeout / 3)
+			c.see("LastContact on a follower is recent", time.Since(s.LastContact()) <= electionTimeout/5)
+		}
 		c.in(raft.Leader).stop()
 		c.in(raft.Follower).stop()
 		time.Sleep(settleTime)
@@ -241,8 +244,28 @@ var scenarios = map[string]func(*testing.T, *cluster){
 		a = c.in(raft.Leader)
 		down := c.server()
 		down.ID = "first"
-		c.see("AddVoter of a server that is down", a.AddVoter(down.ID, down.Address, 0, 0).Error())
+		c.see("`AddVoter` of a server that is down", a.AddVoter(down.ID, down.Address, 0, 0).Error())
 		c.see("`GetConfiguration` sorts by ID, and not by the time of addition", a.members()[0].ID == down.ID)
+		c.see("`Suffrage` of that server", sorted(a.members())[0].Suffrage)
+		down.conf.LocalID = down.ID
+		down.start()
+		time.Sleep(4 * settleTime)
+		calls := a.fsm.takeCalls()
+		c.see("the configuration once it has started", fmt.Sprint(sorted(a.members()), calls[len(calls)-1]))
+		a.stop()
+		c.in(raft.Leader).put("a")
+	},
+	"late initial voter": func(t *testing.T, c *cluster) {
+		a, _, late := c.server().start(), c.server().start(), c.server()
+		late.options.InMemory = false // without UnsafeRejoin
+		is(t, a.BootstrapCluster(c.configuration()).Error(), nil)
+		c.in(raft.Leader).put("a")
+		c.in(raft.Leader).stop()
+		late.start()
+		time.Sleep(2 * settleTime)
+		c.see("An initial voter that first starts after the leader has failed completes a quorum", c.hasLeader())
+		late.BootstrapCluster(c.configuration()).Error()
+		c.in(raft.Leader).put("b")
 	},
 	"remove": func(t *testing.T, c *cluster) {
 		c.onDisk = true

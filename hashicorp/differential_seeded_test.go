@@ -51,6 +51,14 @@ type backup struct {
 
 func (w *walk) run() {
 	w.onDisk = true
+	delay := time.Duration(w.random.IntN(3)) * 5 * time.Millisecond
+	w.hook = func(r api, call string) {
+		time.Sleep(delay)
+		r.Stats()
+		if call != "Restore" { // hashicorp/raft would deadlock
+			r.Barrier(0)
+		}
+	}
 	w.leader = w.newServer().bootstrapAlone()
 	w.addVoter()
 	w.addVoter()

@@ -3,6 +3,7 @@ package hashicorp_test
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"strings"
@@ -102,6 +103,9 @@ func compare(t *testing.T, allowed differences, scenario func(*testing.T, *clust
 
 func TestDifferentialScenarios(t *testing.T) {
 	allowed, ran := allowedDifferences(t), 0
+	scenarios := maps.Clone(scenarios)
+	maps.Copy(scenarios, fsmScenarios)
+	maps.Copy(scenarios, diskScenarios)
 	for name, scenario := range scenarios {
 		t.Run(name, func(t *testing.T) { ran++; compare(t, allowed, scenario) })
 	}

@@ -20,13 +20,19 @@ func completed(err error) *future { return &future{wait: func() {}, err: err} }
 
 // async runs work in the background, whether or not the caller waits.
 func async(work func() (index uint64, err error)) *future {
+	f, run := deferred(work)
+	go run()
+	return f
+}
+
+// deferred returns a future, and the function that runs work to complete it.
+func deferred(work func() (index uint64, err error)) (f *future, run func()) {
 	done := make(chan struct{})
-	f := &future{wait: func() { <-done }}
-	go func() {
+	f = &future{wait: func() { <-done }}
+	return f, func() {
 		defer close(done)
 		f.index, f.err = work()
-	}()
-	return f
+	}
 }
 
 func (f *future) Error() error  { return f.outcome().err }

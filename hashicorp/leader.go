@@ -3,7 +3,7 @@ package hashicorp
 import (
 	"context"
 	"errors"
-	"fmt"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -13,34 +13,76 @@ import (
 
 // leadership is the state of one term in which this server is the leader.
 type leadership struct {
-	node  *node
-	ctx   context.Context // from Node.WaitLeadership
-	queue chan *proposal
-	ended chan struct{} // closed when queue is no longer consumed
+	node      *node
+	term      balsa.Term
+	since     time.Time
+	ctx       context.Context // from Node.WaitLeadership
+	results   context.Context // like ctx, but it lasts until awaitResults returns
+	recording chan struct{}   // a semaphore for recordConfiguration
+
+	// Owned by the worker of Raft.proposals.
+	pipeline *balsa.Pipeline[*raft.Log, any]
+	last     *balsa.Future[any]
 }
 
 // lead serves each term in which n is the leader.
 func (r *Raft) lead(n *node) {
+	var workers sync.WaitGroup
+	defer workers.Wait()
 	for r.ctx.Err() == nil && n.Err() == nil {
-		ctx, _, err := n.WaitLeadership(r.ctx)
+		ctx, term, err := n.WaitLeadership(r.ctx)
 		if err != nil {
 			sleep(r.ctx, pollInterval)
 			continue
 		}
-		l := &leadership{node: n, ctx: ctx, queue: make(chan *proposal, queueMax), ended: make(chan struct{})}
-		go l.submit()
+		results, abandon := context.WithCancel(context.WithoutCancel(ctx))
+		l := &leadership{
+			node: n, term: term, since: time.Now(), ctx: ctx, results: results, recording: make(chan struct{}, 1),
+			pipeline: n.Pipeline(),
+		}
+		workers.Go(func() {
+			defer abandon()
+			<-ctx.Done()
+			r.awaitResults(l)
+		})
 		if r.machine.upload.Load() != nil { // any command of this term cancels an earlier leader's Restore
-			r.enqueue(l, raft.Log{Type: raft.LogBarrier}, 0)
+			l.barrier()
 		}
 		r.recordConfiguration(l)
+		if ctx.Err() != nil {
+			continue
+		}
+		workers.Go(func() { r.recordConfigurations(l) })
 		r.leading.Store(l)
 		r.observeRole()
 		r.notify(true)
 		r.observeFailures(l)
-		<-l.ended
 		r.notify(false)
 	}
 }
+
+// awaitResults waits, after a step-down, until the FSM has applied the committed entries of the term. Otherwise their
+// callers would get ErrLeadershipLost, and a retry would apply them twice.
+func (r *Raft) awaitResults(l *leadership) {
+	s := l.node.Status()
+	if s.Term > l.term { // the next leader may commit the rest; after a loss of the quorum none is in reach
+		select {
+		case <-time.After(r.conf.HeartbeatTimeout):
+		case <-l.node.Done():
+		}
+	}
+	last := l.node.Status().LastIndex
+	for {
+		s = l.node.Status()
+		applied := s.AppliedIndex >= min(last, s.CommitIndex, s.DurableIndex)
+		if applied || s.Stopped != "" || !sleep(r.ctx, pollInterval) {
+			return
+		}
+	}
+}
+
+// barrier waits until an entry of this term is applied. It overtakes the queued commands.
+func (l *leadership) barrier() error { return l.propose(&raft.Log{Type: raft.LogBarrier}) }
 
 func (r *Raft) notify(leader bool) {
 	select {
@@ -80,14 +122,25 @@ func (r *Raft) current() *leadership {
 	return nil
 }
 
+// electedTerm returns the term in which this server is the leader, even if it still applies earlier terms, or zero.
+func (r *Raft) electedTerm() balsa.Term {
+	if l := r.current(); l != nil {
+		return l.term
+	}
+	if s := r.status(); s.Leader == s.ID {
+		return s.Term
+	}
+	return 0
+}
+
 // leadership is like current, but waits while a newly elected leader applies earlier terms, because followers already
-// forward requests to it.
+// forward requests to it. It must not run on the goroutine of a caller, which may be the FSM.
 func (r *Raft) leadership(timeout time.Duration) (*leadership, error) {
 	for waited := time.Duration(0); timeout <= 0 || waited < timeout; waited += pollInterval {
 		if l := r.current(); l != nil {
 			return l, nil
 		}
-		if s := r.status(); s.Leader != s.ID || s.Stopped != "" || !sleep(r.ctx, pollInterval) {
+		if r.electedTerm() == 0 || !sleep(r.ctx, pollInterval) {
 			return nil, r.translate(raft.ErrNotLeader)
 		}
 	}
@@ -96,49 +149,66 @@ func (r *Raft) leadership(timeout time.Duration) (*leadership, error) {
 
 // translate returns hashicorp/raft's error for err, if there is one. ErrNotLeader promises that nothing has happened.
 func (r *Raft) translate(err error) error {
+	ended := errors.Is(err, context.Canceled) || errors.Is(err, balsa.ErrFailed) || errors.Is(err, balsa.ErrClosed)
 	switch {
 	case err == nil:
 		return nil
-	case r.ctx.Err() != nil || errors.Is(err, balsa.ErrFailed) && !errors.Is(err, balsa.ErrRemoved):
+	case r.ctx.Err() != nil || errors.Is(err, balsa.ErrFailed) && !needsRejoin(err) && !isDiskFull(err):
 		return raft.ErrRaftShutdown
-	case errors.Is(err, balsa.ErrNotCommitted) && errors.Is(err, balsa.ErrNotLeader):
+	case errors.Is(err, balsa.ErrNotCommitted) && (ended || errors.Is(err, balsa.ErrNotLeader)):
 		return raft.ErrNotLeader
-	case errors.Is(err, balsa.ErrUnknownOutcome), errors.Is(err, context.Canceled), errors.Is(err, balsa.ErrNoLeader):
+	case ended, errors.Is(err, balsa.ErrUnknownOutcome), errors.Is(err, balsa.ErrNoLeader):
 		return raft.ErrLeadershipLost
 	}
 	return err
 }
 
-// asLeader runs work in the background if this server leads.
-func (r *Raft) asLeader(work func(*leadership) error) raft.Future {
-	return async(func() (uint64, error) {
-		l, err := r.leadership(0)
-		if err == nil {
-			err = work(l)
-		}
-		return 0, r.translate(err)
-	})
+// translateLocal is translate for a call that needs no leader, and so reports a full disk as such.
+func (r *Raft) translateLocal(err error) error {
+	if isDiskFull(err) && r.ctx.Err() == nil {
+		return err
+	}
+	return r.translate(err)
 }
 
-// VerifyLeader confirms with a quorum that this server leads, and waits until the FSM has all committed commands.
+// VerifyLeader confirms with a quorum that this server leads. Unless an FSM is the caller, it also waits until the FSM
+// has all committed commands.
 func (r *Raft) VerifyLeader() raft.Future {
-	return r.asLeader(func(l *leadership) error {
-		_, err := l.node.Read(l.ctx, balsa.Linearizable)
-		return errors.Join(err, l.ctx.Err()) // a read succeeds on a follower too
-	})
+	verify := r.verifyByRead
+	if r.machine.isCaller() {
+		verify = r.verifyByCommit
+	}
+	return async(func() (uint64, error) { return 0, r.translate(verify()) })
 }
 
-// LeadershipTransfer transfers leadership to an up-to-date voter.
-func (r *Raft) LeadershipTransfer() raft.Future {
-	return r.asLeader(func(l *leadership) error { return l.node.TransferLeadership(r.ctx, 0) })
+func (r *Raft) verifyByRead() error {
+	l, err := r.leadership(0)
+	if err != nil {
+		return err
+	}
+	_, err = l.node.Read(l.ctx, balsa.Linearizable)
+	return errors.Join(err, l.ctx.Err()) // a read succeeds on a follower too
 }
 
-// LeadershipTransferToServer transfers leadership to the voter id, at its address in the configuration.
-func (r *Raft) LeadershipTransferToServer(id raft.ServerID, _ raft.ServerAddress) raft.Future {
-	return r.asLeader(func(l *leadership) error {
-		if id == r.conf.LocalID {
-			return fmt.Errorf("balsa: %q is the leader already: transfer leadership to another voter", id)
+// verifyByCommit waits until this server has committed a new entry, which does not involve the FSM.
+func (r *Raft) verifyByCommit() error {
+	term, n := r.electedTerm(), r.node.Load()
+	if term == 0 {
+		return raft.ErrNotLeader
+	}
+	for range 2 { // the first status may lack an entry that was replicated before the call
+		last := n.Status().LastIndex
+		barrier := n.Pipeline().Propose(r.ctx, &raft.Log{Type: raft.LogBarrier, AppendedAt: time.Now()})
+		for committed := false; !committed; {
+			if err := rejection(barrier); err != nil {
+				return err
+			}
+			running, s := sleep(r.ctx, pollInterval), r.status()
+			if !running || s.Leader != s.ID || s.Term != term {
+				return raft.ErrLeadershipLost
+			}
+			committed = s.CommitIndex > last
 		}
-		return l.node.TransferLeadership(r.ctx, ID(id))
-	})
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package hashicorp
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -35,14 +36,16 @@ type machine struct {
 
 	// Semaphores. Only Raft.Restore competes with Balsa for them.
 	calling    chan struct{} // held during a call of the FSM; guards the next group of fields
-	persisting chan struct{} // held from FSM.Snapshot to Release
+	persisting chan struct{} // held from FSM.Snapshot to Release; taken first, because Persist may wait for Apply
 
 	// applied is the last entry that the FSM has applied, and seen the last one that Balsa has delivered. seen is
-	// behind while a removed server that was added again receives the entries a second time.
+	// behind while a new node delivers the entries a second time, after a removal or a full disk.
 	applied, seen balsa.Index
+	resumed       bool  // the node was reopened with the log that the FSM has applied
 	offline       bool  // no entry follows a snapshot
 	broken        error // why the FSM must not be called
 
+	node          atomic.Pointer[node]     // nil until it is open
 	restored      atomic.Bool              // the FSM was restored from a Balsa snapshot
 	upload        atomic.Pointer[upload]   // of a Raft.Restore in progress
 	shift         atomic.Pointer[shift]    // nil if the application sees Balsa's indexes unchanged
@@ -50,6 +53,7 @@ type machine struct {
 }
 
 var (
+	_ balsa.RestorerAt                       = (*machine)(nil)
 	_ balsa.CodecProvider[*raft.Log, any]    = (*machine)(nil)
 	_ balsa.VersionedStateMachine[*raft.Log] = (*machine)(nil)
 )
@@ -92,8 +96,10 @@ func (m *machine) Apply(entries iter.Seq[entry]) error {
 	if m.started != nil {
 		<-m.started
 	}
-	m.lock()
-	defer m.unlock()
+	return m.call(func() error { return m.apply(entries) })
+}
+
+func (m *machine) apply(entries iter.Seq[entry]) error {
 	if m.broken != nil {
 		return m.broken
 	}
@@ -103,7 +109,6 @@ func (m *machine) Apply(entries iter.Seq[entry]) error {
 		if m.seen = e.Index; e.Index <= m.applied {
 			continue
 		}
-		m.applied = e.Index
 		m.dropUploadBefore(e.Term)
 		l := e.Command
 		l.Index, l.Term = m.index(e.Index), uint64(e.Term)
@@ -131,8 +136,10 @@ func (m *machine) Apply(entries iter.Seq[entry]) error {
 			}
 		}
 		if err != nil {
-			return err
+			// After a full disk the next node continues at e, so the FSM needs all entries before it.
+			return errors.Join(err, m.applyBatch(&batch))
 		}
+		m.applied = e.Index
 	}
 	return m.applyBatch(&batch)
 }
@@ -149,7 +156,8 @@ func (m *machine) applyBatch(entries *[]entry) error {
 	}
 	responses := m.fsm.(raft.BatchingFSM).ApplyBatch(logs)
 	if len(responses) != len(logs) {
-		return fmt.Errorf("ApplyBatch returned %d responses for %d logs", len(responses), len(logs))
+		m.broken = fmt.Errorf("ApplyBatch returned %d responses for %d logs", len(responses), len(logs))
+		return m.broken
 	}
 	for i, e := range batch {
 		e.Reply(responses[i])
@@ -192,15 +200,31 @@ func readShift(r *bufio.Reader) (by uint64, err error) {
 }
 
 func (m *machine) Snapshot() (func(io.Writer) error, error) {
-	m.lock()
-	defer m.unlock()
+	var write func(io.Writer) error
+	m.persisting <- struct{}{}
+	err := m.call(func() (err error) { write, err = m.snapshot(); return err })
+	if err != nil {
+		<-m.persisting
+		return nil, err
+	}
+	return func(w io.Writer) error {
+		defer func() { <-m.persisting }()
+		return write(w)
+	}, nil
+}
+
+func (m *machine) snapshot() (func(io.Writer) error, error) {
+	if n := m.node.Load(); n != nil { // Apply does not see the entries that are not commands
+		index, _ := n.Read(context.Background(), balsa.Local)
+		m.seen = max(m.seen, index)
+	}
 	switch {
 	case m.broken != nil:
 		return nil, m.broken
 	case m.onRequest && m.requests.Load() == 0:
 		return nil, errors.New("SnapshotThreshold has turned snapshots off")
 	case m.seen < m.applied: // the snapshot would contain entries beyond its index
-		return nil, errors.New("the log has not caught up with the FSM since this server was removed")
+		return nil, errors.New("the log has not caught up with the FSM since a removal or a full disk: try again")
 	case m.upload.Load() != nil && !m.offline: // the snapshot would lack the chunks so far
 		return nil, errors.New("a Raft.Restore is in progress")
 	}
@@ -215,23 +239,28 @@ func (m *machine) Snapshot() (func(io.Writer) error, error) {
 	}, nil
 }
 
-// snapshotFSM waits until the previous snapshot is released, as an FSM expects. The caller holds the lock.
+// snapshotFSM needs both semaphores.
 func (m *machine) snapshotFSM() (func(io.Writer) error, error) {
-	m.persisting <- struct{}{}
-	write, err := persist.Snapshot(m.fsm, fmt.Sprint("balsa-", m.index(m.applied)))
-	if err != nil {
-		<-m.persisting
-		return nil, err
-	}
-	return func(w io.Writer) error {
-		defer func() { <-m.persisting }()
-		return write(w)
-	}, nil
+	return persist.Snapshot(m.fsm, fmt.Sprint("balsa-", m.index(m.applied)))
 }
 
-func (m *machine) Restore(r io.Reader) error {
-	m.lock()
-	defer m.unlock()
+func (m *machine) Restore(r io.Reader) error { return m.call(func() error { return m.restore(r) }) }
+
+func (m *machine) RestoreAt(r io.Reader, index balsa.Index, _ balsa.Term) error {
+	return m.call(func() error {
+		// Without this, each attempt to resume after a full disk would roll the FSM back to the snapshot.
+		if covered := m.resumed && index <= m.applied; !covered {
+			if err := m.restore(r); err != nil {
+				return err
+			}
+			m.applied = index
+		}
+		m.seen = index
+		return nil
+	})
+}
+
+func (m *machine) restore(r io.Reader) error {
 	m.applied, m.seen = 0, 0
 	m.restored.Store(true)
 	m.configuration.Store(nil)

@@ -26,7 +26,7 @@ func (r *Raft) serverOf(m balsa.Member) raft.Server {
 	if m.Address == r.network.address {
 		s.Address = r.LocalAddr() // applications look for their Advertise address, even if it has port 0
 	}
-	if m.Learner && !m.Promoting {
+	if m.Learner {
 		s.Suffrage = raft.Nonvoter
 	}
 	return s
@@ -57,14 +57,14 @@ type configurationFuture struct {
 func (f configurationFuture) Configuration() raft.Configuration { return f.configuration }
 
 // GetConfiguration returns the latest configuration, which may be uncommitted, sorted by ID. As in hashicorp/raft 1.7,
-// the future's Index is zero.
+// the future's Index is zero. A server from AddVoter is a Nonvoter until it has caught up.
 func (r *Raft) GetConfiguration() raft.ConfigurationFuture {
 	return configurationFuture{completed(nil), r.configurationOf(r.status().Members)}
 }
 
-// AddVoter adds a server, promotes it or updates its address. The server counts towards the quorum only once it has
-// caught up, and the future waits for that. It succeeds without it only if hashicorp/raft would, because the other
-// voters are a quorum of the new configuration.
+// AddVoter adds a server, promotes it or updates its address. The server is a Nonvoter until it has caught up, and
+// the future succeeds only once it votes. If it is down or too slow, the future fails, but the server stays in the
+// configuration, and becomes a Voter when it has caught up.
 //
 // If the server rejects this one, for example because it has bootstrapped a cluster of its own, the error wraps
 // balsa.ErrRejected, and the server is not added.
@@ -85,9 +85,9 @@ func (r *Raft) AddNonvoter(
 
 func (r *Raft) addServer(s raft.Server, prevIndex uint64, timeout time.Duration) *future {
 	var l *leadership
-	added := r.change(prevIndex, timeout, func(current *leadership) error {
+	added := r.change(s.ID, prevIndex, timeout, func(ctx context.Context, current *leadership) error {
 		l = current
-		return l.add(memberOf(s))
+		return l.add(ctx, memberOf(s))
 	})
 	return async(func() (uint64, error) {
 		if err := added.Error(); err != nil || s.ID == r.conf.LocalID {
@@ -98,14 +98,19 @@ func (r *Raft) addServer(s raft.Server, prevIndex uint64, timeout time.Duration)
 		if errors.Is(err, balsa.ErrRejected) && m.Learner && m.Incarnation == 0 {
 			r.RemoveServer(s.ID, 0, 0).Error() // or GetConfiguration would list a copy that does not exist
 		}
-		return added.Index(), err
+		if added.Index() != 0 {
+			return added.Index(), err
+		}
+		r.recordConfiguration(l)
+		return r.configurationIndex(), err
 	})
 }
 
 // Timeouts of membership changes, in election timeouts.
 const (
 	connectTimeouts = 2  // for a new server to connect
-	changeTimeouts  = 10 // for it to catch up, or for the leader's own removal or demotion
+	catchUpTimeouts = 60 // for it to catch up, unless the new configuration has no quorum without it
+	changeTimeouts  = 10 // for the leader's own removal or demotion
 )
 
 // failureAgeMin is how long a connection must keep failing before a change fails. Dials are up to a second apart.
@@ -123,37 +128,44 @@ func (r *Raft) awaitServer(l *leadership, s raft.Server) error {
 		} else if listed {
 			rejected = nil
 		}
-		needed := m.Promoting && !hasQuorumWithoutLearners(status.Members)
 		silent := min(time.Since(start), time.Since(c.LastContact))
 		failed := silent > max(connectTimeouts*timeout, failureAgeMin)
+		slow := time.Since(start) > max(catchUpTimeouts*timeout, failureAgeMin)
 		switch {
 		case rejected != nil:
 			if failed || !listed { // a concurrent call may have removed it for that reason
 				return rejected
 			}
-		case !m.Promoting && (c.Connected || c.Err != nil || !listed):
+		case s.Suffrage != raft.Voter:
+			if c.Connected || c.Err != nil || !listed || silent > connectTimeouts*timeout {
+				return nil
+			}
+		case !listed || m.Learner && !m.Promoting:
+			return fmt.Errorf("balsa: server %q was removed or demoted before it had caught up: add it again", s.ID)
+		case !m.Learner:
 			// The first barrier commits the joint configuration, the second the final one.
-			r.enqueue(l, raft.Log{Type: raft.LogBarrier}, 0).Error()
-			r.enqueue(l, raft.Log{Type: raft.LogBarrier}, 0).Error()
+			if l.barrier() != nil {
+				return r.translate(raft.ErrLeadershipLost)
+			}
+			l.barrier()
 			return nil
-		case needed && failed:
-			return fmt.Errorf("balsa: server %q at %s does not respond, and the new configuration has no quorum "+
-				"without it; it joins when it does, unless you remove it: %w", s.ID, s.Address,
-				cmp.Or(c.Err, context.DeadlineExceeded))
-		case needed:
-		case !c.Connected && silent > connectTimeouts*timeout, time.Since(start) > changeTimeouts*timeout:
-			return nil
+		case failed:
+			return fmt.Errorf("balsa: server %q at %s does not respond, and is a Nonvoter until it has caught up: "+
+				"start it, or remove it: %w", s.ID, s.Address, cmp.Or(c.Err, context.DeadlineExceeded))
+		case slow && hasQuorumWithoutLearners(status.Members):
+			return fmt.Errorf("balsa: server %q at %s is a Nonvoter until it has caught up: call AddVoter again to "+
+				"keep waiting: %w", s.ID, s.Address, context.DeadlineExceeded)
 		}
 		if !sleep(l.ctx, pollInterval) {
-			if needed || rejected != nil {
-				return r.translate(l.ctx.Err())
+			if s.Suffrage == raft.Voter || rejected != nil {
+				return r.translate(raft.ErrLeadershipLost)
 			}
 			return nil
 		}
 	}
 }
 
-// hasQuorumWithoutLearners reports whether the voters are a majority of those that GetConfiguration lists as voters.
+// hasQuorumWithoutLearners reports whether the voters are still a quorum after the pending promotions.
 func hasQuorumWithoutLearners(members []balsa.Member) bool {
 	lead := 0
 	for _, m := range members {
@@ -167,7 +179,7 @@ func hasQuorumWithoutLearners(members []balsa.Member) bool {
 }
 
 // add adds or updates a member. It does not use AddMember, which would wait for the server to start.
-func (l *leadership) add(m balsa.Member) error {
+func (l *leadership) add(ctx context.Context, m balsa.Member) error {
 	if m.Name == "" || m.Address == "" {
 		return fmt.Errorf("balsa: server %q at %q needs both an ID and an address", m.Name, m.Address)
 	}
@@ -177,14 +189,14 @@ func (l *leadership) add(m balsa.Member) error {
 			m.Learner = false
 		}
 		others := slices.DeleteFunc(status.Members, func(o balsa.Member) bool { return o.ID == m.ID })
-		err := l.node.ChangeMembers(l.ctx, balsa.Change{
+		err := l.node.ChangeMembers(ctx, balsa.Change{
 			Members: append(others, m), Base: status.MembersVersion, Apart: true, Begin: true,
 		})
 		rejected, ok := errors.AsType[*balsa.ChangeError](err)
 		if stale := ok && rejected.Reason == balsa.ChangeStale; !stale && !errors.Is(err, balsa.ErrSuperseded) {
 			return err
 		}
-		sleep(l.ctx, pollInterval)
+		sleep(ctx, pollInterval)
 	}
 }
 
@@ -212,51 +224,80 @@ func (r *Raft) RemoveServer(id raft.ServerID, prevIndex uint64, timeout time.Dur
 func (r *Raft) leave(
 	id raft.ServerID, prevIndex uint64, timeout time.Duration, do func(context.Context, *node) error,
 ) *future {
-	return r.change(prevIndex, timeout, func(l *leadership) error {
+	return r.change(id, prevIndex, timeout, func(ctx context.Context, l *leadership) error {
 		if id != r.conf.LocalID {
-			return do(l.ctx, l.node)
+			return do(ctx, l.node)
 		}
-		// The change itself ends the leadership.
-		ctx, cancel := context.WithTimeout(r.ctx, max(changeTimeouts*r.conf.ElectionTimeout, failureAgeMin))
-		defer cancel()
-		err := do(ctx, l.node)
-		if err == nil && r.conf.ShutdownOnRemove {
-			r.stop()
-		}
-		return err
+		// Later commands wait behind this job: a server that has left would not learn their results.
+		return r.proposals.async(r.ctx, 0, func() (uint64, error) { return 0, r.leaveAsLeader(l, do) }).Error()
 	})
 }
 
-// change runs membership changes one at a time, in the order of the calls.
-func (r *Raft) change(prevIndex uint64, timeout time.Duration, do func(*leadership) error) *future {
-	select {
-	case r.changing <- struct{}{}:
-	case <-after(timeout):
-		return completed(raft.ErrEnqueueTimeout)
+func (r *Raft) leaveAsLeader(l *leadership, do func(context.Context, *node) error) error {
+	l.flush()
+	if l.ctx.Err() != nil {
+		return raft.ErrNotLeader
 	}
-	return async(func() (uint64, error) {
-		defer func() { <-r.changing }()
+	// The change itself ends the leadership.
+	ctx, cancel := context.WithTimeout(r.ctx, max(changeTimeouts*r.conf.ElectionTimeout, failureAgeMin))
+	defer cancel()
+	err := do(ctx, l.node)
+	if err == nil && r.conf.ShutdownOnRemove {
+		r.stop()
+	}
+	return err
+}
+
+// change runs a change of the server id. Changes run one at a time, in the order of the calls. If the server still
+// waits for its promotion, the change is not recorded yet, and the future's index is zero.
+func (r *Raft) change(
+	id raft.ServerID, prevIndex uint64, timeout time.Duration, do func(context.Context, *leadership) error,
+) *future {
+	return r.changes.async(r.ctx, timeout, func() (uint64, error) {
 		l, err := r.leadership(timeout)
 		if err != nil {
 			return 0, err
 		}
-		if latest := r.configurationIndex(); prevIndex != 0 && prevIndex != latest {
-			return 0, fmt.Errorf("balsa: configuration changed since %d: retry with index %d", prevIndex, latest)
+		ctx := l.results
+		if prevIndex != 0 {
+			ctx = l.ctx // the next leader would not check prevIndex
+			r.recordConfiguration(l)
+			if latest := r.configurationIndex(); prevIndex != latest {
+				return 0, fmt.Errorf("balsa: configuration changed since %d: retry with index %d", prevIndex, latest)
+			}
 		}
-		if err := do(l); err != nil {
+		if err := do(ctx, l); err != nil {
 			return 0, r.translate(err)
+		}
+		if m, _ := find(l.node.Status(), ID(id)); m.Promoting {
+			return 0, nil
 		}
 		r.recordConfiguration(l)
 		return r.configurationIndex(), nil
 	})
 }
 
+// recordConfigurations records the changes that no call waits for, such as a late promotion. It skips a configuration
+// that has not lasted, or the FSM would see some new voters as nonvoters first.
+func (r *Raft) recordConfigurations(l *leadership) {
+	var previous []balsa.Member
+	for sleep(l.ctx, r.conf.HeartbeatTimeout) {
+		members := l.node.Status().Members
+		if slices.Equal(members, previous) {
+			r.recordConfiguration(l)
+		}
+		previous = members
+	}
+}
+
 // recordConfiguration replicates a changed configuration as a command, because Balsa's own configuration entries do not
 // reach a ConfigurationStore or BatchingFSM. If it fails, the next leader does it.
 func (r *Raft) recordConfiguration(l *leadership) {
+	l.recording <- struct{}{}
+	defer func() { <-l.recording }()
 	data := raft.EncodeConfiguration(r.configurationOf(l.node.Status().Members))
 	if last := r.machine.configuration.Load(); last == nil || !bytes.Equal(last.Data, data) {
-		r.enqueue(l, raft.Log{Type: raft.LogConfiguration, Data: data}, 0).Error()
+		l.propose(&raft.Log{Type: raft.LogConfiguration, Data: data})
 	}
 }
 

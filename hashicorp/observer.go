@@ -3,6 +3,7 @@ package hashicorp
 import (
 	"cmp"
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,32 +32,57 @@ func (o *Observer) GetNumObserved() uint64 { return o.observed.Load() }
 // GetNumDropped returns how many observations were dropped.
 func (o *Observer) GetNumDropped() uint64 { return o.dropped.Load() }
 
+// registration is the state of an Observer on one Raft.
+type registration struct {
+	ctx     context.Context // interrupts a blocked send, whose receiver may be the caller of DeregisterObserver
+	cancel  context.CancelFunc
+	mu      sync.Mutex // held during a send
+	removed bool
+}
+
 // RegisterObserver starts to send observations to o.
-func (r *Raft) RegisterObserver(o *Observer) { r.observers.Store(o, nil) }
+func (r *Raft) RegisterObserver(o *Observer) {
+	ctx, cancel := context.WithCancel(r.ctx)
+	if _, known := r.observers.LoadOrStore(o, &registration{ctx: ctx, cancel: cancel}); known {
+		cancel()
+	}
+}
 
 // DeregisterObserver stops sending observations to o. Its channel can then be closed.
 func (r *Raft) DeregisterObserver(o *Observer) {
-	r.observing.Lock()
-	defer r.observing.Unlock()
-	r.observers.Delete(o)
+	value, ok := r.observers.Load(o)
+	if !ok {
+		return
+	}
+	reg := value.(*registration)
+	reg.cancel()
+	reg.mu.Lock()
+	defer reg.mu.Unlock()
+	reg.removed = true
+	r.observers.CompareAndDelete(o, reg)
 }
 
 func (r *Raft) observe(data any) {
 	r.observing.Lock()
 	defer r.observing.Unlock()
-	for key := range r.observers.Range {
-		key.(*Observer).deliver(r.ctx, raft.Observation{Data: data})
+	for key, value := range r.observers.Range {
+		key.(*Observer).deliver(value.(*registration), raft.Observation{Data: data})
 	}
 }
 
-func (o *Observer) deliver(ctx context.Context, observation raft.Observation) {
+func (o *Observer) deliver(reg *registration, observation raft.Observation) {
 	if o.filter != nil && !o.filter(&observation) || o.channel == nil {
+		return
+	}
+	reg.mu.Lock()
+	defer reg.mu.Unlock()
+	if reg.removed {
 		return
 	}
 	select {
 	case o.channel <- observation:
 	default:
-		if !o.blocking || !send(ctx, o.channel, observation) {
+		if !o.blocking || !send(reg.ctx, o.channel, observation) {
 			o.dropped.Add(1)
 			return
 		}
@@ -110,6 +136,7 @@ func (r *Raft) watch(n *node) {
 func (r *Raft) observePeers(a, b balsa.Status, removed bool) {
 	for _, m := range a.Members {
 		if _, ok := find(b, m.ID); !ok && m.ID != a.ID {
+			m.Learner = m.Learner && !m.Promoting // no observation follows at the promotion
 			r.observe(raft.PeerObservation{Peer: r.serverOf(m), Removed: removed})
 		}
 	}

@@ -1,6 +1,7 @@
 package hashicorp
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -24,17 +25,22 @@ type Raft struct {
 	network         *network
 	machine         *machine
 	commandBytesMax int
+	suspended       suspended // valid while node is nil
 
-	config balsa.Config // owned by run
+	// Owned by run.
+	config   balsa.Config
+	openTook time.Duration
 
-	node          atomic.Pointer[node] // replaced by a bootstrap or a removal
+	node          atomic.Pointer[node] // replaced by a bootstrap, a removal or a full disk
 	leading       atomic.Pointer[leadership]
-	snapshotIndex atomic.Uint64             // Balsa's index, without a shift
+	snapshotIndex atomic.Uint64 // Balsa's index, without a shift
+	resumedIndex  atomic.Uint64 // keeps AppliedIndex from going back after a full disk
+	contact       contact
 	opened        atomic.Pointer[time.Time] // when the node was opened
 	startFSM      context.CancelFunc        // see machine.started
 
 	observing sync.Mutex // held during a delivery
-	observers sync.Map   // the keys are *Observer
+	observers sync.Map   // *Observer to *registration
 	role      struct {   // as last observed
 		sync.Mutex
 		state  raft.RaftState
@@ -44,9 +50,10 @@ type Raft struct {
 	leaderCh     chan bool
 	bootstraps   chan bootstrap
 	emptyCluster chan []balsa.Member // see detectEmptyCluster
-	changing     chan struct{}       // a semaphore that orders membership changes
-	restoring    chan struct{}       // a semaphore for Restore
-	opening      chan struct{}       // a semaphore for SnapshotFuture.Open
+	proposals    *queue
+	changes      *queue        // of the membership
+	restoring    chan struct{} // a semaphore for Restore
+	opening      chan struct{} // a semaphore for SnapshotFuture.Open
 
 	ctx     context.Context // ends when the shutdown starts
 	stop    context.CancelFunc
@@ -74,15 +81,16 @@ func NewRaft(conf *raft.Config, fsm raft.FSM, o Options) (*Raft, error) {
 	r := &Raft{
 		conf: *conf, options: o, network: network, config: config, commandBytesMax: config.CommandBytesMax,
 		machine: newMachine(fsm, conf, o), restoring: make(chan struct{}, 1), opening: make(chan struct{}, 1),
-		leaderCh: make(chan bool, 1), bootstraps: make(chan bootstrap), changing: make(chan struct{}, 1),
+		leaderCh: make(chan bool, 1), bootstraps: make(chan bootstrap),
 		emptyCluster: make(chan []balsa.Member),
 	}
 	r.machine.onRequest = conf.SnapshotThreshold >= never && config.SnapshotLogBytes == never &&
 		config.SnapshotEntries == 0 && config.SnapshotInterval == 0 && config.Archive == nil
+	r.proposals, r.changes = newQueue(r.machine, queueMax), newQueue(r.machine, 1)
 	r.ctx, r.stop = context.WithCancel(context.Background())
 	started, startFSM := context.WithCancel(r.ctx)
 	r.machine.started, r.startFSM = started.Done(), startFSM
-	if err := r.open(config); err != nil {
+	if err := r.openOrSuspend(); err != nil {
 		r.stop()
 		if o.Stream == nil {
 			network.listener.Close()
@@ -106,11 +114,15 @@ func (r *Raft) Shutdown() raft.Future {
 func (r *Raft) open(c balsa.Config) error {
 	r.machine.lock()
 	r.machine.seen = 0
+	r.machine.node.Store(nil)
 	r.machine.unlock()
+	start := time.Now()
 	n, err := balsa.Open(r.ctx, c, r.machine)
+	r.openTook = time.Since(start)
 	if err == nil {
 		r.opened.Store(new(time.Now()))
 		r.node.Store(n)
+		r.machine.node.Store(n)
 	}
 	return err
 }
@@ -118,10 +130,22 @@ func (r *Raft) open(c balsa.Config) error {
 // run replaces the node when necessary, until the shutdown.
 func (r *Raft) run() error {
 	defer r.network.listener.Close()
-	defer r.stop()
+	var queues sync.WaitGroup
+	queues.Go(func() { r.proposals.work(r.ctx) })
+	queues.Go(func() { r.changes.work(r.ctx) })
+	defer queues.Wait()
 	defer r.machine.close()
+	defer r.stop()
 	defer time.AfterFunc(r.conf.HeartbeatTimeout, r.startFSM).Stop()
+	next := func() error { return r.reopenWhileFull(r.suspended.err) }
 	for {
+		switch err := next(); {
+		case errors.Is(err, context.Canceled):
+			return nil
+		case err != nil:
+			logWithTimeout(r.config.Logger, slog.LevelError, "shut down after a failure", "error", err)
+			return err
+		}
 		n := r.node.Load()
 		ctx, cancel := context.WithCancel(r.ctx)
 		var workers sync.WaitGroup
@@ -131,19 +155,16 @@ func (r *Raft) run() error {
 		workers.Go(func() { r.sendInitialMembers(ctx, n) })
 		workers.Go(func() { r.receiveInitialMembers(ctx, n) })
 		workers.Go(func() { r.detectEmptyCluster(ctx, n, r.config) })
-		next := r.await(n)
+		workers.Go(func() { r.sampleContact(ctx, cmp.Or(r.config.HeartbeatInterval, r.conf.HeartbeatTimeout/10)) })
+		next = r.await(n)
 		cancel()
 		r.startFSM() // or Abort could wait for it
 		err := n.Abort()
 		workers.Wait()
-		if next == nil {
-			return err
+		if isDiskFull(err) { // the next start recovers as after a crash
+			err = nil
 		}
-		if err := next(); err != nil {
-			if errors.Is(err, context.Canceled) {
-				return nil
-			}
-			logWithTimeout(r.config.Logger, slog.LevelError, "shut down after a failure", "error", err)
+		if next == nil {
 			return err
 		}
 	}
@@ -156,11 +177,14 @@ func (r *Raft) await(n *node) (next func() error) {
 		case <-r.ctx.Done():
 			return nil
 		case <-n.Done():
-			if !errors.Is(n.Err(), balsa.ErrRemoved) && !errors.Is(n.Err(), balsa.ErrDataDirLost) {
-				r.stop()
-				return n.Err
+			switch {
+			case needsRejoin(n.Err()):
+				return func() error { return r.rejoin(n) }
+			case isDiskFull(n.Err()):
+				return func() error { return r.resume(n) }
 			}
-			return func() error { return r.rejoin(n) }
+			r.stop()
+			return n.Err
 		case members := <-r.emptyCluster:
 			return func() error { return r.bootstrapAgain(n, members) }
 		case b := <-r.bootstraps:
@@ -172,12 +196,15 @@ func (r *Raft) await(n *node) (next func() error) {
 	}
 }
 
+func needsRejoin(err error) bool {
+	return errors.Is(err, balsa.ErrRemoved) || errors.Is(err, balsa.ErrDataDirLost)
+}
+
 // rejoin keeps a removed or replaced server running, so that it can become a member again.
 func (r *Raft) rejoin(old *node) error {
 	status := old.Status()
-	// After a snapshot was restored, only Balsa knows the FSM's applied index.
 	r.machine.lock()
-	r.machine.applied = max(r.machine.applied, status.AppliedIndex)
+	r.machine.resumed = false
 	r.machine.unlock()
 	if errors.Is(old.Err(), balsa.ErrRemoved) && status.LastIndex > 0 {
 		if err := r.options.setAside(&r.config); err != nil {
@@ -188,5 +215,5 @@ func (r *Raft) rejoin(old *node) error {
 	}
 	// The FSM has this cluster's state, so no other cluster may add the server.
 	r.config.Members, r.config.Join = nil, status.Cluster
-	return r.open(r.config)
+	return r.reopenWhileFull(r.open(r.config))
 }

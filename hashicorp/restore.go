@@ -40,6 +40,9 @@ const (
 // The leader first restores the backup on trial, and returns to its previous state, so a backup that the FSM rejects
 // changes nothing. The first Restore of a cluster needs all servers to respond, and to run 0.4.0 or later.
 func (r *Raft) Restore(meta *raft.SnapshotMeta, reader io.Reader, timeout time.Duration) error {
+	if r.machine.isCaller() {
+		return errors.New("balsa: Restore waits for the FSM, which is its caller: call it on another goroutine")
+	}
 	select {
 	case r.restoring <- struct{}{}:
 		defer func() { <-r.restoring }()
@@ -108,8 +111,8 @@ func (l *leadership) cancelRestore() error {
 
 // propose proposes log, and retries on backpressure. It also returns an error that the state machine replied with.
 func (l *leadership) propose(log *raft.Log) error {
-	for log.AppendedAt = time.Now(); ; sleep(l.ctx, pollInterval) {
-		result, err := l.node.Propose(l.ctx, log)
+	for log.AppendedAt = time.Now(); ; sleep(l.results, pollInterval) {
+		result, err := l.node.Propose(l.results, log)
 		if err == nil {
 			err, _ = result.Value.(error)
 		}
@@ -127,8 +130,12 @@ func (m *machine) trialRestore(backup *spool) error {
 		return err
 	}
 	defer previous.close()
-	m.lock()
-	defer m.unlock()
+	m.persisting <- struct{}{}
+	defer func() { <-m.persisting }()
+	return m.call(func() error { return m.restoreAndRevert(backup, previous) })
+}
+
+func (m *machine) restoreAndRevert(backup, previous *spool) error {
 	if m.broken != nil {
 		return m.broken
 	}
@@ -203,14 +210,17 @@ func (m *machine) applyRestore(e entry) error {
 	if u == nil {
 		return nil
 	}
-	defer m.dropUpload()
 	if len(e.Command.Data) != 8 {
 		return errBadLog
 	}
 	if index := binary.LittleEndian.Uint64(e.Command.Data); index > e.Command.Index {
 		m.shift.Store(&shift{after: e.Index - 1, by: index - uint64(e.Index), previous: m.shift.Load()})
 	}
-	return m.fsm.Restore(u.reader())
+	if err := m.fsm.Restore(u.reader()); err != nil {
+		return err // the upload stays, because the entry is applied again after a full disk
+	}
+	m.dropUpload()
+	return nil
 }
 
 // spool holds a snapshot in a temporary file, or in memory.
@@ -232,14 +242,15 @@ func (m *machine) newSpool() (*spool, error) {
 	return &spool{file: file}, nil
 }
 
-func (s *spool) Write(b []byte) (n int, err error) {
-	if n = len(b); s.file == nil {
+// Write appends all of b or nothing, so that it can be retried after a full disk.
+func (s *spool) Write(b []byte) (int, error) {
+	if s.file == nil {
 		s.memory = append(s.memory, b...)
-	} else {
-		n, err = s.file.Write(b)
+	} else if _, err := s.file.WriteAt(b, s.size); err != nil {
+		return 0, err
 	}
-	s.size += int64(n)
-	return n, err
+	s.size += int64(len(b))
+	return len(b), nil
 }
 
 func (s *spool) reader() io.ReadCloser {

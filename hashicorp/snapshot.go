@@ -27,6 +27,9 @@ func (r *Raft) snapshotPeriodically(ctx context.Context, n *node) {
 // Snapshot takes a snapshot and compacts the log. The future's Open takes another one, and holds it in memory.
 func (r *Raft) Snapshot() raft.SnapshotFuture {
 	return snapshotFuture{r, async(func() (uint64, error) {
+		if r.node.Load() == nil {
+			return 0, r.translateLocal(r.suspended.err)
+		}
 		if r.AppliedIndex() == 0 {
 			return 0, r.translate(raft.ErrNothingNewToSnapshot)
 		}
@@ -36,7 +39,7 @@ func (r *Raft) Snapshot() raft.SnapshotFuture {
 		if err == nil {
 			r.snapshotIndex.Store(uint64(index))
 		}
-		return r.machine.index(index), r.translate(err)
+		return r.machine.index(index), r.translateLocal(err)
 	})}
 }
 
@@ -56,7 +59,7 @@ func (f snapshotFuture) Open() (*raft.SnapshotMeta, io.ReadCloser, error) {
 	var file bytes.Buffer
 	backup, err := f.raft.node.Load().Backup(f.raft.ctx, &file, balsa.Local)
 	if err != nil {
-		return nil, nil, f.raft.translate(err)
+		return nil, nil, f.raft.translateLocal(err)
 	}
 	// A restore strips Balsa's framing from the FSM's bytes.
 	c := balsa.Config{FS: memfs.New(), Dir: dataName, ID: 1, Members: []balsa.Member{{ID: 1, Address: "unused:1"}}}

@@ -10,7 +10,17 @@ import (
 	"github.com/balsa-raft/balsa"
 )
 
-func (r *Raft) status() balsa.Status { return r.node.Load().Status() }
+func (r *Raft) status() balsa.Status {
+	n := r.node.Load()
+	if n == nil {
+		return r.suspended.status
+	}
+	s := n.Status()
+	if s.Stopped != "" { // a stopped node keeps its last role
+		s.Leader, s.Role = 0, "follower"
+	}
+	return s
+}
 
 // State returns the server's role. An elected leader is a Candidate until it has applied all earlier terms. For its
 // first HeartbeatTimeout a server is no Candidate, although Balsa's first election starts sooner.
@@ -63,13 +73,11 @@ func (r *Raft) CommitIndex() uint64 { return r.machine.index(r.status().CommitIn
 // AppliedIndex returns the last index that the FSM has applied.
 func (r *Raft) AppliedIndex() uint64 {
 	n := r.node.Load()
+	if n == nil {
+		return r.machine.index(r.suspended.status.AppliedIndex)
+	}
 	index, _ := n.Read(r.ctx, balsa.Local) // Status may lag behind a completed Apply
-	return r.machine.index(max(index, n.Status().AppliedIndex))
-}
-
-// LastContact returns when the leader last responded to this server. It is zero on the leader, and without one.
-func (r *Raft) LastContact() time.Time {
-	return connection(r.node.Load(), r.status().Leader).LastContact
+	return max(r.machine.index(max(index, n.Status().AppliedIndex)), r.resumedIndex.Load())
 }
 
 func connection(n *node, peer balsa.NodeID) balsa.Connection {
