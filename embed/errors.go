@@ -10,7 +10,7 @@ import (
 var sentinels = map[condition.Kind]error{
 	condition.Removed: balsa.ErrRemoved,
 	condition.Fenced:  balsa.ErrFenced,
-	condition.Lost:    balsa.ErrReplaced,
+	condition.Lost:    balsa.ErrDataDirLost,
 	condition.Corrupt: balsa.ErrCorrupt,
 }
 

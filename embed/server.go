@@ -93,8 +93,8 @@ func (s *Server) Ready() <-chan struct{} { return s.member.ready }
 // Err returns a channel that receives the error with which the member has stopped, if there is one, and is then
 // closed. By then the ports and the data directory are free.
 //
-// The error says what to do. If it wraps balsa.ErrRemoved, ErrFenced, ErrReplaced, ErrCorrupt or ErrDiverged, the next
-// start fails in the same way: see docs/operate/member-stopped.md.
+// The error says what to do. If it wraps balsa.ErrRemoved, ErrFenced, ErrDataDirLost, ErrCorrupt or ErrDiverged,
+// the next start fails in the same way: see docs/operate/member-stopped.md.
 func (s *Server) Err() <-chan error { return s.failed }
 
 // Close stops the member, and frees its ports and its data directory. A leader first transfers leadership, and

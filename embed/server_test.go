@@ -188,7 +188,7 @@ func TestErrorsThatNeedAnOperator(t *testing.T) {
 		defer s.Close()
 		err = member{Server: s}.failure()
 	}
-	if !errors.Is(err, balsa.ErrReplaced) || !strings.Contains(err.Error(), "--auto-replace") {
+	if !errors.Is(err, balsa.ErrDataDirLost) || !strings.Contains(err.Error(), "--auto-replace") {
 		t.Errorf("with an empty directory: %v", err)
 	}
 }

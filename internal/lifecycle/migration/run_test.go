@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -33,7 +32,7 @@ func killedEtcd(t *testing.T, version string) Config {
 	return Config{
 		Config: server.Config{
 			Dir: dir, StoreCacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
-			Progress: func(balsa.Progress) {}, ListenPeer: "127.0.0.1:0",
+			ListenPeer: "127.0.0.1:0",
 		},
 		OpenStore: func(dir string) (kv.Disk, error) { return disk.Open(disk.Options{Dir: dir}) },
 	}

@@ -105,11 +105,8 @@ func tuneRuntime(ctx context.Context, c server.Config, storeHeapBytes int64) {
 type notifier struct{ *systemd.Notifier }
 
 func (n notifier) Waiting(reason error) {
-	kind := condition.Of(reason)
-	if kind != condition.Joining { // a join may still fail, and "systemctl start" should say so
-		n.Notifier.Waiting(reason)
-	}
-	if kind == condition.DiskFull {
+	n.Notifier.Waiting(reason)
+	if condition.Of(reason) == condition.DiskFull {
 		debug.FreeOSMemory() // the stopped member's data
 	}
 }
