@@ -28,11 +28,11 @@ type Server struct {
 //
 // ctx bounds only this call. The member runs until Close.
 func Start(ctx context.Context, config Config) (*Server, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s := &Server{member: newTracker(), stop: stop, failed: make(chan error, 1), done: make(chan struct{})}
+	if ctx.Err() != nil {
+		stop() // or the member could change its directory before the select below
+	}
 	go s.run(running, config)
 	select {
 	case <-s.member.started:

@@ -91,7 +91,7 @@ func openOutput(s Streams, name string) (io.Writer, error) {
 		return s.Stdout, nil
 	case "systemd/journal":
 		if s.OpenJournal == nil {
-			return nil, errors.New("only the balsa command writes to systemd/journal: use stderr, or set Config.Logger")
+			return nil, errors.New("an embedded server has no systemd/journal: use stderr, or set Config.Logger")
 		}
 		return s.OpenJournal()
 	}
