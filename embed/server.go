@@ -28,11 +28,11 @@ type Server struct {
 //
 // ctx bounds only this call. The member runs until Close.
 func Start(ctx context.Context, config Config) (*Server, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s := &Server{member: newTracker(), stop: stop, failed: make(chan error, 1), done: make(chan struct{})}
+	if ctx.Err() != nil {
+		stop() // or the member could change its directory before the select below
+	}
 	go s.run(running, config)
 	select {
 	case <-s.member.started:
@@ -93,8 +93,8 @@ func (s *Server) Ready() <-chan struct{} { return s.member.ready }
 // Err returns a channel that receives the error with which the member has stopped, if there is one, and is then
 // closed. By then the ports and the data directory are free.
 //
-// The error says what to do. If it wraps balsa.ErrRemoved, ErrFenced, ErrReplaced, ErrCorrupt or ErrDiverged, the next
-// start fails in the same way: see docs/operate/member-stopped.md.
+// The error says what to do. If it wraps balsa.ErrRemoved, ErrFenced, ErrDataDirLost, ErrCorrupt or ErrDiverged,
+// the next start fails in the same way: see docs/operate/member-stopped.md.
 func (s *Server) Err() <-chan error { return s.failed }
 
 // Close stops the member, and frees its ports and its data directory. A leader first transfers leadership, and
