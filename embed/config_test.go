@@ -98,3 +98,29 @@ func TestJoinWithAuthentication(t *testing.T) {
 	c.JoinUser, c.JoinPassword = "root", "secret"
 	run(t, c)
 }
+
+func TestWorkingDirectoryMayChange(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	s, _, err := Config{Settings: map[string]string{"audit-log": "audit", "backup-url": "./archive"}}.load()
+	noError(t, err)
+	for _, path := range []string{s.Config.Dir, s.Config.AuditLog, s.Backup.URL} {
+		if filepath.Dir(path) != dir {
+			t.Errorf("%s is not in %s", path, dir)
+		}
+	}
+}
+
+func TestMembershipOfASoleMember(t *testing.T) {
+	t.Parallel()
+	m := run(t, single(t, "listen-client-urls=http://127.0.0.1:0"))[0]
+	cluster := pb.NewClusterClient(m.conn)
+	_, err := cluster.MemberAdd(bounded(t), &pb.MemberAddRequest{PeerURLs: []string{"unix://" + t.TempDir()}})
+	if !strings.Contains(fmt.Sprint(err), "has no peer port") {
+		t.Errorf("MemberAdd: %v", err)
+	}
+	list, err := cluster.MemberList(bounded(t), &pb.MemberListRequest{})
+	if err != nil || len(list.Members) != 1 || list.Members[0].ClientURLs[0] != m.ClientURLs()[0] {
+		t.Errorf("members: %v, %v", list, err)
+	}
+}

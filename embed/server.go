@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/supervisor"
 )
 
@@ -74,12 +75,11 @@ func (s *Server) supervise(ctx context.Context, config Config) error {
 	if b := config.binary(); b != nil {
 		s.member.Notifier = b.Notifier
 	}
-	member, err := supervisor.New(c, s.member)
-	if err != nil {
-		return err
+	if a := c.Config.Archive; a != nil {
+		defer archive.CloseIdle(a.Store) // a restore may have used it, although the member never ran
 	}
 	defer s.member.watching.Wait()
-	err = member.Run(ctx)
+	err = supervisor.New(c, s.member).Run(ctx)
 	if err != nil && config.binary() == nil { // an application may never read Err
 		c.Config.Logger.Error("server failed", "error", explain(err))
 	}

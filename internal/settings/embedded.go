@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/archiveurl"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/suggest"
 	"github.com/balsa-raft/balsa/transport"
@@ -24,8 +25,10 @@ func (in Input) checkNames() error {
 		}
 		spelled := strings.ToLower(strings.TrimLeft(name, "-"))
 		hint := suggest.DidYouMean(cmp.Or(meantSetting(spelled), spelled), settingNames(), "")
-		if IsSetting("initial-" + spelled) { // etcd's fields AdvertisePeerUrls and ClusterState lack the prefix
-			hint = " (did you mean initial-" + spelled + "?)"
+		for _, prefix := range []string{"experimental-", "initial-", "data-"} { // etcd's fields may lack these
+			if IsFlag(prefix + spelled) {
+				hint = " (did you mean " + prefix + spelled + "?)"
+			}
 		}
 		return Invalid(`unknown setting %q%s: use the name of a flag of "balsa server", without the leading dashes`,
 			name, hint)
@@ -39,6 +42,36 @@ func (r *loadResult) disableListeners(flags map[string]string) {
 		if value, isSet := flags[name]; isSet && value == "" {
 			r.values[name] = sourcedValue{none, fromFlag, "--" + name}
 		}
+	}
+}
+
+// anchorFiles makes the paths of files absolute, because an application may change its working directory.
+func (r *loadResult) anchorFiles() {
+	for name, g := range r.values {
+		isFile := strings.HasSuffix(name, "-file") || name == "audit-log" && g.value != "-"
+		if isFile && g.value != "" {
+			g.value = absPath(g.value)
+			r.values[name] = g
+		}
+	}
+}
+
+// anchorDirs is anchorFiles for the directories, once their defaults are known.
+func (c *Server) anchorDirs() {
+	c.Config.Dir = absPath(c.Config.Dir)
+	if c.etcdDirs.wal != "" {
+		c.etcdDirs.wal = absPath(c.etcdDirs.wal)
+	}
+	if c.Backup.URL != "" && archiveurl.IsRelative(c.Backup.URL) {
+		c.Backup.URL = absPath(c.Backup.URL)
+	}
+}
+
+// advertiseActualPorts lets the server advertise its listeners in place of a port 0, which no client can dial.
+func (c *Server) advertiseActualPorts() {
+	hasNoPort := func(u string) bool { return transport.AnyPort(endpoint.AddressOf(u)) }
+	if slices.ContainsFunc(c.Config.AdvertiseClientURLs, hasNoPort) {
+		c.Config.AdvertiseClientURLs = nil
 	}
 }
 

@@ -59,6 +59,7 @@ func load(in Input) *loadResult {
 	if in.Embedded { // etcd's embed uses the merged values, as its binary uses a file's
 		r.settings.etcdDirs = findEtcdDirs(r.values, r.values, in.getenv, true)
 		r.disableListeners(in.Flags)
+		r.anchorFiles()
 	}
 	if path != "" && len(file) == 0 && len(r.errs) == 0 { // a failed export leaves an empty file
 		r.warnings = append(r.warnings, fmt.Sprintf("--config-file %s sets nothing", path))
@@ -69,6 +70,10 @@ func load(in Input) *loadResult {
 	r.warnings, r.errs = append(r.warnings, warnings...), append(errs, r.errs...)
 	if len(r.errs) == 0 { // otherwise the settings cannot be compared with each other
 		r.checkTogether()
+	}
+	if in.Embedded {
+		r.settings.anchorDirs()
+		r.settings.advertiseActualPorts()
 	}
 	return r
 }

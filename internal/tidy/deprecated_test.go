@@ -12,7 +12,6 @@ import (
 func TestDeprecatedNames(t *testing.T) {
 	src, texts := loadModule(t), pages(t)
 	delete(texts, "CHANGELOG.md")
-	delete(texts, "docs/embed/from-hashicorp.md")
 	for _, f := range src.files {
 		if strings.HasPrefix(f.path, "example") || f.path == "doc.go" {
 			texts[f.path] = f.text

@@ -15,10 +15,10 @@ type Actions struct {
 	// Begin precedes each action, also an exit.
 	Begin func(Step)
 
-	// Ask, Add and Wait come together, and run without the lock. Without them the peers count as Expected: they check
+	// These three come together, and run without the lock. Without them the peers count as Expected: they check
 	// the member when it connects. Wait publishes the cause, and pauses.
-	Ask, Add func(context.Context, Step) (Response, error)
-	Wait     func(_ context.Context, _ Step, cause error) error
+	AskPeers, Add func(context.Context, Step) (Response, error)
+	Wait          func(_ context.Context, _ Step, cause error) error
 
 	// Without Migrate or Install, a directory that needs them is rejected. The others go with their Settings.
 	Migrate, Install, Force, Replace func(context.Context, Step) error

@@ -149,7 +149,7 @@ func (e *executor) decide() Step {
 		s.Settings.Mode = ModeExisting
 	}
 	peers := k.response.Peers
-	if e.actions.Ask == nil {
+	if e.actions.AskPeers == nil {
 		peers = Expected
 	}
 	s.Decision = Decide(s.State.Kind, s.Settings, peers)
@@ -172,7 +172,7 @@ func (e *executor) consult(ctx context.Context, s Step) (err error) {
 	case Restore:
 		return e.retryOrFail(ctx, e.restore(ctx, s))
 	case Ask:
-		e.known.response, err = e.actions.Ask(ctx, s)
+		e.known.response, err = e.actions.AskPeers(ctx, s)
 	case Add:
 		e.known.response, err = e.actions.Add(ctx, s)
 	}

@@ -83,7 +83,7 @@ func (s *script) run(settings Settings, want error, steps ...expected) {
 	s.steps = steps
 	act := func(_ context.Context, step Step) error { return s.next(step).err }
 	err := Execute(s.Context(), vfs.OS(), s.dir, settings, Actions{
-		Ask: func(_ context.Context, step Step) (Response, error) {
+		AskPeers: func(_ context.Context, step Step) (Response, error) {
 			return Response{Peers: s.next(step).peers}, nil
 		},
 		Wait:    func(ctx context.Context, step Step, _ error) error { return act(ctx, step) },
@@ -182,7 +182,7 @@ func TestMemberKeepsTheLock(t *testing.T) {
 	}
 	s.must(Execute(t.Context(), vfs.OS(), s.dir, replacing, Actions{Open: open}))
 	ask := func(_ context.Context, step Step) (Response, error) { return Response{}, s.next(step).err }
-	if err := Execute(t.Context(), vfs.OS(), s.dir, replacing, Actions{Ask: ask}); !errors.Is(err, vfs.ErrLocked) {
+	if err := Execute(t.Context(), vfs.OS(), s.dir, replacing, Actions{AskPeers: ask}); !errors.Is(err, vfs.ErrLocked) {
 		t.Errorf("second start: %v", err)
 	}
 	s.must(release())

@@ -24,13 +24,13 @@ type starter struct {
 }
 
 // New returns the supervisor of the member with these settings. Its logger, store, TLS and backup must be configured.
-func New(c *settings.Server, notifier Notifier) (*Supervisor, error) {
+func New(c *settings.Server, notifier Notifier) *Supervisor {
 	for _, w := range c.UnusedEtcdData() {
 		c.Config.Logger.Warn(w)
 	}
 	private.OptionOf[startup.Options](&c.Config).Waiting = notifier.Waiting
 	start := &starter{Server: c, notifier: notifier, force: c.ForceNew}
-	return &Supervisor{Config: c.Config, Notifier: notifier, Start: start.start}, nil
+	return &Supervisor{Config: c.Config, Notifier: notifier, Start: start.start}
 }
 
 func (s *starter) start(ctx context.Context) (Member, error) {

@@ -51,6 +51,12 @@ func ErrUndialable(m *pb.Member) error {
 		"peers can reach in --initial-advertise-peer-urls", m.ID, m.PeerURLs[0])
 }
 
+// ErrNoPeerPort is the error for adding a member to an embedded one that does not listen for peers.
+func ErrNoPeerPort() error {
+	return badPeerURL("a new member cannot dial this one, which has no peer port: first restart it with " +
+		"--listen-peer-urls and --initial-advertise-peer-urls")
+}
+
 // PeerAddress returns the host:port or unix://PATH of a peer URL, or "" if it has none.
 func PeerAddress(peerURL string) string { return endpoint.PeerAddress(peerURL) }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/encoding/priority"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -37,6 +38,8 @@ func (s *Member) AddMember(ctx context.Context, r *pb.MemberAddRequest) (*pb.Mem
 			return balsa.Change{}, rpctypes.ErrGRPCMemberExist
 		case old != 0 && now.Find(old) == nil:
 			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+		case s.Config.ListenPeer == endpoint.Nowhere:
+			return balsa.Change{}, etcdapi.ErrNoPeerPort()
 		case now.undialable(old) != nil:
 			return balsa.Change{}, etcdapi.ErrUndialable(now.undialable(old))
 		case now.anyHasURL(urls, old):
