@@ -125,7 +125,7 @@ func TestFailedStart(t *testing.T) {
 	checkLeaks(t)
 	c := single(t, "listen-client-urls=http://127.0.0.1:0")
 	taken := run(t, c)[0].ClientURLs()[0]
-	waiting := three(t, "http", "initial-cluster-state=existing")[0]
+	waiting := three(t, "http", "backup-url="+t.TempDir(), "backup-auto-restore=true")[0]
 	for _, test := range []struct {
 		config Config
 		want   error
