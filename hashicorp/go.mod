@@ -3,7 +3,7 @@ module github.com/balsa-raft/balsa/hashicorp
 go 1.26.0
 
 require (
-	github.com/balsa-raft/balsa v0.0.0-20261229051029-8032320bdb35
+	github.com/balsa-raft/balsa v0.0.0-20261231021814-6506911b2d9a
 	github.com/hashicorp/raft v1.7.3
 )
 

@@ -389,7 +389,10 @@ func TestCheckDataDir(t *testing.T) {
 	for _, test := range []struct{ dir, want string }{
 		{empty, ""}, {used, ""}, {empty + "/none", ""}, {etcd, "is etcd's data directory"},
 	} {
-		err := checkDataDir(test.dir, "")
+		c := &Server{}
+		c.Config.Dir = test.dir
+		state, _ := c.InspectDataDir()
+		err := state.Condition()
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v", test.dir, err)
 		}
