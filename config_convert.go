@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
 	"github.com/balsa-raft/balsa/transport"
@@ -69,6 +71,7 @@ func (c Config) host() host.Config {
 			Entries: c.SnapshotEntries, Interval: c.SnapshotInterval, Compress: c.CompressSnapshots,
 		},
 	}
+	*private.OptionOf[*resume.Floor](&h) = c.start().Floor
 	if c.manyGroups {
 		h.SharedBytesMax, h.Sleep = c.PendingBytesMax, c.ElectionTimeout
 		h.KeepFounders = true

@@ -76,6 +76,8 @@ type Config struct {
 	Stray func(from raft.NodeID, of raft.GroupID)
 	// AnyCluster ignores ClusterID. An existing data directory stays in its cluster, and a new one waits for Bind.
 	AnyCluster bool
+
+	resumeOption
 }
 
 func (c Config) withDefaults() Config {

@@ -56,6 +56,9 @@ func Open(config Config) (_ *Host, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := h.resumeIfJudged(state, options); err != nil {
+		return nil, err
+	}
 	h.pin()
 	h.pending.max, h.uncommitted.max = int64(config.SharedBytesMax), int64(config.SharedBytesMax)
 	h.config.Rand = &sharedRand{rand: config.Rand}
@@ -161,7 +164,9 @@ func (h *Host) checkpoints() checkpoint.Dir {
 
 // openHistory fails if the directory is marked as reverted, and otherwise records this start.
 func (h *Host) openHistory(startID uint64) (err error) {
-	config := history.Config{FS: h.config.FS, Dir: h.config.Dir, Logger: h.logger, Host: historyLink{h}}
+	config := history.Config{
+		FS: h.config.FS, Dir: h.config.Dir, Logger: h.logger, Host: historyLink{h}, Report: h.logReport,
+	}
 	h.history, err = history.Open(config)
 	if err != nil {
 		return err

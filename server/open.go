@@ -111,7 +111,9 @@ func (c Config) nodeConfig(st raftnode.Store) balsa.Config {
 		AutoReplace: c.AutoReplace, AutoTransfer: true, Archive: c.archive(),
 		MaySnapshot: c.disk.MaySnapshot, ScrubInterval: c.ScrubInterval,
 	}
-	*private.OptionOf[startup.Options](&node) = startup.Options{Locked: c.start().Locked, Others: datadir.OfOperator}
+	*private.OptionOf[startup.Options](&node) = startup.Options{
+		Locked: c.start().Locked, Others: datadir.OfOperator, Floor: c.start().Floor,
+	}
 	return node
 }
 

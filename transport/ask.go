@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -91,6 +92,10 @@ func (t *Transport) serveQuery(conn net.Conn, h wire.Hello) error {
 			t.reject(conn, wire.UnknownSender, err)
 			return err
 		}
+	}
+	if reporter, ok := t.tracker.(stamp.Reporter); ok && h.Address == stamp.ReportQuery {
+		conn.Write(reporter.LogReport()) // if that fails, the peer asks again
+		return errQueryServed
 	}
 	a := wire.Answer{Verdict: wire.Told, ClusterID: t.cluster.Load()}
 	if t.config.Find != nil {

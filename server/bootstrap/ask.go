@@ -19,6 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
 	"github.com/balsa-raft/balsa/wire"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
@@ -60,8 +61,10 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 		return s.askAboutDirectory(ctx), nil
 	case kind == datadir.NoWAL:
 		return s.askForRepair(ctx), nil
+	case kind == datadir.Reverted:
+		return s.askAsReverted(ctx), nil
 	case kind != datadir.Empty:
-		return s.askForReplacement(ctx), nil
+		return s.askForReplacement(ctx, nil), nil
 	case len(s.PeerURLs) == 0:
 		return response{}, invalid("%s is not a data directory yet, and a new member needs an address to advertise to "+
 			"its peers: set Config.PeerURLs", s.Server.Dir)
@@ -171,7 +174,38 @@ func (s *starter) askByClient(ctx context.Context) (response, error) {
 		known, _ := newest(s.askAt(ctx, s.seek(ctx), askTimeout))
 		return s.listed(all.Cluster, m.ID, uint64(known.lookup.Member) == m.ID && known.lookup.Incarnation != 0), nil
 	}
-	return response{peers: startup.Unlisted}, nil
+	return s.askAboutNamesakes(ctx, all), nil
+}
+
+// defaultName is the name of a server without --name. It identifies no member.
+const defaultName = "default"
+
+// askAboutNamesakes keeps a host that returns at a new address from becoming an additional voter. Its old member would
+// stay in the quorum, so the replacement of the next host would lose that.
+func (s *starter) askAboutNamesakes(ctx context.Context, all Roster) response {
+	name := s.Server.Name
+	namesakes := slices.DeleteFunc(slices.Clone(all.Members), func(m *pb.Member) bool { return m.Name != name })
+	//mutant:true namesake-becomes-another-voter
+	if len(namesakes) == 0 || name == "" || name == defaultName {
+		return response{peers: startup.Unlisted}
+	}
+	m := namesakes[0]
+	taken := fmt.Sprintf("the cluster already has a member named %q, %x at %s", name, m.ID,
+		strings.Join(m.PeerURLs, ","))
+	replies := askAll(ctx, addressesOf(m.PeerURLs), askTimeout, s.identify)
+	isRunning := slices.ContainsFunc(replies, func(a peerReply) bool {
+		return a.err == nil && a.lookup.Cluster == all.Cluster && uint64(a.lookup.Member) == m.ID
+	})
+	switch {
+	case isRunning:
+		return negative(startup.Namesake, "%s, which is running: give this server its own --name", taken)
+	case len(namesakes) > 1:
+		return negative(startup.Namesake, "%s, and more with that name: give this server its own --name", taken)
+	case !s.step.Settings.AutoReplace:
+		return negative(startup.Namesake, "%s, which does not respond. If that host is gone for good, start this "+
+			"server with --auto-replace. Otherwise give it its own --name", taken)
+	}
+	return s.listed(all.Cluster, m.ID, true)
 }
 
 func (s *starter) add(ctx context.Context) (response, error) {
@@ -276,9 +310,9 @@ func (s *starter) readSummary() (addresses []string, complete bool) {
 }
 
 // askForReplacement checks whether this server is the member that owns its data directory. If the directory has lost
-// its identity, the server is the member with its peer URL.
-func (s *starter) askForReplacement(ctx context.Context) response {
-	own, peers := s.step.State.Identity, slices.Concat(s.seek(ctx), s.callers())
+// its identity, the server is the member with its peer URL. also are further addresses to ask at.
+func (s *starter) askForReplacement(ctx context.Context, also []string) response {
+	own, peers := s.step.State.Identity, slices.Concat(s.seek(ctx), s.callers(), also)
 	if len(s.PeerURLs) == 0 && own.Member != 0 {
 		return response{peers: startup.Known}
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa"
@@ -34,6 +35,8 @@ type starter struct {
 	last    response     // of the latest query
 	checked bool         // preflight has succeeded
 	running *server.Server
+
+	reverted atomic.Pointer[reverted] // the peer port reads it
 }
 
 // Open determines which member the server is, and starts it. It returns as soon as the member runs, which may be before
@@ -95,6 +98,9 @@ func (s *starter) query(
 
 // begin prepares for an action.
 func (s *starter) begin(step startup.Step) {
+	if !s.step.State.Is(step.State) {
+		s.reverted.Store(nil)
+	}
 	s.step = step
 	if step.State.Member != 0 {
 		s.configureExisting(step.State.ClusterID, uint64(step.State.Member))
@@ -115,6 +121,8 @@ func (s *starter) wait(ctx context.Context, step startup.Step, cause error) erro
 	switch {
 	case kind == condition.Restarting:
 		message = "waiting for the lock of the data directory"
+	case kind == condition.Reverted:
+		message = "waiting for the other members, because this data directory was reverted"
 	case kind == condition.NoWAL:
 		message = "waiting for the WAL's disk, or for another member"
 	case step.State.Kind != datadir.Empty || kind == condition.Replacing:
@@ -125,7 +133,7 @@ func (s *starter) wait(ctx context.Context, step startup.Step, cause error) erro
 	if s.standby.Wait(kind, cause.Error()) {
 		s.log.Warn(message, "cause", cause.Error(), "advice", kind.Remedy(condition.Member{Dir: s.Server.Dir}))
 	}
-	err := s.standby.ServePeers(s.standby.Reject)
+	err := s.standby.ServePeers(s.servePeer)
 	wakeup.Sleep(ctx, waitPause)
 	return err
 }
@@ -146,6 +154,12 @@ func (s *starter) open(ctx context.Context, step startup.Step) (err error) {
 	}
 	config := s.Server
 	private.OptionOf[startup.Options](&config).Locked = step.Locked
+	if step.Action == startup.Resume {
+		floor := s.reverted.Swap(nil).floor
+		private.OptionOf[startup.Options](&config).Floor = floor
+		s.log.Warn("resuming with a reverted data directory: the cluster continues from its newest log, and any later "+
+			"writes are lost", "own-index", uint64(floor.Own.Index), "newest-index", uint64(floor.Log.LastIndex))
+	}
 	s.running, err = server.Open(ctx, config)
 	if err == nil && step.Action == startup.Run && !step.State.Replacing {
 		s.warnIfAlone(s.running.Status())

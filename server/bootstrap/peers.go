@@ -32,11 +32,16 @@ func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Durati
 	})
 }
 
+// identify asks a peer which member it is.
+func (s *starter) identify(ctx context.Context, peer string) (balsa.MemberLookup, error) {
+	return balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, "")
+}
+
 // findSelf asks a peer for this member by ID, because this server may have moved, and its address may be unknown or
 // another member's. Older members support only lookups by address.
 func (s *starter) findSelf(ctx context.Context, peer string) (balsa.MemberLookup, error) {
 	dial := balsa.Config{TLS: s.Server.PeerTLS}
-	self, err := dial.FindMemberByAddress(ctx, peer, "")
+	self, err := s.identify(ctx, peer)
 	switch {
 	case err != nil:
 		return self, err

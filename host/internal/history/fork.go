@@ -1,8 +1,6 @@
 package history
 
 import (
-	"cmp"
-	"hash/crc32"
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
@@ -13,13 +11,6 @@ import (
 // the same index and term, which Raft assumes to be equal. Nor does Raft notice if a snapshot of one replaces the
 // other. So each handshake compares some committed entries: the last one, and the no-op and the first command of recent
 // terms. A command's header has a random number, so it differs between two elections.
-
-// The kinds of fingerprints, in the upper half of Sum.
-const (
-	printCommit  = 0
-	printNoop    = 1 << 32
-	printCommand = 2 << 32 // with the CRC of its data
-)
 
 // fingerprinter finds the first entries of each term.
 type fingerprinter struct {
@@ -40,25 +31,6 @@ type peerPrints struct {
 	prints []stamp.Fingerprint
 }
 
-func fingerprintOf(group raft.GroupID, e *raft.Entry) stamp.Fingerprint {
-	f := stamp.Fingerprint{Group: group, Term: e.Term, Index: e.Index, Sum: printNoop}
-	if e.Type != raft.EntryNoop {
-		f.Sum = printCommand | uint64(crc32.ChecksumIEEE(e.Data))
-	}
-	return f
-}
-
-// conflicts reports whether no log can have both entries.
-func conflicts(a, b stamp.Fingerprint) bool {
-	switch {
-	case a.Group != b.Group:
-		return false
-	case a.Term != b.Term:
-		return cmp.Compare(a.Term, b.Term) != cmp.Compare(a.Index, b.Index)
-	}
-	return a.Sum != printCommit && a.Sum>>32 == b.Sum>>32 && a != b
-}
-
 // loadFingerprint loads the group's latest fingerprint from before this Join. Its log ends at last.
 func (g *Group) loadFingerprint(last raft.Index) {
 	y := g.history
@@ -69,7 +41,7 @@ func (g *Group) loadFingerprint(last raft.Index) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	for _, f := range y.prints {
-		if f.Group == g.id && f.Sum >= printCommand {
+		if f.Group == g.id && f.Sum >= stamp.SumCommand {
 			g.prints.latest = f
 		}
 	}
@@ -83,11 +55,11 @@ func (g *Group) Fingerprint(entries []raft.Entry) {
 		case e.Term <= p.latest.Term:
 		case e.Type == raft.EntryNoop:
 			p.next = e.Index + 1
-			g.recordFingerprint(fingerprintOf(g.id, e))
+			g.recordFingerprint(stamp.FingerprintOf(g.id, e))
 		case e.Index == p.next && e.Type != raft.EntryCommand:
 			p.next++
 		case e.Index == p.next:
-			p.latest = fingerprintOf(g.id, e)
+			p.latest = stamp.FingerprintOf(g.id, e)
 			g.recordFingerprint(p.latest)
 		}
 	}
@@ -119,7 +91,7 @@ func (y *History) Fingerprints() []stamp.Fingerprint {
 	defer y.mu.Unlock()
 	all := slices.Clone(y.prints)
 	for _, c := range y.commits[:min(len(y.commits), stamp.FingerprintsMax/2)] {
-		all = append(all, stamp.Fingerprint{Group: c.Group, Term: c.Term, Index: c.Index, Sum: printCommit})
+		all = append(all, stamp.Fingerprint{Group: c.Group, Term: c.Term, Index: c.Index, Sum: stamp.SumPosition})
 	}
 	return all
 }
@@ -139,7 +111,7 @@ func (y *History) Compare(peer raft.NodeID, prints []stamp.Fingerprint) {
 
 // compare records a fork if own conflicts with one of theirs. The caller holds mu.
 func (y *History) compare(own stamp.Fingerprint, theirs *peerPrints) {
-	if slices.ContainsFunc(theirs.prints, func(f stamp.Fingerprint) bool { return conflicts(own, f) }) {
+	if slices.ContainsFunc(theirs.prints, func(f stamp.Fingerprint) bool { return stamp.Conflict(own, f) }) {
 		theirs.prints = withoutGroup(theirs.prints, own.Group)
 		y.forks = append(y.forks[max(0, len(y.forks)+1-commitsMax):], fork{theirs.peer, own.Group})
 		y.forked.Store(true)
@@ -174,7 +146,7 @@ func (g *Group) isFromForkedLeader(from raft.NodeID, m raft.Message) bool {
 	own := g.prints.latest
 	i := own.Index - request.PrevLogIndex
 	if own.Index > request.PrevLogIndex && i <= raft.Index(len(request.Entries)) {
-		if e := &request.Entries[i-1]; e.Term == own.Term && fingerprintOf(g.id, e) != own {
+		if e := &request.Entries[i-1]; e.Term == own.Term && stamp.FingerprintOf(g.id, e) != own {
 			return true
 		}
 	}

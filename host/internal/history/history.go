@@ -27,6 +27,8 @@ type Config struct {
 	Dir    string
 	Logger *slog.Logger
 	Host   Host
+	// Report implements stamp.Reporter, given the stamps and the fingerprints.
+	Report func(datadir.History) []byte
 }
 
 func (c *Config) identity() datadir.Identity { return datadir.Identity(c.Host.Identity()) }
@@ -78,6 +80,7 @@ type History struct {
 
 var (
 	_ stamp.Tracker     = (*History)(nil)
+	_ stamp.Reporter    = (*History)(nil)
 	_ stamp.Directories = (*History)(nil)
 )
 

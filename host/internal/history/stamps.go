@@ -82,3 +82,14 @@ func (y *History) Verify(peer raft.NodeID, s stamp.Stamp) error {
 	}
 	return y.RevertError()
 }
+
+// LogReport implements stamp.Reporter.
+func (y *History) LogReport() []byte {
+	if y.reverted.Load() { // it is stopping, and must not count as a member that can vote
+		return nil
+	}
+	y.mu.Lock()
+	known := datadir.History{Peers: slices.Clone(y.peers), Fingerprints: slices.Clone(y.prints)}
+	y.mu.Unlock()
+	return y.config.Report(known)
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/history"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/wal"
@@ -44,7 +45,7 @@ func (d *Dir) openLog(options wal.Options, missing bool) (*wal.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := d.rebuild(options, summary); err != nil {
+	if err := d.rebuild(options, summary, 0); err != nil {
 		return nil, errorf("balsa: rebuild the WAL from %s: %w", path.Dir(summary), directory.MarkCorrupt(err))
 	}
 	return wal.Open(fsys, d.walDir(), options)
@@ -73,6 +74,12 @@ func (d *Dir) startRebuild(o wal.Options, cause error) (summary string, _ error)
 		return "", datadir.PromisesLost(cause)
 	}
 	d.ReportCorruption(cause)
+	return d.commitRebuild(old)
+}
+
+// commitRebuild writes the old WAL's summary, after which every start continues the rebuild.
+func (d *Dir) commitRebuild(old *wal.Salvaged) (summary string, _ error) {
+	fsys := d.config.FS
 	_, dir, err := directory.OldWALs(fsys, d.config.Dir)
 	if err == nil {
 		err = fsys.MkdirAll(dir)
@@ -84,8 +91,8 @@ func (d *Dir) startRebuild(o wal.Options, cause error) (summary string, _ error)
 	return summary, old.WriteSummary(summary)
 }
 
-// rebuild moves the segments next to their summary, and builds the new WAL.
-func (d *Dir) rebuild(o wal.Options, summary string) error {
+// rebuild moves the segments next to their summary, and builds the new WAL. Its position is beyond seen.
+func (d *Dir) rebuild(o wal.Options, summary string, seen uint64) error {
 	fsys, dir := d.config.FS, path.Dir(summary)
 	advance := func(to string) error {
 		from := summary
@@ -116,6 +123,7 @@ func (d *Dir) rebuild(o wal.Options, summary string) error {
 			return err
 		}
 	}
+	*private.OptionOf[uint64](old) = seen
 	if err := d.buildWAL(old, o); err != nil {
 		return err
 	}

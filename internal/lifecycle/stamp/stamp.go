@@ -13,17 +13,6 @@ type Stamp struct {
 	Start    uint64 // the random ID of the start that wrote it
 }
 
-// Fingerprint identifies a committed entry: see host/internal/history/fork.go.
-type Fingerprint struct {
-	Group raft.GroupID
-	Term  raft.Term
-	Index raft.Index
-	Sum   uint64
-}
-
-// FingerprintsMax bounds a member's fingerprints. The oldest is dropped, and its term is no longer compared.
-const FingerprintsMax = 512
-
 // Tracker is a host's side of the protocol. It is safe for concurrent use.
 type Tracker interface {
 	// Latest returns a stamp that covers all votes and acknowledgements of this start. It takes no lock.
@@ -47,6 +36,15 @@ type Directories interface {
 	Supersede(peer raft.NodeID)
 	// HasDiverged reports whether a majority has decided against the state in a peer's directory.
 	HasDiverged(peer raft.NodeID, incarnation uint64) bool
+}
+
+// ReportQuery is the query to which a member responds with its LogReport.
+const ReportQuery = "+log"
+
+// Reporter describes a member's log to a reverted peer: see package resume. A host's Tracker implements it.
+type Reporter interface {
+	// LogReport returns an encoded resume.Report, or nil.
+	LogReport() []byte
 }
 
 // TrackerOf returns the Tracker of a *host.Host, and nil for any other value.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 )
 
 // Actions carry out decisions. Only Open is required.
@@ -28,7 +29,7 @@ type Actions struct {
 
 	// Prepare precedes Open for a directory that has a member.
 	Prepare func(context.Context, Step) error
-	// Open carries out Bootstrap, Join and Run.
+	// Open carries out Bootstrap, Join, Run and Resume.
 	Open func(context.Context, Step) error
 }
 
@@ -80,6 +81,8 @@ type Options struct {
 	Locked *datadir.Locked
 	// Others is for datadir.Replace.
 	Others datadir.Owner
+	// Floor is for the action Resume.
+	Floor *resume.Floor
 
 	// Settings and Actions are those that need a store on disk, which package bootstrap must not link. It adds its own.
 	Settings Settings

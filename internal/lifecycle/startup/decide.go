@@ -40,6 +40,8 @@ const (
 	Known        Peers = "known"         // they list this member, with a data directory
 	Unlisted     Peers = "unlisted"      // they do not list it, or list another member at its URL
 	OtherCluster Peers = "other cluster" // their cluster is not that of the directory or of the settings
+	Stranded     Peers = "stranded"      // they need this reverted directory for a quorum, and it is safe to use
+	Namesake     Peers = "namesake"      // they list a member with this name at another URL
 	Successor    Peers = "successor"     // their cluster was recovered from the directory's
 )
 
@@ -60,6 +62,7 @@ const (
 	Bootstrap Action = "bootstrap" // bootstrap a new cluster
 	Join      Action = "join"      // join the cluster, as the member that it lists
 	Run       Action = "run"       // run the directory's member, which repairs corrupt files
+	Resume    Action = "resume"    // lift the mark of a reverted directory, and run its member
 	Exit      Action = "exit"
 )
 
@@ -109,6 +112,8 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return Decision{Action: Restore}
 	case s.ManyGroups && (dir == datadir.Forked || dir == datadir.Diverged):
 		return Decision{Action: Run}
+	case dir == datadir.Reverted:
+		return decideReverted(s, peers)
 	case stopped && !(stop.Replaceable() && s.AutoReplace):
 		return exit(stop)
 	case dir == datadir.Usable && s.Mode != ModeJoin:
@@ -130,6 +135,21 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return exit(condition.Removed)
 	}
 	return Decision{Action: Run}
+}
+
+// decideReverted always asks: the directory may be a copy beside its original, or one of a set of volume snapshots.
+func decideReverted(s Settings, peers Peers) Decision {
+	switch {
+	case peers == Unasked:
+		return Decision{Action: Ask}
+	case peers == Stranded:
+		return Decision{Action: Resume}
+	case peers == NoQuorum:
+		return Decision{Wait, condition.Reverted, 0}
+	case s.AutoReplace, peers == Unlisted, peers == Successor:
+		return decideReplace(condition.Reverted, peers)
+	}
+	return exit(condition.Reverted)
 }
 
 // decideReplace decides what to do with an unusable directory, given AutoReplace.
@@ -154,7 +174,7 @@ func decideEmpty(s Settings, peers Peers) Decision {
 		return Decision{Action: Replace}
 	case peers == Known:
 		return exit(condition.Lost)
-	case peers == OtherCluster, peers == Successor, peers == None && s.Mode != ModeNew:
+	case peers == OtherCluster, peers == Successor, peers == Namesake, peers == None && s.Mode != ModeNew:
 		return exit(condition.Invalid)
 	case peers == Unlisted && s.Mode == ModeNew:
 		return exit(condition.Removed)

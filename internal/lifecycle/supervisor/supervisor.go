@@ -62,7 +62,7 @@ func (s *Supervisor) runOnce(ctx context.Context) (restarts bool, _ error) {
 	// Startup repairs corruption and replaces an unusable directory, and reports what it cannot fix.
 	kind := condition.Of(err)
 	restarts = server.IsDiskFull(err) || kind == condition.Corrupt || kind == condition.Unusable ||
-		kind.Replaceable() && s.Config.AutoReplace
+		kind == condition.Reverted || kind.Replaceable() && s.Config.AutoReplace
 	if s.Notifier.Stopping(err, restarts); err != nil {
 		return restarts, errors.Join(err, m.Close())
 	}

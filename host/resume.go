@@ -1,0 +1,37 @@
+package host
+
+import (
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/wal"
+)
+
+// resumeOption is set in a Config to open a directory that is marked as reverted.
+type resumeOption = private.Option[*resume.Floor]
+
+// resumeIfJudged lifts the mark of a reverted directory, if the Config has a floor for exactly this log. After an error
+// the WAL is closed.
+func (h *Host) resumeIfJudged(state datadir.State, options wal.Options) (err error) {
+	floor := *private.OptionOf[*resume.Floor](&h.config)
+	if floor == nil || state.Kind != datadir.Reverted || floor.Own != resume.EndOf(h.log.Group(resume.Group)) {
+		return nil
+	}
+	h.log, err = h.repairs.Resume(options, *floor, state.Stopped)
+	return err
+}
+
+// logReport describes this member's log to a reverted peer. Without a report, that peer keeps waiting.
+func (h *Host) logReport(history datadir.History) []byte {
+	groups := h.Groups()
+	if len(groups) != 1 || groups[0].ID() != resume.Group || groups[0].Err() != nil {
+		return nil
+	}
+	s := groups[0].Status()
+	r, err := resume.NewReport(datadir.Identity(h.Identity()), h.log, s.Configuration.Configuration, history)
+	r.HasLeader = s.Leader != 0
+	if err != nil {
+		return nil
+	}
+	return r.Encode()
+}

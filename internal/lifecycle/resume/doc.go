@@ -1,0 +1,11 @@
+// Package resume decides whether members whose data directories were reverted may vote again (ADR 26). That is needed
+// after volume snapshots that were taken seconds apart are put back: the newest copy shows the others to be reverted,
+// so no quorum is left to replace them.
+//
+// A reverted member has forgotten votes and acknowledgements. Any of them that still matters has left a trace on
+// another voter: a term, or an entry. So with a Report of every voter it can bound them all, by a Floor. It then votes
+// in no term that a report has, and only for a log that is as up-to-date as the newest, like a member that is repairing
+// its log (raft/rejoin.go). If every log is a prefix of the newest, no entry that any of these directories has is lost.
+//
+// Reports need not be simultaneous: the member is stopped while it collects them, so it promises nothing new.
+package resume

@@ -1,0 +1,123 @@
+package resume
+
+import (
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Verdict says what a reverted member may do.
+type Verdict int
+
+const (
+	// Serving: the others have a leader, and can replace this member.
+	Serving Verdict = iota + 1
+	// Electing: the others can have a quorum without the reverted members.
+	Electing
+	// Incomplete: a voter has not reported, and may have a newer log or a higher term.
+	Incomplete
+	// Forked: a log has entries that the newest one is not known to have. An operator has to choose.
+	Forked
+	// Stranded: the cluster has no quorum without its reverted members, and they may resume.
+	Stranded
+)
+
+// Judgment is the result of Judge.
+type Judgment struct {
+	Verdict Verdict
+	Missing []raft.Member // if Incomplete
+	Floor   Floor         // if Stranded
+}
+
+// Floor bounds everything that a reverted member may have promised.
+type Floor struct {
+	Own      Position  // the end of the log that was judged
+	Term     raft.Term // higher than any term that a member has seen
+	Log      raft.Former
+	Position uint64 // the highest position of its WAL that a member has seen
+}
+
+// Newest returns the report with the most up-to-date log.
+func Newest(reports []Report) Report {
+	return slices.MaxFunc(reports, func(a, b Report) int { return a.Last.Compare(b.Last) })
+}
+
+// Judge decides for the reverted member self. others are the reports of its cluster's other members, each from the
+// address that the cluster lists: a copy that runs elsewhere says nothing about its original.
+func Judge(self Report, others []Report) Judgment {
+	all := append([]Report{self}, others...)
+	newest := Newest(all)
+	members := newest.Members()
+	find := func(m raft.Member) int {
+		return slices.IndexFunc(all, func(r Report) bool {
+			//mutant:true 3 resume-counts-another-directory
+			return r.Member == m.ID && (m.Incarnation == 0 || r.Incarnation == m.Incarnation)
+		})
+	}
+	mayElect := isQuorum(members, func(m raft.Member) bool { return find(m) < 0 || !all[find(m)].Reverted })
+	missing := slices.DeleteFunc(slices.Clone(members.Members), func(m raft.Member) bool {
+		return find(m) >= 0 || m.Suffrage != raft.Voter && m.Old != raft.Voter
+	})
+	own, isMember := members.Member(self.Member)
+	switch {
+	case mayElect && slices.ContainsFunc(others, func(r Report) bool { return r.HasLeader }):
+		return Judgment{Verdict: Serving}
+	//mutant:false resume-without-all-voters
+	case len(missing) > 0:
+		return Judgment{Verdict: Incomplete, Missing: missing}
+	case mayElect || !isMember || find(own) != 0:
+		return Judgment{Verdict: Electing}
+	//mutant:false resume-of-forked-logs
+	case slices.ContainsFunc(all, func(r Report) bool { return !isPrefix(r, newest) }):
+		return Judgment{Verdict: Forked}
+	}
+	return Judgment{Verdict: Stranded, Floor: floorOf(self, all)}
+}
+
+// isQuorum reports whether some members are a majority of the voters, and of the old ones in a joint configuration.
+func isQuorum(c raft.Configuration, has func(raft.Member) bool) bool {
+	lead, oldLead := 0, 0
+	for _, m := range c.Members {
+		vote := -1
+		if has(m) {
+			vote = 1
+		}
+		if m.Suffrage == raft.Voter {
+			lead += vote
+		}
+		if m.Old == raft.Voter {
+			oldLead += vote
+		}
+	}
+	return lead > 0 && (oldLead > 0 || !c.Joint())
+}
+
+// isPrefix reports whether the newest log is known to have the last entry of r, and so all of them.
+func isPrefix(r, newest Report) bool {
+	hasTerm := r.Last.Index == 0
+	for _, f := range newest.Fingerprints {
+		if slices.ContainsFunc(r.Fingerprints, func(own stamp.Fingerprint) bool { return stamp.Conflict(own, f) }) {
+			return false
+		}
+		hasTerm = hasTerm || f.Term == r.Last.Term
+	}
+	return hasTerm
+}
+
+func floorOf(self Report, all []Report) Floor {
+	newest := Newest(all)
+	f := Floor{
+		Own: self.Last,
+		Log: raft.Former{LastIndex: newest.Last.Index, LastTerm: newest.Last.Term, Members: newest.Members()},
+	}
+	for _, r := range all {
+		f.Term = max(f.Term, r.Term+1)
+		for _, s := range r.Stamps {
+			if s.Peer == self.Member && s.Incarnation == self.Incarnation {
+				f.Position = max(f.Position, s.Position)
+			}
+		}
+	}
+	return f
+}

@@ -1,0 +1,135 @@
+package resume
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wal"
+)
+
+// Group is the only group of a server.
+const Group raft.GroupID = 1
+
+// Position is the end of a log.
+type Position struct {
+	Term  raft.Term
+	Index raft.Index
+}
+
+// Compare orders two logs as an election does.
+func (p Position) Compare(q Position) int {
+	return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
+}
+
+func (p Position) String() string { return fmt.Sprintf("term %d, index %d", p.Term, p.Index) }
+
+// EndOf returns the end of a log.
+func EndOf(log wal.Recovered) Position {
+	term, _ := log.Term(log.LastIndex)
+	return Position{term, log.LastIndex}
+}
+
+// Report describes a member's log. Members exchange it as JSON, so the names of its fields must not change.
+type Report struct {
+	datadir.Identity
+	HasLeader bool   // it is running, and knows a leader
+	Reverted  bool   // it is stopped, and waits to resume
+	HasFloor  bool   // it needs no more reports
+	Nonce     uint64 // tells a stopped member from a copy of it
+
+	Term          raft.Term
+	Last          Position
+	Configuration []byte // the latest, encoded as in an entry
+	Fingerprints  []stamp.Fingerprint
+	Stamps        []datadir.PeerStamp
+}
+
+// Log is a wal.Log or a wal.Reader.
+type Log interface {
+	Group(raft.GroupID) wal.Recovered
+	Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error)
+}
+
+const (
+	// termsMax bounds the terms that a report reads from the log. Of earlier ones it has only the stored fingerprints.
+	termsMax = 64
+	// reportBytesMax bounds an encoded report. A longer one is rejected.
+	reportBytesMax = 1 << 20
+)
+
+// NewReport describes a log. The fingerprints in history cover its compacted part, but may be seconds old.
+func NewReport(id datadir.Identity, log Log, c raft.Configuration, history datadir.History) (Report, error) {
+	state := log.Group(Group)
+	r := Report{
+		Identity: id, Term: state.HardState.CurrentTerm, Last: EndOf(state), Stamps: history.Peers,
+		Configuration: raft.AppendConfiguration(nil, c), Fingerprints: slices.Clone(history.Fingerprints),
+	}
+	r.addPosition(state, state.LastIndex)
+	for _, run := range state.Terms[max(0, len(state.Terms)-termsMax):] {
+		first := max(run.First, state.FirstIndex)
+		r.addPosition(state, first-1)
+		r.addPosition(state, first)
+		if err := r.addStartOfTerm(log, run.Term, first); err != nil {
+			return r, err
+		}
+	}
+	return r, nil
+}
+
+func (r *Report) addPosition(log wal.Recovered, i raft.Index) {
+	if term, ok := log.Term(i); ok {
+		r.Fingerprints = append(r.Fingerprints, stamp.Fingerprint{Group: Group, Term: term, Index: i})
+	}
+}
+
+// addStartOfTerm adds the no-op and the first command of a term. They differ if two elections have used that term.
+func (r *Report) addStartOfTerm(log Log, term raft.Term, first raft.Index) error {
+	for i := first; i <= r.Last.Index; i++ {
+		entries, err := log.Entries(Group, i, i, 0)
+		if err != nil {
+			return err
+		}
+		e := &entries[0]
+		isCompacted := i == first && e.Type != raft.EntryNoop
+		if isCompacted || e.Term != term {
+			return nil
+		}
+		if i == first || e.Type == raft.EntryCommand {
+			r.Fingerprints = append(r.Fingerprints, stamp.FingerprintOf(Group, e))
+		}
+		if e.Type == raft.EntryCommand {
+			return nil
+		}
+	}
+	return nil
+}
+
+// Members returns the report's configuration.
+func (r Report) Members() raft.Configuration {
+	c, _ := raft.DecodeConfiguration(r.Configuration) // ReadReport has checked it
+	return c
+}
+
+// Encode returns the response to stamp.ReportQuery.
+func (r Report) Encode() []byte {
+	b, _ := json.Marshal(r) // numbers and bytes, so it cannot fail
+	return b
+}
+
+// ReadReport decodes a report. It fails for the response of a release that does not know the query.
+func ReadReport(from io.Reader) (r Report, err error) {
+	if err := json.NewDecoder(io.LimitReader(from, reportBytesMax)).Decode(&r); err != nil {
+		return r, err
+	}
+	if r.Last.Term > r.Term || r.Term >= 1<<62 || r.Last.Index >= raft.UnknownIndex {
+		return r, fmt.Errorf("a log in term %d cannot end at %v", r.Term, r.Last)
+	}
+	_, err = raft.DecodeConfiguration(r.Configuration)
+	return r, err
+}

@@ -1,0 +1,46 @@
+package stamp
+
+import (
+	"cmp"
+	"hash/crc32"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Fingerprint identifies an entry: see host/internal/history/fork.go.
+type Fingerprint struct {
+	Group raft.GroupID
+	Term  raft.Term
+	Index raft.Index
+	Sum   uint64
+}
+
+// FingerprintsMax bounds a member's fingerprints. The oldest is dropped, and its term is no longer compared.
+const FingerprintsMax = 512
+
+// The kinds of fingerprints, in the upper half of Sum.
+const (
+	SumPosition = 0       // any entry
+	SumNoop     = 1 << 32 // the first entry of a term
+	SumCommand  = 2 << 32 // the first command of a term, with the CRC of its data
+)
+
+// FingerprintOf returns the fingerprint of a term's no-op or first command.
+func FingerprintOf(group raft.GroupID, e *raft.Entry) Fingerprint {
+	f := Fingerprint{Group: group, Term: e.Term, Index: e.Index, Sum: SumNoop}
+	if e.Type != raft.EntryNoop {
+		f.Sum = SumCommand | uint64(crc32.ChecksumIEEE(e.Data))
+	}
+	return f
+}
+
+// Conflict reports whether no log can have both entries.
+func Conflict(a, b Fingerprint) bool {
+	switch {
+	case a.Group != b.Group:
+		return false
+	case a.Term != b.Term:
+		return cmp.Compare(a.Term, b.Term) != cmp.Compare(a.Index, b.Index)
+	}
+	return a.Sum != SumPosition && a.Sum>>32 == b.Sum>>32 && a != b
+}

@@ -1,0 +1,231 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/wal"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+const (
+	// reportTimeout allows for a TLS handshake on a distant link, and for reads from a slow disk.
+	reportTimeout = 3 * time.Second
+	// floorWait is how long a member that may resume waits until the other reverted members know that too. Once there
+	// is a leader, they would have to be replaced instead.
+	floorWait = 10 * time.Second
+)
+
+// reverted is what a start knows about a directory that is marked as reverted.
+type reverted struct {
+	own        resume.Report
+	served     atomic.Pointer[resume.Report] // a copy of own, for the peer port
+	members    raft.Configuration            // of the newest log that was reported
+	hasMetPeer bool
+	floor      *resume.Floor
+	judgedAt   time.Time
+}
+
+// askAsReverted finds out whether the directory is a copy beside its original, can be replaced, or may resume.
+func (s *starter) askAsReverted(ctx context.Context) response {
+	v, err := s.loadReverted()
+	if err != nil {
+		r := s.askForReplacement(ctx, nil)
+		if r.cause != nil {
+			r.cause = fmt.Errorf("%w; its log cannot be compared with theirs: %v", r.cause, err)
+		}
+		return s.withoutReports(r)
+	}
+	_ = s.standby.ServePeers(s.servePeer) // a wait reports the error
+	lookup := s.askForReplacement(ctx, v.peerAddresses())
+	if lookup.peers == startup.Unlisted || lookup.peers == startup.Successor {
+		return lookup
+	}
+	others, isListedHere := s.collectReports(ctx, v)
+	if v.floor != nil {
+		return v.awaitOtherFloors(others)
+	}
+	v.hasMetPeer = v.hasMetPeer || len(others) > 0
+	switch j := resume.Judge(v.own, others); {
+	case !v.hasMetPeer, j.Verdict == resume.Serving:
+		return s.withoutReports(lookup)
+	case j.Verdict != resume.Stranded:
+		return response{peers: startup.NoQuorum, cause: v.explain(j, others)}
+	//mutant:false copy-resumes-beside-its-original
+	case !isListedHere:
+		return negative(startup.NoQuorum, "this server is not at the peer URL that the cluster lists for its member")
+	default:
+		v.floor, v.judgedAt, v.own.HasFloor = &j.Floor, time.Now(), true
+		v.served.Store(new(v.own))
+		return v.awaitOtherFloors(others)
+	}
+}
+
+// withoutReports leaves the decision to the lookup. A member that exits names the revert, and not a silent peer.
+func (s *starter) withoutReports(lookup response) response {
+	if !s.step.Settings.AutoReplace && lookup.peers != startup.Unlisted {
+		lookup.cause = nil
+	}
+	return lookup
+}
+
+// loadReverted reads the directory's log, once.
+func (s *starter) loadReverted() (*reverted, error) {
+	if v := s.reverted.Load(); v != nil {
+		return v, nil
+	}
+	own, err := readReport(s.step.State)
+	if err != nil {
+		return nil, err
+	}
+	own.Reverted, own.Nonce = true, rand.Uint64()|1
+	v := &reverted{own: own, members: own.Members()}
+	v.served.Store(&own)
+	s.reverted.Store(v)
+	return v, nil
+}
+
+func readReport(state datadir.State) (r resume.Report, _ error) {
+	files, dir := vfs.OS(), state.Dir
+	contents, err := host.ReadFolder(files, dir)
+	if err != nil {
+		return r, err
+	}
+	if len(contents.Groups) != 1 || len(state.Divergences) > 0 || state.HasForeignStore() {
+		return r, fmt.Errorf("%s does not have an intact server's state", dir)
+	}
+	log, err := wal.Read(files, filepath.Join(dir, datadir.WALDir), wal.Options{
+		ID: state.Incarnation, Summary: filepath.Join(dir, datadir.SummaryName),
+	})
+	if err != nil {
+		return r, err
+	}
+	defer log.Close()
+	history, _ := datadir.ReadHistory(files, dir, state.Identity) // without it, less can be proved
+	g := contents.Groups[0]
+	r, err = resume.NewReport(state.Identity, log, g.Configuration.Configuration, history)
+	if err == nil && r.Last != (resume.Position{Term: g.LastTerm(), Index: g.Log.Last}) {
+		return r, fmt.Errorf("%s was installing a snapshot", dir)
+	}
+	return r, err
+}
+
+// servePeer serves the peer port of a waiting member.
+func (s *starter) servePeer(conn net.Conn) {
+	query := s.standby.Greet(conn)
+	if v := s.reverted.Load(); v != nil && query == stamp.ReportQuery {
+		conn.Write(v.served.Load().Encode()) // if that fails, the peer asks again
+	}
+}
+
+func (v *reverted) peerAddresses() (addresses []string) {
+	for _, m := range v.members.Members {
+		if m.ID != v.own.Member {
+			addresses = append(addresses, m.Address)
+		}
+	}
+	return addresses
+}
+
+// collectReports asks every member at its listed address. It also reports whether this server is at its own.
+func (s *starter) collectReports(ctx context.Context, v *reverted) (others []resume.Report, isListedHere bool) {
+	asked := v.members
+	found := s.askForReports(ctx, v.own.ClusterID, asked.Members)
+	v.members = resume.Newest(slices.AppendSeq([]resume.Report{v.own}, maps.Values(found))).Members()
+	if !slices.Equal(v.members.Members, asked.Members) {
+		found = s.askForReports(ctx, v.own.ClusterID, v.members.Members)
+	}
+	for _, m := range v.members.Members {
+		r, responds := found[m.ID]
+		switch {
+		case m.ID != v.own.Member && responds:
+			others = append(others, r)
+		case m.ID == v.own.Member && responds:
+			isListedHere = r.Nonce == v.own.Nonce
+		case m.ID == v.own.Member: // behind NAT, a host may not reach itself
+			isListedHere = slices.Contains(addressesOf(s.PeerURLs), m.Address)
+		}
+	}
+	return others, isListedHere
+}
+
+func (s *starter) askForReports(ctx context.Context, cluster uint64, of []raft.Member) map[raft.NodeID]resume.Report {
+	found := map[raft.NodeID]resume.Report{}
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	for _, m := range of {
+		asking.Go(func() {
+			r, err := s.askForReport(ctx, m.Address)
+			if err == nil && r.ClusterID == cluster && r.Member == m.ID {
+				mu.Lock()
+				defer mu.Unlock()
+				found[m.ID] = r
+			}
+		})
+	}
+	asking.Wait()
+	return found
+}
+
+func (s *starter) askForReport(ctx context.Context, peer string) (resume.Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	conn, err := transport.Config{TLS: (*transport.TLS)(s.Server.PeerTLS)}.Connect(ctx, peer)
+	if err != nil {
+		return resume.Report{}, err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if _, err := conn.Write(wire.AppendHello(nil, wire.Hello{Address: stamp.ReportQuery})); err != nil {
+		return resume.Report{}, err
+	}
+	return resume.ReadReport(conn)
+}
+
+func (v *reverted) awaitOtherFloors(others []resume.Report) response {
+	lacksFloor := func(r resume.Report) bool { return r.Reverted && !r.HasFloor }
+	if slices.ContainsFunc(others, lacksFloor) && time.Since(v.judgedAt) < floorWait {
+		return negative(startup.NoQuorum, "it resumes as soon as the other reverted members have compared the logs")
+	}
+	return response{peers: startup.Stranded}
+}
+
+// explain says why the member cannot resume.
+func (v *reverted) explain(j resume.Judgment, others []resume.Report) error {
+	var list []string
+	switch j.Verdict {
+	case resume.Incomplete:
+		for _, m := range j.Missing {
+			list = append(list, m.ID.Hex()+" at "+m.Address)
+		}
+		return fmt.Errorf("the cluster has no leader, and can continue from its newest data directory only once all "+
+			"voters are present: start %s", strings.Join(list, ", "))
+	case resume.Forked:
+		for _, r := range append([]resume.Report{v.own}, others...) {
+			m, _ := v.members.Member(r.Member)
+			list = append(list, fmt.Sprintf("%s ends at %v", m.Address, r.Last))
+		}
+		return fmt.Errorf("no member's log is known to contain all others (%s): stop all members, and start the one "+
+			"whose writes you want to keep with --force-new-cluster; see docs/operate/reverted-disk.md",
+			strings.Join(list, "; "))
+	}
+	return errors.New("the other members have not elected a leader yet")
+}
