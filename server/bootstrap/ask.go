@@ -205,7 +205,9 @@ func (s *starter) askAboutNamesakes(ctx context.Context, all Roster) response {
 		return negative(startup.Namesake, "%s, which does not respond. If that host is gone for good, start this "+
 			"server with --auto-replace. Otherwise give it its own --name", taken)
 	}
-	return s.listed(all.Cluster, m.ID, true)
+	r := s.listed(all.Cluster, m.ID, true)
+	r.responded = all.peerAddresses(m.ID) // the leader dials the old address, so this server has to find the leader
+	return r
 }
 
 func (s *starter) add(ctx context.Context) (response, error) {
@@ -255,7 +257,7 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 	case !all.has(s.Server.ID):
 		return response{peers: startup.Unlisted, cause: s.removed(), endpoints: all.ClientURLs(s.Server.ID)}
 	}
-	return response{peers: startup.Known}
+	return response{peers: startup.Known, responded: all.peerAddresses(s.Server.ID)}
 }
 
 // askForRepair finds out whether a missing WAL could be repaired now. If it is not known where the log ended, this

@@ -179,3 +179,13 @@ func (r Roster) ClientURLs(except uint64) (urls []string) {
 	}
 	return urls
 }
+
+// peerAddresses returns those of all members other than except.
+func (r Roster) peerAddresses(except uint64) (addresses []string) {
+	for _, m := range r.Members {
+		if m.ID != except {
+			addresses = append(addresses, addressesOf(m.PeerURLs)...)
+		}
+	}
+	return addresses
+}

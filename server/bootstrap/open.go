@@ -51,7 +51,8 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 	log, flushLog := asynclog.Wrap(c.Server.Logger)
 	c.Server.Logger = log
 	s := &starter{Config: c, log: log, standby: standby.New(ctx, c.Server)}
-	s.Server.PeerURLs, s.Server.Seek = c.PeerURLs, s.seek
+	s.Server.PeerURLs = c.PeerURLs
+	s.Server.Seek = func(ctx context.Context) []string { return append(s.seek(ctx), s.last.responded...) }
 	if err := s.execute(ctx); err != nil {
 		flushLog()
 		return nil, err

@@ -92,7 +92,7 @@ func (s *starter) others() []string {
 	return addresses
 }
 
-// seek implements server.Config.Seek: it returns possible current addresses of the other members.
+// seek returns possible current addresses of the other members.
 func (s *starter) seek(ctx context.Context) []string {
 	addresses := s.others()
 	if len(s.Join) > 0 {

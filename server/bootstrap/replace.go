@@ -66,7 +66,7 @@ func (s *starter) replaceConfig(ctx context.Context, dir *datadir.Locked) balsa.
 		Dir: c.Dir, ID: balsa.NodeID(c.ID), Join: c.Join, TLS: c.PeerTLS, Logger: s.log,
 		Listen: c.ListenPeer, ListenAlso: c.ListenPeerAlso, Network: serverenv.From(ctx).Network,
 		HeartbeatInterval: c.HeartbeatInterval, ElectionTimeout: c.ElectionTimeout,
-		Seek: func(ctx context.Context) []string { return append(s.seek(ctx), s.last.responded...) },
+		Seek: c.Seek,
 	}
 	if len(s.PeerURLs) > 0 && s.undialable() == "" {
 		config.Advertise = addressOf(s.PeerURLs[0])

@@ -29,6 +29,8 @@ import (
 const (
 	// reportTimeout allows for a TLS handshake on a distant link, and for reads from a slow disk.
 	reportTimeout = 3 * time.Second
+	// reportWait is how long a member waits for the first report. Its peers may be starting too.
+	reportWait = 5 * time.Second
 	// floorWait is how long a member that may resume waits until the other reverted members know that too. Once there
 	// is a leader, they would have to be replaced instead.
 	floorWait = 10 * time.Second
@@ -39,6 +41,7 @@ type reverted struct {
 	own        resume.Report
 	served     atomic.Pointer[resume.Report] // a copy of own, for the peer port
 	members    raft.Configuration            // of the newest log that was reported
+	loadedAt   time.Time
 	hasMetPeer bool
 	floor      *resume.Floor
 	judgedAt   time.Time
@@ -65,6 +68,8 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 	}
 	v.hasMetPeer = v.hasMetPeer || len(others) > 0
 	switch j := resume.Judge(v.own, others); {
+	case !v.hasMetPeer && time.Since(v.loadedAt) < reportWait:
+		return negative(startup.NoQuorum, "no other member has reported its log yet")
 	case !v.hasMetPeer, j.Verdict == resume.Serving:
 		return s.withoutReports(lookup)
 	case j.Verdict != resume.Stranded:
@@ -97,7 +102,7 @@ func (s *starter) loadReverted() (*reverted, error) {
 		return nil, err
 	}
 	own.Reverted, own.Nonce = true, rand.Uint64()|1
-	v := &reverted{own: own, members: own.Members()}
+	v := &reverted{own: own, members: own.Members(), loadedAt: time.Now()}
 	v.served.Store(&own)
 	s.reverted.Store(v)
 	return v, nil

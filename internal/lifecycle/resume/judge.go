@@ -95,14 +95,33 @@ func isQuorum(c raft.Configuration, has func(raft.Member) bool) bool {
 
 // isPrefix reports whether the newest log is known to have the last entry of r, and so all of them.
 func isPrefix(r, newest Report) bool {
-	hasTerm := r.Last.Index == 0
 	for _, f := range newest.Fingerprints {
 		if slices.ContainsFunc(r.Fingerprints, func(own stamp.Fingerprint) bool { return stamp.Conflict(own, f) }) {
 			return false
 		}
-		hasTerm = hasTerm || f.Term == r.Last.Term
 	}
-	return hasTerm
+	// Only a command tells two elections of one term apart, so the logs must have the same terms since the last one.
+	since := r.Last.Term
+	for _, f := range r.Fingerprints {
+		since = min(since, f.Term)
+	}
+	for _, f := range r.Fingerprints {
+		if f.Sum >= stamp.SumCommand {
+			since = max(since, min(f.Term, r.Last.Term))
+		}
+	}
+	return slices.Equal(r.terms(since, r.Last.Term), newest.terms(since, r.Last.Term))
+}
+
+// terms returns those in a range of which the log is known to have entries.
+func (r Report) terms(first, last raft.Term) (terms []raft.Term) {
+	for _, f := range r.Fingerprints {
+		if max(first, 1) <= f.Term && f.Term <= last {
+			terms = append(terms, f.Term)
+		}
+	}
+	slices.Sort(terms)
+	return slices.Compact(terms)
 }
 
 func floorOf(self Report, all []Report) Floor {

@@ -1,0 +1,195 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/transport/memnet"
+)
+
+// platform runs the members a, b and c on a simulated network. Each host has the name of its first member.
+type platform struct {
+	*testing.T
+	network *memnet.Network
+	root    string
+	members map[string]*Member
+}
+
+func onPlatform(t *testing.T, test func(*platform)) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &platform{T: t, network: memnet.New(), root: t.TempDir(), members: map[string]*Member{}}
+		p.start("a", "b", "c")
+		test(p)
+	})
+}
+
+func (p *platform) must(err error) {
+	p.Helper()
+	if err != nil {
+		p.Fatal(err)
+	}
+}
+
+func (p *platform) config(name, host string) Config {
+	c := Config{PeerURLs: []string{"http://" + host + ":2380"}, Server: server.Config{
+		Name: name, Dir: filepath.Join(p.root, host), ListenClients: []string{host + ":2379"},
+		ListenPeer: host + ":2380", Logger: slog.New(slog.NewTextHandler(p.Output(), nil)).With("host", host),
+	}}
+	for _, name := range []string{"a", "b", "c"} {
+		m := server.Member{Name: name, PeerURLs: []string{"http://" + name + ":2380"}}
+		c.InitialCluster = append(c.InitialCluster, m)
+	}
+	return c
+}
+
+// open returns a member that is ready within 20 seconds. Like a supervisor, it opens a reverted one again.
+func (p *platform) open(c Config) (*Member, error) {
+	host, _, _ := strings.Cut(c.Server.ListenPeer, ":")
+	ctx := serverenv.With(p.Context(), serverenv.Env{Network: p.network.Host(host)})
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	for {
+		m, err := Open(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		select {
+		case <-m.Ready():
+			p.Cleanup(func() { m.Close() })
+			return m, nil
+		case <-ctx.Done():
+		case <-m.Done():
+		}
+		err = m.Err()
+		m.Close()
+		if condition.Of(err) != condition.Reverted {
+			return nil, errors.Join(err, ctx.Err())
+		}
+	}
+}
+
+func (p *platform) openAll(configs ...Config) (ready int, _ error) {
+	members, errs := make([]*Member, len(configs)), make([]error, len(configs))
+	var opening sync.WaitGroup
+	for i, c := range configs {
+		opening.Go(func() { members[i], errs[i] = p.open(c) })
+	}
+	opening.Wait()
+	for i, m := range members {
+		if m != nil {
+			p.members[configs[i].Server.Name] = m
+			ready++
+		}
+	}
+	time.Sleep(time.Second) // all have the last entry
+	return ready, errors.Join(errs...)
+}
+
+func (p *platform) start(names ...string) {
+	p.Helper()
+	var configs []Config
+	for _, name := range names {
+		configs = append(configs, p.config(name, name))
+	}
+	_, err := p.openAll(configs...)
+	p.must(err)
+}
+
+func (p *platform) copy(from, to string) {
+	to = filepath.Join(p.root, to)
+	p.must(errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(filepath.Join(p.root, from)))))
+}
+
+// snapshot copies a stopped member. Then it restarts that, and writes a key.
+func (p *platform) snapshot(name string) {
+	p.members[name].Close()
+	p.copy(name, "copy-"+name)
+	p.start(name)
+	put, body := httptest.NewRecorder(), strings.NewReader(`{"key":"aw=="}`)
+	p.members[name].Calls().ServeHTTP(put, httptest.NewRequest("POST", "/v3/kv/put", body))
+	if put.Code != http.StatusOK {
+		p.Fatal(put.Body)
+	}
+	time.Sleep(time.Second)
+}
+
+func TestStaggeredSnapshots(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		p.snapshot("a")
+		p.snapshot("b")
+		newest := p.members["c"].Status().CommitIndex
+		p.snapshot("c")
+		for name, m := range p.members {
+			m.Close()
+			p.copy("copy-"+name, name)
+		}
+		a, b, c := p.config("a", "a"), p.config("b", "b"), p.config("c", "c")
+		elsewhere := p.config("a", "copy-a")
+		elsewhere.PeerURLs = nil
+		for what, configs := range map[string][]Config{"without a": {b, c}, "with a copy of a": {elsewhere, b, c}} {
+			if ready, _ := p.openAll(configs...); ready > 0 {
+				p.Fatalf("%s, %d members serve", what, ready)
+			}
+		}
+		_, err := p.openAll(a, b, c)
+		p.must(err)
+		p.members["c"].Close()
+		p.members["a"].Close()
+		p.start("a")
+		if got := p.members["a"].Status().CommitIndex; got <= newest {
+			p.Errorf("a has committed %d entries, and the newest copy had %d", got, newest)
+		}
+	})
+}
+
+func TestRevertedBesideAQuorum(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		p.snapshot("a")
+		if _, err := p.open(p.config("a", "copy-a")); condition.Of(err) != condition.Clone {
+			p.Errorf("beside its original: %v", err)
+		}
+		p.members["a"].Close()
+		p.copy("copy-a", "a")
+		if _, err := p.open(p.config("a", "a")); condition.Of(err) != condition.Reverted {
+			p.Errorf("in place of its original: %v", err)
+		}
+	})
+}
+
+func TestNamesake(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		c := p.config("a", "new")
+		c.InitialCluster, c.Join, c.Server.AutoReplace = nil, []string{"b:2379"}, true
+		if _, err := p.open(c); condition.Of(err) != condition.Invalid {
+			p.Fatalf("while its namesake runs: %v", err)
+		}
+		p.members["a"].Close()
+		c.Server.AutoReplace = false
+		if _, err := p.open(c); condition.Of(err) != condition.Invalid {
+			p.Fatalf("without AutoReplace: %v", err)
+		}
+		c.Server.AutoReplace = true
+		m, err := p.open(c)
+		p.must(err)
+		time.Sleep(5 * time.Second)
+		s := m.Status()
+		for _, o := range s.Members {
+			if len(s.Members) != 3 || o.Learner || (o.ID == s.ID) != (o.Address == "new:2380") {
+				p.Fatalf("members: %+v", s.Members)
+			}
+		}
+	})
+}
