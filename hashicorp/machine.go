@@ -43,6 +43,7 @@ type machine struct {
 	applied, seen balsa.Index
 	resumed       bool  // the node was reopened with the log that the FSM has applied
 	offline       bool  // no entry follows a snapshot
+	partial       bool  // a restore has not completed, so only another one may follow
 	broken        error // why the FSM must not be called
 
 	node          atomic.Pointer[node]     // nil until it is open
@@ -102,6 +103,9 @@ func (m *machine) Apply(entries iter.Seq[entry]) error {
 func (m *machine) apply(entries iter.Seq[entry]) error {
 	if m.broken != nil {
 		return m.broken
+	}
+	if m.partial {
+		return errPartialState
 	}
 	_, batching := m.fsm.(raft.BatchingFSM)
 	var batch []entry
@@ -221,6 +225,8 @@ func (m *machine) snapshot() (func(io.Writer) error, error) {
 	switch {
 	case m.broken != nil:
 		return nil, m.broken
+	case m.partial:
+		return nil, errPartialState
 	case m.onRequest && m.requests.Load() == 0:
 		return nil, errors.New("SnapshotThreshold has turned snapshots off")
 	case m.seen < m.applied: // the snapshot would contain entries beyond its index
@@ -260,12 +266,15 @@ func (m *machine) RestoreAt(r io.Reader, index balsa.Index, _ balsa.Term) error 
 	})
 }
 
+var errPartialState = errors.New("FSM.Restore was interrupted, so the FSM's state is unknown: restart this server")
+
 func (m *machine) restore(r io.Reader) error {
-	m.applied, m.seen = 0, 0
+	m.applied, m.seen, m.partial = 0, 0, true
 	m.restored.Store(true)
 	m.configuration.Store(nil)
 	m.dropUpload()
-	state := bufio.NewReader(r)
+	source := &checkedReader{from: r}
+	state := bufio.NewReader(source)
 	by, err := readShift(state)
 	if err != nil {
 		return err
@@ -273,5 +282,23 @@ func (m *machine) restore(r io.Reader) error {
 	if m.shift.Store(nil); by > 0 {
 		m.shift.Store(&shift{by: by})
 	}
-	return m.fsm.Restore(io.NopCloser(state))
+	if err := m.fsm.Restore(io.NopCloser(state)); err != nil {
+		return err
+	}
+	m.partial = source.err != nil
+	return source.err
+}
+
+// checkedReader records a read error. An FSM may take one for the end of the snapshot, and report success.
+type checkedReader struct {
+	from io.Reader
+	err  error
+}
+
+func (r *checkedReader) Read(b []byte) (int, error) {
+	n, err := r.from.Read(b)
+	if err != nil && err != io.EOF {
+		r.err = err
+	}
+	return n, err
 }
