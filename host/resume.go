@@ -29,9 +29,10 @@ func (h *Host) logReport(history datadir.History) []byte {
 	}
 	s := groups[0].Status()
 	r, err := resume.NewReport(datadir.Identity(h.Identity()), h.log, s.Configuration.Configuration, history)
-	r.HasLeader = s.Leader != 0
-	if err != nil {
+	tombstone, errTombstone := h.repairs.Tombstone(resume.Group)
+	if err != nil || errTombstone != nil {
 		return nil
 	}
+	r.HasLeader, r.Lost = s.Leader != 0, resume.Position{Term: tombstone.LastTerm, Index: tombstone.LastIndex}
 	return r.Encode()
 }

@@ -27,6 +27,7 @@ func TestResume(t *testing.T) {
 	seen.Position += 1 << 30 // the copy is days old
 	second, newest := r.logReportOf(r.member(2)), r.logReportOf(r.leader)
 	own.Reverted, second.Reverted, second.Term = true, true, 5
+	second.HasLeader, newest.HasLeader = false, false
 	j := resume.Judge(own, []resume.Report{newest, second})
 	expect(t, "verdict", j.Verdict, resume.Stranded)
 	r.victim.kill()

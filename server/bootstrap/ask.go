@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
 	"github.com/balsa-raft/balsa/wire"
@@ -192,13 +193,9 @@ func (s *starter) askAboutNamesakes(ctx context.Context, all Roster) response {
 	m := namesakes[0]
 	taken := fmt.Sprintf("the cluster already has a member named %q, %x at %s", name, m.ID,
 		strings.Join(m.PeerURLs, ","))
-	replies := askAll(ctx, addressesOf(m.PeerURLs), askTimeout, s.identify)
-	isRunning := slices.ContainsFunc(replies, func(a peerReply) bool {
-		return a.err == nil && a.lookup.Cluster == all.Cluster && uint64(a.lookup.Member) == m.ID
-	})
 	switch {
-	case isRunning:
-		return negative(startup.Namesake, "%s, which is running: give this server its own --name", taken)
+	case s.mayBeRunning(ctx, all.Cluster, m):
+		return negative(startup.Namesake, "%s, whose peer port is open: give this server its own --name", taken)
 	case len(namesakes) > 1:
 		return negative(startup.Namesake, "%s, and more with that name: give this server its own --name", taken)
 	case !s.step.Settings.AutoReplace:
@@ -208,6 +205,23 @@ func (s *starter) askAboutNamesakes(ctx context.Context, all Roster) response {
 	r := s.listed(all.Cluster, m.ID, true)
 	r.responded = all.peerAddresses(m.ID) // the leader dials the old address, so this server has to find the leader
 	return r
+}
+
+// mayBeRunning reports whether anything but another member listens at a member's peer URLs. A member that is starting
+// or waiting responds to no query.
+func (s *starter) mayBeRunning(ctx context.Context, cluster uint64, m *pb.Member) bool {
+	return slices.ContainsFunc(askAll(ctx, addressesOf(m.PeerURLs), askTimeout, s.identify), func(a peerReply) bool {
+		if a.err == nil && a.lookup.Member != 0 {
+			return a.lookup.Cluster == cluster && uint64(a.lookup.Member) == m.ID
+		}
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		conn, err := transport.Config{}.Connect(ctx, a.peer)
+		if err == nil {
+			conn.Close()
+		}
+		return err == nil
+	})
 }
 
 func (s *starter) add(ctx context.Context) (response, error) {

@@ -15,9 +15,11 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/transport/memnet"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // platform runs the members a, b and c on a simulated network. Each host has the name of its first member.
@@ -143,6 +145,9 @@ func TestStaggeredSnapshots(t *testing.T) {
 			if ready, _ := p.openAll(configs...); ready > 0 {
 				p.Fatalf("%s, %d members serve", what, ready)
 			}
+		}
+		if s, _ := datadir.Inspect(vfs.OS(), elsewhere.Server.Dir); s.Kind != datadir.Reverted {
+			p.Fatalf("the copy is %s", s.Kind)
 		}
 		_, err := p.openAll(a, b, c)
 		p.must(err)

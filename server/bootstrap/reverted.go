@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -43,6 +44,7 @@ type reverted struct {
 	members    raft.Configuration            // of the newest log that was reported
 	loadedAt   time.Time
 	hasMetPeer bool
+	hasOldPeer bool // in the last round, a member did not know the query
 	floor      *resume.Floor
 	judgedAt   time.Time
 }
@@ -68,6 +70,11 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 	}
 	v.hasMetPeer = v.hasMetPeer || len(others) > 0
 	switch j := resume.Judge(v.own, others); {
+	case j.Verdict == resume.LostWrite:
+		return negative(startup.Forked, "%w: %s has committed entries up to %d, and the cluster has continued without "+
+			"some of them", datadir.ErrLostWrite, s.Server.Dir, v.own.Committed.Index)
+	case v.hasOldPeer: // it may have a leader
+		return s.withoutReports(lookup)
 	case !v.hasMetPeer && time.Since(v.loadedAt) < reportWait:
 		return negative(startup.NoQuorum, "no other member has reported its log yet")
 	case !v.hasMetPeer, j.Verdict == resume.Serving:
@@ -76,7 +83,7 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 		return response{peers: startup.NoQuorum, cause: v.explain(j, others)}
 	//mutant:false copy-resumes-beside-its-original
 	case !isListedHere:
-		return negative(startup.NoQuorum, "this server is not at the peer URL that the cluster lists for its member")
+		return negative(startup.NoQuorum, "this server does not reach itself at the peer URL that the cluster lists")
 	default:
 		v.floor, v.judgedAt, v.own.HasFloor = &j.Floor, time.Now(), true
 		v.served.Store(new(v.own))
@@ -127,6 +134,7 @@ func readReport(state datadir.State) (r resume.Report, _ error) {
 	history, _ := datadir.ReadHistory(files, dir, state.Identity) // without it, less can be proved
 	g := contents.Groups[0]
 	r, err = resume.NewReport(state.Identity, log, g.Configuration.Configuration, history)
+	r.Lost = resume.Position{Term: g.Log.Former.LastTerm, Index: g.Log.Former.LastIndex}
 	if err == nil && r.Last != (resume.Position{Term: g.LastTerm(), Index: g.Log.Last}) {
 		return r, fmt.Errorf("%s was installing a snapshot", dir)
 	}
@@ -153,10 +161,10 @@ func (v *reverted) peerAddresses() (addresses []string) {
 // collectReports asks every member at its listed address. It also reports whether this server is at its own.
 func (s *starter) collectReports(ctx context.Context, v *reverted) (others []resume.Report, isListedHere bool) {
 	asked := v.members
-	found := s.askForReports(ctx, v.own.ClusterID, asked.Members)
+	found := s.askForReports(ctx, v)
 	v.members = resume.Newest(slices.AppendSeq([]resume.Report{v.own}, maps.Values(found))).Members()
 	if !slices.Equal(v.members.Members, asked.Members) {
-		found = s.askForReports(ctx, v.own.ClusterID, v.members.Members)
+		found = s.askForReports(ctx, v)
 	}
 	for _, m := range v.members.Members {
 		r, responds := found[m.ID]
@@ -165,23 +173,23 @@ func (s *starter) collectReports(ctx context.Context, v *reverted) (others []res
 			others = append(others, r)
 		case m.ID == v.own.Member && responds:
 			isListedHere = r.Nonce == v.own.Nonce
-		case m.ID == v.own.Member: // behind NAT, a host may not reach itself
-			isListedHere = slices.Contains(addressesOf(s.PeerURLs), m.Address)
 		}
 	}
 	return others, isListedHere
 }
 
-func (s *starter) askForReports(ctx context.Context, cluster uint64, of []raft.Member) map[raft.NodeID]resume.Report {
+func (s *starter) askForReports(ctx context.Context, v *reverted) map[raft.NodeID]resume.Report {
 	found := map[raft.NodeID]resume.Report{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	for _, m := range of {
+	v.hasOldPeer = false
+	for _, m := range v.members.Members {
 		asking.Go(func() {
 			r, err := s.askForReport(ctx, m.Address)
-			if err == nil && r.ClusterID == cluster && r.Member == m.ID {
-				mu.Lock()
-				defer mu.Unlock()
+			mu.Lock()
+			defer mu.Unlock()
+			v.hasOldPeer = v.hasOldPeer || errors.As(err, new(*json.SyntaxError))
+			if err == nil && r.ClusterID == v.own.ClusterID && r.Member == m.ID {
 				found[m.ID] = r
 			}
 		})

@@ -89,7 +89,9 @@ func (y *History) LogReport() []byte {
 		return nil
 	}
 	y.mu.Lock()
-	known := datadir.History{Peers: slices.Clone(y.peers), Fingerprints: slices.Clone(y.prints)}
+	known := datadir.History{
+		Peers: slices.Clone(y.peers), Commits: slices.Clone(y.commits), Fingerprints: slices.Clone(y.prints),
+	}
 	y.mu.Unlock()
 	return y.config.Report(known)
 }

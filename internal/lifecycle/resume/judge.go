@@ -13,6 +13,8 @@ type Verdict int
 const (
 	// Serving: the others have a leader, and can replace this member.
 	Serving Verdict = iota + 1
+	// LostWrite: the others have a leader, but lack an entry that this member has committed.
+	LostWrite
 	// Electing: the others can have a quorum without the reverted members.
 	Electing
 	// Incomplete: a voter has not reported, and may have a newer log or a higher term.
@@ -55,24 +57,52 @@ func Judge(self Report, others []Report) Judgment {
 			return r.Member == m.ID && (m.Incarnation == 0 || r.Incarnation == m.Incarnation)
 		})
 	}
-	mayElect := isQuorum(members, func(m raft.Member) bool { return find(m) < 0 || !all[find(m)].Reverted })
+	mayElect := isQuorum(members, func(m raft.Member) bool { return find(m) < 0 || canVote(all[find(m)], all) })
+	led := slices.DeleteFunc(slices.Clone(others), func(r Report) bool { return !r.HasLeader })
 	missing := slices.DeleteFunc(slices.Clone(members.Members), func(m raft.Member) bool {
 		return find(m) >= 0 || m.Suffrage != raft.Voter && m.Old != raft.Voter
 	})
 	own, isMember := members.Member(self.Member)
 	switch {
-	case mayElect && slices.ContainsFunc(others, func(r Report) bool { return r.HasLeader }):
+	//mutant:false reverted-directory-with-a-lost-write-replaced
+	case len(led) > 0 && contradictsCommit(Newest(led), self):
+		return Judgment{Verdict: LostWrite}
+	case len(led) > 0 && mayElect:
 		return Judgment{Verdict: Serving}
 	//mutant:false resume-without-all-voters
 	case len(missing) > 0:
 		return Judgment{Verdict: Incomplete, Missing: missing}
-	case mayElect || !isMember || find(own) != 0:
+	//mutant:false 1 resume-beside-a-leader
+	case len(led) > 0 || mayElect: // a leader without a quorum steps down soon, and one that stays has the original
+		return Judgment{Verdict: Electing}
+	case !isMember || find(own) != 0:
 		return Judgment{Verdict: Electing}
 	//mutant:false resume-of-forked-logs
-	case slices.ContainsFunc(all, func(r Report) bool { return !isPrefix(r, newest) }):
+	case slices.ContainsFunc(all, func(r Report) bool { return !isPrefix(r, newest) || hadMore(r, newest) }):
 		return Judgment{Verdict: Forked}
 	}
 	return Judgment{Verdict: Stranded, Floor: floorOf(self, all)}
+}
+
+// canVote reports whether a member is running, and finds a log that it may vote for among those that are.
+func canVote(r Report, all []Report) bool {
+	satisfies := func(o Report) bool { return !o.Reverted && o.Last.Compare(r.Lost) >= 0 }
+	return !r.Reverted && (r.HasLeader || slices.ContainsFunc(all, satisfies))
+}
+
+// contradictsCommit reports whether the log of r has continued in a later term without the last entry that self has
+// committed.
+func contradictsCommit(r, self Report) bool {
+	commit := stamp.Fingerprint{Group: Group, Term: self.Committed.Term, Index: self.Committed.Index}
+	return commit.Index > 0 && r.Last.Term > self.Term &&
+		slices.ContainsFunc(r.Fingerprints, func(f stamp.Fingerprint) bool { return stamp.Conflict(commit, f) })
+}
+
+// hadMore reports whether corruption hides entries of r beyond the newest log. A salvage may still find them. That
+// the newest log itself has lost its last, uncommitted entries is usual for a copy of a running member.
+func hadMore(r, newest Report) bool {
+	isLostKnown := r.Member != newest.Member && r.Lost.Index != raft.UnknownIndex
+	return r.Committed.Compare(newest.Last) > 0 || isLostKnown && r.Lost.Compare(newest.Last) > 0
 }
 
 // isQuorum reports whether some members are a majority of the voters, and of the old ones in a joint configuration.

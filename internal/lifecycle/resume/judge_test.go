@@ -95,7 +95,7 @@ func TestLogs(t *testing.T) {
 }
 
 // TestMembers tries every state of four peers: a member resumes if and only if all voters are present with their own
-// directories, and those that are not reverted have no quorum.
+// directories, and those that are not reverted have neither a quorum nor a leader.
 func TestMembers(t *testing.T) {
 	const absent, otherDirectory, reverted, running, led, states = 0, 1, 2, 3, 4, 5
 	for _, sets := range [][][]raft.NodeID{{{1, 2, 3}}, {{1, 2, 3, 4}}, {{1, 2, 3, 4, 5}}, {{1, 2, 3}, {3, 4, 5}}} {
@@ -123,9 +123,45 @@ func TestMembers(t *testing.T) {
 				up := slices.DeleteFunc(slices.Clone(voters), func(id raft.NodeID) bool { return state[id] < running })
 				hasQuorum = hasQuorum && 2*len(up) > len(voters)
 			}
+			hasQuorum = hasQuorum || slices.ContainsFunc(others, func(r Report) bool { return r.HasLeader })
 			if got := Judge(self, others).Verdict; (got == Stranded) != (isComplete && !hasQuorum) {
 				t.Fatalf("voters %v in the states %v: verdict %d", sets, state, got)
 			}
+		}
+	}
+}
+
+func TestRepairsAndLostWrites(t *testing.T) {
+	for name, test := range map[string]struct {
+		logs   string
+		change func(r []Report)
+		want   Verdict
+	}{
+		"a hole in the longest log": {"aa aaa a", func(r []Report) {
+			r[1].Reverted, r[2].Lost = true, Position{1, 4}
+		}, Forked},
+		"a hole before a commit": {"a a aa", func(r []Report) {
+			r[1].Reverted, r[2].Committed = true, Position{1, 4}
+		}, Forked},
+		"a torn copy": {"a a aa", func(r []Report) {
+			r[1].Reverted, r[2].Lost = true, Position{1, 3}
+		}, Stranded},
+		"a peer waits for this log": {"aaa a aa", func(r []Report) { r[1].Lost = Position{1, 3} }, Stranded},
+		"an uncommitted tail": {"aaa aab aab", func(r []Report) {
+			r[0].Committed, r[1].HasLeader = Position{1, 2}, true
+		}, Serving},
+		"a committed tail": {"aaa aab aab", func(r []Report) {
+			r[0].Committed, r[1].HasLeader = Position{1, 3}, true
+		}, LostWrite},
+	} {
+		var r []Report
+		for i, entries := range strings.Fields(test.logs) {
+			r = append(r, testLog{entries: entries}.report(raft.NodeID(i+1), raft.NewConfiguration(1, 2, 3)))
+		}
+		r[0].Reverted = true
+		test.change(r)
+		if got := Judge(r[0], r[1:]).Verdict; got != test.want {
+			t.Errorf("%s: verdict %d, want %d", name, got, test.want)
 		}
 	}
 }

@@ -45,7 +45,9 @@ type Report struct {
 
 	Term          raft.Term
 	Last          Position
-	Configuration []byte // the latest, encoded as in an entry
+	Committed     Position // as of some seconds ago
+	Lost          Position // where the log ended before a repair; its Index may be raft.UnknownIndex
+	Configuration []byte   // the latest, encoded as in an entry
 	Fingerprints  []stamp.Fingerprint
 	Stamps        []datadir.PeerStamp
 }
@@ -69,6 +71,11 @@ func NewReport(id datadir.Identity, log Log, c raft.Configuration, history datad
 	r := Report{
 		Identity: id, Term: state.HardState.CurrentTerm, Last: EndOf(state), Stamps: history.Peers,
 		Configuration: raft.AppendConfiguration(nil, c), Fingerprints: slices.Clone(history.Fingerprints),
+	}
+	for _, commit := range history.Commits {
+		if commit.Group == Group {
+			r.Committed = Position{commit.Term, commit.Index}
+		}
 	}
 	r.addPosition(state, state.LastIndex)
 	for _, run := range state.Terms[max(0, len(state.Terms)-termsMax):] {

@@ -41,6 +41,7 @@ const (
 	Unlisted     Peers = "unlisted"      // they do not list it, or list another member at its URL
 	OtherCluster Peers = "other cluster" // their cluster is not that of the directory or of the settings
 	Stranded     Peers = "stranded"      // they need this reverted directory for a quorum, and it is safe to use
+	Forked       Peers = "forked"        // they have a leader, and lack entries that this directory has committed
 	Namesake     Peers = "namesake"      // they list a member with this name at another URL
 	Successor    Peers = "successor"     // their cluster was recovered from the directory's
 )
@@ -142,6 +143,8 @@ func decideReverted(s Settings, peers Peers) Decision {
 	switch {
 	case peers == Unasked:
 		return Decision{Action: Ask}
+	case peers == Forked:
+		return exit(condition.LostWrite)
 	case peers == Stranded:
 		return Decision{Action: Resume}
 	case peers == NoQuorum:

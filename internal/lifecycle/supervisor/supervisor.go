@@ -9,10 +9,12 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Member is a running member.
@@ -59,16 +61,28 @@ func (s *Supervisor) runOnce(ctx context.Context) (restarts bool, _ error) {
 	}
 	s.Notifier.Follow(m)
 	err = m.Wait(ctx)
-	// Startup repairs corruption and replaces an unusable directory, and reports what it cannot fix.
-	kind := condition.Of(err)
-	restarts = server.IsDiskFull(err) || kind == condition.Corrupt || kind == condition.Unusable ||
-		kind == condition.Reverted || kind.Replaceable() && s.Config.AutoReplace
+	restarts = s.mayRestart(err)
 	if s.Notifier.Stopping(err, restarts); err != nil {
 		return restarts, errors.Join(err, m.Close())
 	}
 	s.Config.Logger.Info("stopping")
 	defer s.Config.Logger.Info("stopped")
 	return false, m.Close()
+}
+
+// mayRestart reports whether a start can deal with the error that has stopped the member. A start repairs corruption
+// and replaces an unusable directory, and reports what it cannot fix.
+func (s *Supervisor) mayRestart(err error) bool {
+	switch kind := condition.Of(err); {
+	case kind == condition.Reverted || kind == condition.Superseded:
+		// If the mark could not be written, the member would run, and vote.
+		state, _ := datadir.Inspect(vfs.OS(), s.Config.Dir)
+		return len(state.Reverts) > 0 && (kind == condition.Reverted || s.Config.AutoReplace)
+	case server.IsDiskFull(err), kind == condition.Corrupt, kind == condition.Unusable:
+		return true
+	default:
+		return kind.Replaceable() && s.Config.AutoReplace
+	}
 }
 
 // await returns when the member can restart. After a full disk, only startup recovery can determine what was written.
