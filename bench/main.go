@@ -37,6 +37,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 			return runServer(ctx, r, args[1:])
 		case "stall":
 			return runStall(ctx, r, args[1:])
+		case "slow":
+			return runSlow(ctx, r, args[1:])
 		case "backup":
 			return runBackup(ctx, r, args[1:])
 		case "compare":

@@ -21,6 +21,9 @@ type engine struct {
 	program string
 	args    []string
 	certs   *certificates // nil: no TLS
+
+	links     []*slowLink // one for each member; nil: peers connect directly
+	slowDisks bool
 }
 
 func (e engine) String() string { return e.name }
@@ -36,9 +39,11 @@ const (
 type serverProcess struct {
 	engine    engine
 	name, dir string
-	port      int      // for clients
-	peerPort  int      // zero: port+1
-	cluster   []string // additional arguments that select its cluster
+	port      int       // for clients
+	peerPort  int       // zero: port+1
+	cluster   []string  // additional arguments that select its cluster
+	link      *slowLink // nil: no proxy
+	disk      slowDisk  // in effect with engine.slowDisks
 
 	cmd    *exec.Cmd
 	exited chan struct{} // closed after the process has exited and err is set
@@ -48,6 +53,13 @@ type serverProcess struct {
 func (p *serverProcess) address() string { return fmt.Sprintf("127.0.0.1:%d", p.port) }
 func (p *serverProcess) peerURL() string { return p.url(cmp.Or(p.peerPort, p.port+1)) }
 func (p *serverProcess) logFile() string { return p.dir + ".log" }
+
+func (p *serverProcess) advertisedPeerURL() string {
+	if p.link != nil {
+		return p.url(p.link.port())
+	}
+	return p.peerURL()
+}
 
 func (p *serverProcess) url(port int) string {
 	if p.engine.certs != nil {
@@ -66,14 +78,20 @@ func (p *serverProcess) start(ctx context.Context) error {
 	url := p.url(p.port)
 	args := slices.Concat(p.engine.args[:min(1, len(p.engine.args))], []string{
 		"--name", p.name, "--data-dir", p.dir, "--listen-client-urls", url, "--advertise-client-urls", url,
-		"--listen-peer-urls", p.peerURL(), "--initial-advertise-peer-urls", p.peerURL(), "--log-level", "warn",
+		"--listen-peer-urls", p.peerURL(), "--initial-advertise-peer-urls", p.advertisedPeerURL(),
+		"--log-level", "warn",
 	}, p.engine.certs.flags(), p.cluster, p.engine.args[min(1, len(p.engine.args)):])
 	p.cmd = exec.CommandContext(ctx, p.engine.program, args...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
-	if err := p.cmd.Start(); err != nil {
+	p.exited = make(chan struct{})
+	if p.engine.slowDisks {
+		err = p.disk.start(p.cmd, p.exited)
+	} else {
+		err = p.cmd.Start()
+	}
+	if err != nil {
 		return err
 	}
-	p.exited = make(chan struct{})
 	go func() {
 		p.err = p.cmd.Wait()
 		close(p.exited)
@@ -140,7 +158,11 @@ func startServers(ctx context.Context, e engine, dir string, ports []int) (*serv
 	for i := range len(ports) / 2 {
 		p := &serverProcess{engine: e, name: fmt.Sprintf("n%d", i+1), dir: filepath.Join(dir, strconv.Itoa(i+1)),
 			port: ports[2*i], peerPort: ports[2*i+1]}
-		initial = append(initial, p.name+"="+p.peerURL())
+		if e.links != nil {
+			p.link = e.links[i]
+			go p.link.serve(p.peerPort)
+		}
+		initial = append(initial, p.name+"="+p.advertisedPeerURL())
 		c.members = append(c.members, p)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
