@@ -14,6 +14,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
+// The metrics of the injected delays.
+const (
+	valRTT   = "mean per round trip, us"
+	valFsync = "mean per fsync, us"
+)
+
 // errLeaderChanged is returned if figures may be attributed to the wrong role.
 var errLeaderChanged = errors.New("the leader changed during the measurement: repeat it on a quiet machine, " +
 	"or with shorter delays")
@@ -73,8 +79,26 @@ func runSlow(ctx context.Context, r *runner, args []string) error {
 				return err
 			}
 		}
-		return nil
+		return checkEqualDelays(r.results.Rows)
 	})
+}
+
+// checkEqualDelays fails if late timers have delayed one system over 10 % more than another.
+func checkEqualDelays(rows []*row) error {
+	for _, r := range rows {
+		if r.Metric != valRTT && r.Metric != valFsync {
+			continue
+		}
+		var delays []float64
+		for _, rounds := range r.Values {
+			delays = append(delays, median(rounds))
+		}
+		if slices.Max(delays) > 1.1*slices.Min(delays) {
+			return fmt.Errorf("%s differs by more than 10 %% between the systems: repeat the run on a quiet machine, "+
+				"or with fewer -clients", r.Section)
+		}
+	}
+	return nil
 }
 
 func (s slowPart) measureRound(ctx context.Context, b *serverBench, e engine, round int) error {
@@ -141,10 +165,10 @@ func (s slowPart) injected(members []*serverProcess) (figures, error) {
 	}
 	all := figures{}
 	if rtts != nil {
-		all["mean per round trip, us"] = median(rtts)
+		all[valRTT] = median(rtts)
 	}
 	if fsyncs != nil {
-		all["mean per fsync, us"] = median(fsyncs)
+		all[valFsync] = median(fsyncs)
 	}
 	return all, nil
 }

@@ -70,3 +70,16 @@ func TestSlowRejectsDirectConnection(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowRejectsUnequalDelays(t *testing.T) {
+	for delay, want := range map[float64]bool{85: false, 95: true, 105: true, 115: false} {
+		for _, metric := range []string{valRTT, valFsync} {
+			var results report
+			results.addAll(section{}, "etcd", figures{metric: 100, valOps: 1})
+			results.addAll(section{}, "balsa", figures{metric: delay, valOps: 2})
+			if err := checkEqualDelays(results.Rows); (err == nil) != want {
+				t.Errorf("%s: %v against 100: got %v", metric, delay, err)
+			}
+		}
+	}
+}
