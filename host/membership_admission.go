@@ -102,7 +102,8 @@ func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 		return
 	}
 	err := condition.New(condition.Lost, errorf("%w: member %x has rejected it", ErrReplaced, uint64(peer)),
-		"Mount its volume. If that is lost, set Config.AutoReplace, or remove this member and add a new one")
+		"Mount its volume. If that is lost, and the member is not running elsewhere, set Config.AutoReplace, or "+
+			"remove this member and add a new one")
 	for _, g := range h.registry.all() {
 		h.shard.inbox.Put(input{kind: inputRejected, group: g, from: peer, err: err}, 0, 0)
 	}

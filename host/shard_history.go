@@ -16,7 +16,7 @@ func (g *shardGroup) warnOfLostLog(e raft.Event) {
 		return
 	}
 	h.logger.Warn("peer has lost entries that it acknowledged; unless it is repairing its WAL or has rejoined the "+
-		"group, its data directory was reverted: replace that member",
+		"group, its data directory was reverted: see its log",
 		"group", uint64(g.id), "member-id", e.Node.Hex(), "acknowledged-index", uint64(e.Index))
 }
 

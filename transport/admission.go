@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/raft"
@@ -59,7 +60,12 @@ type rejectedError struct {
 	reason  string
 }
 
-func (r *rejectedError) Error() string { return fmt.Sprintf("rejected, %v: %s", r.verdict, r.reason) }
+// oldAdvice ends a reason from 0.4.0 and older. Its sender cannot know that this member has the quorum.
+const oldAdvice = ", and rejoin with an empty one (Config.Join, or balsa server --join)"
+
+func (r *rejectedError) Error() string {
+	return fmt.Sprintf("rejected, %v: %s", r.verdict, strings.TrimSuffix(r.reason, oldAdvice))
+}
 
 // isFromPeer reports whether the peer itself rejected us, and not another process that now has its address.
 func (r *rejectedError) isFromPeer() bool {
@@ -77,15 +83,14 @@ func (t *Transport) checkHello(h wire.Hello) (wire.Verdict, error) {
 	switch {
 	case slices.Contains(c.Former, h.ClusterID):
 		return wire.WrongCluster, fmt.Errorf("member %x of cluster %x was forced into a new cluster, %x, from its "+
-			"own data or a backup. Member %x belongs to the old cluster and is not a member of the new one. Writes "+
-			"that only its data directory holds are not in the new cluster: keep that directory if you may need "+
-			"them, and rejoin with an empty one (Config.Join, or balsa server --join)",
+			"own data or a backup, and member %x was not. Each cluster may have writes that the other lacks: keep all "+
+			`data directories, and compare the members, for servers with "balsa doctor"`,
 			uint64(c.ID), h.ClusterID, cluster, uint64(h.From))
 	//mutant:false peer-of-another-cluster-admitted
 	case h.ClusterID != cluster:
 		hint := ""
 		if len(c.Former) > 0 {
-			hint = ". If both were restored, they used different backups or member lists: restore one of them again"
+			hint = ". If both were restored, they used different backups or member lists"
 		}
 		return wire.WrongCluster, fmt.Errorf("cluster ID mismatch: member %x is in cluster %x, member %x in cluster "+
 			"%x; correct the address that member %x dialed, or restart the misconfigured member with its own "+

@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -55,13 +54,12 @@ func (c *cluster) corruptAlarm(id ID) Finding {
 	f.Members = []string{c.title(id)}
 	f.Problem = c.title(id) + " has data that differs from the other members' (CORRUPT alarm), so the cluster " +
 		"rejects writes."
-	f.Advice, f.Commands = "That member is gone, so disarm the alarm.", nil
+	disarm := c.command("alarm", "disarm")
 	if m := c.member(id); m != nil {
-		f.Advice = sprintf("Stop %s, and move its data directory aside. Replace it, start it with --join instead of "+
-			"--initial-cluster, and disarm the alarm.", m.title)
-		f.Commands = []string{c.command("members", "replace", m.argument(), cmp.Or(first(m.PeerURLs), "PEER-URL"))}
+		f.Advice = c.adviseReplacement(m, "To discard its data", shell.Step("Disarm the alarm", disarm))
+	} else {
+		f.Advice, f.Commands = "That member is gone, so disarm the alarm.", []string{disarm}
 	}
-	f.Commands = append(f.Commands, c.command("alarm", "disarm"))
 	return f
 }
 

@@ -2,8 +2,8 @@ package diagnosis
 
 import (
 	"slices"
-	"strings"
 
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
@@ -13,7 +13,8 @@ import (
 var problems = map[condition.Kind]string{
 	condition.Joining:        "waits to join the cluster",
 	condition.NoWAL:          "has no WAL in its data directory",
-	condition.Replacing:      "has lost its data directory, and waits for a quorum to replace it",
+	condition.Replacing:      "has no usable data directory, and waits for a quorum to replace it",
+	condition.Reverted:       "has an older copy of its data directory, and waits to compare it with the others",
 	condition.Restarting:     "is restarting to repair its data directory",
 	condition.Restoring:      "waits to restore its data directory from the backup archive",
 	condition.Diverged:       "has stopped, because its state has diverged from the majority's",
@@ -38,8 +39,10 @@ func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
 	if c.leader == nil {
 		f.Severity = Critical
 	}
-	remedy := kind.Remedy(condition.Member{ID: m.argument(), PeerURL: first(m.PeerURLs)})
-	f.Advice = strings.NewReplacer(":\n  ", ` with "`, "\nthen", `", then`, "\n", " ").Replace(remedy) + "."
+	f.Advice = kind.Hint(condition.Member{}) + "."
+	if kind.MayNeedReplacement() {
+		f.Advice += "\n" + c.adviseReplacement(m, "To continue without this directory")
+	}
 	for _, m := range members {
 		if m.runs() {
 			f.Evidence = append(f.Evidence, m.title+" is running: "+string(kind))
@@ -103,7 +106,8 @@ func checkMigration(c *cluster) (found []Finding) {
 			Problem: sprintf("etcd has a quorum, but Balsa runs on %s, which may have missed a rollback.",
 				list(stale)),
 			Evidence: []string{list(titles(etcd)) + " run etcd"},
-			Advice:   "Stop Balsa there, and move its data directory aside. Then add it to etcd as a new member.",
+			Advice: "Return each of these members to etcd:\n" + shell.Steps("Stop Balsa there.",
+				"Move the contents of its data directory aside.", "Add it to etcd as a new member."),
 			Commands: []string{onHost("systemctl stop balsa", stale...)},
 		})
 	} else if len(etcd) > 0 {
@@ -133,7 +137,26 @@ func checkMigration(c *cluster) (found []Finding) {
 	if len(waiting) > 0 {
 		f := c.findingOf(condition.Migrating, waiting...)
 		f.Problem = sprintf("The migration from etcd has not completed on %s.", list(f.Members))
+		f.Advice = c.adviseOnMigration(waiting)
 		found = append(found, f)
 	}
 	return found
+}
+
+func (c *cluster) adviseOnMigration(waiting []*member) string {
+	if c.leader != nil && c.leader.runsBalsa() {
+		advice := "The cluster already runs Balsa, and a member that has just been restarted joins it by itself."
+		for _, m := range waiting {
+			advice += "\n" + c.adviseReplacement(m, "If it keeps waiting, because it alone was restored with etcdutl")
+		}
+		return advice
+	}
+	advice := "All members run Balsa: check that they reach each other. "
+	mayRunEtcd := func(m *member) bool { return !m.runsBalsa() && !m.isWaiting() }
+	if c.newest == nil {
+		advice = "Restart the remaining etcd members as Balsa, if there are any. Pass all members in --endpoints. "
+	} else if slices.ContainsFunc(c.members, mayRunEtcd) {
+		advice = "Restart the remaining etcd members as Balsa. "
+	}
+	return advice + condition.Migrating.Hint(condition.Member{}) + "."
 }

@@ -39,12 +39,7 @@ func checkSplit(c *cluster) []Finding {
 		f.Commands = append(f.Commands, sprintf("balsa snapshot save cluster-%d.db %s", len(ids),
 			withEndpoint(c.flags, cmp.Or(first(endpointsOf(history)), "ENDPOINT"))))
 	}
-	f.Advice += " To make them one cluster, stop the clients, and back up each; without a quorum, stop the server " +
-		"and copy its data directory. Then choose the one with the right data: Balsa cannot merge them. If it has no " +
-		`quorum, run "balsa recover" on it. Stop the other servers, and move their data directories aside. For each ` +
-		`that the chosen cluster lists, run "balsa members replace NAME PEER-URL" there. Start them with --join and ` +
-		"a client URL of the chosen cluster instead of --initial-cluster; with authentication, also set BALSA_USER " +
-		"and BALSA_PASSWORD."
+	f.Advice += " " + c.adviseOnSplit()
 	return []Finding{f}
 }
 
@@ -102,6 +97,11 @@ func checkQuorum(c *cluster) []Finding {
 	}
 	for _, m := range missing {
 		f.Evidence = append(f.Evidence, c.describeDown(m))
+	}
+	if quorums := c.quorums(); len(quorums) > 0 && len(c.histories) > 1 {
+		f.Advice = sprintf("Another cluster, that of %s, has a quorum. Choose between the clusters first, and do not "+
+			"delete any data directory.", quorums[0])
+		f.Commands = []string{c.command("doctor")}
 	}
 	if full := c.filter((*member).isDiskFull); len(full) >= needed {
 		f.Advice = sprintf("Free space on the disk of %s. A suspended member resumes by itself.", list(titles(full)))
@@ -196,11 +196,8 @@ func checkDown(c *cluster) (found []Finding) {
 			Problem:  sprintf("%s is unreachable: %s.", m.title, m.reason()),
 			Evidence: []string{c.describeDown(m)},
 			Advice: sprintf("Read the end of its log, and follow the advice of any error there. Start %s again. If it "+
-				"is running, check that it is not paused, and that the network reaches it. If its data is lost, "+
-				"replace it with \"%s\", and start it with --join; with authentication, also set BALSA_USER and "+
-				"BALSA_PASSWORD. If it is gone permanently, remove it with \"%s\".",
-				m.title, c.command("members", "replace", m.argument(), cmp.Or(first(m.PeerURLs), "PEER-URL")),
-				c.command("members", "remove", m.argument())),
+				"is running, check that it is not paused, and that the network reaches it.\n", m.title) +
+				c.adviseReplacement(m, "If its data is lost, or its log says to replace it") + c.adviseRemoval(m),
 			Commands: []string{onHost("systemctl restart balsa", m.title)},
 		}
 		if c.leader != nil && !m.Learner && len(c.runningVoters()) == c.quorum() && len(c.blockingWrites()) == 0 {

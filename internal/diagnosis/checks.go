@@ -40,6 +40,8 @@ type Diagnosis struct {
 	Cluster  Identity      `json:"cluster"`
 	Members  []MemberState `json:"members"`
 	Findings []Finding     `json:"findings"` // worst first
+	// Notes are risks of the setup that may be deliberate. They do not affect Healthy.
+	Notes []string `json:"notes,omitzero"`
 	// NotChecked is what the findings say nothing about.
 	NotChecked []Omission `json:"notChecked,omitzero"`
 	// Foreign are the endpoints that belong to another cluster than the first endpoint.
@@ -120,7 +122,7 @@ func Diagnose(s Survey, o Options) Diagnosis {
 	d := Diagnosis{
 		Time: s.Time, Cluster: c.identity(), Members: c.states(), Findings: []Finding{}, Foreign: c.foreign(),
 	}
-	d.NotChecked = c.omissions(o.Ignore)
+	d.Notes, d.NotChecked = c.notes(), c.omissions(o.Ignore)
 	runs := func(name string) bool { return !slices.Contains(o.Ignore, name) }
 	if c.newest == nil {
 		c.addEndpoints()

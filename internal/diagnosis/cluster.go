@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
@@ -24,12 +25,10 @@ type cluster struct {
 // member is one member with the best observation of it.
 type member struct {
 	Member
-	title string
-	// unnamedID is what commands need if the cluster has yet to learn the name that the member itself reports.
-	unnamedID string
-	seen      Observation // its Report is nil if the member is down
-	failed    Observation // the query of its client endpoint, if that has failed
-	stopped   bool        // it has responded that it has stopped
+	title   string
+	seen    Observation // its Report is nil if the member is down
+	failed  Observation // the query of its client endpoint, if that has failed
+	stopped bool        // it has responded that it has stopped
 }
 
 func newCluster(s Survey, flags string) *cluster {
@@ -89,9 +88,6 @@ func (c *cluster) addMembers(all []Observation) {
 	}
 	for _, m := range listed {
 		c.members = append(c.members, &member{Member: m})
-		if m.Name == "" {
-			c.members[len(c.members)-1].unnamedID = m.ID.String()
-		}
 	}
 	for _, o := range all {
 		m := c.member(o.Report.ID)
@@ -107,7 +103,7 @@ func (c *cluster) addMembers(all []Observation) {
 	for _, m := range c.members {
 		m.title = m.Name
 		// The commands in the advice would reject a name that is ambiguous.
-		if m.Name == "" || len(c.filter(func(o *member) bool { return o.Name == m.Name })) > 1 {
+		if !isPlainName(m.Name) || len(c.filter(func(o *member) bool { return o.Name == m.Name })) > 1 {
 			m.title = m.ID.String()
 		}
 	}
@@ -157,6 +153,9 @@ func (c *cluster) condition(m *member) condition.Kind {
 	kind := m.failed.Condition
 	if m.runs() {
 		kind = m.seen.Report.Condition
+	}
+	if c.follows(m) { // a peer that rejects its directory is itself outdated
+		return kind
 	}
 	for _, other := range c.running() {
 		if p := other.seen.Report.peer(m.ID); p.Down && p.Condition == condition.OtherMember && !m.runs() {
@@ -265,5 +264,7 @@ func (c *cluster) state(m *member) string {
 	return "follower"
 }
 
-// argument names the member in a command.
-func (m *member) argument() string { return cmp.Or(m.unnamedID, m.title) }
+// isPlainName rejects a name that a command would take for a flag, or that would add a line to the advice.
+func isPlainName(name string) bool {
+	return name != "" && name[0] != '-' && !strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) })
+}

@@ -6,18 +6,15 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 )
 
 var sprintf = fmt.Sprintf
 
 // onHost returns a command that is to be run on the hosts of some members.
 func onHost(command string, names ...string) string {
-	quoted := make([]string, len(names))
-	for i, name := range names {
-		// A name with a line break would end the comment, and the rest would be run.
-		quoted[i] = strings.Join(strings.Fields(name), " ")
-	}
-	return sprintf("%s   # on the %s of %s", command, pick(len(names), "host", "hosts"), list(quoted))
+	return command + " " + shell.Comment(sprintf("on the %s of %s", pick(len(names), "host", "hosts"), list(names)))
 }
 
 func trim(text string) string {

@@ -52,9 +52,6 @@ func (s *starter) explain(err error, others []string) error {
 	}
 	m := condition.Member{Dir: s.Server.Dir, PeerURL: s.firstURL()}
 	m.Endpoints = cmp.Or(strings.Join(others, ","), strings.Join(s.Join, ","))
-	if m.ID = s.Server.Name; s.Server.ID != 0 {
-		m.ID = hex(s.Server.ID)
-	}
 	switch err, reason := condition.ForServer(err, m), reasons[kind.ExitCode()]; {
 	case kind == condition.Diverged:
 		return &Error{Diverged, err}

@@ -45,7 +45,7 @@ func Of(err error) Kind {
 // ForServer replaces the remedy in err, which is written for an application, with the one for a server's operator.
 func ForServer(err error, m Member) error {
 	c, ok := errors.AsType[*Condition](err)
-	if !ok || kinds[c.Kind].remedy == "" {
+	if !ok || hints[c.Kind] == "" {
 		return err
 	}
 	cause := err.Error()

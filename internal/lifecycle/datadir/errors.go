@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/raft"
@@ -31,7 +32,7 @@ func (s State) Condition() error {
 			"Call balsa.Replace, or set Config.AutoReplace", ErrReplaced)
 	case Recovering:
 		return condition.New(condition.Fenced, errorf(`%w: "balsa recover apply" was interrupted`, ErrFenced),
-			fmt.Sprintf("Complete it with\n  balsa recover apply %s %s", s.Plan, s.Dir))
+			fmt.Sprintf("Complete it with\n  balsa recover apply %s %s", shell.Path(s.Plan), shell.Path(s.Dir)))
 	case RollingBack:
 		return invalid(`the rollback of %s to etcd was interrupted: run "balsa migrate rollback" again`, s.Dir)
 	case Restoring, Restored:
@@ -137,8 +138,9 @@ func (r Revert) Err(dir string, member raft.NodeID) error {
 		kind, cause = condition.Superseded, fmt.Errorf("the data directory %s is superseded: member %x lists a newer "+
 			"one for this member. It was probably replaced while this volume was not mounted", dir, uint64(r.Peer))
 	}
-	return condition.New(kind, cause, fmt.Sprintf("Put the current directory back, or move this one aside and replace "+
-		"member %x. If the other members have no quorum, keep all directories and recover from quorum loss",
+	return condition.New(kind, cause, fmt.Sprintf("Put the current directory back or, unless the member is running "+
+		"elsewhere, move this one aside and replace member %x. If the other members have no quorum, keep all "+
+		"directories and recover from quorum loss",
 		uint64(member)), ErrReplaced)
 }
 

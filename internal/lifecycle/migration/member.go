@@ -322,10 +322,10 @@ func (m *member) reportMissing(best etcddata.Log, view map[uint64]peer) {
 		case id == m.log.Member || p.swapped != nil:
 		case p.running != nil && p.running.Version > 0 && m.isAheadOf(p):
 			missing = append(missing, nameOf(best, id)+" (it runs Balsa from another state of etcd, so this member "+
-				"does not join it: if it has missed a rollback, stop it, and move its data directory aside)")
+				"does not join it: it may have missed a rollback; run \"balsa doctor\" with all endpoints)")
 		case p.running != nil && p.running.Incarnation != 0:
 			missing = append(missing, nameOf(best, id)+" (it runs Balsa, and knows this member with another data "+
-				"directory: restore that member too, or replace this one with \"balsa members replace\")")
+				"directory: run \"balsa doctor\" with all endpoints)")
 		case p.err != nil:
 			missing = append(missing, fmt.Sprintf("%s (%s: %v)", nameOf(best, id), p.address(), rootCause(p.err)))
 		default:

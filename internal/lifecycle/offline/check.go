@@ -51,7 +51,7 @@ func (d *Dir) Check() (Checked, error) {
 	state, err := datadir.Inspect(readOnly, d.path)
 	// Other kinds have a corrupt or missing file, which is listed already.
 	if stop := state.Condition(); stop != nil && (state.Member != 0 || state.Kind == datadir.Discarding) {
-		checked.Stopped = condition.ForServer(stop, condition.Member{ID: state.Member.Hex(), Dir: d.path}).Error()
+		checked.Stopped = condition.ForServer(stop, condition.Member{Dir: d.path}).Error()
 		checked.Problems = append(checked.Problems, Problem{d.path, "it does not start: " + string(state.Kind)})
 	}
 	return checked, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
@@ -23,6 +24,9 @@ func (d *Dir) Report() (recovery.Report, error) {
 	r, s, err := d.Read()
 	if s != nil {
 		s.Close()
+	}
+	if err == nil {
+		r.AddFingerprints(readOnly)
 	}
 	return r, err
 }
@@ -162,7 +166,7 @@ func (d *Dir) build(p *recovery.Plan, s *Salvaged) error {
 func (d *Dir) checkNotApplying() error {
 	if state, _ := datadir.Inspect(readOnly, d.path); state.Plan != "" {
 		return fmt.Errorf("a recovery was interrupted; complete it with\n  balsa recover apply %s %s",
-			state.Plan, d.path)
+			shell.Path(state.Plan), shell.Path(d.path))
 	}
 	return nil
 }

@@ -93,6 +93,9 @@ func (p *Plan) uncertain() (lines []string) {
 				"never acknowledged.", g.prefix(), g.Committed+1, g.Last.Index))
 		}
 	}
+	if slices.ContainsFunc(p.Reports, func(r Report) bool { return r.Stopped }) {
+		lines = append(lines, "A disk was reverted. Any writes that are newer than all of these directories are lost.")
+	}
 	if slices.ContainsFunc(p.Reports, func(r Report) bool { return r.Fenced }) {
 		lines = append(lines, "An earlier plan was applied. If its cluster exists, it has newer data: join it instead.")
 	}

@@ -23,6 +23,10 @@ type File struct {
 
 func (f File) checksum() string {
 	f.Checksum = ""
+	if f.Report != nil { // 0.4.0 and older skip the fingerprints, and would reject the report
+		f.Report = new(*f.Report)
+		f.Report.Fingerprints = nil
+	}
 	b, _ := json.Marshal(f) // no field can fail
 	return fmt.Sprintf("%.8x", sha256.Sum256(b))
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 )
 
@@ -39,6 +40,9 @@ func NewPlan(reports []Report, o Options) (*Plan, error) {
 	}
 	if err := p.choose(o.Survivor); err != nil {
 		return nil, err
+	}
+	for i := range p.Reports {
+		p.Reports[i].Fingerprints = nil // see File.checksum
 	}
 	if err := p.declareDead(o.Dead); err != nil {
 		return nil, err
@@ -173,7 +177,7 @@ func (p *Plan) choose(wanted string) error {
 				"bootstrapped a second cluster from an empty directory", a, b))
 		case best.Diverged && !r.Diverged:
 			return p.undecided(fmt.Sprintf("%s has the newest log, but its state has diverged from the cluster's", a))
-		case r.Stopped && r.Member != best.Member:
+		case r.mayHaveForked(best):
 			return p.undecided(fmt.Sprintf("%s has the newest log, but %s has stopped because a disk was reverted, "+
 				"and may have acknowledged writes that the others lack", a, b))
 		case len(r.unreadable()) < len(best.unreadable()):
@@ -236,7 +240,7 @@ func (p *Plan) declareDead(names []string) error {
 	}
 	if len(missing) > 0 {
 		return fmt.Errorf(`there is no report of %s: run "balsa recover report" there or, if the data is permanently `+
-			"lost, add --dead %s", strings.Join(described, ", "), strings.Join(missing, ","))
+			"lost, add --dead %s", strings.Join(described, ", "), shell.Quote(strings.Join(missing, ",")))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -62,6 +63,8 @@ type Report struct {
 	// Groups ascend by ID. The last one lists the cluster's members: the only one, or a host's group of all hosts.
 	Groups []Group `json:"groups"`
 	Store  *Store  `json:"store,omitempty"` // nil unless it is a server's directory
+	// Fingerprints show whether one log is a prefix of another. A plan does not keep them.
+	Fingerprints []stamp.Fingerprint `json:"fingerprints,omitempty"`
 }
 
 // Group is a member's log of one group.

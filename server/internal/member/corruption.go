@@ -238,8 +238,8 @@ func (s *Member) report(ctx context.Context, c comparison) {
 			"members", s.memberTexts(c.differing), "revision", c.revision)
 		corrupt = []balsa.NodeID{0} // as in etcd: no member is known to be correct
 	case len(c.differing) > 0:
-		log.Error("DATA CORRUPTION: a member's data differs from the majority: replace it with \"balsa members "+
-			"replace\", and check its disk and memory (\"Data corruption (CORRUPT alarm)\" in "+
+		log.Error("DATA CORRUPTION: a member's data differs from the majority: run \"balsa doctor\" for the "+
+			"next steps, and check its disk and memory (\"Data corruption (CORRUPT alarm)\" in "+
 			"docs/operate/troubleshooting.md)",
 			"corrupt", s.memberTexts(c.differing), "right", s.memberTexts(c.Same), "revision", c.revision)
 	default:
@@ -282,8 +282,7 @@ func (s *Member) CompareAtStart(ctx context.Context) error {
 			differing := slices.DeleteFunc(c.differing, func(id balsa.NodeID) bool { return id == self })
 			others := cmp.Or(s.memberTexts(c.Same), s.memberTexts(differing))
 			return fmt.Errorf("%w (%s, at revision %d), so it does not serve clients: its disk or memory may be "+
-				"faulty. If the others are correct, stop it and use \"balsa members replace\" to replace it with a "+
-				"member that has an empty data directory", ErrCorrupt, others, c.revision)
+				`faulty. Keep its data directory, and run "balsa doctor" for the next steps`, ErrCorrupt, others, c.revision)
 		case err == nil && len(c.Same) > 1 && s.Node.CheckCaughtUp() == nil:
 			log.Info("initial corruption check passed", "members", len(c.Same), "revision", c.revision)
 			return nil

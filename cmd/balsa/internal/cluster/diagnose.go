@@ -191,7 +191,7 @@ func connectionFlags(fs *pflag.FlagSet, c *client.Client) string {
 			words = append(words, cli.Quote("--"+name+"="+fs.Lookup(name).Value.String()))
 		}
 	}
-	if fs.Changed("user") {
+	if fs.Changed("user") && c.Login != nil {
 		words = append(words, "--user", cli.Quote(c.Login.User))
 	}
 	return strings.Join(words, " ")

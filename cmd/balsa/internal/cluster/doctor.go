@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -10,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/suggest"
 	"github.com/spf13/cobra"
 )
@@ -111,11 +113,17 @@ func printDiagnosis(p *client.Printer, d diagnosis.Diagnosis) {
 		for _, text := range f.Evidence {
 			p.Paragraph("   - ", plainText(text))
 		}
-		p.Paragraph("   ", plainText("What to do: "+f.Advice))
+		printAdvice(p, f)
 		for _, command := range f.Commands {
 			fmt.Fprintln(p.W, "      ", plainText(command)) // not wrapped, so that it can be copied
 		}
 		fmt.Fprintln(p.W, "   See", f.Docs)
+	}
+	if len(d.Notes) > 0 {
+		fmt.Fprintln(p.W, "\nNotes:")
+	}
+	for _, note := range d.Notes {
+		p.Paragraph("- ", plainText(note))
 	}
 	if len(d.NotChecked) > 0 {
 		fmt.Fprintln(p.W, "\nNot checked:")
@@ -131,6 +139,23 @@ func printDiagnosis(p *client.Printer, d diagnosis.Diagnosis) {
 		}
 		p.Paragraph("", plainText(strings.TrimSuffix(fmt.Sprintf("Cluster %s, version %s", name,
 			strings.Join(id.Versions, ", ")), ", version ")+"."))
+	}
+}
+
+var stepNumber = regexp.MustCompile(`^\d+\. `)
+
+// printAdvice wraps prose and steps, but not commands.
+func printAdvice(p *client.Printer, f diagnosis.Finding) {
+	for line := range strings.SplitSeq("What to do: "+f.Advice, "\n") {
+		if command, ok := strings.CutPrefix(line, shell.Indent); ok {
+			fmt.Fprintln(p.W, "      ", plainText(command))
+			continue
+		}
+		number := stepNumber.FindString(line)
+		p.Paragraph("   "+number, plainText(line[len(number):]))
+	}
+	if strings.Contains(f.Advice, "\n1. ") { // the finding's commands would seem to belong to the last step
+		fmt.Fprintln(p.W, "   Before these steps:")
 	}
 }
 

@@ -30,6 +30,7 @@ const changeTimeout = 15 * time.Second
 type memberChange struct {
 	client.Client
 	force bool
+	flags string // connect a printed command to the same cluster
 }
 
 // changeCommand returns a command that changes the membership.
@@ -38,7 +39,10 @@ func changeCommand(a *cli.App, usage, short, long string, args int,
 	c := &memberChange{}
 	cmd := &cobra.Command{
 		Use: usage, Short: short, Long: long, Args: cli.ArgCount(args, args, "members "+usage),
-		RunE: func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), c, args) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c.flags = connectionFlags(cmd.Flags(), &c.Client)
+			return run(cmd.Context(), c, args)
+		},
 	}
 	client.AddFlags(a, cmd, &c.Client)
 	c.Timeout = changeTimeout
@@ -133,7 +137,7 @@ func memberAddCommand(a *cli.App) *cobra.Command {
 	var learner bool
 	var peerURLsFlag string
 	cmd := changeCommand(a, "add PEER-URL", "Add a member",
-		`Add a member, and print the command that starts it. It joins as a learner and is
+		`Add a member, and print how to start it. It joins as a learner and is
 promoted automatically once it has caught up. "balsa server --join" on the new
 host adds and starts it in one step.
 
@@ -166,9 +170,10 @@ variables for the new member.`, 1, func(ctx context.Context, c *memberChange, ar
 			if learner {
 				promotion = fmt.Sprintf("It stays a learner until you promote it: %s members promote %x",
 					a.Program, r.Member.ID)
+				promotion = strings.TrimSpace(promotion + " " + c.flags)
 			}
 			fmt.Fprintf(a.Stdout, "Member %x added to cluster %x. %s\n", r.Member.ID, r.Header.ClusterId, promotion)
-			printStart(a, urls, bootstrap.Roster{Members: r.Members}.ClientURLs(r.Member.ID))
+			printStart(a, r, c.reports(ctx))
 			return nil
 		})
 	cmd.Flags().StringVar(&peerURLsFlag, "peer-urls", "", "peer URLs of the new member; the argument is then its name")
@@ -196,14 +201,6 @@ func printAdded(a *cli.App, r *pb.MemberAddResponse, name, peerURLs string) {
 	fmt.Fprintf(a.Stdout, "ETCD_NAME=%q\nETCD_INITIAL_CLUSTER=%q\n"+
 		"ETCD_INITIAL_ADVERTISE_PEER_URLS=%q\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\n",
 		name, strings.Join(cluster, ","), peerURLs)
-}
-
-// printStart prints the command that starts the new member.
-func printStart(a *cli.App, peerURLs, endpoints []string) {
-	fmt.Fprintf(a.Stdout, "Start it on its host, with an empty data directory:\n\n"+
-		"  %s server --name NAME --data-dir DIR --join %s \\\n"+
-		"    --listen-peer-urls %s --listen-client-urls http://HOST:2379\n\n",
-		a.Program, strings.Join(endpoints, ","), peerURLs[0])
 }
 
 func memberRemoveCommand(a *cli.App) *cobra.Command {
@@ -325,7 +322,7 @@ data directory; it keeps its ID.`,
 func memberReplaceCommand(a *cli.App) *cobra.Command {
 	return changeCommand(a, "replace ID|NAME PEER-URL", "Replace a member that has lost its data",
 		`Replace a member that has lost its data directory, in one membership change, and
-print the command that starts the new member. PEER-URL may be the old member's
+print how to start the new member. PEER-URL may be the old member's
 URL. The new member is promoted automatically once it has caught up, unless it
 replaces a learner.`,
 		2, func(ctx context.Context, c *memberChange, args []string) error {
@@ -337,6 +334,8 @@ replaces a learner.`,
 			if err != nil {
 				return err
 			}
+			reports := c.reports(ctx)
+			warnIfServing(a, old, reports)
 			var added *pb.MemberAddResponse
 			err = c.do(ctx, func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (err error) {
 				added, err = cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: urls, IsLearner: old.IsLearner},
@@ -351,7 +350,7 @@ replaces a learner.`,
 			}
 			fmt.Fprintf(a.Stdout, "Member %x replaces %s in cluster %x.\n",
 				added.Member.ID, memberText(old), added.Header.ClusterId)
-			printStart(a, urls, bootstrap.Roster{Members: added.Members}.ClientURLs(added.Member.ID))
+			printStart(a, added, reports)
 			return nil
 		})
 }

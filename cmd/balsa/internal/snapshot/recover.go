@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,6 +15,7 @@ import (
 
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
@@ -141,8 +140,8 @@ including learners, must either have one or be listed in --dead.`,
 			p.Describe(), advice, *out)
 		others := slices.DeleteFunc(reports, func(r recovery.Report) bool { return r.Member == p.Survivor })
 		for _, r := range append(others, p.Chosen()) {
-			fmt.Fprintf(a.Stdout, "  %s recover apply %s %s  # on %s\n",
-				a.Program, cli.Quote(*out), cli.Quote(r.Dir), p.Member(r.Member).Label())
+			fmt.Fprintf(a.Stdout, "  %s recover apply %s %s%s\n",
+				a.Program, shell.Path(*out), shell.Path(r.Dir), shell.Comment("on "+p.Member(r.Member).Label()))
 		}
 		return nil
 	}
@@ -265,52 +264,4 @@ func checkStopped(ctx context.Context, p *recovery.Plan, self recovery.ID) error
 	}
 	probes.Wait()
 	return cmp.Or(ctx.Err(), errors.Join(errs...))
-}
-
-func printApplied(a *cli.App, p *recovery.Plan, member recovery.ID, dir string) {
-	self, store := p.Member(p.Survivor), p.Chosen().Store
-	if member != p.Survivor {
-		fmt.Fprintf(a.Stdout, "%s is fenced: it keeps its data, but no longer starts.\nApply the plan on the other "+
-			"survivors, and last on %s, which prints how to rejoin.\n", dir, self.Label())
-		return
-	}
-	fmt.Fprintf(a.Stdout, "%s is now the only member of cluster %v.\n", self.Label(), p.NewCluster)
-	if store == nil {
-		fmt.Fprintf(a.Stdout, "Start the application as before. Then add the other members, with empty data "+
-			"directories and Config.Join = 0x%v.\n", p.NewCluster)
-		return
-	}
-	fmt.Fprintf(a.Stdout, "It has %s at revision %d. Its old files are in %s.\n\n"+
-		"1. Start it with its usual configuration, or with\n  %s\n", counted(store.Keys, "key"), p.Revision,
-		filepath.Join(dir, offline.OldFiles(p)), serverCommand(a, self, dir))
-	join := cli.Quote(cmp.Or(strings.Join(self.ClientURLs, ","), "CLIENT-URL"))
-	fmt.Fprintln(a.Stdout, "2. Start each other member with an empty data directory, and with --join in place of "+
-		"--initial-cluster:")
-	for _, m := range p.Others() {
-		// Where a dead member had its directory is unknown. Most clusters use one path, or one with the member's name.
-		own := p.Chosen().Dir
-		other := filepath.Join(filepath.Dir(own), strings.Replace(filepath.Base(own), self.Label(), m.Label(), 1))
-		if i := slices.IndexFunc(p.Reports, func(r recovery.Report) bool { return r.Member == m.ID }); i >= 0 {
-			other = p.Reports[i].Dir
-			fmt.Fprintf(a.Stdout, "  mv %s %s  # on %s\n", cli.Quote(other), cli.Quote(other+".old"), m.Label())
-		}
-		fmt.Fprintf(a.Stdout, "  %s --join %s\n", serverCommand(a, m, other), join)
-	}
-	if store.Auth {
-		fmt.Fprintln(a.Stdout, "  Authentication is on: set BALSA_USER and BALSA_PASSWORD to a user with role root.")
-	}
-	fmt.Fprintf(a.Stdout, "3. Check the cluster, and take a backup:\n  %s status --endpoints %s\n"+
-		"  %[1]s snapshot save recovered.db --endpoints %[2]s\n", a.Program, join)
-	if strings.Contains(serverCommand(a, self, ""), "https://") {
-		fmt.Fprintln(a.Stdout, "Add your TLS flags to these commands.")
-	}
-}
-
-func serverCommand(a *cli.App, m recovery.Member, dir string) string {
-	words := []string{a.Program, "server", "--name", cli.Quote(m.Label()), "--data-dir", cli.Quote(dir)}
-	if client := cli.Quote(strings.Join(m.ClientURLs, ",")); len(m.ClientURLs) > 0 {
-		words = append(words, "--listen-client-urls", client, "--advertise-client-urls", client)
-	}
-	peer := cli.Quote(cmp.Or(strings.Join(m.PeerURLs, ","), transport.URLOf(m.Address, false)))
-	return strings.Join(append(words, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer), " ")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/internal/archiveurl"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore/detach"
 	"github.com/balsa-raft/balsa/internal/settings"
@@ -202,6 +205,9 @@ func (m *newMember) create(ctx context.Context, a *cli.App, progress *byteProgre
 	if errors.Is(err, balsa.ErrDataDirNotEmpty) {
 		err = dirInUse(err)
 	}
+	if err == nil {
+		err = offline.RestoreOwner(m.config.Dir, "")
+	}
 	if err != nil {
 		return restore.Result{}, err
 	}
@@ -231,11 +237,16 @@ func (m *newMember) printNextSteps(a *cli.App, cmd *cobra.Command, cluster uint6
 	if urls := c.MissingListenPeerURLs(); urls != "" {
 		words = append(words, "--listen-peer-urls", cli.Quote(urls))
 	}
-	fmt.Fprintf(a.Stdout, "Start it with\n  %s\nand add client URLs if clients connect from other hosts.\n",
-		strings.Join(words, " "))
+	var chown string
+	if os.Geteuid() == 0 {
+		chown = shell.Step("If the server does not run as root, give the directory to its user",
+			"chown -R USER: "+shell.Path(m.config.Dir))
+	}
+	start := shell.Step("Start it as its usual user, with its usual configuration. This command has only the settings "+
+		"that the restore was given, so add any others for client URLs, TLS and backups", strings.Join(words, " "))
 	if len(m.config.Members) == 1 {
-		fmt.Fprintf(a.Stdout, "%s is the only member of the new cluster: other members must join it, not restore.\n",
-			c.Config.Name)
+		fmt.Fprintln(a.Stdout, shell.Steps(chown, start,
+			c.Config.Name+" is the only member of the new cluster: other members must join it, not restore."))
 		return
 	}
 	var others []string
@@ -244,6 +255,7 @@ func (m *newMember) printNextSteps(a *cli.App, cmd *cobra.Command, cluster uint6
 			others = append(others, m.Name)
 		}
 	}
-	fmt.Fprintf(a.Stdout, "Restore %s %s first. Each must report cluster %x, as %s does, or the "+
-		"others reject it.\n", strings.Join(others, " and "), same, cluster, c.Config.Name)
+	restoreOthers := fmt.Sprintf("Restore %s %s first. Each must report cluster %x, as %s does, or the others reject "+
+		"it.", strings.Join(others, " and "), same, cluster, c.Config.Name)
+	fmt.Fprintln(a.Stdout, shell.Steps(restoreOthers, chown, start))
 }

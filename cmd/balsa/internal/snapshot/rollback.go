@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/migration"
@@ -157,7 +158,19 @@ func (r *rollback) buildFromMember(ctx context.Context, dir string, of recovery.
 		return "", cli.InputError(`pass this member's flags after "--", with --initial-advertise-peer-urls %s or the `+
 			"same with https", self.urls[0])
 	}
-	return r.build(ctx, dir, s, self, all)
+	result, err := r.build(ctx, dir, s, self, all)
+	return result + "\n" + r.adviseOnTokens(of.Groups[0].Last), err
+}
+
+// adviseOnTokens prints the end of the log, because the revision does not show changes to users and leases.
+func (r *rollback) adviseOnTokens(last recovery.Position) string {
+	old := shell.Path(filepath.Join(r.server.Config.Dir, "before-rollback-TIME"))
+	return "They differ if a member lagged, or if a lease expired between the stops of two members. In that case:\n" +
+		shell.Steps(
+			fmt.Sprintf("Choose the host with the highest term, and then index. This one has %v.", last),
+			shell.Step("Save its data, and copy the file to all hosts", r.Program+" data salvage "+old+" newest.db"),
+			fmt.Sprintf("Run this command again on each host, with --from newest.db --bump-revision %d, and with all "+
+				"members in --initial-cluster.", 2*r.bump))
 }
 
 func (r *rollback) buildFromFile(ctx context.Context, dir string) (result string, err error) {
@@ -226,8 +239,8 @@ func (r *rollback) build(
 	if err != nil {
 		return "", fmt.Errorf("%s: %w\n%s", r.etcdutl, err, output)
 	}
-	result := fmt.Sprintf("etcd starts at revision %d, with the token %s. All hosts must print the same token:\n"+
-		"otherwise run this again on each, with the same file in --from.", revision, token)
+	result := fmt.Sprintf("etcd starts at revision %d, with the token %s. All hosts must print the same token.",
+		revision, token)
 	member := filepath.Join(dir, datadir.EtcdDir)
 	return result, errors.Join(os.Rename(filepath.Join(restored, datadir.EtcdDir), member), os.Remove(file),
 		vfs.OS().SyncDir(etcddata.SnapDir(dir)), vfs.OS().SyncDir(member))

@@ -1,0 +1,132 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
+)
+
+// All advice to replace or remove a member is decided and written here, from the reports of all members.
+
+// verdict says whether a member's data directory may be given up.
+type verdict int
+
+const (
+	unidentified verdict = iota // it is only an endpoint, and may be any server
+	split                       // it may serve in another of the clusters that the survey has found
+	sole                        // no other member has the data
+	serving                     // it takes part in a quorum
+	needed                      // the others have no quorum without it, so it may have the only copy of a write
+	replaceable
+)
+
+func (c *cluster) verdictOn(m *member) verdict {
+	others := c.filter(func(o *member) bool { return o != m && !o.Learner && c.follows(o) && !c.isCorrupt(o) })
+	switch {
+	case m.ID == 0:
+		return unidentified
+	case len(c.histories) > 1:
+		return split
+	case len(c.members) == 1:
+		return sole
+	case (c.follows(m) || c.isHeardByLeader(m)) && !c.isCorrupt(m):
+		return serving
+	case len(others) < c.quorum():
+		return needed
+	}
+	return replaceable
+}
+
+// follows reports whether a member is the leader of a quorum, or says that it follows that leader.
+func (c *cluster) follows(m *member) bool {
+	return c.leader != nil && m.runs() && m.seen.Report.Leader == c.leader.ID
+}
+
+// isHeardByLeader finds a member that replicates, although the request for its report has failed.
+func (c *cluster) isHeardByLeader(m *member) bool {
+	if c.leader == nil || m.stopped {
+		return false
+	}
+	p := c.leader.seen.Report.peer(m.ID)
+	return !p.Down && !p.LastContact.IsZero()
+}
+
+func (c *cluster) isCorrupt(m *member) bool { return slices.Contains(c.alarms("CORRUPT"), m.ID) }
+
+// adviseReplacement returns the steps that replace a member, followed by more, or else why it must not be replaced.
+// premise starts a sentence, and is what only the operator can know.
+func (c *cluster) adviseReplacement(m *member, premise string, more ...string) string {
+	switch c.verdictOn(m) {
+	case unidentified:
+		return "Keep its data directory, and run the doctor with the endpoints of all members."
+	case split:
+		return sprintf("Keep the data directory of %s until the endpoints are one cluster.", m.title)
+	case sole:
+		return sprintf("%s, restore a backup: %s is the only member.", premise, m.title)
+	case serving:
+		return sprintf("Do not replace %s: it is in contact with the leader.", m.title)
+	case needed:
+		return sprintf("Do not replace %s yet: the others have no quorum without it. Start all members. If that "+
+			`gives them none, keep all directories and run "balsa recover plan".`, m.title)
+	}
+	// With a name, the command would evict the healthy successor if it were run twice.
+	replace := c.command("members", "replace", m.ID.String(), cmp.Or(strings.Join(m.PeerURLs, ","), "PEER-URL"))
+	steps := []string{
+		sprintf("Stop %s, and move the contents of its data directory aside.", m.title),
+		shell.Step("Replace it with a new member", replace),
+		c.joinStep(m),
+	}
+	return sprintf("%s, replace %s:\n%s", premise, m.title, shell.Steps(append(steps, more...)...))
+}
+
+// joinStep prints no server command, which would lack the member's settings for TLS and backups.
+func (c *cluster) joinStep(m *member) string {
+	var urls []string
+	for _, o := range c.filter(func(o *member) bool { return o != m && !o.Learner && c.follows(o) }) {
+		urls = append(urls, o.ClientURLs...)
+	}
+	step := sprintf("Start it with its usual configuration, and with --join %s in place of --initial-cluster.",
+		shell.Quote(cmp.Or(strings.Join(urls, ","), "CLIENT-URL")))
+	if c.newest.Auth || c.newest.Partial {
+		step += " With authentication, also set BALSA_USER and BALSA_PASSWORD to a user with the root role."
+	}
+	return step
+}
+
+// adviseRemoval returns further lines on how to remove a member, or "" if it must stay.
+func (c *cluster) adviseRemoval(m *member) string {
+	if c.verdictOn(m) != replaceable {
+		return ""
+	}
+	return "\n" + shell.Step("If it is gone permanently, remove it instead",
+		c.command("members", "remove", m.ID.String()))
+}
+
+// quorums returns the running members of each of the survey's clusters that has a leader.
+func (c *cluster) quorums() (all []string) {
+	for _, history := range c.histories {
+		if other := newCluster(Survey{Observations: history}, ""); other.leader != nil {
+			all = append(all, list(titles(other.running())))
+		}
+	}
+	return all
+}
+
+// adviseOnSplit leaves the choice to the operator: a quorum may consist of members that have started with empty disks.
+func (c *cluster) adviseOnSplit() string {
+	choose := "Compare their contents, and choose the one with the right data: Balsa cannot merge them."
+	if quorums := c.quorums(); len(quorums) == 1 {
+		choose += sprintf(" Only the cluster of %s has a quorum: keep it, unless it lacks your data.", quorums[0])
+	}
+	return "To make them one cluster:\n" + shell.Steps(
+		"Stop the clients, and back up each cluster with the commands below. Without a quorum, stop the server and "+
+			"copy its data directory.",
+		choose,
+		`Stop the servers of the other clusters. If the chosen one has no quorum, run "balsa recover" on it.`,
+		"Run the doctor on the chosen cluster. It prints how to replace each stopped server that is its member.",
+		"To add any other stopped server, give it a new, empty data directory, and --join with a client URL of the "+
+			"chosen cluster in place of --initial-cluster. With authentication, also set BALSA_USER and "+
+			"BALSA_PASSWORD.")
+}

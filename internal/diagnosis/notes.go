@@ -1,0 +1,32 @@
+package diagnosis
+
+import "slices"
+
+// notes lists the risks of a setup that may be deliberate, as in a test. As findings they would never go away.
+func (c *cluster) notes() (all []string) {
+	if len(c.voters()) == 2 {
+		all = append(all, "The cluster has two voters, so it loses its quorum if either fails. Add a third.")
+	}
+	for _, m := range c.members {
+		same := c.filter(func(o *member) bool { return o.Name == m.Name })
+		if m.Name != "" && len(same) > 1 && same[0] == m {
+			all = append(all, sprintf("The members %s have the same name, %q, so commands need their IDs. Restart "+
+				"each with its own --name.", list(titles(same)), m.Name))
+		}
+	}
+	if c.allReport(func(r *Report) bool { return r.Backup == nil }) {
+		all = append(all, "There is no continuous backup. Unless you save snapshots regularly, set --backup-url on "+
+			"all members: see docs/operate/backup.md.")
+	}
+	if c.allReport(func(r *Report) bool { return r.Settings["unsafe-no-fsync"] == "true" }) {
+		all = append(all, "The members run with --unsafe-no-fsync, so a power failure can lose acknowledged writes. "+
+			"Remove that setting, unless the data is disposable.")
+	}
+	return all
+}
+
+// allReport reports whether there are complete reports, and something holds for all of them.
+func (c *cluster) allReport(holds func(*Report) bool) bool {
+	reporting := c.reporting()
+	return len(reporting) > 0 && !slices.ContainsFunc(reporting, func(m *member) bool { return !holds(m.seen.Report) })
+}

@@ -1,0 +1,106 @@
+package condition
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
+)
+
+// A server cannot tell whether it is its member or a copy beside it, nor whether the others have a quorum. So no remedy
+// has a command that changes the membership: it points to the doctor, which decides in internal/diagnosis/advice.go.
+
+const (
+	startOthers = "Start the other members, and check that this host reaches them"
+	noQuorum    = ".\nIf the other members have no quorum, keep all directories and run \"balsa recover plan\""
+	joinAgain   = "Start this server with its usual configuration, and with --join {endpoints} in place of " +
+		"--initial-cluster. With authentication, also set BALSA_USER and BALSA_PASSWORD"
+)
+
+var salvage = shell.Step("This member cannot repair itself. To list what is corrupt", "balsa data check {dir}") + "\n" +
+	shell.Step("If this is the last copy, save what is readable", "balsa data salvage {dir} FILE") +
+	"\nThe only member of a cluster continues by restoring that file or a backup"
+
+// hints are what an operator can do whatever the state of the cluster. A kind has none if each error has its own.
+var hints = map[Kind]string{
+	DiskFull: "Free space on its disk, or grow the disk. The member resumes by itself",
+	Joining:  startOthers + noQuorum,
+	Migrating: "If the member that starts the Balsa cluster is lost, stop all members, and run " +
+		`"balsa migrate rollback" on each: etcd's files have all data`,
+	NoWAL: "Mount the disk of {dir}/wal: the member then starts by itself. If that disk is lost, it needs the " +
+		"others. " + startOthers + noQuorum,
+	Replacing:  "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum,
+	Restarting: "Wait until it has repaired itself, and check its disk",
+	Restoring:  "Start all members, or mount their volumes if those still have data. Check that this host reaches them",
+
+	Removed: "If nobody has removed it, check that the other members have their volumes mounted: if they have " +
+		`bootstrapped again or were reverted, {dir} may have the only copy: keep it, and run "balsa recover plan".` +
+		"\nTo add it back as a new member:\n" + shell.Steps(
+		"Move all contents of {dir} aside. Deleting member/, as for etcd, is not enough: Balsa's files are beside it.",
+		joinAgain),
+	Fenced: "If that command was interrupted on this host, run it again. Otherwise join the new cluster:\n" +
+		shell.Steps("Move all contents of {dir} aside, and keep them: they may have writes that the new cluster lacks.",
+			joinAgain),
+	Lost: "If its volume is not mounted, mount it, or point --data-dir at it",
+	Reverted: "If you have the current directory, put it back. If all volumes were restored from snapshots, start " +
+		"all members: they compare their logs, and continue from the newest if that is safe",
+	Superseded:   "The newer directory may be hidden under this one's mount point. If so, put it back",
+	HalfReplaced: "Start this server with --auto-replace, which completes it",
+	Clone: "The original may be running, so do not replace or update that member.\n" +
+		"To make this copy a separate cluster, as for staging:\n" + shell.Steps(
+		shell.Step("As the server's user, create a cluster that has a new ID, and never uploads to a backup archive",
+			"balsa snapshot restore {dir} --data-dir {new-dir} --drill --initial-advertise-peer-urls {url}"),
+		"Start this server with its usual configuration and --data-dir {new-dir}, but without --join and "+
+			"--initial-cluster.",
+		"Start the other copies with empty data directories, and with this server's client URL in --join.") +
+		"\nTo add it to the original cluster as another member, move {dir} aside, and start this server again with " +
+		"its own --name and with --join.\n" +
+		`If the member itself has moved here, "balsa doctor" on the original cluster says how to replace it`,
+	BootstrappedTwice: "If its volume is not mounted, mount it",
+	Corrupt:           salvage,
+	Unusable:          salvage,
+	ForeignFiles: "If another member's volume is mounted in {dir}, mount this member's own instead. Otherwise keep " +
+		"the files. " + salvage,
+	Diverged: "Test this host's memory and disk (docs/operate/divergence.md), and keep its data directory as evidence",
+	LostWrite: "Keep the data directory {dir}, and do not replace this member: it may have the only copy of these " +
+		`writes. Compare the members' histories with "balsa recover plan", or export this one with ` +
+		`"balsa data salvage"`,
+
+	OtherDirectory: "Start it with the data directory that it had last. If this is that directory, the other members " +
+		"may have been reverted, and it may have the only copy of the later writes: compare the members' histories " +
+		`with "balsa recover plan"`,
+	SecondCluster: "Keep all data directories: each cluster may have writes that the other lacks. Check that every " +
+		`member has its volume mounted. "balsa doctor" with the endpoints of all members shows what each cluster has`,
+}
+
+// Member has the values for the commands in a remedy.
+type Member struct{ Dir, PeerURL, Endpoints string }
+
+// Hint returns the part of the remedy that does not depend on the other members, or "".
+func (k Kind) Hint(m Member) string { return m.fill(hints[k]) }
+
+// Remedy returns what the operator of a server should do, or "".
+func (k Kind) Remedy(m Member) string {
+	if !k.MayNeedReplacement() {
+		return k.Hint(m)
+	}
+	how := "follow its steps to replace the member"
+	if k.Replaceable() { // the leader rejects that while another server runs as the member
+		how = "start this server with --auto-replace, or " + how
+	}
+	return m.fill(hints[k] + ".\nTo continue without this directory, in a cluster with other members:\n" + shell.Steps(
+		shell.Step("Check the cluster, with the TLS flags and --user that its clients need",
+			"balsa doctor --endpoints {endpoints}"),
+		"If this member is running there, this server is a duplicate. Leave the member alone, and give this server "+
+			"its own --name, --initial-advertise-peer-urls and --data-dir.",
+		"If it reports a leader, and this member as unreachable, "+how) + noQuorum)
+}
+
+func (m Member) fill(text string) string {
+	dir := cmp.Or(m.Dir, "DATA-DIR")
+	return strings.NewReplacer(
+		"{dir}", shell.Path(dir), "{new-dir}", shell.Path(strings.TrimRight(dir, "/")+".new"),
+		"{url}", shell.Quote(cmp.Or(m.PeerURL, "PEER-URL")),
+		"{endpoints}", shell.Quote(cmp.Or(m.Endpoints, "CLIENT-URL-OF-ANOTHER-MEMBER")),
+	).Replace(text)
+}
