@@ -299,6 +299,8 @@ func TestPreviousClusterID(t *testing.T) {
 		verdict, err := tr.checkHello(wire.Hello{ClusterID: cluster, From: 0xfedcba9876543211, To: tr.config.ID})
 		if verdict != wire.WrongCluster || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("cluster %x: %v, %v; want %q", cluster, verdict, err, want)
+		} else if strings.Contains(err.Error(), "rejoin") { // the rejected member may have the quorum
+			t.Errorf("cluster %x: one member's view gives destructive advice: %v", cluster, err)
 		} else if n := len(err.Error()); n > 512 { // the limit of a response's reason
 			t.Errorf("cluster %x: the reason has %d bytes, and would be cut", cluster, n)
 		}

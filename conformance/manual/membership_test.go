@@ -62,12 +62,12 @@ func recoverFromQuorumLoss(c *cluster) {
 	c.awaitVoters(c.n1)
 	c.n1.expect("first")
 
-	// n2 joins by the command, and n3 by its configuration.
 	c.n2.run(step("6. Add the other members", 0))
-	c.n2.serve(step("6. Add the other members", 1))
-	c.n3.write(balsaConfig, regexp.MustCompile(`(?m)^initial-cluster.*`).ReplaceAllString(c.n3.config(""),
-		c.n3.substitute("join: http://10.0.0.1:2379")))
-	c.n3.run("systemctl enable --now balsa")
+	for _, h := range []*host{c.n2, c.n3} {
+		h.write(balsaConfig, regexp.MustCompile(`(?m)^initial-cluster.*`).ReplaceAllString(h.config(""),
+			h.substitute("join: http://10.0.0.1:2379")))
+		h.run("systemctl enable --now balsa")
+	}
 	c.awaitVoters(c.initial...)
 	c.n2.expect("first")
 	c.n3.put("second")

@@ -71,14 +71,17 @@ func (c *cluster) adviseReplacement(m *member, premise string, more ...string) s
 		return sprintf("Do not replace %s yet: the others have no quorum without it. Start all members. If that "+
 			`gives them none, keep all directories and run "balsa recover plan".`, m.title)
 	}
-	// With a name, the command would evict the healthy successor if it were run twice.
-	replace := c.command("members", "replace", m.ID.String(), cmp.Or(strings.Join(m.PeerURLs, ","), "PEER-URL"))
 	steps := []string{
 		sprintf("Stop %s, and move the contents of its data directory aside.", m.title),
-		shell.Step("Replace it with a new member", replace),
+		shell.Step("Replace it with a new member", c.replaceCommand(m)),
 		c.joinStep(m),
 	}
 	return sprintf("%s, replace %s:\n%s", premise, m.title, shell.Steps(append(steps, more...)...))
+}
+
+// replaceCommand uses the ID. With the name, a second run would evict the healthy successor.
+func (c *cluster) replaceCommand(m *member) string {
+	return c.command("members", "replace", m.ID.String(), cmp.Or(strings.Join(m.PeerURLs, ","), "PEER-URL"))
 }
 
 // joinStep prints no server command, which would lack the member's settings for TLS and backups.

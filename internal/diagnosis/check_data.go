@@ -57,6 +57,9 @@ func (c *cluster) corruptAlarm(id ID) Finding {
 	disarm := c.command("alarm", "disarm")
 	if m := c.member(id); m != nil {
 		f.Advice = c.adviseReplacement(m, "To discard its data", shell.Step("Disarm the alarm", disarm))
+		if c.verdictOn(m) == replaceable {
+			f.Commands = []string{c.replaceCommand(m), disarm}
+		}
 	} else {
 		f.Advice, f.Commands = "That member is gone, so disarm the alarm.", []string{disarm}
 	}

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/migration"
@@ -72,7 +73,7 @@ func (c *Server) checkStrayEtcd(kind datadir.Kind) error {
 	dir := c.Config.Dir
 	if kind == datadir.Etcd && c.InMemory() {
 		return Invalid("--store memory cannot convert etcd's data directory %s: use --store disk, or "+
-			"\"balsa snapshot restore %[1]s --data-dir NEW-DIR\"", dir)
+			"\"balsa snapshot restore %[1]s --data-dir NEW-DIR\"", shell.Path(dir))
 	}
 	if kind != datadir.Empty {
 		return nil

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
@@ -74,5 +75,6 @@ func (c *Server) ExplainStore(err error) error {
 	}
 	return Invalid(`--store memory cannot open %s, whose keys are only in the disk store: start it with `+
 		`--store disk. Or use a new data directory: "balsa snapshot restore %[1]s --data-dir NEW --store memory" `+
-		`for a new cluster, or an empty one after "balsa members replace"`, c.Config.Dir)
+		`for a new cluster. If other members have a quorum, "balsa doctor" says how to replace this one instead`,
+		shell.Path(c.Config.Dir))
 }

@@ -104,6 +104,19 @@ func (p *doctorClient) has(check, text string) {
 	})
 }
 
+// replacement waits until the doctor advises to replace a member, and returns that command.
+func (p *doctorClient) replacement() (command string) {
+	p.t.Helper()
+	line := regexp.MustCompile(`(?m)^  balsa members replace .*$`)
+	p.await("a replacement", func(d diagnosis.Diagnosis) bool {
+		return slices.ContainsFunc(d.Findings, func(f diagnosis.Finding) bool {
+			command = strings.TrimSpace(line.FindString(f.Advice))
+			return command != ""
+		})
+	})
+	return command
+}
+
 // run retries a command until it succeeds.
 func (p *doctorClient) run(command string) {
 	runPrinted(p.t, "balsa "+securityOf(p.t).urls(command)[0]+" "+strings.Join(p.flags, " "))
@@ -238,13 +251,9 @@ func testDoctorStrayMember(t *testing.T) {
 	m.Kill()
 	noError(t, os.RemoveAll(m.args[slices.Index(m.args, "--data-dir")+1]))
 	m.restart(t, "--initial-cluster", "m2="+peer)
-	f := c.doctor(t).first("split-cluster", "2 different clusters")
-	replace := regexp.MustCompile(`"balsa (members replace .*?)"`).FindStringSubmatch(f.Advice)
-	if replace == nil {
-		t.Fatalf("--join alone is rejected: %+v", f)
-	}
+	c.doctor(t).first("split-cluster", "2 different clusters")
 	m.Kill()
-	newDoctor(t, c.processes[:2]...).run(strings.NewReplacer("NAME", "m2", "PEER-URL", peer).Replace(replace[1]))
+	runPrinted(t, newDoctor(t, c.processes[:2]...).replacement())
 	m.rejoin(t, c.processes[0])
 	c.doctor(t).awaitHealthy()
 }

@@ -262,13 +262,11 @@ func (n *testCluster) loseDataDir(p *process) {
 	if code := p.end(t); code != cli.ExitReplaced {
 		t.Fatalf("without its data directory it exited with %d: %s", code, p.log)
 	}
-	said := regexp.MustCompile(`(?m)^  balsa (members replace .*)$`).FindStringSubmatch(p.log.String())
+	said := regexp.MustCompile(`(?m)^  balsa doctor --endpoints (.*)$`).FindStringSubmatch(p.log.String())
 	if said == nil {
 		t.Fatalf("the error has no advice: %s", p.log)
 	}
-	if got := try(t, "", strings.Fields(said[1])...); got.code != cli.ExitOK {
-		t.Fatalf("%s: %+v", said[1], got)
-	}
+	runPrinted(t, newDoctor(t, &process{client: said[1]}).replacement())
 	p.start(t)
 	p.awaitReady(t)
 	n.awaitVoters(3)
@@ -310,7 +308,7 @@ func TestProcessAlone(t *testing.T) {
 	if err := os.RemoveAll(n.dataDir(first)); err != nil {
 		t.Fatal(err)
 	}
-	if code := first.end(t); code != cli.ExitReplaced || !strings.Contains(first.log.String(), "members replace") {
+	if code := first.end(t); code != cli.ExitReplaced || !strings.Contains(first.log.String(), "balsa doctor ") {
 		t.Errorf("without its data directory it exited with %d: %s", code, first.log)
 	}
 	if _, err := os.Stat(n.dataDir(first)); !errors.Is(err, os.ErrNotExist) {
@@ -335,7 +333,7 @@ func TestProcessLost(t *testing.T) {
 	if err := os.Rename(dir, dir+".away"); err != nil {
 		t.Fatal(err)
 	}
-	if code := last.end(t); code != cli.ExitReplaced || !strings.Contains(last.log.String(), "balsa members replace ") {
+	if code := last.end(t); code != cli.ExitReplaced || !strings.Contains(last.log.String(), "balsa doctor ") {
 		t.Errorf("without its data directory it exited with %d: %s", code, last.log)
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {

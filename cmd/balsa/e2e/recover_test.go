@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -62,11 +61,9 @@ func TestRecover(t *testing.T) {
 		t.Fatalf("restart of a fenced member: exit code %d:\n%s", code, old[0].log)
 	}
 	survivor.start(t)
-	if err := os.RemoveAll(filepath.Join(dir, "m1")); err != nil {
-		t.Fatal(err)
+	if !strings.Contains(next, "--join http://"+survivor.client) || strings.Contains(next, "balsa server") {
+		t.Fatalf("want --join, and no command that lacks the usual configuration:\n%s", next)
 	}
-	printed, _, _ := strings.Cut(next[strings.Index(next, "server --name m1"):], "\n")
-	old[0].args = strings.Fields(printed)
-	old[0].start(t)
+	old[0].rejoin(t, survivor)
 	eventually(old[0], "precious", "get", "key")
 }

@@ -114,9 +114,6 @@ func printDiagnosis(p *client.Printer, d diagnosis.Diagnosis) {
 			p.Paragraph("   - ", plainText(text))
 		}
 		printAdvice(p, f)
-		for _, command := range f.Commands {
-			fmt.Fprintln(p.W, "      ", plainText(command)) // not wrapped, so that it can be copied
-		}
 		fmt.Fprintln(p.W, "   See", f.Docs)
 	}
 	if len(d.Notes) > 0 {
@@ -144,7 +141,7 @@ func printDiagnosis(p *client.Printer, d diagnosis.Diagnosis) {
 
 var stepNumber = regexp.MustCompile(`^\d+\. `)
 
-// printAdvice wraps prose and steps, but not commands.
+// printAdvice wraps prose and steps, but not commands, which could then not be copied.
 func printAdvice(p *client.Printer, f diagnosis.Finding) {
 	for line := range strings.SplitSeq("What to do: "+f.Advice, "\n") {
 		if command, ok := strings.CutPrefix(line, shell.Indent); ok {
@@ -154,8 +151,13 @@ func printAdvice(p *client.Printer, f diagnosis.Finding) {
 		number := stepNumber.FindString(line)
 		p.Paragraph("   "+number, plainText(line[len(number):]))
 	}
-	if strings.Contains(f.Advice, "\n1. ") { // the finding's commands would seem to belong to the last step
-		fmt.Fprintln(p.W, "   Before these steps:")
+	isInAdvice := func(command string) bool { return strings.Contains(f.Advice, "\n"+shell.Indent+command) }
+	commands := slices.DeleteFunc(slices.Clone(f.Commands), isInAdvice)
+	if len(commands) > 0 && strings.Contains(f.Advice, "\n1. ") { // they would seem to belong to the last step
+		fmt.Fprintln(p.W, "   Start with:")
+	}
+	for _, command := range commands {
+		fmt.Fprintln(p.W, "      ", plainText(command))
 	}
 }
 

@@ -96,6 +96,11 @@ func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
 	if err := printStatus(p, e, d); err != nil {
 		return err
 	}
+	runsBalsa := slices.ContainsFunc(e.members, func(m *memberStatus) bool { return m.version != "" })
+	if c.Format == "table" && runsBalsa { // scripts may compare that column with etcd's versions
+		fmt.Fprintf(a.Stderr, "VERSION is that of the etcd API. Balsa version: %s.\n",
+			plainText(strings.Join(d.Cluster.Versions, ", ")))
+	}
 	if len(d.Foreign) > 0 {
 		return fmt.Errorf("the endpoints are not one cluster: check %s", strings.Join(d.Foreign, ", "))
 	}

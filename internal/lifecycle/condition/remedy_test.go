@@ -1,0 +1,22 @@
+package condition
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestRemedies: a server's own view changes no membership, and its values are quoted.
+func TestRemedies(t *testing.T) {
+	m := Member{Dir: "-my data", PeerURL: "https://[::1]:2380", Endpoints: "https://[::2]:2379"}
+	for kind := range hints {
+		text := kind.Remedy(m)
+		for _, unwanted := range []string{"balsa members", "http://", " https://", "'-my", " -my", "{"} {
+			if strings.Contains(text, unwanted) {
+				t.Errorf("%s has %q:\n%s", kind, unwanted, text)
+			}
+		}
+		if kind.MayNeedReplacement() && !strings.Contains(text, "\n  balsa doctor --endpoints 'https://[::2]:2379'\n") {
+			t.Errorf("%s does not point to the doctor:\n%s", kind, text)
+		}
+	}
+}
