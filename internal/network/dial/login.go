@@ -18,7 +18,7 @@ type Login struct {
 	User, Password string
 	JWT            string // a token signed by a third party
 
-	// loggingIn has a *sync.Mutex for each endpoint. With a single mutex, a partitioned member would block the requests
+	// loggingIn has a semaphore for each endpoint. With a single one, a partitioned member would block the requests
 	// to the others, which would then appear to be down.
 	loggingIn sync.Map
 
@@ -68,9 +68,14 @@ func (l *Login) stream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.Cl
 
 // withToken returns ctx with the user's token. It logs in if there is no token, or if refresh is set.
 func (l *Login) withToken(ctx context.Context, conn *grpc.ClientConn, refresh bool) (context.Context, error) {
-	lock, _ := l.loggingIn.LoadOrStore(conn.Target(), new(sync.Mutex))
-	lock.(*sync.Mutex).Lock()
-	defer lock.(*sync.Mutex).Unlock()
+	lock, _ := l.loggingIn.LoadOrStore(conn.Target(), make(chan struct{}, 1))
+	semaphore := lock.(chan struct{})
+	select {
+	case semaphore <- struct{}{}:
+		defer func() { <-semaphore }()
+	case <-ctx.Done():
+		return nil, status.FromContextError(ctx.Err()).Err()
+	}
 	l.mu.Lock()
 	token, known := cmp.Or(l.JWT, l.token), l.token != "" || l.authDisabled
 	l.mu.Unlock()
