@@ -110,6 +110,7 @@ func (c Config) nodeConfig(st raftnode.Store) balsa.Config {
 		Logger:          c.Logger, Progress: c.progress, Meter: c.metrics,
 		AutoReplace: c.AutoReplace, AutoTransfer: true, Archive: c.archive(),
 		MaySnapshot: c.disk.MaySnapshot, ScrubInterval: c.ScrubInterval,
+		SnapshotLogBytes: c.env.LogBytes, LogTailBytes: c.env.LogBytes,
 	}
 	*private.OptionOf[startup.Options](&node) = startup.Options{Locked: c.start().Locked, Others: datadir.OfOperator}
 	return node

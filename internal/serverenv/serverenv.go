@@ -26,6 +26,8 @@ type Env struct {
 	// FS contains the data directory. A vfs.FS reports no free space, modification times or fsync latency, so a server
 	// on it has none of them.
 	FS vfs.FS
+	// LogBytes, unless zero, is the log between two snapshots, and its tail. By default a compaction takes 24 MiB.
+	LogBytes int64
 }
 
 type key struct{}

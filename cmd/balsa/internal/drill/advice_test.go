@@ -39,7 +39,7 @@ var remedies = []remedy{
 		func(d *drill, _ advice) bool { return d.heal() }},
 	{`Free space`, func(d *drill, _ advice) bool { return d.freeSpace() }},
 	{`[Ss]tart (this server|it) with --auto-replace`, (*drill).enableAutoReplace},
-	{`balsa members replace (\w+) (http://[\d.:]+)`, (*drill).replace},
+	{`balsa members replace (\w+) (https?://[\d.:]+)`, (*drill).replace},
 	{`balsa members remove (\w+)`, (*drill).removeUnknown},
 	{`move \S+ aside[^.]* with --join`, (*drill).rejoin},
 	{`use --join`, (*drill).useJoin},
@@ -88,6 +88,34 @@ func (d *drill) follow(found diagnosis.Diagnosis) bool {
 		}
 	}
 	return false
+}
+
+var eviction = regexp.MustCompile(`balsa members? (?:replace|remove) (\w+)|[Mm]ember (\w+) belongs to the old cluster`)
+
+// checkAdvice fails if any server or finding advises to remove or wipe a member that serves in production's quorum.
+func (d *drill) checkAdvice(found diagnosis.Diagnosis) {
+	texts := []string{summarize(found)}
+	for _, f := range found.Findings {
+		texts = append(texts, f.Commands...)
+	}
+	for _, h := range d.hosts {
+		if h.exit != "" && d.read(h, true) == nil {
+			texts = append(texts, h.exit)
+		}
+		if p := h.server; p != nil {
+			unread := p.stderr.String()[p.adviceChecked:]
+			texts, p.adviceChecked = append(texts, strings.Split(unread, "\n")...), p.adviceChecked+len(unread)
+		}
+	}
+	for _, h := range filter(d.members, func(h *host) bool { return h.intact && !h.corrupted && !d.mayFork() }) {
+		state, _ := datadir.Inspect(vfs.OS(), h.data())
+		isEvicted := func(m []string) bool { return m[1] == h.name || m[1]+m[2] == state.Member.Hex() }
+		for _, text := range texts {
+			if slices.ContainsFunc(eviction.FindAllStringSubmatch(text, -1), isEvicted) && d.read(h, false) != nil {
+				d.fail(adviceWorks, "%s serves in the quorum, but the advice is to evict it: %s", h, text)
+			}
+		}
+	}
 }
 
 // isAbout matches by address, because a moved disk takes its member's name to another host.

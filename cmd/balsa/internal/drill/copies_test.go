@@ -64,22 +64,23 @@ func (d *drill) salvage(path string) contents {
 		defer dir.Close()
 		if s, err := dir.Salvage(false); err == nil {
 			defer s.Close()
-			return contentsOfStore(s.Store)
+			return d.contentsOfStore(s.Store)
 		}
 	}
 	if store, _, err := backup.Read(path, backup.Options{}); err == nil {
-		return contentsOfStore(store)
+		return d.contentsOfStore(store)
 	}
 	return contents{}
 }
 
-func contentsOfStore(s *kv.Store) contents {
+func (d *drill) contentsOfStore(s *kv.Store) contents {
 	r, err := s.Range(kv.RangeRequest{Key: []byte(writePrefix), RangeEnd: []byte(writeEnd)})
 	must(err)
 	c := contents{}
 	for _, pair := range r.KVs {
 		c.add(pair.Key, pair.Value, pair.CreateRevision)
 	}
+	d.addChanges(c, subjectsOfStore(s))
 	return c
 }
 
@@ -144,9 +145,7 @@ func (d *drill) histories() []string {
 
 // restoreTest returns what a restore of the archive gives, or the command's error.
 func (d *drill) restoreTest(flags ...string) (_ contents, failure string) {
-	crashIn := d.crashIn
-	d.crashIn = nil
-	defer func() { d.crashIn = crashIn }()
+	defer d.postponeCrash()()
 	args := append([]string{"backup", "restore", archiveURL, "--drill", "--data-dir", dataDir}, flags...)
 	if d.identityFile != "" {
 		args = append(args, "--identity", d.identityFile)

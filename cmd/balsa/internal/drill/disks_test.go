@@ -16,7 +16,7 @@ import (
 )
 
 // disks is the file system of all processes. Each process reaches its host's files through a symbolic link of its own,
-// so a path says who is calling. Nothing is synced, and no written byte is lost: package sim covers that.
+// so a path says who is calling. Nothing is really synced: see pageCache.
 type disks struct {
 	vfs.FS
 	root      string
@@ -55,7 +55,7 @@ func (p *process) allow(a access, path string) (err error) {
 	}
 	p.waitForDisk(a, path, 0)
 	if a != reads && p.crashIn != nil && !p.killed.Load() && p.crashIn.Add(-1) == 0 {
-		p.kill()
+		p.losePower()
 	}
 	if p.killed.Load() {
 		return &fs.PathError{Op: "access", Path: path, Err: syscall.EIO}
@@ -82,7 +82,14 @@ func (d *disks) open(a access, path string, open func(string) (vfs.File, error))
 	if err = d.do(a, path, func() error { f, err = open(path); return err }); err != nil {
 		return nil, err
 	}
-	return file{f, d.owner(path), path}, nil
+	opened := file{File: f, owner: d.owner(path), path: path}
+	if opened.owner != nil {
+		opened.cache = opened.owner.cache
+	}
+	if opened.inode, err = opened.cache.open(path); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return opened, nil
 }
 
 func (d *disks) Create(path string) (vfs.File, error) { return d.open(grows, path, d.FS.Create) }
@@ -114,9 +121,20 @@ type file struct {
 	vfs.File
 	owner *process
 	path  string
+	cache *pageCache
+	inode inode
 }
 
-func (f file) Sync() error          { return f.owner.sync(f.path) }
+func (f file) Sync() error {
+	if f.owner != nil && f.owner.diesInSync.Load() {
+		f.owner.losePower()
+	}
+	if err := f.owner.sync(f.path); err != nil {
+		return err
+	}
+	return f.cache.sync(f.inode)
+}
+
 func (f file) Allocate(int64) error { return errors.ErrUnsupported }
 
 func (f file) ReadAt(b []byte, offset int64) (int, error) {
@@ -129,9 +147,12 @@ func (f file) WriteAt(b []byte, offset int64) (int, error) {
 		return 0, err
 	}
 	if size, err := f.Size(); err == nil && offset >= size && len(trimZeros(b)) == 0 {
-		return len(b), f.File.Truncate(offset + int64(len(b)))
+		return len(b), f.cache.write(f.inode, 0, 0, func() error { return f.File.Truncate(offset + int64(len(b))) })
 	}
-	return f.File.WriteAt(b, offset)
+	return len(b), f.cache.write(f.inode, offset, len(b), func() error {
+		_, err := f.File.WriteAt(b, offset)
+		return err
+	})
 }
 
 func (f file) Truncate(size int64) error {

@@ -36,6 +36,7 @@ type drill struct {
 	network   *memnet.Network
 	disks     *disks
 	s3        *s3
+	pki       *pki
 	laptop    *host   // the operator's, and the clients'
 	hosts     []*host // all others
 	processes []*process
@@ -85,6 +86,9 @@ func newDrill(p plan, disks *disks) *drill {
 
 func (d *drill) play(t *testing.T) {
 	d.logf("Set up %v", d.plan)
+	if d.TLS {
+		d.pki = newPKI(d.newPath("pki"))
+	}
 	if d.Encrypt {
 		d.newKey(false)
 	}

@@ -407,6 +407,28 @@ func (d *drill) loseObjects() {
 	})
 }
 
+// freezeOldHistories is a bucket's lifecycle rule, which moves the logs of retired histories to cold storage.
+func (d *drill) freezeOldHistories() {
+	if !d.Backup {
+		return
+	}
+	if len(d.histories()) < 2 {
+		d.restoreArchiveTo(newest)
+	}
+	d.check()
+	d.faulty = true
+	d.logf("  move the logs of all histories but %s to cold storage", d.history)
+	cold := map[string]bool{}
+	d.destroy(func() {
+		d.s3.with(func() {
+			for key := range d.s3.objects {
+				cold[key] = strings.HasPrefix(key, "prod/log/") && historyOf(key) != d.history
+			}
+			d.s3.cold = cold
+		})
+	})
+}
+
 func (d *drill) corruptArchive(corrupt func()) {
 	d.destroy(func() { d.s3.with(corrupt) })
 	d.claimed, d.detectionDelay, d.archiveCorrupted, d.mayLowerRevision = nil, auditTime, true, true

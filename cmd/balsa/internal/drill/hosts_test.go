@@ -25,6 +25,7 @@ const (
 // host is a machine with at most one server, which systemd runs.
 type host struct {
 	name, ip, dir string
+	scheme        string
 	isTest        bool // it is not production's: see testHost
 
 	joins, autoReplace bool
@@ -35,6 +36,7 @@ type host struct {
 	restartAt  time.Time
 	exit       string // the error with which the server has stopped by itself
 	off, cut   bool
+	untrusted  bool // its peer certificate is from another CA
 	full       atomic.Bool
 	timing     atomic.Pointer[timing]
 	disturbed  bool // it was down or partitioned in this round
@@ -68,8 +70,8 @@ func (h *host) identity() []byte {
 
 func (h *host) String() string    { return h.name }
 func (h *host) data() string      { return filepath.Join(h.dir, "data") }
-func (h *host) clientURL() string { return "http://" + h.ip + ":2379" }
-func (h *host) peerURL() string   { return "http://" + h.ip + ":2380" }
+func (h *host) clientURL() string { return h.scheme + h.ip + ":2379" }
+func (h *host) peerURL() string   { return h.scheme + h.ip + ":2380" }
 
 func (d *drill) newIP() string {
 	d.ips++
@@ -78,7 +80,11 @@ func (d *drill) newIP() string {
 
 func (d *drill) newHost(name string) *host {
 	h := &host{name: name, ip: d.newIP(), dir: d.newPath("host"), autoReplace: d.AutoReplace}
-	h.unmounted = map[string]string{}
+	h.unmounted, h.scheme = map[string]string{}, "http://"
+	if d.TLS {
+		h.scheme = "https://"
+	}
+	d.renewCertificates(h)
 	must(os.MkdirAll(h.data(), 0o700))
 	d.hosts = append(d.hosts, h)
 	d.network.Host(h.ip)
@@ -141,7 +147,7 @@ func (d *drill) serverFlags(h *host) []string {
 	if d.AutoRestore && !h.isTest {
 		flags = append(flags, "--backup-auto-restore")
 	}
-	return append(flags, h.flags...)
+	return slices.Concat(flags, d.securityFlags(h), h.flags)
 }
 
 // start boots the host if it is off, and starts its server.
@@ -196,7 +202,7 @@ func (d *drill) powerOff(hosts ...*host) {
 		d.logf("  power off %s", h)
 		d.network.Host(h.ip).Crash()
 		if p := d.disable(h); p != nil {
-			p.kill()
+			p.losePower()
 		}
 		h.off = true
 	}

@@ -47,6 +47,16 @@ type write struct {
 	extendsTip     bool // the cluster had the ledger's tip
 	missesArchived bool // the cluster was missing the last write that the archive must have
 	lost           bool // the operator has destroyed its last copy
+
+	change  change // empty for a write of a key
+	subject int    // the number of the user or the lease
+}
+
+func (w *write) String() string {
+	if isChange(w) {
+		return fmt.Sprintf("%s after %s", w.change, keyOf(-w.id))
+	}
+	return string(keyOf(w.id))
 }
 
 // contents are the writes in a copy of the data, each with its create revision.
@@ -87,8 +97,8 @@ type ledger struct {
 
 func describe(writes []*write) string {
 	first, last := writes[0], writes[len(writes)-1]
-	return fmt.Sprintf("%d acknowledged writes, from %s (revision %d, by %s at %s) to %s", len(writes), keyOf(first.id),
-		first.revision, first.host, clock(first.at), keyOf(last.id))
+	return fmt.Sprintf("%d acknowledged writes, from %s (revision %d, by %s at %s) to %s", len(writes), first,
+		first.revision, first.host, clock(first.at), last)
 }
 
 // client is the connection to one host. Clients do not know which servers belong to production.
@@ -109,7 +119,8 @@ func (d *drill) connect(h *host) pb.KVClient {
 	if c.conn == nil && isRunning(h) {
 		ctx := serverenv.With(context.Background(), serverenv.Env{Network: d.network.Host(d.laptop.ip)})
 		c.to = h.server
-		c.conn, _ = dial.Dialer{Timeout: tick}.Endpoint(ctx, h.ip+":2379")
+		dialer := dial.Dialer{Timeout: tick, TLS: d.pki.clientConfig}
+		c.conn, _ = dialer.Endpoint(ctx, strings.TrimPrefix(h.clientURL(), "http://"))
 	}
 	if c.conn == nil {
 		return nil
@@ -157,8 +168,8 @@ func (d *drill) newWrite(h *host, kv pb.KVClient) (send func() *write) {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: request}}
 	}
 	ops := []*pb.RequestOp{put([]byte(headKey), fmt.Append(nil, w.id)), put(keyOf(w.id), valueOf(w.id))}
-	if len(d.claimed) > 0 {
-		request := &pb.RangeRequest{Key: keyOf(d.claimed[len(d.claimed)-1].id), CountOnly: true}
+	if claimed := filter(d.claimed, isKey); len(claimed) > 0 {
+		request := &pb.RangeRequest{Key: keyOf(claimed[len(claimed)-1].id), CountOnly: true}
 		ops = append(ops, &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: request}})
 	}
 	hasTip := &pb.Compare{Key: keyOf(tip), Result: pb.Compare_GREATER, Target: pb.Compare_VERSION}
@@ -221,6 +232,9 @@ func (d *drill) read(h *host, serializable bool) contents {
 	for _, pair := range r.Kvs {
 		c.add(pair.Key, pair.Value, pair.CreateRevision)
 	}
+	if !d.readChanges(h, c) && !serializable {
+		return nil
+	}
 	d.checkOneHistory(h.name, c, h.isTest)
 	return c
 }
@@ -228,6 +242,7 @@ func (d *drill) read(h *host, serializable bool) contents {
 // checkOneHistory fails unless the contents are one path in the tree of writes.
 func (d *drill) checkOneHistory(whose string, c contents, isTest bool) {
 	ids := slices.SortedFunc(maps.Keys(c), func(a, b int) int { return cmp.Compare(c[a], c[b]) })
+	ids = filter(ids, func(id int) bool { return id > 0 })
 	before := map[int]int{}
 	for i := 1; i < len(ids); i++ {
 		before[ids[i]] = ids[i-1]

@@ -144,13 +144,18 @@ func (d *drill) removeMember(h *host) {
 // moveMember restarts a member at another address, with its disk.
 func (d *drill) moveMember(h *host) {
 	d.stop(h)
+	d.changeAddress(h)
+	d.start(h)
+	d.awaitReady(h)
+}
+
+func (d *drill) changeAddress(h *host) {
 	d.logf("  give %s a new address", h)
 	h.ip, d.reconfigured = d.newIP(), true
 	d.network.Host(h.ip)
 	d.updateLinks()
 	d.initialCluster = initialCluster(d.members...)
-	d.start(h)
-	d.awaitReady(h)
+	d.renewCertificates(h)
 }
 
 func (d *drill) moveLeader(h *host) { d.succeeds("move-leader", h.name) }

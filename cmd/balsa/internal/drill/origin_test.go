@@ -20,6 +20,9 @@ func (d *drill) setUp(t *testing.T) {
 	if d.Origin == "" {
 		d.start(d.members...)
 		d.adopt(d.members[0], nil, "the bootstrap")
+		if d.Auth {
+			d.enableAuth()
+		}
 		d.sleep(3 * time.Second)
 		if d.Backup {
 			d.sleep(3 * time.Second)

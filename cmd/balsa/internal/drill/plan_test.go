@@ -16,6 +16,10 @@ type plan struct {
 
 	AutoReplace, Backup, AutoRestore, Encrypt bool `json:",omitzero"`
 
+	TLS, Auth     bool  `json:",omitzero"` // Auth needs TLS, and TLS a new cluster
+	LosesUnsynced bool  `json:",omitzero"` // at a power failure, and at a step's crash
+	LogBytes      int64 `json:",omitzero"` // between two compactions of the log
+
 	Slow  *slowdown `json:",omitzero"`
 	Steps []step
 }
@@ -41,7 +45,10 @@ func whileDown(change func(*drill, *host)) func(*drill, *host) {
 	return func(d *drill, h *host) { d.whileDown(d.some(h), func(h *host) { change(d, h) }) }
 }
 
-const checkAction = "follow the advice, and check the promises"
+const (
+	checkAction  = "follow the advice, and check the promises"
+	changeAction = "change users and leases"
+)
 
 var ordinary = []action{
 	{"restart the members one at a time", 2, all((*drill).rollingRestart)},
@@ -60,6 +67,9 @@ var ordinary = []action{
 	{"undo a mistake", 2, all((*drill).undoMistake)},
 	{"rotate the archive's key", 1, all((*drill).rotateKey)},
 	{"test a restore with --drill", 1, func(d *drill, _ *host) { d.runTest("--drill") }},
+	{changeAction, 3, (*drill).changeUsersAndLeases},
+	{"power failure during an fsync", 4, all((*drill).powerFailureInSync)},
+	{"renew the certificates", 1, func(d *drill, _ *host) { d.renewCertificates(d.members...) }},
 }
 
 var faults = []action{
@@ -91,6 +101,13 @@ var faults = []action{
 	{"break S3", 4, (*drill).breakS3},
 	{"lose archive objects", 2, all((*drill).loseObjects)},
 	{"lose the archive's key", 1, all((*drill).loseKey)},
+	{"move old histories to cold storage", 2, all((*drill).freezeOldHistories)},
+	{"start from staggered volume snapshots", 7, all((*drill).startFromVolumes)},
+	{"start copies beside production", 4, (*drill).startStaging},
+	{"replace a host under its name", 5, (*drill).replaceHost},
+	{"restore a snapshot on one member", 3, (*drill).restoreOneMember},
+	{"recover an idle cluster", 5, (*drill).recoverIdle},
+	{"renew certificates with another CA", 4, (*drill).renewByOtherCA},
 }
 
 // background are the faults that often precede a round's actions. Most operations are only hard under one of them.
@@ -104,6 +121,9 @@ func newPlan(seed uint64) plan {
 	if origin := r.IntN(10); p.Members == 3 && origin < 3 {
 		p.Origin = []string{"etcd", "etcd", "0.3.0"}[origin]
 	}
+	p.TLS = p.Origin == "" && r.IntN(3) == 0
+	p.Auth, p.LosesUnsynced = p.TLS && r.IntN(3) > 0, r.IntN(3) > 0
+	p.LogBytes = []int64{0, 0, 2 << 10, 8 << 10}[r.IntN(4)]
 	add := func(action string) {
 		s := step{Action: action, Member: r.IntN(60), Seed: r.Uint64()}
 		if s.Pause = time.Duration(r.IntN(1<<r.IntN(8))) * tick; r.IntN(6) == 0 {
@@ -118,6 +138,9 @@ func newPlan(seed uint64) plan {
 		}
 		if len(actions) > len(ordinary) && r.IntN(2) == 0 {
 			add(background[r.IntN(len(background))])
+		}
+		if r.IntN(4) == 0 {
+			add(changeAction)
 		}
 		for range 1 + r.IntN(3) {
 			add(draw(r, actions).name)
@@ -140,6 +163,8 @@ func (p plan) String() string {
 	for option, on := range map[string]bool{
 		"--auto-replace": p.AutoReplace, "--backup-url": p.Backup, "--backup-auto-restore": p.AutoRestore,
 		"--backup-recipients": p.Encrypt, "the data of " + p.Origin: p.Origin != "",
+		"TLS": p.TLS, "authentication": p.Auth, "disks that lose unsynced writes": p.LosesUnsynced,
+		"compacted logs": p.LogBytes > 0,
 	} {
 		if on {
 			with = append(with, ", "+option)
@@ -169,5 +194,9 @@ func (p plan) simpler() (plans []plan) {
 	change(func(q *plan) { q.AutoRestore = false })
 	change(func(q *plan) { q.Encrypt = false })
 	change(func(q *plan) { q.AutoReplace = false })
+	change(func(q *plan) { q.TLS, q.Auth = false, false })
+	change(func(q *plan) { q.Auth = false })
+	change(func(q *plan) { q.LosesUnsynced = false })
+	change(func(q *plan) { q.LogBytes = 0 })
 	return plans
 }

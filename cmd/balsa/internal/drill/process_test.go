@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -33,8 +34,12 @@ type process struct {
 	exited   atomic.Bool
 	code     int
 
+	cache      *pageCache
+	diesInSync atomic.Bool
+
 	stdout, stderr output
 	logChecked     int // bytes of stderr
+	adviceChecked  int
 
 	mu    sync.Mutex
 	owned []io.Closer
@@ -53,17 +58,22 @@ func (d *drill) spawn(h *host, args ...string) *process {
 	if name := h.name; *showLogs {
 		p.stderr.echo = func(text string) { fmt.Printf("%7s      | %s %s", clock(time.Now()), name, text) }
 	}
+	if d.LosesUnsynced {
+		p.cache = &pageCache{random: rand.New(rand.NewPCG(d.Seed, uint64(d.paths)))}
+	}
+	env := d.environment(h)
 	app := &cli.App{
 		Version: buildinfo.DevVersion, Program: "balsa", Stdin: strings.NewReader(""),
 		Stdout: &p.stdout, Stderr: slowLog{p},
-		Getenv: func(string) string { return "" }, Environ: func() []string { return nil },
+		Getenv: func(name string) string { return env[name] }, Environ: func() []string { return nil },
 		IsTerminal: func(io.Writer) bool { return false },
 	}
 	var own []string
 	for _, arg := range args {
 		own = append(own, strings.Replace(arg, hostRoot, p.link, 1))
 	}
-	ctx, stop := context.WithCancel(serverenv.With(context.Background(), serverenv.Env{Network: p}))
+	ctx := serverenv.With(context.Background(), serverenv.Env{Network: p, LogBytes: d.LogBytes})
+	ctx, stop := context.WithCancel(ctx)
 	p.stop = stop
 	go func() {
 		p.code = root.Run(ctx, app, own)
@@ -85,6 +95,12 @@ func (p *process) kill() {
 		p.release()
 		p.stop()
 	}
+}
+
+// losePower is a kill that also loses unsynced writes, if the plan says so.
+func (p *process) losePower() {
+	p.kill()
+	p.cache.lose()
 }
 
 // own registers a socket or a lock to close when the process exits.

@@ -164,7 +164,9 @@ func (d *drill) followAdvice() {
 		for _, h := range d.members {
 			d.read(h, true) // this finds corruption
 		}
-		switch found := d.doctor(); {
+		found := d.doctor()
+		d.checkAdvice(found)
+		switch {
 		case isGreen(found) && d.detectionDelay > 0:
 			d.sleep(d.detectionDelay - reactionTime)
 			d.detectionDelay, since = 0, time.Now()
@@ -203,6 +205,9 @@ func (d *drill) promisedByAutoRestore() []*write {
 func (d *drill) checkMembers() {
 	for _, h := range d.members {
 		owed := d.required
+		if h.untrusted && len(d.members) > 1 {
+			d.fail(greenIsTrue, "no member would accept a new connection of %s", h)
+		}
 		has := d.read(h, false)
 		if has == nil {
 			d.fail(greenIsTrue, "%s does not serve reads", h)
@@ -293,6 +298,7 @@ func (d *drill) endRound() {
 	d.stopTests()
 	d.fixS3()
 	d.heal()
+	d.fixCertificates()
 	d.round, d.pace = round{}, time.Second
 	for _, h := range d.members {
 		h.intact, h.emptied, h.disturbed, h.outdated, h.exit = true, false, false, false, ""

@@ -38,6 +38,7 @@ func (d *drill) shutDown() []*host {
 	d.stop(d.members...)
 	d.heal()
 	d.freeSpace()
+	d.fixCertificates()
 	reachable := filter(d.members, isOn)
 	if len(reachable) == 0 {
 		reachable = d.members
@@ -119,6 +120,23 @@ func (d *drill) restoreSnapshot() {
 		d.fixS3()
 		d.restoreFile(pick(d, d.backups))
 	}
+}
+
+// restoreOneMember restores a snapshot with a member's usual flags, while the others keep the quorum.
+func (d *drill) restoreOneMember(h *host) {
+	if len(d.members) < 3 || !d.isSound() {
+		return
+	}
+	d.saveSnapshot()
+	d.sleep(3 * time.Second)
+	if len(d.backups) == 0 {
+		return
+	}
+	d.stop(h)
+	d.moveAside(h)
+	args := []string{"snapshot", "restore", pick(d, d.backups).path, "--initial-cluster", initialCluster(d.members...)}
+	d.run(h, append(args, d.memberFlags(h)...)...)
+	d.start(h)
 }
 
 // restoreByEtcdutl is etcd's runbook. It runs a real process, because etcdutl is not a dependency of this module.
@@ -207,7 +225,10 @@ func (d *drill) restoreArchiveTo(choice target) bool {
 	})
 }
 
-func (d *drill) isOfThisCluster(w *write) bool { return d.tip != nil && w.cluster == d.tip.cluster }
+// isOfThisCluster reports whether a write has one of production's revisions.
+func (d *drill) isOfThisCluster(w *write) bool {
+	return isKey(w) && d.tip != nil && w.cluster == d.tip.cluster
+}
 
 // restoreAnything is the last resort.
 func (d *drill) restoreAnything() bool {

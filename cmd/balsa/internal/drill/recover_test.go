@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 )
@@ -58,18 +59,62 @@ func (d *drill) recoverCluster(chosen *host) bool {
 	}
 	id := readRecoveryFile(plan).Plan.Survivor
 	kept := survivors[slices.IndexFunc(survivors, func(s survivor) bool { return s.report.Member == id })]
+	d.checkComparison(p, kept)
 	promised := best.has.among(d.required)
 	if strings.Contains(p.stdout.String(), "\nLost:") || d.mayFork() {
 		promised = kept.has.among(d.required)
 		d.allowGaps()
 	}
 	for _, s := range append(filter(survivors, func(s survivor) bool { return s.host != kept.host }), kept) {
-		if p := d.run(s.host, "recover", "apply", plan, dataDir); p.code != 0 {
+		p = d.run(s.host, "recover", "apply", plan, dataDir)
+		if p.code != 0 {
 			d.fail(adviceWorks, "the plan cannot be applied on %s: %s", s, p.failure())
 		}
 	}
+	d.checkServerCommands(p)
 	d.startNew([]*host{kept.host}, reachable, promised, "the recovery")
 	return true
+}
+
+// checkComparison fails if a plan denies that it loses what the archive has.
+func (d *drill) checkComparison(plan *process, kept survivor) {
+	said := plan.stdout.String()
+	if !strings.Contains(said, "no newer writes") || strings.Contains(said, "\nLost:") || d.mayFork() {
+		return
+	}
+	archived, _ := d.restoreTest()
+	if missing := kept.has.missing(archived.among(d.required)); len(missing) > 0 {
+		d.fail(nothingLost, "the archive has %s, and %s does not, but the plan says: %s", describe(missing), kept, said)
+	}
+}
+
+// recoverIdle recovers from a member that has missed no revision: only elections, or a change of a user or a lease.
+func (d *drill) recoverIdle(h *host) {
+	if len(d.members) < 3 || !d.isSound() {
+		return
+	}
+	d.pace = 0
+	others, losesChange := d.others(h), d.random.IntN(2) == 0
+	finish := d.prepareChange(others[0], pick(d, changeKinds))
+	d.moveLeader(h)
+	d.sleep(3 * time.Second)
+	d.kill(h)
+	d.awaitReady(others[0])
+	if losesChange {
+		finish()
+	}
+	d.sleep(reactionTime)
+	d.powerOff(others...)
+	d.pace = time.Second
+	if d.random.IntN(2) == 0 {
+		d.forceNewCluster(h)
+	} else {
+		d.recoverCluster(nil)
+	}
+	d.sleep(2 * reactionTime)
+	if said := summarize(d.doctor()); !losesChange && strings.Contains(said, "recovery has lost") {
+		d.fail(quiet, "no client has written since %s stopped, but the doctor reports:%s", h, said)
+	}
 }
 
 var deadFlag = regexp.MustCompile(`add (--dead) (\S+)`)
@@ -111,4 +156,15 @@ func onePerMember(survivors []survivor, best survivor) []survivor {
 		}
 	}
 	return kept
+}
+
+var serverCommand = regexp.MustCompile(`(?m)^\s+balsa server .*`)
+
+// checkServerCommands fails if a printed command would start a member without TLS.
+func (d *drill) checkServerCommands(p *process) {
+	for _, command := range serverCommand.FindAllString(p.stdout.String(), -1) {
+		if d.TLS && strings.Contains(command, " http://") {
+			d.fail(adviceWorks, "the cluster has TLS, but the advice is: %s", command)
+		}
+	}
 }

@@ -36,6 +36,7 @@ type s3 struct {
 	objects, other map[string][]byte
 	faults         map[string]s3Fault // by the client's IP address
 	uploads        []upload
+	cold           map[string]bool // objects that are listed, but cannot be read
 }
 
 type upload struct{ ip, history string }
@@ -85,6 +86,7 @@ func (s *s3) respond(r *http.Request, body []byte, ip string, fault s3Fault) (st
 		return http.StatusOK, listing(objects, r.FormValue("prefix"), r.FormValue("start-after"))
 	case r.Method == http.MethodPut:
 		objects[key] = body
+		delete(s.cold, key)
 		if history := historyOf(key); history != "" && fault != otherBucket {
 			s.uploads = append(s.uploads, upload{ip, history})
 		}
@@ -92,6 +94,8 @@ func (s *s3) respond(r *http.Request, body []byte, ip string, fault s3Fault) (st
 	case r.Method == http.MethodDelete:
 		delete(objects, key)
 		return http.StatusNoContent, nil
+	case found && s.cold[key]:
+		return http.StatusForbidden, []byte("<Error><Code>InvalidObjectState</Code></Error>")
 	case found:
 		return http.StatusOK, data
 	}

@@ -1,0 +1,167 @@
+package drill
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+)
+
+// What platforms do with volumes and hosts. If nothing else is wrong, the manual promises a certain outcome.
+
+// isSound reports whether all members serve, and no earlier fault can explain a failure.
+func (d *drill) isSound() bool {
+	isTroubled := func(h *host) bool {
+		return !h.intact || h.corrupted || h.cut || h.untrusted || h.full.Load() || d.read(h, false) == nil ||
+			h.server.crashIn != nil && h.server.crashIn.Load() > 0
+	}
+	hasTest := slices.ContainsFunc(d.hosts, func(h *host) bool { return h.isTest && isRunning(h) })
+	return !d.mayFork() && !hasTest && !slices.ContainsFunc(d.members, isTroubled)
+}
+
+// postponeCrash exempts new processes from the step's crash, until resume is called.
+func (d *drill) postponeCrash() (resume func()) {
+	crashIn := d.crashIn
+	d.crashIn = nil
+	return func() { d.crashIn = crashIn }
+}
+
+func (d *drill) shuffled(hosts []*host) (order []*host) {
+	for _, i := range d.random.Perm(len(hosts)) {
+		order = append(order, hosts[i])
+	}
+	return order
+}
+
+// volumeSet is a snapshot of each member's volume.
+type volumeSet struct {
+	dirs         map[*host]string
+	newest       *host
+	has          []*write // what the newest has at least
+	hasElections bool
+}
+
+// snapshotVolumes copies the volumes seconds apart, while the clients write.
+func (d *drill) snapshotVolumes() volumeSet {
+	defer d.postponeCrash()()
+	stops, elects := d.random.IntN(3) == 0, d.random.IntN(3) == 0
+	set := volumeSet{dirs: map[*host]string{}, hasElections: stops || elects}
+	for _, h := range d.shuffled(d.members) {
+		set.newest, set.has = h, d.read(h, true).among(d.required)
+		restarts := stops && isRunning(h)
+		if restarts {
+			d.stop(h)
+		}
+		d.logf("  take a snapshot of the volume of %s", h)
+		set.dirs[h] = d.copyOf(h.data())
+		if restarts {
+			d.start(h)
+			d.awaitReady(h)
+		}
+		if elects {
+			d.moveLeader(pick(d, d.members))
+		}
+		d.sleep(time.Second + d.duration(8*time.Second))
+	}
+	return set
+}
+
+const forkedLogs = "no member's log is known to contain all others"
+
+// startFromVolumes follows docs/operate/reverted-disk.md, except that it may start the members in any order.
+func (d *drill) startFromVolumes() {
+	isSound := d.isSound()
+	set := d.snapshotVolumes()
+	d.stop(d.members...)
+	for _, h := range d.members {
+		d.logf("  put back the snapshot of %s", h)
+		d.replaceDisk(h, set.dirs[h])
+	}
+	order, gapMax := d.shuffled(d.members), pick(d, []time.Duration{0, 3 * time.Second, 20 * time.Second})
+	var newest *process
+	for _, h := range order {
+		d.start(h)
+		if h == set.newest {
+			newest = h.server
+		}
+		d.sleep(d.duration(gapMax))
+	}
+	if !isSound || gapMax > 0 && order[0] != set.newest {
+		return
+	}
+	var has contents
+	d.await(time.Minute, func() bool { has = d.read(set.newest, false); return has != nil })
+	isForked := func(h *host) bool { return isRunning(h) && strings.Contains(h.server.String(), forkedLogs) }
+	switch missing := has.missing(set.has); {
+	case newest.killed.Load(): // the older copies have run alone
+	case has == nil && set.hasElections && slices.ContainsFunc(d.members, isForked):
+	case has == nil:
+		d.fail(quiet, "the cluster does not start from its volume snapshots:%s", summarize(d.doctor()))
+	case len(missing) > 0:
+		d.fail(nothingLost, "the cluster lacks %s, which the newest snapshot has", describe(missing))
+	}
+}
+
+// startStaging starts copies of production's volumes at other addresses, and runs the commands that they print.
+func (d *drill) startStaging(h *host) {
+	if len(d.members) == 1 || !d.isSound() {
+		return // nobody could distinguish a copy from a member that has moved
+	}
+	set := d.snapshotVolumes()
+	var copies []*host
+	var cluster []string
+	for _, original := range d.some(h) {
+		c := d.testHost()
+		d.logf("  give %s the snapshot of %s", c, original)
+		must(copyTree(set.dirs[original], c.data()))
+		c.flags = []string{"--name", original.name, "--initial-cluster-token", "staging"}
+		copies, cluster = append(copies, c), append(cluster, original.name+"="+c.peerURL())
+	}
+	for _, c := range copies {
+		c.flags = append(c.flags, "--initial-cluster", strings.Join(cluster, ","))
+	}
+	d.start(copies...)
+	d.sleep(2 * reactionTime)
+	d.checkAdvice(d.doctor())
+	d.stop(copies...)
+	if !d.isSound() {
+		d.fail(noExchange, "the copies have disturbed production:%s", summarize(d.doctor()))
+	}
+}
+
+// replaceHost brings a host back under its name, with a new address and an empty disk.
+func (d *drill) replaceHost(h *host) {
+	if len(d.members) < 3 {
+		return
+	}
+	isSound, oldURL := d.isSound(), h.peerURL()
+	d.powerOff(h)
+	d.wipe(h)
+	d.changeAddress(h)
+	h.joins = true
+	d.sleep(d.duration(20 * time.Second))
+	d.start(h)
+	d.awaitReady(h)
+	if !isSound {
+		return
+	}
+	namesakes := filter(d.doctor().Members, func(m diagnosis.MemberState) bool {
+		return slices.Contains(m.PeerURLs, oldURL) || slices.Contains(m.PeerURLs, h.peerURL())
+	})
+	if len(namesakes) > 1 && d.read(h, false) != nil {
+		d.fail(quiet, "%s has joined beside its namesake: %+v", h, namesakes)
+	}
+	if h.autoReplace && d.read(h, false) == nil {
+		d.fail(quiet, "%s has not replaced its namesake: %s", h, h.exit)
+	}
+}
+
+// powerFailureInSync cuts each host's power just before an fsync completes.
+func (d *drill) powerFailureInSync() {
+	for _, h := range filter(d.members, isRunning) {
+		h.server.diesInSync.Store(true)
+	}
+	d.sleep(2 * time.Second)
+	d.powerFailure()
+}
