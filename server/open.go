@@ -112,7 +112,9 @@ func (c Config) nodeConfig(st raftnode.Store) balsa.Config {
 		MaySnapshot: c.disk.MaySnapshot, ScrubInterval: c.ScrubInterval,
 		SnapshotLogBytes: c.env.LogBytes, LogTailBytes: c.env.LogBytes,
 	}
-	*private.OptionOf[startup.Options](&node) = startup.Options{Locked: c.start().Locked, Others: datadir.OfOperator}
+	*private.OptionOf[startup.Options](&node) = startup.Options{
+		Locked: c.start().Locked, Others: datadir.OfOperator, Floor: c.start().Floor,
+	}
 	return node
 }
 

@@ -32,11 +32,16 @@ func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Durati
 	})
 }
 
+// identify asks a peer which member it is.
+func (s *starter) identify(ctx context.Context, peer string) (balsa.MemberLookup, error) {
+	return balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, "")
+}
+
 // findSelf asks a peer for this member by ID, because this server may have moved, and its address may be unknown or
 // another member's. Older members support only lookups by address.
 func (s *starter) findSelf(ctx context.Context, peer string) (balsa.MemberLookup, error) {
 	dial := balsa.Config{TLS: s.Server.PeerTLS}
-	self, err := dial.FindMemberByAddress(ctx, peer, "")
+	self, err := s.identify(ctx, peer)
 	switch {
 	case err != nil:
 		return self, err
@@ -87,7 +92,7 @@ func (s *starter) others() []string {
 	return addresses
 }
 
-// seek implements server.Config.Seek: it returns possible current addresses of the other members.
+// seek returns possible current addresses of the other members.
 func (s *starter) seek(ctx context.Context) []string {
 	addresses := s.others()
 	if len(s.Join) > 0 {
