@@ -25,6 +25,11 @@ func (m *machine[C, R]) revision() func() int64 {
 	}
 }
 
+func (m *machine[C, R]) isClientWrite(command []byte, sameRevision bool) bool {
+	classifier, ok := m.user.(capability.WriteClassifier)
+	return !ok || classifier.IsClientWrite(command, sameRevision)
+}
+
 // prepareArchive must run before the group is joined, or entries could be applied or compacted without being archived.
 // a may be nil.
 func (m *machine[C, R]) prepareArchive(a *Archive) {
@@ -65,7 +70,7 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 		Advertise:    n.config.Advertise,
 		FullInterval: cmp.Or(a.FullInterval, 6*time.Hour), LogInterval: cmp.Or(a.LogInterval, 2*time.Second),
 		Retention: cmp.Or(a.Retention, 7*24*time.Hour), PartBytes: 8 << 20, Rand: newRand().Uint64,
-		Logger: n.config.Logger,
+		Logger: n.config.Logger, IsWrite: n.machine.isClientWrite,
 	}
 	if group != 0 {
 		o.Logger = o.Logger.With("group", uint64(group))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
@@ -72,6 +73,16 @@ func (s archiveSource) Entries(from, to raft.Index, bytesMax uint64) ([]raft.Ent
 		return nil, archive.ErrCompacted
 	}
 	return es, err
+}
+
+func (archiveSource) Command(e raft.Entry) (command []byte, ok bool) {
+	switch {
+	case e.Type != raft.EntryCommand || len(e.Data) < HeaderBytes:
+		return nil, false
+	case session.IsEntry(e.Data):
+		return session.CommandOf(&e)
+	}
+	return e.Data[HeaderBytes:], true
 }
 
 func (s archiveSource) Pin(ctx context.Context) (archive.Pinned, error) {

@@ -14,13 +14,14 @@ type catalog struct {
 	*Archive
 	all     []*history
 	records records
+	pending string   // see read
 	claimed []string // the histories of the latest valid claims; several if they were made concurrently
 	claim   header   // one of these claims; empty if it is corrupt
 }
 
 // read returns the catalog. pending, if not empty, is a history whose claim is valid although it has no manifest yet.
 func (a *Archive) read(ctx context.Context, pending string) (c catalog, err error) {
-	c.Archive = a
+	c.Archive, c.pending = a, pending
 	// Manifests first: a history is claimed before it has one.
 	if c.all, err = a.histories(ctx); err != nil {
 		return c, err
@@ -28,18 +29,36 @@ func (a *Archive) read(ctx context.Context, pending string) (c catalog, err erro
 	if c.records, err = a.listRecords(ctx); err != nil {
 		return c, err
 	}
-	return c, c.readClaim(ctx, pending)
+	if err := c.readClaim(ctx); err != nil {
+		return c, err
+	}
+	for _, h := range c.all {
+		if h.unreadable != nil && !c.maySkip(h.id, h.unreadable) {
+			return c, h.unreadable
+		}
+	}
+	return c, nil
+}
+
+// maySkip reports whether err only says that a retired history is unreadable, which must not block the current one.
+// Such histories are never pruned, so they may end up in cold storage.
+func (c *catalog) maySkip(id string, err error) bool {
+	_, listed := c.claim.entryFor(id)
+	deleted := c.find(id) == nil
+	inUse := id == c.pending || slices.Contains(c.claimed, id)
+	//mutant:false archive-retired-history-blocks
+	return errors.Is(err, ErrUnreadable) && (listed || deleted) && !inUse
 }
 
 // readClaim finds the latest claim. It skips the claim of a history that has never had a full backup: until then, only
 // the previous history is restorable.
-func (c *catalog) readClaim(ctx context.Context, pending string) error {
+func (c *catalog) readClaim(ctx context.Context) error {
 	var last record
 	for _, r := range slices.Backward(c.records) {
 		if r.kind != kindClaim || r.number < last.number || slices.Contains(c.claimed, r.history) {
 			continue
 		}
-		if c.find(r.history) == nil && r.history != pending {
+		if c.find(r.history) == nil && r.history != c.pending {
 			if log, err := c.listSegments(ctx, r.history, 0); err != nil {
 				return err
 			} else if len(log) == 0 && c.records.reached(r.history).kind == "" {
@@ -75,6 +94,18 @@ func (c *catalog) isClaimed(id string) bool { return slices.Equal(c.claimed, []s
 
 // pick returns the history whose ID starts with id, or the current one if id is empty. It has an intact manifest.
 func (c *catalog) pick(ctx context.Context, id string) (*history, error) {
+	h, err := c.match(ctx, id)
+	if err == nil {
+		err = h.checkManifests()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return h, nil
+}
+
+// match is pick for a history that need not be restorable.
+func (c *catalog) match(ctx context.Context, id string) (*history, error) {
 	if len(c.all) == 0 {
 		return nil, c.explainEmpty(ctx)
 	}
@@ -92,8 +123,6 @@ func (c *catalog) pick(ctx context.Context, id string) (*history, error) {
 		return nil, fmt.Errorf("%w: the archive has no history %q, only %s", ErrNotArchived, id, joinIDs(c.all))
 	case len(found) > 1:
 		return nil, c.ambiguous(ctx, found)
-	case len(found[0].fulls) == 0:
-		return nil, found[0].corrupt
 	}
 	return found[0], nil
 }
@@ -122,16 +151,22 @@ func (c *catalog) contenders(ctx context.Context) (found []*history, _ error) {
 		return c.infer(ctx, c.all)
 	}
 	for _, h := range c.all {
-		s, listed := c.claim.entryFor(h.id)
-		contends := slices.Contains(c.claimed, h.id) || !listed && len(h.fulls) > 0
-		if !contends && (!listed || s.End.Index != 0) {
-			log, err := c.listSegments(ctx, h.id, s.End.Index)
-			if err != nil {
+		s := standing{claimed: slices.Contains(c.claimed, h.id), intact: len(h.fulls) > 0}
+		entry, listed := c.claim.entryFor(h.id)
+		s.listed, s.ended = listed, entry.End.Index != 0
+		s.newerFull = h.lastFull > entry.End.Index || h.lastFullAt.After(entry.End.Time)
+		if s.needsLog() {
+			log, err := c.listSegments(ctx, h.id, entry.End.Index)
+			switch {
+			case err == nil:
+				s.newerLog = len(log) > 0
+			case c.maySkip(h.id, err):
+				s.newerLog = c.records.reached(h.id).number > uint64(entry.End.Index)
+			default:
 				return nil, err
 			}
-			contends = len(log) > 0 || listed && (h.lastFull > s.End.Index || h.lastFullAt.After(s.End.Time))
 		}
-		if contends {
+		if s.contends() {
 			found = append(found, h)
 		}
 	}
@@ -201,6 +236,7 @@ func (a *Archive) Promote(ctx context.Context, id string, now time.Time) (string
 	for _, s := range c.others(h.id) {
 		claim.Others = append(claim.Others, claimEntry{History: s.History, Retired: true})
 	}
+	claim.Ends = c.endsForClaim(ctx)
 	// Skip one generation, so that this claim wins over a leader's claim that is based on the same listing.
 	r := record{kind: kindClaim, history: h.id, number: c.records.nextGeneration() + 1, micros: now.UnixMicro()}
 	return h.id, a.putRecord(ctx, r, claim)

@@ -2,7 +2,6 @@ package archive
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -16,6 +15,8 @@ type Restorer struct {
 	Addresses []string // its members' peer addresses; none for a drill
 	// Automatic means that History is a setting, which may have been left in place since an earlier restore.
 	Automatic bool
+	// OwnBump means that the operator has chosen the new revision, so Choice.RevisionMax may be too low.
+	OwnBump bool
 }
 
 // Choice is the result of Choose.
@@ -31,58 +32,68 @@ func (a *Archive) Choose(ctx context.Context, r Restorer) (Choice, error) {
 	if err != nil {
 		return Choice{}, err
 	}
+	return c.choice(ctx, r)
+}
+
+func (c *catalog) choice(ctx context.Context, r Restorer) (Choice, error) {
 	h, err := c.choose(ctx, r)
 	if err != nil {
 		return Choice{}, err
 	}
-	end, err := a.loadHead(ctx, h)
+	end, err := c.loadHead(ctx, h)
 	if err != nil {
 		return Choice{}, err
 	}
 	highest, err := c.revisionMax(ctx)
+	if r.OwnBump {
+		err = nil
+	}
 	return Choice{h.id, end.Last.Point, highest}, err
 }
 
 func (c *catalog) choose(ctx context.Context, r Restorer) (*history, error) {
-	switch h, err := c.pick(ctx, r.History); {
-	case err != nil:
-		return nil, err
-	case r.History == "":
-		return h, c.checkAddresses(ctx, h, r.Addresses)
-	case r.Automatic:
-		return c.ownSuccessor(ctx, h, r.Addresses)
-	default:
-		return h, nil
+	h, err := c.match(ctx, r.History)
+	if err == nil && r.History != "" && r.Automatic {
+		h, err = c.ownSuccessor(ctx, h, r.Addresses)
 	}
+	if err == nil {
+		err = h.checkManifests()
+	}
+	if err == nil && r.History == "" {
+		err = c.checkAddresses(ctx, h, r.Addresses)
+	}
+	return h, err
 }
 
-// RevisionMax returns the highest revision in any history.
-func (a *Archive) RevisionMax(ctx context.Context) (int64, error) {
-	c, err := a.read(ctx, "")
-	if err != nil {
-		return 0, err
-	}
-	return c.revisionMax(ctx)
+// standing is what decides whether a history may be the current one, in an archive that has a claim.
+type standing struct {
+	claimed bool // by one of the latest claims
+	listed  bool // the claim's writer knew of it
+	ended   bool // the claim has replaced it, and records its end
+	intact  bool // it has an intact manifest
+
+	newerFull, newerLog bool // it has such an object after its recorded end or, without one, at all
 }
 
-func (c *catalog) revisionMax(ctx context.Context) (highest int64, _ error) {
-	for _, h := range c.intact() {
-		end, err := c.loadHead(ctx, h)
-		if err != nil {
-			return 0, err
-		}
-		highest = max(highest, end.Last.Revision)
+// needsLog reports whether contends may depend on newerLog, which costs a listing.
+func (s standing) needsLog() bool {
+	if s.listed {
+		return !s.claimed && s.ended
 	}
-	for _, r := range c.records {
-		if r.kind != kindReached {
-			continue
-		}
-		o, err := c.get(ctx, r.name) // the objects of its history may have been deleted
-		if highest = max(highest, o.Last.Revision); err != nil && !errors.Is(err, ErrCorrupt) {
-			return 0, err
-		}
+	return !s.claimed && !s.intact
+}
+
+// contends reports whether the history may have the newest data. If several do, an operator must choose.
+func (s standing) contends() bool {
+	switch {
+	case s.claimed:
+		return true
+	case !s.listed:
+		//mutant:false archive-unlisted-history-ignored
+		return s.intact || s.newerLog
 	}
-	return highest, nil
+	//mutant:false archive-grown-history-ignored
+	return s.ended && (s.newerFull || s.newerLog)
 }
 
 // checkAddresses rejects the current history if another one was written from the restorer's addresses, and the current
@@ -108,13 +119,22 @@ func (c *catalog) ownSuccessor(ctx context.Context, named *history, addresses []
 	if err != nil {
 		return nil, err
 	}
+	return c.decideSuccessor(named, contenders, addresses)
+}
+
+// decideSuccessor is the decision of ownSuccessor. It makes no request.
+func (c *catalog) decideSuccessor(named *history, contenders []*history, addresses []string) (*history, error) {
 	for _, h := range contenders {
-		if len(h.fulls) == 0 {
-			return nil, h.corrupt // it may be that successor
+		if err := h.checkManifests(); err != nil {
+			return nil, err // it may be that successor
 		}
 		bySetting := h.isInferred() || slices.ContainsFunc(h.fulls, func(m object) bool { return m.Named })
-		switch here := h.hadAnyOf(addresses); {
-		case !c.descends(h, named.id), !here && (!bySetting || h.isInferred()):
+		here := h.hadAnyOf(addresses)
+		mayHaveMoved := bySetting && !h.isInferred()
+		switch {
+		//mutant:true archive-setting-discards-successor
+		case !c.descends(h, named.id):
+		case !here && !mayHaveMoved: // another cluster's, such as a drill
 		case here && bySetting && len(contenders) == 1:
 			return h, nil
 		default:

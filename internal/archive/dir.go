@@ -76,7 +76,7 @@ func (d *Dir) put(path string, data []byte) error {
 			return errVanished
 		}
 	}
-	err := writeFile(path, data)
+	err := d.writeFile(path, data)
 	if err == nil && filepath.Base(filepath.Dir(dir)) == "log" {
 		d.logs.Store(dir, nil)
 	}
@@ -84,7 +84,7 @@ func (d *Dir) put(path string, data []byte) error {
 }
 
 // writeFile names its temporary file after the object, so that it is pruned with it if a crash leaves it behind.
-func writeFile(path string, data []byte) error {
+func (d *Dir) writeFile(path string, data []byte) error {
 	dir := filepath.Dir(path)
 	create := func() (*os.File, error) { return os.CreateTemp(dir, filepath.Base(path)+".*.tmp") }
 	f, err := create()
@@ -97,6 +97,9 @@ func writeFile(path string, data []byte) error {
 		return err
 	}
 	if _, err = f.Write(data); err == nil {
+		err = d.keepOwner(f)
+	}
+	if err == nil {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
@@ -142,7 +145,7 @@ func (d *Dir) List(ctx context.Context, prefix, after string) ([]string, error) 
 	})
 }
 
-// ListVersions uses the size and the modification time of each file.
+// ListVersions uses the size, the mode and the modification time of each file.
 func (d *Dir) ListVersions(ctx context.Context, prefix, after string) (map[string]string, error) {
 	names, err := d.List(ctx, prefix, after)
 	if err != nil {
@@ -152,7 +155,7 @@ func (d *Dir) ListVersions(ctx context.Context, prefix, after string) (map[strin
 		versions := make(map[string]string, len(names))
 		for _, name := range names {
 			if info, err := os.Stat(filepath.Join(root, name)); err == nil { // or a later Get reports the cause
-				versions[name] = fmt.Sprint(info.Size(), info.ModTime().UnixNano())
+				versions[name] = fmt.Sprint(info.Size(), info.Mode(), info.ModTime().UnixNano())
 			}
 		}
 		return versions, nil

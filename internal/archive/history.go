@@ -18,6 +18,7 @@ type history struct {
 	lastFull   raft.Index    // highest index of any manifest, intact or not
 	lastFullAt time.Time     // time of that manifest
 	corrupt    error         // the error for its corrupt manifests
+	unreadable error         // the error for its unreadable manifests; only a retired history has any
 	segments   []segmentName // see loadLog
 }
 
@@ -56,6 +57,8 @@ func (a *Archive) histories(ctx context.Context) (all []*history, err error) {
 		switch {
 		case errors.Is(got.err, ErrCorrupt):
 			h.corrupt = got.err
+		case errors.Is(got.err, ErrUnreadable):
+			h.unreadable = got.err
 		case got.err != nil:
 			return nil, got.err
 		case got.value.History != h.id || got.value.Last.Index != h.lastFull:
@@ -68,6 +71,14 @@ func (a *Archive) histories(ctx context.Context) (all []*history, err error) {
 }
 
 func (h *history) newest() *object { return &h.fulls[len(h.fulls)-1] }
+
+// checkManifests returns an error if the history's manifests do not allow a restore.
+func (h *history) checkManifests() error {
+	if h.unreadable == nil && len(h.fulls) == 0 {
+		return h.corrupt
+	}
+	return h.unreadable
+}
 
 // loadLog lists the segments after a full backup.
 func (a *Archive) loadLog(ctx context.Context, h *history, full *object) (err error) {

@@ -49,10 +49,12 @@ func (p Point) String() string {
 type position struct {
 	Point
 	Hash string `json:"hash,omitzero"` // checksum of the entry's data; empty if it was compacted
+	// Write is nil if it is unknown, as in the objects of 0.3.0 and 0.4.0.
+	Write *lastWrite `json:"write,omitzero"`
 }
 
 func positionOf(e raft.Entry) position {
-	return position{Point{Index: e.Index, Term: e.Term}, checksum(e.Data)}
+	return position{Point: Point{Index: e.Index, Term: e.Term}, Hash: checksum(e.Data)}
 }
 
 func (p position) matches(o position) bool {
@@ -83,7 +85,9 @@ type header struct {
 	Archived      raft.Index  `json:"archived,omitzero"` // how far the log was archived when the backup was complete
 	Named         bool        `json:"named,omitzero"`    // see datadir.RestoredByName
 
-	Others []claimEntry `json:"others,omitzero"` // only in a claim
+	// Only in a claim.
+	Others []claimEntry     `json:"others,omitzero"`
+	Ends   map[string]Point `json:"ends,omitempty"` // by history: see endsForClaim
 }
 
 // hasMemberOf reports whether the object was written by a cluster that had one of these data directories.

@@ -30,12 +30,15 @@ func (a *Archive) Ranges(ctx context.Context) (ranges []Range, err error) {
 	all := c.intact()
 	slices.SortStableFunc(all, func(a, b *history) int { return a.newest().Started.Compare(b.newest().Started) })
 	for _, h := range all {
-		if err := a.dropIncomplete(ctx, h); err != nil {
+		var more []Range
+		err := cmp.Or(h.unreadable, a.dropIncomplete(ctx, h))
+		if err == nil {
+			more, err = a.rangesOf(ctx, h, h == current)
+		}
+		if err != nil && !c.maySkip(h.id, err) {
 			return nil, err
 		}
-		if ranges, err = a.appendRanges(ctx, ranges, h, h == current); err != nil {
-			return nil, err
-		}
+		ranges = append(ranges, more...)
 		unusable = cmp.Or(unusable, h.corrupt)
 	}
 	if len(ranges) == 0 {
@@ -62,7 +65,7 @@ func (a *Archive) dropIncomplete(ctx context.Context, h *history) error {
 	return err
 }
 
-func (a *Archive) appendRanges(ctx context.Context, ranges []Range, h *history, current bool) ([]Range, error) {
+func (a *Archive) rangesOf(ctx context.Context, h *history, current bool) (ranges []Range, _ error) {
 	if len(h.fulls) == 0 {
 		return ranges, nil
 	}

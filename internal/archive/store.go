@@ -75,6 +75,9 @@ type Settings struct {
 	Listed  []string
 }
 
+// isServers reports whether the archive is a server's, whose restores call Choose and bump the revision.
+func (s Settings) isServers() bool { return s.URL != "" || s.History != "" }
+
 // SettingsProvider is a Store that carries Settings.
 type SettingsProvider interface{ ArchiveSettings() Settings }
 
@@ -96,6 +99,18 @@ var (
 		"had restarted or was behind")
 	ErrEncrypted = errors.New("the archive is encrypted")
 )
+
+// ErrUnreadable marks a download or a listing that the store has denied, or that a file system has failed. Unlike a
+// timeout, it lasts until an operator acts.
+var ErrUnreadable = errors.New("unreadable")
+
+func markUnreadable(err error) error {
+	fileFailed := errors.As(err, new(*fs.PathError)) && !isMissing(err)
+	if fileFailed || errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%w: %w", ErrUnreadable, err)
+	}
+	return err
+}
 
 func corrupt(name string, cause any) error {
 	return fmt.Errorf("%w: object %s: %v", ErrCorrupt, name, cause)
@@ -152,7 +167,7 @@ func (a *Archive) get(ctx context.Context, name string) (object, error) {
 		case errors.Is(err, fs.ErrNotExist):
 			return corrupt(name, "it is missing, or was pruned meanwhile")
 		case err != nil:
-			return fmt.Errorf("download %s: %w", name, err)
+			return fmt.Errorf("download %s: %w", name, markUnreadable(err))
 		//mutant:false archive-checksum-ignored
 		case !strings.HasSuffix(name, checksum(data)):
 			return corrupt(name, "checksum mismatch")
@@ -173,7 +188,7 @@ func (a *Archive) list(ctx context.Context, dir, after string) (names []string, 
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list the archive: %w", err)
+		return nil, fmt.Errorf("list the archive: %w", markUnreadable(err))
 	}
 	for _, name := range all {
 		if name = strings.TrimPrefix(name, a.Prefix); name > dir+after {
@@ -192,7 +207,7 @@ func (a *Archive) versions(ctx context.Context, dir, after string) (map[string]s
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list the archive: %w", err)
+		return nil, fmt.Errorf("list the archive: %w", markUnreadable(err))
 	}
 	versions := make(map[string]string, len(all))
 	for name, version := range all {

@@ -26,6 +26,8 @@ type Source interface {
 	Barrier(ctx context.Context) error
 	// Entries reads at least one applied entry, or fails with ErrCompacted.
 	Entries(from, to raft.Index, bytesMax uint64) ([]raft.Entry, error)
+	// Command returns the command that an entry has for the state machine, if any.
+	Command(e raft.Entry) (command []byte, ok bool)
 	// Pin captures the current state.
 	Pin(ctx context.Context) (Pinned, error)
 }
@@ -52,6 +54,8 @@ type Options struct {
 	Origin    datadir.Origin
 	// Quiet is for one of many groups. It does not poll while it is idle, and so does not object to a clone.
 	Quiet bool
+	// IsWrite is as capability.WriteClassifier. If it is nil, the archive does not record which entries are writes.
+	IsWrite func(command []byte, sameRevision bool) bool
 
 	FullInterval, LogInterval, Retention time.Duration
 	// PartBytes is the size of a part of a full backup. A segment has up to half as much.
@@ -141,11 +145,14 @@ func (u *Uploader) Status() Status {
 	}
 	s.Checking = leads != 0 && (u.term != leads || u.audited.term != leads)
 	s.Conflict = u.conflict.err != nil && u.logErr == nil // during an outage, the conflict may be out of date
-	if u.conflict.displaced || u.audited.setting != nil {
+	unreadable := errors.Is(u.logErr, ErrUnreadable) || errors.Is(u.auditErr, ErrUnreadable)
+	if u.conflict.displaced || u.audited.choice != nil || unreadable {
 		s.Newest = time.Time{}
 	}
-	err := errors.Join(u.conflict.err, u.audited.setting, u.audited.corrupt, u.logErr, u.fullErr,
-		u.auditErr, u.pruneErr)
+	err := errors.Join(u.audited.choice, u.audited.corrupt, u.logErr, u.fullErr, u.auditErr, u.pruneErr)
+	if s.Conflict {
+		err = errors.Join(u.conflict.err, err)
+	}
 	if err != nil {
 		s.Error = err.Error()
 	}

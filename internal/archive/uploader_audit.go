@@ -37,7 +37,7 @@ type auditResult struct {
 	at      time.Time
 	retry   bool  // audit again soon
 	corrupt error // the error that a restore would fail with
-	setting error // set if the automatic restore would not choose this history
+	choice  error // set if a restore would fail to choose this history
 	rekey   bool  // some objects are not encrypted with the current keys
 
 	repairedAt  time.Time
@@ -73,7 +73,10 @@ func (u *Uploader) audit(ctx context.Context) {
 		u.auditor.planFailed = true // the listing is stale, or locate is about to find that the manifest is gone
 	default:
 		found, err = u.inspect(ctx, &c, h)
-		found.setting = u.checkSetting(ctx, &c, h)
+		if err == nil {
+			//mutant:skip archive-restore-not-rehearsed
+			found.choice = u.rehearse(ctx, &c, h)
+		}
 	}
 	if errors.Is(err, errYielded) {
 		return
@@ -100,23 +103,34 @@ func (u *Uploader) finishAudit(term raft.Term, found auditResult, err error) {
 		u.status.Failures++
 		u.options.Logger.Warn("a restore would fail; taking a full backup", "error", found.corrupt)
 	}
-	a.setting = found.setting
-	if a.corrupt, a.rekey = found.corrupt, found.rekey; a.corrupt == nil && !a.rekey && !a.retry {
+	a.choice, a.retry = found.choice, a.retry || found.choice != nil
+	a.corrupt, a.rekey = found.corrupt, found.rekey
+	if a.corrupt == nil && !a.rekey && !a.retry {
 		a.repairPause = 0
 	}
 }
 
-// checkSetting returns an error if an automatic restore with --backup-history would not choose this cluster's history.
-func (u *Uploader) checkSetting(ctx context.Context, c *catalog, own *history) error {
-	if u.archive.History == "" {
+// rehearse makes the choice with which a restore of this cluster starts. inspect covers the rest of the restore.
+func (u *Uploader) rehearse(ctx context.Context, c *catalog, own *history) error {
+	if !c.isServers() {
 		return nil
 	}
-	h, err := c.choose(ctx, Restorer{History: u.archive.History, Addresses: u.source.Addresses(), Automatic: true})
-	if err == nil && h != own || errors.Is(err, ErrAmbiguous) || errors.Is(err, ErrNotArchived) {
+	r := Restorer{History: c.History, Addresses: u.source.Addresses(), Automatic: true}
+	chosen, err := c.choice(ctx, r)
+	undecided := errors.Is(err, ErrAmbiguous) || errors.Is(err, ErrNotArchived)
+	switch {
+	case err != nil && !undecided:
+		return fmt.Errorf("a restore would fail: %w", err)
+	case chosen.History == own.id:
+		return nil
+	case r.History != "":
 		return fmt.Errorf("with --backup-history %s, the automatic restore would not take this cluster's history %s: "+
-			"remove that setting", u.archive.History, own.id)
+			"remove that setting", r.History, own.id)
 	}
-	return nil
+	if current, _ := c.pick(ctx, ""); current != own {
+		return nil // locate reports the conflict, and notices a promotion sooner
+	}
+	return err
 }
 
 // inspect checks that the history is restorable. It returns an error only if the check itself failed.

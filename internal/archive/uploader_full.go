@@ -101,6 +101,7 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 	if previous.History == "" { // the cursor was reset since the backup became due
 		return errors.New("leadership has changed")
 	}
+	before, _ := u.snapshot()
 	pinned, err := u.source.Pin(ctx)
 	if err != nil {
 		return fmt.Errorf("snapshot the state machine: %w", err)
@@ -109,7 +110,7 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 	w := partWriter{ctx: ctx, uploader: u, manifest: object{header: header{
 		History: previous.History, Started: previous.Started, Replaces: previous.Replaces, Reason: reason,
 		Cluster: u.options.Cluster, Member: u.options.Member, Incarnations: u.source.Incarnations(),
-		Last: position{pinned.Point, local.Hash}, Configuration: pinned.Configuration,
+		Last: position{pinned.Point, local.Hash, u.lastWriteAt(before, pinned.Point)}, Configuration: pinned.Configuration,
 		Encrypted: u.archive.Encrypt != nil, Recorded: true, Named: previous.Named,
 	}}}
 	m := &w.manifest
@@ -134,6 +135,21 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 	u.options.Logger.Info("took a full backup", "history", m.History, "index", uint64(pinned.Index), "bytes", m.Bytes,
 		"reason", reason, "took", u.since(pinned.Time).Round(time.Millisecond).String())
 	return nil
+}
+
+// lastWriteAt returns the last write of a full backup, or nil if one read of the log after the cursor does not show it.
+func (u *Uploader) lastWriteAt(c cursor, p Point) *lastWrite {
+	switch {
+	case u.options.IsWrite == nil, !c.isRestorable(), c.shipped.Index > p.Index:
+		return nil
+	case c.shipped.Index == p.Index:
+		return c.shipped.Write
+	}
+	entries, err := u.source.Entries(c.shipped.Index+1, p.Index, uint64(u.options.PartBytes/2))
+	if err != nil || entries[len(entries)-1].Index != p.Index {
+		return nil
+	}
+	return u.lastWriteAfter(c.shipped, entries, p.Revision)
 }
 
 // completed moves the cursor to a new manifest. The caller holds mu.

@@ -108,7 +108,11 @@ func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, 
 
 func (c *catalog) hasEncrypted(ctx context.Context) (bool, error) {
 	for _, h := range c.intact() {
-		if end, err := c.loadHead(ctx, h); err != nil || end.Encrypted {
+		end, err := c.loadHead(ctx, h)
+		if c.maySkip(h.id, err) {
+			end, err = h.newest().header, nil
+		}
+		if err != nil || end.Encrypted {
 			return end.Encrypted, err
 		}
 	}
@@ -121,10 +125,13 @@ func (c *catalog) hasEncrypted(ctx context.Context) (bool, error) {
 func (u *Uploader) candidates(ctx context.Context, c *catalog) (own []candidate, err error) {
 	members, addresses := u.source.Incarnations(), u.addresses
 	for _, h := range c.intact() {
-		if h.newest().Cluster != u.options.Cluster {
+		if h.newest().Cluster != u.options.Cluster || h.unreadable != nil {
 			continue
 		}
 		head, err := c.loadHead(ctx, h)
+		if c.maySkip(h.id, err) {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -139,6 +139,8 @@ func (u *Uploader) putSegment(ctx context.Context, c cursor, entries []raft.Entr
 	s.History, s.Incarnations, s.After = c.full.History, u.source.Incarnations(), c.shipped
 	u.timeline.describe(&s)
 	s.Last.Revision = max(s.Last.Revision, s.After.Revision)
+	s.Last.Write = u.lastWriteAfter(c.shipped, entries, s.marks[len(s.marks)-1].revision)
+	s.After.Write = nil
 	plain := s.encode()
 	data, err := u.archive.encode(s.header, plain)
 	if err == nil {
@@ -148,6 +150,19 @@ func (u *Uploader) putSegment(ctx context.Context, c cursor, entries []raft.Entr
 		u.update(func() { u.shipped, u.logBytes = s.Last, u.logBytes+int64(len(plain)) })
 	}
 	return err
+}
+
+// lastWriteAfter returns the last write of the log that continues from with entries. revision is the one after them, or
+// zero.
+func (u *Uploader) lastWriteAfter(from position, entries []raft.Entry, revision int64) *lastWrite {
+	if u.options.IsWrite == nil {
+		return nil
+	}
+	sameRevision := revision != 0 && revision == from.Revision
+	return from.lastWrite().after(entries, func(e raft.Entry) bool {
+		command, ok := u.source.Command(e)
+		return ok && u.options.IsWrite(command, sameRevision)
+	})
 }
 
 // skip moves the cursor past entries that were compacted before they were archived.

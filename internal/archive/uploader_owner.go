@@ -154,6 +154,7 @@ func (u *Uploader) acquire(ctx context.Context, c *catalog, readAt time.Time, m 
 	}
 	if claims {
 		claim := header{Incarnations: u.source.Incarnations(), Encrypted: u.archive.Encrypt != nil, Others: others}
+		claim.Ends = c.endsForClaim(ctx)
 		r := record{kind: kindClaim, history: id, number: c.records.nextGeneration()}
 		if err := u.write(ctx, r, claim); err != nil {
 			return conflict{}, err
@@ -250,24 +251,13 @@ func (u *Uploader) mayReplace(ctx context.Context, c *catalog, h *history, m hea
 		return false, nil
 	case copied:
 		return h.hadAnyOf(addresses), nil
-	case !missesEntries(o, h.id, end.Last.Point):
+	case decideLoss(o, h.id, ancestryOf(h.newest().Cluster, u.options.Former), end.Last) < LossPossible:
 		return true, nil
 	case o.Kind == datadir.Recovered: // the operator wanted the newest data, but the archive has newer data
 		return false, nil
 	default: // a rollback, unless it is at other addresses
 		return h.hadAnyOf(addresses) || source != nil && source.hadAnyOf(addresses), nil
 	}
-}
-
-// missesEntries reports whether a cluster is known to have started without some entries of a history.
-func missesEntries(o datadir.Origin, history string, end Point) bool {
-	switch {
-	case o.History != 0:
-		return hexID(o.History) != history || o.Index != 0 && o.Index < uint64(end.Index)
-	case o.Revision != 0:
-		return o.Revision < uint64(end.Revision)
-	}
-	return o.Index != 0 && o.Index < uint64(end.Index)
 }
 
 // conflictIn returns a conflict if a restore would not choose this cluster's history, or if a rival is writing.
@@ -294,12 +284,19 @@ func (u *Uploader) conflictIn(ctx context.Context, c *catalog, id string) (confl
 
 // lostIn describes the writes that a recovery lost, and that another history still has.
 func (u *Uploader) lostIn(ctx context.Context, c *catalog, others []*history) string {
+	if u.options.Origin.Kind != datadir.Recovered {
+		return ""
+	}
 	for _, h := range others {
-		if o := u.options.Origin; o.Kind == datadir.Recovered && len(h.fulls) > 0 &&
-			slices.Contains(u.options.Former, h.newest().Cluster) {
-			if end, err := c.loadHead(ctx, h); err == nil && missesEntries(o, h.id, end.Last.Point) {
-				return fmt.Sprintf(", which has writes that the recovery has lost, up to %v", end.Last)
-			}
+		if len(h.fulls) == 0 || !slices.Contains(u.options.Former, h.newest().Cluster) {
+			continue
+		}
+		switch loss, end, err := c.lossIn(ctx, h, u.options.Origin, u.options.Former); {
+		case err != nil:
+		case loss == LossCertain:
+			return fmt.Sprintf(", which has writes that the recovery has lost, up to %v", end)
+		case loss == LossPossible:
+			return fmt.Sprintf(", which may have writes that the recovery has lost, up to %v", end)
 		}
 	}
 	return ""

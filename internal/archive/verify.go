@@ -28,7 +28,8 @@ func (a *Archive) Verify(ctx context.Context, progress func(objects int)) (objec
 	}
 	var problems []error
 	for _, h := range c.all {
-		if problems = append(problems, h.corrupt); len(h.fulls) > 0 {
+		problems = append(problems, h.corrupt, h.unreadable)
+		if len(h.fulls) > 0 {
 			problems = append(problems, a.verifyHistory(ctx, h, count))
 		}
 	}

@@ -32,6 +32,14 @@ type Revisioned interface {
 	Revision() (current, compacted int64)
 }
 
+// WriteClassifier is a state machine whose members propose commands of their own. With any other, a recovery that lacks
+// an archived command has lost a write.
+type WriteClassifier interface {
+	// IsClientWrite reports whether an encoded command is a change that a client made. sameRevision means that it is
+	// known not to have changed the revision. It is called concurrently with all other methods.
+	IsClientWrite(command []byte, sameRevision bool) bool
+}
+
 // Checkpointer is a state machine whose state may be in immutable files, which it can send instead of a snapshot.
 type Checkpointer interface {
 	// Checkpoints returns nil if it has none.

@@ -7,6 +7,7 @@ import (
 	"net"
 	"syscall"
 
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -16,6 +17,10 @@ func Remedy(err error) error {
 	var path *fs.PathError
 	at := errors.As(err, &op) && op.Addr != nil
 	switch {
+	case errors.Is(err, archive.ErrUnreadable) && errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%w: give this user read access to the backup archive", err)
+	case errors.Is(err, archive.ErrUnreadable):
+		return fmt.Errorf("%w: check the backup archive's path and its storage", err)
 	case errors.Is(err, syscall.EADDRINUSE) && at:
 		return fmt.Errorf("%s is in use by another process: stop that process, or choose another port", op.Addr)
 	case errors.Is(err, syscall.EADDRINUSE):

@@ -69,7 +69,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 	}
 	origin := datadir.Origin{Kind: datadir.Recovered}
 	if len(f.Groups) == 1 {
-		origin.Index = uint64(f.Groups[0].Log.Last)
+		origin.Index, origin.Term = uint64(f.Groups[0].Log.Last), uint64(f.Groups[0].LastTerm())
 	}
 	if err := origin.Write(fsys, dir, clusterID); err != nil {
 		return false, errorf("balsa: make %s a new cluster: %w", dir, err)

@@ -49,6 +49,12 @@ type Entry struct {
 // IsEntry reports whether data is that of a session entry.
 func IsEntry(data []byte) bool { return binary.LittleEndian.Uint64(data) == 0 }
 
+// CommandOf returns the command in a session entry, if it has one.
+func CommandOf(e *raft.Entry) (command []byte, ok bool) {
+	s, err := decodeEntry(e)
+	return s.Command, err == nil && s.Kind == KindCommand
+}
+
 func decodeEntry(e *raft.Entry) (s Entry, err error) {
 	if len(e.Data) < HeadBytes {
 		return s, fmt.Errorf("entry %d has a truncated session header of %d bytes", e.Index, len(e.Data))

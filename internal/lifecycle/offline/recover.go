@@ -150,7 +150,7 @@ func (d *Dir) build(p *recovery.Plan, s *Salvaged) error {
 	config := balsa.Config{Dir: dir, ID: id, Members: []balsa.Member{{ID: id, Address: self.Address}}}
 	revision, _ := s.Store.Revision()
 	former = append(former, uint64(p.Chosen().Cluster))
-	from := restore.Survivor{Store: s.Store, Cluster: uint64(p.NewCluster), Former: former}
+	from := restore.Survivor{Store: s.Store, Cluster: uint64(p.NewCluster), Former: former, Origin: p.Chosen().Origin()}
 	_, err = restore.FromSurvivor(context.Background(), config, from, restore.Options{
 		Raise: p.Revision - revision, Memory: true, // the server may start with either store
 		Verifying: func(done, total int64) { d.Progress("writing and verifying the new cluster", done, total) },

@@ -150,6 +150,14 @@ func (g *Group) Configure(c raft.Configuration) {
 	}
 }
 
+// Origin returns the origin of a cluster that is recovered from this directory, which must be a server's.
+func (r Report) Origin() datadir.Origin {
+	last := r.main().Last
+	return datadir.Origin{
+		Kind: datadir.Recovered, Index: uint64(last.Index), Term: uint64(last.Term), Revision: uint64(r.Store.Revision),
+	}
+}
+
 func (r Report) main() Group {
 	if len(r.Groups) == 0 {
 		return Group{}

@@ -63,12 +63,13 @@ type Survivor struct {
 	Store   *kv.Store
 	Cluster uint64   // the new one
 	Former  []uint64 // the IDs of the clusters that it replaces
+	Origin  datadir.Origin
 }
 
 // FromSurvivor creates the data directory of a recovered cluster in config.Dir, which the caller installs.
 func FromSurvivor(ctx context.Context, config balsa.Config, s Survivor, o Options) (Result, error) {
 	return build(ctx, config, o, func(w *workspace) (kv.DurableStore, error) {
-		w.origin.Kind, w.cluster, w.previousIDs = datadir.Recovered, s.Cluster, s.Former
+		w.origin, w.cluster, w.previousIDs = s.Origin, s.Cluster, s.Former
 		return w.copy(s.Store, o.Verifying)
 	})
 }

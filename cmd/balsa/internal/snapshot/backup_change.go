@@ -2,7 +2,9 @@ package snapshot
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -63,6 +65,10 @@ its history is not current.`,
 				return err
 			}
 			id, err := archiveurl.Objects(archive).Promote(cmd.Context(), args[1], time.Now())
+			if errors.Is(err, fs.ErrPermission) {
+				err = fmt.Errorf("%w: run the command with the servers' user or credentials", err)
+				return &cli.ExitError{Code: cli.ExitFailure, Err: err}
+			}
 			if err != nil {
 				return ExplainArchive(a, err)
 			}

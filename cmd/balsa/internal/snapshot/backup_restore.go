@@ -78,7 +78,7 @@ func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags,
 	if err != nil {
 		return err
 	}
-	restorer := archive.Restorer{History: target.History}
+	restorer := archive.Restorer{History: target.History, OwnBump: cmd.Flags().Changed("bump-revision")}
 	if !r.drill {
 		restorer.Addresses = restore.Addresses(m.config)
 	}

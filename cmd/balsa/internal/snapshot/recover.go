@@ -149,31 +149,6 @@ including learners, must either have one or be listed in --dead.`,
 	return cmd
 }
 
-// compareArchive raises the plan's revision above those in the archive, and says whether that has newer writes.
-func compareArchive(cmd *cobra.Command, a *cli.App, p *recovery.Plan, url string) (advice string) {
-	store := p.Chosen().Store
-	if store == nil {
-		return ""
-	}
-	if url == "" {
-		return "\nIf the cluster has continuous backup, the archive may have newer writes: pass --backup-url to " +
-			"compare.\n"
-	}
-	switch archived := archivedRevision(cmd.Context(), a, url); {
-	case archived == 0:
-		return "\nThe archive was not compared: it is empty, or could not be read.\n"
-	case archived <= store.Revision:
-		return fmt.Sprintf("\nThe archive ends at revision %d, so it has no newer writes.\n", archived)
-	default:
-		if !cmd.Flags().Changed("bump-revision") {
-			p.Revision = max(p.Revision, archived+backup.RaiseDefault)
-		}
-		return fmt.Sprintf("\nThe archive has revision %d, and the survivor only %d. This plan loses the writes in "+
-			"between.\nTo keep them, use this instead:\n  %s backup restore %s\n", archived, store.Revision, a.Program,
-			cli.Quote(url))
-	}
-}
-
 func readReports(ctx context.Context, a *cli.App, paths []string) (reports []recovery.Report, _ error) {
 	for _, path := range paths {
 		var f recovery.File

@@ -173,7 +173,7 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 // archiveCheckMax bounds the wait for an archive that is only consulted. It may have been lost with the cluster.
 const archiveCheckMax = 30 * time.Second
 
-// archivedRevision returns the highest revision in an archive, or warns and returns zero.
+// archivedRevision returns the highest revision that it can read in an archive, and warns of any error.
 func archivedRevision(ctx context.Context, a *cli.App, url string) (revision int64) {
 	ctx, cancel := context.WithTimeout(ctx, archiveCheckMax)
 	defer cancel()
