@@ -85,7 +85,8 @@ func (c *catalog) endOf(ctx context.Context, id string) (Point, error) {
 		return end, fmt.Errorf("the revisions of the retired history %s are unknown, so a restore needs "+
 			"--bump-revision: %w", id, err)
 	}
-	return extrapolate(end, max(h.lastIndex(), raft.Index(reached.number))), nil
+	entry, _ := c.claim.entryFor(id)
+	return extrapolate(end, max(h.lastIndex(), raft.Index(reached.number), entry.End.Index)), nil
 }
 
 // extrapolate bounds the revision at a later index: an entry adds at most one. If the log cannot be listed, last may be

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
@@ -118,7 +117,7 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 		w.flush()
 	}
 	if err = cmp.Or(w.err, err); err != nil { // the state machine may ignore the writer's error
-		u.archive.delete(ctx, m.partNames()...) // or retries would fill the store; prune deletes what is left
+		u.discardParts(ctx, m, previous)
 		return err
 	}
 	if c, _ := u.snapshot(); c.isRestorable() {
@@ -135,6 +134,15 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 	u.options.Logger.Info("took a full backup", "history", m.History, "index", uint64(pinned.Index), "bytes", m.Bytes,
 		"reason", reason, "took", u.since(pinned.Time).Round(time.Millisecond).String())
 	return nil
+}
+
+// discardParts deletes the parts of a failed backup, or retries would fill the store. prune deletes what is left.
+func (u *Uploader) discardParts(ctx context.Context, failed *object, previous header) {
+	if backupID(failed.Last.Point) == backupID(previous.Last.Point) { // with a stopped clock, they share their parts
+		return
+	}
+	assertUnneeded(failed.partNames(), previous.History, []object{{header: previous}})
+	u.archive.delete(ctx, failed.partNames()...)
 }
 
 // lastWriteAt returns the last write of a full backup, or nil if one read of the log after the cursor does not show it.
@@ -197,36 +205,4 @@ func (w *partWriter) flush() {
 	sum := checksum(data)
 	w.err = w.uploader.put(w.ctx, w.uploader.longRetry, m.partName(len(m.Parts), sum), data)
 	m.Parts, m.Bytes, w.buffer = append(m.Parts, sum), m.Bytes+int64(len(w.buffer)), w.buffer[:0]
-}
-
-// prune deletes what no restore within the retention needs. It never touches another history.
-func (u *Uploader) prune(ctx context.Context, h *history) error {
-	// Keeping a minimum number of backups stops a clock that jumps ahead from deleting the whole retention window.
-	id, fulls, keepMin := h.id, h.fulls, max(2, int64(u.options.Retention/u.options.FullInterval))
-	for int64(len(fulls)) > keepMin && u.timeline.Now().Sub(fulls[1].Last.Time) >= u.options.Retention {
-		fulls = fulls[1:]
-	}
-	oldest := fulls[0].Last.Point
-	// The listing may be missing an older manifest, whose objects must stay.
-	if len(fulls) == len(h.fulls) && u.auditor.pruning != backupID(oldest) {
-		return nil
-	}
-	u.auditor.pruning = backupID(oldest)
-	// Manifests first, so that none is left without its parts.
-	for _, r := range []struct{ dir, after, before string }{
-		{fullDir, id, id + "-" + backupID(oldest)},
-		{dataDir(id), "", backupID(oldest)},
-		{logDir(id), "", hexID(uint64(oldest.Index + 1))},
-	} {
-		names, err := u.archive.list(ctx, r.dir, r.after)
-		if err != nil {
-			return err
-		}
-		n, _ := slices.BinarySearch(names, r.dir+r.before)
-		if err := u.archive.delete(ctx, names[:n]...); err != nil {
-			return fmt.Errorf("old backups are not pruned, so the archive keeps growing: %w", err)
-		}
-	}
-	u.auditor.pruning = ""
-	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/must"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -63,43 +64,32 @@ func (u *Uploader) write(ctx context.Context, r record, h header) error {
 	return u.archive.putRecord(ctx, r, h)
 }
 
-// isTaken reports whether another cluster holds a history. This member's leadership was confirmed after the listing, so
-// no other leader of its own cluster has written in the same or a later term.
+func (u *Uploader) leader() leader {
+	return leader{id: u.id, term: uint64(u.ownership.term), firstTerm: uint64(u.firstTerm)}
+}
+
+// isTaken reports whether another cluster holds a history.
 func (u *Uploader) isTaken(all records, history string) bool {
-	holder, term := all.holder(history), uint64(u.ownership.term)
-	//mutant:false archive-clone-continues
-	return holder.number >= term && holder.writer != u.id || all.hasObjection(history, term, u.id)
-}
-
-// mayBeForeign reports whether the holder of one of this cluster's histories may be a running clone. It cannot be if
-// this process has been in the cluster since that holder's term.
-func (u *Uploader) mayBeForeign(holder record) bool {
-	return u.predatesStart(holder) && holder.kind != kindReleased
-}
-
-// predatesStart reports whether there is a holder, and its term is older than this process's first.
-func (u *Uploader) predatesStart(holder record) bool {
-	return holder.kind != "" && holder.number < uint64(u.firstTerm)
+	return u.leader().decideAccess(all, history) == accessDenied
 }
 
 // hasMoved reports whether this cluster started at other addresses than the history's. It may be a clone whose original
 // is down, so it gets its own history.
 func (u *Uploader) hasMoved(all records, h *history) bool {
-	return u.predatesStart(all.holder(h.id)) && u.ownership.holds != h.id && !h.hadAnyOf(u.addresses)
+	return u.leader().startedAfter(all.holder(h.id)) && u.ownership.holds != h.id && !h.hadAnyOf(u.addresses)
 }
 
 // isMoving reports whether a sole member may be about to change its listed address, which it does after its election.
 func (u *Uploader) isMoving(holder record) bool {
-	listed := u.addresses
-	return u.predatesStart(holder) && len(listed) == 1 && u.options.Advertise != "" && listed[0] != u.options.Advertise
+	misplaced := len(u.addresses) == 1 && u.options.Advertise != "" && u.addresses[0] != u.options.Advertise
+	return misplaced && u.leader().startedAfter(holder)
 }
 
 // sendObjections writes an objection to each question about the history that this leader holds.
 func (u *Uploader) sendObjections(ctx context.Context, all records) error {
 	t := &u.ownership
 	for _, r := range all {
-		if r.kind != kindQuestion || r.history != t.holds || r.writer == u.id || u.isTaken(all, t.holds) ||
-			all.hasObjection(r.history, r.number, r.writer) {
+		if !u.leader().mustObject(all, t.holds, r) {
 			continue
 		}
 		// Confirm after the listing. Otherwise a deposed leader would object to its successor.
@@ -138,7 +128,8 @@ func (u *Uploader) askHolders(ctx context.Context, readAt time.Time, histories .
 func (u *Uploader) acquire(ctx context.Context, c *catalog, readAt time.Time, m header) (conflict, error) {
 	id, t := m.History, &u.ownership
 	h, holder := c.find(id), c.records.holder(id)
-	if h != nil && t.holds != id && (u.mayBeForeign(holder) || u.isMoving(holder)) {
+	mustAsk := u.leader().decideAccess(c.records, id) == accessAfterAsking || u.isMoving(holder)
+	if h != nil && t.holds != id && mustAsk {
 		if err := u.askHolders(ctx, readAt, h); err != nil {
 			return conflict{}, err
 		}
@@ -181,17 +172,11 @@ func (u *Uploader) mayTakeOver(
 	var running []*history
 	ends := map[string]Point{}
 	for _, h := range previous {
-		if c.records.hasObjection(h.id, uint64(u.ownership.term), u.id) {
-			return false, nil
-		}
-		own, err := c.isOwn(ctx, h, &m)
-		if err != nil {
+		t, err := u.takeoverOf(ctx, c, h, m)
+		if err != nil || !t.isAllowed() {
 			return false, err
 		}
-		if !own {
-			if ok, err := u.mayReplace(ctx, c, h, m); !ok {
-				return false, err
-			}
+		if !t.own {
 			ends[h.id] = Point{Index: h.lastIndex(), Time: h.lastFullAt.UTC()}
 		}
 		if c.records.holder(h.id).kind != kindReleased {
@@ -230,34 +215,33 @@ func (c *catalog) isOwn(ctx context.Context, h *history, m *header) (bool, error
 	return h.newest().isTwinOf(m) && end.hasMemberOf(m.Incarnations), err
 }
 
-// mayReplace reports whether the new history of m may replace h, provided that h's holder is gone. A history that
-// started without replacing h is left to an operator: a drill must not take over when production fails.
-func (u *Uploader) mayReplace(ctx context.Context, c *catalog, h *history, m header) (bool, error) {
-	if u.ownership.holds == m.History || m.Last.Index != 0 || len(h.fulls) == 0 || !slices.Contains(m.Replaces, h.id) {
-		return false, nil
+// takeoverOf compares h with the history of m. It stops making requests once they cannot change the decision.
+func (u *Uploader) takeoverOf(ctx context.Context, c *catalog, h *history, m header) (t takeover, err error) {
+	t.objected = c.records.hasObjection(h.id, uint64(u.ownership.term), u.id)
+	if t.objected {
+		return t, nil
+	}
+	isStarting := u.ownership.holds != m.History && m.Last.Index == 0
+	t.succeeds = isStarting && len(h.fulls) > 0 && slices.Contains(m.Replaces, h.id)
+	t.own, err = c.isOwn(ctx, h, &m)
+	if err != nil || t.own || !t.succeeds {
+		return t, err
 	}
 	end, err := c.loadHead(ctx, h)
 	if err != nil {
-		return false, err
+		return t, err
 	}
-	copied := h.newest().Cluster == m.Cluster && end.hasMemberOf(m.Incarnations) // reverted, cloned or moved
-	if copied && u.continues(candidate{history: h, head: end.Last}) {
-		return true, nil
-	}
+	o := u.options.Origin
 	q, asked := u.ownership.asked[h.id]
-	addresses, o := u.addresses, u.options.Origin
-	switch source := c.find(hexID(o.History)); {
-	case asked && h.lastIndex() > q.last: // 0.3.0 never objects, but it may write
-		return false, nil
-	case copied:
-		return h.hadAnyOf(addresses), nil
-	case decideLoss(o, h.id, ancestryOf(h.newest().Cluster, u.options.Former), end.Last) < LossPossible:
-		return true, nil
-	case o.Kind == datadir.Recovered: // the operator wanted the newest data, but the archive has newer data
-		return false, nil
-	default: // a rollback, unless it is at other addresses
-		return h.hadAnyOf(addresses) || source != nil && source.hadAnyOf(addresses), nil
-	}
+	source := c.find(hexID(o.History))
+	t.copied = h.newest().Cluster == m.Cluster && end.hasMemberOf(m.Incarnations)
+	t.continues = t.copied && u.continues(candidate{history: h, head: end.Last})
+	t.grew = asked && h.lastIndex() > q.last
+	t.recovered = o.Kind == datadir.Recovered
+	t.loss = decideLoss(o, h.id, ancestryOf(h.newest().Cluster, u.options.Former), end.Last)
+	t.here = h.hadAnyOf(u.addresses)
+	t.sourceHere = source != nil && source.hadAnyOf(u.addresses)
+	return t, nil
 }
 
 // conflictIn returns a conflict if a restore would not choose this cluster's history, or if a rival is writing.
@@ -273,8 +257,8 @@ func (u *Uploader) conflictIn(ctx context.Context, c *catalog, id string) (confl
 			"history %s%s: promote the right one", id, joinIDs(found), u.lostIn(ctx, c, found)), true}, nil
 	}
 	for _, r := range c.records {
-		if r.kind == kindRival && r.history != id && r == c.records.holder(r.history) &&
-			u.since(r.time()) < 3*rivalRounds*u.options.LogInterval {
+		isRival := r.kind == kindRival && r.history != id && r == c.records.holder(r.history)
+		if isRival && u.since(r.time()) < 3*rivalRounds*u.options.LogInterval {
 			return conflict{err: fmt.Errorf("another cluster writes history %s to this archive, in which this "+
 				"cluster's history %s stays current: stop it, or give it another archive", r.history, id)}, nil
 		}
@@ -320,11 +304,13 @@ func (u *Uploader) hold(ctx context.Context, all records, id string, displaced b
 	}
 	u.ownership.holds = id
 	for _, old := range all {
-		obsolete := old.history == id && old.number < r.number || old.writer == u.id && old.history == id ||
-			old.writer == u.id && old.kind == kindQuestion
-		// A failure is harmless here, and pruning reports it.
-		if obsolete && old.kind != kindClaim && old.kind != kindReached && u.archive.delete(ctx, old.name) != nil {
-			break
+		if !u.leader().supersedes(old, id) {
+			continue
+		}
+		must.Be(old.kind != kindClaim && old.kind != kindReached, "no restore reads deleted record %s", old.name)
+		must.Be(old.history == id || old.writer == u.id, "deleted record %s is not another cluster's", old.name)
+		if err := u.archive.delete(ctx, old.name); err != nil {
+			break // harmless here, and pruning reports it
 		}
 	}
 	return nil
@@ -340,11 +326,18 @@ func (u *Uploader) recordEnd(ctx context.Context, all records) error {
 	if !c.isRestorable() || uint64(end.Index) <= all.reached(id).number {
 		return nil
 	}
-	err := u.write(ctx, record{kind: kindReached, history: id, number: uint64(end.Index)}, header{Last: end})
+	r := record{kind: kindReached, history: id, number: uint64(end.Index)}
+	if err := u.write(ctx, r, header{Last: end}); err != nil {
+		return err
+	}
 	for _, old := range all {
-		if err != nil || old.kind == kindReached && old.history == id && u.archive.delete(ctx, old.name) != nil {
-			break
+		if old.kind != kindReached || old.history != id {
+			continue
+		}
+		must.Be(old.number < r.number, "deleted record %s precedes index %d", old.name, r.number)
+		if err := u.archive.delete(ctx, old.name); err != nil {
+			break // as in hold
 		}
 	}
-	return err
+	return nil
 }

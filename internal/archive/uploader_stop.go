@@ -50,7 +50,7 @@ func (u *Uploader) Finish(ctx context.Context) error {
 		return err
 	}
 	holder := all.holder(c.full.History)
-	foreign := holder.writer != u.id && (u.mayBeForeign(holder) || holder.number > uint64(u.lastTerm)+1)
+	foreign := holder.writer != u.id && (u.leader().mayBeForeign(holder) || holder.number > uint64(u.lastTerm)+1)
 	if c.term == 0 && (foreign || !c.isRestorable() || !u.hasEntry(c.shipped)) {
 		return errNotContinued
 	}

@@ -1,0 +1,141 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// TestChoice: a restore takes the claimed history, unless another has data of which the claim's writer did not know.
+func TestChoice(t *testing.T) {
+	forAll(func(c *choices) {
+		f, other, current := newFixture(t), hexID(1), hexID(2)
+		f.addFull(current, 1)
+		m := f.addFull(other, 5)
+		corrupt, newerLog, newerFull, alsoClaimed := c.flag(), c.flag(), c.flag(), c.flag()
+		if corrupt {
+			f.objects[m.name] = []byte("corrupt")
+		}
+		if newerLog {
+			f.addSegment(other, 5, 6)
+		}
+		if newerFull {
+			f.addFull(other, 6)
+		}
+		if alsoClaimed {
+			f.check(f.putRecord(t.Context(), record{kind: kindClaim, history: other, number: 1}, header{}))
+		}
+		unlisted, replaced := claimEntry{}, claimEntry{History: other, End: m.Last.Point}
+		entry := oneOf(c, unlisted, replaced, claimEntry{History: other}, claimEntry{History: other, Retired: true})
+		claim := header{Others: []claimEntry{entry}}
+		f.check(f.putRecord(t.Context(), record{kind: kindClaim, history: current, number: 1}, claim))
+		grew := newerLog || newerFull
+		ambiguous := alsoClaimed || entry == unlisted && (grew || !corrupt) || entry == replaced && grew
+		got, err := f.Choose(t.Context(), Restorer{})
+		if errors.Is(err, ErrAmbiguous) != ambiguous || !ambiguous && got.History != current {
+			t.Fatalf("%v: chose %+v, %v", c.taken, got, err)
+		}
+	})
+}
+
+// TestSuccessor: a --backup-history that stays set neither discards the cluster's later writes, nor takes another's.
+func TestSuccessor(t *testing.T) {
+	forAll(func(c *choices) {
+		named := &history{id: "named", fulls: []object{{}}}
+		var contenders, own []*history
+		for _, id := range oneOf(c, []string{"a"}, []string{"a", "b"}) {
+			m := header{Recorded: c.flag(), Named: c.flag(), Replaces: oneOf(c, nil, []string{named.id})}
+			members := raft.NewConfiguration(1)
+			members.Members[0].Address = oneOf(c, "here", "elsewhere")
+			m.Configuration = raft.AppendConfiguration(nil, members)
+			h := &history{id: id, fulls: []object{{header: m}}}
+			contenders = append(contenders, h)
+			if m.Replaces != nil && members.Members[0].Address == "here" {
+				own = append(own, h)
+			}
+		}
+		got, err := (&catalog{all: contenders}).decideSuccessor(named, contenders, []string{"here"})
+		switch {
+		case err != nil:
+		case got == named && len(own) > 0:
+			t.Fatalf("%v: discards the writes of its successor", c.taken)
+		case got != named && (len(contenders) > 1 || !slices.Contains(own, got)):
+			t.Fatalf("%v: guesses history %s", c.taken, got.id)
+		}
+	})
+}
+
+// TestUnreadableRetiredHistory denies every subset of the objects of a history that has the highest revision.
+func TestUnreadableRetiredHistory(t *testing.T) {
+	forAll(func(c *choices) {
+		f, ctx, old, current := newFixture(t), t.Context(), hexID(1), hexID(2)
+		f.addFull(old, 10)
+		f.addSegment(old, 10, 30)
+		f.check(f.putRecord(ctx, record{kind: kindReached, history: old, number: 20}, header{Last: at(20)}))
+		m := f.addFull(current, 5, old)
+		claim := header{Others: []claimEntry{{History: old, End: at(30).Point}}} // as 0.4.0 writes it
+		f.check(f.putRecord(ctx, record{kind: kindClaim, history: current, number: 1}, claim))
+		hasEnds := c.flag()
+		if hasEnds {
+			_, err := f.Promote(ctx, current, time.Unix(1, 0))
+			f.check(err)
+		}
+		failure := oneOf(c, fs.ErrPermission, context.DeadlineExceeded)
+		deny := func(prefix string) bool {
+			if c.flag() {
+				f.failing[prefix] = failure
+			}
+			return f.failing[prefix] != nil
+		}
+		manifest, reached := deny(fullDir+old), deny(recordDir+"reached-"+old)
+		deny(logDir(old))
+		deny(logDir(old) + "0")
+		f.History = oneOf(c, "", old)
+
+		got, err := f.Choose(ctx, Restorer{History: f.History, Automatic: true})
+		u := f.uploader(time.Hour)
+		u.update(func() { u.cursor = cursor{term: 1, full: m.header, shipped: m.Last} })
+		u.audit(ctx)
+		if s := u.Status(); (s.Error == "") != (err == nil) {
+			t.Fatalf("with %v the restore returns %v, but the status is %+v", f.failing, err, s)
+		}
+		timedOut := failure != fs.ErrPermission && len(f.failing) > 0
+		if timedOut || manifest && reached && !hasEnds {
+			if err == nil {
+				t.Fatalf("with %v it guesses %+v", f.failing, got)
+			}
+			return
+		}
+		f.check(err)
+		if got.History != current || got.RevisionMax != 30 {
+			t.Fatalf("with %v it chose %+v", f.failing, got)
+		}
+		_, err = f.Ranges(ctx)
+		f.check(err)
+		_, err = u.candidates(ctx, f.catalog())
+		f.check(err)
+		_, err = f.catalog().hasEncrypted(ctx)
+		f.check(err)
+	})
+}
+
+func TestUnreadableCurrentHistory(t *testing.T) {
+	id := hexID(1)
+	for _, prefix := range []string{fullDir + id, dataDir(id) + "0", logDir(id), logDir(id) + "0", recordDir} {
+		f := newFixture(t)
+		m := f.addFull(id, 1)
+		f.addSegment(id, 1, 2)
+		f.failing[prefix] = fs.ErrPermission
+		u := f.uploader(time.Hour)
+		u.update(func() { u.cursor = cursor{term: 1, full: m.header, shipped: at(2)} })
+		u.audit(t.Context())
+		if s := u.Status(); s.Error == "" || !s.Newest.IsZero() {
+			t.Errorf("with %s unreadable, the status is %+v", prefix, s)
+		}
+	}
+}

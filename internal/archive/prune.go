@@ -1,0 +1,92 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// fullsMin is how many full backups always stay, so that a restore can fall back from a corrupt one.
+const fullsMin = 2
+
+// planPrune returns the full backups that a restore within the retention may need: the last ones of fulls.
+func planPrune(fulls []object, retention, interval time.Duration, now time.Time) (kept []object) {
+	if retention == math.MaxInt64 { // an age saturates at this value, and would reach it
+		return fulls
+	}
+	// Keeping a minimum number of backups stops a clock that jumps ahead from deleting the whole retention window.
+	keepMin := max(fullsMin, int64(retention/interval))
+	//mutant:boundary 1 archive-prune-keeps-too-few
+	//mutant:true 2 archive-prune-ignores-retention
+	for int64(len(fulls)) > keepMin && now.Sub(fulls[1].Last.Time) >= retention {
+		fulls = fulls[1:]
+	}
+	return fulls
+}
+
+// nameRange is the names between dir+after and dir+before, exclusive.
+type nameRange struct{ dir, after, before string }
+
+// rangesBefore returns a history's objects before a full backup. Manifests come first, so that an interrupted prune
+// leaves none without its parts.
+func rangesBefore(history string, oldest Point) []nameRange {
+	return []nameRange{
+		{fullDir, history, history + "-" + backupID(oldest)},
+		{dataDir(history), "", backupID(oldest)},
+		{logDir(history), "", hexID(uint64(oldest.Index + 1))},
+	}
+}
+
+// prune deletes what no restore within the retention needs. It never touches another history.
+func (u *Uploader) prune(ctx context.Context, h *history) error {
+	kept := planPrune(h.fulls, u.options.Retention, u.options.FullInterval, u.timeline.Now())
+	oldest := kept[0].Last.Point
+	// The listing may be missing an older manifest, whose objects must stay.
+	//mutant:false archive-prune-trusts-listing
+	if len(kept) == len(h.fulls) && u.auditor.pruning != backupID(oldest) {
+		return nil
+	}
+	for _, m := range kept {
+		if !strings.HasPrefix(m.name, fullDir+h.id+"-"+backupID(m.Last.Point)) { // the ranges could include its objects
+			return fmt.Errorf("old backups are not pruned, because %s was renamed: restore its name", m.name)
+		}
+	}
+	u.auditor.pruning = backupID(oldest)
+	for _, r := range rangesBefore(h.id, oldest) {
+		names, err := u.archive.list(ctx, r.dir, r.after)
+		if err != nil {
+			return err
+		}
+		n, _ := slices.BinarySearch(names, r.dir+r.before)
+		assertUnneeded(names[:n], h.id, kept)
+		if err := u.archive.delete(ctx, names[:n]...); err != nil {
+			return fmt.Errorf("old backups are not pruned, so the archive keeps growing: %w", err)
+		}
+	}
+	u.auditor.pruning = ""
+	return nil
+}
+
+// assertUnneeded checks that the objects belong to a history, and that no restore from the kept backups reads them.
+func assertUnneeded(names []string, history string, kept []object) {
+	needed := map[string]bool{}
+	for _, m := range kept {
+		for _, name := range append(m.partNames(), m.name) {
+			needed[name] = true
+		}
+	}
+	for _, name := range names {
+		_, rest, _ := strings.Cut(name, "/")
+		must.Be(strings.HasPrefix(rest, history), "deleted object %s belongs to history %s", name, history)
+		must.Be(!needed[name], "deleted object %s belongs to no kept backup", name)
+		if n, isSegment := parseName(logDir(history), name, 3); isSegment {
+			must.Be(raft.Index(n[0]) <= kept[0].Last.Index, "deleted segment %s precedes all kept backups", name)
+		}
+	}
+}
