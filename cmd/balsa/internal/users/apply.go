@@ -68,6 +68,14 @@ func (x applier) apply(ctx context.Context, p policy, passwords map[string]strin
 		return err
 	}
 	roleNames, userNames := slices.Sorted(maps.Keys(p.Roles)), slices.Sorted(maps.Keys(p.Users))
+	var staleUsers, staleRoles []string
+	if prune {
+		staleUsers = missing(users.Users, append(userNames, root))
+		staleRoles = missing(roles.Roles, append(roleNames, root))
+	}
+	if err := p.checkPrune(staleUsers, staleRoles); err != nil {
+		return cli.InputError("--prune rejects the file, and nothing was changed: %w", err)
+	}
 	for _, name := range missing(append(roleNames, root), roles.Roles) {
 		if err := mutate(ctx, x.app, x.client, pb.AuthClient.RoleAdd, &pb.AuthRoleAddRequest{Name: name},
 			fmt.Sprintf("Role %s created", name)); err != nil {
@@ -87,10 +95,7 @@ func (x applier) apply(ctx context.Context, p policy, passwords map[string]strin
 			return err
 		}
 	}
-	if !prune {
-		return nil
-	}
-	return x.delete(ctx, missing(users.Users, append(userNames, root)), missing(roles.Roles, append(roleNames, root)))
+	return x.delete(ctx, staleUsers, staleRoles)
 }
 
 // missing returns the names that are not in from.

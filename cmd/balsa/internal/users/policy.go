@@ -2,16 +2,18 @@ package users
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
+	"github.com/balsa-raft/balsa/internal/encoding/yamlfile"
 	"go.etcd.io/etcd/api/v3/authpb"
-	"go.yaml.in/yaml/v3"
 )
 
 // root is the name of the administrator and of its role.
@@ -20,7 +22,9 @@ const root = "root"
 // policy is the file of "balsa auth apply".
 type policy struct {
 	Roles map[string][]permission
-	Users map[string]user
+	Users map[string]user // like Roles, nil if no document has the section
+
+	text []byte // of the file
 }
 
 type permission struct {
@@ -37,10 +41,16 @@ type user struct {
 
 // parsePolicy decodes and validates a policy, so that a mistake in it is found before the first change.
 func parsePolicy(text []byte) (p policy, err error) {
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	decoder.KnownFields(true)
-	if err := decoder.Decode(&p); err != nil && !errors.Is(err, io.EOF) {
-		return p, err
+	documents, err := yamlfile.Documents[policy](text)
+	if err != nil {
+		return p, cmp.Or(yamlfile.Diagnose(text), err)
+	}
+	p.text = text
+	for _, d := range documents {
+		err := cmp.Or(mergeSection("role", &p.Roles, d.Roles), mergeSection("user", &p.Users, d.Users))
+		if err != nil {
+			return p, err
+		}
 	}
 	if len(p.Roles)+len(p.Users) == 0 { // with --prune, a truncated file would delete everything
 		return p, errors.New("it has no users and no roles")
@@ -67,6 +77,21 @@ func parsePolicy(text []byte) (p policy, err error) {
 		}
 	}
 	return p, nil
+}
+
+// mergeSection adds the users or the roles of one document.
+func mergeSection[T any](kind string, all *map[string]T, section map[string]T) error {
+	if *all == nil {
+		*all = section
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(section)) {
+		if earlier, ok := (*all)[name]; ok && !reflect.DeepEqual(earlier, section[name]) {
+			return fmt.Errorf("%s %s differs between two YAML documents: define it once", kind, name)
+		}
+	}
+	maps.Copy(*all, section)
+	return nil
 }
 
 func encodePermissions(permissions []permission) (all []*authpb.Permission, err error) {

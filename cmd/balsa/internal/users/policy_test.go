@@ -24,6 +24,14 @@ var policies = map[string]string{
 	`roles: {a: [{access: read, key: k, prefix: k}]}`:               "either a prefix, or a key",
 	`roles: {a: [{access: read, key: k, range-end: a}]}`:            "must sort after",
 	`roles: {a: [{access: read, key: k}, {access: write, key: k}]}`: "merge them",
+
+	"users: {ann: {roles: [a]}}\n---\n---\nroles: {a: []}": "",
+	"users: {ann: {}}\n---\nusers: {ann: {roles: [root]}}": "define it once",
+	"users: {ann: {}}\nusers: {bob: {}}":                   "already defined",
+	`{"users": {"ann": {}}} {"users": {"bob": {}}}`:        "second JSON object",
+	"users:\n\tann: {}":                                    "line 2 begins with a tab",
+	"users:\n\u00a0\u00a0ann: {}":                          "line 2 has a no-break space",
+	"```yaml\nusers: {ann: {}}\n```":                       "line 1 is a Markdown code fence",
 }
 
 func TestParsePolicy(t *testing.T) {
@@ -54,6 +62,26 @@ func TestReadPasswords(t *testing.T) {
 		got, err := policy{Users: map[string]user{"ann": {PasswordFile: path}}}.readPasswords()
 		if got["ann"] != want || (err != nil) != (want == "") {
 			t.Errorf("%q: got %q (%v), want %q", content, got["ann"], err, want)
+		}
+	}
+}
+
+func TestPruneNeedsAnUnambiguousFile(t *testing.T) {
+	for text, want := range map[string]string{
+		"roles: {a: []}\n---\nusers: {}":    "",
+		"roles: {a: []}":                    "does not list users",
+		"roles: {a: []}\nusers:\n":          "does not list users",
+		"users: {ann: {}}":                  "does not list roles",
+		"roles: {}\nusers:\n  ann:\n":       "may be truncated",
+		"roles: {a: []}\nusers: {null: {}}": "quote it",
+		"roles: {}\nusers:\n \u00a0bob: {}": "invisible characters",
+	} {
+		p, err := parsePolicy([]byte(text))
+		if err == nil {
+			err = p.checkPrune([]string{"bob"}, []string{"b"})
+		}
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got error %v, want %q", text, err, want)
 		}
 	}
 }
