@@ -81,15 +81,18 @@ func (c *Server) checkBackup(values map[string]sourcedValue) error {
 	switch dir, err := archiveurl.Dir(b.URL); {
 	case err != nil:
 		return Invalid("%s: %w", values["backup-url"].where, err)
-	case archiveurl.IsRelative(b.URL) && !isMeantAsPath(b.URL):
+	case archiveurl.IsRelative(b.URL) && !isMeantAsPath(b.URL) && !c.HasDataDir(): // 0.3.0 accepted any
 		return Invalid("%s %s is neither a URL nor an absolute path: use s3://bucket/prefix, or the absolute "+
 			"path of a mounted directory", values["backup-url"].where, b.URL)
 	case dir != "" && isWithin(dir, c.Config.Dir):
 		return Invalid("%s %s is inside the data directory, and would be lost with it: use a directory on "+
 			"another disk", values["backup-url"].where, b.URL)
 	}
-	if archiveurl.IsRelative(b.URL) {
-		c.notes = append(c.notes, "--backup-url "+b.URL+" depends on the working directory: use an absolute path")
+	relative := "--backup-url " + b.URL + " depends on the working directory: use an absolute path"
+	if startsWithDot(b.URL) {
+		c.notes = append(c.notes, relative)
+	} else if archiveurl.IsRelative(b.URL) {
+		c.concerns = append(c.concerns, relative+", or s3://bucket/prefix; backups now go to "+absPath(b.URL))
 	}
 	if b.Keys.IdentityFile != "" && len(b.Keys.Recipients) == 0 {
 		c.notes = append(c.notes, "--backup-identity-file only decrypts: to encrypt backups, set --backup-recipients")
@@ -101,11 +104,15 @@ func (c *Server) checkBackup(values map[string]sourcedValue) error {
 	return nil
 }
 
-// isMeantAsPath reports whether a relative path starts with a dot, or exists. Otherwise an NFS export, a bucket without
-// its scheme or an unexpanded variable would become a directory on this host.
+// isMeantAsPath reports whether a relative path is plain, starts with a dot, or exists. Otherwise an NFS export or an
+// unexpanded variable would become a directory on this host.
 func isMeantAsPath(path string) bool {
 	info, err := os.Stat(path)
-	return err == nil && info.IsDir() || strings.HasPrefix(path, "./") || strings.HasPrefix(path, "../")
+	return err == nil && info.IsDir() || startsWithDot(path) || !strings.ContainsAny(path, `:$~%{<\`)
+}
+
+func startsWithDot(path string) bool {
+	return strings.HasPrefix(path, "./") || strings.HasPrefix(path, "../")
 }
 
 func isWithin(path, dir string) bool {

@@ -22,7 +22,7 @@ func TestBackupSettings(t *testing.T) {
 		{args: "--backup-url ./data2", want: "6h0m0s 168h0m0s"},
 		{args: "--backup-url b", want: "depends on the working directory"},
 		{args: "--backup-url 10.0.0.5:/export/b", want: "nor an absolute path"},
-		{args: "--backup-url my-bucket/prod", want: "nor an absolute path"},
+		{args: "--backup-url my-bucket/prod", want: "or s3://bucket/prefix; backups now go to"},
 		{args: "--backup-url $(BACKUP_URL)", want: "nor an absolute path"},
 		{args: "--backup-url ~/b", want: "nor an absolute path"},
 		{env: "BALSA_BACKUP_URL=b BALSA_BACKUP_RETENTION=1d12h", want: "6h0m0s 36h0m0s"},

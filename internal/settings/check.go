@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/archiveurl"
@@ -11,7 +12,7 @@ import (
 type Report struct {
 	Settings []UsedSetting
 	Warnings []string
-	Errors   []error // each is a reason why the server would not start
+	Errors   []error // each is a reason why the server would not start, or a typo that puts data at risk
 }
 
 // Check validates the settings as a start would, but writes nothing.
@@ -20,6 +21,10 @@ func Check(in Input) Report {
 	r.checkDataDirState()
 	if len(r.errs) == 0 {
 		r.fail(r.settings.ConfigureBackup())
+	}
+	for _, typo := range r.typos {
+		r.fail(Invalid("%s", typo))
+		r.warnings = slices.DeleteFunc(r.warnings, func(w string) bool { return w == typo })
 	}
 	return Report{r.used(), r.warnings, r.errs}
 }

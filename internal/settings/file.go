@@ -1,18 +1,15 @@
 package settings
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
+	"github.com/balsa-raft/balsa/internal/encoding/yamlfile"
 	"github.com/balsa-raft/balsa/internal/suggest"
 	"go.yaml.in/yaml/v3"
 )
@@ -24,20 +21,34 @@ type configFile struct {
 	keys     map[string]string // by setting: the section and key that set it
 	warnings []string
 	visits   int // number of mappings read
+
+	merged      map[string]bool // the settings from a merge key, which are meant to be overridden
+	ambiguities []ambiguity
+	added       []string // the settings from documents after the first
+}
+
+func newConfigFile(path string) *configFile {
+	return &configFile{
+		path: path, values: map[string]sourcedValue{}, keys: map[string]string{}, merged: map[string]bool{},
+	}
 }
 
 // readConfigFile reads a file in etcd's own format: YAML or JSON, with the names of flags as keys. A value with
 // several items can be a list, or text with commas. What etcd silently ignores is a warning.
-func readConfigFile(path string) (values map[string]sourcedValue, warnings []string, err error) {
+// Without a path, or with an error, the result sets nothing.
+func readConfigFile(path string) (*configFile, error) {
+	f := newConfigFile(path)
+	if path == "" {
+		return f, nil
+	}
 	b, err := textfile.Read(path)
 	if err != nil {
-		return nil, nil, Invalid("--config-file: %w", err)
+		return f, Invalid("--config-file: %w", err)
 	}
-	f := &configFile{path: path, values: map[string]sourcedValue{}, keys: map[string]string{}}
 	if err := f.parse(b); err != nil {
-		return nil, nil, err
+		return newConfigFile(path), err
 	}
-	return f.values, f.warnings, nil
+	return f, nil
 }
 
 func (f *configFile) warn(format string, args ...any) {
@@ -45,75 +56,51 @@ func (f *configFile) warn(format string, args ...any) {
 }
 
 func (f *configFile) parse(b []byte) error {
-	if json.Valid(b) { // the YAML parser does not support JSON's \/ escape
-		b = []byte(strings.NewReplacer(`\\`, `\\`, `\/`, `/`).Replace(string(b)))
-	}
-	document, err := f.firstDocument(afterKey.ReplaceAll(b, []byte("$1 ")))
-	if cause := diagnoseSyntax(b); cause != nil && (err != nil || document != nil &&
-		document.Kind != yaml.MappingNode) {
-		err = cause
-	}
+	documents, err := yamlfile.Documents[yaml.Node](b)
 	switch {
+	case err != nil && len(documents) < 2: // 0.4.0 started despite an error after the second document
+		return Invalid("--config-file %s: %w", f.path, cmp.Or(diagnoseSyntax(b), err))
 	case err != nil:
-		return Invalid("--config-file %s: %w", f.path, err)
-	case document == nil:
+		f.skipDocument(fmt.Errorf("%s: %w", f.path, err))
+	case len(documents) == 0:
 		return nil
-	case document.Kind != yaml.MappingNode:
-		return Invalid(`--config-file %s: line %d: expected settings, one "name: value" per line`, f.path,
-			document.Line)
 	}
-	return f.read(document, "", 0)
-}
-
-var (
-	// afterKey matches a key followed by a no-break space, as in a line copied from a web page. YAML does not treat
-	// that as white space.
-	afterKey  = regexp.MustCompile(`(?m)^([ "'\w-]+:)[ \t]*\x{a0}[ \t\x{a0}]*`)
-	tabIndent = regexp.MustCompile(`(?m)^ *\t[ \t]*[^ \t\r\n#]`)
-	codeFence = regexp.MustCompile("(?m)^[ \t]*```")
-	variable  = regexp.MustCompile(`(?m)^ *(export +)?(ETCD|BALSA)_[A-Z0-9_]+=`)
-)
-
-// diagnoseSyntax returns the likely reason why a file does not parse, where YAML's own error would mislead.
-func diagnoseSyntax(b []byte) error {
-	if err := textfile.CheckUTF8(b); err != nil {
+	if cause := diagnoseSyntax(b); cause != nil && !hasSettingsOnly(&documents[0]) {
+		return Invalid("--config-file %s: %w", f.path, cause)
+	}
+	if err := f.readDocument(&documents[0]); err != nil {
 		return err
 	}
-	if at := variable.FindIndex(b); at != nil {
-		return fmt.Errorf(`line %d sets an environment variable: load the file into the environment (systemd: `+
-			`EnvironmentFile=, docker: --env-file), or use "name: value"`,
-			lineOf(b, at[0]))
-	}
-	if at := codeFence.FindIndex(b); at != nil {
-		return fmt.Errorf("line %d is a Markdown code fence: remove it", lineOf(b, at[0]))
-	}
-	if at := tabIndent.FindIndex(b); at != nil {
-		return fmt.Errorf("line %d begins with a tab, which YAML does not allow: use spaces", lineOf(b, at[0]))
+	for _, document := range documents[1:] {
+		f.addDocument(&document)
 	}
 	return nil
 }
 
-func lineOf(b []byte, at int) int { return 1 + bytes.Count(b[:at], []byte("\n")) }
+func hasSettingsOnly(document *yaml.Node) bool {
+	return isEmpty(document) || document.Content[0].Kind == yaml.MappingNode
+}
 
-// firstDocument returns the document that etcd reads, or nil if it is empty.
-func (f *configFile) firstDocument(b []byte) (*yaml.Node, error) {
-	var first, second yaml.Node
-	d := yaml.NewDecoder(bytes.NewReader(b))
-	if err := d.Decode(&first); err != nil {
-		if errors.Is(err, io.EOF) {
-			return nil, nil
-		}
-		return nil, err
+func (f *configFile) readDocument(document *yaml.Node) error {
+	switch {
+	case isEmpty(document):
+		return nil
+	case !hasSettingsOnly(document):
+		return Invalid(`--config-file %s: line %d: expected settings, one "name: value" per line`, f.path,
+			document.Content[0].Line)
 	}
-	if err := d.Decode(&second); err == nil && !isEmpty(&second) {
-		f.warn("%s line %d: a second YAML document starts here: ignored, as in etcd", f.path, second.Line)
-	} else if err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
+	return f.read(document.Content[0], "", 0)
+}
+
+var variable = regexp.MustCompile(`(?m)^ *(export +)?(ETCD|BALSA)_[A-Z0-9_]+=`)
+
+// diagnoseSyntax is yamlfile.Diagnose, and also recognizes an environment file.
+func diagnoseSyntax(b []byte) error {
+	if line := yamlfile.LineOf(variable, b); line > 0 {
+		return fmt.Errorf(`line %d sets an environment variable: load the file into the environment (systemd: `+
+			`EnvironmentFile=, docker: --env-file), or use "name: value"`, line)
 	}
-	if isEmpty(&first) {
-		return nil, nil
-	}
-	return first.Content[0], nil
+	return yamlfile.Diagnose(b)
 }
 
 func isEmpty(n *yaml.Node) bool {
@@ -180,8 +167,12 @@ func (f *configFile) merge(node *yaml.Node, section string, depth int) error {
 		if m = resolveAlias(m); m.Kind != yaml.MappingNode {
 			return Invalid("%s line %d: << must refer to a mapping", f.path, node.Line)
 		}
+		before := maps.Clone(f.values)
 		if err := f.read(m, section, depth+1); err != nil {
 			return err
+		}
+		for name, g := range f.values {
+			f.merged[name] = f.merged[name] || g != before[name]
 		}
 	}
 	return nil
@@ -195,6 +186,9 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 	_, isEtcds := etcdFlags[name]
 	switch other, isSet := f.values[name]; {
 	case err == nil && value == "":
+		if name == "backup-retention" || name == "audit-log-bytes" { // their defaults delete
+			f.ambiguous(name, "%s has no value: set one, or remove the key", where)
+		}
 		return nil
 	case !isEtcds && (!IsSetting(name) || name == "config-file"):
 		return f.unknown(name, where)
@@ -203,10 +197,13 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 	case !isSet || other.value == value:
 	case f.keys[name] != key:
 		return Invalid("%s conflicts with %s: remove one of them", where, other.where)
+	case decidesDeletion(name) && !f.merged[name]:
+		f.ambiguous(name, "%s conflicts with %s: remove one of them", where, other.where)
 	default:
 		f.warn("%s overrides %s", where, other.where)
 	}
 	f.values[name], f.keys[name] = sourcedValue{value, fromFile, where}, key
+	delete(f.merged, name)
 	return nil
 }
 
@@ -218,12 +215,15 @@ var protective = regexp.MustCompile(
 // setting, or one of the Go field names through which etcd reads a CRL or a list of hosts.
 func (f *configFile) unknown(name, where string) error {
 	typo := suggest.Nearest(name, slices.Concat(settingNames(), slices.Sorted(maps.Keys(sections))), 2)
+	a, isMisspelled := misspelling(name, where, fromFile)
 	switch meant := meantSetting(name); {
 	case name == "clienttlsinfo" || name == "peertlsinfo" || name == "hostwhitelist":
 		return Invalid("%s is not supported: use the names of the flags as keys, such as client-crl-file", where)
 	case protective.MatchString(typo) || strings.HasSuffix(typo, "-security"):
 		return Invalid("%s is not a known setting (did you mean %s?): correct it, or remove it", where,
 			cmp.Or(meant, typo))
+	case isMisspelled:
+		f.ambiguities = append(f.ambiguities, a)
 	case meant != "":
 		f.warn("%s is not a known setting (did you mean %s?): ignored", where, meant)
 	default:

@@ -21,6 +21,9 @@ type loadResult struct {
 	values   map[string]sourcedValue // by setting name, in canonical form
 	warnings []string
 	errs     []error // each is a reason why the server would not start
+
+	ambiguities []ambiguity
+	typos       []string // the warnings that Check reports as errors
 }
 
 func (r *loadResult) fail(err error) {
@@ -44,15 +47,31 @@ func Load(in Input) (_ *Server, warnings []string, _ error) {
 }
 
 // load reads all settings, and collects all errors.
-func load(in Input) *loadResult {
-	r := &loadResult{settings: &Server{Config: server.Config{Version: in.Version}, joinUser: in.JoinLogin}}
-	path := cmp.Or(in.Flags["config-file"], in.getenv("BALSA_CONFIG_FILE"), in.getenv("ETCD_CONFIG_FILE"))
-	var file map[string]sourcedValue
-	if path != "" {
-		var err error
-		file, r.warnings, err = readConfigFile(path)
-		r.fail(err)
+func load(in Input) *loadResult { return loadWith(in, (*loadResult).checkTogether) }
+
+// loadWith is load with another comparison of the settings with each other.
+func loadWith(in Input, compare func(*loadResult)) *loadResult {
+	f, err := readConfigFile(in.configFile())
+	r := combine(in, f, err, compare)
+	if len(r.errs) > 0 && len(f.added) > 0 {
+		f.dropAdded(r.errs[0])
+		r = combine(in, f, err, compare)
 	}
+	return r
+}
+
+func (in Input) configFile() string {
+	return cmp.Or(in.Flags["config-file"], in.getenv("BALSA_CONFIG_FILE"), in.getenv("ETCD_CONFIG_FILE"))
+}
+
+// combine merges the file with the other sources, and validates the result.
+func combine(in Input, f *configFile, fileErr error, compare func(*loadResult)) *loadResult {
+	r := &loadResult{
+		settings: &Server{Config: server.Config{Version: in.Version}, joinUser: in.JoinLogin},
+		warnings: slices.Clone(f.warnings), ambiguities: slices.Clone(f.ambiguities),
+	}
+	path, file := f.path, f.values
+	r.fail(fileErr)
 	r.fail(in.checkNames())
 	r.resolve(in, file, path != "" && !in.Embedded)
 	r.settings.etcdDirs = findEtcdDirs(r.values, file, in.getenv, path != "")
@@ -66,11 +85,13 @@ func load(in Input) *loadResult {
 	}
 	r.fail(checkDataDirConflict(in, file))
 	r.apply()
+	r.suspendDeletions()
 	warnings, errs := checkEtcdFlags(r.values, r.settings.isBootstrapped())
 	r.warnings, r.errs = append(r.warnings, warnings...), append(errs, r.errs...)
 	if len(r.errs) == 0 { // otherwise the settings cannot be compared with each other
-		r.checkTogether()
+		compare(r)
 	}
+	r.warnings = append(r.warnings, r.settings.concerns...)
 	if in.Embedded {
 		r.settings.anchorDirs()
 		r.settings.advertiseActualPorts()
@@ -84,6 +105,7 @@ func (r *loadResult) apply() {
 		g := r.values[s.Name]
 		cause := r.set(s, g)
 		if cause == nil {
+			r.checkUnit(s.Name, g)
 			continue
 		}
 		err := Invalid("%s %q %w", g.where, g.value, cause)

@@ -69,6 +69,10 @@ func (r *loadResult) resolve(in Input, file map[string]sourcedValue, isGuarded b
 		}
 	}
 	for _, variable := range unknown {
+		if a, ok := misspelling(nameOfVariable(variable), variable, fromEnvironment); ok {
+			r.ambiguities = append(r.ambiguities, a)
+			continue
+		}
 		warn("%s is not a known setting%s: ignored", variable, suggestVariable(variable))
 	}
 	r.values = values
@@ -81,12 +85,17 @@ var foreignVariable = regexp.MustCompile(
 
 // suggestVariable returns a "did you mean" suggestion for an unknown variable, or "".
 func suggestVariable(variable string) string {
-	prefix, rest, _ := strings.Cut(variable, "_")
-	meant := meantSetting(strings.ToLower(strings.ReplaceAll(rest, "_", "-")))
+	prefix, _, _ := strings.Cut(variable, "_")
+	meant := meantSetting(nameOfVariable(variable))
 	if meant == "" {
 		return ""
 	}
 	return fmt.Sprintf(" (did you mean %s_%s?)", prefix, strings.ToUpper(strings.ReplaceAll(meant, "-", "_")))
+}
+
+func nameOfVariable(variable string) string {
+	_, rest, _ := strings.Cut(variable, "_")
+	return strings.ToLower(strings.ReplaceAll(rest, "_", "-"))
 }
 
 // meantSetting returns the setting that an unknown name abbreviates, misspells or was called before etcd 3.4, or "".
@@ -117,7 +126,7 @@ func environment(in Input, known func(string) bool) (env map[string]sourcedValue
 			if !strings.HasPrefix(variable, prefix) || value == "" {
 				continue
 			}
-			name := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(variable, prefix), "_", "-"))
+			name := nameOfVariable(variable)
 			_, isEtcds := etcdFlags[name]
 			switch {
 			case known(name) || isEtcds:

@@ -421,4 +421,5 @@ type Server struct {
 	compactionMode   string
 	compactHashCheck time.Duration // interval, if CompactHashCheck is on
 	notes            []string      // warnings about settings that are allowed
+	concerns         []string      // warnings that the doctor reports too
 }
