@@ -7,8 +7,6 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/vfs"
 )
 
 // The operator reads the errors of the servers that have exited, and then the doctor's findings, and carries out the
@@ -19,6 +17,7 @@ type advice struct {
 	text      string
 	about     []*host
 	hasLeader bool
+	findings  []diagnosis.Finding
 	match     []string // submatches of the remedy's phrase
 }
 
@@ -33,15 +32,18 @@ var remedies = []remedy{
 	{`volume is not mounted|Mount the disk|mount this member's own`,
 		func(d *drill, a advice) bool { return d.mount(a.about...) }},
 	{`[Ss]tart (\w+ again|them with|all members|the other members|the members|a quorum|.* with the data)|` +
-		`Restart the remaining etcd members|Start a server with that peer URL|Start again, and let`,
+		`Restart the remaining etcd members|Start a server with that peer URL|Start again, and let|voters are present`,
 		func(d *drill, _ advice) bool { return d.startStopped() }},
 	{`check firewalls|the network reaches it|restore the network|reach each other|this host reaches them`,
 		func(d *drill, _ advice) bool { return d.heal() }},
+	{`put the previous ones back`, func(d *drill, _ advice) bool { return d.fixCertificates() }},
+	{`with --force-new-cluster`, (*drill).forceBest},
 	{`Free space`, func(d *drill, _ advice) bool { return d.freeSpace() }},
 	{`[Ss]tart (this server|it) with --auto-replace`, (*drill).enableAutoReplace},
-	{`balsa members replace (\w+) (https?://[\d.:]+)`, (*drill).replace},
-	{`balsa members remove (\w+)`, (*drill).removeUnknown},
-	{`move \S+ aside[^.]* with --join`, (*drill).rejoin},
+	{`follow its steps to replace|says how to replace it|To continue without this directory, replace`,
+		(*drill).replace},
+	{`balsa members remove .*`, (*drill).removeUnknown},
+	{`move \S+ aside[^.]* with --join|Move all contents of \S+ aside`, (*drill).rejoin},
 	{`use --join`, (*drill).useJoin},
 	{`move \S+ aside, and start this server again|if it was removed, move \S+ aside`, (*drill).rejoin},
 	{`choose the one with the right data`, (*drill).chooseCluster},
@@ -76,7 +78,7 @@ func (d *drill) follow(found diagnosis.Diagnosis) bool {
 		all = append(all, advice{text: strings.Join(lines, "\n"), about: about})
 	}
 	for _, a := range all {
-		a.hasLeader = found.Cluster.Leader != ""
+		a.hasLeader, a.findings = found.Cluster.Leader != "", found.Findings
 		for _, r := range remediesIn(a.text) {
 			a.match = regexp.MustCompile(r.phrase).FindStringSubmatch(a.text)
 			d.preface = "Advice about " + cmp.Or(names(a.about), "the cluster") + `: "` + a.match[0] + `"` +
@@ -88,34 +90,6 @@ func (d *drill) follow(found diagnosis.Diagnosis) bool {
 		}
 	}
 	return false
-}
-
-var eviction = regexp.MustCompile(`balsa members? (?:replace|remove) (\w+)|[Mm]ember (\w+) belongs to the old cluster`)
-
-// checkAdvice fails if any server or finding advises to remove or wipe a member that serves in production's quorum.
-func (d *drill) checkAdvice(found diagnosis.Diagnosis) {
-	texts := []string{summarize(found)}
-	for _, f := range found.Findings {
-		texts = append(texts, f.Commands...)
-	}
-	for _, h := range d.hosts {
-		if h.exit != "" && d.read(h, true) == nil {
-			texts = append(texts, h.exit)
-		}
-		if p := h.server; p != nil {
-			unread := p.stderr.String()[p.adviceChecked:]
-			texts, p.adviceChecked = append(texts, strings.Split(unread, "\n")...), p.adviceChecked+len(unread)
-		}
-	}
-	for _, h := range filter(d.members, func(h *host) bool { return h.intact && !h.corrupted && !d.mayFork() }) {
-		state, _ := datadir.Inspect(vfs.OS(), h.data())
-		isEvicted := func(m []string) bool { return m[1] == h.name || m[1]+m[2] == state.Member.Hex() }
-		for _, text := range texts {
-			if slices.ContainsFunc(eviction.FindAllStringSubmatch(text, -1), isEvicted) && d.read(h, false) != nil {
-				d.fail(adviceWorks, "%s serves in the quorum, but the advice is to evict it: %s", h, text)
-			}
-		}
-	}
 }
 
 // isAbout matches by address, because a moved disk takes its member's name to another host.
@@ -189,7 +163,6 @@ func (d *drill) compareHistories(a advice) bool {
 	if len(d.onlyOn(h)) > 0 {
 		return d.recoverCluster(h)
 	}
-	a.match = []string{"", h.name, h.peerURL()}
 	return d.replace(a)
 }
 
@@ -198,7 +171,10 @@ func (d *drill) chooseDirectory(a advice) bool {
 }
 
 func (d *drill) enableAutoReplace(a advice) bool {
-	if len(a.about) != 1 || a.about[0].autoReplace || strings.Contains(a.text, "members replace") && d.Seed%2 == 0 {
+	if len(a.about) != 1 || a.about[0].autoReplace {
+		return false
+	}
+	if strings.Contains(a.text, "follow its steps") && (!a.hasLeader || d.Seed%2 == 0 && replacementIn(a) != nil) {
 		return false
 	}
 	h := a.about[0]
@@ -207,23 +183,61 @@ func (d *drill) enableAutoReplace(a advice) bool {
 	return true
 }
 
+var replacement = regexp.MustCompile(`(?m)^  (balsa members replace (\w+) (\S+).*)`)
+
+// replacementIn returns the doctor's command for the member at a host's URL, or else for that of its directory.
+func replacementIn(a advice) (match []string) {
+	h := a.about[0]
+	for _, f := range a.findings {
+		for _, m := range replacement.FindAllStringSubmatch(f.Advice, -1) {
+			if m[3] == h.peerURL() {
+				return m
+			} else if m[2] == h.memberID() {
+				match = m
+			}
+		}
+	}
+	return match
+}
+
+// replace carries out the doctor's steps.
 func (d *drill) replace(a advice) bool {
-	// The doctor cannot know whether the data is lost. The server's own error says so.
-	if len(a.about) != 1 || strings.Contains(a.text, "If its data is lost") || !a.hasLeader {
+	if len(a.about) != 1 {
+		return false
+	}
+	m := replacementIn(a)
+	if m == nil {
 		return false
 	}
 	for _, h := range d.members { // after a swap, the member may be on another host
-		state, _ := datadir.Inspect(vfs.OS(), h.data())
-		h.intact = h.intact && state.Member.Hex() != a.match[1]
+		h.intact = h.intact && h.memberID() != m[2]
 	}
 	d.reconfigured = true
-	return d.command("members", "replace", a.match[1], a.match[2]).code == 0 && d.rejoin(a)
+	d.stop(a.about[0])
+	return d.runPrinted(d.shell, m[1]).code == 0 && d.rejoin(a)
+}
+
+// forceBest continues with the member that has most of production's writes.
+func (d *drill) forceBest(a advice) bool {
+	if a.hasLeader || !strings.Contains(a.text, forkedLogs) {
+		return false
+	}
+	d.force(d.bestOf(filter(d.members, isRunning)))
+	return true
+}
+
+func (d *drill) bestOf(hosts []*host) *host {
+	missing := map[*host]int{}
+	for _, h := range hosts {
+		missing[h] = len(d.contentsOf(h.data()).missing(d.required))
+	}
+	return slices.MinFunc(hosts, func(x, y *host) int { return cmp.Compare(missing[x], missing[y]) })
 }
 
 // removeUnknown removes a member that no host runs, as after a revert or a move.
 func (d *drill) removeUnknown(a advice) bool {
 	mayBeIt := func(h *host) bool { return d.read(h, false) == nil }
-	return a.hasLeader && !slices.ContainsFunc(a.about, mayBeIt) && d.command("members", "remove", a.match[1]).code == 0
+	return a.hasLeader && !slices.ContainsFunc(a.about, mayBeIt) && d.runPrinted(d.shell, a.match[0]).code == 0
 }
 
 func (d *drill) rejoin(a advice) bool {
@@ -265,13 +279,7 @@ func (d *drill) chooseCluster(a advice) bool {
 		return true
 	}
 	a.about = filter(d.members, isRunning)
-	has := map[*host]contents{}
-	for _, h := range a.about {
-		has[h] = d.contentsOf(h.data())
-	}
-	best := slices.MinFunc(a.about, func(x, y *host) int {
-		return cmp.Compare(len(has[x].missing(d.required)), len(has[y].missing(d.required)))
-	})
+	best := d.bestOf(a.about)
 	mark := d.write(best)
 	if mark == nil {
 		return d.startStopped() || d.heal() || d.recoverCluster(best)
@@ -286,7 +294,7 @@ func (d *drill) recoverIfNoQuorum(a advice) bool {
 		return false
 	}
 	// The manual's first option is to start the members that have data.
-	if d.startStopped() || d.heal() || d.freeSpace() || d.mount(d.members...) {
+	if d.startStopped() || d.heal() || d.freeSpace() || d.fixCertificates() || d.mount(d.members...) {
 		return true
 	}
 	if !d.mayLoseQuorum() {

@@ -3,6 +3,7 @@ package drill
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -146,4 +147,22 @@ func (l *ledger) addChanges(c contents, s subjects) {
 			c[w.id] = c[-w.id]
 		}
 	}
+}
+
+// pruneUsers applies a policy that lists all users, each in a YAML document of its own. So it must delete none.
+func (d *drill) pruneUsers(h *host) {
+	if !d.isSound() {
+		return
+	}
+	d.prepareChange(h, userAdded)()
+	policy, path := "roles:\n  app: [{access: read, prefix: /app/}]\n", d.newPath("policy")+".yaml"
+	for name := range strings.FieldsSeq(d.command("user", "list").stdout.String()) {
+		role := "app"
+		if name == "root" {
+			role = name
+		}
+		policy += fmt.Sprintf("---\nusers:\n  %s: {roles: [%s]}\n", name, role)
+	}
+	must(os.WriteFile(path, []byte(policy), 0o600))
+	d.succeeds("auth", "apply", "--prune", path)
 }

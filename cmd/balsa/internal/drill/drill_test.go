@@ -38,6 +38,7 @@ type drill struct {
 	s3        *s3
 	pki       *pki
 	laptop    *host   // the operator's, and the clients'
+	shell     *host   // the laptop without its TLS variables, which a printed command must not need
 	hosts     []*host // all others
 	processes []*process
 	members   []*host // production's
@@ -81,6 +82,7 @@ func newDrill(p plan, disks *disks) *drill {
 	go http.Serve(l, d.s3)
 	d.laptop = &host{name: "laptop", ip: "192.0.2.201", dir: d.newPath("laptop")}
 	must(os.Mkdir(d.laptop.dir, 0o700))
+	d.shell = &host{name: d.laptop.name, ip: d.laptop.ip, dir: d.laptop.dir}
 	return d
 }
 

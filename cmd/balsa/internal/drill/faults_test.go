@@ -407,6 +407,31 @@ func (d *drill) loseObjects() {
 	})
 }
 
+// retainAMonth sets a retention that could be read as a minute, and takes it back.
+func (d *drill) retainAMonth() {
+	if !d.Backup || !d.isSound() {
+		return
+	}
+	fullBackups := func() (keys []string) {
+		d.s3.with(func() { keys = slices.Collect(maps.Keys(d.s3.objects)) })
+		return filter(keys, func(key string) bool { return strings.HasPrefix(key, "prod/full/") })
+	}
+	for range 3 {
+		d.backUpNow()
+		d.sleep(time.Second)
+	}
+	d.stop(d.members...)
+	before := fullBackups()
+	d.sleep(2 * time.Minute)
+	d.setFlags("--backup-retention", "1M")
+	d.sleep(2 * reactionTime)
+	after := fullBackups()
+	if gone := filter(before, func(key string) bool { return !slices.Contains(after, key) }); len(gone) > 0 {
+		d.fail(nothingLost, "a retention of 1M has deleted %v", gone)
+	}
+	d.setFlags()
+}
+
 // freezeOldHistories is a bucket's lifecycle rule, which moves the logs of retired histories to cold storage.
 func (d *drill) freezeOldHistories() {
 	if !d.Backup {

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/transport/memnet"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 const (
@@ -66,6 +67,11 @@ type diskSnapshot struct {
 func (h *host) identity() []byte {
 	b, _ := os.ReadFile(filepath.Join(h.data(), datadir.IdentityName)) // it may have none
 	return b
+}
+
+func (h *host) memberID() string {
+	state, _ := datadir.Inspect(vfs.OS(), h.data()) // it may have none
+	return state.Member.Hex()
 }
 
 func (h *host) String() string    { return h.name }

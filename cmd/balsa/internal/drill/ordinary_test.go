@@ -182,7 +182,7 @@ func (d *drill) verifyArchive() {
 	}
 }
 
-var suggestedUndo = regexp.MustCompile(`run\n  balsa (undo .*)`)
+var suggestedUndo = regexp.MustCompile(`run\n  (balsa undo .*)`)
 
 // undoMistake deletes keys one at a time, as kube-apiserver does, and runs the command that undo suggests.
 func (d *drill) undoMistake() {
@@ -204,7 +204,7 @@ func (d *drill) undoMistake() {
 		d.succeeds("undo", "--prefix", prefix, "--yes", "--from", archiveURL, "--identity", d.identityFile,
 			"--time", before.Format(time.RFC3339Nano))
 	} else if m := suggestedUndo.FindStringSubmatch(d.command("undo", "--prefix", prefix).String()); m != nil {
-		d.run(d.laptop, append(strings.Fields(m[1]), "--yes")...)
+		d.runPrinted(d.shell, m[1]+" --yes")
 	}
 	if got := d.command("get", "--prefix", prefix).stdout.String(); strings.Count(got, "value") != 3 {
 		d.fail(adviceWorks, "undo has not restored all three keys:\n%s", got)

@@ -69,6 +69,7 @@ var ordinary = []action{
 	{"test a restore with --drill", 1, func(d *drill, _ *host) { d.runTest("--drill") }},
 	{changeAction, 3, (*drill).changeUsersAndLeases},
 	{"power failure during an fsync", 4, all((*drill).powerFailureInSync)},
+	{"apply a policy with --prune", 1, (*drill).pruneUsers},
 	{"renew the certificates", 1, func(d *drill, _ *host) { d.renewCertificates(d.members...) }},
 }
 
@@ -101,6 +102,7 @@ var faults = []action{
 	{"break S3", 4, (*drill).breakS3},
 	{"lose archive objects", 2, all((*drill).loseObjects)},
 	{"lose the archive's key", 1, all((*drill).loseKey)},
+	{"set a retention of 1M", 1, all((*drill).retainAMonth)},
 	{"move old histories to cold storage", 2, all((*drill).freezeOldHistories)},
 	{"start from staggered volume snapshots", 7, all((*drill).startFromVolumes)},
 	{"start copies beside production", 4, (*drill).startStaging},

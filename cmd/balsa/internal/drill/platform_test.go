@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -124,9 +125,30 @@ func (d *drill) startStaging(h *host) {
 	d.start(copies...)
 	d.sleep(2 * reactionTime)
 	d.checkAdvice(d.doctor())
+	d.separate(copies[0])
 	d.stop(copies...)
 	if !d.isSound() {
 		d.fail(noExchange, "the copies have disturbed production:%s", summarize(d.doctor()))
+	}
+}
+
+var separation = regexp.MustCompile(`balsa snapshot restore \S+ --data-dir (\S+).*`)
+
+// separate makes a cluster of its own from a copy, if the copy's error says how.
+func (d *drill) separate(c *host) {
+	m := separation.FindStringSubmatch(c.exit)
+	if m == nil {
+		return
+	}
+	defer d.postponeCrash()()
+	d.stop(c)
+	if p := d.runPrinted(c, m[0]); p.code != 0 {
+		d.fail(adviceWorks, "the command that %s has printed fails: %s", c, p.failure())
+	}
+	c.flags = []string{"--data-dir", m[1]}
+	d.start(c)
+	if !d.await(reactionTime, func() bool { return d.write(c) != nil }) {
+		d.fail(adviceWorks, "%s does not serve as a separate cluster: %s", c, c.exit)
 	}
 }
 

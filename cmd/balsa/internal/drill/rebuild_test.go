@@ -289,6 +289,10 @@ func (d *drill) forceNewCluster(h *host) {
 	if !h.intact || h.corrupted || h.off || d.mayFork() || strings.Contains(h.lastFlags, "--force-new-cluster") {
 		return // the flag works again after one start without it
 	}
+	d.force(h)
+}
+
+func (d *drill) force(h *host) {
 	reachable := d.shutDown()
 	has, flags := d.contentsOf(h.data()), h.flags
 	h.flags, d.mayLowerRevision = append(slices.Clone(flags), "--force-new-cluster"), true

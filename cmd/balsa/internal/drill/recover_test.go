@@ -157,14 +157,3 @@ func onePerMember(survivors []survivor, best survivor) []survivor {
 	}
 	return kept
 }
-
-var serverCommand = regexp.MustCompile(`(?m)^\s+balsa server .*`)
-
-// checkServerCommands fails if a printed command would start a member without TLS.
-func (d *drill) checkServerCommands(p *process) {
-	for _, command := range serverCommand.FindAllString(p.stdout.String(), -1) {
-		if d.TLS && strings.Contains(command, " http://") {
-			d.fail(adviceWorks, "the cluster has TLS, but the advice is: %s", command)
-		}
-	}
-}
