@@ -106,10 +106,11 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 		return fmt.Errorf("snapshot the state machine: %w", err)
 	}
 	local, _ := u.localPosition(pinned.Index)
+	last := position{pinned.Point, local.Hash, u.lastWriteAt(before, pinned.Point)}
 	w := partWriter{ctx: ctx, uploader: u, manifest: object{header: header{
 		History: previous.History, Started: previous.Started, Replaces: previous.Replaces, Reason: reason,
 		Cluster: u.options.Cluster, Member: u.options.Member, Incarnations: u.source.Incarnations(),
-		Last: position{pinned.Point, local.Hash, u.lastWriteAt(before, pinned.Point)}, Configuration: pinned.Configuration,
+		Last: last, Configuration: pinned.Configuration,
 		Encrypted: u.archive.Encrypt != nil, Recorded: true, Named: previous.Named,
 	}}}
 	m := &w.manifest

@@ -208,6 +208,36 @@ func TestRecoveryThatLosesArchivedWrites(t *testing.T) {
 	}
 }
 
+// TestRecoveryAfterElections: the archive ends with empty entries, in a segment or in a full backup. They neither count
+// as writes, nor hide an earlier one.
+func TestRecoveryAfterElections(t *testing.T) {
+	for lost, want := range map[int]string{0: "current", 10: "displaced"} {
+		for _, endsWithFull := range []bool{false, true} {
+			withSite(t, func(t *testing.T, s site) {
+				m, survivor := s.start(s.configAt("production"), 1), s.configAt("production")
+				s.must(os.CopyFS(survivor.Dir, os.DirFS(m.config.Dir)))
+				if lost > 0 {
+					s.add(m, lost)
+				}
+				for range 2 {
+					m.Abort()
+					n, err := balsa.Open(t.Context(), m.config, &adder{})
+					s.must(err)
+					m = soloMember{n, m.config}
+					time.Sleep(15 * time.Second)
+				}
+				if endsWithFull {
+					s.must(m.ArchiveNow(t.Context()))
+				}
+				m.Abort()
+				_, err := balsa.ForceNewCluster(t.Context(), survivor, true)
+				s.must(err)
+				s.expect(max(2-lost, 0), want, s.start(survivor, 1))
+			})
+		}
+	}
+}
+
 func TestCloneWhileProductionIsDown(t *testing.T) {
 	for _, stop := range []func(soloMember) error{soloMember.Close, soloMember.Abort} {
 		withSite(t, func(t *testing.T, s site) {
