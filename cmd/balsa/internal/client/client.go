@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/network/dial"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/spf13/cobra"
@@ -158,7 +159,13 @@ type ConnectError = dial.Error
 func (c *Client) Dial(ctx context.Context, endpoint string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	d := dial.Dialer{Timeout: c.dialTimeout, TLS: c.TLS.Config}
 	options = append(options, grpc.WithChainUnaryInterceptor(explainTooLarge))
-	return d.Endpoint(ctx, endpoint, append(c.Login.DialOptions(), options...)...)
+	conn, err := d.Endpoint(ctx, endpoint, append(c.Login.DialOptions(), options...)...)
+	if errors.Is(err, dial.ErrNoGRPC) {
+		if reason := c.standbyReason(ctx, endpoint); reason != nil {
+			return nil, &ConnectError{Endpoint: endpoint, Err: reason}
+		}
+	}
+	return conn, err
 }
 
 // Call sends one request to the first endpoint that accepts it. A request that is not repeatable is retried at another
@@ -204,6 +211,9 @@ func (c *Client) HintFor(failures []error) string {
 		if secure := (*dial.TLSError)(nil); errors.As(f, &secure) {
 			return tlsHint
 		}
+		if condition.Of(f) != "" {
+			return `the member is waiting to start: "balsa doctor" says what to do`
+		}
 	}
 	return cmp.Or(c.Hint, startHint)
 }
@@ -244,6 +254,7 @@ func CallError(err error, repeatable bool) error {
 	f.unknown = !repeatable && (s.Code() == codes.DeadlineExceeded || s.Code() == codes.Canceled ||
 		s.Code() == codes.Unavailable && !rejected(s.Message()))
 	var change *ChangeError
+	var other *checkedError
 	switch {
 	case IsMessage(s.Message(), rpctypes.ErrGRPCNotSupportedForLearner):
 		f.text = "this member is a learner and does not serve this request: pass a voting member in --endpoints"
@@ -258,11 +269,24 @@ func CallError(err error, repeatable bool) error {
 		f.text = change.text(f.text, f.unknown)
 	case s.Code() == codes.DeadlineExceeded && repeatable:
 		f.text = `request timed out: check "balsa status", or raise --command-timeout`
+	case f.unknown && errors.As(err, &other):
+		f.text += fmt.Sprintf(": the change may or may not have been applied; check %s before you retry", other.check)
 	case f.unknown:
 		f.text += ": the write may or may not have been applied, read the key before you retry"
 	}
 	return f
 }
+
+// CheckWith marks the error of a request that writes no key. check names the commands that show its outcome.
+func CheckWith(err error, check string) error { return &checkedError{err, check} }
+
+type checkedError struct {
+	error
+	check string
+}
+
+// GRPCStatus lets package status find the status in the error.
+func (e *checkedError) GRPCStatus() *status.Status { return status.Convert(e.error) }
 
 // rejected reports whether a write was certainly not applied, although its code is Unavailable.
 func rejected(message string) bool {

@@ -1,12 +1,16 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/server"
 )
 
 // Get sends one HTTP request without a login, on a connection of its own. It reads at most limit bytes of the body.
@@ -28,4 +32,22 @@ func (c *Client) Get(ctx context.Context, address, path string, limit int64) (*h
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, limit))
 	return response, body, err
+}
+
+// standbyReason returns the condition of a server that is in standby and serves no gRPC, or nil for any other server.
+func (c *Client) standbyReason(ctx context.Context, endpoint string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	resp, text, err := c.Get(ctx, endpoint, "/readyz", 1<<10)
+	if err != nil {
+		return nil
+	}
+	kind := condition.Kind(resp.Header.Get(condition.Header))
+	if bytes.HasPrefix(text, []byte(server.WaitsForRoom)) { // 0.3.0 has no header
+		kind = condition.DiskFull
+	}
+	if _, reason, _ := bytes.Cut(bytes.TrimSpace(text), []byte(": ")); kind != "" {
+		return condition.Sentinel(kind, string(reason))
+	}
+	return nil
 }

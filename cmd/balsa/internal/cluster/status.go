@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -219,9 +218,6 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 	})
 	if err != nil {
 		m.failure = cmp.Or(m.failure, dialFailure(err))
-		if errors.Is(err, dial.ErrNoGRPC) {
-			err = cmp.Or(standbyReason(ctx, c, m.Endpoint), err)
-		}
 		m.Status, m.Error, m.Condition = nil, reason(err), diagnosis.KindOf(err)
 	}
 }
@@ -334,22 +330,4 @@ func pending(all []*memberStatus) (waits string) {
 		}
 	}
 	return waits
-}
-
-// standbyReason returns the condition of a server that is in standby and serves no gRPC, or nil for any other server.
-func standbyReason(ctx context.Context, c *client.Client, endpoint string) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	resp, text, err := c.Get(ctx, endpoint, "/readyz", 1<<10)
-	if err != nil {
-		return nil
-	}
-	kind := condition.Kind(resp.Header.Get(condition.Header))
-	if bytes.HasPrefix(text, []byte(server.WaitsForRoom)) { // 0.3.0 has no header
-		kind = condition.DiskFull
-	}
-	if _, reason, _ := bytes.Cut(bytes.TrimSpace(text), []byte(": ")); kind != "" {
-		return condition.Sentinel(kind, string(reason))
-	}
-	return nil
 }

@@ -57,6 +57,9 @@ func Command(a *cli.App) *cobra.Command {
 its own data directory, WAL and ports: 2379, 2479 and 2579 for clients, and the
 next higher port for peers.
 
+The web console is at http://127.0.0.1:2378/, one port below --client-port. If
+that port is in use, it takes another one. The command prints the link.
+
 The data is kept between runs. Delete the directory to start from scratch.`,
 		Args: cli.ArgCount(0, 0, "dev [flags]"),
 		RunE: func(cmd *cobra.Command, _ []string) error {

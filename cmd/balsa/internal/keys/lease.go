@@ -81,7 +81,7 @@ func leaseRevokeCommand(a *cli.App) *cobra.Command {
 			return c.Call(ctx, false, func(ctx context.Context, conn *grpc.ClientConn) error {
 				r, err := pb.NewLeaseClient(conn).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: id})
 				if err != nil {
-					return err
+					return client.CheckWith(err, `"balsa lease list"`)
 				}
 				return printLeaseRevoke(client.NewPrinter(a, c), id, r)
 			})

@@ -70,7 +70,7 @@ func mutate[Request any, Response authResponse](
 	return c.Call(ctx, false, func(ctx context.Context, conn *grpc.ClientConn) error {
 		response, err := method(pb.NewAuthClient(conn), ctx, request)
 		if err != nil {
-			return err
+			return client.CheckWith(err, `"balsa user get" or "balsa role get"`)
 		}
 		return printChanged(client.NewPrinter(a, c), done, response)
 	})
