@@ -18,6 +18,7 @@ type ambiguity struct {
 	origin  origin // a value from a later source resolves it
 	text    string // with advice
 	isTypo  bool   // Check fails
+	isGuess bool   // it is reported only if it suspends a deletion
 }
 
 // deletion is something that a server deletes by itself.
@@ -95,12 +96,12 @@ func misspelling(name, where string, from origin) (_ ambiguity, ok bool) {
 	case strings.HasPrefix(name, "backup-recipient"):
 		meant, isTypo = "backup-recipients", true
 	case strings.Contains(name, "retention") && !strings.Contains(name, "compact"), name == "backup":
-		meant = "backup-retention"
+		meant, from = "backup-retention", fromDefault // it may be another program's, so any explicit value resolves it
 	default:
 		return ambiguity{}, false
 	}
 	text := fmt.Sprintf("%s is not a known setting (did you mean %s?): correct it, or remove it", where, meant)
-	return ambiguity{meant, from, text, isTypo}, true
+	return ambiguity{setting: meant, origin: from, text: text, isTypo: isTypo}, true
 }
 
 // suspendDeletions reports the ambiguities, and turns off the deletions that depend on them.
@@ -118,7 +119,7 @@ func (r *loadResult) suspendDeletions() {
 			c.concerns = append(c.concerns, a.text)
 		case a.isTypo, !deletes && !isOverridden:
 			c.concerns = append(c.concerns, a.text)
-		default:
+		case !a.isGuess:
 			r.warnings = append(r.warnings, a.text)
 		}
 		if a.isTypo {
@@ -129,5 +130,6 @@ func (r *loadResult) suspendDeletions() {
 
 // ambiguous records an ambiguity in the file.
 func (f *configFile) ambiguous(setting, format string, args ...any) {
-	f.ambiguities = append(f.ambiguities, ambiguity{setting, fromFile, fmt.Sprintf(format, args...), false})
+	text := fmt.Sprintf(format, args...)
+	f.ambiguities = append(f.ambiguities, ambiguity{setting: setting, origin: fromFile, text: text})
 }

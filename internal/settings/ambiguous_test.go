@@ -24,6 +24,7 @@ func TestAmbiguousSettingsDeleteNothing(t *testing.T) {
 		{file: "backup-retention: 90d\nbackup-retention: 1d", backups: forever, concern: "line 2"},
 		{file: "backup-retention: 1d\n---\nbackup-retention: 90d", backups: forever, concern: "conflicts"},
 		{file: "backup-retention:", backups: forever, concern: "no value"},
+		{args: "--config-file /dev/null", backups: forever, concern: "is empty"},
 		{file: "backup-retension: 90d", backups: forever, concern: "did you mean"},
 		{file: "backup: {retention: 90d}", backups: forever, concern: "did you mean"},
 		{env: "BALSA_BACKUP_RETENTION_DAYS=90", backups: forever, concern: "did you mean"},

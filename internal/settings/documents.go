@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -36,11 +37,19 @@ func (f *configFile) addDocument(document *yaml.Node) {
 	}
 }
 
-// skipDocument reports an invalid document after the first. It may have raised a limit whose default deletes.
+// defaultDeletes are the settings that must not fall back to their defaults by accident.
+var defaultDeletes = []string{"backup-retention", "audit-log-bytes"}
+
+// skipDocument reports an invalid document after the first.
 func (f *configFile) skipDocument(cause error) {
 	f.ambiguous("", "a YAML document after the first is ignored: %v", cause)
-	for _, name := range []string{"backup-retention", "audit-log-bytes"} {
-		f.ambiguous(name, "%s has an invalid YAML document, which may set %s: correct it", f.path, name)
+	f.mayHaveLostLimits("has an invalid YAML document")
+}
+
+func (f *configFile) mayHaveLostLimits(reason string) {
+	for _, name := range defaultDeletes {
+		text := fmt.Sprintf("%s %s, and may be meant to set %s: correct the file", f.path, reason, name)
+		f.ambiguities = append(f.ambiguities, ambiguity{setting: name, origin: fromFile, text: text, isGuess: true})
 	}
 }
 

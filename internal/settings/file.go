@@ -62,6 +62,9 @@ func (f *configFile) parse(b []byte) error {
 		return Invalid("--config-file %s: %w", f.path, cmp.Or(diagnoseSyntax(b), err))
 	case err != nil:
 		f.skipDocument(fmt.Errorf("%s: %w", f.path, err))
+	case len(b) == 0: // as after a failed export
+		f.mayHaveLostLimits("is empty")
+		return nil
 	case len(documents) == 0:
 		return nil
 	}
@@ -186,7 +189,7 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 	_, isEtcds := etcdFlags[name]
 	switch other, isSet := f.values[name]; {
 	case err == nil && value == "":
-		if name == "backup-retention" || name == "audit-log-bytes" { // their defaults delete
+		if slices.Contains(defaultDeletes, name) {
 			f.ambiguous(name, "%s has no value: set one, or remove the key", where)
 		}
 		return nil
