@@ -16,6 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/lifecycle/rehearsal"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/renewal"
 	"github.com/balsa-raft/balsa/internal/serverenv"
@@ -234,6 +235,7 @@ type Config struct {
 	Progress func(balsa.Progress)
 
 	startOptions
+	rehearsalOption
 	env serverenv.Env // set by Open and AwaitRoom, from their context
 
 	metrics *metrics.Metrics // set by withDefaults, like disk and signer
@@ -439,6 +441,7 @@ func (c Config) memberConfig() member.Config {
 		PeerTLS:                  c.PeerTLS,
 		PlainPeerURLs:            c.PlainPeerURLs,
 		Certificates:             c.Certificates,
+		LoadRestart:              *rehearsal.LoaderOf(&c),
 		HeartbeatInterval:        c.HeartbeatInterval,
 		ElectionTimeout:          c.ElectionTimeout,
 		ClockDrift:               c.ClockDrift,

@@ -8,8 +8,11 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/lifecycle/rehearsal"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 )
+
+type rehearsalOption = rehearsal.Option
 
 // sharedSettings returns the settings that should be equal on all members, by flag name. None is a secret.
 func (c Config) sharedSettings() map[string]string {

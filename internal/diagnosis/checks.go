@@ -80,7 +80,7 @@ const DocsPage = "docs/operate/troubleshooting.md"
 var Checks = []Check{
 	{"login", "the-login-is-rejected", checkLogin},
 	{"split-cluster", "endpoints-belong-to-different-clusters", checkSplit},
-	{"certificate", "a-certificate-expires", checkCertificates},
+	{"certificate", "a-certificate-expires", checkTLS},
 	{"corruption", "corruption-and-repair", checkCorruption},
 	{"migration", "a-migration-from-etcd-is-incomplete", checkMigration},
 	{"data-directory", "a-member-cannot-use-its-data-directory", checkDirectories},
@@ -100,6 +100,7 @@ var Checks = []Check{
 	{"frequent-elections", "frequent-leader-elections", checkElections},
 	{"membership-change", "a-membership-change-is-pending", checkMembership},
 	{"mixed-versions", "mixed-versions", checkVersions},
+	{"settings", "a-setting-is-ambiguous-or-invalid", checkOwnSettings},
 	{"mixed-settings", "mixed-settings", checkSettings},
 	{"endpoint", "an-endpoint-is-unreachable", checkEndpoints},
 	{"insecure", "open-ports-without-tls-or-authentication", checkSecurity},

@@ -26,6 +26,7 @@ func (c *cluster) omissions(ignored []string) (all []Omission) {
 		func(m *member) bool { return isPartial(m) && m.seen.Report.Version != "" })
 	ofMembers("no complete report was available, as when nobody can log in without a quorum",
 		func(m *member) bool { return isPartial(m) && m.seen.Report.Version == "" })
+	all = append(all, c.restartOmissions()...)
 	if c.mayHaveQuorumElsewhere() {
 		all = append(all, Omission{"whether the other members have a quorum", "they were not reached from here"})
 	}

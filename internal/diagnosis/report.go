@@ -86,6 +86,7 @@ type Report struct {
 	Auth         bool          `json:"auth,omitzero"`
 	Listeners    []Listener    `json:"listeners,omitzero"`
 	Certificates []Certificate `json:"certificates,omitzero"`
+	Restart      *Restart      `json:"restart,omitzero"` // nil from 0.4.0 and older
 	// Settings are those that should be equal on all members, by flag name.
 	Settings map[string]string `json:"settings,omitzero"`
 }
@@ -211,7 +212,7 @@ type Listener struct {
 
 // Certificate is the first to expire of those that a member presents to clients, or to peers.
 type Certificate struct {
-	Side     string    `json:"side"` // client or peer
+	Side     string    `json:"side"` // client or peer, followed by CA for an issuer
 	Subject  string    `json:"subject"`
 	NotAfter time.Time `json:"notAfter"`
 	Soon     bool      `json:"soon,omitzero"`

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/rehearsal"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/bootstrap"
@@ -43,6 +44,7 @@ func Load(in Input) (_ *Server, warnings []string, _ error) {
 	if len(r.errs) > 0 {
 		return nil, nil, r.errs[0]
 	}
+	*rehearsal.LoaderOf(&r.settings.Config) = r.settings.restartLoader(in)
 	return r.settings, r.warnings, nil
 }
 
@@ -217,8 +219,8 @@ func (c *Server) warnings() (warnings []string) {
 	return warnings
 }
 
-// finish validates the settings against each other, and completes the configuration.
-func (c *Server) finish(values map[string]sourcedValue) error {
+// finishMember is the part of finish for the member's name, timeouts and client URLs.
+func (c *Server) finishMember(values map[string]sourcedValue) error {
 	if c.Config.Name == "" {
 		return Invalid("%s must not be empty", values["name"].where)
 	}
@@ -234,6 +236,14 @@ func (c *Server) finish(values map[string]sourcedValue) error {
 	c.Config.AdvertiseClientURLs = c.advertise
 	c.Config.ListenClients = addresses(c.listenClient)
 	c.Config.ListenClientHTTP, c.Config.ListenHTTP = addresses(c.clientHTTP), addresses(c.listenMetrics)
+	return nil
+}
+
+// finish validates the settings against each other, and completes the configuration.
+func (c *Server) finish(values map[string]sourcedValue) error {
+	if err := c.finishMember(values); err != nil {
+		return err
+	}
 	c.addWebUI()
 	if err := c.checkTLS(); err != nil {
 		return err

@@ -306,7 +306,7 @@ func (c *Server) ConfigureTLS() error {
 			return err
 		}
 	}
-	if slices.ContainsFunc(c.listenPeer, endpoint.IsSecure) || c.peer.optional {
+	if c.hasPeerTLS() {
 		c.keepSelfSigned(&c.peer, "peer")
 		files, err := c.peer.load(c.Config.Logger)
 		if err != nil {

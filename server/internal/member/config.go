@@ -8,6 +8,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/lifecycle/rehearsal"
 	"github.com/balsa-raft/balsa/internal/renewal"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
@@ -32,6 +33,7 @@ type Config struct {
 	PeerTLS                       *balsa.TLS
 	PlainPeerURLs                 bool
 	Certificates                  map[string]func() []*x509.Certificate
+	LoadRestart                   rehearsal.Loader // nil if the settings do not come from package settings
 
 	HeartbeatInterval, ElectionTimeout time.Duration
 	LeaderPriority                     uint8

@@ -12,8 +12,10 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/rehearsal"
 	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/internal/revtime"
+	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
@@ -51,6 +53,7 @@ type Member struct {
 	FullLeases     *fullLeases
 	revisionTimes  *revtime.Index
 	sampler        *sampler
+	rehearsal      *rehearsal.Monitor
 	dropLog        *ratelog.Limiter // rate-limits the log of dropped responses
 	// WatchMemory is the watches' share of the budget.
 	WatchMemory *membudget.WatchMemory
@@ -94,6 +97,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		History:        newHistory(config),
 		Timeout:        5*time.Second + 2*config.ElectionTimeout,
 	}
+	s.rehearsal = rehearsal.NewMonitor(config.LoadRestart, s.tlsPeers, config.Logger)
 	s.Budget = s.newBudget()
 	s.WatchMemory.Budget = s.Budget
 	s.Watches.SetBudget(s.WatchMemory)
@@ -122,6 +126,7 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 	start(func() { s.lessor.run(ctx) })
 	start(func() { s.forwarder.run(ctx) })
 	start(func() { s.watchCertificates(ctx) })
+	start(func() { s.rehearsal.Run(serverenv.With(ctx, s.Config.Env)) })
 	start(func() { s.cancelWhenLeaderless(ctx) })
 	start(func() {
 		// A store that is behind the log keeps all its files until it is written to, and a trim writes.

@@ -3,7 +3,6 @@ package member
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"errors"
 	"runtime"
 	"slices"
@@ -26,6 +25,8 @@ const reportWait = 900 * time.Millisecond
 func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 	ctx, cancel := context.WithTimeout(ctx, reportWait)
 	defer cancel()
+	restart := make(chan *diagnosis.Restart, 1)
+	go func() { restart <- s.rehearsal.Result(ctx) }() // in sequence, it would use up the time of the test fsync
 	st := s.state()
 	n := st.node
 	r := &diagnosis.Report{
@@ -56,11 +57,6 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 	if a := n.Archive; a.Enabled {
 		r.Backup = s.backupReport(a)
 	}
-	s.Config.earliestExpiries(func(side string, c *x509.Certificate) {
-		r.Certificates = append(r.Certificates, diagnosis.Certificate{
-			Side: side, Subject: c.Subject.String(), NotAfter: c.NotAfter, Soon: expiresSoon(c, r.Time),
-		})
-	})
 	r.LogBlocked = asynclog.Blocked(s.Config.Logger).Truncate(time.Second)
 	r.Load, r.Clients = s.Clients.Load()
 	s.addHistory(r)
@@ -71,6 +67,8 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 	if r.NeedsOldBytes() {
 		r.Store.OldBytes = s.sampler.old.get(ctx, r.Store.Compacted)
 	}
+	r.Restart = <-restart
+	s.addCertificates(r)
 	return r
 }
 

@@ -25,7 +25,9 @@ func Command(a *cli.App) *cobra.Command {
 		Long: `Show the name, expiry date, issuer and hosts of certificates. The default is the
 directory certs, where "balsa certs init" creates them.
 
-The exit code is 1 if a certificate has expired or cannot be read.`,
+The exit code is 1 if a certificate has expired, cannot be read, does not match
+the .key file beside it, or fails verification by its issuer among the files. If
+the files have only other CAs, that is a warning.`,
 		Args: cobra.ArbitraryArgs,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -40,6 +42,7 @@ The exit code is 1 if a certificate has expired or cannot be read.`,
 
 func showCerts(a *cli.App, paths []string) error {
 	var rows [][]string
+	var read []certFile
 	var errs []error
 	for _, path := range paths {
 		files := []string{path}
@@ -59,6 +62,9 @@ func showCerts(a *cli.App, paths []string) error {
 			if err != nil {
 				errs = append(errs, err)
 			}
+			if len(all) > 0 {
+				read = append(read, certFile{file, all})
+			}
 			for _, cert := range all {
 				name := cert.Subject.CommonName
 				ends, ended := expiry(cert, time.Now())
@@ -75,7 +81,7 @@ func showCerts(a *cli.App, paths []string) error {
 		return cli.InputError(`no certificates in %s: "balsa certs init" creates them`,
 			strings.Join(paths, ", "))
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, verifyFiles(read, a.Stderr)...)...)
 }
 
 // expiry formats a certificate's expiry.

@@ -1,0 +1,71 @@
+package pki
+
+import (
+	"bytes"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/internal/lifecycle/rehearsal"
+)
+
+// certFile is a file with at least one certificate.
+type certFile struct {
+	path  string
+	chain []*x509.Certificate
+}
+
+// verifyFiles verifies each certificate against the CAs among the files, and against its key.
+func verifyFiles(files []certFile, warnings io.Writer) (errs []error) {
+	var cas []*x509.Certificate
+	for _, f := range files {
+		if f.chain[0].IsCA {
+			cas = append(cas, f.chain...)
+		}
+	}
+	for _, f := range files {
+		leaf := f.chain[0]
+		switch {
+		case time.Now().Before(leaf.NotBefore):
+			errs = append(errs, fmt.Errorf("%s is not valid until %v: check the clocks", f.path, leaf.NotBefore))
+		case leaf.IsCA, time.Now().After(leaf.NotAfter): // showCerts reports an expiry
+		default:
+			errs = append(errs, f.verifyKey(), f.verifyIssuer(cas, warnings))
+		}
+	}
+	return errs
+}
+
+// verifyKey checks NAME.key, if this user can read one beside NAME.crt.
+func (f certFile) verifyKey() error {
+	_, err := certs.Load(certs.Config{Cert: f.path, Key: strings.TrimSuffix(f.path, filepath.Ext(f.path)) + ".key"})
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
+	return err
+}
+
+func (f certFile) verifyIssuer(cas []*x509.Certificate, warnings io.Writer) error {
+	_, err := f.chain[0].Verify(x509.VerifyOptions{
+		Roots: rehearsal.Pool(cas), Intermediates: rehearsal.Pool(f.chain[1:]),
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	})
+	if err == nil || len(cas) == 0 {
+		return nil
+	}
+	err = fmt.Errorf("%s is not trusted by the listed CAs: %w; add its CA, or issue it again", f.path, err)
+	issuer := f.chain[len(f.chain)-1].RawIssuer
+	if slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return bytes.Equal(ca.RawSubject, issuer) }) {
+		return err
+	}
+	// A directory such as kubeadm's also has certificates whose CA is elsewhere.
+	fmt.Fprintf(warnings, "Warning: %v\n", err)
+	return nil
+}

@@ -1,0 +1,104 @@
+package diagnosis
+
+import (
+	"crypto/x509"
+	"slices"
+)
+
+// Restart is what a member would find if it restarted now: see package rehearsal.
+type Restart struct {
+	Unfinished bool        `json:"unfinished,omitzero"` // the other fields are old or unknown
+	Error      string      `json:"error,omitzero"`      // why it would not start, other than TLS
+	TLS        []string    `json:"tls,omitzero"`        // the problems with its certificate files
+	Handshakes []Handshake `json:"handshakes,omitzero"`
+	// Ambiguous are the settings, in use or in its file, that may not mean what the member takes them to mean.
+	Ambiguous []string `json:"ambiguous,omitzero"`
+	// Issuers expire before the member's own certificates. It reports them in Report.Certificates, by side.
+	Issuers map[string]*x509.Certificate `json:"-"`
+}
+
+// Handshake is the result of a new TLS connection to a peer.
+type Handshake struct {
+	Peer         ID     `json:"peer"`
+	Error        string `json:"error,omitzero"`
+	Inconclusive bool   `json:"inconclusive,omitzero"` // Error is the network's
+}
+
+// restartFinding completes f with each member's evidence. f.Problem has a %s for the members that have some.
+func (c *cluster) restartFinding(f Finding, command string, evidence func(*Restart) []string) []Finding {
+	for _, m := range c.rehearsing() {
+		for _, text := range evidence(m.seen.Report.Restart) {
+			f.Members, f.Evidence = slices.Compact(append(f.Members, m.title)), append(f.Evidence, m.title+": "+text)
+		}
+	}
+	if len(f.Members) == 0 {
+		return nil
+	}
+	f.Severity, f.Problem = Warning, sprintf(f.Problem, list(f.Members))
+	f.Commands = []string{onHost(command, f.Members...)}
+	return []Finding{f}
+}
+
+func (c *cluster) rehearsing() []*member {
+	return c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Restart != nil })
+}
+
+// checkTLS reports certificates that expire, and files that do not work.
+func checkTLS(c *cluster) []Finding {
+	f := Finding{
+		Problem: "New TLS connections of %s fail, or would fail after a restart.",
+		Advice: "Do not restart a member yet: open connections still work. Correct the files, or put the previous " +
+			"ones back; the members reload them within a second. To change the CA, first add the new one to the " +
+			"trusted CA file of every member.",
+	}
+	return append(checkCertificates(c), c.restartFinding(f, "balsa certs CERT-FILE CA-FILE", func(r *Restart) []string {
+		return slices.Concat(r.TLS, c.failedHandshakes(r))
+	})...)
+}
+
+func (c *cluster) failedHandshakes(r *Restart) (all []string) {
+	for _, h := range r.Handshakes {
+		if h.Error != "" && !h.Inconclusive {
+			all = append(all, sprintf("in a test handshake with %s, %s", c.title(h.Peer), h.Error))
+		}
+	}
+	return all
+}
+
+func checkOwnSettings(c *cluster) []Finding {
+	const command = "balsa config check CONFIG-FILE"
+	invalid := c.restartFinding(Finding{
+		Problem: "A restart of %s would fail, because a configuration or key file has changed.",
+		Advice:  "Correct the file, or put the previous one back, before the next restart.",
+	}, command, func(r *Restart) []string {
+		if r.Error == "" {
+			return nil
+		}
+		return []string{r.Error}
+	})
+	return append(invalid, c.restartFinding(Finding{
+		Problem: "A setting of %s is ambiguous or misspelled.",
+		Advice:  "Correct it, and restart these members one at a time.",
+	}, command, func(r *Restart) []string { return r.Ambiguous })...)
+}
+
+func (c *cluster) restartOmissions() (all []Omission) {
+	for _, m := range c.reporting() {
+		files := sprintf("the files that a restart of %s would load", m.title)
+		switch r := m.seen.Report; {
+		case r.Restart == nil && len(r.Certificates) > 0:
+			all = append(all, Omission{files, "it runs Balsa 0.4.0 or older, or a program that calls server.Open"})
+		case r.Restart == nil:
+		case r.Restart.Unfinished:
+			all = append(all, Omission{files, "the test has not finished"})
+		default:
+			for _, h := range r.Restart.Handshakes {
+				if h.Inconclusive {
+					what := sprintf("a TLS handshake of %s with %s", m.title, c.title(h.Peer))
+					all = append(all, Omission{what, h.Error})
+				}
+			}
+		}
+	}
+	return all
+}

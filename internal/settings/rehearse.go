@@ -1,0 +1,87 @@
+package settings
+
+import (
+	"cmp"
+	"crypto/x509"
+	"log/slog"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/rehearsal"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/server"
+)
+
+// restartLoader returns a function that reads the files as a restart would. It must be called before the Configure
+// methods, so that the function writes no self-signed certificate.
+func (c *Server) restartLoader(in Input) rehearsal.Loader {
+	started, startedSides := *c, c.readSides()
+	// A pipe cannot be read twice, and an application may write its file anew for each start.
+	info, err := os.Stat(in.configFile())
+	rereads := err == nil && info.Mode().IsRegular() && !in.Embedded
+	return func() (l rehearsal.Loaded) {
+		next := started
+		next.notes, next.peer.optional = nil, false
+		l.Ambiguous, l.Issuers = started.concerns, map[string]*x509.Certificate{}
+		var invalid error
+		if rereads {
+			if r := loadWith(in, (*loadResult).checkRestart); len(r.errs) > 0 {
+				invalid = r.errs[0]
+			} else {
+				next = *r.settings
+				l.Ambiguous = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.Ambiguous, next.concerns))))
+			}
+		}
+		if err := cmp.Or(invalid, server.CheckAuthToken(next.Config.AuthToken), next.ConfigureBackup()); err != nil {
+			l.Error = err.Error()
+		}
+		if err := next.rehearseTLS(&l, startedSides); err != nil {
+			l.TLS = append(l.TLS, err.Error())
+		}
+		return l
+	}
+}
+
+// checkRestart is checkTogether without the bootstrap settings, which a restart ignores, and whose check resolves
+// names. It leaves TLS to rehearseTLS.
+func (r *loadResult) checkRestart() {
+	r.fail(r.settings.finishMember(r.values))
+	r.fail(r.settings.checkBackup(r.values))
+	if r.values["initial-advertise-peer-urls"].origin == fromDefault {
+		r.settings.PeerURLs = nil // no peer dials the default
+	}
+}
+
+func (c *Server) rehearseTLS(l *rehearsal.Loaded, started [2]rehearsal.Side) error {
+	if err := c.checkTLS(); err != nil {
+		return err
+	}
+	for i, side := range c.readSides() {
+		side.Check(&l.Restart, started[i], time.Now())
+	}
+	l.TLS = slices.Compact(l.TLS) // both sides may use the same files
+	if !c.hasPeerTLS() {
+		return nil
+	}
+	files, err := c.peer.load(slog.New(slog.DiscardHandler))
+	if err == nil {
+		l.PeerTLS = files.Dial("")
+	}
+	return err
+}
+
+// readSides returns the certificates for clients and for peers.
+func (c *Server) readSides() (sides [2]rehearsal.Side) {
+	if slices.ContainsFunc(c.clientURLs(), endpoint.IsSecure) {
+		sides[0] = rehearsal.ReadSide("client", c.client.files, hostsOf(c.advertise))
+	}
+	if c.hasPeerTLS() {
+		sides[1] = rehearsal.ReadSide("peer", c.peer.files, hostsOf(c.PeerURLs))
+	}
+	return sides
+}
+
+func (c *Server) hasPeerTLS() bool {
+	return slices.ContainsFunc(c.listenPeer, endpoint.IsSecure) || c.peer.optional
+}
