@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/transport/memnet"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 const (
@@ -25,6 +26,7 @@ const (
 // host is a machine with at most one server, which systemd runs.
 type host struct {
 	name, ip, dir string
+	scheme        string
 	isTest        bool // it is not production's: see testHost
 
 	joins, autoReplace bool
@@ -35,6 +37,7 @@ type host struct {
 	restartAt  time.Time
 	exit       string // the error with which the server has stopped by itself
 	off, cut   bool
+	untrusted  bool // its peer certificate is from another CA
 	full       atomic.Bool
 	timing     atomic.Pointer[timing]
 	disturbed  bool // it was down or partitioned in this round
@@ -66,10 +69,15 @@ func (h *host) identity() []byte {
 	return b
 }
 
+func (h *host) memberID() string {
+	state, _ := datadir.Inspect(vfs.OS(), h.data()) // it may have none
+	return state.Member.Hex()
+}
+
 func (h *host) String() string    { return h.name }
 func (h *host) data() string      { return filepath.Join(h.dir, "data") }
-func (h *host) clientURL() string { return "http://" + h.ip + ":2379" }
-func (h *host) peerURL() string   { return "http://" + h.ip + ":2380" }
+func (h *host) clientURL() string { return h.scheme + h.ip + ":2379" }
+func (h *host) peerURL() string   { return h.scheme + h.ip + ":2380" }
 
 func (d *drill) newIP() string {
 	d.ips++
@@ -78,7 +86,11 @@ func (d *drill) newIP() string {
 
 func (d *drill) newHost(name string) *host {
 	h := &host{name: name, ip: d.newIP(), dir: d.newPath("host"), autoReplace: d.AutoReplace}
-	h.unmounted = map[string]string{}
+	h.unmounted, h.scheme = map[string]string{}, "http://"
+	if d.TLS {
+		h.scheme = "https://"
+	}
+	d.renewCertificates(h)
 	must(os.MkdirAll(h.data(), 0o700))
 	d.hosts = append(d.hosts, h)
 	d.network.Host(h.ip)
@@ -141,7 +153,7 @@ func (d *drill) serverFlags(h *host) []string {
 	if d.AutoRestore && !h.isTest {
 		flags = append(flags, "--backup-auto-restore")
 	}
-	return append(flags, h.flags...)
+	return slices.Concat(flags, d.securityFlags(h), h.flags)
 }
 
 // start boots the host if it is off, and starts its server.
@@ -196,7 +208,7 @@ func (d *drill) powerOff(hosts ...*host) {
 		d.logf("  power off %s", h)
 		d.network.Host(h.ip).Crash()
 		if p := d.disable(h); p != nil {
-			p.kill()
+			p.losePower()
 		}
 		h.off = true
 	}
