@@ -48,6 +48,11 @@ func (t *timeline) describe(e Event) string {
 	switch {
 	case e.Kind == Election && e.Duration >= 100*time.Millisecond:
 		text += ", after {duration} without a leader"
+	case e.Kind == LeaderLost && t.leaderAt(e.At) == e.Member:
+		text = "{name} stepped down as the leader"
+		if t.lackedQuorum(e.Member, e.At) {
+			text += ", because it lost its quorum"
+		}
 	case e.Kind == Crash && e.Duration > 0:
 		text = "{name} crashed or was killed, within {duration} of this time"
 	case e.Kind == Stop && e.Text != "":

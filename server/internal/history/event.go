@@ -64,6 +64,7 @@ const (
 	SlowApply  Kind = "slow-apply"
 	SlowPeer   Kind = "slow-peer"   // Member is the peer
 	SlowWrites Kind = "slow-writes" // or failed requests, which Failures counts
+	NoLeader   Kind = "no-leader"   // it grows while it lasts, so an outage is on record before it ends
 )
 
 // Event is something that happened to a member or the cluster. It contains no keys, values or secrets.
@@ -80,7 +81,7 @@ type Event struct {
 }
 
 func (k Kind) isPeriod() bool {
-	return k == Pause || k == SlowFsync || k == SlowApply || k == SlowPeer || k == SlowWrites
+	return k == Pause || k == SlowFsync || k == SlowApply || k == SlowPeer || k == SlowWrites || k == NoLeader
 }
 
 // end is when a period ends. For other kinds it is At.

@@ -15,6 +15,9 @@ import (
 // PollInterval is how often the caller of an Observer should call Poll.
 const PollInterval = fineInterval
 
+// startGrace is how long a member that restarts may take to find a leader before that counts as an outage.
+const startGrace = 5 * time.Second
+
 // Alarm is an active alarm.
 type Alarm struct {
 	Member uint64
@@ -33,6 +36,7 @@ type Observer struct {
 	term         balsa.Term
 	leaderless   time.Time // since when; zero while there is a leader
 	lossRecorded bool
+	isNew        bool      // it has seen no election, so it waits for a bootstrap or a join, which is no outage
 	diskTrouble  time.Time // since when; zero while there is none
 	members      []balsa.Member
 	repairing    bool
@@ -94,7 +98,7 @@ func (o *Observer) record(e Event) {
 func (o *Observer) observeLeader(e balsa.Event) {
 	if e.Leader == 0 {
 		if o.leaderless.IsZero() {
-			o.leaderless = e.At
+			o.leaderless, o.isNew = e.At, e.Term == 0
 		}
 		return
 	}
@@ -117,9 +121,14 @@ func (o *Observer) observeLeader(e balsa.Event) {
 	o.leader, o.term, o.leaderless, o.lossRecorded = e.Leader, e.Term, time.Time{}, false
 }
 
-// recordLeaderLoss skips the short time without a leader that is part of every election and transfer.
+// recordLeaderLoss skips the short time without a leader that is part of every start, election and transfer.
 func (o *Observer) recordLeaderLoss(now time.Time) {
-	if o.leader != 0 && !o.leaderless.IsZero() && !o.lossRecorded && now.Sub(o.leaderless) >= stallThreshold {
+	lasted, isStarting := now.Sub(o.leaderless), o.leader == 0
+	if o.leaderless.IsZero() || lasted < stallThreshold || isStarting && (o.isNew || lasted < startGrace) {
+		return
+	}
+	o.record(Event{At: now.Add(-lasted), Kind: NoLeader, Duration: lasted})
+	if !isStarting && !o.lossRecorded {
 		o.record(Event{At: o.leaderless, Kind: LeaderLost, Term: uint64(o.term)})
 		o.lossRecorded = true
 	}

@@ -78,7 +78,9 @@ const duplicateWindow = 5 * time.Second
 type timeline struct {
 	events []Event
 	names  map[uint64]string
-	voters int
+	voters []uint64
+	// leaderless are the NoLeader events, which events omits. Text says which voters a quorum lacked, if it did.
+	leaderless []Event
 }
 
 // sighting is an event and the member that recorded it.
@@ -93,10 +95,16 @@ func newTimeline(sources []Source) *timeline {
 	for _, s := range sources {
 		t.names[s.ID] = s.Name
 		if s.Voter {
-			t.voters++
+			t.voters = append(t.voters, s.ID)
 		}
+	}
+	for _, s := range sources {
 		for _, e := range s.Events {
-			if !causedByOwnPause(e, s.Events) {
+			switch {
+			case e.Kind == NoLeader:
+				e.Text = t.missingQuorum(e, s.Events)
+				t.leaderless = append(t.leaderless, e)
+			case !causedByOwnPause(e, s.Events):
 				all = append(all, sighting{e, s.ID})
 			}
 		}

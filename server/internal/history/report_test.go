@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -52,6 +53,13 @@ func TestCauseOfStall(t *testing.T) {
 		{"two members down, for the time in which both were", [3][]Event{
 			nil, {event(200, Start, 2, 100)}, {event(300, Start, 3, 140)},
 		}, "Writes were unavailable for 40 s: There was no quorum without n2, n3", 2},
+		{"an outage, not the writes that waited for its end", [3][]Event{
+			{event(100, SlowWrites, 1, 3), event(130, Election, 1, 30), event(100, NoLeader, 1, 30)},
+		}, "Writes were unavailable for 30 s: n1 won the election for term 2, after 30 s without a leader", 1},
+		{"an isolated member, not the whole cluster", [3][]Event{
+			{event(100, PeerDown, 2, 0), event(100, PeerDown, 3, 0), event(100, NoLeader, 1, 60)},
+			{event(100, NoLeader, 2, 2), event(102, Election, 2, 2)},
+		}, "Writes were unavailable on n1 for 60 s (on all members for 2.0 s): n1 had no quorum without n2, n3", 3},
 		{"one follower down", [3][]Event{nil, {event(200, Start, 2, 100)}}, "", 1},
 		{"a slow follower", [3][]Event{nil, {event(100, SlowFsync, 2, 9)}}, "", 1},
 		{"no cause", [3][]Event{{event(50, SlowFsync, 1, 9), event(100, SlowWrites, 1, 2)}},
@@ -110,7 +118,7 @@ func TestObserver(t *testing.T) {
 
 		got := strings.Split(eventTexts(m.report(Request{})), "\n")
 		for _, want := range []string{
-			"n1 started with version 1.2.3", "n1 is the leader in term 1", "n1 lost contact with the leader",
+			"n1 started with version 1.2.3", "n1 is the leader in term 1", "n1 stepped down as the leader",
 			"n2 won the election for term 2, after 2.0 s without a leader", "Leadership was transferred to n1 (term 3)",
 			"n2 became unreachable", "n3 was added at host:1", "n2 was removed from the cluster",
 			"n3 was promoted to a voter", "The NOSPACE alarm was raised for n1", "The CORRUPT alarm of n2 was cleared",
@@ -127,6 +135,59 @@ func TestObserver(t *testing.T) {
 			t.Errorf("unexpected: %q", got)
 		}
 	})
+}
+
+// TestOutageInProgress: n2 and n3 are gone for 20 seconds, and have not returned.
+func TestOutageInProgress(t *testing.T) {
+	const outage, cause = "Writes were unavailable on n1 for 20 s", ": n1 had no quorum without n2, n3"
+	for _, test := range []struct {
+		name         string
+		leader       balsa.NodeID
+		term         balsa.Term
+		clients      bool
+		stall, event string
+	}{
+		{"leader", 1, 2, false, outage + cause, "n1 stepped down as the leader, because it lost its quorum"},
+		{"follower", 2, 2, false, outage + cause, "n1 lost contact with the leader"},
+		{"clients", 2, 2, true, outage + ", and 10 requests failed" + cause, ""},
+		{"restart", 0, 2, false, outage + cause, ""},
+		{"bootstrap", 0, 0, false, "", ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := startMember(t, nil)
+			o := NewObserver(m.Recorder, func(uint64) string { return "" }, func(uint64) bool { return false })
+			for _, e := range []balsa.Event{
+				{Kind: balsa.EventResync, Leader: test.leader, Term: test.term},
+				{Kind: balsa.EventPeer, Peer: 2, Err: io.EOF}, {Kind: balsa.EventPeer, Peer: 3, Err: io.EOF},
+				{Kind: balsa.EventLeader, Term: test.term},
+			} {
+				time.Sleep(10 * time.Millisecond)
+				e.At = time.Now()
+				o.Observe(e, balsa.Status{})
+			}
+			for range 10 {
+				if test.clients {
+					m.mu.Lock()
+					observe(&m.totals.Failed, 2*time.Second)
+					m.mu.Unlock()
+				}
+				time.Sleep(PollInterval)
+				o.Poll(balsa.Status{}, nil)
+			}
+			g := Request{}.Grid(time.Now())
+			r := Merge([]Source{
+				{ID: 1, Name: "n1", Voter: true, Local: m.Local(g)},
+				{ID: 2, Name: "n2", Voter: true}, {ID: 3, Name: "n3", Voter: true},
+			}, g, time.Now())
+			got := ""
+			for _, s := range r.Stalls {
+				got += s.Text + ": " + s.Cause
+			}
+			if got != test.stall || !strings.Contains(eventTexts(r), test.event) {
+				t.Errorf("%s: stalls %q, events:\n%s", test.name, got, eventTexts(r))
+			}
+		})
+	}
 }
 
 // FuzzRequest: each request gets a grid that peers accept, and a report that can be encoded.

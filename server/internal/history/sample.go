@@ -6,14 +6,15 @@ import "time"
 type Totals struct {
 	Write, Read, Fsync, Apply Histogram
 	RTT                       map[uint64]Histogram // by peer
-	// Failures counts the reads and writes that failed through no fault of the client, such as timeouts.
-	Failures uint64
+	// Failed has the requests that failed through no fault of the client. Write and Read have only successful ones.
+	Failed Histogram
 }
 
 // Window is the aggregate of a recent period.
 type Window struct {
 	Span                      time.Duration // the period that it covers
 	Reads, Writes, Failures   uint64
+	Failed                    Latency
 	Write, Read, Fsync, Apply Latency
 	RTT                       map[uint64]Latency // by peer
 	// Pause is the longest time for which the process did not run: SIGSTOP, a paused VM, or CPU starvation.
@@ -25,7 +26,7 @@ type Window struct {
 type sample struct {
 	write, read, fsync, apply Histogram
 	rtt                       []peerHistogram
-	failures                  uint64
+	failed                    Histogram
 	span, pause, cpu          time.Duration
 }
 
@@ -45,7 +46,7 @@ func (r *reading) since(earlier *reading) *sample {
 	s := &sample{
 		write: r.Write.since(earlier.Write), read: r.Read.since(earlier.Read),
 		fsync: r.Fsync.since(earlier.Fsync), apply: r.Apply.since(earlier.Apply),
-		failures: r.Failures - earlier.Failures, span: r.at.Sub(earlier.at), cpu: r.cpu - earlier.cpu,
+		failed: r.Failed.since(earlier.Failed), span: r.at.Sub(earlier.at), cpu: r.cpu - earlier.cpu,
 	}
 	for peer, h := range r.RTT {
 		s.rtt = append(s.rtt, peerHistogram{peer, h.since(earlier.RTT[peer])})
@@ -61,7 +62,8 @@ func aggregate(samples ...*sample) Window {
 		sum.read.Add(s.read)
 		sum.fsync.Add(s.fsync)
 		sum.apply.Add(s.apply)
-		sum.failures, sum.span, sum.cpu = sum.failures+s.failures, sum.span+s.span, sum.cpu+s.cpu
+		sum.failed.Add(s.failed)
+		sum.span, sum.cpu = sum.span+s.span, sum.cpu+s.cpu
 		sum.pause = max(sum.pause, s.pause)
 		for _, p := range s.rtt {
 			p.Add(rtt[p.peer])
@@ -69,10 +71,10 @@ func aggregate(samples ...*sample) Window {
 		}
 	}
 	w := Window{
-		Span: sum.span, Failures: sum.failures, Pause: sum.pause, RTT: map[uint64]Latency{},
+		Span: sum.span, Failed: sum.failed.latency(), Pause: sum.pause, RTT: map[uint64]Latency{},
 		Write: sum.write.latency(), Read: sum.read.latency(), Fsync: sum.fsync.latency(), Apply: sum.apply.latency(),
 	}
-	w.Reads, w.Writes = w.Read.Count, w.Write.Count
+	w.Reads, w.Writes, w.Failures = w.Read.Count, w.Write.Count, w.Failed.Count
 	for peer, h := range rtt {
 		if l := h.latency(); l.Count > 0 {
 			w.RTT[peer] = l

@@ -83,8 +83,8 @@ func (s *sampler) recordDelays(now time.Time, w Window) {
 		return Event{At: now.Add(-uncertainty/2 - peak), Kind: kind, Member: member, Duration: peak, Peak: peak}
 	}
 	if w.Write.Max >= stallThreshold || w.Failures > 0 {
-		e := delay(SlowWrites, 0, w.Write.Max)
-		e.Failures = w.Failures
+		e := delay(SlowWrites, 0, max(w.Write.Max, w.Failed.Max))
+		e.Peak, e.Failures = w.Write.Max, w.Failures
 		s.Record(e)
 	}
 	delays := []Event{delay(SlowFsync, 0, w.Fsync.Max), delay(SlowApply, 0, w.Apply.Max)}

@@ -31,20 +31,17 @@ var causes = []Kind{
 	LeaderLost, Election, SnapshotInstalled, Transfer,
 }
 
+// disruption is a series of slow writes, failures and outages that are at most PeriodGap apart.
+type disruption struct {
+	Event           // covers all of them
+	outages []Event // oldest first
+}
+
 // stalls returns the stalls, oldest first.
 func (t *timeline) stalls() (stalls []Stall) {
-	var periods []Event
-	for _, e := range t.disruptions() {
-		if last := len(periods) - 1; last >= 0 && periods[last].overlaps(e.At, e.end(), PeriodGap) {
-			periods[last].extend(e)
-			periods[last].Text = cmp.Or(periods[last].Text, e.Text)
-		} else {
-			periods = append(periods, e)
-		}
-	}
-	for _, p := range periods {
-		s := Stall{At: p.At, End: p.end(), Text: describeStall(p)}
-		if found := t.explain(p); len(found) > 0 {
+	for _, d := range t.disruptions() {
+		s := Stall{At: d.At, End: d.end(), Text: t.describeStall(d)}
+		if found := t.explain(d); len(found) > 0 {
 			s.Cause, s.Related = found[0], found[1:min(len(found), 1+relatedMax)]
 		}
 		stalls = append(stalls, s)
@@ -52,63 +49,29 @@ func (t *timeline) stalls() (stalls []Stall) {
 	return stalls
 }
 
-// disruptions returns SlowWrites events, oldest first. It adds one for each period in which writes were impossible,
-// because no member measures the requests that never reach it. Text is the cause, if the period implies one.
-func (t *timeline) disruptions() (all []Event) {
-	add := func(from, to time.Time, cause string) {
-		if to.Sub(from) >= stallThreshold {
-			all = append(all, Event{At: from, Kind: SlowWrites, Duration: to.Sub(from), Text: cause})
-		}
-	}
+func (t *timeline) disruptions() (all []disruption) {
+	periods := t.outages()
 	for _, e := range t.events {
-		switch e.Kind {
-		case SlowWrites:
-			all = append(all, e)
-		case Election:
-			add(e.At.Add(-e.Duration), e.At, "")
-		case Pause:
-			if e.Peak >= stallThreshold && t.leaderAt(e.At) == e.Member {
-				add(e.At, t.nextLeader(e.At, e.end()), "")
-			}
-		case Start:
-			if since, names := t.quorumLostBefore(e.At); names != nil {
-				add(since, e.At, "There was no quorum without "+strings.Join(names, ", "))
-			}
+		if e.Kind == SlowWrites {
+			periods = append(periods, e)
 		}
 	}
-	slices.SortStableFunc(all, byTime)
+	slices.SortStableFunc(periods, byTime)
+	for _, e := range periods {
+		if len(all) == 0 || !all[len(all)-1].overlaps(e.At, e.end(), PeriodGap) {
+			all = append(all, disruption{Event: Event{At: e.At, Kind: SlowWrites}})
+		}
+		last := &all[len(all)-1]
+		last.extend(e)
+		if e.Kind == NoLeader {
+			last.outages = append(last.outages, e)
+		}
+	}
 	return all
 }
 
-// nextLeader returns the time of the first election in a period, or its end.
-func (t *timeline) nextLeader(from, to time.Time) time.Time {
-	for _, e := range t.events {
-		if e.Kind.isNewLeader() && e.overlaps(from, to, 0) {
-			return e.At
-		}
-	}
-	return to
-}
-
-// quorumLostBefore returns the members that were down just before a time, and since when, if they left no quorum.
-func (t *timeline) quorumLostBefore(at time.Time) (since time.Time, names []string) {
-	var stops []time.Time
-	for _, e := range t.events {
-		if stop := e.At.Add(-e.Duration); e.Kind == Start && !e.At.Before(at) && stop.Before(at) {
-			stops, names = append(stops, stop), append(names, t.name(e.Member, e.Name))
-		}
-	}
-	tolerated := (t.voters - 1) / 2
-	if len(stops) <= tolerated {
-		return time.Time{}, nil
-	}
-	slices.SortFunc(stops, time.Time.Compare)
-	slices.Sort(names)
-	return stops[tolerated], names
-}
-
 // explain describes the events that may have caused a stall, the most likely first.
-func (t *timeline) explain(stall Event) (texts []string) {
+func (t *timeline) explain(stall disruption) (texts []string) {
 	leader := t.leaderAt(stall.At.Add(-stallThreshold))
 	var found []Event
 	for _, e := range t.events {
@@ -131,8 +94,8 @@ func (t *timeline) explain(stall Event) (texts []string) {
 		return score
 	}
 	slices.SortStableFunc(found, func(a, b Event) int { return cmp.Or(score(a)-score(b), cmp.Compare(b.Peak, a.Peak)) })
-	if stall.Text != "" {
-		texts = append(texts, stall.Text)
+	if cause := impliedCause(stall.outages); cause != "" {
+		texts = append(texts, cause)
 	}
 	for _, e := range found {
 		if e.Member == leader && !e.Kind.isNewLeader() && e.Kind != LeaderLost {
@@ -144,17 +107,22 @@ func (t *timeline) explain(stall Event) (texts []string) {
 	return slices.Compact(texts)
 }
 
-func describeStall(e Event) string {
-	slow := e.Peak >= stallThreshold
+// describeStall names an outage first: the writes that waited for its end were not merely slow.
+func (t *timeline) describeStall(d disruption) string {
+	var parts []string
+	outage, lasted := t.describeOutages(d.outages)
 	switch {
-	case slow && e.Failures > 0:
-		return fmt.Sprintf("Writes took up to %s, and %s", formatDuration(e.Peak), failed(e.Failures))
-	case slow:
-		return "Writes took up to " + formatDuration(e.Peak)
-	case e.Failures > 0:
-		return failed(e.Failures)
+	case outage != "" && d.Peak > lasted+causeSlack:
+		parts = []string{outage, "took up to " + formatDuration(d.Peak)}
+	case outage != "":
+		parts = []string{outage}
+	case d.Peak >= stallThreshold:
+		parts = []string{"Writes took up to " + formatDuration(d.Peak)}
 	}
-	return "Writes were unavailable for " + formatDuration(e.Duration)
+	if d.Failures > 0 {
+		parts = append(parts, failed(d.Failures))
+	}
+	return strings.Join(parts, ", and ")
 }
 
 func failed(requests uint64) string {

@@ -36,6 +36,7 @@ type callMetrics struct {
 	handling, requests                                         *prometheus.HistogramVec
 	SentBytes, ReceivedBytes                                   prometheus.Counter
 
+	failed         prometheus.Histogram // only for the history, and not in /metrics
 	promoted       prometheus.Counter
 	promoteFailed  *prometheus.CounterVec
 	durations      map[string]prometheus.Observer // by method, for those that have their own histogram in etcd
@@ -74,6 +75,7 @@ func newCallMetrics(m *Metrics, extensive bool) *callMetrics {
 	c := &callMetrics{
 		Methods: map[string]*MethodMetrics{}, streaming: map[string]bool{},
 		versionSlots: make(chan struct{}, ClientVersionsMax),
+		failed:       prometheus.NewHistogram(prometheus.HistogramOpts{Name: "failed", Buckets: from1ms}),
 		started: m.counters("grpc_server_started_total", "Total number of RPCs started on the server.",
 			method...),
 		handled: m.counters("grpc_server_handled_total",

@@ -1,10 +1,13 @@
 package metrics
 
 import (
+	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/history"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/trace"
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
@@ -21,10 +24,31 @@ var writeMethods = []string{
 // failureCodes are the status codes that are the cluster's fault and not the client's.
 var failureCodes = []codes.Code{codes.Unavailable, codes.DeadlineExceeded, codes.ResourceExhausted, codes.DataLoss}
 
+// abandonedAfter is the wait after which a canceled call has timed out at its client. HTTP carries no deadline, and a
+// gRPC client's cancellation usually arrives before its deadline expires here.
+const abandonedAfter = time.Second
+
+// CallFailed adds a call that has returned an error to the history's failures, if the cluster is at fault.
+func (m *Metrics) CallFailed(call *rpcinfo.Call, hasLeader bool) {
+	if isFailure(call, !hasLeader || m.Health.View().WritesStalled) {
+		m.Calls.failed.Observe(call.Took.Seconds())
+	}
+}
+
+func isFailure(call *rpcinfo.Call, inOutage bool) bool {
+	isReadOrWrite := call.Method == pb.KV_Range_FullMethodName || slices.Contains(writeMethods, call.Method)
+	// A client that cannot log in never sends its request.
+	isBlockedLogin := inOutage && call.Method == pb.Auth_Authenticate_FullMethodName
+	code := etcdapi.CodeOf(call.Err)
+	isAbandoned := code == codes.Canceled && (inOutage || call.Took >= abandonedAfter)
+	return (isReadOrWrite || isBlockedLogin) && (isAbandoned || slices.Contains(failureCodes, code))
+}
+
 // Totals returns the counters and histograms that the history samples.
 func (m *Metrics) Totals() history.Totals {
 	t := history.Totals{
 		Fsync: histogramOf(m.sync), Apply: histogramOf(m.waits[trace.Executing]), RTT: map[uint64]history.Histogram{},
+		Failed: histogramOf(m.Calls.failed),
 	}
 	m.ping.cache.Range(func(peer, h any) bool {
 		t.RTT[uint64(peer.(balsa.NodeID))] = histogramOf(h)
@@ -34,28 +58,19 @@ func (m *Metrics) Totals() history.Totals {
 		return t
 	}
 	for _, name := range writeMethods {
-		t.Failures += m.Calls.Methods[name].addTo(&t.Write, &t.Read)
+		m.Calls.Methods[name].addTo(&t.Write, &t.Read)
 	}
-	t.Failures += m.Calls.Methods[pb.KV_Range_FullMethodName].addTo(&t.Read, &t.Read)
+	m.Calls.Methods[pb.KV_Range_FullMethodName].addTo(&t.Read, &t.Read)
 	return t
 }
 
-// addTo adds the latencies of a method's requests and read-only transactions, and returns the number of failures.
-func (m *MethodMetrics) addTo(requests, reads *history.Histogram) (failures uint64) {
-	if m == nil {
-		return 0
+// addTo adds the latencies of a method's successful requests and read-only transactions. With the others, an outage
+// would show as throughput.
+func (m *MethodMetrics) addTo(requests, reads *history.Histogram) {
+	if m != nil {
+		requests.Add(m.requests[btoi(true)].histogram())
+		reads.Add(m.reads[btoi(true)].histogram())
 	}
-	for success := range 2 {
-		requests.Add(m.requests[success].histogram())
-		reads.Add(m.reads[success].histogram())
-	}
-	for _, code := range failureCodes {
-		var value dto.Metric
-		if m.handled[code].Write(&value) == nil {
-			failures += uint64(value.Counter.GetValue())
-		}
-	}
-	return failures
 }
 
 func (l *lazyObserver) histogram() history.Histogram {

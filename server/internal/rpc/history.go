@@ -86,17 +86,13 @@ func (h *histories) get(ctx context.Context, r *history.Request) (*history.Repor
 func (h *histories) fetchAll(ctx context.Context, grid history.Grid) []history.Source {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
-	names := map[uint64]string{}
-	for _, m := range h.Store.Members() {
-		names[m.ID] = m.Name
-	}
-	members := h.Node.Status().Members
+	members := h.ReportedMembers(h.Node.Status())
 	sources := make([]history.Source, len(members))
 	var calls sync.WaitGroup
 	for i, m := range members {
 		s := &sources[i]
-		s.ID, s.Name, s.Voter = uint64(m.ID), names[uint64(m.ID)], !m.Learner
-		calls.Go(func() { s.Local, s.Error = h.fetch(ctx, m.ID, grid) })
+		s.ID, s.Name, s.Voter = uint64(m.ID), m.Name, !m.Learner
+		calls.Go(func() { s.Local, s.Error = h.fetch(ctx, balsa.NodeID(m.ID), grid) })
 	}
 	calls.Wait()
 	return sources

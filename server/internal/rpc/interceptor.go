@@ -276,6 +276,9 @@ func (s *Interceptor) serveStream(srv any, call *streamCall, handle grpc.StreamH
 // Ended runs at the end of each call, in the call's goroutine, before the response is sent.
 func (s *Interceptor) Ended(c *rpcinfo.Call, counted *metrics.MethodMetrics) {
 	s.Metrics.Calls.CallEnded(c, counted)
+	if c.Err != nil {
+		s.Metrics.CallFailed(c, s.View.HasLeader())
+	}
 	s.RecentKeys.Count(c)
 	if s.isProxy {
 		reportToOrigin(c)
