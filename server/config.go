@@ -454,6 +454,7 @@ func (c Config) memberConfig() member.Config {
 		CompactHashCheckInterval: c.CompactHashCheckInterval,
 		BackupInterval:           c.backupInterval(),
 		Backup:                   c.backupSettings(),
+		Archive:                  c.Archive,
 		SlowRequest:              c.SlowRequest,
 		WatchProgressInterval:    c.WatchProgressInterval,
 		AuthTokenTTL:             c.AuthTokenTTL,

@@ -104,6 +104,7 @@ var interruptCases = map[string]interruptCase{
 	"/balsa.Diagnosis/Diagnose": {path: "balsa/diagnosis"},
 	"/balsa.Diagnosis/Survey":   {},
 	"/balsa.Diagnosis/Quorum":   {fails: "has a leader"},
+	"/balsa.Diagnosis/Outage":   {path: "balsa/outage"},
 	"/balsa.Diagnosis/Debug":    {},
 	"/balsa.History/Get":        {path: "balsa/history"},
 	"/balsa.Revisions/Times":    {},

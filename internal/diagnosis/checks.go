@@ -44,6 +44,8 @@ type Diagnosis struct {
 	NotChecked []Omission `json:"notChecked,omitzero"`
 	// Foreign are the endpoints that belong to another cluster than the first endpoint.
 	Foreign []string `json:"foreign,omitzero"`
+	// Backup is nil unless a member that responds has continuous backup.
+	Backup *BackupState `json:"backup,omitzero"`
 }
 
 // Identity says which cluster a diagnosis is about.
@@ -64,6 +66,7 @@ type MemberState struct {
 	Version    string    `json:"version,omitzero"`
 	Error      string    `json:"error,omitzero"`
 	DownSince  time.Time `json:"downSince,omitzero"`
+	Figures
 }
 
 // Check is a row of the table of checks.
@@ -137,7 +140,7 @@ func Diagnose(s Survey, o Options) Diagnosis {
 	}
 	slices.SortStableFunc(d.Findings, func(a, b Finding) int { return a.Severity.rank() - b.Severity.rank() })
 	d.Healthy = !slices.ContainsFunc(d.Findings, func(f Finding) bool { return f.Severity != Notice })
-	d.Summary = c.summary(d)
+	d.Summary, d.Backup = c.summary(d), c.backupState()
 	return d
 }
 
@@ -192,7 +195,7 @@ func (c *cluster) states() []MemberState {
 	for _, m := range c.members {
 		s := MemberState{ID: m.ID, Name: m.title, State: c.state(m), ClientURLs: m.ClientURLs, PeerURLs: m.PeerURLs}
 		if m.runs() {
-			s.Version = m.seen.Report.Version
+			s.Version, s.Figures = m.seen.Report.Version, c.figures(m)
 		} else {
 			s.Error, s.DownSince = m.reason(), c.lastContact(m)
 		}

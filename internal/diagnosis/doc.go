@@ -19,6 +19,8 @@ const (
 	// MethodQuorum returns Survey.QuorumOnly, and only while the member has no leader or writes are stalled. It needs
 	// no user, because logins fail then.
 	MethodQuorum = "/" + Service + "/Quorum"
+	// MethodOutage returns the Diagnosis of what MethodQuorum returns, or an empty object if that would fail.
+	MethodOutage = "/" + Service + "/Outage"
 )
 
 // Debug is what a bug report needs of one member, besides its Report.

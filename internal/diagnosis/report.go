@@ -81,6 +81,7 @@ type Report struct {
 
 	Store  Store   `json:"store,omitzero"`
 	Disk   Disk    `json:"disk,omitzero"`
+	Memory Memory  `json:"memory,omitzero"`
 	Backup *Backup `json:"backup,omitzero"`
 
 	Auth         bool          `json:"auth,omitzero"`

@@ -34,6 +34,7 @@ func Service(m *member.Member) *grpc.ServiceDesc {
 	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
 		etcdapi.JSONMethod(name, "Diagnose", s.diagnose), etcdapi.JSONMethod(name, "Survey", s.survey),
 		etcdapi.JSONMethod(name, "Quorum", s.quorum), etcdapi.JSONMethod(name, "Debug", s.debug),
+		etcdapi.JSONMethod(name, "Outage", s.outage),
 	}}
 }
 
@@ -46,7 +47,11 @@ func (s *service) diagnose(ctx context.Context, _ *empty) (*diagnosis.Diagnosis,
 	if urls := s.Config.AdvertiseClientURLs; len(urls) > 0 {
 		options.Flags = "--endpoints " + shell.Quote(urls[0])
 	}
-	return new(diagnosis.Diagnose(*survey, options)), nil
+	d := diagnosis.Diagnose(*survey, options)
+	if d.Backup != nil {
+		d.Backup.Oldest = s.OldestRestorable(d.Backup)
+	}
+	return &d, nil
 }
 
 func (s *service) survey(ctx context.Context, _ *empty) (*diagnosis.Survey, error) {
@@ -72,6 +77,21 @@ func (s *service) quorum(ctx context.Context, _ *empty) (*diagnosis.Survey, erro
 	}
 	survey, err := s.surveyor.get(ctx)
 	return new(survey.QuorumOnly()), err
+}
+
+// outageResponse is an empty object without a diagnosis.
+type outageResponse struct{ *diagnosis.Diagnosis }
+
+// outage succeeds in a healthy cluster too, or a console that waits for a sign-in would fill the audit log with errors.
+func (s *service) outage(ctx context.Context, _ *empty) (*outageResponse, error) {
+	survey, err := s.quorum(ctx, nil)
+	if status.Code(err) == codes.FailedPrecondition {
+		return &outageResponse{}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &outageResponse{new(diagnosis.Diagnose(*survey, diagnosis.Options{}))}, nil
 }
 
 func (s *service) debug(context.Context, *empty) (*diagnosis.Debug, error) {

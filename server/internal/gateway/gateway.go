@@ -129,6 +129,7 @@ var ExtraRoutes = []extraRoute{
 	{"/v3/election/resign", "/v3electionpb.Election/Resign", false,
 		&concurrencypb.ResignRequest{}, &concurrencypb.ResignResponse{}},
 	{"/v3/balsa/diagnosis", diagnosis.MethodDiagnose, false, &grpcjson.Request{}, &grpcjson.Response{}},
+	{"/v3/balsa/outage", diagnosis.MethodOutage, false, &grpcjson.Request{}, &grpcjson.Response{}},
 	{"/v3/balsa/history", "/balsa.History/Get", false, &grpcjson.Request{}, &grpcjson.Response{}},
 	{"/v3/balsa/members", "/balsa.usage.Usage/Members", false,
 		&usagepb.MembersQuestion{}, &usagepb.MembersAnswer{}},

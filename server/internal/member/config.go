@@ -61,6 +61,7 @@ type Config struct {
 
 	BackupInterval time.Duration // between full backups
 	Backup         archive.Settings
+	Archive        *balsa.Archive // nil without continuous backup
 
 	// These are for reports.
 	ClusterName  string

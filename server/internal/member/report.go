@@ -62,6 +62,7 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 		})
 	})
 	r.LogBlocked = asynclog.Blocked(s.Config.Logger).Truncate(time.Second)
+	r.Memory.Used, r.Memory.Limit = s.Budget.Usage()
 	r.Load, r.Clients = s.Clients.Load()
 	s.addHistory(r)
 	isIdle := r.Fsync.Count < diagnosis.SamplesMin && st.health.Self.Stalled != health.WAL

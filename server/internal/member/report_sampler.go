@@ -25,6 +25,7 @@ const (
 type sampler struct {
 	started time.Time
 	old     oldBytes
+	ranges  archiveRanges
 	probe   resources.FsyncProbe
 
 	condition resources.Lookup[condition.Kind]
@@ -52,6 +53,7 @@ func (s *Member) sampleForReports(ctx context.Context) {
 	for measured := time.Now(); ; {
 		_, compacted := s.Store.Revision()
 		s.sampler.add(uint64(s.Node.Status().CommitIndex), compacted)
+		s.sampler.ranges.refresh(ctx, s.Config.Archive)
 		if period := time.Since(measured); period >= loadPeriod-sampleInterval/2 {
 			measured = time.Now()
 			s.Clients.MeasureLoad(period)

@@ -174,6 +174,7 @@ var Methods = map[string]*Method{
 	"/balsa.Diagnosis/Diagnose": {AnyMember, NeedsNothing, Reads, AnyUser, Local, ""},
 	"/balsa.Diagnosis/Survey":   {AnyMember, NeedsNothing, Reads, AnyUser, Local, ""},
 	"/balsa.Diagnosis/Quorum":   {AnyMember, NeedsNothing, Reads, Anyone, Local, ""},
+	"/balsa.Diagnosis/Outage":   {AnyMember, NeedsNothing, Reads, Anyone, Local, ""},
 	"/balsa.Diagnosis/Debug":    {AnyMember, NeedsCatchUp, Reads, Admin, Local, ""}, // as RecordMethod
 	"/balsa.History/Get":        {AnyMember, NeedsNothing, Reads, AnyUser, Local, ""},
 

@@ -55,7 +55,7 @@ var BlockingMethods = map[string]bool{
 	"/balsa.usage.Usage/Space":        true, // it sleeps between its steps
 	// These wait for peers. While one hangs, an open console would flood the log.
 	"/balsa.Diagnosis/Diagnose": true, "/balsa.Diagnosis/Survey": true, "/balsa.Diagnosis/Quorum": true,
-	"/balsa.Diagnosis/Debug": true, "/balsa.History/Get": true,
+	"/balsa.Diagnosis/Outage": true, "/balsa.Diagnosis/Debug": true, "/balsa.History/Get": true,
 }
 
 // IsSlow reports whether a call that has ended was slow.
