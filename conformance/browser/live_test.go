@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os/exec"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,6 +74,17 @@ func (c *cluster) put(key, value string) {
 	c.t.Helper()
 	if !c.call("put", map[string]any{"key": []byte(key), "value": []byte(value)}) {
 		c.t.Fatalf("cannot put %q", key)
+	}
+}
+
+// run runs balsa commands against the first member.
+func (c *cluster) run(commands ...string) {
+	c.t.Helper()
+	for _, command := range commands {
+		args := append(strings.Fields(command), "--endpoints", c.addresses[0])
+		if out, err := exec.Command(proctest.Balsa(c.t), args...).CombinedOutput(); err != nil {
+			c.t.Fatalf("%s: %v: %s", command, err, out)
+		}
 	}
 }
 

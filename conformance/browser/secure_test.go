@@ -4,13 +4,11 @@ import (
 	"fmt"
 	"net/http/httputil"
 	"net/url"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/balsa-raft/balsa/page/live"
 	"github.com/chromedp/chromedp"
 )
@@ -19,16 +17,8 @@ import (
 func TestSecretAndUsers(t *testing.T) {
 	c := startCluster(t)
 	c.put("app/mode", "on")
-	program := proctest.Balsa(t)
-	for _, command := range []string{
-		"user add root:pw", "user add ann:pw", "role add app", "role grant-permission app read app/ --prefix",
-		"user grant-role ann app", "auth enable",
-	} {
-		args := append(strings.Fields(command), "--endpoints", c.addresses[0])
-		if out, err := exec.Command(program, args...).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v: %s", command, err, out)
-		}
-	}
+	c.run("user add root:pw", "user add ann:pw", "role add app", "role grant-permission app read app/ --prefix",
+		"user grant-role ann app", "auth enable")
 	calls := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.addresses[0]})
 	b := openAt(t, 1280, live.Handler(calls, live.Options{Secret: "sesame"}), "/")
 	b.do(chromedp.Navigate(b.url))
@@ -39,7 +29,7 @@ func TestSecretAndUsers(t *testing.T) {
 	b.await(says("verdict", "Please sign in"))
 
 	time.Sleep(1500 * time.Millisecond)
-	const asked = `String(performance.getEntriesByType("resource").filter((r) => r.name.includes("/v3/")).length)`
+	const asked = `String(performance.getEntriesByType("resource").filter((r) => r.responseStatus >= 400).length)`
 	if n := b.text(asked); n != "1" {
 		t.Errorf("%s calls were rejected while the page waited for a sign-in; each is in the audit log", n)
 	}
@@ -64,6 +54,11 @@ func TestSecretAndUsers(t *testing.T) {
 	b.await(signedOut + ` && !(document.body.textContent + location).includes("app/")`)
 	b.await(`document.getElementById("sign-out").hidden`)
 
+	b.allowRejections()
+}
+
+// allowRejections keeps the calls that were rejected so far from failing the test.
+func (b *tab) allowRejections() {
 	time.Sleep(time.Second) // lets the last rejection reach the browser's console
 	b.mu.Lock()
 	defer b.mu.Unlock()

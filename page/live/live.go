@@ -14,9 +14,12 @@ import (
 	"crypto/subtle"
 	"embed"
 	"fmt"
+	"io/fs"
 	"mime"
 	"net"
 	"net/http"
+	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -45,7 +48,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 // reads are the calls that the page may always make. It may make those in changes only with Options.Edit.
 var (
 	reads = []string{
-		"/v3/balsa/members", "/v3/balsa/diagnosis", "/v3/balsa/history", "/v3/balsa/space",
+		"/v3/balsa/members", "/v3/balsa/diagnosis", "/v3/balsa/outage", "/v3/balsa/history", "/v3/balsa/space",
 		"/v3/kv/range", "/v3/watch", "/v3/lease/leases", "/v3/lease/timetolive", "/v3/auth/authenticate",
 		"/v3/auth/status", "/v3/auth/user/list", "/v3/auth/user/get", "/v3/auth/role/list", "/v3/auth/role/get",
 	}
@@ -74,6 +77,7 @@ func Handler(calls http.Handler, o Options) http.Handler {
 		w.Header().Set("Content-Type", "application/json")
 		fmt.Fprintf(w, `{"edit":%t}`, o.Edit)
 	})
+	mux.HandleFunc("GET /live/docs/{page...}", redirectToManual)
 	allowed := reads
 	if o.Edit {
 		allowed = slices.Concat(reads, changes)
@@ -82,6 +86,23 @@ func Handler(calls http.Handler, o Options) http.Handler {
 		mux.Handle("POST "+prefix+path, http.StripPrefix(prefix, onlyJSON(o.withSecret(calls))))
 	}
 	return o.guard(mux)
+}
+
+// release matches the versions that have a tag.
+var release = regexp.MustCompile(`^\d+\.\d+\.\d+$`)
+
+// redirectToManual leads to a page of the manual for the version in the query. The browser keeps the fragment.
+func redirectToManual(w http.ResponseWriter, r *http.Request) {
+	ref, name := "main", r.PathValue("page")
+	if !fs.ValidPath(name) { // an escaped ".." would lead to another repository
+		http.NotFound(w, r)
+		return
+	}
+	if version := r.URL.Query().Get("version"); release.MatchString(version) {
+		ref = "v" + version
+	}
+	to := url.URL{Scheme: "https", Host: "github.com", Path: "/balsa-raft/balsa/blob/" + ref + "/docs/" + name}
+	http.Redirect(w, r, to.String(), http.StatusFound)
 }
 
 // onlyJSON rejects other content types, which another site's page can send without a CORS preflight.

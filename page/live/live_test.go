@@ -107,3 +107,17 @@ func TestFiles(t *testing.T) {
 		t.Errorf("only %d files are referenced", seen)
 	}
 }
+
+func TestManualLinks(t *testing.T) {
+	const blob = "https://github.com/balsa-raft/balsa/blob/"
+	for path, want := range map[string]string{
+		"operate/doctor.md?version=0.5.0":     blob + "v0.5.0/docs/operate/doctor.md",
+		"operate/doctor.md?version=0.5.0-dev": blob + "main/docs/operate/doctor.md",
+		"%2e%2e/%2e%2e/other.md":              "",
+	} {
+		_, _, header := request(Options{}, "GET", "http://localhost/live/docs/"+path, "", "")
+		if got := header.Get("Location"); got != want {
+			t.Errorf("%s leads to %q, want %q", path, got, want)
+		}
+	}
+}

@@ -1,5 +1,6 @@
 // The header, the verdict and the findings. They come from the server's diagnosis: this page has no checks of its own.
 
+import { manualLink, renderAdvice, renderCommand, withLinks } from "/live/advice.js";
 import { $, element, tell, text } from "/static/dom.js";
 
 /**
@@ -21,6 +22,8 @@ import { $, element, tell, text } from "/static/dom.js";
  * @property {string} summary
  * @property {{name?: string, id?: string, versions?: string[]}} [cluster]
  * @property {{id: string, state: string, peerURLs?: string[], clientURLs?: string[], downSince?: string}[]} [members]
+ * @property {{oldest?: string, newest?: string, lastFull?: string, confirmed: boolean}} [backup]
+ * @property {string[]} [notes]
  * @property {Finding[]} [findings] The worst first.
  */
 
@@ -28,19 +31,22 @@ let identity = "Balsa"; // for the title
 /** @type {Map<string, HTMLElement>} The findings on the page, by check and members. */
 let shown = new Map();
 let told = "";
+let version = ""; // selects the manual
 
 /**
  * @param {Diagnosis} diagnosis
  * @param {string} serving The name of the member that serves this page.
  */
-export function drawHealth({ cluster = {}, healthy, summary, findings = [] }, serving) {
+export function drawHealth({ cluster = {}, healthy, summary, findings = [], notes = [] }, serving) {
 	const { name = "", id, versions = [] } = cluster;
+	version = versions[0] ?? "";
 	text($("cluster-name"), name);
 	const parts = [id && `Cluster ${id}`, versions.length && `version ${versions.join(", ")}`, `served by ${serving}`];
 	text($("identity"), parts.filter(Boolean).join(" · "));
 	identity = `${name || id} on ${serving} – Balsa ${versions.join(", ")}`;
 	drawVerdict(summary, healthy ? "healthy" : (findings[0]?.severity ?? "critical"), findings[0]?.check);
 	drawFindings(findings);
+	fill($("notes"), notes, (note) => element("li", {}, ...withLinks(note, version)));
 }
 
 /**
@@ -61,7 +67,7 @@ export function drawVerdict(summary, state, subject = summary) {
  * Updates the findings in place, so that an open one stays open and a selected command stays selected.
  * @param {Finding[]} findings
  */
-function drawFindings(findings) {
+export function drawFindings(findings) {
 	const before = shown;
 	shown = new Map();
 	for (const finding of findings) {
@@ -79,7 +85,7 @@ function drawFindings(findings) {
 function newFinding(open) {
 	const part = (tag, name) => element(tag, { class: name });
 	const summary = element("summary", {}, part("span", "severity"), part("span", "problem"));
-	const body = [part("ul", "evidence"), part("p", "advice"), part("ul", "commands"), part("small", "docs")];
+	const body = [part("ul", "evidence"), part("div", "advice"), part("div", "commands"), part("small", "docs")];
 	return element("li", {}, element("details", { open }, summary, ...body));
 }
 
@@ -87,37 +93,24 @@ function newFinding(open) {
  * @param {HTMLElement} item
  * @param {Finding} finding
  */
-function fillFinding(item, { severity, problem, evidence = [], advice = "", commands = [], docs }) {
+function fillFinding(item, { severity, problem, evidence, advice = "", commands, docs }) {
 	item.className = severity;
-	for (const [name, words] of Object.entries({ severity, problem, advice, docs: docs ? `See ${docs}` : "" })) {
-		text(item.querySelector(`.${name}`), words);
-	}
-	fillList(item.querySelector(".evidence"), evidence, (line) => [line]);
-	fillList(item.querySelector(".commands"), commands, (command) => {
-		const code = element("code", {}, command);
-		return [code, element("button", { click: (event) => copy(code, event.target) }, "Copy")];
-	});
+	const part = (name) => item.querySelector(`.${name}`);
+	text(part("severity"), severity);
+	fill(part("problem"), [problem], (line) => withLinks(line, version));
+	fill(part("evidence"), evidence ?? [], (line) => element("li", {}, ...withLinks(line, version)));
+	fill(part("advice"), [advice], (lines) => renderAdvice(lines, version));
+	fill(part("commands"), commands ?? [], renderCommand);
+	fill(part("docs"), docs ? [docs] : [], (path) => ["See ", manualLink(path, version)]);
 }
 
 /**
- * @param {HTMLElement} list
- * @param {string[]} lines
- * @param {(line: string) => (Node | string)[]} render
+ * @param {HTMLElement} target
+ * @param {string[]} texts
+ * @param {(text: string) => Node | (Node | string)[]} render
  */
-function fillList(list, lines, render) {
-	if (list.dataset.lines === JSON.stringify(lines)) return;
-	list.dataset.lines = JSON.stringify(lines);
-	list.replaceChildren(...lines.map((line) => element("li", {}, ...render(line))));
-}
-
-/**
- * @param {HTMLElement} code
- * @param {HTMLElement} button
- */
-function copy(code, button) {
-	// navigator.clipboard does not exist on a page without TLS.
-	getSelection().selectAllChildren(code);
-	if (!document.execCommand("copy")) return;
-	text(button, "Copied");
-	setTimeout(() => text(button, "Copy"), 2000);
+function fill(target, texts, render) {
+	if (target.dataset.texts === JSON.stringify(texts)) return;
+	target.dataset.texts = JSON.stringify(texts);
+	target.replaceChildren(...texts.flatMap(render));
 }

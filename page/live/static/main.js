@@ -3,8 +3,9 @@
 import { Refusal, call, signIn, signOut } from "/live/calls.js";
 import { Cluster } from "/live/cluster.js";
 import { $, text } from "/static/dom.js";
-import { drawHealth, drawVerdict } from "/live/health.js";
+import { drawFindings, drawHealth, drawVerdict } from "/live/health.js";
 import { drawCluster, drawFound, drawLost } from "/live/members.js";
+import { drawSafeguards } from "/live/safeguards.js";
 import { refreshTab, startTabs } from "/live/tabs.js";
 
 const pause = 1000; // between two questions, in milliseconds
@@ -12,6 +13,8 @@ const cluster = new Cluster();
 let answered = 0; // when the last answer came
 let diagnosis; // the latest one
 let diagnosisDue = 0;
+let hasAccess = false; // the latest request for the members has succeeded
+let outage = null; // the diagnosis that is shown without access
 let signedIn = () => {}; // ends the wait of askWho
 
 const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
@@ -32,19 +35,21 @@ async function look() {
 	try {
 		cluster.add(await call("balsa/members"), performance.now());
 		answered = performance.now();
+		[hasAccess, outage] = [true, null];
 		showMain(true);
 		drawFound();
 		drawCluster(cluster, diagnosis);
 		if (performance.now() >= diagnosisDue) diagnose();
 		return true;
 	} catch (e) {
+		hasAccess = false;
 		if (e.who) {
 			await askWho();
 			return look();
 		}
 		if (!(e instanceof Refusal) && !(e instanceof TypeError) && !(e instanceof DOMException)) console.error(e);
 		if (e.link) askLink();
-		else drawLost(cluster, performance.now() - answered, e instanceof Refusal ? e.message : "");
+		else if (!outage) drawLost(cluster, performance.now() - answered, e instanceof Refusal ? e.message : "");
 		return false;
 	}
 }
@@ -61,6 +66,34 @@ async function diagnose() {
 	diagnosis = result;
 	drawHealth(diagnosis, cluster.asked?.name ?? "a removed member");
 	drawCluster(cluster, diagnosis);
+	drawSafeguards(diagnosis);
+}
+
+// followOutage shows what a member without a quorum tells anyone. It runs beside look, because such a member takes
+// seconds to reject a call.
+async function followOutage() {
+	for (await sleep(pause); ; await sleep(2 * pause)) {
+		await seen();
+		if (hasAccess) continue;
+		const result = await call("balsa/outage").catch((e) => e);
+		if (hasAccess) continue;
+		outage = result.healthy === false ? result : null;
+		if (outage || !$("login").hidden) drawWithoutAccess();
+		else if (document.querySelector("main").hidden) drawFindings([]);
+		// Otherwise the loss of this member would look like the end of the outage.
+		const isLost = result instanceof Error && !(result instanceof Refusal);
+		if (isLost && !$("login").hidden) drawVerdict("The server of this page is not responding.", "critical");
+	}
+}
+
+function drawWithoutAccess() {
+	document.querySelector("main").hidden = true;
+	drawFound();
+	drawFindings(outage?.findings ?? []);
+	drawVerdict(outage?.summary ?? "Please sign in.", outage ? "critical" : "");
+	const states = outage?.members.map((m) => `${m.name}: ${m.state}`).join(" · ");
+	const why = $("login").hidden ? "" : " Nobody can sign in here without a quorum, so details are hidden.";
+	text($("facts"), outage ? `${states}.${why}` : "");
 }
 
 // showMain shows the cluster, or the place to sign in.
@@ -69,14 +102,13 @@ function showMain(yes) {
 	document.querySelector("main").hidden = !yes;
 }
 
-// askWho waits for a user. No call is made meanwhile: each would be a refusal in the audit log.
+// askWho waits for a user. No call that needs one is made meanwhile: each would be a rejection in the audit log.
 function askWho() {
-	drawVerdict("Please sign in.", "");
-	text($("facts"), "");
 	text($("why-login"), "This cluster has authentication enabled.");
 	showMain(false);
+	drawWithoutAccess();
 	$("sign-out").hidden = true;
-	$("user").focus();
+	$("user").focus({ preventScroll: true });
 	return new Promise((done) => (signedIn = done));
 }
 
@@ -108,3 +140,4 @@ $("sign-out").addEventListener("click", signOut);
 const { edit } = await (await fetch("/live/may")).json();
 startTabs({ edit });
 follow();
+followOutage();

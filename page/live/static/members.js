@@ -4,6 +4,7 @@ import { number, size, time } from "/live/cluster.js";
 import { colorOf } from "/live/colors.js";
 import { ago, clock, day } from "/live/dates.js";
 import { drawVerdict } from "/live/health.js";
+import { drawRows } from "/live/widgets.js";
 import { $, element, text } from "/static/dom.js";
 
 const cards = new Map(); // by the member's id
@@ -54,17 +55,10 @@ function drawCard(card, m, cluster, diagnosis) {
 	text(card.role, known.state ?? "");
 	card.all.classList.toggle("leads", known.state === "leader");
 	card.all.classList.toggle("silent", known.state === "unreachable");
-	const rows = {
+	drawRows(card.list, {
 		Clients: (known.clientURLs ?? m.client_urls)?.join(" "),
-		...(m.silent ? absence(m, known, diagnosis) : figures(m, cluster)),
+		...(m.silent ? absence(m, known, diagnosis) : figures(m, known, cluster)),
 		Version: diagnosis?.cluster?.versions?.length > 1 && known.version,
-	};
-	const filled = Object.entries(rows).filter(([, value]) => value);
-	while (card.list.children.length > filled.length) card.list.lastChild.remove();
-	filled.forEach(([name, value], i) => {
-		if (!card.list.children[i]) card.list.append(element("div", {}, element("dt"), element("dd")));
-		text(card.list.children[i].firstChild, name);
-		text(card.list.children[i].lastChild, value);
 	});
 }
 
@@ -75,20 +69,28 @@ function absence(m, { peerURLs, downSince, error }, diagnosis) {
 		Peers: peerURLs?.join(" "),
 		Since: downSince && `${day(downSince)} ${clock(downSince)}, ${ago(downSince, diagnosis.time)}`,
 		Error: error ?? m.silent,
-		Next: finding && (finding.commands?.[0] ?? finding.advice),
+		Next: finding && (finding.commands?.[0] ?? "See the advice above."),
 	};
 }
 
-function figures(m, cluster) {
+function figures(m, { memory, links }, cluster) {
 	const behind = cluster.behind(m);
 	const fsync = cluster.took(m, "sync");
 	const quota = m.quota_bytes ? `, ${Math.round((100 * m.store_bytes) / m.quota_bytes)}% of quota` : "";
 	return {
-		Log: behind ? `${number(behind)} entries behind` : `at entry ${number(m.durable)}`,
+		Log: `at entry ${number(m.durable)}${behind ? `, ${number(behind)} behind` : ""}`,
+		Applied: `${number(m.applied)} of ${number(m.commit)} committed`,
+		Links: links?.map(describeLink).join("\n"),
 		Fsync: fsync ? `${time(fsync.ms)} mean${fsync.now ? "" : " since start"}` : "–",
 		Store: size(m.store_bytes) + quota,
+		Memory: memory && `${size(memory.used)} of ${size(memory.limit)}`,
 		Disk: m.disk_bytes && `${size(m.disk_free_bytes)} free of ${size(m.disk_bytes)}`,
 	};
+}
+
+function describeLink({ to, down, rtt, snapshot }) {
+	if (down) return `${to}: down`;
+	return `${to}: ${rtt ? `${time(rtt / 1e6)} RTT` : "up"}${snapshot ? ", sending a snapshot" : ""}`;
 }
 
 function drawSteps(steps, leader) {

@@ -1,4 +1,4 @@
-// Small controls that the Keys, Leases and Users tabs share.
+// Small controls that the tabs share.
 
 import { element, tell, text } from "/static/dom.js";
 
@@ -41,6 +41,21 @@ export function copyButton(label, content) {
 export function properties(entries) {
 	const pair = ([name, value]) => (value ? [element("dt", {}, name), element("dd", {}, value)] : []);
 	return element("dl", { class: "properties" }, ...entries.flatMap(pair));
+}
+
+/**
+ * Updates a definition list in place, so that a selection survives. Rows without a value are omitted.
+ * @param {HTMLElement} list
+ * @param {Record<string, string | undefined>} rows
+ */
+export function drawRows(list, rows) {
+	const filled = Object.entries(rows).filter(([, value]) => value);
+	while (list.children.length > filled.length) list.lastChild.remove();
+	filled.forEach(([name, value], i) => {
+		if (!list.children[i]) list.append(element("div", {}, element("dt"), element("dd")));
+		text(list.children[i].firstChild, name);
+		text(list.children[i].lastChild, value);
+	});
 }
 
 /**

@@ -1,0 +1,71 @@
+// Renders the texts of findings. They can quote what users have written, so they are never parsed as markup.
+
+import { element, text } from "/static/dom.js";
+
+/** A page of the manual. Its link always leads into the manual, whoever has written the text. */
+const reference = /(?<![\w/.-])(docs\/(?:[\w-]+\/)*[\w-]+\.md(?:#[\w-]+)?)/;
+
+/**
+ * Returns text in which references to the manual are links.
+ * @param {string} words
+ * @param {string} version Selects the manual.
+ */
+export function withLinks(words, version) {
+	return words.split(reference).map((part, i) => (i % 2 ? manualLink(part, version) : part));
+}
+
+/**
+ * @param {string} path Such as docs/operate/backup.md#retention.
+ * @param {string} version
+ * @param {string} [label]
+ */
+export function manualLink(path, version, label = path) {
+	const [page, section = ""] = path.split("#");
+	const href = `/live/${page}?${new URLSearchParams({ version })}#${section}`;
+	// Leaving this page would sign the user out, and nobody can sign in during an outage.
+	return element("a", { href, target: "_blank", rel: "noopener" }, label);
+}
+
+/**
+ * Renders a line that starts with a number as a step, an indented one as a command, and any other as a paragraph.
+ * @param {string} advice
+ * @param {string} version
+ */
+export function renderAdvice(advice, version) {
+	const blocks = [];
+	let steps = null; // the list that the previous line belongs to
+	for (const line of advice.split("\n").filter((l) => l.trim())) {
+		const [, value, step] = /^(\d+)\. (.*)/.exec(line) ?? [];
+		if (value) {
+			if (!steps) blocks.push((steps = element("ol")));
+			steps.append(element("li", { value }, ...withLinks(step, version)));
+		} else if (/^\S/.test(line)) {
+			steps = null;
+			blocks.push(element("p", {}, ...withLinks(line, version)));
+		} else if (steps) {
+			steps.lastChild.append(renderCommand(line.trim()));
+		} else {
+			blocks.push(renderCommand(line.trim()));
+		}
+	}
+	return blocks;
+}
+
+/** @param {string} command */
+export function renderCommand(command) {
+	const code = element("code", {}, command);
+	const button = element("button", { click: () => copy(code, button) }, "Copy");
+	return element("div", { class: "command" }, code, button);
+}
+
+/**
+ * @param {HTMLElement} code
+ * @param {HTMLElement} button
+ */
+function copy(code, button) {
+	// navigator.clipboard does not exist on a page without TLS.
+	getSelection().selectAllChildren(code);
+	if (!document.execCommand("copy")) return;
+	text(button, "Copied");
+	setTimeout(() => text(button, "Copy"), 2000);
+}
