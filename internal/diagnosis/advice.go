@@ -50,7 +50,8 @@ func (c *cluster) isHeardByLeader(m *member) bool {
 		return false
 	}
 	p := c.leader.seen.Report.peer(m.ID)
-	return !p.Down && !p.LastContact.IsZero()
+	hasExited := p.Error != "" && m.failed.Failure == Refused // Down follows only after a timeout
+	return !p.Down && !p.LastContact.IsZero() && !hasExited
 }
 
 func (c *cluster) isCorrupt(m *member) bool { return slices.Contains(c.alarms("CORRUPT"), m.ID) }
@@ -66,7 +67,7 @@ func (c *cluster) adviseReplacement(m *member, premise string, more ...string) s
 	case sole:
 		return sprintf("%s, restore a backup: %s is the only member.", premise, m.title)
 	case serving:
-		return sprintf("Do not replace %s: it is in contact with the leader.", m.title)
+		return sprintf("Do not replace %s: the leader has just heard from it. Check again in a few seconds.", m.title)
 	case needed:
 		return sprintf("Do not replace %s yet: the others have no quorum without it. Start all members. If that "+
 			`gives them none, keep all directories and run "balsa recover plan".`, m.title)

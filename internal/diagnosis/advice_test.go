@@ -95,12 +95,15 @@ func TestAdviceTexts(t *testing.T) {
 	secured := surveyIn(inQuorum, inQuorum, crashed)
 	r := secured.Observations[0].Report
 	r.Auth, r.Members[2].Name, r.Members[2].PeerURLs = true, "x\n  reboot", []string{"https://[::1]:1", "https://b:1"}
+	exited := surveyIn(inQuorum, inQuorum, crashed)
+	exited.Observations[0].Report.Peers[1] = Peer{ID: 3, LastContact: now, Error: "connection refused"}
 	for _, test := range []struct {
 		survey         Survey
 		want, unwanted string
 	}{
 		{surveyOf([]*Report{sole}), "restore a backup", "members replace"},
 		{secured, "\n  balsa members replace 3 'https://[::1]:1,https://b:1' --cacert=ca\n3. Start", "reboot"},
+		{exited, "members replace 3", "Do not replace"},
 		{secured, "BALSA_USER", "balsa server"},
 		{surveyIn(restored, inQuorum, inQuorum), "Only the cluster of n2 and n3 has a quorum", "stop all members"},
 		{surveyIn(inQuorum, inQuorum, accusing), "n3 is running, but", "another data directory"},

@@ -209,7 +209,7 @@ func TestPrintedCommandsRun(t *testing.T) {
 	lines := printed(t, succeed("members", "add", free(), "--learner", "--endpoints", client), 2)
 	startPrinted(t, strings.NewReplacer("NAME", "n2", "DIR", cli.Quote(filepath.Join(dir, "n2")),
 		"http://HOST:2379", free()).Replace(lines[1]))
-	runPrinted(t, lines[0]+" --endpoints "+client)
+	runPrinted(t, lines[0])
 
 	address, peer := loopback.Address(t), free()
 	host, _, _ := strings.Cut(address, ":")

@@ -282,7 +282,7 @@ func (s *Member) CompareAtStart(ctx context.Context) error {
 			differing := slices.DeleteFunc(c.differing, func(id balsa.NodeID) bool { return id == self })
 			others := cmp.Or(s.memberTexts(c.Same), s.memberTexts(differing))
 			return fmt.Errorf("%w (%s, at revision %d), so it does not serve clients: its disk or memory may be "+
-				`faulty. Keep its data directory, and run "balsa doctor" for the next steps`, ErrCorrupt, others, c.revision)
+				`faulty. Keep its data directory, and run "balsa doctor"`, ErrCorrupt, others, c.revision)
 		case err == nil && len(c.Same) > 1 && s.Node.CheckCaughtUp() == nil:
 			log.Info("initial corruption check passed", "members", len(c.Same), "revision", c.revision)
 			return nil

@@ -50,7 +50,7 @@ func printStart(a *cli.App, added *pb.MemberAddResponse, reports []*diagnosis.Re
 		fmt.Fprintf(a.Stdout, "Start it on its host, with an empty data directory:\n\n"+
 			"  %s server --name NAME --data-dir DIR --join %s \\\n"+
 			"    --listen-peer-urls %s --listen-client-urls http://HOST:2379\n\n",
-			a.Program, shell.Quote(join), shell.Quote(peer))
+			a.Program, shell.Quote(join), shell.Quote(added.Member.PeerURLs[0]))
 	} else {
 		fmt.Fprintln(a.Stdout, shell.Steps(
 			"Copy the configuration of a member to its host, with all settings for TLS and backups.",
