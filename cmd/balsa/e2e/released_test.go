@@ -79,7 +79,7 @@ func describe(f *pflag.Flag) string {
 }
 
 // textSettings accept any text, so they have no wrong value.
-var textSettings = []string{"name", "data-dir", "initial-cluster-token", "log-outputs"}
+var textSettings = []string{"name", "data-dir", "initial-cluster-token", "log-outputs", "host-whitelist"}
 
 // serverFlags returns the flags that "balsa server" had in each release, sorted by what the server did with them.
 func serverFlags(t *testing.T) (flags []string) {
