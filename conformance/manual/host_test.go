@@ -16,7 +16,7 @@ import (
 )
 
 // commands are the only programs of the real host on the PATH, so a page cannot reach systemd or a package manager.
-var commands = []string{"curl", "install", "ln", "mv", "rm", "sleep"}
+var commands = []string{"curl", "find", "install", "ln", "mkdir", "mv", "rm", "sleep"}
 
 // example matches what must not reach bash as written: addresses, absolute paths, buckets, times and IDs.
 var example = regexp.MustCompile(`\d+(\.\d+){3}(:\d+)?|localhost|\B/[a-z]+/|s3://\S+|\S+T\S+Z|\b[0-9a-f]{16}\b`)

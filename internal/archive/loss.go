@@ -128,15 +128,23 @@ func (c *catalog) lossIn(ctx context.Context, h *history, o datadir.Origin, prev
 	return decideLoss(o, h.id, ancestryOf(h.newest().Cluster, previous), end.Last), end.Last.Point, nil
 }
 
-// RecoveryLoss compares the survivor of a cluster with the current history, and also returns the end of that.
-func (a *Archive) RecoveryLoss(ctx context.Context, cluster uint64, survivor datadir.Origin) (Loss, Point, error) {
+// Comparison is the result of RecoveryLoss.
+type Comparison struct {
+	Loss    Loss
+	End     Point  // of the current history
+	Cluster uint64 // that wrote it
+}
+
+// RecoveryLoss compares the survivor of a cluster with the current history.
+func (a *Archive) RecoveryLoss(ctx context.Context, cluster uint64, survivor datadir.Origin) (Comparison, error) {
 	c, err := a.read(ctx, "")
 	if err != nil {
-		return LossPossible, Point{}, err
+		return Comparison{}, err
 	}
 	h, err := c.pick(ctx, "")
 	if err != nil {
-		return LossPossible, Point{}, err
+		return Comparison{}, err
 	}
-	return c.lossIn(ctx, h, survivor, []uint64{cluster})
+	loss, end, err := c.lossIn(ctx, h, survivor, []uint64{cluster})
+	return Comparison{loss, end, h.newest().Cluster}, err
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // compareArchive raises the plan's revision above those in the archive, and says whether that has newer writes.
-func compareArchive(cmd *cobra.Command, a *cli.App, p *recovery.Plan, url string) (advice string) {
+func compareArchive(cmd *cobra.Command, a *cli.App, p *recovery.Plan, url string) string {
 	store := p.Chosen().Store
 	if store == nil {
 		return ""
@@ -27,31 +27,56 @@ func compareArchive(cmd *cobra.Command, a *cli.App, p *recovery.Plan, url string
 	if highest > store.Revision && !cmd.Flags().Changed("bump-revision") {
 		p.Revision = max(p.Revision, highest+backup.RaiseDefault)
 	}
-	switch loss, end, err := recoveryLoss(cmd.Context(), url, p.Chosen()); {
-	case err != nil:
+	c, err := recoveryLoss(cmd.Context(), url, p.Chosen())
+	if err != nil {
 		return fmt.Sprintf("\nThe archive was not compared, and may have newer writes: %v.\n", err)
-	case end.Revision > store.Revision:
-		advice = fmt.Sprintf("The archive has revision %d, and the survivor only %d. This plan loses the writes in "+
-			"between.", end.Revision, store.Revision)
-	case loss == archive.LossCertain:
-		advice = "The archive has newer writes than the survivor, such as changes of leases, users or roles. This " +
-			"plan loses them."
-	case loss != archive.LossNone || len(store.Unreadable) > 0:
-		advice = fmt.Sprintf("The archive ends at revision %d, and may have writes that the survivor lacks. This "+
-			"plan would lose them.", end.Revision)
-	default:
-		return fmt.Sprintf("\nThe archive ends at revision %d, and has no newer writes.\n", end.Revision)
 	}
-	return fmt.Sprintf("\n%s\nTo keep them, use this instead:\n  %s backup restore %s\n", advice, a.Program,
-		cli.Quote(url))
+	return "\n" + archiveAdvice(c, p.Chosen(), a.Program+" backup restore "+cli.Quote(url)) + "\n"
 }
 
-func recoveryLoss(ctx context.Context, url string, survivor recovery.Report) (archive.Loss, archive.Point, error) {
+// archiveAdvice recommends the restore command only if that keeps what the survivor has.
+func archiveAdvice(c archive.Comparison, survivor recovery.Report, restore string) string {
+	archived, own := c.End.Revision, survivor.Store.Revision
+	var lost string
+	switch {
+	case c.Cluster != uint64(survivor.Cluster):
+		return fmt.Sprintf("The archive's current history, up to revision %d, is of cluster %v, and the survivor is "+
+			"of cluster %v.\nThis plan loses the writes that only that cluster has, and a restore would lose those "+
+			"that only the survivor has. Check --backup-url, and which cluster the clients used last.", archived,
+			recovery.ID(c.Cluster), survivor.Cluster)
+	case archived > own:
+		lost = fmt.Sprintf("The archive has revision %d, and the survivor only %d. This plan loses the writes in "+
+			"between.", archived, own)
+	case c.Loss == archive.LossCertain:
+		lost = "The archive has newer writes than the survivor, such as changes of leases, users or roles. This " +
+			"plan loses them."
+	case c.Loss != archive.LossNone || len(survivor.Store.Unreadable) > 0:
+		lost = fmt.Sprintf("The archive ends at revision %d, and may have writes that the survivor lacks. This "+
+			"plan would lose them.", archived)
+	default:
+		return fmt.Sprintf("The archive ends at revision %d, and has no newer writes.", archived)
+	}
+	const compare = "To compare the data, restore the archive to another directory with --drill."
+	last := survivor.Origin()
+	// The entries of an older term that follow the archive's end were never committed.
+	hasLaterEntries := last.Index > uint64(c.End.Index) && last.Term >= uint64(c.End.Term)
+	switch {
+	case own > archived:
+		return fmt.Sprintf("%s\nA restore would lose the survivor's writes after revision %d, up to %d. %s", lost,
+			archived, own, compare)
+	case hasLaterEntries:
+		return fmt.Sprintf("%s\nA restore would lose any writes in the survivor's log after index %d, up to %d. %s",
+			lost, c.End.Index, last.Index, compare)
+	}
+	return lost + "\nTo keep them, use this instead:\n  " + restore
+}
+
+func recoveryLoss(ctx context.Context, url string, survivor recovery.Report) (archive.Comparison, error) {
 	ctx, cancel := context.WithTimeout(ctx, archiveCheckMax)
 	defer cancel()
 	from, err := archiveurl.Open(url, archiveurl.Options{})
 	if err != nil {
-		return archive.LossPossible, archive.Point{}, err
+		return archive.Comparison{}, err
 	}
 	return archiveurl.Objects(from).RecoveryLoss(ctx, uint64(survivor.Cluster), survivor.Origin())
 }

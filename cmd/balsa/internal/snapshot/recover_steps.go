@@ -49,15 +49,21 @@ func emptyStep(p *recovery.Plan) string {
 	var commands []string
 	for _, r := range p.Reports {
 		if r.Member != p.Survivor {
-			dir, old := shell.Path(r.Dir), shell.Path(r.Dir+"."+offline.OldFiles(p))
-			commands = append(commands, fmt.Sprintf("mkdir -m 700 %s && mv %s/* %s", old, dir, old)+
-				shell.Comment("on "+p.Member(r.Member).Label()))
+			comment := shell.Comment("on " + p.Member(r.Member).Label())
+			commands = append(commands, moveCommand(r.Dir, offline.OldFiles(p))+comment)
 		}
 	}
 	if len(commands) == 0 {
 		return ""
 	}
 	return shell.Step("Move the data of the other survivors aside", commands...)
+}
+
+// moveCommand moves the contents of dir to a subdirectory, whose name starts with "before-". A sibling directory could
+// be on another volume, or vanish with a container.
+func moveCommand(dir, name string) string {
+	const format = "mkdir -m 700 %s && find %s/* -prune ! -name 'before-*' ! -name lost+found -exec mv {} %[1]s ';'"
+	return fmt.Sprintf(format, shell.Path(filepath.Join(dir, name)), shell.Path(dir))
 }
 
 func joinStep(p *recovery.Plan, urls string) string {

@@ -1,0 +1,56 @@
+package snapshot
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
+)
+
+func TestArchiveAdvice(t *testing.T) {
+	survivor := recovery.Report{Cluster: 1, Store: &recovery.Store{Revision: 5}, Groups: make([]recovery.Group, 1)}
+	survivor.Groups[0].Last.Index = 10
+	for _, c := range []struct {
+		cluster uint64
+		loss    archive.Loss
+		end     archive.Point
+		want    string
+	}{
+		{1, archive.LossNone, archive.Point{Index: 8, Revision: 3}, "no newer writes"},
+		{1, archive.LossCertain, archive.Point{Index: 11, Revision: 6}, "RESTORE"},
+		{1, archive.LossCertain, archive.Point{Index: 11, Revision: 5}, "RESTORE"},
+		{1, archive.LossPossible, archive.Point{Index: 9, Term: 1, Revision: 5}, "RESTORE"},
+		{1, archive.LossPossible, archive.Point{Index: 9, Revision: 5}, "after index 9, up to 10"},
+		{1, archive.LossPossible, archive.Point{Index: 8, Revision: 3}, "after revision 3, up to 5"},
+		{2, archive.LossCertain, archive.Point{Index: 11, Revision: 6}, "Check --backup-url"},
+	} {
+		got := archiveAdvice(archive.Comparison{Loss: c.loss, End: c.end, Cluster: c.cluster}, survivor, "RESTORE")
+		if !strings.Contains(got, c.want) || strings.Contains(got, "RESTORE") != (c.want == "RESTORE") {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestMoveCommandStaysOnVolume(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("needs a POSIX shell")
+	}
+	dir := filepath.Join(t.TempDir(), "a b")
+	err := os.CopyFS(dir, fstest.MapFS{"identity": {}, "wal/a": {}, "lost+found/a": {}, "before-1/a": {}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := exec.Command("sh", "-c", moveCommand(dir, "before-2")).CombinedOutput()
+	got, _ := fs.Glob(os.DirFS(dir), "*/*")
+	if err != nil || len(out) > 0 || fmt.Sprint(got) != "[before-1/a before-2/identity before-2/wal lost+found/a]" {
+		t.Errorf("got the files %v, the output %q and the error %v", got, out, err)
+	}
+}
