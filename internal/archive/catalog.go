@@ -47,7 +47,7 @@ func (c *catalog) maySkip(id string, err error) bool {
 	deleted := c.find(id) == nil
 	inUse := id == c.pending || slices.Contains(c.claimed, id)
 	//mutant:false archive-retired-history-blocks
-	return errors.Is(err, ErrUnreadable) && (listed || deleted) && !inUse
+	return staysUnreadable(err) && (listed || deleted) && !inUse
 }
 
 // readClaim finds the latest claim. It skips the claim of a history that has never had a full backup: until then, only

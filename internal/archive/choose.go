@@ -45,7 +45,7 @@ func (c *catalog) choice(ctx context.Context, r Restorer) (Choice, error) {
 		return Choice{}, err
 	}
 	highest, err := c.revisionMax(ctx)
-	if r.OwnBump {
+	if r.OwnBump && staysUnreadable(err) {
 		err = nil
 	}
 	return Choice{h.id, end.Last.Point, highest}, err

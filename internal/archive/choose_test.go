@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -85,7 +86,7 @@ func TestUnreadableRetiredHistory(t *testing.T) {
 			_, err := f.Promote(ctx, current, time.Unix(1, 0))
 			f.check(err)
 		}
-		failure := oneOf(c, fs.ErrPermission, context.DeadlineExceeded)
+		failure := oneOf[error](c, fs.ErrPermission, context.DeadlineExceeded, &fs.PathError{Err: syscall.EIO})
 		deny := func(prefix string) bool {
 			if c.flag() {
 				f.failing[prefix] = failure
@@ -104,8 +105,12 @@ func TestUnreadableRetiredHistory(t *testing.T) {
 		if s := u.Status(); (s.Error == "") != (err == nil) {
 			t.Fatalf("with %v the restore returns %v, but the status is %+v", f.failing, err, s)
 		}
-		timedOut := failure != fs.ErrPermission && len(f.failing) > 0
-		if timedOut || manifest && reached && !hasEnds {
+		transient := failure != fs.ErrPermission && len(f.failing) > 0
+		_, bumpErr := f.Choose(ctx, Restorer{History: f.History, Automatic: true, OwnBump: true})
+		if (bumpErr != nil) != transient {
+			t.Fatalf("with %v and its own bump, the restore returns %v", f.failing, bumpErr)
+		}
+		if transient || manifest && reached && !hasEnds {
 			if err == nil {
 				t.Fatalf("with %v it guesses %+v", f.failing, got)
 			}
@@ -136,6 +141,29 @@ func TestUnreadableCurrentHistory(t *testing.T) {
 		u.audit(t.Context())
 		if s := u.Status(); s.Error == "" || !s.Newest.IsZero() {
 			t.Errorf("with %s unreadable, the status is %+v", prefix, s)
+		}
+	}
+}
+
+func TestFailedRehearsalIsRepeatedWithoutAudit(t *testing.T) {
+	f, now := newFixture(t), at(100).Time
+	m := f.addFull(hexID(1), 1)
+	f.History = hexID(2)
+	u := f.uploader(time.Hour)
+	u.options.LogInterval, u.timeline.Now = time.Second, func() time.Time { return now }
+	u.update(func() { u.cursor = cursor{term: 1, full: m.header, shipped: m.Last} })
+	u.audit(t.Context())
+	for _, corrected := range []bool{false, true} {
+		if corrected {
+			f.History = ""
+		}
+		now = now.Add(followRounds * time.Second)
+		if !u.isAuditDue(1) {
+			t.Fatal("the rehearsal is not repeated")
+		}
+		u.audit(t.Context())
+		if u.audited.at.Equal(now) != corrected || (u.Status().Error == "") != corrected || u.isAuditDue(1) {
+			t.Errorf("corrected: %v; got %+v", corrected, u.audited)
 		}
 	}
 }

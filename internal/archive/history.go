@@ -57,7 +57,7 @@ func (a *Archive) histories(ctx context.Context) (all []*history, err error) {
 		switch {
 		case errors.Is(got.err, ErrCorrupt):
 			h.corrupt = got.err
-		case errors.Is(got.err, ErrUnreadable):
+		case staysUnreadable(got.err):
 			h.unreadable = got.err
 		case got.err != nil:
 			return nil, got.err

@@ -43,7 +43,10 @@ func (c *catalog) ends(ctx context.Context) (_ map[string]Point, failed error) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(ends)) {
 		end, err := c.endOf(ctx, id)
-		ends[id], failed = Point{Index: end.Index, Revision: end.Revision}, cmp.Or(failed, err)
+		ends[id] = Point{Index: end.Index, Revision: end.Revision}
+		if failed == nil || staysUnreadable(failed) { // a caller may ignore that error, so it must not hide another
+			failed = cmp.Or(err, failed)
+		}
 	}
 	return ends, failed
 }

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 )
 
 // Store is an object store: see balsa.ObjectStore.
@@ -100,8 +101,7 @@ var (
 	ErrEncrypted = errors.New("the archive is encrypted")
 )
 
-// ErrUnreadable marks a download or a listing that the store has denied, or that a file system has failed. Unlike a
-// timeout, it lasts until an operator acts.
+// ErrUnreadable marks a download or a listing that the store has denied, or that a file system has failed.
 var ErrUnreadable = errors.New("unreadable")
 
 func markUnreadable(err error) error {
@@ -110,6 +110,14 @@ func markUnreadable(err error) error {
 		return fmt.Errorf("%w: %w", ErrUnreadable, err)
 	}
 	return err
+}
+
+// staysUnreadable reports whether err lasts until an operator acts: access is denied, as to cold storage, or the file
+// system is corrupt. Skipping a history after any other error, such as EIO or ESTALE, could restore an older one.
+func staysUnreadable(err error) bool {
+	lasting := []error{fs.ErrPermission, syscall.EISDIR, syscall.ENOTDIR, syscall.ELOOP, syscall.EBADMSG}
+	isCause := func(cause error) bool { return errors.Is(err, cause) }
+	return isCause(ErrUnreadable) && slices.ContainsFunc(lasting, isCause)
 }
 
 func corrupt(name string, cause any) error {

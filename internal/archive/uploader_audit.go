@@ -40,6 +40,7 @@ type auditResult struct {
 	choice  error // set if a restore would fail to choose this history
 	rekey   bool  // some objects are not encrypted with the current keys
 
+	rehearsedAt time.Time
 	repairedAt  time.Time
 	repairPause time.Duration // keeps corruption that a full backup cannot fix from causing a backup loop
 }
@@ -52,12 +53,28 @@ var errYielded = errors.New("a full backup is due")
 
 // isAuditDue reports whether StepFull would audit. The caller holds mu.
 func (u *Uploader) isAuditDue(term raft.Term) bool {
+	rehearsalDue := u.audited.choice != nil && u.since(u.audited.rehearsedAt)/followRounds >= u.options.LogInterval
+	return term != 0 && term == u.term && u.isRestorable() && u.logErr == nil && (u.isAuditStale() || rehearsalDue)
+}
+
+// isAuditStale reports whether the whole audit must be repeated. The caller holds mu.
+func (u *Uploader) isAuditStale() bool {
 	rounds := u.relocateRounds()
 	if u.audited.retry {
 		rounds = followRounds
 	}
-	return term != 0 && term == u.term && u.isRestorable() && u.logErr == nil &&
-		(u.audited.term != term || u.since(u.audited.at)/rounds >= u.options.LogInterval)
+	return u.audited.term != u.term || u.since(u.audited.at)/rounds >= u.options.LogInterval
+}
+
+// startRehearsal reports whether only a failed rehearsal is to be repeated, and if so records the time.
+func (u *Uploader) startRehearsal() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.audited.choice == nil || u.isAuditStale() {
+		return false
+	}
+	u.audited.rehearsedAt = u.timeline.Now()
+	return true
 }
 
 // audit verifies and prunes the archive. Pruning here lets a new leader report a prune failure as early as its
@@ -66,6 +83,11 @@ func (u *Uploader) audit(ctx context.Context) {
 	cursor, _ := u.snapshot()
 	c, err := u.archive.read(ctx, "")
 	h := c.find(cursor.full.History)
+	// A failed rehearsal may last for months, and each audit downloads up to PartBytes.
+	onlyRehearse := u.startRehearsal()
+	if onlyRehearse && err == nil && h != nil && u.rehearse(ctx, &c, h) != nil {
+		return
+	}
 	var found auditResult
 	switch {
 	case err != nil:
@@ -103,7 +125,7 @@ func (u *Uploader) finishAudit(term raft.Term, found auditResult, err error) {
 		u.status.Failures++
 		u.options.Logger.Warn("a restore would fail; taking a full backup", "error", found.corrupt)
 	}
-	a.choice, a.retry = found.choice, a.retry || found.choice != nil
+	a.choice, a.rehearsedAt = found.choice, a.at
 	a.corrupt, a.rekey = found.corrupt, found.rekey
 	if a.corrupt == nil && !a.rekey && !a.retry {
 		a.repairPause = 0
