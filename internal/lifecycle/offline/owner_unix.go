@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -14,7 +15,7 @@ import (
 
 // RestoreOwner gives the files that root has created to the user of the server, which could not read them otherwise.
 // walDir is etcd's --wal-dir, or empty.
-func RestoreOwner(dir, walDir string) (err error) {
+func RestoreOwner(dir, walDir string) error {
 	d := &Dir{path: dir}
 	for _, path := range []string{d.join(datadir.LockName), dir} { // a volume's top directory often belongs to root
 		info, _ := os.Stat(path)
@@ -22,13 +23,36 @@ func RestoreOwner(dir, walDir string) (err error) {
 			continue
 		}
 		owner := info.Sys().(*syscall.Stat_t)
-		tops := d.glob(append(datadir.Entries(), datadir.LockName, datadir.EtcdDir, "before-*")...)
-		for _, top := range append(tops, (&Dir{path: walDir}).glob("*.wal")...) {
-			err = errors.Join(err, filepath.WalkDir(top, func(path string, _ fs.DirEntry, err error) error {
-				return errors.Join(err, os.Lchown(path, int(owner.Uid), int(owner.Gid)))
-			}))
+		patterns := append(datadir.Entries(), datadir.LockName, datadir.EtcdDir, "before-*")
+		return errors.Join(chownEntries(dir, owner, patterns...), chownEntries(walDir, owner, "*.wal"))
+	}
+	return nil
+}
+
+// chownEntries changes the owner of the entries of dir that match a pattern, and of their contents. Without os.Root,
+// the server's user could replace a subdirectory with a symbolic link meanwhile, and become the owner of any file.
+func chownEntries(dir string, owner *syscall.Stat_t, patterns ...string) error {
+	if !exists(dir) {
+		return nil
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	chown := func(name string, _ fs.DirEntry, err error) error {
+		return errors.Join(err, root.Lchown(name, int(owner.Uid), int(owner.Gid)))
+	}
+	entries, err := fs.ReadDir(root.FS(), ".")
+	for _, e := range entries {
+		matches := func(pattern string) bool { ok, _ := filepath.Match(pattern, e.Name()); return ok }
+		switch {
+		case !slices.ContainsFunc(patterns, matches):
+		case e.IsDir():
+			err = errors.Join(err, fs.WalkDir(root.FS(), e.Name(), chown))
+		default: // WalkDir would follow a link
+			err = chown(e.Name(), e, err)
 		}
-		break
 	}
 	return err
 }
