@@ -48,8 +48,8 @@ func checkTLS(c *cluster) []Finding {
 	f := Finding{
 		Problem: "New TLS connections of %s fail, or would fail after a restart.",
 		Advice: "Do not restart a member yet: open connections still work. Correct the files, or put the previous " +
-			"ones back; the members reload them within a second. To change the CA, first add the new one to the " +
-			"trusted CA file of every member.",
+			"ones back; the members reload them within a second. To change the peer CA, first add the new one to " +
+			"--peer-trusted-ca-file on every member.",
 	}
 	return append(checkCertificates(c), c.restartFinding(f, "balsa certs CERT-FILE CA-FILE", func(r *Restart) []string {
 		return slices.Concat(r.TLS, c.failedHandshakes(r))

@@ -91,7 +91,11 @@ var keepsData = regexp.MustCompile(`^(backup|auto-compaction|audit-log)`)
 func misspelling(name, where string, from origin) (_ ambiguity, ok bool) {
 	meant := suggest.Nearest(name, settingNames(), 2)
 	isTypo := keepsData.MatchString(meant)
+	// Backup scripts and Kubernetes distributions use this prefix too, as in ETCD_SNAPSHOT_RETENTION.
+	mayBeForeign := from == fromEnvironment && strings.HasPrefix(where, "ETCD_")
 	switch {
+	case mayBeForeign && !decidesDeletion(meant):
+		return ambiguity{}, false
 	case isTypo:
 	case strings.HasPrefix(name, "backup-recipient"):
 		meant, isTypo = "backup-recipients", true

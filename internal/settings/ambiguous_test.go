@@ -37,7 +37,14 @@ func TestAmbiguousSettingsDeleteNothing(t *testing.T) {
 		{file: "name: a\n---\ndata-dir: b", backups: 7 * day, concern: "only in the first"},
 		{file: "name: a\n---\nforce-new-cluster: true", backups: 7 * day, concern: "only in the first"},
 		{args: "--backup-url backups", backups: 7 * day, concern: "working directory"},
+		{file: "name: a\n---\nbackup-retention: 1d", backups: forever, concern: "only in the first"},
+		{file: "audit-log: a\n---\naudit-log-bytes: 100MB", backups: 7 * day, concern: "no audit log file"},
+		{file: "auto-compaction-retention: 9\n---\nauto-compaction-mode: revision", backups: 7 * day, concern: "off"},
+		{env: "ETCD_BACKUP_RETENSION=90d", backups: forever, concern: "did you mean"},
 
+		{env: "ETCD_SNAPSHOT_RETENTION=5 ETCD_BACKUP_URI=a ETCD_BACKUP=true", backups: 7 * day},
+		{file: "name: a\n---\nauto-compaction-retention: 1", backups: 7 * day},
+		{file: "audit-log: a\n---\naudit-log-bytes: 2GiB", backups: 7 * day},
 		{file: "backup-retention: 3m0s", backups: 3 * time.Minute},
 		{file: "backup-retention: 3m\nbackup-interval: 1m", backups: 3 * time.Minute},
 		{file: "backup-retention: 1H30M", backups: 90 * time.Minute},
@@ -63,5 +70,14 @@ func TestAmbiguousSettingsDeleteNothing(t *testing.T) {
 func TestCheckRejectsMisspelledBackupSetting(t *testing.T) {
 	if r := Check(input(t, nil, []string{"BALSA_BACKUP_RECIPIENT=age1"})); len(r.Errors) != 1 {
 		t.Errorf("got the errors %v, want one", r.Errors)
+	}
+}
+
+func TestSettingsOfLaterDocumentsAreLogged(t *testing.T) {
+	for _, name := range []string{"max-txn-ops", "auto-compaction-retention"} {
+		_, warnings, err := read(t, nil, nil, "name: a\n---\n"+name+": 9")
+		if err != nil || !strings.Contains(fmt.Sprint(warnings), name) {
+			t.Errorf("%s: got the warnings %q and the error %v", name, warnings, err)
+		}
 	}
 }

@@ -50,7 +50,7 @@ func applyAuthToken(c *Server, v string) error {
 		return unknown
 	})
 	c.Config.AuthToken = strings.Join(options, ",")
-	return server.CheckAuthToken(c.Config.AuthToken)
+	return checkAuthToken(c.Config.AuthToken)
 }
 
 func applyBcryptCost(c *Server, v string) error {

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 )
 
 // Every YAML document of a configuration file counts. But etcd, and Balsa 0.4.0 or older, read only the first. So a
-// later one must not keep a member from starting, select other data, or make the member less safe.
+// later one must not keep a member from starting, select other data, delete more, or make the member less safe.
 
 // selectsData are the settings with which an existing member would start empty.
 var selectsData = []string{"name", "data-dir", "store"}
@@ -65,7 +67,31 @@ func (f *configFile) mayAdd(name, value string) bool {
 	o := override{name: name, file: base, all: base}
 	o.value, _ = All[i].kind.parse(value) // apply reports an invalid one
 	o.base, _ = All[i].kind.parse(All[i].value)
-	return o.value == o.base || classify(o) == noRisk
+	return o.value == o.base || classify(o) == noRisk && !o.mayKeepLess()
+}
+
+// mayKeepLess reports whether a valid value other than the default may delete what the default keeps.
+func (o override) mayKeepLess() bool {
+	switch o.name {
+	case "backup-retention":
+		value, err := time.ParseDuration(o.value)
+		base, _ := time.ParseDuration(o.base)
+		return err == nil && value < base
+	case "audit-log-bytes":
+		value, err := strconv.ParseUint(o.value, 10, 64)
+		base, _ := strconv.ParseUint(o.base, 10, 64)
+		return err == nil && value < base
+	}
+	return decidesDeletion(o.name)
+}
+
+// addedWarnings names the settings that come from later documents.
+func (f *configFile) addedWarnings() (warnings []string) {
+	for _, name := range f.added {
+		warnings = append(warnings, f.values[name].where+` is read from a YAML document after the first, which etcd `+
+			`and Balsa 0.4.0 or older ignore: remove the "---" before it, or remove the setting`)
+	}
+	return warnings
 }
 
 // dropAdded removes the settings of the later documents, with which the server would not start.

@@ -70,7 +70,7 @@ func (in Input) configFile() string {
 func combine(in Input, f *configFile, fileErr error, compare func(*loadResult)) *loadResult {
 	r := &loadResult{
 		settings: &Server{Config: server.Config{Version: in.Version}, joinUser: in.JoinLogin},
-		warnings: slices.Clone(f.warnings), ambiguities: slices.Clone(f.ambiguities),
+		warnings: slices.Concat(f.warnings, f.addedWarnings()), ambiguities: slices.Clone(f.ambiguities),
 	}
 	path, file := f.path, f.values
 	r.fail(fileErr)

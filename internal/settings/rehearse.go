@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/rehearsal"
@@ -33,7 +34,7 @@ func (c *Server) restartLoader(in Input) rehearsal.Loader {
 				l.Ambiguous = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.Ambiguous, next.concerns))))
 			}
 		}
-		if err := cmp.Or(invalid, server.CheckAuthToken(next.Config.AuthToken), next.ConfigureBackup()); err != nil {
+		if err := cmp.Or(invalid, checkAuthToken(next.Config.AuthToken), next.rehearseBackup()); err != nil {
 			l.Error = err.Error()
 		}
 		if err := next.rehearseTLS(&l, startedSides); err != nil {
@@ -41,6 +42,30 @@ func (c *Server) restartLoader(in Input) rehearsal.Loader {
 		}
 		return l
 	}
+}
+
+// isSpecialFile reports whether path is a pipe or a device. A second read would find it empty, or block for ever.
+func isSpecialFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular() && !info.IsDir() && path != os.DevNull
+}
+
+// checkAuthToken leaves a key in a special file for the server to read.
+func checkAuthToken(options string) error {
+	for option := range strings.SplitSeq(options, ",") {
+		name, path, _ := strings.Cut(strings.TrimSpace(option), "=")
+		if strings.HasSuffix(name, "-key") && isSpecialFile(path) {
+			return nil
+		}
+	}
+	return server.CheckAuthToken(options)
+}
+
+func (c *Server) rehearseBackup() error {
+	if keys := c.Backup.Keys; isSpecialFile(keys.IdentityFile) || slices.ContainsFunc(keys.Recipients, isSpecialFile) {
+		return nil
+	}
+	return c.ConfigureBackup()
 }
 
 // checkRestart is checkTogether without the bootstrap settings, which a restart ignores, and whose check resolves

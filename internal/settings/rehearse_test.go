@@ -113,7 +113,7 @@ func TestRehearsal(t *testing.T) {
 		{"missing file", "server.key", func(*issued) { os.Remove("server.key") }},
 		{"half a file", "truncated", func(*issued) { os.Truncate("ca.crt", 100) }},
 		{"SAN for clients", "no longer valid for", func(ca *issued) { issue("server", ca, moved) }},
-		{"CA for clients", "unknown authority", func(*issued) { issue("server", issue("new", nil)) }},
+		{"CA for clients", "", func(*issued) { issue("server", issue("new", nil)) }},
 		{"token key", "priv-key", func(*issued) { os.Remove("jwt") }},
 		{"configuration file", "conf.yml", func(*issued) { os.Truncate("conf.yml", 10) }},
 	} {
@@ -140,6 +140,30 @@ func TestRehearsal(t *testing.T) {
 				t.Errorf("got %+v and the log %q, want no problem", result, log)
 			}
 		})
+	}
+}
+
+func TestRehearsalSkipsPipes(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	w.Close()
+	drained := fmt.Sprint("/dev/fd/", r.Fd())
+	if _, err := os.Stat(drained); err != nil {
+		t.Skip(err)
+	}
+	for _, key := range []string{
+		"backup-identity-file: ", "backup-recipients: ", "auth-token: jwt,sign-method=RS256,priv-key=",
+	} {
+		s, _, err := read(t, nil, nil, "backup-url: /b\n"+key+drained)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if l := (*rehearsal.LoaderOf(&s.Config))(); l.Error != "" {
+			t.Error(l.Error)
+		}
 	}
 }
 

@@ -49,6 +49,8 @@ func (s Side) Check(r *diagnosis.Restart, started Side, now time.Time) {
 		s.addIssuer(r, chains)
 	case invalid >= 0:
 		fail(s.files.Cert, validity(s.chain[invalid]))
+	case s.name == "client" && errors.As(err, new(x509.UnknownAuthorityError)):
+		// This CA file authenticates clients. Adding the server's CA would admit everyone with a certificate from it.
 	case started.isIssuedByItsCAs():
 		fail(s.files.Cert, describe(err))
 	}
