@@ -155,7 +155,7 @@ func TestFailedRehearsalIsRepeatedWithoutAudit(t *testing.T) {
 	u.audit(t.Context())
 	for _, corrected := range []bool{false, true} {
 		if corrected {
-			f.History = ""
+			u.archive.History = ""
 		}
 		now = now.Add(followRounds * time.Second)
 		if !u.isAuditDue(1) {
