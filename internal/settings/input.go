@@ -17,6 +17,8 @@ type Input struct {
 	Version     string
 	// Embedded means that Flags come from an application's code: see embedded.go.
 	Embedded bool
+	// Offline means that nothing will listen, as in a restore. An https:// peer URL then needs no certificates.
+	Offline bool
 }
 
 func (in Input) getenv(variable string) string {

@@ -18,6 +18,8 @@ import (
 
 // loadResult is the result of reading all settings, from flags, environment and file.
 type loadResult struct {
+	offline bool // see Input
+
 	settings *Server
 	values   map[string]sourcedValue // by setting name, in canonical form
 	warnings []string
@@ -70,7 +72,7 @@ func (in Input) configFile() string {
 func combine(in Input, f *configFile, fileErr error, compare func(*loadResult)) *loadResult {
 	r := &loadResult{
 		settings: &Server{Config: server.Config{Version: in.Version}, joinUser: in.JoinLogin},
-		warnings: slices.Clone(f.warnings), ambiguities: slices.Clone(f.ambiguities),
+		warnings: slices.Clone(f.warnings), ambiguities: slices.Clone(f.ambiguities), offline: in.Offline,
 	}
 	path, file := f.path, f.values
 	r.fail(fileErr)
@@ -148,7 +150,9 @@ func (r *loadResult) checkTogether() {
 	err := c.readCluster(r.values)
 	c.adoptListedURLs(r.values["initial-advertise-peer-urls"].origin != fromDefault, net.DefaultResolver.LookupHost)
 	c.checkUndialable(again)
-	r.fail(c.checkPeerScheme())
+	if !r.offline {
+		r.fail(c.checkPeerScheme())
+	}
 	r.fail(c.checkNoPeerListener())
 	if err == nil && !again {
 		err = c.checkFirstStart(r.values)

@@ -114,9 +114,11 @@ func (r *restoreFlags) newMember(a *cli.App, cmd *cobra.Command) (*newMember, er
 	if err != nil {
 		return nil, err
 	}
-	c, warnings, err := serverflags.Load(a, cmd)
+	in := serverflags.Input(a, cmd)
+	in.Offline = true
+	c, warnings, err := settings.Load(in)
 	if err != nil {
-		return nil, err
+		return nil, cli.WithExitCode(err)
 	}
 	for _, text := range warnings {
 		fmt.Fprintf(a.Stderr, "Warning: %s\n", text)
