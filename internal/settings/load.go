@@ -72,7 +72,8 @@ func (in Input) configFile() string {
 func combine(in Input, f *configFile, fileErr error, compare func(*loadResult)) *loadResult {
 	r := &loadResult{
 		settings: &Server{Config: server.Config{Version: in.Version}, joinUser: in.JoinLogin},
-		warnings: slices.Concat(f.warnings, f.addedWarnings()), ambiguities: slices.Clone(f.ambiguities), offline: in.Offline,
+		warnings: slices.Concat(f.warnings, f.addedWarnings()), ambiguities: slices.Clone(f.ambiguities),
+		offline: in.Offline,
 	}
 	path, file := f.path, f.values
 	r.fail(fileErr)
