@@ -276,7 +276,7 @@ func (d *drill) rollBack() {
 	reachable := d.shutDown()
 	for _, h := range reachable {
 		args := append([]string{"migrate", "rollback", "--etcdutl", *etcdutl, "--"}, d.memberFlags(h)...)
-args = slices.Concat(args, d.securityFlags(h), []string{"--listen-peer-urls", h.peerURL()})
+		args = slices.Concat(args, d.securityFlags(h), []string{"--listen-peer-urls", h.peerURL()})
 		if p := d.run(h, args...); p.code != 0 {
 			d.fail(adviceWorks, "the rollback fails on %s: %s", h, p.failure())
 		}
