@@ -6,10 +6,11 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 func TestFsyncIsOffOnlyOnRequest(t *testing.T) {
-	if files, _ := (Config{Dir: "d"}).files(); files != nil {
+	if files, _ := (Config{Dir: "d"}).files(); files != vfs.OS() {
 		t.Errorf("the default file system is %T", files)
 	}
 	if files, _ := (Config{Dir: "d", UnsafeNoFsync: true}).files(); files != nosyncfs.OS() {

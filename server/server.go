@@ -304,7 +304,7 @@ func (s *Server) stopAll() error {
 // transferLeadership runs before this member stops serving. Otherwise calls to all members would wait for an
 // unreachable leader. Raft chooses the successor, and tries another if the first fails.
 func (s *Server) transferLeadership() {
-	if st := s.member.Node.Status(); s.member.Node.Err() != nil || st.Leader != st.ID || len(st.Members) == 1 {
+	if st := s.member.Node.Status(); s.member.Node.Err() != nil || st.Leader != st.ID {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*s.config.ElectionTimeout)
