@@ -168,13 +168,17 @@ func (d *drill) checkCopies() {
 	}
 }
 
-// isUnprotected reports whether a write may be overwritten after a revert. A member that crashes forgets which of its
-// last entries were committed: see docs/reference/data-integrity.md.
+// saveInterval is how late a member may save its commit index and its peers' positions.
+const saveInterval = 10 * time.Second
+
+// isUnprotected reports whether a write may be overwritten after a revert. A member that crashes, or is copied while it
+// runs, forgets which of its last entries were committed: see docs/reference/data-integrity.md.
 func (d *drill) isUnprotected(w *write) bool {
-	return d.reverted && d.mayFork() && slices.ContainsFunc(d.processes, func(p *process) bool {
-		after := time.Unix(0, p.killedAt.Load()).Sub(w.at)
-		return after >= -tick && after <= 10*time.Second
+	forgets := func(at time.Time) bool { return at.Sub(w.at) >= -tick && at.Sub(w.at) <= saveInterval }
+	crashed := slices.ContainsFunc(d.processes, func(p *process) bool {
+		return forgets(time.Unix(0, p.killedAt.Load()))
 	})
+	return d.reverted && d.mayFork() && (crashed || slices.ContainsFunc(d.copiedAt, forgets))
 }
 
 // destroy carries out an action with which the operator, and not Balsa, may destroy the last copy of a write.

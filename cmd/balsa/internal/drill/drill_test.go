@@ -46,6 +46,7 @@ type drill struct {
 	initialCluster          string
 	recipient, identityFile string
 	backups                 []saved
+	copiedAt                []time.Time // of the running members' snapshots that were put back
 	firstHistory            string
 	history                 string // production's, when the archive was last checked
 

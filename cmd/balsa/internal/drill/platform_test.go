@@ -41,6 +41,14 @@ type volumeSet struct {
 	newest       *host
 	has          []*write // what the newest has at least
 	hasElections bool
+	liveAt       []time.Time // when those of running members were taken
+}
+
+// mayOutvoteNewest reports whether a quorum of older snapshots is so recent that the newest has saved no proof against
+// them: see docs/operate/reverted-disk.md.
+func (s volumeSet) mayOutvoteNewest() bool {
+	isRecent := func(at time.Time) bool { return s.liveAt[len(s.liveAt)-1].Sub(at) <= saveInterval+2*time.Second }
+	return len(filter(s.liveAt, isRecent))-1 > len(s.dirs)/2
 }
 
 // snapshotVolumes copies the volumes seconds apart, while the clients write.
@@ -59,11 +67,13 @@ func (d *drill) snapshotVolumes() volumeSet {
 		if restarts {
 			d.start(h)
 			d.awaitReady(h)
+		} else {
+			set.liveAt = append(set.liveAt, time.Now())
 		}
 		if elects {
 			d.moveLeader(pick(d, d.members))
 		}
-		d.sleep(time.Second + d.duration(8*time.Second))
+		d.sleep(time.Second + d.duration(20*time.Second))
 	}
 	return set
 }
@@ -74,6 +84,7 @@ const forkedLogs = "no member's log is known to contain all others"
 func (d *drill) startFromVolumes() {
 	isSound := d.isSound()
 	set := d.snapshotVolumes()
+	d.copiedAt = append(d.copiedAt, set.liveAt...)
 	d.stop(d.members...)
 	for _, h := range d.members {
 		d.logf("  put back the snapshot of %s", h)
@@ -96,6 +107,7 @@ func (d *drill) startFromVolumes() {
 	isForked := func(h *host) bool { return isRunning(h) && strings.Contains(h.server.String(), forkedLogs) }
 	switch missing := has.missing(set.has); {
 	case newest.killed.Load(): // the older copies have run alone
+	case set.mayOutvoteNewest() && slices.ContainsFunc(d.members, func(h *host) bool { return d.write(h) != nil }):
 	case has == nil && set.hasElections && slices.ContainsFunc(d.members, isForked):
 	case has == nil:
 		d.fail(quiet, "the cluster does not start from its volume snapshots:%s", summarize(d.doctor()))
