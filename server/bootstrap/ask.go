@@ -338,12 +338,17 @@ func (s *starter) askForReplacement(ctx context.Context, also []string) response
 			return response{peers: startup.Successor, cluster: a.lookup.Cluster}
 		}
 	}
+	ofAnyCluster, _ := newest(replies)
 	known, ok := newest(slices.DeleteFunc(replies, func(a peerReply) bool {
 		return a.lookup.Version == 0 || a.lookup.Cluster != cmp.Or(own.ClusterID, a.lookup.Cluster)
 	}))
 	switch p := known.lookup; {
 	case len(peers)+len(s.Join) == 0:
 		return response{peers: startup.None}
+	case !ok && ofAnyCluster.lookup.Version > 0:
+		return negative(startup.Silent, "no other member of its cluster responds, and %s is in cluster %x. If that "+
+			"cluster has replaced this one, move %s aside, and start this server again", ofAnyCluster.peer,
+			ofAnyCluster.lookup.Cluster, s.Server.Dir)
 	case !ok:
 		return negative(startup.Silent, "no other member of its cluster responds")
 	//mutant:false clone-replaces-its-original
