@@ -16,7 +16,7 @@ import (
 // startOptions is the part of a Config that only package server sets.
 type startOptions = private.Option[startup.Options]
 
-func (c *Config) start() *startup.Options { return private.OptionOf[startup.Options](c) }
+func (c *Config) start() *startup.Options { return private.OptionOf[startup.Options](&c.startOptions) }
 
 // lockingFS returns the file system through which to lock the data directory.
 func (c *Config) lockingFS() vfs.FS {

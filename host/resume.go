@@ -13,7 +13,7 @@ type resumeOption = private.Option[*resume.Floor]
 // resumeIfJudged lifts the mark of a reverted directory, if the Config has a floor for exactly this log. After an error
 // the WAL is closed.
 func (h *Host) resumeIfJudged(state datadir.State, options wal.Options) (err error) {
-	floor := *private.OptionOf[*resume.Floor](&h.config)
+	floor := *private.OptionOf[*resume.Floor](&h.config.resumeOption)
 	if floor == nil || state.Kind != datadir.Reverted || floor.Own != resume.EndOf(h.log.Group(resume.Group)) {
 		return nil
 	}

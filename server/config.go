@@ -441,7 +441,7 @@ func (c Config) memberConfig() member.Config {
 		PeerTLS:                  c.PeerTLS,
 		PlainPeerURLs:            c.PlainPeerURLs,
 		Certificates:             c.Certificates,
-		LoadRestart:              *rehearsal.LoaderOf(&c),
+		LoadRestart:              *rehearsal.LoaderOf(&c.rehearsalOption),
 		HeartbeatInterval:        c.HeartbeatInterval,
 		ElectionTimeout:          c.ElectionTimeout,
 		ClockDrift:               c.ClockDrift,

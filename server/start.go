@@ -18,7 +18,7 @@ import (
 // startOptions is the part of a Config that only Balsa's own packages set.
 type startOptions = private.Option[startup.Options]
 
-func (c *Config) start() *startup.Options { return private.OptionOf[startup.Options](c) }
+func (c *Config) start() *startup.Options { return private.OptionOf[startup.Options](&c.startOptions) }
 
 // startServer has package startup open the server, unless this call is one of its actions already.
 func startServer(ctx context.Context, config Config) (s *Server, err error) {

@@ -324,5 +324,6 @@ const positionLeap = 1 << 20
 
 // Successor creates an empty log in dir, which must have no segments. Its Position exceeds all of the salvaged log's.
 func (s *Salvaged) Successor(dir string, o Options) (*Log, error) {
-	return open(s.fs, dir, o, max(s.summary.position, *private.OptionOf[uint64](s))+positionLeap)
+	seen := *private.OptionOf[uint64](&s.seenPosition)
+	return open(s.fs, dir, o, max(s.summary.position, seen)+positionLeap)
 }
