@@ -73,6 +73,9 @@ func (d *drill) snapshotVolumes() volumeSet {
 		if elects {
 			d.moveLeader(pick(d, d.members))
 		}
+		if elects && !stops && !d.UnsavedElections {
+			d.sleep(saveInterval + time.Second)
+		}
 		d.sleep(time.Second + d.duration(20*time.Second))
 	}
 	return set
@@ -83,6 +86,9 @@ const forkedLogs = "no member's log is known to contain all others"
 // startFromVolumes follows docs/operate/reverted-disk.md, except that it may start the members in any order.
 func (d *drill) startFromVolumes() {
 	isSound := d.isSound()
+	if !isSound && !d.UnsavedElections {
+		d.sleep(reactionTime) // an earlier fault may cause an election
+	}
 	set := d.snapshotVolumes()
 	d.copiedAt = append(d.copiedAt, set.liveAt...)
 	d.stop(d.members...)
