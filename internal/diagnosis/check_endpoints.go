@@ -50,6 +50,27 @@ func checkEndpoints(c *cluster) (found []Finding) {
 	if silent != nil || c.newest == nil && len(c.unknown) == 0 {
 		found = append(found, c.silentEndpoints(silent))
 	}
+	return append(found, c.unlistedServers()...)
+}
+
+// unlistedServers finds those that the cluster has forgotten, as after a revert to before their addition.
+func (c *cluster) unlistedServers() (found []Finding) {
+	if c.leader == nil || len(c.histories) != 1 {
+		return nil
+	}
+	for _, o := range c.histories[0] {
+		if o.Endpoint == "" || o.Report.Leader != 0 || c.member(o.Report.ID) != nil {
+			continue
+		}
+		found = append(found, Finding{
+			Severity: Warning, Members: []string{o.Endpoint},
+			Problem:  sprintf("The server at %s has no leader, and the cluster does not list it.", o.Endpoint),
+			Evidence: []string{sprintf("it runs as member %v", o.Report.ID)},
+			Advice: "If it has just been added, run the doctor again. Otherwise stop it. " +
+				condition.Removed.Hint(condition.Member{}) + ".",
+			Commands: []string{c.command("members")},
+		})
+	}
 	return found
 }
 

@@ -102,7 +102,8 @@ func isAbout(found diagnosis.Diagnosis, f diagnosis.Finding, h *host) bool {
 		return slices.Contains(m.PeerURLs, h.peerURL()) &&
 			(slices.Contains(f.Members, m.Name) || slices.Contains(f.Members, m.ID.String()))
 	}
-	return slices.Contains(f.Members, h.ip+":2379") || slices.ContainsFunc(found.Members, isNamedHere)
+	return slices.Contains(f.Members, h.ip+":2379") || slices.Contains(f.Members, h.clientURL()) ||
+		slices.ContainsFunc(found.Members, isNamedHere)
 }
 
 // remediesIn returns the instructions in the order in which they appear in the text.
