@@ -123,3 +123,15 @@ func TestForkIsFoundInRecoveredLog(t *testing.T) {
 	r.advance(3 * r.raft.HeartbeatTicks)
 	r.expectStoppedForGood(ErrLostWrite)
 }
+
+// TestUnsavedForkIsNotFollowed: the member stops before it appends or applies an entry of the other history.
+func TestUnsavedForkIsNotFollowed(t *testing.T) {
+	r := newRecoveryRun(t, memoryMachines).bootstrap()
+	r.write("second")
+	r.powerCycle()
+	other := newCluster(t, 3).startAll()
+	other.fill(other.elect(1), 0, 1)
+	r.victim.stampTracker().Compare(1, other.member(1).stampTracker().Fingerprints())
+	r.appendCommands(1, r.victim.group.Status().LastIndex, 1, "of the other history")
+	r.expectStoppedForGood(ErrLostWrite)
+}

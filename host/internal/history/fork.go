@@ -15,6 +15,7 @@ import (
 // fingerprinter finds the first entries of each term.
 type fingerprinter struct {
 	latest    stamp.Fingerprint // the latest fingerprint of a command
+	unsaved   stamp.Fingerprint // the last one that Join has read from the log
 	next      raft.Index        // if a command has this index, it is the first of its term
 	recovered raft.Index        // the end of the log at Join
 }
@@ -105,6 +106,9 @@ func (y *History) Compare(peer raft.NodeID, prints []stamp.Fingerprint) {
 	for _, f := range own {
 		y.compare(f, &theirs)
 	}
+	for _, f := range y.unsaved {
+		y.compareUnsaved(f, &theirs)
+	}
 	y.peerPrints = slices.DeleteFunc(y.peerPrints, func(p peerPrints) bool { return p.peer == peer })
 	y.peerPrints = append(y.peerPrints[max(0, len(y.peerPrints)+1-peerStampsMax):], theirs)
 }
@@ -143,14 +147,20 @@ func (g *Group) isFromForkedLeader(from raft.NodeID, m raft.Message) bool {
 		return false
 	}
 	// The leader's first command may be later than the handshake.
-	own := g.prints.latest
-	i := own.Index - request.PrevLogIndex
-	if own.Index > request.PrevLogIndex && i <= raft.Index(len(request.Entries)) {
-		if e := &request.Entries[i-1]; e.Term == own.Term && stamp.FingerprintOf(g.id, e) != own {
-			return true
-		}
+	if hasOtherEntry(&request, g.prints.latest) || hasOtherEntry(&request, g.prints.unsaved) {
+		return true
 	}
 	return g.history.forked.Load() && request.Term >= g.raft.Term() && g.IsForkedFrom(from)
+}
+
+// hasOtherEntry reports whether a request has an entry with the index and the term of own, but with another content.
+func hasOtherEntry(request *raft.AppendEntries, own stamp.Fingerprint) bool {
+	i := own.Index - request.PrevLogIndex
+	if own.Index <= request.PrevLogIndex || i > raft.Index(len(request.Entries)) {
+		return false
+	}
+	e := &request.Entries[i-1]
+	return e.Term == own.Term && stamp.FingerprintOf(own.Group, e) != own
 }
 
 // IsForkedFrom reports whether a peer has committed different entries. Its digests then differ although neither state

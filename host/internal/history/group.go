@@ -1,6 +1,9 @@
 package history
 
-import "github.com/balsa-raft/balsa/raft"
+import (
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/raft"
+)
 
 // Core is what a Group reads of its Raft core.
 type Core interface {
@@ -20,11 +23,13 @@ type Group struct {
 }
 
 // Join returns the Group of a log that was just recovered.
-func (y *History) Join(id raft.GroupID, log raft.LogState, core Core) Group {
+func (y *History) Join(id raft.GroupID, log raft.LogState, entries stamp.Log, core Core) Group {
 	g := Group{history: y, id: id, raft: core}
 	//mutant:skip commit-forgotten-on-restart
 	g.loadCommit(log)
 	g.loadFingerprint(log.Last)
+	//mutant:skip unsaved-election-forgotten
+	g.loadUnsaved(log, entries)
 	return g
 }
 

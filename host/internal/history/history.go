@@ -61,6 +61,7 @@ type History struct {
 	peers      []datadir.PeerStamp
 	commits    []datadir.Commit
 	prints     []stamp.Fingerprint
+	unsaved    []stamp.Fingerprint // see unsaved.go
 	forks      []fork
 	forked     atomic.Bool // forks may not be empty
 	peerPrints []peerPrints
@@ -163,7 +164,7 @@ func (y *History) Forget(id raft.GroupID) {
 	if i, ok := y.findCommit(id); ok {
 		y.commits, y.dirty = slices.Delete(y.commits, i, i+1), true
 	}
-	y.prints = withoutGroup(y.prints, id)
+	y.prints, y.unsaved = withoutGroup(y.prints, id), withoutGroup(y.unsaved, id)
 	for i := range y.peerPrints {
 		y.peerPrints[i].prints = withoutGroup(y.peerPrints[i].prints, id)
 	}

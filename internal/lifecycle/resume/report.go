@@ -55,7 +55,7 @@ type Report struct {
 // Log is a wal.Log or a wal.Reader.
 type Log interface {
 	Group(raft.GroupID) wal.Recovered
-	Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error)
+	stamp.Log
 }
 
 const (
@@ -82,9 +82,11 @@ func NewReport(id datadir.Identity, log Log, c raft.Configuration, history datad
 		first := max(run.First, state.FirstIndex)
 		r.addPosition(state, first-1)
 		r.addPosition(state, first)
-		if err := r.addStartOfTerm(log, run.Term, first); err != nil {
+		start, err := stamp.StartOfTerm(log, Group, first, state.LastIndex)
+		if err != nil {
 			return r, err
 		}
+		r.Fingerprints = append(r.Fingerprints, start...)
 	}
 	return r, nil
 }
@@ -93,28 +95,6 @@ func (r *Report) addPosition(log wal.Recovered, i raft.Index) {
 	if term, ok := log.Term(i); ok {
 		r.Fingerprints = append(r.Fingerprints, stamp.Fingerprint{Group: Group, Term: term, Index: i})
 	}
-}
-
-// addStartOfTerm adds the no-op and the first command of a term. They differ if two elections have used that term.
-func (r *Report) addStartOfTerm(log Log, term raft.Term, first raft.Index) error {
-	for i := first; i <= r.Last.Index; i++ {
-		entries, err := log.Entries(Group, i, i, 0)
-		if err != nil {
-			return err
-		}
-		e := &entries[0]
-		isCompacted := i == first && e.Type != raft.EntryNoop
-		if isCompacted || e.Term != term {
-			return nil
-		}
-		if i == first || e.Type == raft.EntryCommand {
-			r.Fingerprints = append(r.Fingerprints, stamp.FingerprintOf(Group, e))
-		}
-		if e.Type == raft.EntryCommand {
-			return nil
-		}
-	}
-	return nil
 }
 
 // Members returns the report's configuration.

@@ -44,3 +44,27 @@ func Conflict(a, b Fingerprint) bool {
 	}
 	return a.Sum != SumPosition && a.Sum>>32 == b.Sum>>32 && a != b
 }
+
+// Log is a wal.Log or a wal.Reader.
+type Log interface {
+	Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error)
+}
+
+// StartOfTerm returns the no-op at the index first, and the first command of its term. They differ if two elections
+// have used that term. It returns nothing if the no-op was compacted. The log ends at last.
+func StartOfTerm(log Log, group raft.GroupID, first, last raft.Index) (prints []Fingerprint, _ error) {
+	for i := first; i <= last && len(prints) < 2; i++ {
+		entries, err := log.Entries(group, i, i, 0)
+		if err != nil {
+			return nil, err
+		}
+		e := &entries[0]
+		if (i == first) != (e.Type == raft.EntryNoop) || i > first && e.Term != prints[0].Term {
+			break
+		}
+		if i == first || e.Type == raft.EntryCommand {
+			prints = append(prints, FingerprintOf(group, e))
+		}
+	}
+	return prints, nil
+}

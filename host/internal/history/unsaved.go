@@ -1,0 +1,46 @@
+package history
+
+import (
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// A crash, or a copy of a running member, loses the fingerprints of the last seconds. Raft would then append another
+// history to the recovered entries, and apply both. So Join reads those fingerprints from the log. Their entries may be
+// uncommitted, so they are not sent to peers, and prove a fork only if a peer has another start of the same term.
+
+// unsavedTermsMax bounds the terms that Join reads. Earlier ones are compared once their entries are applied.
+const unsavedTermsMax = 4
+
+// loadUnsaved reads the fingerprints of the terms after the latest stored one.
+func (g *Group) loadUnsaved(state raft.LogState, log stamp.Log) {
+	for _, run := range state.Runs[max(0, len(state.Runs)-unsavedTermsMax):] {
+		if run.Term <= g.prints.latest.Term {
+			continue
+		}
+		prints, _ := stamp.StartOfTerm(log, g.id, max(run.First, state.First), state.Last) // the WAL reports corruption
+		for _, f := range prints {
+			g.history.addUnsaved(f)
+			g.prints.unsaved = f
+		}
+	}
+}
+
+func (y *History) addUnsaved(f stamp.Fingerprint) {
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	y.unsaved = append(y.unsaved[max(0, len(y.unsaved)+1-stamp.FingerprintsMax):], f)
+	for i := range y.peerPrints {
+		y.compareUnsaved(f, &y.peerPrints[i])
+	}
+}
+
+// compareUnsaved is compare for an entry that may be uncommitted. The caller holds mu.
+func (y *History) compareUnsaved(own stamp.Fingerprint, theirs *peerPrints) {
+	repeatsTerm := func(f stamp.Fingerprint) bool { return f.Term == own.Term && stamp.Conflict(own, f) }
+	if slices.ContainsFunc(theirs.prints, repeatsTerm) {
+		y.compare(own, theirs)
+	}
+}
