@@ -19,8 +19,7 @@ type plan struct {
 	TLS, Auth     bool  `json:",omitzero"` // Auth needs TLS, and TLS a new cluster
 	LosesUnsynced bool  `json:",omitzero"` // at a power failure, and at a step's crash
 	LogBytes      int64 `json:",omitzero"` // between two compactions of the log
-	// UnsavedElections lets a running member be copied before it has saved an election. Random plans omit it, because
-	// histories can then mix: see docs/operate/reverted-disk.md.
+	// UnsavedElections lets a running member be copied before it has saved an election. Only saved plans set it.
 	UnsavedElections bool `json:",omitzero"`
 
 	Slow  *slowdown `json:",omitzero"`
