@@ -40,7 +40,9 @@ type Config struct {
 type binaryOption = private.Option[*supervisor.Binary]
 
 // binary returns nil in an application.
-func (c Config) binary() *supervisor.Binary { return *private.OptionOf[*supervisor.Binary](&c.binaryOption) }
+func (c Config) binary() *supervisor.Binary {
+	return *private.OptionOf[*supervisor.Binary](&c.binaryOption)
+}
 
 func (c Config) load() (_ *settings.Server, warnings []string, _ error) {
 	if b := c.binary(); b != nil {
