@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,6 +28,8 @@ const (
 	handshakeTimeout = 2 * time.Second
 	acceptPause      = 50 * time.Millisecond
 	callerTTL        = time.Minute
+	// untrustedTTL is how long a failed handshake is reported. Peers dial about once per second.
+	untrustedTTL = 5 * time.Second
 	// reminderInterval is how often an unchanged wait is logged again.
 	reminderInterval = 30 * time.Second
 )
@@ -39,11 +42,12 @@ type Standby struct {
 	sockets []net.Listener
 	serving sync.WaitGroup
 
-	mu         sync.Mutex
-	stopProbes func()
-	reason     error
-	loggedAt   time.Time
-	callers    map[wire.Hello]time.Time
+	mu          sync.Mutex
+	stopProbes  func()
+	reason      error
+	loggedAt    time.Time
+	untrustedAt time.Time // when a handshake last failed because of a certificate
+	callers     map[wire.Hello]time.Time
 }
 
 // New returns a Standby for the addresses in config. It opens no port yet.
@@ -57,6 +61,10 @@ func (s *Standby) Wait(kind condition.Kind, text string) (shouldLog bool) {
 	defer s.mu.Unlock()
 	if s.stopProbes == nil && kind != condition.DiskFull { // server.AwaitRoom has probes with the free space
 		s.stopProbes = server.Standby(s.ctx, s.config, s.currentReason)
+	}
+	if time.Since(s.untrustedAt) < untrustedTTL { // otherwise the peer only seems to be down
+		text += ". TLS handshakes at its peer port fail: it or a peer may have a peer certificate that the other " +
+			`side does not trust. Check them with "balsa certs"`
 	}
 	if s.reason != nil && s.reason.Error() == text && time.Since(s.loggedAt) < reminderInterval {
 		return false
@@ -118,8 +126,16 @@ func (s *Standby) serve(conn net.Conn, serve func(net.Conn)) {
 		serve(conn)
 	} else if secured, err := (*transport.TLS)(s.config.PeerTLS).Greet(conn); err == nil {
 		serve(secured)
+	} else if isUntrusted(err) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.untrustedAt = time.Now()
 	}
 }
+
+// isUntrusted reports whether either side of a TLS handshake has rejected the other's certificate. The transport keeps
+// only the text of such an error, and crypto/tls has no type for a received alert.
+func isUntrusted(err error) bool { return strings.Contains(err.Error(), "certificate") }
 
 // Reject serves a peer connection. It records the member that dialed, and rejects it with the reason. A query gets no
 // response, because its sender would mistake that for a running cluster's.
