@@ -164,10 +164,16 @@ type logger struct{ m *Member }
 func (m *Member) Logger() *slog.Logger { return slog.New(logger{m}) }
 
 // Enabled implements slog.Handler.
-func (l logger) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }
+func (l logger) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn || level == slog.LevelInfo && l.m.W.Knobs.AutoTransfer
+}
 
 // Handle implements slog.Handler.
 func (l logger) Handle(_ context.Context, r slog.Record) error {
+	if r.Level < slog.LevelWarn {
+		l.m.W.noteTransfer(r)
+		return nil
+	}
 	var text strings.Builder
 	text.WriteString(r.Message)
 	r.Attrs(func(a slog.Attr) bool {

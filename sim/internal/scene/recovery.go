@@ -260,10 +260,15 @@ func demandPreferred(w *cluster.World) {
 }
 
 // DemandPeace checks that the cluster is stable without faults. A delayed message from a server that is gone may still
-// carry a higher term. After the last such message nothing may change.
+// carry a higher term. Leadership may also move once to a nearer voter. After that nothing may change.
 func DemandPeace(w *cluster.World) {
 	late := w.Now < w.MendedAt+w.Knobs.LateMax
+	transfers := w.TransfersForDistance()
 	why := instability(w)
+	if why != "" && w.Failure == nil && w.TransfersForDistance() == transfers+1 {
+		awaitConverged(w)
+		why = instability(w)
+	}
 	if why != "" && late && w.Failure == nil && fault.OutlastLate(w) != nil {
 		awaitConverged(w)
 		why = instability(w)
