@@ -345,6 +345,10 @@ func (s *starter) askForReplacement(ctx context.Context, also []string) response
 	switch p := known.lookup; {
 	case len(peers)+len(s.Join) == 0:
 		return response{peers: startup.None}
+	case !ok && slices.Contains(s.step.State.Former, ofAnyCluster.lookup.Cluster):
+		return negative(startup.Silent, "no other member of its cluster responds, and %s is in the cluster that this "+
+			`one has replaced. Stop that one. Keep %s, which may have the only copy of later writes: "balsa data `+
+			`salvage" saves them for a restore`, ofAnyCluster.peer, s.Server.Dir)
 	case !ok && ofAnyCluster.lookup.Version > 0:
 		return negative(startup.Silent, "no other member of its cluster responds, and %s is in cluster %x. If that "+
 			"cluster has replaced this one, move %s aside, and start this server again", ofAnyCluster.peer,

@@ -45,6 +45,9 @@ var remedies = []remedy{
 		(*drill).replace},
 	{`balsa members remove .*`, (*drill).removeUnknown},
 	{`move \S+ aside[^.]* with --join|Move all contents of \S+ aside`, (*drill).rejoin},
+	{`(\S+):2380 runs without a log: start it with an empty data directory`, (*drill).emptyForRestore},
+	{`saves them for a restore`,
+		func(d *drill, a advice) bool { return len(a.about) == 1 && d.salvageAndRestore(a.about[0]) }},
 	{`use --join`, (*drill).useJoin},
 	{`move \S+ aside, and start this server again|if it was removed, move \S+ aside`, (*drill).rejoin},
 	{`choose the one with the right data`, (*drill).chooseCluster},
@@ -264,6 +267,17 @@ func (d *drill) joinEmpty(hosts ...*host) {
 		h.joins, h.emptied, d.reconfigured = true, true, true
 	}
 	d.start(hosts...)
+}
+
+func (d *drill) emptyForRestore(a advice) bool {
+	named := filter(d.members, func(h *host) bool { return h.ip == a.match[1] })
+	for _, h := range named {
+		if only := d.onlyOn(h); len(only) > 0 {
+			d.fail(adviceWorks, "only %s has %s, but the advice is to discard them: %s", h, describe(only), a.text)
+		}
+		d.joinEmpty(h)
+	}
+	return len(named) > 0
 }
 
 func (d *drill) useJoin(a advice) bool {
