@@ -305,7 +305,8 @@
 // A server that has lost its disk has forgotten its votes and the entries that it acknowledged, so it must not resume
 // its old identity. Every data directory therefore has an ID, its incarnation. Hosts report the incarnation that a
 // member presents ([Raft.Introduce]), and the leader records it in the configuration. From then on hosts reject that
-// member if it presents any other incarnation.
+// member if it presents any other incarnation. A server whose log lacks that record cannot tell an initial member that
+// has lost its disk from one that starts late. It accepts it, or a majority of the initial members could not serve.
 //
 // Such a member can rejoin under its ID like a new server, after [Raft.Replace] or after a removal. The leader then
 // discards what it knew of the member. While the member catches up, its log has configurations in which it was a voter,

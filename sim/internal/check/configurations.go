@@ -138,6 +138,17 @@ func (c *Checker) ConfigurationOnDisk(m *cluster.Member) (raft.Index, raft.Confi
 	return c.configurationIn(func(i raft.Index) raft.Term { return c.stored(m, i).Term }, last)
 }
 
+// CommittedOnDisk returns the last committed configuration on a member's disk. A later one may still be truncated.
+func (c *Checker) CommittedOnDisk(m *cluster.Member) raft.Configuration {
+	_, cfg := c.configurationIn(func(i raft.Index) raft.Term {
+		if term := c.CommittedEntry(i).Term; c.stored(m, i).Term == term {
+			return term
+		}
+		return 0
+	}, c.CommittedTo())
+	return cfg
+}
+
 // ConfigurationsSettled reports whether no member has a configuration after the one at an index, committed or not.
 func (c *Checker) ConfigurationsSettled(at raft.Index) bool {
 	for _, m := range c.W.Members {

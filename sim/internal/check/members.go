@@ -67,9 +67,10 @@ func MayBe(m *cluster.Member, known raft.Member) bool {
 	return known.Incarnation == 0 || known.Incarnation == m.Identity.Incarnation
 }
 
-// KnowsFolder reports whether the configuration in o's log records a data directory incarnation for m.
+// KnowsFolder reports whether o's log records a data directory incarnation for m, and no truncation can undo that.
 func (c *Checker) KnowsFolder(o, m *cluster.Member) bool {
 	cfg := c.lastConfigurationOf(&o.Disk.Durable)
 	is, _ := cfg.Member(m.ID)
-	return is.Incarnation != 0
+	committed, _ := c.CommittedOnDisk(o).Member(m.ID)
+	return is.Incarnation != 0 && committed.Incarnation != 0
 }

@@ -15,8 +15,8 @@ import (
 // MayLose reports whether a member may lose its data directory without endangering acknowledged writes. Only one voter
 // at a time may be without its directory, and the others must have recorded its incarnation.
 //
-// There are two known limitations that cannot be fixed. If a server has not been heard from since the first election,
-// an empty directory can pass for its original one. And a quorum of the initial members with no state bootstraps the
+// That is an assumption in docs/guarantees.md. To a voter without a committed record of an initial member's directory,
+// an empty one looks like that member's first start. And a quorum of the initial members with no state bootstraps the
 // cluster again.
 func MayLose(w *cluster.World, m *cluster.Member) bool {
 	return !operator.WouldBeginAnew(w, m) && mayBeLost(w, m, nil)
@@ -40,7 +40,9 @@ func mayBeLost(w *cluster.World, m *cluster.Member, exempt []*cluster.Member) bo
 		}
 		_, has := c.ConfigurationOnDisk(o)
 		of, _ := has.Member(m.ID)
-		if o != m && of.Incarnation != known.Incarnation && !slices.Contains(exempt, o) {
+		committed, _ := c.CommittedOnDisk(o).Member(m.ID)
+		isRecorded := of.Incarnation == known.Incarnation && committed.Incarnation != 0
+		if o != m && !isRecorded && !slices.Contains(exempt, o) {
 			return false
 		}
 	}
