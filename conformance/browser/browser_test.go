@@ -163,7 +163,7 @@ func TestStories(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Body.Close()
-	if err := json.NewDecoder(r.Body).Decode(&stories); err != nil || len(stories) != 8 {
+	if err := json.NewDecoder(r.Body).Decode(&stories); err != nil || len(stories) != 9 {
 		t.Fatalf("%d stories: %v", len(stories), err)
 	}
 	for _, s := range stories {
