@@ -51,9 +51,25 @@ func checkTLS(c *cluster) []Finding {
 			"ones back; the members reload them within a second. To change the peer CA, first add the new one to " +
 			"--peer-trusted-ca-file on every member.",
 	}
-	return append(checkCertificates(c), c.restartFinding(f, "balsa certs CERT-FILE CA-FILE", func(r *Restart) []string {
+	failed := c.restartFinding(f, "balsa certs CERT-FILE CA-FILE", func(r *Restart) []string {
 		return slices.Concat(r.TLS, c.failedHandshakes(r))
-	})...)
+	})
+	interrupted := c.restartFinding(Finding{
+		Problem: "New TLS connections from %s to a running member do not complete.",
+		Advice: "Do not restart a member yet: open connections still work. Check that the peer URLs resolve, and " +
+			"that firewalls and proxies accept new connections to them.",
+	}, "nc -vz PEER-HOST PEER-PORT", c.interruptedHandshakes)
+	return slices.Concat(checkCertificates(c), failed, interrupted)
+}
+
+// interruptedHandshakes leaves out peers that are down, which other checks report.
+func (c *cluster) interruptedHandshakes(r *Restart) (all []string) {
+	for _, h := range r.Handshakes {
+		if peer := c.member(h.Peer); h.Inconclusive && peer != nil && peer.runs() {
+			all = append(all, sprintf("in a test handshake with %s, %s", peer.title, h.Error))
+		}
+	}
+	return all
 }
 
 func (c *cluster) failedHandshakes(r *Restart) (all []string) {
@@ -76,28 +92,26 @@ func checkOwnSettings(c *cluster) []Finding {
 		}
 		return []string{r.Error}
 	})
-	return append(invalid, c.restartFinding(Finding{
+	unread := c.restartFinding(Finding{
+		Problem: "The configuration and key files that a restart of %s needs could not be read in time.",
+		Advice:  "Check that their file system responds, before the next restart.",
+	}, command, func(r *Restart) []string {
+		if !r.Unfinished {
+			return nil
+		}
+		return []string{"the read has not returned"}
+	})
+	return slices.Concat(invalid, unread, c.restartFinding(Finding{
 		Problem: "A setting of %s is ambiguous or misspelled.",
 		Advice:  "Correct it, and restart these members one at a time.",
-	}, command, func(r *Restart) []string { return r.Ambiguous })...)
+	}, command, func(r *Restart) []string { return r.Ambiguous }))
 }
 
 func (c *cluster) restartOmissions() (all []Omission) {
 	for _, m := range c.reporting() {
-		files := sprintf("the files that a restart of %s would load", m.title)
-		switch r := m.seen.Report; {
-		case r.Restart == nil && len(r.Certificates) > 0:
+		if r := m.seen.Report; r.Restart == nil && len(r.Certificates) > 0 {
+			files := sprintf("the files that a restart of %s would load", m.title)
 			all = append(all, Omission{files, "it runs Balsa 0.4.0 or older, or a program that calls server.Open"})
-		case r.Restart == nil:
-		case r.Restart.Unfinished:
-			all = append(all, Omission{files, "the test has not finished"})
-		default:
-			for _, h := range r.Restart.Handshakes {
-				if h.Inconclusive {
-					what := sprintf("a TLS handshake of %s with %s", m.title, c.title(h.Peer))
-					all = append(all, Omission{what, h.Error})
-				}
-			}
 		}
 	}
 	return all

@@ -18,7 +18,7 @@ import (
 // methods, so that the function writes no self-signed certificate.
 func (c *Server) restartLoader(in Input) rehearsal.Loader {
 	started, startedSides := *c, c.readSides()
-	// A pipe cannot be read twice, and an application may write its file anew for each start.
+	// A pipe cannot be read twice, and an application may rewrite its file for each start.
 	info, err := os.Stat(in.configFile())
 	rereads := err == nil && info.Mode().IsRegular() && !in.Embedded
 	return func() (l rehearsal.Loaded) {

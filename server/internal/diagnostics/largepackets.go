@@ -47,7 +47,7 @@ func (s *surveyor) testPaths(ctx context.Context, peers []balsa.NodeID) []bool {
 }
 
 // dropsLargePackets reports whether a large message gets no response, while small ones before and after it do. It uses
-// new connections, because the lost packet blocks its connection for good.
+// new connections, because the lost packet blocks its connection permanently.
 func (s *surveyor) dropsLargePackets(ctx context.Context, id balsa.NodeID) bool {
 	dial := func(ctx context.Context, _ string) (net.Conn, error) { return s.Node.Dial(ctx, id) }
 	var conns [2]*grpc.ClientConn
