@@ -20,6 +20,35 @@ func TestDirectives(t *testing.T) {
 	}
 }
 
+// TestKillersExist: if a killer has moved to a package that is not above its mutant, the search does not find it again.
+func TestKillersExist(t *testing.T) {
+	known, err := readHints(filepath.Base(hintFile))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var sources memo[string, string]
+	for mutant, killer := range known {
+		source := sources.get(killer.pkg, func() string { return readTests(t, killer.pkg) })
+		name, _, _ := strings.Cut(killer.name, "/")
+		if !strings.Contains(source, "\nfunc "+name+"(") {
+			t.Errorf("%s: %s has no %s; correct %s", mutant, killer.pkg, name, hintFile)
+		}
+	}
+}
+
+func readTests(t *testing.T, pkg string) string {
+	var all strings.Builder
+	files, _ := filepath.Glob(filepath.Join("../..", pkg, "*_test.go"))
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all.Write(text)
+	}
+	return all.String()
+}
+
 func TestInvalidDirectives(t *testing.T) {
 	for _, c := range []struct{ directive, statement, want string }{
 		{"skip", "f()", "want an operator"},
