@@ -17,7 +17,7 @@ func (c Config) archive() *balsa.Archive {
 		return nil
 	}
 	a := *c.Archive
-	a.FullInterval = c.backupInterval()
+	a.FullInterval, a.Retention = c.backupInterval(), c.backupRetention()
 	setDefault(&a.LogBytesMax, c.disk.Tightest(0).ArchiveLogBytes())
 	return &a
 }
@@ -27,6 +27,13 @@ func (c Config) backupInterval() time.Duration {
 		return 0
 	}
 	return cmp.Or(c.Archive.FullInterval, 6*time.Hour)
+}
+
+func (c Config) backupRetention() time.Duration {
+	if c.Archive == nil {
+		return 0
+	}
+	return cmp.Or(c.Archive.Retention, 7*24*time.Hour)
 }
 
 func (c Config) backupSettings() archive.Settings {

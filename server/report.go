@@ -3,6 +3,7 @@ package server
 import (
 	"crypto/tls"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"strings"
@@ -32,6 +33,12 @@ func (c Config) sharedSettings() map[string]string {
 	}
 	if c.ClusterName != "" {
 		shared["cluster-name"] = c.ClusterName
+	}
+	switch kept := c.backupRetention(); { // each leader prunes by its own value, so the shortest wins
+	case kept == math.MaxInt64:
+		shared["backup-retention"] = "unlimited"
+	case kept > 0:
+		shared["backup-retention"] = kept.String()
 	}
 	return shared
 }
