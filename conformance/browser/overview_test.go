@@ -81,7 +81,8 @@ func TestFindingOnAPhone(t *testing.T) {
 	const diagnosis = `{"time": "2030-01-01T00:00:00Z", "summary": "It needs attention.", "notes": ["<img>"],
 		"cluster": {"name": "production-europe-west-payments", "versions": ["1.2.3"]},
 		"members": [{"name": "m1", "certificates": [
-			{"side": "peer", "subject": "<img>", "notAfter": "2030-01-11T00:00:00Z"},
+			{"side": "peer", "subject": "CN=b", "notAfter": "2031-01-01T00:00:00Z"},
+			{"side": "peer CA", "subject": "<img>", "notAfter": "2030-01-11T00:00:00Z"},
 			{"side": "client", "subject": "CN=a", "notAfter": "2029-12-31T21:00:00Z"}]}],
 		"findings": [{"check": "certificate", "severity": "warning", "problem": "<img>", "commands": null,
 			"advice": "Renew it.\n1. Run:\n  echo '<img>  x'\n2. See docs/operate/tls.md#a, not //b/docs/c.md."}]}`

@@ -55,7 +55,7 @@ function describeCertificates({ members = [], time }) {
 		.flatMap(({ name, certificates = [] }) => certificates.map((c) => ({ ...c, name })))
 		.sort((a, b) => Date.parse(a.notAfter) - Date.parse(b.notAfter));
 	const first = (side) => {
-		const { notAfter, subject, name } = all.find((c) => c.side === side) ?? {};
+		const { notAfter, subject, name } = all.find((c) => c.side === side || c.side === `${side} CA`) ?? {};
 		if (!notAfter) return "none";
 		const isValid = Date.parse(notAfter) > Date.parse(time);
 		const when = isValid ? `expires in ${span(time, notAfter)}` : `expired ${span(notAfter, time)} ago`;
