@@ -30,7 +30,7 @@ func (c *Server) restartLoader(in Input) rehearsal.Loader {
 			if r := loadWith(in, (*loadResult).checkRestart); len(r.errs) > 0 {
 				invalid = r.errs[0]
 			} else {
-				next = *r.settings
+				next, invalid = *r.settings, started.checkChange(r.settings)
 				l.Ambiguous = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.Ambiguous, next.concerns))))
 			}
 		}
@@ -42,6 +42,18 @@ func (c *Server) restartLoader(in Input) rehearsal.Loader {
 		}
 		return l
 	}
+}
+
+// checkChange returns an error for valid settings with which this member could not return to its cluster.
+func (c *Server) checkChange(next *Server) error {
+	switch {
+	case absPath(next.Config.Dir) != absPath(c.Config.Dir):
+		return Invalid("the configuration file changes the data directory from %s to %s: if that is intended, move "+
+			"the directory while the member is stopped", c.Config.Dir, next.Config.Dir)
+	case c.hasPeerTLS() && !c.peer.optional && !next.hasPeerTLS():
+		return Invalid("the configuration file turns off peer TLS, which the running member requires")
+	}
+	return nil
 }
 
 // isSpecialFile reports whether path is a pipe or a device. A second read would find it empty, or block for ever.

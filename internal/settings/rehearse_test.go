@@ -143,6 +143,33 @@ func TestRehearsal(t *testing.T) {
 	}
 }
 
+func TestRehearsalComparesWithRunningSettings(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const peerTLS = "\npeer-auto-tls: true\nlisten-peer-urls: https://127.0.0.1:2380\n" +
+		"initial-advertise-peer-urls: https://127.0.0.1:2380"
+	write := func(text string) {
+		if err := os.WriteFile("conf.yml", []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for next, want := range map[string]string{
+		"data-dir: ./a" + peerTLS: "",
+		"data-dir: b" + peerTLS:   "data directory",
+		"":                        "data directory",
+		"data-dir: a":             "peer TLS",
+	} {
+		write("data-dir: a" + peerTLS)
+		s, _, err := read(t, []string{"--config-file", "conf.yml"}, nil, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		write(next)
+		if got := (*rehearsal.LoaderOf(&s.Config))().Error; !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("with the file %q, got the error %q, want %q", next, got, want)
+		}
+	}
+}
+
 func TestRehearsalSkipsPipes(t *testing.T) {
 	r, w, err := os.Pipe()
 	if err != nil {
