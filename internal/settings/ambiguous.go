@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -59,8 +60,8 @@ func decidesDeletion(name string) bool {
 var (
 	// Other tools read a capital M as months. After hours or days it can only be minutes.
 	capitalM = regexp.MustCompile(`^\+?[0-9. ]+M`)
-	// Backup tools such as restic also read a small m as months.
-	upTo24m = regexp.MustCompile(`^(1?[0-9]|2[0-4]) ?m$`)
+	// Backup tools such as restic also read a small m as months. Numbers such as 30 and 90 are usual for minutes.
+	smallM = regexp.MustCompile(`^(1?[0-9]|2[0-4]|36|48|72|84) ?m$`)
 	// In many locales, 1.095 is a thousand and ninety-five.
 	thousands = regexp.MustCompile(`^[1-9][0-9]{0,2}\.[0-9]{3} ?[A-Za-z]+$`)
 )
@@ -69,10 +70,10 @@ var (
 func (r *loadResult) checkUnit(name string, g sourcedValue) {
 	value, b := unquoted(g.value), r.settings.Backup
 	mayBeMonths := strings.HasSuffix(name, "-retention") || name == "backup-interval" || name == "scrub-interval"
-	isImplausible := name == "backup-retention" && b.retention < b.interval && b.interval >= time.Hour
+	isImplausible := name == "backup-retention" && b.retention < b.interval && b.interval >= 10*time.Minute
 	var reason string
 	switch {
-	case mayBeMonths && capitalM.MatchString(value), isImplausible && upTo24m.MatchString(value):
+	case mayBeMonths && capitalM.MatchString(value), isImplausible && smallM.MatchString(value):
 		reason = "may mean minutes or months: write three minutes as 3m0s, and three months as 2160h"
 	case decidesDeletion(name) && thousands.MatchString(value):
 		reason = "may have a decimal point or a thousands separator: use a whole number"
@@ -82,6 +83,19 @@ func (r *loadResult) checkUnit(name string, g sourcedValue) {
 	r.ambiguities = append(r.ambiguities, ambiguity{
 		setting: name, origin: g.origin, text: fmt.Sprintf("%s %q %s", g.where, g.value, reason),
 	})
+}
+
+// checkEmptyVariables records a variable without a value, if its setting's default deletes data.
+func (r *loadResult) checkEmptyVariables(environ []string) {
+	for _, variable := range []string{"BALSA_BACKUP_RETENTION", "ETCD_BACKUP_RETENTION", "BALSA_AUDIT_LOG_BYTES",
+		"ETCD_AUDIT_LOG_BYTES"} {
+		if slices.Contains(environ, variable+"=") {
+			r.ambiguities = append(r.ambiguities, ambiguity{
+				setting: nameOfVariable(variable), origin: fromDefault, isGuess: true,
+				text: variable + " has no value: set one, or unset the variable",
+			})
+		}
+	}
 }
 
 // keepsData matches the settings whose default would silently delete data, or leave it without a backup or encryption.

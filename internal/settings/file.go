@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -62,7 +63,7 @@ func (f *configFile) parse(b []byte) error {
 		return Invalid("--config-file %s: %w", f.path, cmp.Or(diagnoseSyntax(b), err))
 	case err != nil:
 		f.skipDocument(fmt.Errorf("%s: %w", f.path, err))
-	case len(b) == 0: // as after a failed export
+	case len(bytes.TrimSpace(b)) == 0: // as after a failed export
 		f.mayHaveLostLimits("is empty")
 		return nil
 	case len(documents) == 0:

@@ -68,6 +68,7 @@ func (r *loadResult) resolve(in Input, file map[string]sourcedValue, isGuarded b
 			warn("--%s on the command line overrides %s", name, env[name].where)
 		}
 	}
+	r.checkEmptyVariables(in.Environ)
 	for _, variable := range unknown {
 		if a, ok := misspelling(nameOfVariable(variable), variable, fromEnvironment); ok {
 			r.ambiguities = append(r.ambiguities, a)
