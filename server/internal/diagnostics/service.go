@@ -4,6 +4,7 @@ package diagnostics
 import (
 	"context"
 	"runtime/pprof"
+	"slices"
 	"strings"
 
 	"google.golang.org/grpc"
@@ -45,13 +46,28 @@ func (s *service) diagnose(ctx context.Context, _ *empty) (*diagnosis.Diagnosis,
 	}
 	var options diagnosis.Options
 	if urls := s.Config.AdvertiseClientURLs; len(urls) > 0 {
-		options.Flags = "--endpoints " + shell.Quote(urls[0])
+		options.Flags = connectionFlags(urls[0], s.Config.Listeners, s.Store.Auth().Enabled())
 	}
 	d := diagnosis.Diagnose(*survey, options)
 	if d.Backup != nil {
 		d.Backup.Oldest = s.OldestRestorable(d.Backup)
 	}
 	return &d, nil
+}
+
+// connectionFlags returns the flags of the console's commands. The server cannot know the operator's files.
+func connectionFlags(url string, listeners []diagnosis.Listener, hasAuth bool) string {
+	flags := "--endpoints " + shell.Quote(url)
+	if strings.HasPrefix(url, "https:") || strings.HasPrefix(url, "unixs:") {
+		flags += " --cacert CA-FILE"
+		if slices.ContainsFunc(listeners, func(l diagnosis.Listener) bool { return !l.Peer && l.ClientCert }) {
+			flags += " --cert CERT-FILE --key KEY-FILE"
+		}
+	}
+	if hasAuth {
+		flags += " --user USER"
+	}
+	return flags
 }
 
 func (s *service) survey(ctx context.Context, _ *empty) (*diagnosis.Survey, error) {
