@@ -101,7 +101,7 @@ func record(ctx context.Context, a *cli.App, f *recordFlags, path string) error 
 		contents = "the last " + contents
 	}
 	fmt.Fprintf(a.Stdout, "The recording has ended: %s.\n%s holds %s: \"%s replay %[2]s\" shows what happened.\n",
-		kept.Ended, path, contents, a.Program)
+		kept.Ended, cli.Quote(path), contents, a.Program)
 	return nil
 }
 

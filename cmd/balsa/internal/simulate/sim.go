@@ -333,7 +333,7 @@ func replayArgs(o sim.Options, trace string) string {
 	if flags := o.Flags("--"); len(flags) <= replayLineMax {
 		return fmt.Sprintf("%d%s", o.Seed, flags)
 	}
-	return "--from " + trace
+	return "--from " + cli.Quote(trace)
 }
 
 // printSummary shows a failure on one screen.
