@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
 )
@@ -73,6 +74,16 @@ func (s archiveSource) Entries(from, to raft.Index, bytesMax uint64) ([]raft.Ent
 		return nil, archive.ErrCompacted
 	}
 	return es, err
+}
+
+func (s archiveSource) Fingerprints() (own []stamp.Fingerprint) {
+	for _, f := range s.group.host.history.Fingerprints() {
+		if f.Group == s.group.id {
+			f.Group = 0
+			own = append(own, f)
+		}
+	}
+	return own
 }
 
 func (archiveSource) Command(e raft.Entry) (command []byte, ok bool) {

@@ -8,8 +8,9 @@
 // Only committed entries are archived, and no object ever changes. So two uploaders of one cluster can overlap without
 // a lock. Ownership records (record.go) keep other clusters out of a history, and say which one is current.
 //
-// The decisions are pure functions, which the tests call with all combinations: who may write or replace a history
-// (ownership.go), which one a restore takes (choose.go), what is pruned (prune.go), and what is lost (loss.go).
+// The decisions are pure functions, which the tests call with all combinations: whether a log continues a history
+// (descent.go), who may write or replace one (ownership.go), which one a restore takes (choose.go), what is pruned
+// (prune.go), and what is lost (loss.go).
 //
 // The simulator runs this package. Goroutines and timers are in run.go, remote.go and dir.go; everything else blocks
 // only in a Store or a Source.

@@ -51,15 +51,37 @@ type position struct {
 	Hash string `json:"hash,omitzero"` // checksum of the entry's data; empty if it was compacted
 	// Write is nil if it is unknown, as in the objects of 0.3.0 and 0.4.0.
 	Write *lastWrite `json:"write,omitzero"`
+
+	// See descent.go. Each is zero if it is unknown, as in the objects of 0.3.0 and 0.4.0.
+	Command      string `json:"command,omitzero"` // Hash of the last command up to here: all no-ops have the same Hash
+	FirstCommand uint32 `json:"first,omitzero"`   // see firstCommandOf
+	Writer       uint64 `json:"writer,omitzero"`  // see record.writer
 }
 
 func positionOf(e raft.Entry) position {
 	return position{Point: Point{Index: e.Index, Term: e.Term}, Hash: checksum(e.Data)}
 }
 
-func (p position) matches(o position) bool {
-	return p.Index == o.Index && p.Term == o.Term && (p.Hash == "" || o.Hash == "" || p.Hash == o.Hash)
+// lastCommand returns the checksum of the last command among entries, or "".
+func lastCommand(entries []raft.Entry) string {
+	for _, e := range slices.Backward(entries) {
+		if e.Type == raft.EntryCommand {
+			return checksum(e.Data)
+		}
+	}
+	return ""
 }
+
+func (p position) isCommand() bool { return p.Hash != "" && p.Hash == p.Command }
+
+// matches reports whether two positions agree in all that both know.
+func (p position) matches(o position) bool {
+	agree := func(a, b string) bool { return a == "" || b == "" || a == b }
+	return p.Index == o.Index && p.Term == o.Term && agree(p.Hash, o.Hash) && agree(p.Command, o.Command)
+}
+
+// isSame is matches, but requires that the entries' data was compared.
+func (p position) isSame(o position) bool { return p.Hash != "" && o.Hash != "" && p.matches(o) }
 
 type header struct {
 	Compression string `json:"compression,omitzero"`

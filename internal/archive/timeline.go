@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -250,6 +251,17 @@ func (t *Timeline) Last() Point {
 		return Point{}
 	}
 	return t.marks[len(t.marks)-1].point()
+}
+
+// around returns the last mark before entry i, and the first one from there on.
+func (t *Timeline) around(i raft.Index) (known []stamp.Fingerprint) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := searchMarks(t.marks, i)
+	for _, m := range t.marks[max(n-1, 0):min(n+1, len(t.marks))] {
+		known = append(known, stamp.Fingerprint{Term: m.term, Index: m.index, Sum: stamp.SumPosition})
+	}
+	return known
 }
 
 // Archived returns the index from which the log is still needed. The next leader compares that entry with the archive.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -26,6 +27,8 @@ type Source interface {
 	Barrier(ctx context.Context) error
 	// Entries reads at least one applied entry, or fails with ErrCompacted.
 	Entries(from, to raft.Index, bytesMax uint64) ([]raft.Entry, error)
+	// Fingerprints returns some committed entries, with group zero. They outlast compactions and restarts.
+	Fingerprints() []stamp.Fingerprint
 	// Command returns the command that an entry has for the state machine, if any.
 	Command(e raft.Entry) (command []byte, ok bool)
 	// Pin captures the current state.
@@ -82,6 +85,7 @@ type Uploader struct {
 	firstTerm, lastTerm raft.Term  // the first and last term in which this process saw a leader
 	addresses           []string   // read once per locate: an address change between two reads would go unnoticed
 	recordedAt          int64      // the time of its last ownership record
+	verified            position   // see evidence
 	ownership           ownership
 
 	auditor auditor // owned by StepFull

@@ -105,8 +105,7 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 	if err != nil {
 		return fmt.Errorf("snapshot the state machine: %w", err)
 	}
-	local, _ := u.localPosition(pinned.Index)
-	last := position{pinned.Point, local.Hash, u.lastWriteAt(before, pinned.Point)}
+	last := u.pinnedPosition(before, pinned.Point)
 	w := partWriter{ctx: ctx, uploader: u, manifest: object{header: header{
 		History: previous.History, Started: previous.Started, Replaces: previous.Replaces, Reason: reason,
 		Cluster: u.options.Cluster, Member: u.options.Member, Incarnations: u.source.Incarnations(),
@@ -144,6 +143,17 @@ func (u *Uploader) discardParts(ctx context.Context, failed *object, previous he
 	}
 	assertUnneeded(failed.partNames(), previous.History, []object{{header: previous}})
 	u.archive.delete(ctx, failed.partNames()...)
+}
+
+// pinnedPosition returns the last position of a full backup.
+func (u *Uploader) pinnedPosition(c cursor, pinned Point) position {
+	p, _ := u.localPosition(pinned.Index)
+	if c.term != 0 && c.shipped.Index == pinned.Index { // the log of an idle group may be compacted to its end
+		p.Hash, p.Command = cmp.Or(p.Hash, c.shipped.Hash), cmp.Or(p.Command, c.shipped.Command)
+	}
+	p.Point, p.Write = pinned, u.lastWriteAt(c, pinned)
+	u.addEvidence(&p)
+	return p
 }
 
 // lastWriteAt returns the last write of a full backup, or nil if one read of the log after the cursor does not show it.

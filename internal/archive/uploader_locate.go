@@ -59,6 +59,7 @@ func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 	if err == nil {
 		c.term = term
 	}
+	u.verify(c.shipped)
 	u.stale, u.locatedAt, u.ownership.seen, u.ownership.reached = false, u.timeline.Now(), cat.records, ""
 	u.update(func() {
 		if c.full.History != was.full.History {
@@ -86,7 +87,8 @@ func (u *Uploader) setConflict(c conflict) {
 // cursorIn returns the end of the candidate that this member continues, or the start of a new history.
 func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, term raft.Term) (c cursor, err error) {
 	i := slices.IndexFunc(own, func(h candidate) bool {
-		return term == 0 || u.continues(h) && !u.isTaken(cat.records, h.id) && !u.hasMoved(cat.records, h.history)
+		return term == 0 ||
+			u.continues(cat.records, h) && !u.isTaken(cat.records, h.id) && !u.hasMoved(cat.records, h.history)
 	})
 	encrypted := false
 	if i >= 0 {
@@ -141,7 +143,9 @@ func (u *Uploader) candidates(ctx context.Context, c *catalog) (own []candidate,
 	}
 	for i := range own {
 		for _, o := range own {
-			if slices.Contains(o.newest().Replaces, own[i].id) {
+			// A leader without evidence may have started o, while the next one had evidence, and continued.
+			outgrewIt := own[i].head.Index > o.head.Index && c.isClaimed(own[i].id) && u.hasEntry(own[i].head)
+			if slices.Contains(o.newest().Replaces, own[i].id) && !outgrewIt {
 				own[i].replacedBy++
 			}
 			own[i].passedOver = own[i].passedOver || o.id != own[i].id && c.isClaimed(o.id)
@@ -165,37 +169,6 @@ func prefer(a, b bool) int {
 		return -1
 	}
 	return 1
-}
-
-// continues reports whether the leader's log continues a history. It does not if the cluster's disks were reverted.
-func (u *Uploader) continues(h candidate) bool {
-	applied := u.timeline.Last()
-	if h.head.Index > applied.Index || h.head.Term > applied.Term {
-		return false
-	}
-	if local, ok := u.localPosition(h.head.Index); ok {
-		return local.matches(h.head)
-	}
-	// A gap and a full backup separate the entries of two logs, but only if there is an entry to skip.
-	c, _ := u.snapshot()
-	return c.term != 0 && c.full.History == h.id || h.replacedBy == 0 && !h.passedOver && h.head.Index < applied.Index
-}
-
-func (u *Uploader) localPosition(i raft.Index) (_ position, ok bool) {
-	entries, err := u.source.Entries(i, i, 1)
-	if err != nil {
-		return position{}, false
-	}
-	return positionOf(entries[0]), true
-}
-
-// hasEntry reports whether an archived entry is in this member's log, or is the last one that it has uploaded.
-func (u *Uploader) hasEntry(p position) bool {
-	if c, _ := u.snapshot(); c.term != 0 && c.isRestorable() && c.shipped.matches(p) {
-		return true
-	}
-	local, ok := u.localPosition(p.Index)
-	return ok && local.matches(p)
 }
 
 // resume returns the cursor at the end of what is restorable in a history.
@@ -250,14 +223,26 @@ func (u *Uploader) newHistory(c *catalog, reverted []candidate) header {
 		History: hexID(u.options.Rand()), Started: u.timeline.Now().UTC(), Replaces: u.predecessors(all, reverted),
 		Named: u.options.Origin.Kind == datadir.RestoredByName,
 	}
-	if log := u.options.Logger.With("history", h.History); len(reverted) > 0 {
-		log.Warn("this cluster does not continue its history, so it was reverted, copied or moved; starting a new one",
-			"kept-history", reverted[0].id, "archived-index", uint64(reverted[0].head.Index))
-	} else {
-		log.Info("starting a new history in the archive", "replaces", h.Replaces)
-	}
+	u.reportNewHistory(c.records, h, reverted)
 	t.proposed = h
 	return h
+}
+
+// reportNewHistory logs why the leader continues none of its cluster's histories.
+func (u *Uploader) reportNewHistory(all records, h header, own []candidate) {
+	log := u.options.Logger.With("history", h.History)
+	if len(own) == 0 {
+		log.Info("starting a new history in the archive", "replaces", h.Replaces)
+		return
+	}
+	kept := own[0]
+	log = log.With("kept-history", kept.id, "archived-index", uint64(kept.head.Index))
+	if u.evidenceFor(all, kept).decideDescent(kept.head) != descentUnknown {
+		log.Warn("this cluster does not continue its history, so it was reverted, copied or moved; starting a new one")
+		return
+	}
+	u.update(func() { u.status.Gaps++ })
+	log.Warn("failed to compare the log with the archive, because it was compacted; starting a new history")
 }
 
 // predecessors returns the histories that a new one replaces: those from which this cluster was restored, recovered or

@@ -108,7 +108,10 @@ func (u *Uploader) poll(ctx context.Context) (changed bool, _ error) {
 	if err != nil && !isMissing(err) {
 		return false, err
 	}
-	return slices.ContainsFunc(all, func(r record) bool {
+	// If an earlier holder is back, the store was exchanged or reverted, and its history may end differently.
+	holder := all.holder(u.ownership.holds)
+	hasOtherHolder := holder.kind != "" && holder.writer != u.id
+	return hasOtherHolder || slices.ContainsFunc(all, func(r record) bool {
 		return r.writer != u.id && r.kind != kindQuestion && r.kind != kindObjection && r.kind != kindReached &&
 			!slices.Contains(u.ownership.seen, r)
 	}), u.sendObjections(ctx, all)
@@ -140,7 +143,9 @@ func (u *Uploader) putSegment(ctx context.Context, c cursor, entries []raft.Entr
 	u.timeline.describe(&s)
 	s.Last.Revision = max(s.Last.Revision, s.After.Revision)
 	s.Last.Write = u.lastWriteAfter(c.shipped, entries, s.marks[len(s.marks)-1].revision)
-	s.After.Write = nil
+	s.Last.Command = cmp.Or(lastCommand(entries), c.shipped.Command)
+	u.addEvidence(&s.Last)
+	s.After = position{Point: s.After.Point, Hash: s.After.Hash}
 	plain := s.encode()
 	data, err := u.archive.encode(s.header, plain)
 	if err == nil {
@@ -212,6 +217,7 @@ func (u *Uploader) follow(ctx context.Context) error {
 	if end.Index == c.shipped.Index || !c.isRestorable() {
 		return u.locate(ctx, 0)
 	}
+	u.verify(end)
 	u.update(func() { u.shipped = end })
 	return nil
 }

@@ -235,7 +235,7 @@ func (u *Uploader) takeoverOf(ctx context.Context, c *catalog, h *history, m hea
 	q, asked := u.ownership.asked[h.id]
 	source := c.find(hexID(o.History))
 	t.copied = h.newest().Cluster == m.Cluster && end.hasMemberOf(m.Incarnations)
-	t.continues = t.copied && u.continues(candidate{history: h, head: end.Last})
+	t.continues = t.copied && u.continues(c.records, candidate{history: h, head: end.Last})
 	t.grew = asked && h.lastIndex() > q.last
 	t.recovered = o.Kind == datadir.Recovered
 	t.loss = decideLoss(o, h.id, ancestryOf(h.newest().Cluster, u.options.Former), end.Last)

@@ -51,7 +51,8 @@ func (u *Uploader) Finish(ctx context.Context) error {
 	}
 	holder := all.holder(c.full.History)
 	foreign := holder.writer != u.id && (u.leader().mayBeForeign(holder) || holder.number > uint64(u.lastTerm)+1)
-	if c.term == 0 && (foreign || !c.isRestorable() || !u.hasEntry(c.shipped)) {
+	local, _ := u.localPosition(c.shipped.Index)
+	if c.term == 0 && (foreign || !c.isRestorable() || !local.isSame(c.shipped)) {
 		return errNotContinued
 	}
 	if _, err := u.ship(ctx, u.timeline.Last(), math.MaxInt64); err != nil {

@@ -220,11 +220,7 @@ func TestRecoveryAfterElections(t *testing.T) {
 					s.add(m, lost)
 				}
 				for range 2 {
-					m.Abort()
-					n, err := balsa.Open(t.Context(), m.config, &adder{})
-					s.must(err)
-					m = soloMember{n, m.config}
-					time.Sleep(15 * time.Second)
+					m = s.restart(m)
 				}
 				if endsWithFull {
 					s.must(m.ArchiveNow(t.Context()))
