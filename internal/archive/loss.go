@@ -53,7 +53,7 @@ type Loss int
 
 const (
 	LossNone      Loss = iota // it has all of them
-	LossUnchecked             // its revision, if known, is not lower, and there is nothing else to compare
+	LossUnchecked             // its origin has no position, as in a multi-raft host or a directory of 0.3.0
 	LossPossible              // it may lack entries, or lacks some that may be writes
 	LossCertain
 )
@@ -89,16 +89,16 @@ func decideLoss(o datadir.Origin, history string, kin ancestry, end position) Lo
 		return LossCertain
 	case recovered && kin == unrelated: // such as an earlier recovery from another survivor
 		return LossPossible
-	case o.Index == 0:
+	case o.Index == 0 && o.Revision == 0:
 		return LossUnchecked
+	case o.Index == 0: // a snapshot file: its revision does not show changes of leases, users and roles
+		return LossPossible
 	case fromArchive:
 		return lossOfLog(raft.Index(o.Index), 0, end)
 	case recovered && kin == parent:
 		return lossOfLog(raft.Index(o.Index), raft.Term(o.Term), end)
-	case o.Revision == 0 && o.Index < uint64(end.lastWrite().Index):
-		return LossPossible
 	}
-	return LossUnchecked
+	return LossPossible // its index is from another log
 }
 
 // lossOfLog compares the last entry of a log with the end of the same cluster's history. With term zero, the log counts

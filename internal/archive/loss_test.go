@@ -57,9 +57,9 @@ func TestLossOfOtherOrigins(t *testing.T) {
 		cluster := oneOf[uint64](c, 7, 8, 9)
 		got := decideLoss(o, hexID(1), ancestryOf(cluster, []uint64{7, 8}), at(5))
 		sameLog := o.History == 1 || o.Kind == datadir.Recovered && cluster == 8
-		behind := o.Revision == 4 || o.Index == 4 && (sameLog || o.Revision == 0)
 		foreign := o.History == 2 || o.Kind == datadir.Recovered && cluster == 9
-		if got == LossNone && (!sameLog || o.Index != 5) || (got >= LossPossible) != (behind || foreign) {
+		hasAll, hasNoPosition := sameLog && o.Index == 5 && o.Revision != 4, o.Index == 0 && o.Revision == 0
+		if (got == LossNone) != (hasAll && !foreign) || (got == LossUnchecked) != (hasNoPosition && !foreign) {
 			t.Fatalf("%+v against cluster %d: loss %d", o, cluster, got)
 		}
 	})

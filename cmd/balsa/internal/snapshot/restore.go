@@ -154,7 +154,8 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 	if err != nil {
 		return err
 	}
-	if url := m.server.Backup.URL; url != "" && !m.options.KeepRevisions {
+	url := m.server.Backup.URL
+	if url != "" && !m.options.KeepRevisions {
 		m.options.Above = archivedRevision(cmd.Context(), a, url)
 	}
 	progress := newByteProgress(a, "reading "+source)
@@ -168,11 +169,17 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 		return cli.InputError("%s has no checksum: if it is a copy of etcd's db file, add --skip-hash-check; if it "+
 			"was saved as a snapshot, it is truncated: use another copy", source)
 	}
-	if err == nil {
-		same := fmt.Sprintf("from the same backup, with --bump-revision %d,", result.Raised)
-		m.printNextSteps(a, cmd, result.Cluster, same)
+	if err != nil {
+		return err
 	}
-	return err
+	// Without a revision the archive is empty, or its error was reported, and a second timeout would add nothing.
+	mayHaveWrites := m.options.Above > 0 || url != "" && m.options.KeepRevisions
+	if mayHaveWrites && !r.drill {
+		warnOfArchivedWrites(cmd.Context(), a, url, source, result.Revision-result.Raised)
+	}
+	same := fmt.Sprintf("from the same backup, with --bump-revision %d,", result.Raised)
+	m.printNextSteps(a, cmd, result.Cluster, same)
+	return nil
 }
 
 // archiveCheckMax bounds the wait for an archive that is only consulted. It may have been lost with the cluster.
@@ -187,7 +194,8 @@ func archivedRevision(ctx context.Context, a *cli.App, url string) (revision int
 		revision, err = archiveurl.Objects(archive).RevisionMax(ctx)
 	}
 	if err != nil {
-		fmt.Fprintf(a.Stderr, "Warning: cannot read the archive, which may have higher revisions: %v\n", err)
+		fmt.Fprintf(a.Stderr, "Warning: cannot read the archive, which may have higher revisions and newer writes: "+
+			"%v\n", err)
 	}
 	return revision
 }

@@ -1,0 +1,37 @@
+package snapshot
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/archiveurl"
+)
+
+// warnOfArchivedWrites compares the source of a restore, which has this revision, with the archive's current history.
+func warnOfArchivedWrites(ctx context.Context, a *cli.App, url, source string, revision int64) {
+	ctx, cancel := context.WithTimeout(ctx, archiveCheckMax)
+	defer cancel()
+	var current archive.Choice
+	from, err := archiveurl.Open(url, archiveurl.Options{})
+	if err == nil {
+		current, err = archiveurl.Objects(from).Choose(ctx, archive.Restorer{OwnBump: true})
+	}
+	if err != nil {
+		fmt.Fprintf(a.Stderr, "Warning: cannot tell whether the archive has writes that %s lacks: %v\n", source, err)
+		return
+	}
+	fmt.Fprintf(a.Stderr, "Warning: %s To see what the archive can restore, run:\n  %s backup list %s\n",
+		describeSourceLoss(source, revision, current.Newest.Revision), a.Program, cli.Quote(url))
+}
+
+// describeSourceLoss never says that nothing is lost: only a position in the archived log could show that.
+func describeSourceLoss(source string, revision, archived int64) string {
+	if archived > revision {
+		return fmt.Sprintf("the archive has revision %d, and %s only %d. The restored cluster lacks any writes in "+
+			"between.", archived, source, revision)
+	}
+	return fmt.Sprintf("cannot tell whether the archive, at revision %d, has writes that %s, at revision %d, lacks: "+
+		"changes of leases, users and roles have no revision.", archived, source, revision)
+}
