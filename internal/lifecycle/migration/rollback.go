@@ -17,6 +17,10 @@ import (
 // resultName has the outcome of a rollback, so that one that is resumed can report it too.
 const resultName = "result.txt"
 
+// FormerFiles stands for the directory of the former files in the description that a build returns. RollBack replaces
+// it, because the name is chosen only when the rollback completes.
+const FormerFiles = "before-rollback-TIME"
+
 // RollBack makes dir etcd's data directory again, and describes the outcome. The caller holds the directory's lock, if
 // it has a Balsa member.
 //
@@ -42,7 +46,8 @@ func RollBack(dir, walDir string, build func(dir string) (string, error)) (resul
 	}
 	text, _ := os.ReadFile(filepath.Join(dir, in.Clearing, resultName)) // it is gone if only its directory is left
 	old := filepath.Join(dir, "before-rollback-"+time.Now().UTC().Format("20060102-150405.000"))
-	return fmt.Sprintf("%s\nThe former files are in %s.", text, old), l.finishRollback(in, old)
+	result = strings.ReplaceAll(string(text), FormerFiles, filepath.Base(old))
+	return fmt.Sprintf("%s\nThe former files are in %s.", result, old), l.finishRollback(in, old)
 }
 
 func (l layout) stageRollback(in datadir.Install, build func(dir string) (string, error)) error {

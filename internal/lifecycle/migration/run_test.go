@@ -194,7 +194,7 @@ func TestRollBackResumes(t *testing.T) {
 		err := Run(t.Context(), c)
 		_, interrupted := RollBack(c.Dir, "", func(dir string) (string, error) {
 			staged := strings.Replace(path, filepath.Join(c.Dir, "rollback.ready"), dir, 1)
-			return "token", errors.Join(os.Rename(other+"/member", dir+"/member"),
+			return "token " + FormerFiles, errors.Join(os.Rename(other+"/member", dir+"/member"),
 				os.MkdirAll(filepath.Dir(staged), 0o700), os.WriteFile(staged, nil, 0o600))
 		})
 		if s, _ := Inspect(c.Dir, ""); err != nil || interrupted == nil || s.Kind != datadir.RollingBack ||
@@ -206,7 +206,8 @@ func TestRollBackResumes(t *testing.T) {
 		}
 		result, err := RollBack(c.Dir, "", nil)
 		old, _ := filepath.Glob(filepath.Join(c.Dir, "before-rollback-*"))
-		if err != nil || l.isFenced() || !isPending(c.Dir) || !strings.HasPrefix(result, "token") ||
+		if err != nil || l.isFenced() || !isPending(c.Dir) ||
+			!strings.HasPrefix(result, "token "+filepath.Base(old[0])) ||
 			content(t, c.Dir) != want || content(t, old[0]) == want {
 			t.Errorf("%s: %v", obstacle, err)
 		}

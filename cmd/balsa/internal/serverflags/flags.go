@@ -153,14 +153,20 @@ func Load(a *cli.App, cmd *cobra.Command) (*settings.Server, []string, error) {
 
 // LoadArgs is Load for a command line of the server that is not the program's own.
 func LoadArgs(a *cli.App, args []string) (*settings.Server, []string, error) {
-	cmd := NewServerCommand()
-	if err := cmd.ParseFlags(Normalize(cmd, args)); err != nil {
-		return nil, nil, cmd.FlagErrorFunc()(cmd, err)
-	}
-	if err := cmd.ValidateArgs(cmd.Flags().Args()); err != nil {
+	cmd, err := ParseArgs(args)
+	if err != nil {
 		return nil, nil, err
 	}
 	return Load(a, cmd)
+}
+
+// ParseArgs returns a server command that has parsed args.
+func ParseArgs(args []string) (*cobra.Command, error) {
+	cmd := NewServerCommand()
+	if err := cmd.ParseFlags(Normalize(cmd, args)); err != nil {
+		return nil, cmd.FlagErrorFunc()(cmd, err)
+	}
+	return cmd, cmd.ValidateArgs(cmd.Flags().Args())
 }
 
 // ServerFlags returns the server's flags on cmd's command line, quoted for a shell. A boolean flag needs the form

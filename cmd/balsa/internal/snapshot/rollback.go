@@ -47,7 +47,7 @@ served as Balsa gets etcd's own files back. Nothing is deleted.`,
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 				args = args[1:] // a pasted command line starts with the program
 			}
@@ -56,7 +56,7 @@ served as Balsa gets etcd's own files back. Nothing is deleted.`,
 					args = append(args, "--"+name+"="+f.Value.String())
 				}
 			}
-			if r.server, _, err = serverflags.LoadArgs(a, args); err != nil {
+			if err := r.loadSettings(args); err != nil {
 				return err
 			}
 			return cli.WithExitCode(r.run(cmd.Context()))
@@ -83,6 +83,28 @@ type rollback struct {
 type etcdMember struct {
 	name string
 	urls []string
+}
+
+// initialCluster returns the elements of --initial-cluster, in the same order on every host.
+func initialCluster(all []etcdMember) (cluster []string) {
+	for _, m := range all {
+		for _, url := range m.urls {
+			cluster = append(cluster, m.name+"="+url)
+		}
+	}
+	slices.Sort(cluster)
+	return cluster
+}
+
+func (r *rollback) loadSettings(args []string) error {
+	cmd, err := serverflags.ParseArgs(args)
+	if err != nil {
+		return err
+	}
+	in := serverflags.Input(r.App, cmd)
+	in.Offline = true // or commandFrom would need the certificates
+	r.server, _, err = settings.Load(in)
+	return cli.WithExitCode(err)
 }
 
 func (r *rollback) run(ctx context.Context) error {
@@ -159,18 +181,35 @@ func (r *rollback) buildFromMember(ctx context.Context, dir string, of recovery.
 			"same with https", self.urls[0])
 	}
 	result, err := r.build(ctx, dir, s, self, all)
-	return result + "\n" + r.adviseOnTokens(of.Groups[0].Last), err
+	return result + "\n" + r.adviseOnTokens(of.Groups[0].Last, self, all), err
 }
 
 // adviseOnTokens prints the end of the log, because the revision does not show changes to users and leases.
-func (r *rollback) adviseOnTokens(last recovery.Position) string {
-	old := shell.Path(filepath.Join(r.server.Config.Dir, "before-rollback-TIME"))
-	return "They differ if a member lagged, or if a lease expired between the stops of two members. In that case:\n" +
-		shell.Steps(
-			fmt.Sprintf("Choose the host with the highest term, and then index. This one has %v.", last),
-			shell.Step("Save its data, and copy the file to all hosts", r.Program+" data salvage "+old+" newest.db"),
-			fmt.Sprintf("Run this command again on each host, with --from newest.db --bump-revision %d, and with all "+
-				"members in --initial-cluster.", 2*r.bump))
+func (r *rollback) adviseOnTokens(last recovery.Position, self etcdMember, all []etcdMember) string {
+	const file = "newest.db"
+	old := shell.Path(filepath.Join(r.server.Config.Dir, migration.FormerFiles))
+	return "They differ if a member lagged, or if a lease expired between the stops of two members. In that case, " +
+		"do not start etcd yet:\n" + shell.Steps(
+		fmt.Sprintf("Choose the host with the highest term, and then index. This one has %v.", last),
+		shell.Step("Only on that host, save its data", r.Program+" data salvage "+old+" "+file),
+		"Copy "+file+" to all other hosts.",
+		shell.Step("On every host, run the command that it has printed here", r.commandFrom(file, self, all)),
+		"Check that the new tokens match.")
+}
+
+// commandFrom returns the command that rolls this member back again, from a file. It lists the current members: the
+// member's own --initial-cluster may be outdated.
+func (r *rollback) commandFrom(file string, self etcdMember, all []etcdMember) string {
+	words := []string{
+		r.Program, "migrate rollback --from", file, "--bump-revision", fmt.Sprint(2 * r.bump),
+		"--etcdutl", shell.Quote(r.etcdutl), "--data-dir", shell.Path(r.server.Config.Dir),
+	}
+	if wal := r.server.EtcdWALDir(); wal != "" {
+		words = append(words, "--wal-dir", shell.Path(wal))
+	}
+	return strings.Join(append(words, "-- --name", shell.Quote(self.name),
+		"--initial-advertise-peer-urls", shell.Quote(strings.Join(self.urls, ",")),
+		"--initial-cluster", shell.Quote(strings.Join(initialCluster(all), ","))), " ")
 }
 
 func (r *rollback) buildFromFile(ctx context.Context, dir string) (result string, err error) {
@@ -218,13 +257,7 @@ func (r *rollback) build(
 	if err := offline.WriteBackup(store, file); err != nil {
 		return "", err
 	}
-	var cluster []string
-	for _, m := range all {
-		for _, url := range m.urls {
-			cluster = append(cluster, m.name+"="+url)
-		}
-	}
-	slices.Sort(cluster)
+	cluster := initialCluster(all)
 	sum := sha256.New()
 	write, err := store.Snapshot() // its bytes depend only on the state
 	if fmt.Fprintln(sum, cluster); err != nil {
