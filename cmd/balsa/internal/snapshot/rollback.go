@@ -192,7 +192,7 @@ func (r *rollback) adviseOnTokens(last recovery.Position, self etcdMember, all [
 		"do not start etcd yet:\n" + shell.Steps(
 		fmt.Sprintf("Choose the host with the highest term, and then index. This one has %v.", last),
 		shell.Step("Only on that host, save its data", r.Program+" data salvage "+old+" "+file),
-		"Copy "+file+" to all other hosts.",
+		"Copy "+file+" to all other hosts. Do not restore it with \"snapshot restore\", which is for Balsa.",
 		shell.Step("On every host, run the command that it has printed here", r.commandFrom(file, self, all)),
 		"Check that the new tokens match.")
 }
