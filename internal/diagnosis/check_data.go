@@ -87,8 +87,18 @@ func (c *cluster) repair(m *member) Finding {
 	case c.leader == nil: // the others may be intact, but stale
 		f.Advice = "It can repair itself only from a member that has the lost data. Start all members, and delete no " +
 			"data directory. If there is still no leader, follow that finding."
+	case !slices.ContainsFunc(c.running(), (*member).isRepairSource):
+		f.Severity = Critical
+		f.Advice = "The members with intact data are not up to date, so it may have the only copy of recent writes. " +
+			"Start all members, and delete no data directory. If none of them catches up, restore a backup, or stop " +
+			`this member and run "balsa data salvage DATA-DIR FILE".`
 	}
 	return f
+}
+
+func (m *member) isRepairSource() bool {
+	r := m.seen.Report
+	return r.Repair == "" && r.Behind == "" && r.Condition == ""
 }
 
 // quotaPercentMax is the share of the quota from which the log and the alerting rules warn, too.

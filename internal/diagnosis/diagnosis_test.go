@@ -148,6 +148,8 @@ func TestFindings(t *testing.T) {
 			r[2].Certificates, r[1].Version = []Certificate{{"peer", "CN=n3", now.Add(-s), true}}, "0.4.0"
 		}, "critical certificate n3, warning mixed-versions n2", "has expired"},
 		{"a repair", func(r []*Report) { r[1].Repair, r[1].Applied = "bad block", 0 }, "warning corruption n2", ""},
+		{"a repair without a source", func(r []*Report) { r[0].Repair, r[1].Behind, r[2].Behind = "bad", "x", "x" },
+			"critical corruption n1, warning lagging-member n2, warning lagging-member n3", ""},
 		{"a finished repair", func(r []*Report) { r[1].Repaired = []time.Time{now} }, "notice corruption n2", ""},
 		{"a stopped node", func(r []*Report) { r[1].Stopped = "I/O error" }, "warning member-down n2", "I/O error"},
 		{"blocked log output", func(r []*Report) { r[1].LogBlocked = 5 * s }, "warning member-error n2", "log output"},
