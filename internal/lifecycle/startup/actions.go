@@ -24,7 +24,7 @@ type Actions struct {
 	// Without Migrate or Install, a directory that needs them is rejected. The others go with their Settings.
 	Migrate, Install, Force, Replace func(context.Context, Step) error
 	// Restore returns a Survivor if it has restored nothing because the cluster still has its data. It locks the
-	// directory only while it writes there: if a peer is gone for good, an operator has to restore it meanwhile.
+	// directory only while it writes there: if a peer is permanently lost, an operator has to restore it meanwhile.
 	Restore func(context.Context, Step) (*Survivor, error)
 
 	// Prepare precedes Open for a directory that has a member.
