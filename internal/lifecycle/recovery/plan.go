@@ -9,6 +9,8 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/raft"
 )
 
 // Options are the operator's decisions. Members are given by name or ID.
@@ -269,18 +271,11 @@ func (p *Plan) hasQuorum() bool {
 }
 
 func (g Group) isQuorum(has func(ID) bool) bool {
-	lead, oldLead, joint := 0, 0, false
+	suffrage := map[bool]raft.Suffrage{true: raft.Voter, false: raft.NonMember}
+	var c raft.Configuration
 	for _, m := range g.Members {
-		vote := -1
-		if has(m.ID) {
-			vote = 1
-		}
-		if m.Voter {
-			lead += vote
-		}
-		if m.OldVoter {
-			oldLead, joint = oldLead+vote, true
-		}
+		member := raft.Member{ID: raft.NodeID(m.ID), Suffrage: suffrage[m.Voter], Old: suffrage[m.OldVoter]}
+		c.Members = append(c.Members, member)
 	}
-	return lead > 0 && (!joint || oldLead > 0)
+	return resume.IsQuorum(c, func(m raft.Member) bool { return has(ID(m.ID)) })
 }

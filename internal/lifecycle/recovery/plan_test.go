@@ -12,7 +12,7 @@ import (
 
 // report describes a member of the voters n1 to n3 and the learner n4.
 func report(id ID, term raft.Term, index raft.Index, changes ...func(*Report)) Report {
-	g := Group{ID: 1, Last: Position{term, index}}
+	g := Group{ID: 1, Last: Position{Term: term, Index: index}}
 	for i := ID(1); i <= 4; i++ {
 		g.Members = append(g.Members, Member{ID: i, Incarnation: i, Name: fmt.Sprint("n", i), Voter: i < 4})
 	}
@@ -39,7 +39,8 @@ func TestNewPlan(t *testing.T) {
 			g := r.Groups[0]
 			r.Groups = nil
 			for i, last := range lasts {
-				r.Groups = append(r.Groups, Group{ID: 1<<48 + ID(i), Last: Position{1, last}, Members: g.Members})
+				end := Position{Term: 1, Index: last}
+				r.Groups = append(r.Groups, Group{ID: 1<<48 + ID(i), Last: end, Members: g.Members})
 			}
 			g.ID = ^ID(0)
 			r.Groups = append(r.Groups, g)

@@ -31,7 +31,7 @@ func (r *Report) AddFingerprints(fsys vfs.FS) {
 }
 
 func (r Report) log() resume.Report {
-	return resume.Report{Last: resume.Position(r.main().Last), Fingerprints: r.Fingerprints}
+	return resume.Report{Last: r.main().Last, Fingerprints: r.Fingerprints}
 }
 
 // mayHaveForked reports whether a stopped member may have acknowledged writes that best lacks. After a revert, the

@@ -11,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
@@ -32,17 +33,7 @@ func (id *ID) UnmarshalText(b []byte) error {
 }
 
 // Position identifies a log entry.
-type Position struct {
-	Term  raft.Term  `json:"term"`
-	Index raft.Index `json:"index"`
-}
-
-// Compare orders two logs by their last entries, as an election does.
-func (p Position) Compare(q Position) int {
-	return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
-}
-
-func (p Position) String() string { return fmt.Sprintf("term %d, index %d", p.Term, p.Index) }
+type Position = resume.Position
 
 // Report describes the data directory of a stopped member.
 type Report struct {
@@ -113,10 +104,10 @@ func Inspect(fsys vfs.FS, dir string) (Report, error) {
 	}
 	r := NewReport(fsys, dir, f.Identity)
 	for _, d := range f.Groups {
-		g := Group{ID: ID(d.ID), Last: Position{d.LastTerm(), d.Log.Last}, Committed: d.Snapshot.Index}
+		g := Group{ID: ID(d.ID), Last: Position{Term: d.LastTerm(), Index: d.Log.Last}, Committed: d.Snapshot.Index}
 		g.Configure(d.Configuration.Configuration)
 		if lost := d.Log.Former; !d.Log.IsOutgrown() {
-			g.Promised, r.Corrupt = Position{lost.LastTerm, lost.LastIndex}, true
+			g.Promised, r.Corrupt = Position{Term: lost.LastTerm, Index: lost.LastIndex}, true
 			g.Configure(lost.Members)
 		}
 		r.Groups = append(r.Groups, g)

@@ -57,11 +57,12 @@ func Judge(self Report, others []Report) Judgment {
 			return r.Member == m.ID && (m.Incarnation == 0 || r.Incarnation == m.Incarnation)
 		})
 	}
-	mayElect := isQuorum(members, func(m raft.Member) bool { return find(m) < 0 || canVote(all[find(m)], all) })
+	mayElect := IsQuorum(members, func(m raft.Member) bool { return find(m) < 0 || canVote(all[find(m)], all) })
 	led := slices.DeleteFunc(slices.Clone(others), func(r Report) bool { return !r.HasLeader })
 	missing := slices.DeleteFunc(slices.Clone(members.Members), func(m raft.Member) bool {
 		return find(m) >= 0 || m.Suffrage != raft.Voter && m.Old != raft.Voter
 	})
+	losesEntries := func(r Report) bool { return r.Last.Index > 0 && !r.IsPrefixOf(newest) || hadMore(r, newest) }
 	own, isMember := members.Member(self.Member)
 	switch {
 	//mutant:false reverted-directory-with-a-lost-write-replaced
@@ -78,7 +79,7 @@ func Judge(self Report, others []Report) Judgment {
 	case !isMember || find(own) != 0:
 		return Judgment{Verdict: Electing}
 	//mutant:false resume-of-forked-logs
-	case slices.ContainsFunc(all, func(r Report) bool { return !isPrefix(r, newest) || hadMore(r, newest) }):
+	case slices.ContainsFunc(all, losesEntries):
 		return Judgment{Verdict: Forked}
 	}
 	return Judgment{Verdict: Stranded, Floor: floorOf(self, all)}
@@ -105,8 +106,8 @@ func hadMore(r, newest Report) bool {
 	return r.Committed.Compare(newest.Last) > 0 || isLostKnown && r.Lost.Compare(newest.Last) > 0
 }
 
-// isQuorum reports whether some members are a majority of the voters, and of the old ones in a joint configuration.
-func isQuorum(c raft.Configuration, has func(raft.Member) bool) bool {
+// IsQuorum reports whether some members are a majority of the voters, and of the old ones in a joint configuration.
+func IsQuorum(c raft.Configuration, has func(raft.Member) bool) bool {
 	lead, oldLead := 0, 0
 	for _, m := range c.Members {
 		vote := -1
@@ -121,37 +122,6 @@ func isQuorum(c raft.Configuration, has func(raft.Member) bool) bool {
 		}
 	}
 	return lead > 0 && (oldLead > 0 || !c.Joint())
-}
-
-// isPrefix reports whether the newest log is known to have the last entry of r, and so all of them.
-func isPrefix(r, newest Report) bool {
-	for _, f := range newest.Fingerprints {
-		if slices.ContainsFunc(r.Fingerprints, func(own stamp.Fingerprint) bool { return stamp.Conflict(own, f) }) {
-			return false
-		}
-	}
-	// Only a command tells two elections of one term apart, so the logs must have the same terms since the last one.
-	since := r.Last.Term
-	for _, f := range r.Fingerprints {
-		since = min(since, f.Term)
-	}
-	for _, f := range r.Fingerprints {
-		if f.Sum >= stamp.SumCommand {
-			since = max(since, min(f.Term, r.Last.Term))
-		}
-	}
-	return slices.Equal(r.terms(since, r.Last.Term), newest.terms(since, r.Last.Term))
-}
-
-// terms returns those in a range of which the log is known to have entries.
-func (r Report) terms(first, last raft.Term) (terms []raft.Term) {
-	for _, f := range r.Fingerprints {
-		if max(first, 1) <= f.Term && f.Term <= last {
-			terms = append(terms, f.Term)
-		}
-	}
-	slices.Sort(terms)
-	return slices.Compact(terms)
 }
 
 func floorOf(self Report, all []Report) Floor {

@@ -16,10 +16,10 @@ import (
 // Group is the only group of a server.
 const Group raft.GroupID = 1
 
-// Position is the end of a log.
+// Position identifies a log entry, usually the last one. Recovery plans store it.
 type Position struct {
-	Term  raft.Term
-	Index raft.Index
+	Term  raft.Term  `json:"term"`
+	Index raft.Index `json:"index"`
 }
 
 // Compare orders two logs as an election does.
