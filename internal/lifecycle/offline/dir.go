@@ -16,7 +16,6 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -155,9 +154,14 @@ func (d *Dir) snapshotName(m snapshot.Meta) string {
 }
 
 var (
-	writable = recovery.Locked{FS: vfs.OS()}
+	writable = noLockFS{vfs.OS()}
 	readOnly = readOnlyFS{writable}
 )
+
+// noLockFS leaves locking to Open, which unlike datadir.Acquire accepts a read-only mount.
+type noLockFS struct{ vfs.FS }
+
+func (noLockFS) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
 
 // readOnlyFS needs no write permission, and cannot change a file.
 type readOnlyFS struct{ vfs.FS }

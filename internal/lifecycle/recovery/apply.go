@@ -3,7 +3,6 @@ package recovery
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/balsa-raft/balsa/host"
@@ -33,15 +32,9 @@ func (p *Plan) Check(now Report) error {
 		ErrStale, now.Dir, why)
 }
 
-// Locked is a file system for a data directory whose lock the caller already holds.
-type Locked struct{ vfs.FS }
-
-// Lock does nothing.
-func (Locked) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
-
 // Apply turns the chosen directory into the new cluster, and fences any other. It leaves the state machine alone. After
-// a crash it is called again.
-func (p *Plan) Apply(fsys Locked, dir string) error {
+// a crash it is called again. The caller holds the lock, and fsys shares it, like a datadir.Locked.
+func (p *Plan) Apply(fsys vfs.FS, dir string) error {
 	now, err := Inspect(fsys, dir)
 	if err != nil {
 		return err

@@ -126,7 +126,7 @@ func (s *survivor) readKeptIndex() error {
 }
 
 func (s *survivor) forceNewCluster() error {
-	return s.plan.Apply(recovery.Locked{FS: s.fs}, cluster.DataDir)
+	return s.plan.Apply(s.fs, cluster.DataDir)
 }
 
 // crash forces a new cluster or starts the host, and crashes at a random disk operation.

@@ -101,7 +101,7 @@ func (s *survivor) checkStale(disk *memfs.FS) error {
 	if err != nil || current.Groups[0].Log.Last == s.data.Groups[0].Log.Last {
 		return err
 	}
-	if err := s.plan.Apply(recovery.Locked{FS: disk}, cluster.DataDir); !errors.Is(err, recovery.ErrStale) {
+	if err := s.plan.Apply(disk, cluster.DataDir); !errors.Is(err, recovery.ErrStale) {
 		return fmt.Errorf("a stale plan is not rejected: %v", err)
 	}
 	return nil
