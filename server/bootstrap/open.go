@@ -36,7 +36,8 @@ type starter struct {
 	checked bool         // preflight has succeeded
 	running *server.Server
 
-	reverted atomic.Pointer[reverted] // the peer port reads it
+	reverted   atomic.Pointer[reverted] // the peer port reads it
+	failedRead failedRead
 }
 
 // Open determines which member the server is, and starts it. It returns as soon as the member runs, which may be before
@@ -101,6 +102,7 @@ func (s *starter) query(
 func (s *starter) begin(step startup.Step) {
 	if !s.step.State.Is(step.State) {
 		s.reverted.Store(nil)
+		s.failedRead = failedRead{}
 	}
 	s.step = step
 	if step.State.Member != 0 {

@@ -8,22 +8,20 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
-	"github.com/balsa-raft/balsa/wal"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -35,6 +33,8 @@ const (
 	// floorWait is how long a member that may resume waits until the other reverted members know that too. Once there
 	// is a leader, they would have to be replaced instead.
 	floorWait = 10 * time.Second
+	// rereadInterval keeps a waiting member from reading a corrupt WAL continuously.
+	rereadInterval = 30 * time.Second
 )
 
 // reverted is what a start knows about a directory that is marked as reverted.
@@ -104,7 +104,7 @@ func (s *starter) loadReverted() (*reverted, error) {
 	if v := s.reverted.Load(); v != nil {
 		return v, nil
 	}
-	own, err := readReport(s.step.State)
+	own, err := s.readLog()
 	if err != nil {
 		return nil, err
 	}
@@ -115,28 +115,23 @@ func (s *starter) loadReverted() (*reverted, error) {
 	return v, nil
 }
 
-func readReport(state datadir.State) (r resume.Report, _ error) {
-	files, dir := vfs.OS(), state.Dir
-	contents, err := host.ReadFolder(files, dir)
-	if err != nil {
-		return r, err
+// failedRead is the last failure to read the directory's log.
+type failedRead struct {
+	err     error
+	retryAt time.Time
+}
+
+func (s *starter) readLog() (resume.Report, error) {
+	state := s.step.State
+	switch {
+	case len(state.Divergences) > 0 || state.HasForeignStore():
+		return resume.Report{}, fmt.Errorf("%s does not have an intact server's state", state.Dir)
+	case time.Now().Before(s.failedRead.retryAt):
+		return resume.Report{}, s.failedRead.err
 	}
-	if len(contents.Groups) != 1 || len(state.Divergences) > 0 || state.HasForeignStore() {
-		return r, fmt.Errorf("%s does not have an intact server's state", dir)
-	}
-	log, err := wal.Read(files, filepath.Join(dir, datadir.WALDir), wal.Options{
-		ID: state.Incarnation, Summary: filepath.Join(dir, datadir.SummaryName),
-	})
-	if err != nil {
-		return r, err
-	}
-	defer log.Close()
-	history, _ := datadir.ReadHistory(files, dir, state.Identity) // without it, less can be proved
-	g := contents.Groups[0]
-	r, err = resume.NewReport(state.Identity, log, g.Configuration.Configuration, history)
-	r.Lost = resume.Position{Term: g.Log.Former.LastTerm, Index: g.Log.Former.LastIndex}
-	if err == nil && r.Last != (resume.Position{Term: g.LastTerm(), Index: g.Log.Last}) {
-		return r, fmt.Errorf("%s was installing a snapshot", dir)
+	r, err := recovery.ReadLog(vfs.OS(), state)
+	if err != nil && !errors.Is(err, vfs.ErrLocked) {
+		s.failedRead = failedRead{err, time.Now().Add(rereadInterval)}
 	}
 	return r, err
 }

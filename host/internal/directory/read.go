@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -147,6 +148,9 @@ func readDir(fsys vfs.FS, dir string, o datadir.Manifest) (Folder, error) {
 		return f, err
 	}
 	defer c.Log.Close()
+	if visitor, ok := fsys.(resume.LogVisitor); ok {
+		visitor.VisitLog(c.Log)
+	}
 	return f, c.ReadGroups(&f)
 }
 

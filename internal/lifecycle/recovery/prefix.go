@@ -1,14 +1,47 @@
 package recovery
 
 import (
-	"path/filepath"
+	"cmp"
+	"fmt"
 
+	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
-	"github.com/balsa-raft/balsa/wal"
 )
+
+// ReadLog describes the log of a stopped server.
+func ReadLog(fsys vfs.FS, state datadir.State) (resume.Report, error) {
+	reader := &logReader{FS: fsys, state: state}
+	contents, err := host.ReadFolder(reader, state.Dir)
+	if err := cmp.Or(err, reader.err); err != nil {
+		return resume.Report{}, err
+	}
+	if len(contents.Groups) != 1 {
+		return resume.Report{}, fmt.Errorf("%s does not have a server's log", state.Dir)
+	}
+	r, g := reader.report, contents.Groups[0]
+	if r.Last != (Position{Term: g.LastTerm(), Index: g.Log.Last}) {
+		return resume.Report{}, fmt.Errorf("%s was installing a snapshot", state.Dir)
+	}
+	r.Configuration = raft.AppendConfiguration(nil, g.Configuration.Configuration)
+	r.Lost = Position{Term: g.Log.Former.LastTerm, Index: g.Log.Former.LastIndex}
+	return r, nil
+}
+
+// logReader implements resume.LogVisitor.
+type logReader struct {
+	vfs.FS
+	state  datadir.State
+	report resume.Report
+	err    error
+}
+
+func (l *logReader) VisitLog(log resume.Log) {
+	history, _ := datadir.ReadHistory(l.FS, l.state.Dir, l.state.Identity) // without it, less can be proved
+	l.report, l.err = resume.NewReport(l.state.Identity, log, raft.Configuration{}, history)
+}
 
 // AddFingerprints reads those of an intact log of a single group. Without them, a plan may have to ask for --survivor.
 func (r *Report) AddFingerprints(fsys vfs.FS) {
@@ -16,15 +49,7 @@ func (r *Report) AddFingerprints(fsys vfs.FS) {
 	if err != nil || r.Corrupt || len(r.Groups) != 1 {
 		return
 	}
-	log, err := wal.Read(fsys, filepath.Join(r.Dir, datadir.WALDir), wal.Options{
-		ID: state.Incarnation, Summary: filepath.Join(r.Dir, datadir.SummaryName),
-	})
-	if err != nil {
-		return
-	}
-	defer log.Close()
-	history, _ := datadir.ReadHistory(fsys, r.Dir, state.Identity) // without it, less can be proved
-	read, err := resume.NewReport(state.Identity, log, raft.Configuration{}, history)
+	read, err := ReadLog(fsys, state)
 	if err == nil && read.Last == r.log().Last {
 		r.Fingerprints = read.Fingerprints
 	}
