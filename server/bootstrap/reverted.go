@@ -2,7 +2,6 @@ package bootstrap
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -183,7 +182,7 @@ func (s *starter) askForReports(ctx context.Context, v *reverted) map[raft.NodeI
 			r, err := s.askForReport(ctx, m.Address)
 			mu.Lock()
 			defer mu.Unlock()
-			v.hasOldPeer = v.hasOldPeer || errors.As(err, new(*json.SyntaxError))
+			v.hasOldPeer = v.hasOldPeer || errors.Is(err, resume.ErrUnsupported)
 			if err == nil && r.ClusterID == v.own.ClusterID && r.Member == m.ID {
 				found[m.ID] = r
 			}

@@ -2,6 +2,7 @@ package resume
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // testLog has a letter for each entry: a for term 1, b for term 2. A capital is a command of another leader of that
@@ -180,6 +182,19 @@ func configurationOf(sets [][]raft.NodeID) (c raft.Configuration) {
 		c.Members = append(c.Members, m)
 	}
 	return c
+}
+
+func TestOldPeer(t *testing.T) {
+	for response, isOld := range map[string]bool{
+		string(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told})): true,
+
+		"": false, `{"Term":`: false, "HTTP/1.1 503 Service Unavailable": false,
+	} {
+		_, err := ReadReport(strings.NewReader(response))
+		if err == nil || errors.Is(err, ErrUnsupported) != isOld {
+			t.Errorf("%q: %v", response, err)
+		}
+	}
 }
 
 func FuzzReport(f *testing.F) {

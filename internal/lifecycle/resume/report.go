@@ -1,8 +1,10 @@
 package resume
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -11,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // Group is the only group of a server.
@@ -112,9 +115,16 @@ func (r Report) Encode() []byte {
 	return b
 }
 
-// ReadReport decodes a report. It fails for the response of a release that does not know the query.
+// ErrUnsupported means that the peer runs 0.4.0 or earlier, which takes the query for the lookup of an address.
+var ErrUnsupported = errors.New("the peer does not report its log")
+
+// ReadReport decodes the response to stamp.ReportQuery.
 func ReadReport(from io.Reader) (r Report, err error) {
-	if err := json.NewDecoder(io.LimitReader(from, reportBytesMax)).Decode(&r); err != nil {
+	var head bytes.Buffer
+	if _, err := wire.ReadAnswer(io.TeeReader(from, &head)); err == nil {
+		return r, ErrUnsupported
+	}
+	if err := json.NewDecoder(io.LimitReader(io.MultiReader(&head, from), reportBytesMax)).Decode(&r); err != nil {
 		return r, err
 	}
 	if r.Last.Term > r.Term || r.Term >= 1<<62 || r.Last.Index >= raft.UnknownIndex {
