@@ -6,6 +6,6 @@ func (h *Host) flushMetadata() {
 	if h.Err() != nil || h.stopIfDirLost() {
 		return
 	}
-	h.history.MaybeFlush()
+	h.history.Flush()
 	h.checkLog(h.log.SyncSummary())
 }

@@ -47,8 +47,6 @@ const (
 	startsMax = 256
 	// peerStampsMax bounds the peers whose stamps are kept. The first is dropped, until it sends another one.
 	peerStampsMax = 1 << 10
-	// historyPeriods is how many calls of MaybeFlush pass between two writes of the history while the WAL is busy.
-	historyPeriods = 5
 )
 
 // History implements stamp.Tracker, and owns the files "history" and "stopped".
@@ -73,10 +71,7 @@ type History struct {
 
 	diverged sync.Map // the incarnations of the peers that a majority has decided against, by raft.NodeID
 
-	// Owned by the caller of MaybeFlush and Flush.
-	periods      int
-	lastPosition uint64 // position at the last MaybeFlush
-	failing      bool
+	failing bool // owned by the caller of Flush
 }
 
 var (
@@ -125,18 +120,6 @@ func EndAt(fsys vfs.FS, dir string, id datadir.Identity, position uint64) error 
 func withStart(starts []datadir.Start, next datadir.Start) []datadir.Start {
 	starts = slices.DeleteFunc(starts, func(s datadir.Start) bool { return s.Position >= next.Position })
 	return append(starts[max(0, len(starts)+1-startsMax):], next)
-}
-
-// MaybeFlush is called periodically. It flushes less often while the WAL is being written.
-func (y *History) MaybeFlush() {
-	position := y.position.Load()
-	idle := position == y.lastPosition
-	y.lastPosition = position
-	y.periods++
-	if idle || y.periods >= historyPeriods {
-		y.periods = 0
-		y.Flush()
-	}
 }
 
 // Flush writes the history if it has changed. A failure is not fatal, because an outdated history is still true.

@@ -169,7 +169,7 @@ func (d *drill) checkCopies() {
 }
 
 // saveInterval is how late a member may save its commit index and its peers' positions.
-const saveInterval = 10 * time.Second
+const saveInterval = 3 * time.Second
 
 // isUnprotected reports whether a write may be overwritten after a revert. A member that crashes, or is copied while it
 // runs, forgets which of its last entries were committed: see docs/reference/data-integrity.md.
