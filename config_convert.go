@@ -71,7 +71,7 @@ func (c Config) host() host.Config {
 			Entries: c.SnapshotEntries, Interval: c.SnapshotInterval, Compress: c.CompressSnapshots,
 		},
 	}
-	*private.OptionOf[*resume.Floor](&h) = c.start().Floor
+	*private.OptionOf[resume.Options](&h) = c.start().Resume
 	if c.manyGroups {
 		h.SharedBytesMax, h.Sleep = c.PendingBytesMax, c.ElectionTimeout
 		h.KeepFounders = true

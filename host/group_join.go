@@ -109,6 +109,7 @@ func (j *joining) open() error {
 	if err := h.repairs.NoteMembers(g.id); err != nil {
 		return err
 	}
+	g.starting.Store(h.config.resume().AwaitVoters && state.Last > 0)
 	j.shard.history = h.history.Join(g.id, state, h.log, &j.shard.raft)
 	if err := j.shard.raft.Init(j.config, state); err != nil {
 		return err

@@ -7,13 +7,15 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 )
 
-// resumeOption is set in a Config to open a directory that is marked as reverted.
-type resumeOption = private.Option[*resume.Floor]
+// resumeOption is embedded in Config.
+type resumeOption = private.Option[resume.Options]
+
+func (c *Config) resume() *resume.Options { return private.OptionOf[resume.Options](&c.resumeOption) }
 
 // resumeIfJudged lifts the mark of a reverted directory, if the Config has a floor for exactly this log. After an error
 // the WAL is closed.
 func (h *Host) resumeIfJudged(state datadir.State, options wal.Options) (err error) {
-	floor := *private.OptionOf[*resume.Floor](&h.config.resumeOption)
+	floor := h.config.resume().Floor
 	if floor == nil || state.Kind != datadir.Reverted || floor.Own != resume.EndOf(h.log.Group(resume.Group)) {
 		return nil
 	}
@@ -34,5 +36,6 @@ func (h *Host) logReport(history datadir.History) []byte {
 		return nil
 	}
 	r.HasLeader, r.Lost = s.Leader != 0, resume.Position{Term: tombstone.LastTerm, Index: tombstone.LastIndex}
+	r.Starting = groups[0].starting.Load()
 	return r.Encode()
 }

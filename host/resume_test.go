@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -38,11 +37,11 @@ func TestResume(t *testing.T) {
 
 	config, other := r.victim.config(), j.Floor
 	other.Own.Index++
-	*private.OptionOf[*resume.Floor](&config) = &other
+	config.resume().Floor = &other
 	if _, err := Open(config); !errors.Is(err, ErrReplaced) {
 		t.Fatalf("with the floor of another log: %v", err)
 	}
-	*private.OptionOf[*resume.Floor](&config) = &j.Floor
+	config.resume().Floor = &j.Floor
 	var crashes []*memfs.FS
 	disk, random := r.victim.fs, rand.New(rand.NewPCG(1, 1))
 	disk.SetHook(func(op memfs.Op, _ string) error {

@@ -55,6 +55,7 @@ type shardGroup struct {
 
 	savedFirst raft.Index // First of the last Save
 	history    history.Group
+	first      firstElection
 	fetch      fetch
 	served     []servedFetch // the latest requests of other members
 	rejoin     unsafeRejoin

@@ -145,6 +145,8 @@ func (s *Shard) receive(g *shardGroup, in *input) {
 	//mutant:false campaign-without-a-probe
 	case g.needsProbe(in.from, in.message):
 		g.startProbe(in.from, in.message)
+	case g.shared.starting.Load():
+		g.receiveStarting(in.from, in.message)
 	default:
 		s.deliver(g, in.from, in.message)
 	}

@@ -49,6 +49,7 @@ func (s *Shard) tickGroup(g *shardGroup) {
 	}
 	g.tickHealth()
 	g.raft.Tick()
+	g.advanceFirstElection()
 	g.pausedTerm = 0
 	g.dropAbandonedReads()
 	g.dropFinished()
@@ -73,7 +74,7 @@ func (g *shardGroup) hasPendingWork() bool {
 	calls := len(g.held) + len(g.batcher.forwards) + len(g.waiters)
 	reads := len(r.held) + len(r.leased) + len(r.requests) + len(r.ready)
 	isBehind := g.lag.awaited > 0 || g.shared.lagging.Load() || g.shared.recovery.stateLost.Load()
-	return calls+reads > 0 || isBehind || g.raft.Asleep()
+	return calls+reads > 0 || isBehind || g.raft.Asleep() || len(g.first.withheld) > 0
 }
 
 func (s *Shard) elapsed(tick uint64) time.Duration { return time.Duration(s.ticks-tick) * s.tick }

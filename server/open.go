@@ -113,7 +113,7 @@ func (c Config) nodeConfig(st raftnode.Store) balsa.Config {
 		SnapshotLogBytes: c.env.LogBytes, LogTailBytes: c.env.LogBytes,
 	}
 	*private.OptionOf[startup.Options](&node) = startup.Options{
-		Locked: c.start().Locked, Others: datadir.OfOperator, Floor: c.start().Floor,
+		Locked: c.start().Locked, Others: datadir.OfOperator, Resume: c.start().Resume,
 	}
 	return node
 }

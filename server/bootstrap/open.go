@@ -156,10 +156,11 @@ func (s *starter) open(ctx context.Context, step startup.Step) (err error) {
 		s.configureRestart(step.State)
 	}
 	config := s.Server
-	private.OptionOf[startup.Options](&config).Locked = step.Locked
+	options := private.OptionOf[startup.Options](&config)
+	options.Locked, options.Resume.AwaitVoters = step.Locked, true
 	if step.Action == startup.Resume {
 		floor := s.reverted.Swap(nil).floor
-		private.OptionOf[startup.Options](&config).Floor = floor
+		options.Resume.Floor = floor
 		s.log.Warn("resuming with a reverted data directory: the cluster continues from its newest log, and any later "+
 			"writes are lost", "own-index", uint64(floor.Own.Index), "newest-index", uint64(floor.Log.LastIndex))
 	}

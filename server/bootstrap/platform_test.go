@@ -28,6 +28,8 @@ type platform struct {
 	network *memnet.Network
 	root    string
 	members map[string]*Member
+
+	startAfter map[string]time.Duration
 }
 
 func onPlatform(t *testing.T, test func(*platform)) {
@@ -60,6 +62,7 @@ func (p *platform) config(name, host string) Config {
 // open returns a member that is ready within 20 seconds. Like a supervisor, it opens a reverted one again.
 func (p *platform) open(c Config) (*Member, error) {
 	host, _, _ := strings.Cut(c.Server.ListenPeer, ":")
+	time.Sleep(p.startAfter[host])
 	ctx := serverenv.With(p.Context(), serverenv.Env{Network: p.network.Host(host)})
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
@@ -120,12 +123,89 @@ func (p *platform) snapshot(name string) {
 	p.members[name].Close()
 	p.copy(name, "copy-"+name)
 	p.start(name)
+	p.put(name)
+	time.Sleep(time.Second)
+}
+
+func (p *platform) put(name string) {
 	put, body := httptest.NewRecorder(), strings.NewReader(`{"key":"aw=="}`)
 	p.members[name].Calls().ServeHTTP(put, httptest.NewRequest("POST", "/v3/kv/put", body))
 	if put.Code != http.StatusOK {
 		p.Fatal(put.Body)
 	}
-	time.Sleep(time.Second)
+}
+
+// get returns the key with its revision.
+func (p *platform) get(name string) string {
+	get, body := httptest.NewRecorder(), strings.NewReader(`{"key":"aw=="}`)
+	p.members[name].Calls().ServeHTTP(get, httptest.NewRequest("POST", "/v3/kv/range", body))
+	_, kvs, ok := strings.Cut(get.Body.String(), `"kvs"`)
+	if !ok {
+		p.Fatal(get.Body)
+	}
+	return kvs
+}
+
+func TestLiveSnapshots(t *testing.T) {
+	const ms = time.Millisecond
+	for name, test := range map[string]struct {
+		toB, toC time.Duration // from the previous copy
+		late     time.Duration // from the start of a and b to that of c
+		delay    time.Duration
+	}{
+		"no proof":                      {late: 1500 * ms},
+		"proof against one":             {toB: 3000 * ms},
+		"late newest":                   {toB: 3000 * ms, toC: 3000 * ms, late: 9000 * ms},
+		"slow links":                    {toB: 3000 * ms, toC: 3000 * ms, delay: 300 * ms},
+		"slow links, proof against one": {toB: 3000 * ms, delay: 150 * ms},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onPlatform(t, func(p *platform) {
+				names := []string{"a", "b", "c"}
+				p.copyAfterWrites("a", 0)
+				p.copyAfterWrites("b", test.toB)
+				p.copyAfterWrites("c", test.toC)
+				want := p.get("c")
+				p.startAfter = map[string]time.Duration{"c": test.late}
+				for i, name := range names {
+					p.members[name].Close()
+					p.copy("copy-"+name, name)
+					p.network.BothWays(name, names[(i+1)%3], memnet.Link{Delay: test.delay})
+				}
+				p.start(names...)
+				for _, name := range names {
+					if got := p.get(name); got != want {
+						p.Errorf("%s has %s, and the newest copy had %s", name, got, want)
+					}
+				}
+			})
+		})
+	}
+}
+
+// copyAfterWrites copies a running member.
+func (p *platform) copyAfterWrites(name string, d time.Duration) {
+	for range d / time.Second {
+		p.put(name)
+		time.Sleep(time.Second)
+	}
+	p.put(name)
+	synctest.Wait()
+	p.copy(name, "copy-"+name)
+}
+
+// TestRestartWithoutAVoter measures simulated time.
+func TestRestartWithoutAVoter(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		for _, m := range p.members {
+			m.Close()
+		}
+		since := time.Now()
+		p.start("a", "b")
+		if took := time.Since(since) - time.Second; took > 5*time.Second { // start sleeps for a second
+			p.Errorf("a quorum has started in %v", took)
+		}
+	})
 }
 
 func TestStaggeredSnapshots(t *testing.T) {

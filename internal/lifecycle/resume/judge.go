@@ -21,7 +21,7 @@ const (
 	Incomplete
 	// Forked: a log has entries that the newest one is not known to have. An operator has to choose.
 	Forked
-	// Stranded: the cluster has no quorum without its reverted members, and they may resume.
+	// Stranded: the reverted members may resume. The others have no quorum without them, or are all starting.
 	Stranded
 )
 
@@ -73,8 +73,10 @@ func Judge(self Report, others []Report) Judgment {
 	//mutant:false resume-without-all-voters
 	case len(missing) > 0:
 		return Judgment{Verdict: Incomplete, Missing: missing}
-	//mutant:false 1 resume-beside-a-leader
-	case len(led) > 0 || mayElect: // a leader without a quorum steps down soon, and one that stays has the original
+	//mutant:false resume-beside-a-leader
+	case len(led) > 0: // a leader without a quorum steps down soon, and one that stays has the original
+		return Judgment{Verdict: Electing}
+	case mayElect && (slices.ContainsFunc(others, hadLeader) || slices.ContainsFunc(all, losesEntries)):
 		return Judgment{Verdict: Electing}
 	case !isMember || find(own) != 0:
 		return Judgment{Verdict: Electing}
@@ -84,6 +86,8 @@ func Judge(self Report, others []Report) Judgment {
 	}
 	return Judgment{Verdict: Stranded, Floor: floorOf(self, all)}
 }
+
+func hadLeader(r Report) bool { return !r.Reverted && !r.Starting }
 
 // canVote reports whether a member is running, and finds a log that it may vote for among those that are.
 func canVote(r Report, all []Report) bool {

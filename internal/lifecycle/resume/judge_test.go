@@ -149,6 +149,13 @@ func TestRepairsAndLostWrites(t *testing.T) {
 			r[1].Reverted, r[2].Lost = true, Position{1, 3}
 		}, Stranded},
 		"a peer waits for this log": {"aaa a aa", func(r []Report) { r[1].Lost = Position{1, 3} }, Stranded},
+		"all are starting": {"a aa aaa", func(r []Report) {
+			r[1].Starting, r[2].Starting = true, true
+		}, Stranded},
+		"one has had a leader": {"a aa aaa", func(r []Report) { r[1].Starting = true }, Electing},
+		"a starting quorum with another tail": {"aaa aab aab", func(r []Report) {
+			r[1].Starting, r[2].Starting = true, true
+		}, Electing},
 		"an uncommitted tail": {"aaa aab aab", func(r []Report) {
 			r[0].Committed, r[1].HasLeader = Position{1, 2}, true
 		}, Serving},

@@ -42,6 +42,7 @@ func EndOf(log wal.Recovered) Position {
 type Report struct {
 	datadir.Identity
 	HasLeader bool   // it is running, and knows a leader
+	Starting  bool   // it is running, and has known no leader since its start
 	Reverted  bool   // it is stopped, and waits to resume
 	HasFloor  bool   // it needs no more reports
 	Nonce     uint64 // tells a stopped member from a copy of it

@@ -81,8 +81,8 @@ type Options struct {
 	Locked *datadir.Locked
 	// Others is for datadir.Replace.
 	Others datadir.Owner
-	// Floor is for the action Resume.
-	Floor *resume.Floor
+	// Resume has a Floor only for the action Resume.
+	Resume resume.Options
 
 	// Settings and Actions are those that need a store on disk, which package bootstrap must not link. It adds its own.
 	Settings Settings

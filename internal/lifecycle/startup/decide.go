@@ -40,7 +40,7 @@ const (
 	Known        Peers = "known"         // they list this member, with a data directory
 	Unlisted     Peers = "unlisted"      // they do not list it, or list another member at its URL
 	OtherCluster Peers = "other cluster" // their cluster is not that of the directory or of the settings
-	Stranded     Peers = "stranded"      // they need this reverted directory for a quorum, and it is safe to use
+	Stranded     Peers = "stranded"      // they lack a quorum or are starting, and this reverted directory may resume
 	Forked       Peers = "forked"        // they have a leader, and lack entries that this directory has committed
 	Namesake     Peers = "namesake"      // they list a member with this name at another URL
 	Successor    Peers = "successor"     // their cluster was recovered from the directory's
