@@ -19,8 +19,8 @@ type plan struct {
 	TLS, Auth     bool  `json:",omitzero"` // Auth needs TLS, and TLS a new cluster
 	LosesUnsynced bool  `json:",omitzero"` // at a power failure, and at a step's crash
 	LogBytes      int64 `json:",omitzero"` // between two compactions of the log
-	// UnsavedElections lets a running member be copied before it has saved an election. Only saved plans set it.
-	UnsavedElections bool `json:",omitzero"`
+	// CloseSnapshots takes volume snapshots faster than the members save their peers' positions.
+	CloseSnapshots bool `json:",omitzero"`
 
 	Slow  *slowdown `json:",omitzero"`
 	Steps []step
@@ -128,6 +128,7 @@ func newPlan(seed uint64) plan {
 	p.TLS = p.Origin == "" && r.IntN(3) == 0
 	p.Auth, p.LosesUnsynced = p.TLS && r.IntN(3) > 0, r.IntN(3) > 0
 	p.LogBytes = []int64{0, 0, 2 << 10, 8 << 10}[r.IntN(4)]
+	p.CloseSnapshots = seed%2 == 1
 	add := func(action string) {
 		s := step{Action: action, Member: r.IntN(60), Seed: r.Uint64()}
 		if s.Pause = time.Duration(r.IntN(1<<r.IntN(8))) * tick; r.IntN(6) == 0 {
@@ -202,5 +203,6 @@ func (p plan) simpler() (plans []plan) {
 	change(func(q *plan) { q.Auth = false })
 	change(func(q *plan) { q.LosesUnsynced = false })
 	change(func(q *plan) { q.LogBytes = 0 })
+	change(func(q *plan) { q.CloseSnapshots = false })
 	return plans
 }

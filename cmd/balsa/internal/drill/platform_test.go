@@ -44,17 +44,14 @@ type volumeSet struct {
 	liveAt       []time.Time // when those of running members were taken
 }
 
-// mayOutvoteNewest reports whether a quorum of older snapshots is so recent that the newest has saved no proof against
-// them: see docs/operate/reverted-disk.md.
-func (s volumeSet) mayOutvoteNewest() bool {
-	isRecent := func(at time.Time) bool { return s.liveAt[len(s.liveAt)-1].Sub(at) <= saveInterval+2*time.Second }
-	return len(filter(s.liveAt, isRecent))-1 > len(s.dirs)/2
-}
-
 // snapshotVolumes copies the volumes seconds apart, while the clients write.
 func (d *drill) snapshotVolumes() volumeSet {
 	defer d.postponeCrash()()
 	stops, elects := d.random.IntN(3) == 0, d.random.IntN(3) == 0
+	gapMin, spread := time.Second, 20*time.Second
+	if d.CloseSnapshots {
+		gapMin, spread = 0, saveInterval
+	}
 	set := volumeSet{dirs: map[*host]string{}, hasElections: stops || elects}
 	for _, h := range d.shuffled(d.members) {
 		set.newest, set.has = h, d.read(h, true).among(d.required)
@@ -73,10 +70,7 @@ func (d *drill) snapshotVolumes() volumeSet {
 		if elects {
 			d.moveLeader(pick(d, d.members))
 		}
-		if elects && !stops && !d.UnsavedElections {
-			d.sleep(saveInterval + time.Second)
-		}
-		d.sleep(time.Second + d.duration(20*time.Second))
+		d.sleep(gapMin + d.duration(spread))
 	}
 	return set
 }
@@ -85,10 +79,7 @@ const forkedLogs = "no member's log is known to contain all others"
 
 // startFromVolumes follows docs/operate/reverted-disk.md, except that it may start the members in any order.
 func (d *drill) startFromVolumes() {
-	isSound := d.isSound()
-	if !isSound && !d.UnsavedElections {
-		d.sleep(reactionTime) // an earlier fault may cause an election
-	}
+	isSound, mayCrash := d.isSound(), d.crashIn != nil
 	set := d.snapshotVolumes()
 	d.copiedAt = append(d.copiedAt, set.liveAt...)
 	d.stop(d.members...)
@@ -110,15 +101,17 @@ func (d *drill) startFromVolumes() {
 	}
 	var has contents
 	d.await(time.Minute, func() bool { has = d.read(set.newest, false); return has != nil })
+	allServe := func() bool { return count(d.members, func(h *host) bool { return d.read(h, false) == nil }) == 0 }
 	isForked := func(h *host) bool { return isRunning(h) && strings.Contains(h.server.String(), forkedLogs) }
 	switch missing := has.missing(set.has); {
 	case newest.killed.Load(): // the older copies have run alone
-	case set.mayOutvoteNewest() && slices.ContainsFunc(d.members, func(h *host) bool { return d.write(h) != nil }):
 	case has == nil && set.hasElections && slices.ContainsFunc(d.members, isForked):
 	case has == nil:
 		d.fail(quiet, "the cluster does not start from its volume snapshots:%s", summarize(d.doctor()))
 	case len(missing) > 0:
 		d.fail(nothingLost, "the cluster lacks %s, which the newest snapshot has", describe(missing))
+	case gapMax == 0 && !mayCrash && !set.hasElections && !d.await(time.Minute, allServe):
+		d.fail(quiet, "not all members start from their volume snapshots:%s", summarize(d.doctor()))
 	}
 }
 
