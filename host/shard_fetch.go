@@ -3,6 +3,7 @@ package host
 import (
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -47,6 +48,9 @@ func (g *shardGroup) startFetch(s raft.LogState, epoch uint64, applied raft.Inde
 		return err
 	}
 	err = errorf("%w: %w; fetching them from the other members", ErrCorrupt, lost)
+	if g.host.config.resume().Floor != nil && g.host.repairs.Found() == 0 {
+		err = resume.ErrCatchingUp
+	}
 	g.shared.repairErr.Store(&err)
 	g.fetch = fetch{active: true, lost: s.Former, epoch: epoch, applied: applied}
 	if len(s.Former.Members.Members) > 0 {

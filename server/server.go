@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
+	"github.com/balsa-raft/balsa/server/internal/history"
 	"github.com/balsa-raft/balsa/server/internal/httpapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/logtail"
@@ -132,6 +133,9 @@ func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 	}
 	s.close = once(s.stopAll)
 	s.member = member.New(config.memberConfig(), n, st, s.peerTransport, s.start)
+	if config.start().Resume.Floor != nil {
+		s.member.History.Record(history.Event{Kind: history.Resumed})
+	}
 	s.gateway = gateway.New(s.member.Budget, s.member.Clients, config.MaxRequestBytes)
 	rpc.RegisterPeerServices(s.peerTransport, s.member)
 	s.peerTransport.RegisterService(s.repairServiceDesc(), nil)

@@ -145,6 +145,8 @@ func TestFindings(t *testing.T) {
 		}, "critical certificate n3, warning mixed-versions n2", "has expired"},
 		{"a repair", func(r []*Report) { r[1].Repair, r[1].Applied = "bad block", 0 }, "warning corruption n2", ""},
 		{"a finished repair", func(r []*Report) { r[1].Repaired = []time.Time{now} }, "notice corruption n2", ""},
+		{"a resumed member", func(r []*Report) { r[1].Resumed = now }, "notice reverted-disk n2", "older copy"},
+		{"a resuming member", func(r []*Report) { r[1].Resuming = true }, "warning reverted-disk n2", "older copy"},
 		{"a stopped node", func(r []*Report) { r[1].Stopped = "I/O error" }, "warning member-down n2", "I/O error"},
 		{"blocked log output", func(r []*Report) { r[1].LogBlocked = 5 * s }, "warning member-error n2", "log output"},
 		{"a stale view of a replaced member", func(r []*Report) { r[1].Members[2].Incarnation = 55 }, "", ""},

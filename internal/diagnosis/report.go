@@ -64,6 +64,10 @@ type Report struct {
 	Unsafe      string `json:"unsafe,omitzero"`
 	// Repaired are the times of the last day at which it has completed a repair, oldest first.
 	Repaired []time.Time `json:"repaired,omitzero"`
+	// Resumed is when it resumed with a reverted data directory, if within the last day. It is Resuming until it has
+	// the newest log.
+	Resumed  time.Time `json:"resumed,omitzero"`
+	Resuming bool      `json:"resuming,omitzero"`
 	// Errors are those of a partial report that have no field.
 	Errors []string `json:"errors,omitzero"`
 	// LogBlocked is the age of the oldest unfinished write of a log line, in whole seconds.

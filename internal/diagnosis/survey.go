@@ -155,6 +155,7 @@ func (s Survey) QuorumOnly() Survey {
 		o.Error, o.Report = "", &Report{
 			ID: r.ID, Cluster: r.Cluster, Partial: true, Leader: r.Leader, Term: r.Term, Condition: r.Condition,
 			Pending: redact(r.Pending), Repair: redact(r.Repair), Stopped: redact(r.Stopped), Health: r.Health,
+			Resuming: r.Resuming,
 		}
 		for _, m := range r.Members {
 			// Without the incarnations, two clusters with the same ID would pass for one that is partitioned.

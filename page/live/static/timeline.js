@@ -11,7 +11,7 @@ const categories = {
 	restarts: /^(start|stop|crash|peer-)/,
 	delays: /^(pause|slow-|disk-stalled|disk-recovered|clock-)/,
 	membership: /^member-/,
-	storage: /^(alarm-|corruption|repaired|disk-|snapshot-installed)/,
+	storage: /^(alarm-|corruption|repaired|resumed|disk-|snapshot-installed)/,
 	backups: /^(backup|snapshot-saved)/,
 };
 const failures = /^(crash|peer-down|leader-lost|alarm-raised|corruption|disk-(stalled|full)|backup-(failing|gap))$/;

@@ -26,6 +26,7 @@ var descriptions = map[Kind]string{
 	AlarmCleared:      "The {text} alarm of {name} was cleared",
 	Corruption:        "{name} found corrupt data",
 	Repaired:          "{name} repaired its corrupt data",
+	Resumed:           "{name} resumed with a reverted data directory",
 	SnapshotInstalled: "{name} installed a snapshot from the leader",
 	SnapshotSaved:     "A client saved a snapshot from {name} in {duration}",
 	Backup:            "{name} took a full backup",

@@ -42,6 +42,7 @@ const (
 
 	Corruption        Kind = "corruption"
 	Repaired          Kind = "repaired"
+	Resumed           Kind = "resumed" // with a reverted data directory
 	SnapshotInstalled Kind = "snapshot-installed"
 	SnapshotSaved     Kind = "snapshot-saved" // by a client
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 )
 
@@ -179,7 +180,7 @@ func indexOf(members []balsa.Member, id balsa.NodeID) int {
 
 // observeRepair also checks the counter, because a repair can complete before its event is delivered.
 func (o *Observer) observeRepair(status balsa.Status) {
-	repairing := status.Repair != ""
+	repairing := status.Repair != "" && !resume.IsCatchingUp(status.Repair)
 	if !o.repairing && (repairing || status.Corruptions > o.corruptions) {
 		o.record(Event{Kind: Corruption})
 		o.repairing = true

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
@@ -272,7 +273,9 @@ var collected = []gaugeSpec{
 	readComponents("balsa_delay_seconds", "The current delay of a component, including the age of unfinished work.",
 		func(m *health.Member, c health.Component) float64 { return m.Delays[c].Seconds() }),
 	gauge("balsa_corrupt", "1 while this member has corruption that is not repaired, 0 otherwise.",
-		func(s *state) float64 { return metrics.BoolValue(s.node.Repair != "") }),
+		func(s *state) float64 {
+			return metrics.BoolValue(s.node.Repair != "" && !resume.IsCatchingUp(s.node.Repair))
+		}),
 	counter("balsa_corruptions_total", "The number of times that this member has found corruption since it started.",
 		func(s *state) float64 { return float64(s.node.Corruptions) }),
 	gauge("balsa_corruption_evidence_timestamp_seconds",

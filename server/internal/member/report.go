@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 )
 
 // reportWait bounds the sum of a report's waits for the disk.
@@ -41,6 +42,9 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 		Stopped: n.Stopped, Repair: n.Repair, Divergence: s.withMemberNames(n.Divergence),
 		DiskTrouble: n.Disk, Unsafe: s.Unsafe(n), Heartbeat: s.Config.HeartbeatInterval,
 		Store: st.store(), Auth: s.Store.Auth().Enabled(), Listeners: s.Config.Listeners, Settings: s.Config.Shared,
+	}
+	if resume.IsCatchingUp(n.Repair) {
+		r.Repair, r.Resuming = "", true
 	}
 	if err := s.Node.CheckCaughtUp(); err != nil {
 		r.Behind = err.Error()

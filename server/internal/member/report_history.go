@@ -50,6 +50,8 @@ func addEvents(r *diagnosis.Report, events []history.Event) {
 			r.Pauses = append(r.Pauses, recentPauses(e)...)
 		case e.Kind == history.Repaired:
 			r.Repaired = append(r.Repaired, e.At)
+		case e.Kind == history.Resumed:
+			r.Resumed = e.At
 		case e.Kind == history.PeerDown && downSince[member].IsZero():
 			downSince[member] = e.At
 		case e.Kind == history.PeerBack:

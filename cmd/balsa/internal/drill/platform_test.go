@@ -113,6 +113,21 @@ func (d *drill) startFromVolumes() {
 	case gapMax == 0 && !mayCrash && !set.hasElections && !d.await(time.Minute, allServe):
 		d.fail(quiet, "not all members start from their volume snapshots:%s", summarize(d.doctor()))
 	}
+	if has != nil && !mayCrash {
+		d.checkResumedAreReported()
+	}
+}
+
+func (d *drill) checkResumedAreReported() {
+	for _, h := range filter(d.members, isRunning) {
+		if !strings.Contains(h.server.String(), "resuming with a reverted") || d.read(h, false) == nil {
+			continue
+		}
+		isReported := func(f diagnosis.Finding) bool { return f.Check == "reverted-disk" }
+		if result := d.doctor(); !slices.ContainsFunc(result.Findings, isReported) {
+			d.fail(greenIsTrue, "the doctor does not say that %s has resumed:%s", h, summarize(result))
+		}
+	}
 }
 
 // startStaging starts copies of production's volumes at other addresses, and runs the commands that they print.

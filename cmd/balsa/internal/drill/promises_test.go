@@ -108,7 +108,8 @@ func (d *drill) doctor() (found diagnosis.Diagnosis) {
 // isGreen reports whether the doctor sees nothing to do or to wait for.
 func isGreen(found diagnosis.Diagnosis) bool {
 	return !slices.ContainsFunc(found.Findings, func(f diagnosis.Finding) bool {
-		return f.Check != "corruption" || f.Severity != diagnosis.Notice // that one reports a repair for a day
+		lastsADay := f.Check == "corruption" || f.Check == "reverted-disk"
+		return !lastsADay || f.Severity != diagnosis.Notice
 	})
 }
 
