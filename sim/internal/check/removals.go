@@ -45,6 +45,9 @@ func Removed(m *cluster.Member) {
 	c.forgetInstalled(m)
 }
 
+// Reverted records that a member has an old copy of its disk.
+func Reverted(m *cluster.Member) { CheckerOf(m.W).forgetInstalled(m) }
+
 // forgetInstalled allows a leader to send a member another snapshot.
 func (c *Checker) forgetInstalled(m *cluster.Member) {
 	for b := range c.installed {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/plan"
@@ -31,7 +32,7 @@ func (m *Member) config() host.Config {
 	if k.Drawn.Has(plan.FaultRot) || len(m.W.Options.Add) > 0 {
 		scrub = time.Second
 	}
-	return host.Config{
+	c := host.Config{
 		Promise: promise, Lease: lease, Sleep: k.Sleep, KeepFounders: k.Groups > 0, AutoReplace: m.AutoReplace,
 		FS: m.Disk.FS, Dir: DataDir, ID: m.ID, ClusterID: ClusterID,
 		Rand:  rand.New(rand.NewPCG(m.W.Rand.Uint64(), m.W.Rand.Uint64())),
@@ -40,6 +41,8 @@ func (m *Member) config() host.Config {
 		Log:    wal.Options{SegmentBytes: k.SegmentBytes, SparesMax: k.SpareSegments},
 		Logger: m.Logger(), Observer: m, ScrubInterval: scrub, AutoTransfer: k.AutoTransfer && k.Sleep == 0,
 	}
+	*private.OptionOf[resume.Options](&c) = m.Resumption
+	return c
 }
 
 // LogOptions returns the options with which a package can open the member's log.

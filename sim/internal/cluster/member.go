@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 	"github.com/balsa-raft/balsa/sim/plan"
@@ -32,7 +33,8 @@ type Member struct {
 	Recycled bool     // it was removed, and returns with a new directory
 	Removes  bool     // its next start removes the group, and joins it again
 
-	AutoReplace bool // host.Config.AutoReplace
+	AutoReplace bool           // host.Config.AutoReplace
+	Resumption  resume.Options // as a server sets them
 
 	Old   *OldFolder // its directory before it was wiped, or nil
 	Shelf *OldFolder // its current directory, set aside while it runs on the old one; otherwise nil

@@ -20,6 +20,13 @@ func (m *Member) verifies(peer *Member) (ok bool) {
 	return ok
 }
 
+// Dial performs the handshake of two running members. A transport does so even if it has nothing to send.
+func (n *Network) Dial(from, to *Member) {
+	n.admits(from, to, from.Identity.Incarnation)
+	from.Wake()
+	to.Wake()
+}
+
 // Keepalive gives a running member the latest stamp of another, as an idle connection does.
 func (n *Network) Keepalive(from, to *Member) {
 	to.recordStamp(n.PacketOf(from, nil))

@@ -12,10 +12,10 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 )
 
-// reverted is the member that runs on an old copy of its disk, if any.
+// reverted has the members that run on old copies of their disks.
 type reverted struct {
-	member *cluster.Member
-	stops  int
+	members []*cluster.Member
+	stops   int
 }
 
 var revertedOf = cluster.NewNote[reverted]()
@@ -30,8 +30,7 @@ func demandReverted(w *cluster.World) {
 	if w.Chance(500) { // a cold copy
 		m.Die(cluster.Death{})
 	}
-	old := m.Disk
-	old.FS, old.Durable, old.Rolls = m.Disk.FS.KillClone(), m.Disk.Durable.Clone(), slices.Clone(m.Disk.Rolls)
+	old := copyDisk(m)
 	m.Restart()
 	if !serveClients(w, []*cluster.Member{m}, w.Patience()) {
 		return
@@ -50,6 +49,12 @@ func demandReverted(w *cluster.World) {
 		m.Tell("has its current disk again")
 		m.Restart()
 	}
+}
+
+func copyDisk(m *cluster.Member) cluster.Disk {
+	old := m.Disk
+	old.FS, old.Durable, old.Rolls = m.Disk.FS.KillClone(), m.Disk.Durable.Clone(), slices.Clone(m.Disk.Rolls)
+	return old
 }
 
 // informPeers sends the latest stamp of m to all running members, and restarts some after they have stored it. It
@@ -75,7 +80,7 @@ func informPeers(w *cluster.World, m *cluster.Member) bool {
 
 func demandStopped(w *cluster.World, m *cluster.Member) {
 	r, since := revertedOf.Of(w), w.Now
-	*r = reverted{member: m}
+	*r = reverted{members: []*cluster.Member{m}}
 	dropOnArrival(w, func(p cluster.Packet, to raft.NodeID, msg raft.Message) bool {
 		if p.From == m.ID && p.At >= since && m.Up {
 			w.Fail("Identity", "n%d runs on an old copy of its disk, and n%d receives its %T", m.ID, to, msg)
@@ -106,7 +111,7 @@ func StopsReverted(m *cluster.Member, err error) bool {
 		return false
 	}
 	r := revertedOf.Of(m.W)
-	if r.stops++; r.member != m {
+	if r.stops++; !slices.Contains(r.members, m) {
 		m.W.Fail("Identity", "n%d's disk was not reverted, and it stops: %v", m.ID, err)
 	}
 	m.Tell("stops: %v", err)

@@ -107,6 +107,9 @@ var acts = []act{
 	{purpose: plan.OfLasting, number: 3, scenes: []scene{
 		{name: "idle-resume", chance: 100, atLeast: 3, when: skipsTicks, play: demandIdleResume},
 	}},
+	{purpose: plan.OfReplaced, number: 27, scenes: []scene{
+		{name: "volume-snapshots", chance: 150, atLeast: 3, when: mayResume, play: demandVolumeSnapshots},
+	}},
 }
 
 // compacts reports whether members of this run take snapshots.
