@@ -151,6 +151,8 @@ func TestFindings(t *testing.T) {
 		{"a repair without a source", func(r []*Report) { r[0].Repair, r[1].Behind, r[2].Behind = "bad", "x", "x" },
 			"critical corruption n1, warning lagging-member n2, warning lagging-member n3", ""},
 		{"a finished repair", func(r []*Report) { r[1].Repaired = []time.Time{now} }, "notice corruption n2", ""},
+		{"a resumed member", func(r []*Report) { r[1].Resumed = now }, "notice reverted-disk n2", "older copy"},
+		{"a resuming member", func(r []*Report) { r[1].Resuming = true }, "warning reverted-disk n2", "older copy"},
 		{"a stopped node", func(r []*Report) { r[1].Stopped = "I/O error" }, "warning member-down n2", "I/O error"},
 		{"blocked log output", func(r []*Report) { r[1].LogBlocked = 5 * s }, "warning member-error n2", "log output"},
 		{"a stale view of a replaced member", func(r []*Report) { r[1].Members[2].Incarnation = 55 }, "", ""},

@@ -36,7 +36,8 @@ type starter struct {
 	checked bool         // preflight has succeeded
 	running *server.Server
 
-	reverted atomic.Pointer[reverted] // the peer port reads it
+	reverted   atomic.Pointer[reverted] // the peer port reads it
+	failedRead failedRead
 }
 
 // Open determines which member the server is, and starts it. It returns as soon as the member runs, which may be before
@@ -101,6 +102,7 @@ func (s *starter) query(
 func (s *starter) begin(step startup.Step) {
 	if !s.step.State.Is(step.State) {
 		s.reverted.Store(nil)
+		s.failedRead = failedRead{}
 	}
 	s.step = step
 	if step.State.Member != 0 {
@@ -154,10 +156,11 @@ func (s *starter) open(ctx context.Context, step startup.Step) (err error) {
 		s.configureRestart(step.State)
 	}
 	config := s.Server
-	private.OptionOf[startup.Options](&config).Locked = step.Locked
+	options := private.OptionOf[startup.Options](&config)
+	options.Locked, options.Resume.AwaitVoters = step.Locked, true
 	if step.Action == startup.Resume {
 		floor := s.reverted.Swap(nil).floor
-		private.OptionOf[startup.Options](&config).Floor = floor
+		options.Resume.Floor = floor
 		s.log.Warn("resuming with a reverted data directory: the cluster continues from its newest log, and any later "+
 			"writes are lost", "own-index", uint64(floor.Own.Index), "newest-index", uint64(floor.Log.LastIndex))
 	}

@@ -21,7 +21,7 @@ const (
 	Incomplete
 	// Forked: a log has entries that the newest one is not known to have. An operator has to choose.
 	Forked
-	// Stranded: the cluster has no quorum without its reverted members, and they may resume.
+	// Stranded: the reverted members may resume. The others have no quorum without them, or are all starting.
 	Stranded
 )
 
@@ -57,11 +57,12 @@ func Judge(self Report, others []Report) Judgment {
 			return r.Member == m.ID && (m.Incarnation == 0 || r.Incarnation == m.Incarnation)
 		})
 	}
-	mayElect := isQuorum(members, func(m raft.Member) bool { return find(m) < 0 || canVote(all[find(m)], all) })
+	mayElect := IsQuorum(members, func(m raft.Member) bool { return find(m) < 0 || canVote(all[find(m)], all) })
 	led := slices.DeleteFunc(slices.Clone(others), func(r Report) bool { return !r.HasLeader })
 	missing := slices.DeleteFunc(slices.Clone(members.Members), func(m raft.Member) bool {
 		return find(m) >= 0 || m.Suffrage != raft.Voter && m.Old != raft.Voter
 	})
+	losesEntries := func(r Report) bool { return r.Last.Index > 0 && !r.IsPrefixOf(newest) || hadMore(r, newest) }
 	own, isMember := members.Member(self.Member)
 	switch {
 	//mutant:false reverted-directory-with-a-lost-write-replaced
@@ -72,17 +73,21 @@ func Judge(self Report, others []Report) Judgment {
 	//mutant:false resume-without-all-voters
 	case len(missing) > 0:
 		return Judgment{Verdict: Incomplete, Missing: missing}
-	//mutant:false 1 resume-beside-a-leader
-	case len(led) > 0 || mayElect: // a leader without a quorum steps down soon, and one that stays has the original
+	//mutant:false resume-beside-a-leader
+	case len(led) > 0: // a leader without a quorum steps down soon, and one that stays has the original
+		return Judgment{Verdict: Electing}
+	case mayElect && (slices.ContainsFunc(others, hadLeader) || slices.ContainsFunc(all, losesEntries)):
 		return Judgment{Verdict: Electing}
 	case !isMember || find(own) != 0:
 		return Judgment{Verdict: Electing}
 	//mutant:false resume-of-forked-logs
-	case slices.ContainsFunc(all, func(r Report) bool { return !isPrefix(r, newest) || hadMore(r, newest) }):
+	case slices.ContainsFunc(all, losesEntries):
 		return Judgment{Verdict: Forked}
 	}
 	return Judgment{Verdict: Stranded, Floor: floorOf(self, all)}
 }
+
+func hadLeader(r Report) bool { return !r.Reverted && !r.Starting }
 
 // canVote reports whether a member is running, and finds a log that it may vote for among those that are.
 func canVote(r Report, all []Report) bool {
@@ -105,8 +110,8 @@ func hadMore(r, newest Report) bool {
 	return r.Committed.Compare(newest.Last) > 0 || isLostKnown && r.Lost.Compare(newest.Last) > 0
 }
 
-// isQuorum reports whether some members are a majority of the voters, and of the old ones in a joint configuration.
-func isQuorum(c raft.Configuration, has func(raft.Member) bool) bool {
+// IsQuorum reports whether some members are a majority of the voters, and of the old ones in a joint configuration.
+func IsQuorum(c raft.Configuration, has func(raft.Member) bool) bool {
 	lead, oldLead := 0, 0
 	for _, m := range c.Members {
 		vote := -1
@@ -121,37 +126,6 @@ func isQuorum(c raft.Configuration, has func(raft.Member) bool) bool {
 		}
 	}
 	return lead > 0 && (oldLead > 0 || !c.Joint())
-}
-
-// isPrefix reports whether the newest log is known to have the last entry of r, and so all of them.
-func isPrefix(r, newest Report) bool {
-	for _, f := range newest.Fingerprints {
-		if slices.ContainsFunc(r.Fingerprints, func(own stamp.Fingerprint) bool { return stamp.Conflict(own, f) }) {
-			return false
-		}
-	}
-	// Only a command tells two elections of one term apart, so the logs must have the same terms since the last one.
-	since := r.Last.Term
-	for _, f := range r.Fingerprints {
-		since = min(since, f.Term)
-	}
-	for _, f := range r.Fingerprints {
-		if f.Sum >= stamp.SumCommand {
-			since = max(since, min(f.Term, r.Last.Term))
-		}
-	}
-	return slices.Equal(r.terms(since, r.Last.Term), newest.terms(since, r.Last.Term))
-}
-
-// terms returns those in a range of which the log is known to have entries.
-func (r Report) terms(first, last raft.Term) (terms []raft.Term) {
-	for _, f := range r.Fingerprints {
-		if max(first, 1) <= f.Term && f.Term <= last {
-			terms = append(terms, f.Term)
-		}
-	}
-	slices.Sort(terms)
-	return slices.Compact(terms)
 }
 
 func floorOf(self Report, all []Report) Floor {

@@ -2,6 +2,7 @@ package resume
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // testLog has a letter for each entry: a for term 1, b for term 2. A capital is a command of another leader of that
@@ -147,6 +149,13 @@ func TestRepairsAndLostWrites(t *testing.T) {
 			r[1].Reverted, r[2].Lost = true, Position{1, 3}
 		}, Stranded},
 		"a peer waits for this log": {"aaa a aa", func(r []Report) { r[1].Lost = Position{1, 3} }, Stranded},
+		"all are starting": {"a aa aaa", func(r []Report) {
+			r[1].Starting, r[2].Starting = true, true
+		}, Stranded},
+		"one has had a leader": {"a aa aaa", func(r []Report) { r[1].Starting = true }, Electing},
+		"a starting quorum with another tail": {"aaa aab aab", func(r []Report) {
+			r[1].Starting, r[2].Starting = true, true
+		}, Electing},
 		"an uncommitted tail": {"aaa aab aab", func(r []Report) {
 			r[0].Committed, r[1].HasLeader = Position{1, 2}, true
 		}, Serving},
@@ -180,6 +189,19 @@ func configurationOf(sets [][]raft.NodeID) (c raft.Configuration) {
 		c.Members = append(c.Members, m)
 	}
 	return c
+}
+
+func TestOldPeer(t *testing.T) {
+	for response, isOld := range map[string]bool{
+		string(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told})): true,
+
+		"": false, `{"Term":`: false, "HTTP/1.1 503 Service Unavailable": false,
+	} {
+		_, err := ReadReport(strings.NewReader(response))
+		if err == nil || errors.Is(err, ErrUnsupported) != isOld {
+			t.Errorf("%q: %v", response, err)
+		}
+	}
 }
 
 func FuzzReport(f *testing.F) {

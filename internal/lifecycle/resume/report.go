@@ -1,8 +1,10 @@
 package resume
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -11,15 +13,16 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // Group is the only group of a server.
 const Group raft.GroupID = 1
 
-// Position is the end of a log.
+// Position identifies a log entry, usually the last one. Recovery plans store it.
 type Position struct {
-	Term  raft.Term
-	Index raft.Index
+	Term  raft.Term  `json:"term"`
+	Index raft.Index `json:"index"`
 }
 
 // Compare orders two logs as an election does.
@@ -39,6 +42,7 @@ func EndOf(log wal.Recovered) Position {
 type Report struct {
 	datadir.Identity
 	HasLeader bool   // it is running, and knows a leader
+	Starting  bool   // it is running, and has known no leader since its start
 	Reverted  bool   // it is stopped, and waits to resume
 	HasFloor  bool   // it needs no more reports
 	Nonce     uint64 // tells a stopped member from a copy of it
@@ -57,6 +61,9 @@ type Log interface {
 	Group(raft.GroupID) wal.Recovered
 	stamp.Log
 }
+
+// LogVisitor is a file system to which host.ReadFolder passes the open WAL, which would take long to read again.
+type LogVisitor interface{ VisitLog(Log) }
 
 const (
 	// termsMax bounds the terms that a report reads from the log. Of earlier ones it has only the stored fingerprints.
@@ -109,9 +116,16 @@ func (r Report) Encode() []byte {
 	return b
 }
 
-// ReadReport decodes a report. It fails for the response of a release that does not know the query.
+// ErrUnsupported means that the peer runs 0.4.0 or earlier, which takes the query for the lookup of an address.
+var ErrUnsupported = errors.New("the peer does not report its log")
+
+// ReadReport decodes the response to stamp.ReportQuery.
 func ReadReport(from io.Reader) (r Report, err error) {
-	if err := json.NewDecoder(io.LimitReader(from, reportBytesMax)).Decode(&r); err != nil {
+	var head bytes.Buffer
+	if _, err := wire.ReadAnswer(io.TeeReader(from, &head)); err == nil {
+		return r, ErrUnsupported
+	}
+	if err := json.NewDecoder(io.LimitReader(io.MultiReader(&head, from), reportBytesMax)).Decode(&r); err != nil {
 		return r, err
 	}
 	if r.Last.Term > r.Term || r.Term >= 1<<62 || r.Last.Index >= raft.UnknownIndex {
