@@ -199,8 +199,8 @@ func (s *starter) askAboutNamesakes(ctx context.Context, all Roster) response {
 	case len(namesakes) > 1:
 		return negative(startup.Namesake, "%s, and more with that name: give this server its own --name", taken)
 	case !s.step.Settings.AutoReplace:
-		return negative(startup.Namesake, "%s, which does not respond. If that host is gone for good, start this "+
-			"server with --auto-replace. Otherwise give it its own --name", taken)
+		return negative(startup.Namesake, "%s, which does not respond. If that host is permanently lost, start "+
+			"this server with --auto-replace. Otherwise give it its own --name", taken)
 	}
 	r := s.listed(all.Cluster, m.ID, true)
 	r.responded = all.peerAddresses(m.ID) // the leader dials the old address, so this server has to find the leader

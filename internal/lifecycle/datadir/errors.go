@@ -66,7 +66,7 @@ func (s State) Condition() error {
 	return nil
 }
 
-// StartError is Condition. If a failure has stopped the member for good, it also wraps ErrFailed, as that failure did.
+// StartError is Condition. If a failure has stopped the member permanently, it wraps ErrFailed, as that failure did.
 func (s State) StartError() error {
 	switch s.Kind {
 	case Forked, Diverged, Reverted, Superseded, BootstrappedTwice:

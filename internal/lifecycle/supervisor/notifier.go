@@ -5,7 +5,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/settings"
 )
 
-// Notifier is told what a supervised member does, for example to report it to a service manager.
+// Notifier receives the state changes of a supervised member, for example to report them to a service manager.
 type Notifier interface {
 	// Waiting reports why the member is not running.
 	Waiting(reason error)

@@ -2,7 +2,7 @@
 
 import { element, text } from "/static/dom.js";
 
-/** A page of the manual. Its link always leads into the manual, whoever has written the text. */
+/** A page of the manual. Its link always leads into the manual, even if the text is untrusted. */
 const reference = /(?<![\w/.-])(docs\/(?:[\w-]+\/)*[\w-]+\.md(?:#[\w-]+)?)/;
 
 /**

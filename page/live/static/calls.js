@@ -87,7 +87,7 @@ export async function signIn(name, password) {
 	user = name;
 }
 
-// signOut loads the page anew. So the token is gone, and with it all that the user has seen.
+// signOut reloads the page. So the token is gone, and with it all that the user has seen.
 export const signOut = () => location.replace(location.pathname);
 
 // stream yields the responses of a call that has many, one in each line.
