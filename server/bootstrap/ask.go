@@ -19,7 +19,6 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
-	"github.com/balsa-raft/balsa/wire"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
@@ -285,10 +284,8 @@ func (s *starter) askForRepair(ctx context.Context) response {
 		if err != nil || endKnown || p.Cluster != own.ClusterID {
 			return p, err
 		}
-		const noLeader = 1 // see replaceQuery in package balsa
-		query := fmt.Sprintf(wire.AsMember+"%x.%x.0", uint64(own.Member), own.ClusterID)
-		a, err := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, query)
-		if err != nil || a.Version == noLeader {
+		state, err := s.askReplaceState(ctx, peer)
+		if err != nil || state == replaceNoLeader {
 			p.Version = 0
 		}
 		return p, err
@@ -362,12 +359,27 @@ func (s *starter) askForReplacement(ctx context.Context, also []string) response
 			return negative(startup.Silent, "%s does not list this member: if it was removed, move %s aside",
 				known.peer, s.Server.Dir)
 		}
-		return negative(startup.Unlisted, "%s is an outdated copy of the data directory of member %x, but the cluster "+
-			"does not list that member at the peer URL of this server, %s at %s. It was not replaced", s.Server.Dir,
-			uint64(own.Member), s.Server.Name, s.firstURL())
+		return s.listedElsewhere()
+	// The listed URL is updated late, and a host name never becomes an IP address. If this server waited instead, it
+	// would evict its successor at that one's next reboot.
+	case s.step.State.Kind == datadir.Superseded && s.isConnectedElsewhere(ctx, known.peer):
+		return s.listedElsewhere()
 	default:
 		return response{
 			peers: startup.Known, cluster: p.Cluster, member: uint64(p.Member), responded: []string{known.peer},
 		}
 	}
+}
+
+// listedElsewhere is the response for a directory whose member is at another address than this server.
+func (s *starter) listedElsewhere() response {
+	id := uint64(s.step.State.Member)
+	if s.step.State.Kind == datadir.Superseded {
+		return negative(startup.Unlisted, "%s is superseded: member %x has a newer data directory, and is not at the "+
+			"peer URL of this server, %s. If a server with the same --name has replaced this one, leave this one "+
+			"stopped", s.Server.Dir, id, s.firstURL())
+	}
+	return negative(startup.Unlisted, "%s is an outdated copy of the data directory of member %x, but the cluster "+
+		"does not list that member at the peer URL of this server, %s at %s. It was not replaced", s.Server.Dir, id,
+		s.Server.Name, s.firstURL())
 }

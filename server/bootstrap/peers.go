@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -51,6 +52,34 @@ func (s *starter) findSelf(ctx context.Context, peer string) (balsa.MemberLookup
 		return self, errors.New("the query needs a peer address, and this server has none")
 	}
 	return dial.FindMemberByAddress(ctx, peer, addressOf(s.PeerURLs[0]))
+}
+
+// A query and two responses of package balsa: see docs/internals/formats.md.
+const (
+	connectedAt                       = "@"
+	replaceNoLeader, replaceConnected = 1, 3
+)
+
+// askReplaceState asks a peer what a replacement of the directory's member would wait for. It changes nothing.
+func (s *starter) askReplaceState(ctx context.Context, peer string) (balsa.Index, error) {
+	query := fmt.Sprintf(wire.AsMember+"%x.%x.0", uint64(s.step.State.Member), s.step.State.ClusterID)
+	a, err := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, query)
+	return a.Version, err
+}
+
+// isConnectedElsewhere reports whether a peer is connected to the directory's member at another server's address.
+func (s *starter) isConnectedElsewhere(ctx context.Context, peer string) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	// This comes first, because a connection to this server's previous process may time out between the queries.
+	for _, own := range addressesOf(s.PeerURLs) {
+		a, err := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, connectedAt+own)
+		if err != nil || a.Member != 0 {
+			return false
+		}
+	}
+	state, err := s.askReplaceState(ctx, peer)
+	return err == nil && state == replaceConnected
 }
 
 // askAll queries all peers concurrently.

@@ -46,7 +46,7 @@ var hints = map[Kind]string{
 		"all members: they compare their logs, and continue from the newest if that is safe",
 	Superseded:   "The newer directory may be hidden under this one's mount point. If so, put it back",
 	HalfReplaced: "Start this server with --auto-replace, which completes it",
-	Clone: "The original may be running, so do not replace or update that member.\n" +
+	Clone: "That member may be running elsewhere, so do not replace or update it.\n" +
 		"To make this copy a separate cluster, as for staging:\n" + shell.Steps(
 		shell.Step("As the server's user, create a cluster that has a new ID, and never uploads to a backup archive",
 			"balsa snapshot restore {dir} --data-dir {new-dir} --drill --initial-advertise-peer-urls {url}"),

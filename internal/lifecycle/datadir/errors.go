@@ -136,7 +136,8 @@ func (r Revert) Err(dir string, member raft.NodeID) error {
 		dir, r.Position, uint64(r.Peer))
 	if r.Position == 0 {
 		kind, cause = condition.Superseded, fmt.Errorf("the data directory %s is superseded: member %x lists a newer "+
-			"one for this member. It was probably replaced while this volume was not mounted", dir, uint64(r.Peer))
+			"one for this member. It was replaced while this volume was not mounted, or by another server while this "+
+			"one was down", dir, uint64(r.Peer))
 	}
 	return condition.New(kind, cause, fmt.Sprintf("Put the current directory back or, unless the member is running "+
 		"elsewhere, move this one aside and replace member %x. If the other members have no quorum, keep all "+
