@@ -105,8 +105,8 @@ func (r *replacer) isLost(ctx context.Context) bool {
 const (
 	waitsForQuorum = "no reachable member has a leader that lists this member. Start the other members, and upgrade " +
 		"any that run 0.2.0 or earlier. If a majority has lost its data, run \"balsa recover plan\""
-	waitsForExit = "another server runs as this member, with its data directory. Stop that server, or give this one " +
-		"its own ID and address"
+	waitsForExit = "another server runs as this member, with its data directory. Leave it running, and stop this " +
+		"server or give it its own ID and address"
 	waitsForLeader = "the leader has not committed the replacement yet. It waits three election timeouts for the old " +
 		"data directory, and must run a release after 0.2.0"
 )

@@ -251,8 +251,9 @@ func (g *shardGroup) outvote(p *digestPeer) {
 		p.outvoted = true
 		m, _ := g.shared.configuration.Load().Member(p.id)
 		g.host.history.NotePeerDiverged(p.id, m.Incarnation)
-		g.host.logger.Error("another member has diverged from the majority: replace it",
-			"group", uint64(g.id), "member-id", p.id.Hex())
+		g.host.logger.Error("another member has diverged from the majority",
+			"group", uint64(g.id), "member-id", p.id.Hex(),
+			"advice", `replace it only if the others have a quorum without it; for servers, "balsa doctor" checks that`)
 	}
 }
 

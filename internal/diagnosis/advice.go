@@ -80,6 +80,19 @@ func (c *cluster) adviseReplacement(m *member, premise string, more ...string) s
 	return sprintf("%s, replace %s:\n%s", premise, m.title, shell.Steps(append(steps, more...)...))
 }
 
+// adviseRejoin is for a server that waits with an unlisted directory. It has --auto-replace, so an empty directory is
+// all that it needs.
+func (c *cluster) adviseRejoin(m *member) string {
+	verdict := c.verdictOn(m)
+	isOutsideQuorum := verdict == unidentified && c.leader != nil && len(c.histories) == 1
+	if verdict != replaceable && !isOutsideQuorum {
+		return c.adviseReplacement(m, "If its data is lost")
+	}
+	return "The others have a quorum without it. If they have bootstrapped again or were reverted, it may have the " +
+		`only copy of your data: keep that, and run "balsa recover plan". If they have your data:` + "\n" + shell.Steps(
+		sprintf("Stop %s.", m.title), "Move all contents of DATA-DIR aside, and keep them.", c.joinStep(m))
+}
+
 // replaceCommand uses the ID. With the name, a second run would evict the healthy successor.
 func (c *cluster) replaceCommand(m *member) string {
 	return c.command("members", "replace", m.ID.String(), cmp.Or(strings.Join(m.PeerURLs, ","), "PEER-URL"))

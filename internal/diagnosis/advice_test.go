@@ -22,9 +22,12 @@ const (
 	diverged             = situation(condition.Diverged)
 	reverted             = situation(condition.Reverted)
 	migrating            = situation(condition.Migrating)
+	unlisted             = situation(condition.Unlisted)
 )
 
-var situations = []situation{inQuorum, unreported, alarmed, accusing, restored, crashed, diverged, reverted, migrating}
+var situations = []situation{
+	inQuorum, unreported, alarmed, accusing, restored, crashed, diverged, reverted, migrating, unlisted,
+}
 
 func (s situation) isSound() bool    { return s == inQuorum || s == unreported }
 func (s situation) replicates() bool { return s.isSound() || s == alarmed }
@@ -63,7 +66,7 @@ func surveyIn(all ...situation) (survey Survey) {
 			o.Report, o.Error = r, ""
 		case crashed:
 			o.Failure = Refused
-		case diverged, reverted, migrating:
+		case diverged, reverted, migrating, unlisted:
 			o.Condition = condition.Kind(all[i])
 		}
 		survey.Observations = append(survey.Observations, o)
@@ -97,12 +100,19 @@ func TestAdviceTexts(t *testing.T) {
 	r.Auth, r.Members[2].Name, r.Members[2].PeerURLs = true, "x\n  reboot", []string{"https://[::1]:1", "https://b:1"}
 	exited := surveyIn(inQuorum, inQuorum, crashed)
 	exited.Observations[0].Report.Peers[1] = Peer{ID: 3, LastContact: now, Error: "connection refused"}
+	withOutsider := func(s Survey) Survey {
+		s.Observations = append(s.Observations, Observation{Endpoint: "x", Error: "x", Condition: condition.Unlisted})
+		return s
+	}
 	for _, test := range []struct {
 		survey         Survey
 		want, unwanted string
 	}{
 		{surveyOf([]*Report{sole}), "restore a backup", "members replace"},
 		{secured, "\n  balsa members replace 3 'https://[::1]:1,https://b:1' --cacert=ca\n3. Start", "reboot"},
+		{withOutsider(surveyIn(inQuorum, inQuorum, inQuorum)), "1. Stop x.", "members replace"},
+		{withOutsider(surveyIn(inQuorum, crashed, crashed)), "Keep its data directory", "aside"},
+		{withOutsider(surveyIn(inQuorum, inQuorum, restored)), "Keep its data directory", "aside"},
 		{exited, "members replace 3", "Do not replace"},
 		{secured, "BALSA_USER", "balsa server"},
 		{surveyIn(restored, inQuorum, inQuorum), "Only the cluster of n2 and n3 has a quorum", "stop all members"},

@@ -14,6 +14,7 @@ var problems = map[condition.Kind]string{
 	condition.Joining:        "waits to join the cluster",
 	condition.NoWAL:          "has no WAL in its data directory",
 	condition.Replacing:      "has no usable data directory, and waits for a quorum to replace it",
+	condition.Unlisted:       "has no usable data directory, and the members that it reaches do not list it",
 	condition.Reverted:       "has an older copy of its data directory, and waits to compare it with the others",
 	condition.Restarting:     "is restarting to repair its data directory",
 	condition.Restoring:      "waits to restore its data directory from the backup archive",
@@ -42,6 +43,8 @@ func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
 	f.Advice = kind.Hint(condition.Member{}) + "."
 	if kind.MayNeedReplacement() {
 		f.Advice += "\n" + c.adviseReplacement(m, "To continue without this directory")
+	} else if kind == condition.Unlisted {
+		f.Advice += "\n" + c.adviseRejoin(m)
 	}
 	for _, m := range members {
 		if m.runs() {

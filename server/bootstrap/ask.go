@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
@@ -36,10 +37,17 @@ type response struct {
 	cause           error    // the reason to wait or exit
 	responded       []string // peer addresses
 	endpoints       []string // client URLs
+	isUnlisted      bool     // see condition.Unlisted
 }
 
 func negative(peers startup.Peers, format string, args ...any) response {
 	return response{peers: peers, cause: fmt.Errorf(format, args...)}
+}
+
+// unlisted is the response for an unusable directory that no responding peer lists. Those peers may be outdated or have
+// no quorum, so the server waits, and the doctor decides whether the directory may be given up.
+func unlisted(format string, args ...any) response {
+	return response{peers: startup.Silent, cause: fmt.Errorf(format, args...), isUnlisted: true}
 }
 
 // listed is the response for a server that the cluster lists as a member.
@@ -263,10 +271,8 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 	case lineage.Replaces(all.Cluster, own):
 		return response{peers: startup.Successor, cluster: all.Cluster}
 	case all.Cluster != own:
-		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x. If --join or "+
-			"--data-dir is wrong, correct it. If that cluster has replaced this one, move %[1]s aside, and start this "+
-			`server again. If its members were reverted by mistake, stop them, and run "balsa recover" here`,
-			s.Server.Dir, own, all.Cluster)
+		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x. %s", s.Server.Dir,
+			own, all.Cluster, condition.WrongCluster(s.describe(nil)))
 	case !all.has(s.Server.ID):
 		return response{peers: startup.Unlisted, cause: s.removed(), endpoints: all.ClientURLs(s.Server.ID)}
 	}
@@ -344,20 +350,18 @@ func (s *starter) askForReplacement(ctx context.Context, also []string) response
 		return response{peers: startup.None}
 	case !ok && slices.Contains(s.step.State.Former, ofAnyCluster.lookup.Cluster):
 		return negative(startup.Silent, "no other member of its cluster responds, and %s is in the cluster that this "+
-			`one has replaced. Stop that one. Keep %s, which may have the only copy of later writes: "balsa data `+
-			`salvage" saves them for a restore`, ofAnyCluster.peer, s.Server.Dir)
+			`one has replaced. Keep %s, which may have the only copy of later writes: "balsa data salvage %[2]s FILE" `+
+			"saves them for a restore", ofAnyCluster.peer, shell.Path(s.Server.Dir))
 	case !ok && ofAnyCluster.lookup.Version > 0:
-		return negative(startup.Silent, "no other member of its cluster responds, and %s is in cluster %x. If that "+
-			"cluster has replaced this one, move %s aside, and start this server again", ofAnyCluster.peer,
-			ofAnyCluster.lookup.Cluster, s.Server.Dir)
+		return unlisted("no other member of its cluster responds, and %s is in cluster %x", ofAnyCluster.peer,
+			ofAnyCluster.lookup.Cluster)
 	case !ok:
 		return negative(startup.Silent, "no other member of its cluster responds")
 	//mutant:false clone-replaces-its-original
 	case p.Member == 0 || p.Member != cmp.Or(own.Member, p.Member):
 		// That peer may have missed this member's addition.
 		if listed, _ := s.findSelf(ctx, known.peer); own.Member == 0 || listed.Member != own.Member {
-			return negative(startup.Silent, "%s does not list this member: if it was removed, move %s aside",
-				known.peer, s.Server.Dir)
+			return unlisted("%s does not list this member", known.peer)
 		}
 		return s.listedElsewhere()
 	// The listed URL is updated late, and a host name never becomes an IP address. If this server waited instead, it

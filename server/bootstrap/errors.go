@@ -50,9 +50,7 @@ func (s *starter) explain(err error, others []string) error {
 	if kind == "" || kind == condition.DiskFull || kind == condition.Restarting || errors.As(err, new(*Error)) {
 		return err
 	}
-	m := condition.Member{Dir: s.Server.Dir, PeerURL: s.firstURL()}
-	m.Endpoints = cmp.Or(strings.Join(others, ","), strings.Join(s.Join, ","))
-	switch err, reason := condition.ForServer(err, m), reasons[kind.ExitCode()]; {
+	switch err, reason := condition.ForServer(err, s.describe(others)), reasons[kind.ExitCode()]; {
 	case kind == condition.Diverged:
 		return &Error{Diverged, err}
 	case reason == 0 || kind == condition.Fenced:
@@ -60,6 +58,12 @@ func (s *starter) explain(err error, others []string) error {
 	default:
 		return &Error{reason, err}
 	}
+}
+
+// describe returns the values for the commands in a remedy.
+func (s *starter) describe(others []string) condition.Member {
+	endpoints := cmp.Or(strings.Join(others, ","), strings.Join(s.Join, ","))
+	return condition.Member{Dir: s.Server.Dir, PeerURL: s.firstURL(), Endpoints: endpoints}
 }
 
 // removed is the error of a server that is no longer a member.

@@ -126,13 +126,15 @@ func (s *starter) wait(ctx context.Context, step startup.Step, cause error) erro
 		message = "waiting for the other members, because this data directory was reverted"
 	case kind == condition.NoWAL:
 		message = "waiting for the WAL's disk, or for another member"
+	case kind == condition.Replacing && s.last.isUnlisted:
+		kind, message = condition.Unlisted, "cannot replace this member's data directory yet; retrying"
 	case step.State.Kind != datadir.Empty || kind == condition.Replacing:
 		kind, message = condition.Replacing, "waiting to replace this member's data directory"
 	default:
 		kind = condition.Joining
 	}
 	if s.standby.Wait(kind, cause.Error()) {
-		s.log.Warn(message, "cause", cause.Error(), "advice", kind.Remedy(condition.Member{Dir: s.Server.Dir}))
+		s.log.Warn(message, "cause", cause.Error(), "advice", kind.Remedy(s.describe(nil)))
 	}
 	err := s.standby.ServePeers(s.servePeer)
 	wakeup.Sleep(ctx, waitPause)
@@ -182,8 +184,9 @@ func (s *starter) configureRestart(dir datadir.State) {
 func (s *starter) warnIfAlone(st balsa.Status) {
 	if st.LastIndex == 0 && st.Term == 0 { // a migrated member has a term
 		s.log.Warn("the data directory is still empty, and this member is waiting for its initial cluster to "+
-			"bootstrap. If the initial members were given other addresses, that will never happen: stop this server, "+
-			"delete the directory, and start it again", "data-dir", s.Server.Dir)
+			"bootstrap. If the initial members were given other addresses, that will never happen", "data-dir",
+			s.Server.Dir, "advice", `if it keeps waiting, run "balsa doctor" with the endpoints of all members; only `+
+				"if none of them has ever had a leader, correct --initial-cluster, and start them in new directories")
 	}
 	if len(s.Join) == 0 && len(st.Members) == 1 && len(s.others()) > 0 {
 		s.log.Warn("this server is the only member of its cluster, but --initial-cluster lists others",

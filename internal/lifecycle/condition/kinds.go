@@ -15,6 +15,7 @@ const (
 	Replacing   Kind = "replacing"   // it waits for a quorum to replace its data directory
 	Restarting  Kind = "restarting"
 	Restoring   Kind = "restoring" // it restores the backup archive, or waits for the others to do so
+	Unlisted    Kind = "unlisted"  // as Replacing, but the members that respond do not list it
 )
 
 // A member in one of these states exits.

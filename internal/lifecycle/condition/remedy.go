@@ -17,6 +17,9 @@ const (
 		"--initial-cluster. With authentication, also set BALSA_USER and BALSA_PASSWORD"
 )
 
+var checkCluster = shell.Step("Check the cluster, with the TLS flags and --user that its clients need",
+	"balsa doctor --endpoints {endpoints}")
+
 var salvage = shell.Step("This member cannot repair itself. To list what is corrupt", "balsa data check {dir}") + "\n" +
 	shell.Step("If this is the last copy, save what is readable", "balsa data salvage {dir} FILE") +
 	"\nThe only member of a cluster continues by restoring that file or a backup"
@@ -32,6 +35,7 @@ var hints = map[Kind]string{
 	Replacing:  "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum,
 	Restarting: "Wait until it has repaired itself, and check its disk",
 	Restoring:  "Start all members, or mount their volumes if those still have data. Check that this host reaches them",
+	Unlisted:   "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum,
 
 	Removed: "If nobody has removed it, check that the other members have their volumes mounted: if they have " +
 		`bootstrapped again or were reverted, {dir} may have the only copy: keep it, and run "balsa recover plan".` +
@@ -81,6 +85,10 @@ func (k Kind) Hint(m Member) string { return m.fill(hints[k]) }
 
 // Remedy returns what the operator of a server should do, or "".
 func (k Kind) Remedy(m Member) string {
+	if k == Unlisted {
+		return k.Hint(m) + ".\n" + `Keep the directory until "balsa doctor", with the endpoints of this server and of ` +
+			"all members, prints how to rejoin"
+	}
 	if !k.MayNeedReplacement() {
 		return k.Hint(m)
 	}
@@ -89,11 +97,20 @@ func (k Kind) Remedy(m Member) string {
 		how = "start this server with --auto-replace, or " + how
 	}
 	return m.fill(hints[k] + ".\nTo continue without this directory, in a cluster with other members:\n" + shell.Steps(
-		shell.Step("Check the cluster, with the TLS flags and --user that its clients need",
-			"balsa doctor --endpoints {endpoints}"),
+		checkCluster,
 		"If this member is running there, this server is a duplicate. Leave the member alone, and give this server "+
 			"its own --name, --initial-advertise-peer-urls and --data-dir.",
 		"If it reports a leader, and this member as unreachable, "+how) + noQuorum)
+}
+
+// WrongCluster returns the remedy for a usable directory of another cluster than the one in --join.
+func WrongCluster(m Member) string {
+	return m.fill("If --join or --data-dir is wrong, correct it. Otherwise:\n" + shell.Steps(
+		checkCluster,
+		"If its members have bootstrapped again or were reverted, {dir} may have the only copy of your data: keep it, "+
+			`and run "balsa recover plan".`,
+		"Only if that cluster has a leader and your data, and the cluster of this directory is no longer in use, "+
+			"move {dir} aside, and start this server again"))
 }
 
 func (m Member) fill(text string) string {

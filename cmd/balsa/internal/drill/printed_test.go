@@ -28,6 +28,8 @@ func (d *drill) runPrinted(h *host, line string) *process {
 
 var eviction = regexp.MustCompile(`balsa members? (?:replace|remove) (\w+)|[Mm]ember (\w+) belongs to the old cluster`)
 
+var discardsWhileWaiting = regexp.MustCompile(`"msg":"(waiting to|cannot) replace.*(move \S+ aside|Stop that).*`)
+
 // checkAdvice fails if any server or finding advises to remove or wipe a member that serves in production's quorum.
 func (d *drill) checkAdvice(found diagnosis.Diagnosis) {
 	texts := []string{summarize(found)}
@@ -41,6 +43,9 @@ func (d *drill) checkAdvice(found diagnosis.Diagnosis) {
 		if p := h.server; p != nil {
 			unread := p.stderr.String()[p.adviceChecked:]
 			texts, p.adviceChecked = append(texts, strings.Split(unread, "\n")...), p.adviceChecked+len(unread)
+			if line := discardsWhileWaiting.FindString(unread); line != "" {
+				d.fail(adviceWorks, "%s does not know whether there is a quorum, but advises: %s", h, line)
+			}
 		}
 	}
 	for _, h := range filter(d.members, func(h *host) bool { return h.intact && !h.corrupted && !d.mayFork() }) {
