@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // All advice to replace or remove a member is decided and written here, from the reports of all members.
@@ -104,8 +105,8 @@ func (c *cluster) joinStep(m *member) string {
 	for _, o := range c.filter(func(o *member) bool { return o != m && !o.Learner && c.follows(o) }) {
 		urls = append(urls, o.ClientURLs...)
 	}
-	step := sprintf("Start it with its usual configuration, and with --join %s in place of --initial-cluster.",
-		shell.Quote(cmp.Or(strings.Join(urls, ","), "CLIENT-URL")))
+	step := sprintf("Start it with its usual configuration, and with %s.",
+		condition.JoinFlags(shell.Quote(cmp.Or(strings.Join(urls, ","), "CLIENT-URL"))))
 	if c.newest.Auth || c.newest.Partial {
 		step += " With authentication, also set BALSA_USER and BALSA_PASSWORD to a user with the root role."
 	}
@@ -143,7 +144,7 @@ func (c *cluster) adviseOnSplit() string {
 		choose,
 		`Stop the servers of the other clusters. If the chosen one has no quorum, run "balsa recover" on it.`,
 		"Run the doctor on the chosen cluster. It prints how to replace each stopped server that is its member.",
-		"To add any other stopped server, give it a new, empty data directory, and --join with a client URL of the "+
-			"chosen cluster in place of --initial-cluster. With authentication, also set BALSA_USER and "+
-			"BALSA_PASSWORD.")
+		"To add any other stopped server, give it a new, empty data directory, and "+
+			condition.JoinFlags("CLIENT-URL-OF-THE-CHOSEN-CLUSTER")+
+			". With authentication, also set BALSA_USER and BALSA_PASSWORD.")
 }

@@ -76,9 +76,10 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 		url := shell.Quote(cmp.Or(b.URL, "BACKUP-URL"))
 		f.Problem = "The backup archive has another history, of an earlier cluster or of one that still runs."
 		f.Advice = "If two clusters run, stop the copy, or give it its own --backup-url; restore a test with " +
-			"--drill. If this cluster lacks data that the other history has, restore that history. Only if this " +
-			"cluster has the data that a restore should give, promote its history. If the archive that you " +
-			"reach lacks that history, check that all members have the same --backup-url, and reach the same server."
+			"--drill. If this cluster lacks data that the other history has, restore that history: see " +
+			"docs/operate/restore.md. Only if this cluster has the data that a restore should give, promote its " +
+			"history. If the archive that you reach lacks that history, check that all members have the same " +
+			"--backup-url, and reach the same server."
 		f.Commands = []string{"balsa backup list " + url, "balsa backup promote " + url + " " + b.History}
 	case len(f.Members) > 0:
 		f.Problem = sprintf("The backup archive is failing on %s.", list(f.Members))

@@ -66,7 +66,7 @@ func (r *restorer) newest(ctx context.Context) (archive.Choice, error) {
 	case err == nil:
 		r.archiveState.Store(uint64(archiveHasBackup))
 	case errors.Is(err, balsa.ErrAmbiguousHistory):
-		err = fmt.Errorf(`%w; choose with --backup-history, or with "balsa backup promote"`, err)
+		err = fmt.Errorf(`%w; choose with --backup-history, or with "balsa backup promote BACKUP-URL HISTORY"`, err)
 	case errors.Is(err, balsa.ErrArchiveEmpty) && r.History != "":
 		err = errors.New("--backup-history is set, but the archive is empty")
 	case errors.Is(err, balsa.ErrArchiveEmpty) && r.archiveState.Load() == uint64(archiveHasBackup):

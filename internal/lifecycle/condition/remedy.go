@@ -13,9 +13,16 @@ import (
 const (
 	startOthers = "Start the other members, and check that this host reaches them"
 	noQuorum    = ".\nIf the other members have no quorum, keep all directories and run \"balsa recover plan\""
-	joinAgain   = "Start this server with its usual configuration, and with --join {endpoints} in place of " +
-		"--initial-cluster. With authentication, also set BALSA_USER and BALSA_PASSWORD"
 )
+
+// JoinFlags returns the change to a server's configuration with which it joins at urls. Without the exception, the
+// operator would turn off the automatic restore.
+func JoinFlags(urls string) string {
+	return "--join " + urls + " in place of --initial-cluster (with --backup-auto-restore, set both)"
+}
+
+var joinAgain = "Start this server with its usual configuration, and with " + JoinFlags("{endpoints}") +
+	". With authentication, also set BALSA_USER and BALSA_PASSWORD"
 
 var checkCluster = shell.Step("Check the cluster, with the TLS flags and --user that its clients need",
 	"balsa doctor --endpoints {endpoints}")

@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/server/bootstrap"
 )
 
@@ -56,7 +57,7 @@ func printStart(a *cli.App, added *pb.MemberAddResponse, reports []*diagnosis.Re
 			"Copy the configuration of a member to its host, with all settings for TLS and backups.",
 			"Give it its own name, listen URLs, client URLs and certificates, an empty data directory, and "+
 				"--initial-advertise-peer-urls "+shell.Quote(peer)+" as its peer URL.",
-			"Start it with --join "+shell.Quote(join)+" in place of --initial-cluster."))
+			"Start it with "+condition.JoinFlags(shell.Quote(join))+"."))
 	}
 	if slices.ContainsFunc(reports, func(r *diagnosis.Report) bool { return r.Auth }) {
 		fmt.Fprintln(a.Stdout, "Authentication is on: set BALSA_USER and BALSA_PASSWORD to a user with the root role.")

@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
 )
@@ -252,6 +253,6 @@ func (out *salvageJSON) print(a *cli.App, file string) {
 	if out.Complete {
 		summary = []string{"No key, lease or user is lost."}
 	}
-	fmt.Fprintf(a.Stdout, "%s\nRestore it with the server's flags and a new data directory:\n"+
-		"  %s snapshot restore %s --data-dir NEW\n", strings.Join(summary, "\n"), a.Program, cli.Quote(file))
+	fmt.Fprintf(a.Stdout, "%s\nTo start a new cluster from it, if no quorum has the data:\n%s\n",
+		strings.Join(summary, "\n"), restoreSteps(a.Program+" snapshot restore "+shell.Path(file)))
 }

@@ -23,20 +23,22 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// RecoverCommand returns "balsa recover".
-func RecoverCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "recover",
-		Short: "Recover a cluster that has permanently lost its quorum",
-		Long: `Recover a cluster that has permanently lost its quorum. Stop all members first.
+const recoverHelp = `Recover a cluster that has permanently lost its quorum. Stop all members first.
 
   1. On each survivor:  balsa recover report DIR n1.json
   2. On any host:       balsa recover plan n1.json --dead n2,n3
   3. On each survivor:  balsa recover apply plan.json DIR
 
-Only the last step changes data. See docs/operate/disaster-recovery.md.`,
-		Args: cli.UnknownCommand,
-		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+Only the last step changes data. See docs/operate/disaster-recovery.md.`
+
+// RecoverCommand returns "balsa recover".
+func RecoverCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "recover",
+		Short: "Recover a cluster that has permanently lost its quorum",
+		Long:  recoverHelp,
+		Args:  cli.UnknownCommand,
+		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(recoverReportCommand(a), recoverPlanCommand(a), recoverApplyCommand(a))
 	return cmd
@@ -58,7 +60,7 @@ or on standard output if FILE is "-". The report has no keys or credentials.`,
 				_, err = a.Stdout.Write(recovery.File{Report: r}.Encode())
 			} else if err = writeRecoveryFile(args[1], recovery.File{Report: r}); err == nil {
 				fmt.Fprintf(a.Stdout, "Member %v of cluster %v: %v.\nCopy the reports of all survivors to one host, "+
-					"and pass them to\n  %s recover plan %s\n", r.Member, r.Cluster, r, a.Program, cli.Quote(args[1]))
+					"and pass them to\n  %s recover plan %s\n", r.Member, r.Cluster, r, a.Program, shell.Path(args[1]))
 			}
 			return err
 		},
@@ -111,7 +113,14 @@ func recoverPlanCommand(a *cli.App) *cobra.Command {
 lost or uncertain, and write the plan to a file. Each argument is a file of
 "balsa recover report", or a data directory on this host. Every member,
 including learners, must either have one or be listed in --dead.`,
-		Args: cli.ArgCount(1, 1<<20, "recover plan REPORT|DIR... [--dead NAME,...] [flags]"),
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return nil
+			}
+			// Many errors name this command without its arguments, so this is where an operator starts.
+			return cli.InputError("usage: balsa recover plan REPORT|DIR... [--dead NAME,...] [flags]\n\n%s",
+				recoverHelp)
+		},
 	}
 	o, fs := recovery.Options{Nonce: rand.Uint64()}, cmd.Flags()
 	fs.StringSliceVar(&o.Dead, "dead", nil, "names or IDs of the members whose data is permanently lost")
@@ -141,7 +150,7 @@ including learners, must either have one or be listed in --dead.`,
 		others := slices.DeleteFunc(reports, func(r recovery.Report) bool { return r.Member == p.Survivor })
 		for _, r := range append(others, p.Chosen()) {
 			fmt.Fprintf(a.Stdout, "  %s recover apply %s %s%s\n",
-				a.Program, shell.Path(*out), shell.Path(r.Dir), shell.Comment("on "+p.Member(r.Member).Label()))
+				a.Program, shell.Path(*out), shell.Path(r.Dir), onMember(p, r.Member))
 		}
 		return nil
 	}

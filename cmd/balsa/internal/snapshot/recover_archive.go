@@ -68,7 +68,7 @@ func archiveAdvice(c archive.Comparison, survivor recovery.Report, restore strin
 		return fmt.Sprintf("%s\nA restore would lose any writes in the survivor's log after index %d, up to %d. %s",
 			lost, c.End.Index, last.Index, compare)
 	}
-	return lost + "\nTo keep them, use this instead:\n  " + restore
+	return lost + "\nTo keep them, restore the archive instead of applying this plan:\n" + restoreSteps(restore)
 }
 
 func recoveryLoss(ctx context.Context, url string, survivor recovery.Report) (archive.Comparison, error) {

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
 	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 )
@@ -43,27 +46,33 @@ func printApplied(a *cli.App, p *recovery.Plan, member recovery.ID, dir string) 
 			a.Program+" snapshot save recovered.db --endpoints "+urls)))
 }
 
-// emptyStep moves the contents of each fenced directory. The directory itself has the right owner, and may be a mount
-// point.
+// onMember returns the comment that says where to run a command. Names alone need not be unique.
+func onMember(p *recovery.Plan, id recovery.ID) string {
+	return shell.Comment(fmt.Sprintf("on %s (member %v)", cmp.Or(p.Member(id).Name, "its host"), id))
+}
+
+// emptyStep leaves each fenced directory in place, because it has the right owner, and may be a mount point.
 func emptyStep(p *recovery.Plan) string {
 	var commands []string
 	for _, r := range p.Reports {
 		if r.Member != p.Survivor {
-			comment := shell.Comment("on " + p.Member(r.Member).Label())
-			commands = append(commands, moveCommand(r.Dir, offline.OldFiles(p))+comment)
+			commands = append(commands, moveCommand(r.Dir, offline.OldFiles(p))+onMember(p, r.Member))
 		}
 	}
 	if len(commands) == 0 {
 		return ""
 	}
-	return shell.Step("Move the data of the other survivors aside", commands...)
+	return shell.Step("Move the data of the other survivors aside, as the server's user", commands...)
 }
 
-// moveCommand moves the contents of dir to a subdirectory, whose name starts with "before-". A sibling directory could
-// be on another volume, or vanish with a container.
+// moveCommand moves a member's files to a subdirectory of dir. A sibling directory could be on another volume, or
+// vanish with a container. Certificates and configuration files stay, or the member could not start as usual. So does
+// the WAL's directory, which may be a mount point or a link to another disk.
 func moveCommand(dir, name string) string {
-	const format = "mkdir -m 700 %s && find %s/* -prune ! -name 'before-*' ! -name lost+found -exec mv {} %[1]s ';'"
-	return fmt.Sprintf(format, shell.Path(filepath.Join(dir, name)), shell.Path(dir))
+	files := append(datadir.Entries(), datadir.EtcdDir, datadir.EtcdFilesDir, datadir.Restore.Work)
+	files[slices.Index(files, datadir.WALDir)] = datadir.Segments
+	const format = `(cd %s && mkdir -m 700 %s %[2]s/%s && for f in %s; do [ ! -e $f ] || mv $f %[2]s/$f || exit; done)`
+	return fmt.Sprintf(format, shell.Path(dir), name, datadir.WALDir, strings.Join(files, " "))
 }
 
 func joinStep(p *recovery.Plan, urls string) string {
@@ -74,11 +83,24 @@ func joinStep(p *recovery.Plan, urls string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	step := fmt.Sprintf("Start each other member (%s) with an empty data directory, its usual configuration, and with "+
-		"--join %s in place of --initial-cluster. If its configuration is lost, copy that of %s, and change the name, "+
-		"the URLs and the certificates.", strings.Join(names, ", "), urls, p.Member(p.Survivor).Label())
+	step := fmt.Sprintf("Start each other member (%s) as its usual user, with its usual configuration, and with %s. "+
+		"If the client URL of %s has changed, use the new one. A member that was declared dead needs an empty data "+
+		"directory that its user owns. If its configuration is lost, copy that of %[3]s, and change the name, the "+
+		"URLs and the certificates.", strings.Join(names, ", "), condition.JoinFlags(urls),
+		p.Member(p.Survivor).Label())
 	if p.Chosen().Store.Auth {
 		step += " Authentication is on: set BALSA_USER and BALSA_PASSWORD to a user with the root role."
 	}
-	return step
+	return step + " For later starts, list all other members in --join."
+}
+
+// restoreSteps returns the procedure around a restore command. Without the server's settings, that command would create
+// a member named "default" at localhost, in the working directory.
+func restoreSteps(command string) string {
+	return shell.Steps(
+		"Stop all members. Move their data directories aside, and keep them.",
+		shell.Step("Restore the first member, as the server's user. SERVER-FLAGS are its usual flags or "+
+			"--config-file, without --join, and with the members of the new cluster in --initial-cluster",
+			command+" SERVER-FLAGS"),
+		"Follow the steps that it prints.")
 }

@@ -39,18 +39,21 @@ func TestArchiveAdvice(t *testing.T) {
 	}
 }
 
-func TestMoveCommandStaysOnVolume(t *testing.T) {
+func TestMoveCommandKeepsOtherFiles(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("needs a POSIX shell")
 	}
 	dir := filepath.Join(t.TempDir(), "a b")
-	err := os.CopyFS(dir, fstest.MapFS{"identity": {}, "wal/a": {}, "lost+found/a": {}, "before-1/a": {}})
+	err := os.CopyFS(dir, fstest.MapFS{
+		"identity": {}, "wal/wal-1": {}, "wal/lost+found": {}, "before-1/a": {}, "tls/peer.key": {}, "fixtures/a": {},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	out, err := exec.Command("sh", "-c", moveCommand(dir, "before-2")).CombinedOutput()
 	got, _ := fs.Glob(os.DirFS(dir), "*/*")
-	if err != nil || len(out) > 0 || fmt.Sprint(got) != "[before-1/a before-2/identity before-2/wal lost+found/a]" {
+	const want = "[before-1/a before-2/identity before-2/wal fixtures/a tls/peer.key wal/lost+found]"
+	if err != nil || len(out) > 0 || fmt.Sprint(got) != want {
 		t.Errorf("got the files %v, the output %q and the error %v", got, out, err)
 	}
 }
