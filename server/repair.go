@@ -14,6 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
@@ -89,7 +90,7 @@ func (s *Server) stopWhenCorrupt(ctx context.Context, disk capability.Repairable
 	_, cause := disk.Corruption()
 	if s.hasOnlyCopy() {
 		s.config.Logger.Error(`cannot repair the store: no other member has the keys. Try "balsa snapshot save" ` +
-			`now; if that fails, stop this member and run "balsa data salvage ` + s.config.Dir + ` FILE"`)
+			`now; if that fails, stop this member and run "balsa data salvage ` + shell.Path(s.config.Dir) + ` FILE"`)
 	}
 	for s.hasOnlyCopy() && !disk.Stopped() {
 		if !s.pause(ctx, time.Second) {
@@ -151,7 +152,7 @@ func (s *Server) rebuildStore(ctx context.Context, disk capability.RepairableDis
 		}
 		if _, cause = disk.Corruption(); cause != nil && ctx.Err() == nil {
 			s.config.Logger.Warn(`failed to rebuild the store; will retry. Start all members. If it fails on all of `+
-				`them, restore a backup, or run "balsa data salvage"`, "error", err)
+				`them, restore a backup, or run "balsa data salvage DATA-DIR FILE"`, "error", err)
 		}
 		backoff = min(2*backoff, rebuildPauseMax)
 		pause = backoff + time.Since(started)

@@ -75,7 +75,7 @@ var hints = map[Kind]string{
 	Diverged: "Test this host's memory and disk (docs/operate/divergence.md), and keep its data directory as evidence",
 	LostWrite: "Keep the data directory {dir}, and do not replace this member: it may have the only copy of these " +
 		`writes. Compare the members' histories with "balsa recover plan", or export this one with ` +
-		`"balsa data salvage"`,
+		`"balsa data salvage {dir} FILE"`,
 
 	OtherDirectory: "Start it with the data directory that it had last. If this is that directory, the other members " +
 		"may have been reverted, and it may have the only copy of the later writes: compare the members' histories " +

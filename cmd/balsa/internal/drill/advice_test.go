@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // The operator reads the errors of the servers that have exited, and then the doctor's findings, and carries out the
@@ -87,8 +89,10 @@ func (d *drill) follow(found diagnosis.Diagnosis) bool {
 			a.match = regexp.MustCompile(r.phrase).FindStringSubmatch(a.text)
 			d.preface = "Advice about " + cmp.Or(names(a.about), "the cluster") + `: "` + a.match[0] + `"` +
 				summarize(found)
+			d.advised = a.text
 			done := r.do(d, a)
-			if d.preface = ""; done {
+			d.preface, d.advised = "", ""
+			if done {
 				return true
 			}
 		}
@@ -188,9 +192,10 @@ func (d *drill) enableAutoReplace(a advice) bool {
 	return true
 }
 
-var replacement = regexp.MustCompile(`(?m)^  (balsa members replace (\w+) (\S+).*)`)
+var replacement = regexp.MustCompile(`(?m)^  (balsa members replace (\w+) (\S+).*)\n.*`)
 
-// replacementIn returns the doctor's command for the member at a host's URL, or else for that of its directory.
+// replacementIn returns the doctor's command and its next step, for the member at a host's URL, or else for that of its
+// directory.
 func replacementIn(a advice) (match []string) {
 	h := a.about[0]
 	for _, f := range a.findings {
@@ -219,7 +224,7 @@ func (d *drill) replace(a advice) bool {
 	}
 	d.reconfigured = true
 	d.stop(a.about[0])
-	return d.runPrinted(d.shell, m[1]).code == 0 && d.rejoin(a)
+	return d.runPrinted(d.shell, m[1]).code == 0 && d.rejoinBy(a, m[0])
 }
 
 // forceBest continues with the member that has most of production's writes.
@@ -246,27 +251,51 @@ func (d *drill) removeUnknown(a advice) bool {
 }
 
 func (d *drill) rejoin(a advice) bool {
+	if len(a.about) == 1 && a.text == a.about[0].exit {
+		return d.rejoinBy(a, "") // the URLs in an error are those from before the exit
+	}
+	return d.rejoinBy(a, a.text)
+}
+
+func (d *drill) rejoinBy(a advice, steps string) bool {
 	if len(a.about) != 1 || !a.hasLeader {
 		return false
 	}
 	if only := d.onlyOn(a.about[0]); len(only) > 0 {
 		d.fail(adviceWorks, "only %s has %s, but the advice is to discard them: %s", a.about[0], describe(only), a.text)
 	}
-	d.joinEmpty(a.about[0])
+	d.joinBy(steps, a.about[0])
 	return true
 }
 
 // joinEmpty starts servers with empty directories and --join.
-func (d *drill) joinEmpty(hosts ...*host) {
+func (d *drill) joinEmpty(hosts ...*host) { d.joinBy("", hosts...) }
+
+// joinBy is joinEmpty, with the commands and URLs of printed steps.
+func (d *drill) joinBy(steps string, hosts ...*host) {
 	d.stop(hosts...)
 	for _, h := range hosts {
 		d.logf("  move the data directory of %s aside", h)
 		d.mount(h)
 		d.stop(h)
-		d.moveAside(h)
+		d.emptyBy(steps, h)
 		h.joins, h.emptied, d.reconfigured = true, true, true
+		h.printedFlags = d.joinFlags(h, steps)
 	}
 	d.start(hosts...)
+}
+
+// emptyBy runs the command for a fenced survivor, if the steps have one.
+func (d *drill) emptyBy(steps string, h *host) {
+	state, _ := datadir.Inspect(vfs.OS(), h.data()) // it may have none
+	commands := filter(commandsIn(steps, `\(cd `), func(line string) bool { return isFor(line, h.memberID()) })
+	if len(commands) == 0 || state.Successor == 0 {
+		d.moveAside(h)
+		return
+	}
+	d.runInShell(h, commands[0])
+	d.checkFile(h)
+	h.intact, h.corrupted, h.outdated = false, false, false
 }
 
 func (d *drill) emptyForRestore(a advice) bool {
@@ -332,7 +361,8 @@ func (d *drill) restoreIfMissing(a advice) bool {
 }
 
 func (d *drill) promote(a advice) bool {
-	return d.run(d.laptop, "backup", "promote", archiveURL, a.match[1]).code == 0
+	fill := values{"BACKUP-URL": {archiveURL}, "HISTORY": {a.match[1]}}
+	return d.run(d.shell, d.parse(d.commandIn(a.text, "balsa backup promote"), fill)...).code == 0
 }
 
 func (d *drill) restartExited(a advice) bool {

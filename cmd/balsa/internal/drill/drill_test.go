@@ -32,6 +32,7 @@ type drill struct {
 	random  *rand.Rand // the current step's
 	crashIn *atomic.Int64
 	preface string // is printed before the next line of the story
+	advised string // the text that the operator is carrying out, if any
 
 	network   *memnet.Network
 	disks     *disks
@@ -101,6 +102,8 @@ func (d *drill) play(t *testing.T) {
 	}
 	d.initialCluster = initialCluster(d.members...)
 	d.setUp(t)
+	// Printed commands name files such as plan.json. All hosts share them, as if the operator had copied them.
+	must(os.Chdir(d.laptop.dir))
 	if d.Slow != nil {
 		d.slowDown(*d.Slow)
 	}

@@ -31,6 +31,7 @@ type host struct {
 
 	joins, autoReplace bool
 	flags              []string // in addition to production's
+	printedFlags       []string // if set, they are all the flags of the next start
 	lastFlags          string
 
 	server     *process // nil unless it runs
@@ -163,6 +164,9 @@ func (d *drill) start(hosts ...*host) {
 			continue
 		}
 		flags := d.serverFlags(h)
+		if h.printedFlags != nil {
+			flags, h.printedFlags = h.printedFlags, nil
+		}
 		if text := strings.Join(flags, " "); text != h.lastFlags {
 			h.lastFlags = text
 			d.logf("  start %s: balsa server %s", h, text)

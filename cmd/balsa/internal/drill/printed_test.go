@@ -1,6 +1,7 @@
 package drill
 
 import (
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,19 +12,91 @@ import (
 var (
 	shellWord   = regexp.MustCompile(`(?:'[^']*'|[^\s'])+`)
 	shellQuoted = regexp.MustCompile(`'[^']*'`)
+	placeholder = regexp.MustCompile(`^[A-Z][A-Z-]+$`)
 )
 
-// runPrinted runs a command line as Balsa has printed it.
-func (d *drill) runPrinted(h *host, line string) *process {
-	line, _, _ = strings.Cut(line, "  #")
+// commandsIn returns the commands in a text that start with these words. Each is in double quotes, or ends its line.
+func commandsIn(text, words string) (lines []string) {
+	pattern := regexp.MustCompile(`"(` + words + `[^"\n]*)"|(?m:^|  )(` + words + `.*)`)
+	for _, m := range pattern.FindAllStringSubmatch(text, -1) {
+		lines = append(lines, m[1]+m[2])
+	}
+	return lines
+}
+
+// commandIn returns the first of commandsIn, and fails if there is none.
+func (d *drill) commandIn(text, words string) string {
+	lines := commandsIn(text, words)
+	if len(lines) == 0 {
+		d.fail(adviceWorks, "the operator needs a command that starts with %q, but has only this: %s", words, text)
+	}
+	return lines[0]
+}
+
+// values has the arguments that replace each placeholder.
+type values map[string][]string
+
+// parse returns the arguments of a printed command.
+func (d *drill) parse(line string, fill values) (args []string) {
+	line, _, _ = strings.Cut(d.withRoot(line, hostRoot), "  #")
 	if strings.ContainsAny(shellQuoted.ReplaceAllString(line, ""), "&;|<>()$`*?\"") {
 		d.fail(adviceWorks, "a shell would misread the command %s", line)
 	}
-	var args []string
 	for _, word := range shellWord.FindAllString(line, -1)[1:] {
-		args = append(args, strings.ReplaceAll(word, "'", ""))
+		switch {
+		case fill[word] != nil:
+			args = append(args, fill[word]...)
+		case placeholder.MatchString(word):
+			d.fail(adviceWorks, "the operator has no value for %s in %s", word, line)
+		default:
+			args = append(args, strings.ReplaceAll(word, "'", ""))
+		}
 	}
-	return d.run(h, args...)
+	return args
+}
+
+// withRoot rewrites the paths that another process has reported, each of which starts with that process's link.
+func (d *drill) withRoot(line, root string) string {
+	link := regexp.MustCompile(regexp.QuoteMeta(d.disks.root+"/") + processLink.String())
+	return link.ReplaceAllLiteralString(line, root+"/")
+}
+
+// runPrinted runs a command line as Balsa has printed it.
+func (d *drill) runPrinted(h *host, line string) *process { return d.run(h, d.parse(line, nil)...) }
+
+// runInShell runs a printed line that is not a command of Balsa.
+func (d *drill) runInShell(h *host, line string) {
+	d.logf("  %s$ %s", h, line)
+	sh := exec.Command("/bin/sh", "-c", d.withRoot(line, h.dir))
+	sh.Env = []string{"PATH=/usr/bin:/bin"}
+	if !strings.Contains(sh.Args[2], "cd "+h.data()+" ") { // this shell is not simulated
+		d.fail(adviceWorks, "the command is not for the data directory of %s", h)
+	}
+	if out, err := sh.CombinedOutput(); err != nil {
+		d.fail(adviceWorks, "the command fails on %s: %v: %s", h, err, out)
+	}
+}
+
+// withoutFlag removes a flag and its value.
+func withoutFlag(args []string, flag string) []string {
+	if i := slices.Index(args, flag); i >= 0 {
+		return slices.Concat(args[:i], args[i+2:])
+	}
+	return args
+}
+
+var joinStep = regexp.MustCompile(`--join (http\S+) in place of --initial-cluster.*`)
+
+// joinFlags returns a server's flags after the change that the steps ask for, or nil if they have no URL to join.
+func (d *drill) joinFlags(h *host, steps string) []string {
+	m := joinStep.FindStringSubmatch(steps)
+	if m == nil {
+		return nil
+	}
+	if d.AutoRestore && !strings.Contains(m[0], "with --backup-auto-restore, set both") {
+		d.fail(adviceWorks, "this step turns off the automatic restore: %s", m[0])
+	}
+	return append(withoutFlag(d.serverFlags(h), "--join"), "--join", m[1])
 }
 
 var eviction = regexp.MustCompile(`balsa members? (?:replace|remove) (\w+)|[Mm]ember (\w+) belongs to the old cluster`)

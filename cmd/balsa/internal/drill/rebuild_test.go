@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 )
 
 // The procedures of the manual that make a new cluster. Hosts that are off miss them, and return with their old data.
@@ -53,6 +55,11 @@ func (d *drill) shutDown() []*host {
 
 // startNew starts the hosts that have a directory of the new cluster, and lets the other reachable ones join.
 func (d *drill) startNew(initial, reachable []*host, promised []*write, by string) {
+	d.joinEmpty(d.startInitial(initial, reachable, promised, by)...)
+}
+
+// startInitial is the first half of startNew. It returns the hosts that have yet to join.
+func (d *drill) startInitial(initial, reachable []*host, promised []*write, by string) []*host {
 	d.abandon()
 	d.round = round{faulty: true, reconfigured: true}
 	for _, h := range d.members {
@@ -62,7 +69,7 @@ func (d *drill) startNew(initial, reachable []*host, promised []*write, by strin
 	}
 	d.start(initial...)
 	d.adopt(initial[0], promised, by)
-	d.joinEmpty(filter(reachable, func(h *host) bool { return !h.intact })...)
+	return filter(reachable, func(h *host) bool { return !h.intact })
 }
 
 // restore creates the directories of a new cluster. If create fails on the first host, the old cluster starts again.
@@ -92,15 +99,35 @@ func (d *drill) restore(by string, promised []*write, create func(h *host, clust
 	return true
 }
 
+// restoreArgs fills in a restore command.
+func (d *drill) restoreArgs(command string, h *host, cluster string) []string {
+	flags := withoutFlag(withoutFlag(d.serverFlags(h), "--join"), "--initial-cluster")
+	return d.parse(command, values{"SERVER-FLAGS": append(flags, "--initial-cluster", cluster)})
+}
+
+// usePrintedServer makes a restore's server command the host's next start. The model needs the same --initial-cluster
+// on all hosts, even if only one is restored.
+func (d *drill) usePrintedServer(restore *process) {
+	d.checkServerCommands(restore)
+	flags := withoutFlag(d.parse(d.commandIn(restore.stdout.String(), "balsa server"), nil)[1:], "--initial-cluster")
+	restore.host.printedFlags = append(flags, "--initial-cluster", initialCluster(d.members...))
+}
+
+// restoreFile starts with the command of docs/operate/restore.md.
 func (d *drill) restoreFile(s saved) bool {
+	return d.restoreFileBy("balsa snapshot restore "+shell.Path(s.path)+" SERVER-FLAGS", s)
+}
+
+func (d *drill) restoreFileBy(command string, s saved) bool {
 	token := filepath.Base(d.newPath("token"))
 	var bump []string
 	return d.restore("snapshot restore", s.has.among(d.writes), func(h *host, cluster string) bool {
-		args := []string{"snapshot", "restore", s.path, "--initial-cluster", cluster, "--initial-cluster-token", token}
-		p := d.run(h, slices.Concat(args, d.memberFlags(h), bump)...)
+		args := append(d.restoreArgs(command, h, cluster), "--initial-cluster-token", token)
+		p := d.run(h, append(args, bump...)...)
 		if p.code != 0 {
 			d.fail(adviceWorks, "the snapshot cannot be restored: %s", p.failure())
 		}
+		d.usePrintedServer(p)
 		if strings.Contains(p.stderr.String(), "cannot read the archive") {
 			d.mayLowerRevision = true
 		}
@@ -177,7 +204,12 @@ const (
 
 func (d *drill) restoreArchive() { d.restoreArchiveTo(target(d.random.IntN(int(targets)))) }
 
+// restoreArchiveTo starts with the command of docs/operate/restore.md.
 func (d *drill) restoreArchiveTo(choice target) bool {
+	return d.restoreArchiveBy("balsa backup restore "+shell.Quote(archiveURL)+" SERVER-FLAGS", choice)
+}
+
+func (d *drill) restoreArchiveBy(command string, choice target) bool {
 	if !d.Backup {
 		return false
 	}
@@ -201,7 +233,7 @@ func (d *drill) restoreArchiveTo(choice target) bool {
 	}
 	d.fixS3()
 	return d.restore("backup restore", promised, func(h *host, cluster string) bool {
-		args := slices.Concat([]string{"backup", "restore", archiveURL, "--initial-cluster", cluster}, d.memberFlags(h))
+		args := d.restoreArgs(command, h, cluster)
 		if d.random.IntN(4) == 0 {
 			d.throttleS3(h)
 		}
@@ -211,17 +243,20 @@ func (d *drill) restoreArchiveTo(choice target) bool {
 		}
 		if p.code != 0 && isCertain {
 			d.fail(greenIsTrue, "the archive was green, but cannot be restored: %s", p.failure())
+		} else if p.code != 0 {
+			return false
 		}
+		d.usePrintedServer(p)
 		if m := sameState.FindStringSubmatch(p.stdout.String()); m != nil {
 			point = strings.Fields(m[1])
 		}
-		if p.code == 0 && len(later) > 0 {
+		if len(later) > 0 {
 			if kept := d.contentsOf(h.data()).among(later); len(kept) > 0 {
 				d.fail(greenIsTrue, "a restore to an earlier point has %s", describe(kept))
 			}
 		}
 		later = nil // the other members get the same state
-		return p.code == 0
+		return true
 	})
 }
 
@@ -250,7 +285,8 @@ func (d *drill) restoreAnything() bool {
 func (d *drill) salvageAndRestore(h *host) bool {
 	d.stop(h)
 	s := saved{path: d.newPath("salvaged") + ".db"}
-	p := d.run(h, "data", "salvage", dataDir, s.path)
+	fill := values{"DATA-DIR": {dataDir}, "FILE": {s.path}}
+	p := d.run(h, d.parse(d.commandIn(d.advised, "balsa data salvage"), fill)...)
 	if !exists(s.path) {
 		return d.restoreAnything()
 	}
@@ -261,7 +297,7 @@ func (d *drill) salvageAndRestore(h *host) bool {
 	if p.code != 0 {
 		d.allowGaps()
 	}
-	return d.restoreFile(s)
+	return d.restoreFileBy(d.commandIn(p.stdout.String(), "balsa snapshot restore"), s)
 }
 
 // rollBack returns to etcd's files, and migrates them again. etcd itself cannot run on a simulated clock.

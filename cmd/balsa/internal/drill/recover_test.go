@@ -15,6 +15,7 @@ import (
 type survivor struct {
 	*host
 	path   string
+	next   string // the command that its report has printed
 	report *recovery.Report
 	has    contents
 }
@@ -27,16 +28,16 @@ func readRecoveryFile(path string) recovery.File {
 	return f
 }
 
-// recoverCluster follows docs/operate/disaster-recovery.md. chosen is nil unless the operator wants that host's data.
+// recoverCluster runs the commands of a recovery, each as the previous one has printed it. chosen is nil unless the
+// operator wants that host's data. Half of the operators restore the archive instead, if the plan recommends that.
 func (d *drill) recoverCluster(chosen *host) bool {
+	return d.recoverOrRestore(chosen, chosen == nil && d.Seed%2 == 0)
+}
+
+func (d *drill) recoverOrRestore(chosen *host, mayRestore bool) bool {
 	reachable := d.shutDown()
 	d.fixS3()
-	var survivors []survivor
-	for _, h := range reachable {
-		if path := d.newPath("report"); d.run(h, "recover", "report", dataDir, path).code == 0 {
-			survivors = append(survivors, survivor{h, path, readRecoveryFile(path).Report, d.contentsOf(h.data())})
-		}
-	}
+	survivors := d.reportSurvivors(reachable)
 	if len(survivors) == 0 {
 		return d.restoreAnything()
 	}
@@ -46,8 +47,7 @@ func (d *drill) recoverCluster(chosen *host) bool {
 	if i := slices.IndexFunc(survivors, func(s survivor) bool { return s.host == chosen }); i >= 0 {
 		best = survivors[i]
 	}
-	plan := d.newPath("plan")
-	flags := []string{"--out", plan}
+	var flags []string
 	if best.host == chosen {
 		flags = append(flags, "--survivor", best.report.Member.String())
 	}
@@ -57,23 +57,92 @@ func (d *drill) recoverCluster(chosen *host) bool {
 	} else if p.code != 0 {
 		return d.restoreAnything()
 	}
-	id := readRecoveryFile(plan).Plan.Survivor
+	id := readRecoveryFile("plan.json").Plan.Survivor
 	kept := survivors[slices.IndexFunc(survivors, func(s survivor) bool { return s.report.Member == id })]
 	d.checkComparison(p, kept)
+	if restore := commandsIn(p.stdout.String(), "balsa backup restore"); mayRestore && len(restore) > 0 {
+		return d.restoreArchiveBy(restore[0], newest) || d.recoverOrRestore(chosen, false)
+	}
 	promised := best.has.among(d.required)
 	if strings.Contains(p.stdout.String(), "\nLost:") || d.mayFork() {
 		promised = kept.has.among(d.required)
 		d.allowGaps()
 	}
-	for _, s := range append(filter(survivors, func(s survivor) bool { return s.host != kept.host }), kept) {
-		p = d.run(s.host, "recover", "apply", plan, dataDir)
-		if p.code != 0 {
-			d.fail(adviceWorks, "the plan cannot be applied on %s: %s", s, p.failure())
+	d.startRecovered(d.applyPlan(p, survivors), kept, reachable, promised)
+	return true
+}
+
+// reportCommand returns the first command of a recovery. If the advice only names another one, that must lead to it.
+func (d *drill) reportCommand() string {
+	const report = "balsa recover report"
+	if printed := commandsIn(d.advised, report); len(printed) > 0 {
+		return printed[0]
+	}
+	named := append(commandsIn(d.advised, "balsa recover plan"), "balsa recover")[0]
+	return d.commandIn(d.runSilently(d.shell, d.parse(named, nil)...).String(), report)
+}
+
+func (d *drill) reportSurvivors(hosts []*host) (survivors []survivor) {
+	command := d.reportCommand()
+	for _, h := range hosts {
+		path := d.newPath("report")
+		fill := values{"DIR": {dataDir}, "DATA-DIR": {dataDir}, "n1.json": {path}, "report.json": {path}}
+		p := d.run(h, d.parse(command, fill)...)
+		if p.code == 0 {
+			next := d.commandIn(p.stdout.String(), "balsa recover plan")
+			report := readRecoveryFile(path).Report
+			survivors = append(survivors, survivor{h, path, next, report, d.contentsOf(h.data())})
 		}
 	}
-	d.checkServerCommands(p)
-	d.startNew([]*host{kept.host}, reachable, promised, "the recovery")
-	return true
+	return survivors
+}
+
+// isFor reports whether the comment of a command names a member.
+func isFor(line, member string) bool { return strings.HasSuffix(line, "(member "+member+")") }
+
+// applyPlan runs the commands that a plan has printed, and returns the output of the last one.
+func (d *drill) applyPlan(plan *process, survivors []survivor) (steps string) {
+	commands := commandsIn(plan.stdout.String(), "balsa recover apply")
+	if len(commands) != len(survivors) {
+		d.fail(adviceWorks, "there are %d survivors, but the plan says: %s", len(survivors), plan)
+	}
+	for _, line := range commands {
+		on := filter(survivors, func(s survivor) bool { return isFor(line, s.report.Member.String()) })
+		if len(on) != 1 {
+			d.fail(adviceWorks, "the plan does not say where to run %s", line)
+		}
+		p := d.runPrinted(on[0].host, line)
+		if p.code != 0 {
+			d.fail(adviceWorks, "the plan cannot be applied on %s: %s", on[0], p.failure())
+		}
+		d.checkServerCommands(p)
+		steps = p.stdout.String()
+	}
+	return steps
+}
+
+var clientAddress = regexp.MustCompile(`[\d.]+:2379`)
+
+// startRecovered follows the steps that "balsa recover apply" has printed.
+func (d *drill) startRecovered(steps string, kept survivor, reachable []*host, promised []*write) {
+	// The survivor may have moved since it published its URL, or never have published one.
+	steps = clientAddress.ReplaceAllString(steps, kept.ip+":2379")
+	steps = strings.ReplaceAll(steps, "CLIENT-URL", kept.clientURL())
+	join := joinStep.FindString(steps)
+	if join != "" && kept.report.Store.Auth && !strings.Contains(join, "BALSA_USER") {
+		d.fail(adviceWorks, "a member needs a login to join, but the step is: %s", join)
+	}
+	kept.printedFlags = d.serverFlags(kept.host) // its usual configuration, which may have --join
+	others := d.startInitial([]*host{kept.host}, reachable, promised, "the recovery")
+	d.joinBy(steps, others...)
+
+	defer d.postponeCrash()()
+	d.runSilently(d.laptop, d.parse(d.commandIn(steps, "balsa doctor"), nil)...) // check follows its advice
+	save := d.commandIn(steps, "balsa snapshot save")
+	// A login needs a quorum, which is lost for a moment if the second voter crashes.
+	if !d.await(time.Minute, func() bool { return d.runPrinted(d.laptop, save).code == 0 }) {
+		d.fail(adviceWorks, "the recovered cluster cannot be backed up with %s", save)
+	}
 }
 
 // checkComparison fails if a plan denies that it loses what the archive has.
@@ -119,14 +188,11 @@ func (d *drill) recoverIdle(h *host) {
 
 var deadFlag = regexp.MustCompile(`add (--dead) (\S+)`)
 
-// planRecovery runs "balsa recover plan" again and again, and does what each error says.
+// planRecovery runs "balsa recover plan" again and again, and does what it says.
 func (d *drill) planRecovery(flags []string, survivors []survivor, best survivor) (*process, []survivor) {
-	if d.Backup {
-		flags = append(flags, "--backup-url", archiveURL)
-	}
 	for {
-		args := []string{"recover", "plan"}
-		for _, s := range survivors {
+		args := d.parse(survivors[0].next, nil)
+		for _, s := range survivors[1:] {
 			args = append(args, s.path)
 		}
 		p := d.run(d.laptop, append(args, flags...)...)
@@ -140,6 +206,8 @@ func (d *drill) planRecovery(flags []string, survivors []survivor, best survivor
 			flags = append(flags, "--force")
 		case asks("pass only") && len(fewer) < len(survivors):
 			survivors = fewer
+		case d.Backup && strings.Contains(p.stdout.String(), "pass --backup-url"):
+			flags = append(flags, "--backup-url", archiveURL)
 		default:
 			return p, survivors
 		}
