@@ -1,9 +1,11 @@
 package bootstrap
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -86,4 +88,26 @@ func TestNamesakeOfAServingMember(t *testing.T) {
 		}
 		p.expectVoters(p.members["a"])
 	})
+}
+
+// TestOriginalRacesNamesake: whenever the original returns, exactly one of the two ends up as the member.
+func TestOriginalRacesNamesake(t *testing.T) {
+	for _, reboot := range []time.Duration{time.Second, 3 * time.Second, 3500 * time.Millisecond, 5 * time.Second} {
+		onPlatform(t, func(p *platform) {
+			p.members["a"].Close()
+			var namesake *Member
+			var opening sync.WaitGroup
+			opening.Go(func() { namesake, _ = p.open(p.joining("new")) }) // the loser fails
+			time.Sleep(reboot)
+			original, err := p.open(p.joining("a"))
+			if condition.Of(err) == condition.Superseded { // as a supervisor does
+				original, err = p.open(p.joining("a"))
+			}
+			opening.Wait()
+			if (original == nil) == (namesake == nil) {
+				p.Fatalf("after a reboot of %v, both or neither serve; the original: %v", reboot, err)
+			}
+			p.expectVoters(cmp.Or(original, namesake))
+		})
+	}
 }

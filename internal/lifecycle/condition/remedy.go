@@ -93,8 +93,8 @@ func (k Kind) Hint(m Member) string { return m.fill(hints[k]) }
 // Remedy returns what the operator of a server should do, or "".
 func (k Kind) Remedy(m Member) string {
 	if k == Unlisted {
-		return k.Hint(m) + ".\n" + `Keep the directory until "balsa doctor", with the endpoints of this server and of ` +
-			"all members, prints how to rejoin"
+		return k.Hint(m) + ".\n" + `Keep the directory until "balsa doctor", with the endpoints of this server ` +
+			"and of all members, prints how to rejoin"
 	}
 	if !k.MayNeedReplacement() {
 		return k.Hint(m)
