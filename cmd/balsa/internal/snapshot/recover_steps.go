@@ -48,7 +48,7 @@ func printApplied(a *cli.App, p *recovery.Plan, member recovery.ID, dir string) 
 
 // onMember returns the comment that says where to run a command. Names alone need not be unique.
 func onMember(p *recovery.Plan, id recovery.ID) string {
-	return shell.Comment(fmt.Sprintf("on %s (member %v)", cmp.Or(p.Member(id).Name, "its host"), id))
+	return shell.Comment(fmt.Sprintf("on %s (member %x)", cmp.Or(p.Member(id).Name, "its host"), uint64(id)))
 }
 
 // emptyStep leaves each fenced directory in place, because it has the right owner, and may be a mount point.
