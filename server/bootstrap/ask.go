@@ -22,6 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/wal"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/metadata"
 )
 
 const (
@@ -259,6 +260,9 @@ func (s *starter) failedCall(err error) (response, error) {
 
 // askAboutDirectory compares a usable data directory with the cluster to join.
 func (s *starter) askAboutDirectory(ctx context.Context) response {
+	// Without this, the query waits for an election. After a restore of all volumes, this directory may be the newest,
+	// and the older ones would elect a leader without it.
+	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
 	all, err := s.toJoin(askTimeout).members(ctx)
 	switch own := s.step.State.ClusterID; {
 	case err != nil:
