@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // All advice to replace or remove a member is decided and written here, from the reports of all members.
@@ -80,6 +81,19 @@ func (c *cluster) adviseReplacement(m *member, premise string, more ...string) s
 	return sprintf("%s, replace %s:\n%s", premise, m.title, shell.Steps(append(steps, more...)...))
 }
 
+// adviseRejoin is for a server that waits with an unlisted directory. It has --auto-replace, so an empty directory is
+// all that it needs.
+func (c *cluster) adviseRejoin(m *member) string {
+	verdict := c.verdictOn(m)
+	isOutsideQuorum := verdict == unidentified && c.leader != nil && len(c.histories) == 1
+	if verdict != replaceable && !isOutsideQuorum {
+		return c.adviseReplacement(m, "If its data is lost")
+	}
+	return "The others have a quorum without it. If they have bootstrapped again or were reverted, it may have the " +
+		`only copy of your data: keep that, and run "balsa recover plan". If they have your data:` + "\n" + shell.Steps(
+		sprintf("Stop %s.", m.title), "Move all contents of DATA-DIR aside, and keep them.", c.joinStep(m))
+}
+
 // replaceCommand uses the ID. With the name, a second run would evict the healthy successor.
 func (c *cluster) replaceCommand(m *member) string {
 	return c.command("members", "replace", m.ID.String(), cmp.Or(strings.Join(m.PeerURLs, ","), "PEER-URL"))
@@ -91,8 +105,8 @@ func (c *cluster) joinStep(m *member) string {
 	for _, o := range c.filter(func(o *member) bool { return o != m && !o.Learner && c.follows(o) }) {
 		urls = append(urls, o.ClientURLs...)
 	}
-	step := sprintf("Start it with its usual configuration, and with --join %s in place of --initial-cluster.",
-		shell.Quote(cmp.Or(strings.Join(urls, ","), "CLIENT-URL")))
+	step := sprintf("Start it with its usual configuration, and with %s.",
+		condition.JoinFlags(shell.Quote(cmp.Or(strings.Join(urls, ","), "CLIENT-URL"))))
 	if c.newest.Auth || c.newest.Partial {
 		step += " With authentication, also set BALSA_USER and BALSA_PASSWORD to a user with the root role."
 	}
@@ -130,7 +144,7 @@ func (c *cluster) adviseOnSplit() string {
 		choose,
 		`Stop the servers of the other clusters. If the chosen one has no quorum, run "balsa recover" on it.`,
 		"Run the doctor on the chosen cluster. It prints how to replace each stopped server that is its member.",
-		"To add any other stopped server, give it a new, empty data directory, and --join with a client URL of the "+
-			"chosen cluster in place of --initial-cluster. With authentication, also set BALSA_USER and "+
-			"BALSA_PASSWORD.")
+		"To add any other stopped server, give it a new, empty data directory, and "+
+			condition.JoinFlags("CLIENT-URL-OF-THE-CHOSEN-CLUSTER")+
+			". With authentication, also set BALSA_USER and BALSA_PASSWORD.")
 }

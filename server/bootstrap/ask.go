@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
@@ -19,9 +20,9 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
-	"github.com/balsa-raft/balsa/wire"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/metadata"
 )
 
 const (
@@ -37,10 +38,17 @@ type response struct {
 	cause           error    // the reason to wait or exit
 	responded       []string // peer addresses
 	endpoints       []string // client URLs
+	isUnlisted      bool     // see condition.Unlisted
 }
 
 func negative(peers startup.Peers, format string, args ...any) response {
 	return response{peers: peers, cause: fmt.Errorf(format, args...)}
+}
+
+// unlisted is the response for an unusable directory that no responding peer lists. Those peers may be outdated or have
+// no quorum, so the server waits, and the doctor decides whether the directory may be given up.
+func unlisted(format string, args ...any) response {
+	return response{peers: startup.Silent, cause: fmt.Errorf(format, args...), isUnlisted: true}
 }
 
 // listed is the response for a server that the cluster lists as a member.
@@ -199,8 +207,8 @@ func (s *starter) askAboutNamesakes(ctx context.Context, all Roster) response {
 	case len(namesakes) > 1:
 		return negative(startup.Namesake, "%s, and more with that name: give this server its own --name", taken)
 	case !s.step.Settings.AutoReplace:
-		return negative(startup.Namesake, "%s, which does not respond. If that host is gone for good, start this "+
-			"server with --auto-replace. Otherwise give it its own --name", taken)
+		return negative(startup.Namesake, "%s, which does not respond. If that host is permanently lost, start "+
+			"this server with --auto-replace. Otherwise give it its own --name", taken)
 	}
 	r := s.listed(all.Cluster, m.ID, true)
 	r.responded = all.peerAddresses(m.ID) // the leader dials the old address, so this server has to find the leader
@@ -252,6 +260,9 @@ func (s *starter) failedCall(err error) (response, error) {
 
 // askAboutDirectory compares a usable data directory with the cluster to join.
 func (s *starter) askAboutDirectory(ctx context.Context) response {
+	// Without this, the query waits for an election. After a restore of all volumes, this directory may be the newest,
+	// and the older ones would elect a leader without it.
+	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
 	all, err := s.toJoin(askTimeout).members(ctx)
 	switch own := s.step.State.ClusterID; {
 	case err != nil:
@@ -264,10 +275,8 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 	case lineage.Replaces(all.Cluster, own):
 		return response{peers: startup.Successor, cluster: all.Cluster}
 	case all.Cluster != own:
-		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x. If --join or "+
-			"--data-dir is wrong, correct it. If that cluster has replaced this one, move %[1]s aside, and start this "+
-			`server again. If its members were reverted by mistake, stop them, and run "balsa recover" here`,
-			s.Server.Dir, own, all.Cluster)
+		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x. %s", s.Server.Dir,
+			own, all.Cluster, condition.WrongCluster(s.describe(nil)))
 	case !all.has(s.Server.ID):
 		return response{peers: startup.Unlisted, cause: s.removed(), endpoints: all.ClientURLs(s.Server.ID)}
 	}
@@ -285,10 +294,8 @@ func (s *starter) askForRepair(ctx context.Context) response {
 		if err != nil || endKnown || p.Cluster != own.ClusterID {
 			return p, err
 		}
-		const noLeader = 1 // see replaceQuery in package balsa
-		query := fmt.Sprintf(wire.AsMember+"%x.%x.0", uint64(own.Member), own.ClusterID)
-		a, err := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, query)
-		if err != nil || a.Version == noLeader {
+		state, err := s.askReplaceState(ctx, peer)
+		if err != nil || state == replaceNoLeader {
 			p.Version = 0
 		}
 		return p, err
@@ -347,27 +354,40 @@ func (s *starter) askForReplacement(ctx context.Context, also []string) response
 		return response{peers: startup.None}
 	case !ok && slices.Contains(s.step.State.Former, ofAnyCluster.lookup.Cluster):
 		return negative(startup.Silent, "no other member of its cluster responds, and %s is in the cluster that this "+
-			`one has replaced. Stop that one. Keep %s, which may have the only copy of later writes: "balsa data `+
-			`salvage" saves them for a restore`, ofAnyCluster.peer, s.Server.Dir)
+			`one has replaced. Keep %s, which may have the only copy of later writes: "balsa data salvage %[2]s FILE" `+
+			"saves them for a restore", ofAnyCluster.peer, shell.Path(s.Server.Dir))
 	case !ok && ofAnyCluster.lookup.Version > 0:
-		return negative(startup.Silent, "no other member of its cluster responds, and %s is in cluster %x. If that "+
-			"cluster has replaced this one, move %s aside, and start this server again", ofAnyCluster.peer,
-			ofAnyCluster.lookup.Cluster, s.Server.Dir)
+		return unlisted("no other member of its cluster responds, and %s is in cluster %x", ofAnyCluster.peer,
+			ofAnyCluster.lookup.Cluster)
 	case !ok:
 		return negative(startup.Silent, "no other member of its cluster responds")
 	//mutant:false clone-replaces-its-original
 	case p.Member == 0 || p.Member != cmp.Or(own.Member, p.Member):
 		// That peer may have missed this member's addition.
 		if listed, _ := s.findSelf(ctx, known.peer); own.Member == 0 || listed.Member != own.Member {
-			return negative(startup.Silent, "%s does not list this member: if it was removed, move %s aside",
-				known.peer, s.Server.Dir)
+			return unlisted("%s does not list this member", known.peer)
 		}
-		return negative(startup.Unlisted, "%s is an outdated copy of the data directory of member %x, but the cluster "+
-			"does not list that member at the peer URL of this server, %s at %s. It was not replaced", s.Server.Dir,
-			uint64(own.Member), s.Server.Name, s.firstURL())
+		return s.listedElsewhere()
+	// The listed URL is updated late, and a host name never becomes an IP address. If this server waited instead, it
+	// would evict its successor at that one's next reboot.
+	case s.step.State.Kind == datadir.Superseded && s.isConnectedElsewhere(ctx, known.peer):
+		return s.listedElsewhere()
 	default:
 		return response{
 			peers: startup.Known, cluster: p.Cluster, member: uint64(p.Member), responded: []string{known.peer},
 		}
 	}
+}
+
+// listedElsewhere is the response for a directory whose member is at another address than this server.
+func (s *starter) listedElsewhere() response {
+	id := uint64(s.step.State.Member)
+	if s.step.State.Kind == datadir.Superseded {
+		return negative(startup.Unlisted, "%s is superseded: member %x has a newer data directory, and is not at the "+
+			"peer URL of this server, %s. If a server with the same --name has replaced this one, leave this one "+
+			"stopped", s.Server.Dir, id, s.firstURL())
+	}
+	return negative(startup.Unlisted, "%s is an outdated copy of the data directory of member %x, but the cluster "+
+		"does not list that member at the peer URL of this server, %s at %s. It was not replaced", s.Server.Dir, id,
+		s.Server.Name, s.firstURL())
 }

@@ -13,9 +13,19 @@ import (
 const (
 	startOthers = "Start the other members, and check that this host reaches them"
 	noQuorum    = ".\nIf the other members have no quorum, keep all directories and run \"balsa recover plan\""
-	joinAgain   = "Start this server with its usual configuration, and with --join {endpoints} in place of " +
-		"--initial-cluster. With authentication, also set BALSA_USER and BALSA_PASSWORD"
 )
+
+// JoinFlags returns the change to a server's configuration with which it joins at urls. Without the exception, the
+// operator would turn off the automatic restore.
+func JoinFlags(urls string) string {
+	return "--join " + urls + " in place of --initial-cluster (with --backup-auto-restore, set both)"
+}
+
+var joinAgain = "Start this server with its usual configuration, and with " + JoinFlags("{endpoints}") +
+	". With authentication, also set BALSA_USER and BALSA_PASSWORD"
+
+var checkCluster = shell.Step("Check the cluster, with the TLS flags and --user that its clients need",
+	"balsa doctor --endpoints {endpoints}")
 
 var salvage = shell.Step("This member cannot repair itself. To list what is corrupt", "balsa data check {dir}") + "\n" +
 	shell.Step("If this is the last copy, save what is readable", "balsa data salvage {dir} FILE") +
@@ -32,6 +42,7 @@ var hints = map[Kind]string{
 	Replacing:  "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum,
 	Restarting: "Wait until it has repaired itself, and check its disk",
 	Restoring:  "Start all members, or mount their volumes if those still have data. Check that this host reaches them",
+	Unlisted:   "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum,
 
 	Removed: "If nobody has removed it, check that the other members have their volumes mounted: if they have " +
 		`bootstrapped again or were reverted, {dir} may have the only copy: keep it, and run "balsa recover plan".` +
@@ -46,7 +57,7 @@ var hints = map[Kind]string{
 		"all members: they compare their logs, and continue from the newest if that is safe",
 	Superseded:   "The newer directory may be hidden under this one's mount point. If so, put it back",
 	HalfReplaced: "Start this server with --auto-replace, which completes it",
-	Clone: "The original may be running, so do not replace or update that member.\n" +
+	Clone: "That member may be running elsewhere, so do not replace or update it.\n" +
 		"To make this copy a separate cluster, as for staging:\n" + shell.Steps(
 		shell.Step("As the server's user, create a cluster that has a new ID, and never uploads to a backup archive",
 			"balsa snapshot restore {dir} --data-dir {new-dir} --drill --initial-advertise-peer-urls {url}"),
@@ -64,7 +75,7 @@ var hints = map[Kind]string{
 	Diverged: "Test this host's memory and disk (docs/operate/divergence.md), and keep its data directory as evidence",
 	LostWrite: "Keep the data directory {dir}, and do not replace this member: it may have the only copy of these " +
 		`writes. Compare the members' histories with "balsa recover plan", or export this one with ` +
-		`"balsa data salvage"`,
+		`"balsa data salvage {dir} FILE"`,
 
 	OtherDirectory: "Start it with the data directory that it had last. If this is that directory, the other members " +
 		"may have been reverted, and it may have the only copy of the later writes: compare the members' histories " +
@@ -81,6 +92,10 @@ func (k Kind) Hint(m Member) string { return m.fill(hints[k]) }
 
 // Remedy returns what the operator of a server should do, or "".
 func (k Kind) Remedy(m Member) string {
+	if k == Unlisted {
+		return k.Hint(m) + ".\n" + `Keep the directory until "balsa doctor", with the endpoints of this server ` +
+			"and of all members, prints how to rejoin"
+	}
 	if !k.MayNeedReplacement() {
 		return k.Hint(m)
 	}
@@ -89,11 +104,20 @@ func (k Kind) Remedy(m Member) string {
 		how = "start this server with --auto-replace, or " + how
 	}
 	return m.fill(hints[k] + ".\nTo continue without this directory, in a cluster with other members:\n" + shell.Steps(
-		shell.Step("Check the cluster, with the TLS flags and --user that its clients need",
-			"balsa doctor --endpoints {endpoints}"),
+		checkCluster,
 		"If this member is running there, this server is a duplicate. Leave the member alone, and give this server "+
 			"its own --name, --initial-advertise-peer-urls and --data-dir.",
 		"If it reports a leader, and this member as unreachable, "+how) + noQuorum)
+}
+
+// WrongCluster returns the remedy for a usable directory of another cluster than the one in --join.
+func WrongCluster(m Member) string {
+	return m.fill("If --join or --data-dir is wrong, correct it. Otherwise:\n" + shell.Steps(
+		checkCluster,
+		"If its members have bootstrapped again or were reverted, {dir} may have the only copy of your data: keep it, "+
+			`and run "balsa recover plan".`,
+		"Only if that cluster has a leader and your data, and the cluster of this directory is no longer in use, "+
+			"move {dir} aside, and start this server again"))
 }
 
 func (m Member) fill(text string) string {
