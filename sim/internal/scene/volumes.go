@@ -41,7 +41,8 @@ func demandVolumeSnapshots(w *cluster.World) {
 	if fault.OutlastLate(w) == nil {
 		return
 	}
-	v := &volumes{World: w, all: check.Cluster(w), hasProof: w.Chance(500)}
+	// With lease reads, which servers do not have, a restarted member is silent for a while, like one that starts late.
+	v := &volumes{World: w, all: check.Cluster(w), hasProof: w.Chance(500) || w.Knobs.Leases.Promise > 0}
 	voters := check.Voters(w)
 	w.Rand.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
 	v.newest, v.older, v.waiting = voters[0], voters[1:], map[*cluster.Member]resume.Report{}
