@@ -109,6 +109,7 @@ func (c *cluster) failedRequests(evidence []string) Finding {
 	}
 	if c.newest == nil {
 		f.Severity = Critical
+		f.Advice += ` If all of them run, and still have no leader, keep all directories and run "balsa recover plan".`
 	}
 	return f
 }
