@@ -138,10 +138,12 @@ func (d *drill) memberFlags(h *host) []string {
 	return flags
 }
 
+func (d *drill) hasJoinFlag(h *host) bool { return h.joins && len(d.others(h)) > 0 }
+
 func (d *drill) serverFlags(h *host) []string {
 	flags := append(d.memberFlags(h), "--listen-peer-urls", h.peerURL(), "--listen-client-urls", h.clientURL(),
 		"--advertise-client-urls", h.clientURL())
-	joins := h.joins && len(d.others(h)) > 0
+	joins := d.hasJoinFlag(h)
 	if joins {
 		flags = append(flags, "--join", endpoints(d.others(h)))
 	}

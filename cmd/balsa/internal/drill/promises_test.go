@@ -49,7 +49,7 @@ func count(hosts []*host, is func(*host) bool) int { return len(filter(hosts, is
 // acknowledge writes although it lacks earlier ones.
 func (d *drill) mayFork() bool {
 	disturbed := count(d.members, func(h *host) bool { return h.disturbed })
-	emptied := count(d.members, func(h *host) bool { return h.emptied && (!h.joins || d.AutoRestore) })
+	emptied := count(d.members, func(h *host) bool { return h.emptied && (!d.hasJoinFlag(h) || d.AutoRestore) })
 	needed := len(strings.Split(d.initialCluster, ","))
 	if !d.AutoRestore {
 		needed = needed/2 + 1
