@@ -174,6 +174,12 @@ func (d *drill) backUpNow() {
 
 // verifyArchive is a nightly job. If that passes, the archive must have what the cluster had.
 func (d *drill) verifyArchive() {
+	if d.s3.hasColdObjects() {
+		if p := d.command("backup", "verify", archiveURL, "--identity", d.identityFile); p.code == 0 {
+			d.fail(greenIsTrue, "the verification has passed, although it cannot read all objects")
+		}
+		return
+	}
 	if owed := d.required; d.Backup && d.succeeds("backup", "verify", archiveURL, "--identity", d.identityFile) {
 		has, failure := d.restoreTest()
 		if missing := has.missing(owed); len(missing) > 3 && !d.mayFork() { // it may have asked a follower

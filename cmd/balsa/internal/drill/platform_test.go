@@ -118,9 +118,17 @@ func (d *drill) startFromVolumes() {
 	}
 }
 
+const resuming = "resuming with a reverted"
+
+func (d *drill) hasResumed(h *host) bool {
+	return slices.ContainsFunc(d.processes, func(p *process) bool {
+		return p.host == h && strings.Contains(p.String(), resuming)
+	})
+}
+
 func (d *drill) checkResumedAreReported() {
 	for _, h := range filter(d.members, isRunning) {
-		if !strings.Contains(h.server.String(), "resuming with a reverted") || d.read(h, false) == nil {
+		if !strings.Contains(h.server.String(), resuming) || d.read(h, false) == nil {
 			continue
 		}
 		isReported := func(f diagnosis.Finding) bool { return f.Check == "reverted-disk" }

@@ -58,7 +58,10 @@ func (d *drill) mayFork() bool {
 	witnesses := count(d.members, func(h *host) bool {
 		return !h.disturbed && strings.Contains(d.initialCluster, h.peerURL())
 	})
-	d.forkable = d.forkable || emptied >= needed && witnesses == 0 ||
+	// An empty member cannot tell an old majority that was not fenced from its own cluster.
+	hasOldMajority := count(d.members, func(h *host) bool { return h.outdated && isRunning(h) }) > len(d.members)/2
+	joinsOldMajority := hasOldMajority && slices.ContainsFunc(d.members, func(h *host) bool { return h.emptied })
+	d.forkable = d.forkable || emptied >= needed && witnesses == 0 || joinsOldMajority ||
 		d.reverted && disturbed >= min(2, len(d.members))
 	return d.forkable
 }
@@ -221,7 +224,8 @@ func (d *drill) checkMembers() {
 		}
 		d.checkLog(h.server)
 		d.checkFile(h)
-		if bytes.Equal(h.identity(), h.revertedTo) && !d.mayFork() {
+		hadToResume := len(d.members) == 2 && d.hasResumed(h) // the other member has no quorum to replace it
+		if bytes.Equal(h.identity(), h.revertedTo) && !d.mayFork() && !hadToResume {
 			d.fail(greenIsTrue, "%s serves from a reverted directory", h)
 		}
 		if state, _ := datadir.Inspect(vfs.OS(), h.data()); d.isFromEtcd && !h.corrupted && !state.BlocksEtcd {

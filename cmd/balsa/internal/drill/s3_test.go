@@ -138,3 +138,12 @@ func listing(objects map[string][]byte, prefix, after string) []byte {
 	must(err)
 	return b
 }
+
+func (s *s3) hasColdObjects() (found bool) {
+	s.with(func() {
+		for key := range s.objects {
+			found = found || s.cold[key]
+		}
+	})
+	return found
+}
