@@ -144,6 +144,8 @@ func (s *s3Store) wrap(ctx context.Context, operation, name string, err error) e
 	case response.Code == minio.NoSuchBucket:
 		e.text = fmt.Sprintf("bucket %s does not exist at %s: create it, or correct the URL", s.bucket,
 			s.client.EndpointURL())
+	case response.Code == "InvalidObjectState":
+		e.text += ": the object is in cold storage, and must be retrieved before it can be read"
 	case response.StatusCode == http.StatusForbidden || response.Code == "AuthorizationHeaderMalformed":
 		e.text += ": check the credentials, their permissions and the region"
 	}
