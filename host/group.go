@@ -59,7 +59,7 @@ type published struct {
 	repairErr   atomic.Pointer[error]                // describes it, until the tombstone is removed
 	lostMembers atomic.Pointer[raft.ConfigurationAt] // the lost log's configuration, until the log has caught up
 
-	starting atomic.Bool // a server has known no leader since its restart: see resume_election.go
+	starting atomic.Bool // a server has known no leader since its restart: see shard_first_election.go
 
 	recovery  stateRecovery
 	snapshots snapshotStatus
