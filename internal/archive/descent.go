@@ -52,6 +52,14 @@ func (e evidence) decideDescent(end position) descent {
 	return descentUnknown
 }
 
+// hasForked reports whether this log can never reach end. Unlike decideDescent, it allows for a member that lags.
+func (e evidence) hasForked(end position) bool {
+	if e.local.Index != 0 {
+		return !e.local.matches(end)
+	}
+	return e.contradicts(end)
+}
+
 // contradicts reports whether no log can have both end and the known entries.
 func (e evidence) contradicts(end position) bool {
 	first := firstCommandOf(e.known, end.Point)

@@ -87,8 +87,10 @@ func (u *Uploader) setConflict(c conflict) {
 // cursorIn returns the end of the candidate that this member continues, or the start of a new history.
 func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, term raft.Term) (c cursor, err error) {
 	i := slices.IndexFunc(own, func(h candidate) bool {
-		return term == 0 ||
-			u.continues(cat.records, h) && !u.isTaken(cat.records, h.id) && !u.hasMoved(cat.records, h.history)
+		if term == 0 { // a follower would report the history that a revert has abandoned as its current backup
+			return !u.evidenceFor(cat.records, h).hasForked(h.head)
+		}
+		return u.continues(cat.records, h) && !u.isTaken(cat.records, h.id) && !u.hasMoved(cat.records, h.history)
 	})
 	encrypted := false
 	if i >= 0 {

@@ -204,10 +204,13 @@ func (u *Uploader) follow(ctx context.Context) error {
 		u.fullErr, u.auditErr, u.pruneErr = nil, nil, nil
 	})
 	c, _ := u.snapshot()
-	if c.full.Last.Index == 0 || u.isStale() {
+	applied := u.timeline.Last()
+	// A later term at an earlier index: the cursor dates from before this member could know of a revert.
+	isAbandoned := applied.Term > c.shipped.Term && applied.Index <= c.shipped.Index
+	if c.full.Last.Index == 0 || u.isStale() || isAbandoned {
 		return u.locate(ctx, 0)
 	}
-	if c.shipped.Index >= u.timeline.Last().Index {
+	if c.shipped.Index >= applied.Index {
 		return nil
 	}
 	end, err := u.archive.contiguousEndFrom(ctx, c.full.History, c.shipped)
