@@ -226,13 +226,25 @@ func (v *reverted) explain(j resume.Judgment, others []resume.Report) error {
 		return fmt.Errorf("the cluster has no leader, and can continue from its newest data directory only once all "+
 			"voters are present: start %s", strings.Join(list, ", "))
 	case resume.Forked:
-		for _, r := range append([]resume.Report{v.own}, others...) {
-			m, _ := v.members.Member(r.Member)
-			list = append(list, fmt.Sprintf("%s ends at %v", m.Address, r.Last))
-		}
-		return fmt.Errorf("no member's log is known to contain all others (%s): stop all members, and start the one "+
-			"whose writes you want to keep with --force-new-cluster; see docs/operate/reverted-disk.md",
-			strings.Join(list, "; "))
+		return v.explainFork(append([]resume.Report{v.own}, others...))
 	}
 	return errors.New("the other members have not elected a leader yet")
+}
+
+func (v *reverted) explainFork(all []resume.Report) error {
+	var list []string
+	remedy := "start the one whose writes you want to keep with --force-new-cluster. A higher term does not mean " +
+		"newer writes"
+	for _, r := range all {
+		m, _ := v.members.Member(r.Member)
+		if r.Reverted {
+			m.Address += ", an older copy,"
+		}
+		list = append(list, fmt.Sprintf("%s ends at %v", m.Address, r.Last))
+		if r.Lost.Compare(r.Last) > 0 { // a forced start fails if the store is ahead of the log
+			remedy = `run "balsa recover plan", because one of the logs is incomplete`
+		}
+	}
+	return fmt.Errorf("no member's log is known to contain all others (%s): stop all members, and %s; see "+
+		"docs/operate/reverted-disk.md", strings.Join(list, "; "), remedy)
 }
