@@ -150,7 +150,7 @@ func (m *member) reason() string { return trim(cmp.Or(m.failed.Error, m.seen.Err
 
 // condition returns the kind of a member's problem, according to the member or else to its peers, or "".
 func (c *cluster) condition(m *member) condition.Kind {
-	kind := m.failed.Condition
+	kind := m.failed.Condition.Refine(m.failed.Error)
 	if m.runs() {
 		kind = m.seen.Report.Condition
 	}

@@ -38,7 +38,6 @@ type response struct {
 	cause           error    // the reason to wait or exit
 	responded       []string // peer addresses
 	endpoints       []string // client URLs
-	isUnlisted      bool     // see condition.Unlisted
 }
 
 func negative(peers startup.Peers, format string, args ...any) response {
@@ -48,7 +47,7 @@ func negative(peers startup.Peers, format string, args ...any) response {
 // unlisted is the response for an unusable directory that no responding peer lists. Those peers may be outdated or have
 // no quorum, so the server waits, and the doctor decides whether the directory may be given up.
 func unlisted(format string, args ...any) response {
-	return response{peers: startup.Silent, cause: fmt.Errorf(format, args...), isUnlisted: true}
+	return negative(startup.Silent, condition.UnlistedPrefix+format, args...)
 }
 
 // listed is the response for a server that the cluster lists as a member.

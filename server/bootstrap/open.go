@@ -128,15 +128,13 @@ func (s *starter) wait(ctx context.Context, step startup.Step, cause error) erro
 		message = "waiting for the other members, because this data directory was reverted"
 	case kind == condition.NoWAL:
 		message = "waiting for the WAL's disk, or for another member"
-	case kind == condition.Replacing && s.last.isUnlisted:
-		kind, message = condition.Unlisted, "cannot replace this member's data directory yet; retrying"
 	case step.State.Kind != datadir.Empty || kind == condition.Replacing:
 		kind, message = condition.Replacing, "waiting to replace this member's data directory"
 	default:
 		kind = condition.Joining
 	}
 	if s.standby.Wait(kind, cause.Error()) {
-		s.log.Warn(message, "cause", cause.Error(), "advice", kind.Remedy(s.describe(nil)))
+		s.log.Warn(message, "cause", cause.Error(), "advice", kind.Refine(cause.Error()).Remedy(s.describe(nil)))
 	}
 	err := s.standby.ServePeers(s.servePeer)
 	wakeup.Sleep(ctx, waitPause)

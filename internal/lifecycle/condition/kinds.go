@@ -1,6 +1,9 @@
 package condition
 
-import "cmp"
+import (
+	"cmp"
+	"strings"
+)
 
 // Kind is the type of a condition. Probes, metrics and reports show these strings, so they must not change.
 type Kind string
@@ -15,8 +18,19 @@ const (
 	Replacing   Kind = "replacing"   // it waits for a quorum to replace its data directory
 	Restarting  Kind = "restarting"
 	Restoring   Kind = "restoring" // it restores the backup archive, or waits for the others to do so
-	Unlisted    Kind = "unlisted"  // as Replacing, but the members that respond do not list it
+	Unlisted    Kind = "unlisted"  // as Replacing, but the members that respond do not list it: see Refine
 )
+
+// UnlistedPrefix starts the cause with which a member reports Unlisted. Its probes say Replacing, which scripts match.
+const UnlistedPrefix = "not listed by its peers: "
+
+// Refine returns the kind of a member that has reported k, with this text.
+func (k Kind) Refine(text string) Kind {
+	if k == Replacing && strings.Contains(text, UnlistedPrefix) {
+		return Unlisted
+	}
+	return k
+}
 
 // A member in one of these states exits.
 const (
