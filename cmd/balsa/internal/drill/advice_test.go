@@ -2,6 +2,8 @@ package drill
 
 import (
 	"cmp"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -67,6 +69,7 @@ var remedies = []remedy{
 	{`check the archive's server|the same --backup-url|and backup settings|Fix the cause and start again`,
 		func(d *drill, _ advice) bool { return d.fixS3() }},
 	{`start without --backup-auto-restore`, (*drill).disableAutoRestore},
+	{`delete \S*/data/(\S+) to start without that data`, (*drill).abandonRestore},
 	{`List all members in --initial-cluster`, func(d *drill, _ advice) bool { return d.listMembers() }},
 }
 
@@ -387,6 +390,19 @@ func (d *drill) setFlags(flags ...string) bool {
 		h.flags = flags
 		d.restart(h)
 	}
+	return true
+}
+
+// abandonRestore is for an automatic restore that was interrupted, and has been disabled since.
+func (d *drill) abandonRestore(a advice) bool {
+	if d.AutoRestore || len(d.claimed) > 0 || len(a.about) != 1 {
+		return false
+	}
+	h := a.about[0]
+	d.stop(h)
+	d.logf("  delete %s on %s", a.match[1], h)
+	must(os.RemoveAll(filepath.Join(h.data(), a.match[1])))
+	d.start(h)
 	return true
 }
 

@@ -29,10 +29,11 @@ type drill struct {
 	ledger
 	round
 
-	random  *rand.Rand // the current step's
-	crashIn *atomic.Int64
-	preface string // is printed before the next line of the story
-	advised string // the text that the operator is carrying out, if any
+	random    *rand.Rand // the current step's
+	crashIn   *atomic.Int64
+	crashedAt time.Time // when a server last crashed because of it
+	preface   string    // is printed before the next line of the story
+	advised   string    // the text that the operator is carrying out, if any
 
 	network   *memnet.Network
 	disks     *disks

@@ -248,7 +248,7 @@ func (d *drill) supervise(h *host) {
 	h.server, h.disturbed = nil, true
 	if p.killed.Load() {
 		d.logf("  %s crashes while it changes its files; systemd restarts it", h)
-		h.restartAt = time.Now().Add(restartDelay)
+		d.crashedAt, h.restartAt = time.Now(), time.Now().Add(restartDelay)
 		return
 	}
 	if p.code != cli.ExitRemoved && p.code != cli.ExitReplaced && p.code != cli.ExitCorrupt {

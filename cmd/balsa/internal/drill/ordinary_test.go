@@ -20,7 +20,14 @@ func (d *drill) expectFault(what string, p *process) {
 	}
 }
 
-func (d *drill) hasCrashed() bool { return d.crashIn != nil && d.crashIn.Load() <= 0 }
+func (d *drill) hasCrashed() bool {
+	return d.crashIn != nil && d.crashIn.Load() <= 0 || d.isRecoveringFromCrash()
+}
+
+// isRecoveringFromCrash reports whether an injected crash, which may be an earlier step's, has just hit a server.
+func (d *drill) isRecoveringFromCrash() bool {
+	return time.Since(d.crashedAt) < restartDelay+reactionTime
+}
 
 // succeeds runs a command against production.
 func (d *drill) succeeds(args ...string) bool {

@@ -180,6 +180,7 @@ func (d *drill) followAdvice() {
 				d.fail(greenIsTrue, "%d hosts run production, which has these voters: %+v", len(d.members), voters)
 			}
 			return
+		case !d.faulty && d.isRecoveringFromCrash():
 		case !d.faulty && !found.Healthy && !d.hasCorrupted():
 			d.fail(quiet, "the doctor reports:%s", summarize(found))
 		case remedies == remediesMax:
