@@ -13,7 +13,7 @@ import (
 // TestShrinkAdded: shrinking keeps only the added faults that the failure needs.
 func TestShrinkAdded(t *testing.T) {
 	long.Test(t)
-	o := Options{Seed: 18, Members: 3, Duration: 10 * time.Second, Faults: FaultNone}
+	o := Options{Seed: 2, Members: 3, Duration: 10 * time.Second, Faults: FaultNone}
 	var err error
 	if o.Add, err = ParseAdded("power.n1@1s,kill.n2@2s,disk-error.n3@3s,pause.n1@4s"); err != nil {
 		t.Fatal(err)

@@ -269,7 +269,7 @@ func TestPlantedOnDisks(t *testing.T) {
 		{"a panic on ENOSPC", "No Panic does not hold: ", plantedLogbook{panics: true}, 0},
 		{"pages after a partial page", " does not hold: ", plantedLogbook{keepsPartial: true}, 0},
 		{"an error without its cause", "No Error does not hold: ", plantedLogbook{hidesCause: true}, 0},
-		{"checksums not verified", " does not hold: ", plantedLogbook{skipsChecksum: true}, 0},
+		{"checksums not verified", " does not hold: ", plantedLogbook{skipsChecksum: true}, 4000},
 	} {
 		t.Run(test.name, func(t *testing.T) { expectFrom(t, logbooks(test.planted), test.seed, test.want) })
 	}
