@@ -169,7 +169,7 @@ func TestStories(t *testing.T) {
 	for _, s := range stories {
 		b.play("story=" + s.Name)
 		end, _, _ := strings.Cut(s.Beats[len(s.Beats)-1].Say, "{")
-		b.await(fmt.Sprintf(`%s.startsWith(%q)`, said, end))
+		b.await(fmt.Sprintf(`%s.startsWith(%q)`, said, strings.ReplaceAll(end, "`", "")))
 		if broken := b.text(`document.querySelector("#lamps ul").dataset.broken`); broken != "" {
 			t.Errorf("%s: %s does not hold", s.Name, broken)
 		}
