@@ -297,7 +297,10 @@ func demandStepDown(w *cluster.World) {
 func expectStepDown(w *cluster.World, leader *cluster.Member) {
 	term := leader.Group.Status().Term
 	leads := func() bool { s := leader.Group.Status(); return s.Role == raft.Leader && s.Term == term }
-	const slack = 3 // ticks: for messages that are in flight, and for the timer
+	slack := 3 // ticks: for messages that are in flight, and for the timer
+	if skipsTicks(w) {
+		slack += w.Knobs.HeartbeatTicks() - 1 // an idle leader gets its ticks with its next heartbeat or request
+	}
 	timeout := time.Duration(w.Knobs.Raft.ElectionTicks+slack) * plan.Tick * 1000 / time.Duration(leader.Rate)
 	w.Run(w.Now+timeout, func() bool { return !leads() })
 	if w.Failure == nil && leads() {
