@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/sim/internal/check"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
+	"github.com/balsa-raft/balsa/sim/internal/operator"
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
@@ -46,7 +47,7 @@ func (r *run) lag() string {
 	if leader := r.w.Leader(); leader == nil || leader.Timeline.(*archive.Timeline).Archived() != last {
 		return fmt.Sprintf("no leader has archived the log up to entry %d", last)
 	}
-	if s := processes.Of(r.w.Leader()).Status(); s.Conflict && (r.hasReplacedAllMembers() || r.hasMovedTooSoon()) {
+	if s := processes.Of(r.w.Leader()).Status(); s.Conflict && r.mayNeedPromotion() {
 		_, err := archiveIn(r.store.bucket).Promote(context.Background(), s.History, wallTime(r.w.Now))
 		r.w.Tell("an operator promotes history %s: %v", s.History, err)
 	}
@@ -61,6 +62,14 @@ func (r *run) lag() string {
 	}
 	return ""
 }
+
+func (r *run) mayNeedPromotion() bool {
+	return r.hasReplacedAllMembers() || r.hasMovedTooSoon() || r.hasMovedDuringGap()
+}
+
+// hasMovedDuringGap reports whether addresses change in this run, and a leader has found a gap. At new addresses, and
+// without proof that its log continues the archive, the cluster looks like a clone of an older copy.
+func (r *run) hasMovedDuringGap() bool { return operator.Operators.Of(r.w).Moves && r.hadGap }
 
 // hasReplacedAllMembers reports whether some manifest names none of the members' data directories. Its history can then
 // look like that of another cluster.

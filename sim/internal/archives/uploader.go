@@ -25,6 +25,7 @@ type run struct {
 
 	claimed map[position]bool // positions that a Status has reported as restorable; each is checked once
 	resets  []reset
+	hadGap  bool // an uploader has reported one
 }
 
 // process is the uploader of a running member.
@@ -130,7 +131,9 @@ func Started(m *cluster.Member) {
 	for _, step := range []func(context.Context){u.StepLog, u.StepFull} {
 		r.repeat(m, o.LogInterval, func(ctx context.Context) {
 			step(ctx)
-			r.checkStatus(m, u.Status())
+			s := u.Status()
+			r.hadGap = r.hadGap || s.Gaps > 0
+			r.checkStatus(m, s)
 		})
 	}
 }
