@@ -355,6 +355,12 @@ func (d *drill) salvageLastCopy(a advice) bool {
 	if len(d.members) == 1 {
 		return d.salvageAndRestore(d.members[0])
 	}
+	cannotRebuild := func(h *host) bool {
+		return isRunning(h) && strings.Count(h.server.String(), "failed to rebuild the store") > 5
+	}
+	if count(d.members, cannotRebuild) == len(d.members) {
+		return d.salvageAndRestore(d.bestOf(d.members))
+	}
 	return len(a.about) == 1 && len(d.onlyOn(a.about[0])) > 0 && d.salvageAndRestore(a.about[0])
 }
 
