@@ -55,7 +55,7 @@ func (s *Shard) tickGroup(g *shardGroup) {
 	g.dropFinished()
 	g.tickWaiters()
 	g.followCommitted()
-	g.history.DropForks()
+	g.dropForks()
 	g.history.RecordCommit()
 	g.checkRemoval()
 	g.tickRejoin()
