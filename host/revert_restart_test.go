@@ -91,6 +91,16 @@ func TestCommittedEntryIsNotOverwritten(t *testing.T) {
 func TestForkedLeaderIsNotFollowed(t *testing.T) {
 	for name, meet := range map[string]func(*recoveryRun){
 		"in its entries": func(r *recoveryRun) { r.appendCommands(1, 1, 1, "another first") },
+		"before its election": func(r *recoveryRun) {
+			other := newCluster(r.t, 3).startAll()
+			other.fill(other.elect(1), 0, 1)
+			peer := 2 + 3 - r.victim.host.config.ID // the other follower
+			r.victim.stampTracker().Compare(peer, other.member(1).stampTracker().Fingerprints())
+			r.victim.tick()
+			last := r.victim.group.Status().LastIndex
+			r.victim.receive(peer, raft.AppendEntries{Term: 2, LeaderID: peer, PrevLogIndex: last, PrevLogTerm: 1})
+			r.victim.work()
+		},
 		"in the handshake": func(r *recoveryRun) {
 			other := newCluster(r.t, 3).startAll()
 			other.fill(other.elect(1), 0, 1)
