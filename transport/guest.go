@@ -27,6 +27,12 @@ const (
 // acquireSender returns the peer that sent h, adding a guest if needed. It counts the connection until releaseSender.
 func (t *Transport) acquireSender(h wire.Hello) (*peer, error) {
 	t.mu.Lock()
+	// A new guest would replace a removed peer that is still draining, and discard its last packets.
+	for removed := t.leaving[h.From]; removed != nil && !t.closed; removed = t.leaving[h.From] {
+		t.mu.Unlock()
+		<-removed.ctx.Done()
+		t.mu.Lock()
+	}
 	if t.closed {
 		t.mu.Unlock()
 		return nil, ErrClosed

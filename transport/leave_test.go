@@ -126,6 +126,24 @@ func TestRemovedPeerHearsTheLast(t *testing.T) {
 	})
 }
 
+// TestHelloDoesNotEndTheDrain: the removed peer dials while its last packets are being written.
+func TestHelloDoesNotEndTheDrain(t *testing.T) {
+	inMemory(t, func(t *testing.T, n *memory) {
+		m, other := n.start1(t, 1, "n1:1", map[raft.NodeID]string{2: "n2:1"}), n.start1(t, 2, "n2:1", nil)
+		m.waitConnected(t, 2)
+		n.mainRate = 10_000
+		m.Send(2, entries(1, 5000))
+		m.SetPeer(2, "")
+		other.Send(1, numbered(1))
+		if d := other.next(t); !reflect.DeepEqual(d.packet, entries(1, 5000)) {
+			t.Errorf("the removed peer got a %T", d.packet.Message)
+		}
+		if d := m.next(t); d.packet != numbered(1) {
+			t.Errorf("got %+v from the removed peer", d)
+		}
+	})
+}
+
 // halfClosed records which directions of a connection were closed.
 type halfClosed struct {
 	net.Conn

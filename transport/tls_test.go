@@ -292,21 +292,25 @@ func TestTLSOrClear(t *testing.T) {
 
 // TestRemovedPeerHearsTheLastByTLS: packets queued for a removed peer are written before the connection closes.
 func TestRemovedPeerHearsTheLastByTLS(t *testing.T) {
-	both := secured(t, testcerts.NewCA(t))
-	a, b := secure2(t, both, both)
-	a.waitConnected(t, 2)
-	const large = 16
-	for range large {
-		a.Send(2, entries(1, 512<<10)) // more than the socket buffers hold, so some of it stays queued
-	}
-	a.Send(2, numbered(1))
-	a.SetPeer(2, "")
-	for range large {
-		b.next(t)
-	}
-	if d := b.next(t); d.packet != numbered(1) {
-		t.Errorf("the last is %+v", d)
-	}
+	onMemnet(t, func(t *testing.T, h *memnet.Host) { // in real time, a busy machine can exceed flushTimeout
+		both := secured(t, testcerts.NewCA(t))
+		a := startOn(t, h, func(c *Config) { c.TLS = both })
+		b := startOn(t, h, func(c *Config) { c.ID, c.TLS, c.Peers = 2, both, map[raft.NodeID]string{1: a.Addr()} })
+		a.SetPeer(2, b.Addr())
+		a.waitConnected(t, 2)
+		const large = 16
+		for range large {
+			a.Send(2, entries(1, 512<<10)) // more than the socket buffers hold, so some of it stays queued
+		}
+		a.Send(2, numbered(1))
+		a.SetPeer(2, "")
+		for range large {
+			b.next(t)
+		}
+		if d := b.next(t); d.packet != numbered(1) {
+			t.Errorf("the last is %+v", d)
+		}
+	})
 }
 
 // TestPeerStreamOverTLS: data written before a peer stream is closed still arrives.
