@@ -123,6 +123,37 @@ func TestForkedLeaderIsNotFollowed(t *testing.T) {
 	}
 }
 
+// TestForkIsComparedAgain: on a multi-raft host, only a new handshake shows whether a forked peer has rejoined.
+func TestForkIsComparedAgain(t *testing.T) {
+	for _, hasRejoined := range []bool{false, true} {
+		r := newBareQuorum(t)
+		r.victim.host.config.KeepFounders = true
+		other := newCluster(t, 3).startAll()
+		other.fill(other.elect(1), 0, 1)
+		tracker, last := r.victim.stampTracker(), r.victim.group.Status().LastIndex
+		follows := func() bool {
+			r.victim.receive(2, raft.AppendEntries{Term: 2, LeaderID: 2, PrevLogIndex: last, PrevLogTerm: 1})
+			r.victim.work()
+			return r.victim.group.Status().Leader == 2
+		}
+		tracker.Compare(2, other.member(1).stampTracker().Fingerprints())
+		r.victim.tick()
+		if tracker.NeedsHandshake(2) || follows() || r.victim.group.Err() != nil || !tracker.NeedsHandshake(2) {
+			t.Fatalf("n3 does not wait for a handshake: %v, error %v", r.victim.group.Status(), r.victim.group.Err())
+		}
+		if hasRejoined {
+			other = r.cluster
+		}
+		tracker.Compare(2, other.member(1).stampTracker().Fingerprints())
+		if follows() != hasRejoined || tracker.NeedsHandshake(2) {
+			t.Errorf("n2 has rejoined: %v; n3 has %v", hasRejoined, r.victim.group.Status())
+		}
+		if !hasRejoined {
+			r.expectStoppedForGood(ErrLostWrite)
+		}
+	}
+}
+
 // TestForkIsFoundInRecoveredLog: a power cut has lost the fingerprints, so the handshake had none to compare.
 func TestForkIsFoundInRecoveredLog(t *testing.T) {
 	r := newRecoveryRun(t, memoryMachines).bootstrap()

@@ -31,11 +31,10 @@ func (g *shardGroup) stopOnLostWrite(leader raft.NodeID) {
 	g.fail(g.host.history.MarkLostWrite(datadir.LostWrite{Group: g.id, Leader: leader, Committed: committed}))
 }
 
-// dropForks keeps the forks of a single group, whose members can return only with a new handshake. The leader may stop
-// before it has stopped a forked peer. If that peer is elected, this member would append its entries to another log.
-func (g *shardGroup) dropForks() {
+// markForksStale skips a single group, whose members can return only with a new handshake.
+func (g *shardGroup) markForksStale() {
 	if isMultiGroup := g.host.config.KeepFounders || len(g.shard.groups) > 1; isMultiGroup {
-		g.history.DropForks()
+		g.history.MarkForksStale()
 	}
 }
 

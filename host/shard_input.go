@@ -153,6 +153,10 @@ func (s *Shard) receive(g *shardGroup, in *input) {
 }
 
 func (s *Shard) deliver(g *shardGroup, from raft.NodeID, m raft.Message) {
+	awaitsHandshake := g.history.RecheckFork(from, m)
+	if awaitsHandshake {
+		return
+	}
 	if g.history.RevealsLostWrite(from, m) {
 		g.stopOnLostWrite(from)
 		return

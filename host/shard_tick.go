@@ -55,7 +55,7 @@ func (s *Shard) tickGroup(g *shardGroup) {
 	g.dropFinished()
 	g.tickWaiters()
 	g.followCommitted()
-	g.dropForks()
+	g.markForksStale()
 	g.history.RecordCommit()
 	g.checkRemoval()
 	g.tickRejoin()

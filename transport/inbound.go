@@ -328,6 +328,9 @@ func (l *lane) receive(in *inbound) error {
 		if err != nil {
 			return err
 		}
+		if l.needsHandshake() {
+			return nil // the peer dials again
+		}
 	}
 }
 

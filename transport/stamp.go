@@ -144,6 +144,12 @@ func (p *peer) acceptStamps(in *inbound, h wire.Hello) error {
 	return p.verifyRecorded(in.conn)
 }
 
+// needsHandshake reports whether the host waits for the peer's current fingerprints.
+func (l *lane) needsHandshake() bool {
+	tracker := l.peer.t.tracker
+	return l.class == wire.Main && tracker != nil && tracker.NeedsHandshake(l.peer.id)
+}
+
 // stamper adds stamps to the writes on one connection. The outbox's mutex guards it.
 type stamper struct {
 	tracker stamp.Tracker // nil if the peer does not support stamps

@@ -3,6 +3,7 @@ package transport
 import (
 	"bytes"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,14 +18,21 @@ import (
 type tracking struct {
 	handler
 	verdict error
+	stale   *atomic.Bool // a handshake is needed; may be nil
 }
 
 func (tracking) Latest() stamp.Stamp                      { return stamp.Stamp{Position: 1, Start: 2} }
 func (tracking) Record(raft.NodeID, uint64, stamp.Stamp)  {}
 func (tracking) Recorded(raft.NodeID, uint64) stamp.Stamp { return stamp.Stamp{} }
 func (tracking) Fingerprints() []stamp.Fingerprint        { return nil }
-func (tracking) Compare(raft.NodeID, []stamp.Fingerprint) {}
 func (h tracking) Verify(raft.NodeID, stamp.Stamp) error  { return h.verdict }
+func (h tracking) NeedsHandshake(raft.NodeID) bool        { return h.stale != nil && h.stale.Load() }
+
+func (h tracking) Compare(raft.NodeID, []stamp.Fingerprint) {
+	if h.stale != nil {
+		h.stale.Store(false)
+	}
+}
 
 // withTracker returns a handler that offers a tracker, as a host does.
 func withTracker(t tracking) Handler {
@@ -36,6 +44,48 @@ func withTracker(t tracking) Handler {
 	return h
 }
 
+// connectPair starts two members with these handlers. Each sends the other a packet.
+func connectPair(t *testing.T, one, two func(handler) Handler) []*member {
+	network, peers := memnet.New().Host("a"), map[raft.NodeID]string{1: "a:1", 2: "a:2"}
+	var members []*member
+	for i, wrap := range []func(handler) Handler{one, two} {
+		m := &member{id: raft.NodeID(i + 1), got: make(chan delivery, 1), logs: &logs{}}
+		m.unreachable = make(chan raft.NodeID, 1000)
+		config := Config{ID: m.id, ClusterID: 1, Listen: peers[m.id], Network: network}
+		config.Logger = newSilentLogger()
+		var err error
+		if m.Transport, err = Listen(config, wrap(handler{t.Context(), m})); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { m.Close() })
+		members = append(members, m)
+	}
+	for _, m := range members {
+		m.SetPeer(3-m.id, peers[3-m.id])
+		m.Send(3-m.id, numbered(1))
+	}
+	time.Sleep(3 * time.Second)
+	return members
+}
+
+func TestHandshakeOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var stale atomic.Bool
+		wrap := func(h handler) Handler { return withTracker(tracking{handler: h, stale: &stale}) }
+		members := connectPair(t, wrap, wrap)
+		members[1].next(t)
+		stale.Store(true)
+		for range 2 {
+			members[0].Send(2, numbered(2))
+			members[1].next(t)
+			time.Sleep(time.Second)
+		}
+		if stale.Load() {
+			t.Error("there was no new handshake")
+		}
+	})
+}
+
 // TestStamps: no packet passes to or from a reverted member, and a member without stamps is sent none.
 func TestStamps(t *testing.T) {
 	current := func(h handler) Handler { return withTracker(tracking{handler: h}) }
@@ -45,28 +95,10 @@ func TestStamps(t *testing.T) {
 	}{
 		"current":  {current, 1},
 		"0.2.0":    {func(h handler) Handler { return h }, 1},
-		"reverted": {func(h handler) Handler { return withTracker(tracking{h, errors.New("reverted")}) }, 0},
+		"reverted": {func(h handler) Handler { return withTracker(tracking{h, errors.New("reverted"), nil}) }, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			network, peers := memnet.New().Host("a"), map[raft.NodeID]string{1: "a:1", 2: "a:2"}
-			var members []*member
-			for i, wrap := range []func(handler) Handler{current, c.peer} {
-				m := &member{id: raft.NodeID(i + 1), got: make(chan delivery, 1), logs: &logs{}}
-				m.unreachable = make(chan raft.NodeID, 1000)
-				config := Config{ID: m.id, ClusterID: 1, Listen: peers[m.id], Network: network}
-				config.Logger = newSilentLogger()
-				var err error
-				if m.Transport, err = Listen(config, wrap(handler{t.Context(), m})); err != nil {
-					t.Fatal(err)
-				}
-				defer m.Close()
-				members = append(members, m)
-			}
-			for _, m := range members {
-				m.SetPeer(3-m.id, peers[3-m.id])
-				m.Send(3-m.id, numbered(1))
-			}
-			time.Sleep(3 * time.Second)
+			members := connectPair(t, current, c.peer)
 			for _, m := range members {
 				if len(m.got) != c.packets || c.packets > 0 && len(m.unreachable) > 0 {
 					t.Errorf("%s: member %d got %d packets and lost %d connections",

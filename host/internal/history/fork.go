@@ -24,6 +24,7 @@ type fingerprinter struct {
 type fork struct {
 	peer  raft.NodeID
 	group raft.GroupID
+	state forkState
 }
 
 // peerPrints are the fingerprints of a peer's last handshake.
@@ -109,6 +110,7 @@ func (y *History) Compare(peer raft.NodeID, prints []stamp.Fingerprint) {
 	for _, f := range y.unsaved {
 		y.compareUnsaved(f, &theirs)
 	}
+	y.forked.Store(len(y.forks) > 0)
 	y.peerPrints = slices.DeleteFunc(y.peerPrints, func(p peerPrints) bool { return p.peer == peer })
 	y.peerPrints = append(y.peerPrints[max(0, len(y.peerPrints)+1-peerStampsMax):], theirs)
 }
@@ -117,26 +119,13 @@ func (y *History) Compare(peer raft.NodeID, prints []stamp.Fingerprint) {
 func (y *History) compare(own stamp.Fingerprint, theirs *peerPrints) {
 	if slices.ContainsFunc(theirs.prints, func(f stamp.Fingerprint) bool { return stamp.Conflict(own, f) }) {
 		theirs.prints = withoutGroup(theirs.prints, own.Group)
-		y.forks = append(y.forks[max(0, len(y.forks)+1-commitsMax):], fork{theirs.peer, own.Group})
+		y.forks = append(y.forks[max(0, len(y.forks)+1-commitsMax):], fork{theirs.peer, own.Group, forkProven})
 		y.forked.Store(true)
 	}
 }
 
 func withoutGroup(prints []stamp.Fingerprint, id raft.GroupID) []stamp.Fingerprint {
 	return slices.DeleteFunc(prints, func(f stamp.Fingerprint) bool { return f.Group == id })
-}
-
-// DropForks forgets the forks of other members once the group has a leader, which stops them. They may then remove the
-// group, join it again and lead it, all without a new handshake.
-func (g *Group) DropForks() {
-	y, leader := g.history, g.raft.Leader()
-	if !y.forked.Load() || leader == 0 {
-		return
-	}
-	y.mu.Lock()
-	defer y.mu.Unlock()
-	y.forks = slices.DeleteFunc(y.forks, func(f fork) bool { return f.group == g.id && f.peer != leader })
-	y.forked.Store(len(y.forks) > 0)
 }
 
 // isFromForkedLeader reports whether m is from the leader of another history. Only the member that would follow stops,
@@ -169,5 +158,15 @@ func (g *Group) IsForkedFrom(peer raft.NodeID) bool {
 	y := g.history
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	return slices.Contains(y.forks, fork{peer, g.id})
+	return y.findFork(peer, g.id) != nil
+}
+
+// findFork returns nil if there is none. The caller holds mu.
+func (y *History) findFork(peer raft.NodeID, group raft.GroupID) *fork {
+	for i := range y.forks {
+		if f := &y.forks[i]; f.peer == peer && f.group == group {
+			return f
+		}
+	}
+	return nil
 }

@@ -28,6 +28,8 @@ type Tracker interface {
 	Fingerprints() []Fingerprint
 	// Compare is called with a peer's fingerprints in each handshake.
 	Compare(peer raft.NodeID, theirs []Fingerprint)
+	// NeedsHandshake reports whether a group waits for the next Compare, so the peer's connection should be closed.
+	NeedsHandshake(peer raft.NodeID) bool
 }
 
 // Directories is a host's record of unusable data directories. Its Tracker implements it.

@@ -24,7 +24,7 @@ func (c *connection) Joins(from, to *Member) bool {
 // one.
 func (n *Network) admits(from, to *Member, dir uint64) bool {
 	c := &n.Link(from.ID, to.ID).Connection
-	if c.Joins(from, to) && c.fromDir == dir {
+	if c.Joins(from, to) && c.fromDir == dir && !to.needsHandshake(from) {
 		return true
 	}
 	if !n.handshake(from, to, dir) {

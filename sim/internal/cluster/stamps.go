@@ -20,6 +20,10 @@ func (m *Member) verifies(peer *Member) (ok bool) {
 	return ok
 }
 
+func (m *Member) needsHandshake(peer *Member) bool {
+	return stamp.TrackerOf(m.Host).NeedsHandshake(peer.ID)
+}
+
 // Dial performs the handshake of two running members. A transport does so even if it has nothing to send.
 func (n *Network) Dial(from, to *Member) {
 	n.admits(from, to, from.Identity.Incarnation)
