@@ -6,12 +6,15 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
 func httpGet(t *testing.T, s *testServer, path string) (code int, body string) {
@@ -106,6 +109,38 @@ func testHeaderBytes(t *testing.T) {
 			t.Errorf("a header of %d bytes: %s, want %d", test.bytes, resp.Status, test.code)
 		}
 	}
+}
+
+// TestReadyzWaitsForPublication: a member that is stopped as soon as it is ready must not be listed as unstarted.
+func TestReadyzWaitsForPublication(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		store := &unpublishedStore{}
+		s := openOver(t, testConfig(t), func(st raftnode.Store) raftnode.Store {
+			store.Store = st
+			return store
+		})
+		<-s.Ready()
+		if code, body := httpGet(t, s, "/readyz"); code != 503 || !strings.Contains(body, "has not published") {
+			t.Errorf("before the publication: %d %s", code, body)
+		}
+		time.AfterFunc(100*time.Millisecond, func() { store.published.Store(true) })
+		if code, body := httpGet(t, s, "/readyz"); code != 200 {
+			t.Errorf("during the publication: %d %s", code, body)
+		}
+	})
+}
+
+// unpublishedStore hides the members' attributes until published is set.
+type unpublishedStore struct {
+	raftnode.Store
+	published atomic.Bool
+}
+
+func (s *unpublishedStore) Members() []kv.MemberAttributes {
+	if !s.published.Load() {
+		return nil
+	}
+	return s.Store.Members()
 }
 
 func TestUnhealthy(t *testing.T) { simulate(t, testUnhealthy) }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/member"
@@ -66,6 +67,16 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 	}
 	if err := s.read(ctx, v); err != nil {
 		return etcdapi.ReadError(context.WithoutCancel(ctx), err) // the deadline is not the client's
+	}
+	return s.awaitPublished(ctx)
+}
+
+// awaitPublished keeps a new member from being ready before clients and the doctor can find it in the member list.
+func (s *endpoints) awaitPublished(ctx context.Context) error {
+	for s.IsUnpublished() {
+		if !wakeup.Sleep(ctx, member.ViewAgeMax) {
+			return errors.New("this member has not published its name and client URLs yet")
+		}
 	}
 	return nil
 }

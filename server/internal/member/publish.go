@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
 // The exponential backoff between attempts to publish.
@@ -56,6 +57,11 @@ func (s *Member) logPeers() {
 // attributes returns the attributes that this member publishes.
 func (s *Member) attributes() *kv.MemberAttributes {
 	return &kv.MemberAttributes{ID: s.Config.ID, Name: s.Config.Name, ClientURLs: s.Config.AdvertiseClientURLs}
+}
+
+// IsUnpublished reports whether the member list still shows this member as unstarted.
+func (s *Member) IsUnpublished() bool {
+	return raftnode.HasPublished(*s.attributes()) && !raftnode.IsPublished(s.Store.Members(), balsa.NodeID(s.Config.ID))
 }
 
 func (s *Member) PublishOnce(ctx context.Context, self *kv.MemberAttributes) error {
