@@ -1,6 +1,7 @@
 package users
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -76,6 +77,9 @@ func (x applier) apply(ctx context.Context, p policy, passwords map[string]strin
 	if err := p.checkPrune(staleUsers, staleRoles); err != nil {
 		return cli.InputError("--prune rejects the file, and nothing was changed: %w", err)
 	}
+	if err := x.checkRevocations(ctx, p, users.Users, roles.Roles); err != nil {
+		return err
+	}
 	for _, name := range missing(append(roleNames, root), roles.Roles) {
 		if err := mutate(ctx, x.app, x.client, pb.AuthClient.RoleAdd, &pb.AuthRoleAddRequest{Name: name},
 			fmt.Sprintf("Role %s created", name)); err != nil {
@@ -96,6 +100,32 @@ func (x applier) apply(ctx context.Context, p policy, passwords map[string]strin
 		}
 	}
 	return x.delete(ctx, staleUsers, staleRoles)
+}
+
+// checkRevocations rejects a file that may be truncated, if an existing user or role would lose all its rights.
+func (x applier) checkRevocations(ctx context.Context, p policy, users, roles []string) error {
+	const format = "the file revokes all %s %s, and nothing was changed: %w"
+	truncated := p.checkEnd()
+	if truncated == nil {
+		return nil
+	}
+	for _, name := range users {
+		if u, listed := p.Users[name]; listed && len(u.Roles) == 0 {
+			have, err := query(ctx, x.client, pb.AuthClient.UserGet, &pb.AuthUserGetRequest{Name: name})
+			if err != nil || len(have.Roles) > 0 {
+				return cmp.Or(err, cli.InputError(format, "roles of user", name, truncated))
+			}
+		}
+	}
+	for _, name := range roles {
+		if permissions, listed := p.Roles[name]; listed && len(permissions) == 0 {
+			have, err := query(ctx, x.client, pb.AuthClient.RoleGet, &pb.AuthRoleGetRequest{Role: name})
+			if err != nil || len(have.Perm) > 0 {
+				return cmp.Or(err, cli.InputError(format, "permissions of role", name, truncated))
+			}
+		}
+	}
+	return nil
 }
 
 // missing returns the names that are not in from.

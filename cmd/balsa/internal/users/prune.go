@@ -30,8 +30,8 @@ func (p policy) checkPrune(users, roles []string) error {
 	case len(roles) > 0 && p.Roles == nil:
 		return fmt.Errorf(noSection, "roles", strings.Join(roles, ", "))
 	}
-	if line := yamlfile.LineOf(danglingKey, p.text); line > 0 {
-		return fmt.Errorf("it ends without a value on line %d, and may be truncated: write {} or [] for none", line)
+	if err := p.checkEnd(); err != nil {
+		return err
 	}
 	if line := yamlfile.LineOf(nullKey, p.text); line > 0 {
 		return fmt.Errorf("line %d has a name that YAML reads as null: quote it", line)
@@ -39,6 +39,14 @@ func (p policy) checkPrune(users, roles []string) error {
 	names := slices.Concat(slices.Sorted(maps.Keys(p.Users)), slices.Sorted(maps.Keys(p.Roles)))
 	if i := slices.IndexFunc(names, pastedName.MatchString); i >= 0 {
 		return fmt.Errorf("the name %+q has invisible characters or typographic quotes: remove them", names[i])
+	}
+	return nil
+}
+
+// checkEnd returns an error if the file may be cut off after a key.
+func (p policy) checkEnd() error {
+	if line := yamlfile.LineOf(danglingKey, p.text); line > 0 {
+		return fmt.Errorf("it ends without a value on line %d, and may be truncated: write {} or [] for none", line)
 	}
 	return nil
 }
