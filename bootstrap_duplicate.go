@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 )
@@ -209,8 +210,8 @@ func (p *process) diagnoseRejection(m transport.Meeting) error {
 		return p.errOtherBootstrap(m.Peer)
 	case selfInfo.Incarnation != 0 && selfInfo.At > s.Configuration.Index && !p.host.Replacing():
 		// Without a leader, the peer's configuration may never be committed.
-		a, _ := m.Ask(replaceQuery{member: id.Member, cluster: id.ClusterID}.String())
-		if a.Incarnation == selfInfo.Incarnation && a.At > replaceNoLeader {
+		a, _ := m.Ask(peerquery.Replace{Member: id.Member, Cluster: id.ClusterID}.String())
+		if a.Incarnation == selfInfo.Incarnation && a.At > peerquery.NoLeader {
 			//mutant:skip superseded-directory-waits
 			p.directories().Supersede(m.Peer)
 		}

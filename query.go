@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -12,7 +13,6 @@ import (
 // address, and finds no member.
 const (
 	byID        = "#" // + hexadecimal member ID: looks up the member with that ID
-	connectedAt = "@" // + address: looks up the peer that is connected at that address
 	versionOf   = "%" // + hexadecimal group number: asks which command version the responder supports
 	anyEntries  = "!" // + hexadecimal group number: asks whether the responder has entries for the group
 	readsLabels = "&" // no argument: asks whether the responder supports member names and data
@@ -43,7 +43,7 @@ func (p *process) serveQuery(query string) (member NodeID, incarnation uint64, v
 	if group, is := strings.CutPrefix(query, anyEntries); is {
 		return p.serveEntriesQuery(group)
 	}
-	if q, is := parseReplaceQuery(query); is {
+	if q, is := peerquery.ParseReplace(query); is {
 		return p.serveReplaceQuery(q)
 	}
 	if id, after, is := parseNextGroup(query); is {
@@ -53,7 +53,7 @@ func (p *process) serveQuery(query string) (member NodeID, incarnation uint64, v
 		wanted, _ := strconv.ParseUint(id, 16, 64)
 		return find(NodeID(wanted))
 	}
-	if address, is := strings.CutPrefix(query, connectedAt); is {
+	if address, is := strings.CutPrefix(query, peerquery.ConnectedAt); is {
 		for id, at := range p.transport.ConnectedAt() {
 			if at == address {
 				return find(id)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
@@ -161,7 +162,7 @@ func (n *Node[C, R]) reachability(ctx context.Context, actual, listed string) (a
 
 // reaches reports whether the member at peer is connected to this member at address.
 func (n *Node[C, R]) reaches(ctx context.Context, peer, address string) bool {
-	a, err := n.transport.Ask(ctx, peer, connectedAt+address)
+	a, err := n.transport.Ask(ctx, peer, peerquery.ConnectedAt+address)
 	return err == nil && a.Member == n.config.ID
 }
 

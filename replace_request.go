@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
@@ -113,19 +114,19 @@ const (
 
 // request makes one attempt, and reports whether the replacement is committed.
 func (r *replacer) request(ctx context.Context, peers []string) bool {
-	query, waits := replaceQuery{member: r.self.Member, cluster: r.self.ClusterID}, waitsForQuorum
+	query, waits := peerquery.Replace{Member: r.self.Member, Cluster: r.self.ClusterID}, waitsForQuorum
 	responses := r.ask(ctx, peers, query.String())
 	for _, a := range responses {
 		switch {
-		case a.Version == replaceConnected && r.isOtherDir(a.Incarnation): // it may be partitioned only from the leader
+		case a.Version == peerquery.Connected && r.isOtherDir(a.Incarnation): // only the leader may be cut off from it
 			waits = waitsForExit
-		case a.Version != replaceNoLeader && waits == waitsForQuorum:
+		case a.Version != peerquery.NoLeader && waits == waitsForQuorum:
 			waits = waitsForLeader
 		}
 	}
-	if query.incarnation = r.self.Incarnation; waits == waitsForLeader {
+	if query.Incarnation = r.self.Incarnation; waits == waitsForLeader {
 		for _, a := range r.ask(ctx, slices.Collect(maps.Keys(responses)), query.String()) {
-			if a.Version == replaceCommitted {
+			if a.Version == peerquery.Committed {
 				return true
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
@@ -294,7 +295,7 @@ func (s *starter) askForRepair(ctx context.Context) response {
 			return p, err
 		}
 		state, err := s.askReplaceState(ctx, peer)
-		if err != nil || state == replaceNoLeader {
+		if err != nil || state == peerquery.NoLeader {
 			p.Version = 0
 		}
 		return p, err

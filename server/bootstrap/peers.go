@@ -3,12 +3,12 @@ package bootstrap
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -54,15 +54,9 @@ func (s *starter) findSelf(ctx context.Context, peer string) (balsa.MemberLookup
 	return dial.FindMemberByAddress(ctx, peer, addressOf(s.PeerURLs[0]))
 }
 
-// A query and two responses of package balsa: see docs/internals/formats.md.
-const (
-	connectedAt                       = "@"
-	replaceNoLeader, replaceConnected = 1, 3
-)
-
 // askReplaceState asks a peer what a replacement of the directory's member would wait for. It changes nothing.
 func (s *starter) askReplaceState(ctx context.Context, peer string) (balsa.Index, error) {
-	query := fmt.Sprintf(wire.AsMember+"%x.%x.0", uint64(s.step.State.Member), s.step.State.ClusterID)
+	query := peerquery.Replace{Member: s.step.State.Member, Cluster: s.step.State.ClusterID}.String()
 	a, err := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, query)
 	return a.Version, err
 }
@@ -73,13 +67,13 @@ func (s *starter) isConnectedElsewhere(ctx context.Context, peer string) bool {
 	defer cancel()
 	// This comes first, because a connection to this server's previous process may time out between the queries.
 	for _, own := range addressesOf(s.PeerURLs) {
-		a, err := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, connectedAt+own)
+		a, err := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, peerquery.ConnectedAt+own)
 		if err != nil || a.Member != 0 {
 			return false
 		}
 	}
 	state, err := s.askReplaceState(ctx, peer)
-	return err == nil && state == replaceConnected
+	return err == nil && state == peerquery.Connected
 }
 
 // askAll queries all peers concurrently.
