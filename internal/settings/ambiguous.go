@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
@@ -26,12 +25,13 @@ type ambiguity struct {
 type deletion struct {
 	limit     string // the setting that says how much is kept
 	effect    string // of suspend
+	byDefault bool   // the default limit deletes data
 	isEnabled func(*Server) bool
 	suspend   func(*Server)
 }
 
 var compaction = deletion{
-	"auto-compaction-retention", "automatic compaction is off",
+	"auto-compaction-retention", "automatic compaction is off", false,
 	func(c *Server) bool { return c.Config.CompactionPeriod > 0 || c.Config.CompactionRevisions > 0 },
 	func(c *Server) { c.Config.CompactionPeriod, c.Config.CompactionRevisions = 0, 0 },
 }
@@ -41,12 +41,12 @@ var deletions = map[string]deletion{
 	"auto-compaction-retention": compaction,
 	"auto-compaction-mode":      compaction,
 	"backup-retention": {
-		"backup-retention", "no backup is deleted",
+		"backup-retention", "no backup is deleted", true,
 		func(c *Server) bool { return c.Backup.URL != "" },
 		func(c *Server) { c.Backup.retention = math.MaxInt64 },
 	},
 	"audit-log-bytes": {
-		"audit-log-bytes", "no audit log file is deleted",
+		"audit-log-bytes", "no audit log file is deleted", true,
 		func(c *Server) bool { return c.Config.AuditLog != "" },
 		func(c *Server) { c.Config.AuditLogBytes = math.MaxInt64 },
 	},
@@ -87,9 +87,10 @@ func (r *loadResult) checkUnit(name string, g sourcedValue) {
 
 // checkEmptyVariables records a variable without a value, if its setting's default deletes data.
 func (r *loadResult) checkEmptyVariables(environ []string) {
-	for _, variable := range []string{"BALSA_BACKUP_RETENTION", "ETCD_BACKUP_RETENTION", "BALSA_AUDIT_LOG_BYTES",
-		"ETCD_AUDIT_LOG_BYTES"} {
-		if slices.Contains(environ, variable+"=") {
+	for _, assignment := range environ {
+		variable, value, _ := strings.Cut(assignment, "=")
+		isSetting := strings.HasPrefix(variable, "BALSA_") || strings.HasPrefix(variable, "ETCD_")
+		if isSetting && value == "" && deletions[nameOfVariable(variable)].byDefault {
 			r.ambiguities = append(r.ambiguities, ambiguity{
 				setting: nameOfVariable(variable), origin: fromDefault, isGuess: true,
 				text: variable + " has no value: set one, or unset the variable",
