@@ -225,13 +225,18 @@ func (u *Uploader) newHistory(c *catalog, reverted []candidate) header {
 		History: hexID(u.options.Rand()), Started: u.timeline.Now().UTC(), Replaces: u.predecessors(all, reverted),
 		Named: u.options.Origin.Kind == datadir.RestoredByName,
 	}
-	u.reportNewHistory(c.records, h, reverted)
+	isGap := len(reverted) > 0 &&
+		u.evidenceFor(c.records, reverted[0]).decideDescent(reverted[0].head) == descentUnknown
+	if isGap {
+		u.update(func() { u.status.Gaps++ })
+	}
+	u.logNewHistory(h, reverted, isGap)
 	t.proposed = h
 	return h
 }
 
-// reportNewHistory logs why the leader continues none of its cluster's histories.
-func (u *Uploader) reportNewHistory(all records, h header, own []candidate) {
+// logNewHistory logs why the leader continues none of its cluster's histories.
+func (u *Uploader) logNewHistory(h header, own []candidate, isGap bool) {
 	log := u.options.Logger.With("history", h.History)
 	if len(own) == 0 {
 		log.Info("starting a new history in the archive", "replaces", h.Replaces)
@@ -239,11 +244,10 @@ func (u *Uploader) reportNewHistory(all records, h header, own []candidate) {
 	}
 	kept := own[0]
 	log = log.With("kept-history", kept.id, "archived-index", uint64(kept.head.Index))
-	if u.evidenceFor(all, kept).decideDescent(kept.head) != descentUnknown {
+	if !isGap {
 		log.Warn("this cluster does not continue its history, so it was reverted, copied or moved; starting a new one")
 		return
 	}
-	u.update(func() { u.status.Gaps++ })
 	log.Warn("failed to compare the log with the archive, because it was compacted; starting a new history")
 }
 
