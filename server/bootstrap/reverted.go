@@ -237,10 +237,11 @@ func (v *reverted) explainFork(all []resume.Report) error {
 		"newer writes"
 	for _, r := range all {
 		m, _ := v.members.Member(r.Member)
+		subject := m.Address
 		if r.Reverted {
-			m.Address += ", an older copy,"
+			subject += ", an older copy,"
 		}
-		list = append(list, fmt.Sprintf("%s ends at %v", m.Address, r.Last))
+		list = append(list, fmt.Sprintf("%s ends at %v", subject, r.Last))
 		if r.Lost.Compare(r.Last) > 0 { // a forced start fails if the store is ahead of the log
 			remedy = `run "balsa recover plan", because one of the logs is incomplete`
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
@@ -58,7 +59,7 @@ func (s *service) diagnose(ctx context.Context, _ *empty) (*diagnosis.Diagnosis,
 // connectionFlags returns the flags of the console's commands. The server cannot know the operator's files.
 func connectionFlags(url string, listeners []diagnosis.Listener, hasAuth bool) string {
 	flags := "--endpoints " + shell.Quote(url)
-	if strings.HasPrefix(url, "https:") || strings.HasPrefix(url, "unixs:") {
+	if endpoint.IsSecure(url) {
 		flags += " --cacert CA-FILE"
 		if slices.ContainsFunc(listeners, func(l diagnosis.Listener) bool { return !l.Peer && l.ClientCert }) {
 			flags += " --cert CERT-FILE --key KEY-FILE"
