@@ -3,6 +3,7 @@ package host
 import (
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -54,7 +55,8 @@ func (g *shardGroup) receiveStarting(from raft.NodeID, m raft.Message) {
 
 func (g *shardGroup) isOlderThan(m raft.RequestVote) bool {
 	s := g.raft.Status()
-	return m.LastLogTerm > s.LastTerm || m.LastLogTerm == s.LastTerm && m.LastLogIndex > s.LastIndex
+	own := resume.Position{Term: s.LastTerm, Index: s.LastIndex}
+	return own.Compare(resume.Position{Term: m.LastLogTerm, Index: m.LastLogIndex}) < 0
 }
 
 // advanceFirstElection is called after each message and tick.
