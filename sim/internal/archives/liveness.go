@@ -3,15 +3,17 @@ package archives
 import (
 	"bytes"
 	"context"
+	"encoding/base64"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/check"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
-	"github.com/balsa-raft/balsa/sim/internal/operator"
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
@@ -67,9 +69,23 @@ func (r *run) mayNeedPromotion() bool {
 	return r.hasReplacedAllMembers() || r.hasMovedTooSoon() || r.hasMovedDuringGap()
 }
 
-// hasMovedDuringGap reports whether addresses change in this run, and a leader has found a gap. At new addresses, and
-// without proof that its log continues the archive, the cluster looks like a clone of an older copy.
-func (r *run) hasMovedDuringGap() bool { return operator.Operators.Of(r.w).Moves && r.hadGap }
+var configurationField = regexp.MustCompile(`"configuration":"([^"]+)"`)
+
+// hasMovedDuringGap reports whether a leader has found a gap, and some manifest has none of the members' addresses.
+// Without proof that its log continues the archive, the cluster then looks like a clone of an older copy.
+func (r *run) hasMovedDuringGap() bool {
+	current := archive.Addresses(r.w.Leader().Group.Configuration().Configuration)
+	return r.hadGap && slices.ContainsFunc(r.store.bucket.names("full/"), func(name string) bool {
+		field := configurationField.FindSubmatch(r.store.bucket[name].data)
+		if field == nil {
+			return false
+		}
+		encoded, _ := base64.StdEncoding.AppendDecode(nil, field[1]) // a corrupt one fails below
+		c, err := raft.DecodeConfiguration(encoded)
+		isCurrent := func(address string) bool { return slices.Contains(current, address) }
+		return err == nil && !slices.ContainsFunc(archive.Addresses(c), isCurrent)
+	})
+}
 
 // hasReplacedAllMembers reports whether some manifest names none of the members' data directories. Its history can then
 // look like that of another cluster.
