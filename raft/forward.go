@@ -147,6 +147,8 @@ func (r *Raft) onForwardReply(m ForwardReply) {
 		f.probes = slices.DeleteFunc(f.probes, func(seq uint64) bool { return seq < m.Seq })
 	case len(f.probes) > 0:
 		r.onProbeReply(m.Seq)
+	default:
+		f.askedAt = r.ticks // more responses to forgotten probes may follow, and would be taken for a new probe's
 	}
 	if m.Reason != 0 {
 		r.onForwardsRejected(m.Reason)
@@ -164,11 +166,13 @@ func (r *Raft) onProbeReply(acknowledged uint64) {
 	if acknowledged >= expected {
 		return
 	}
-	for i := range f.probes {
-		f.probes[i] = acknowledged // or each would report the same loss again
-	}
+	interval := f.wait
 	f.sent, f.probing = 0, false
 	f.restartTimer(r)
+	if len(f.probes) > 0 {
+		// The other probes are lost, or report the same loss again. The next one waits until those responses end.
+		f.probes, f.wait = nil, 2*interval
+	}
 }
 
 // onForwardsRejected closes the stream, and reports its unacknowledged proposals as rejected. They are in no log.

@@ -281,3 +281,32 @@ func TestLateResponseToAProbe(t *testing.T) {
 	}
 	f.want(resends(1), "a retransmission after the response to the second probe")
 }
+
+// TestProbesBeforeALoss: their late responses repeat no retransmission, and if they were lost they delay none.
+func TestProbesBeforeALoss(t *testing.T) {
+	for _, late := range []int{0, probesMax - 1} {
+		f := newFixture(t)
+		f.follow()
+		pass := func(electionTimeouts int) {
+			for range electionTimeouts * f.config.ElectionTicks {
+				f.follow()
+				f.tick(1)
+			}
+		}
+		resends := func() bool {
+			before := f.forwards.unanswered[0].sentAt
+			f.receive(2, ForwardReply{Term: f.Term(), Stream: f.forwards.stream})
+			return f.forwards.unanswered[0].sentAt != before
+		}
+		_, err := f.Propose(Proposal{})
+		f.ok(err)
+		pass(probesMax)
+		f.want(resends(), "a retransmission")
+		for range late {
+			pass(1)
+			f.want(!resends(), "no retransmission for the same loss")
+		}
+		pass(2)
+		f.want(resends(), "a retransmission after the response to a new probe")
+	}
+}
