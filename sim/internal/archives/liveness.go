@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"regexp"
 	"slices"
 	"time"
 
@@ -69,18 +68,13 @@ func (r *run) mayNeedPromotion() bool {
 	return r.hasReplacedAllMembers() || r.hasMovedTooSoon() || r.hasMovedDuringGap()
 }
 
-var configurationField = regexp.MustCompile(`"configuration":"([^"]+)"`)
-
 // hasMovedDuringGap reports whether a leader has found a gap, and some manifest has none of the members' addresses.
 // Without proof that its log continues the archive, the cluster then looks like a clone of an older copy.
 func (r *run) hasMovedDuringGap() bool {
 	current := archive.Addresses(r.w.Leader().Group.Configuration().Configuration)
 	return r.hadGap && slices.ContainsFunc(r.store.bucket.names("full/"), func(name string) bool {
-		field := configurationField.FindSubmatch(r.store.bucket[name].data)
-		if field == nil {
-			return false
-		}
-		encoded, _ := base64.StdEncoding.AppendDecode(nil, field[1]) // a corrupt one fails below
+		_, field, _ := bytes.Cut(r.store.bucket[name].data, []byte(`"configuration":"`))
+		encoded, _ := base64.StdEncoding.AppendDecode(nil, field[:max(0, bytes.IndexByte(field, '"'))])
 		c, err := raft.DecodeConfiguration(encoded)
 		isCurrent := func(address string) bool { return slices.Contains(current, address) }
 		return err == nil && !slices.ContainsFunc(archive.Addresses(c), isCurrent)
