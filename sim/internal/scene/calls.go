@@ -115,7 +115,7 @@ func demandForwarding(w *cluster.World) {
 			client.Probe(w, m, true, func() bool { return false }, func() { waiting-- })
 		}
 	}
-	w.Run(w.Now+w.Patience(), func() bool { return waiting == 0 })
+	w.Run(w.Now+lossyPatience(w), func() bool { return waiting == 0 })
 	clearFilters(w)
 	if w.Failure != nil {
 		return
@@ -123,7 +123,7 @@ func demandForwarding(w *cluster.World) {
 	for _, m := range check.Cluster(w) {
 		if s := m.Group.Status(); waiting > 0 || s.Term != before.Term {
 			w.Fail("Liveness", "half of the forwarding messages were dropped for %v, and %d clients still wait: %v",
-				cluster.RecoveryMax, waiting, m)
+				lossyPatience(w), waiting, m)
 		}
 	}
 }

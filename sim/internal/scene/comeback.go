@@ -84,10 +84,10 @@ func demandComebackTwice(w *cluster.World) {
 		served := false
 		client.Probe(w, m, true, func() bool { return false }, func() { served = true })
 		addAgain(w, own)
-		w.Run(w.Now+w.Patience(), func() bool { return served })
+		w.Run(w.Now+lossyPatience(w), func() bool { return served })
 		if w.Failure == nil && !served {
 			w.Fail("Liveness", "n%d has rejoined with an empty disk, and its clients have waited for %v: %v; %v",
-				m.ID, cluster.RecoveryMax, m, w.Leader())
+				m.ID, lossyPatience(w), m, w.Leader())
 		}
 	}
 	clearFilters(w)

@@ -130,6 +130,13 @@ func halfOfForwards(w *cluster.World) filter {
 	}
 }
 
+// lossyPatience is the timeout of a liveness check with halfOfForwards. A follower probes once per election timeout,
+// and three of four probes fail. With a long election timeout, bad luck alone could outlast a fixed time.
+func lossyPatience(w *cluster.World) time.Duration {
+	const defaultElectionTicks = 10
+	return w.Patience() * time.Duration(max(1, w.Knobs.Raft.ElectionTicks/defaultElectionTicks))
+}
+
 // exceptSnapshots is a filter for all messages from and to a member, except snapshots.
 func exceptSnapshots(member *cluster.Member) filter {
 	return func(p cluster.Packet, to raft.NodeID, m raft.Message) bool {
