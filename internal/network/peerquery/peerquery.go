@@ -10,7 +10,7 @@ import (
 )
 
 // ConnectedAt, followed by an address, looks up the peer that is connected at that address.
-const ConnectedAt = "github.com/balsa-raft/balsa"
+const ConnectedAt = "@"
 
 // Replace asks the leader to give a member a new incarnation. With incarnation zero it changes nothing.
 type Replace struct {
