@@ -68,13 +68,16 @@ func TestReadPasswords(t *testing.T) {
 
 func TestPruneNeedsAnUnambiguousFile(t *testing.T) {
 	for text, want := range map[string]string{
-		"roles: {a: []}\n---\nusers: {}":    "",
-		"roles: {a: []}":                    "does not list users",
-		"roles: {a: []}\nusers:\n":          "does not list users",
-		"users: {ann: {}}":                  "does not list roles",
-		"roles: {}\nusers:\n  ann:\n":       "may be truncated",
-		"roles: {a: []}\nusers: {null: {}}": "quote it",
-		"roles: {}\nusers:\n \u00a0bob: {}": "invisible characters",
+		"roles: {a: []}\n---\nusers: {}":        "",
+		"roles: {a: []}":                        "does not list users",
+		"roles: {a: []}\nusers:\n":              "does not list users",
+		"users: {}\nroles:\n a: # x\n # y":      "may be truncated",
+		"users: {}\nroles:\n a:\n  -":           "may be truncated",
+		"users: {}\nroles: {a: []} # x:\n---\n": "",
+		"users: {ann: {}}":                      "does not list roles",
+		"roles: {}\nusers:\n  ann:\n":           "may be truncated",
+		"roles: {a: []}\nusers: {null: {}}":     "quote it",
+		"roles: {}\nusers:\n \u00a0bob: {}":     "invisible characters",
 	} {
 		p, err := parsePolicy([]byte(text))
 		if err == nil {

@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	// danglingKey matches a last line that has a key and no value.
-	danglingKey = regexp.MustCompile(`(?m)^[^#\n]*:\s*\z`)
+	// danglingKey matches a key or a list item without a value, if only comments follow.
+	danglingKey = regexp.MustCompile(`(?m)^([^#\n]*:| *-)(\s+#.*)*\s*\z`)
 	// nullKey matches a name that YAML reads as null. The decoder drops its entry.
 	nullKey = regexp.MustCompile(`(?m)^([^#\n]*[ {,])?(null|Null|NULL|~) *:`)
 	// pastedName matches a name with characters that an editor or a web page has added.
