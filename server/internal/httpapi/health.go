@@ -75,7 +75,7 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 func (s *endpoints) awaitPublished(ctx context.Context) error {
 	for s.IsUnpublished() {
 		if !wakeup.Sleep(ctx, member.ViewAgeMax) {
-			return errors.New("this member has not published its name and client URLs yet")
+			return errors.New(`this member has not published its client URLs yet: if this lasts, run "balsa doctor"`)
 		}
 	}
 	return nil
