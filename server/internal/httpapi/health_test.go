@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/nodetest"
 )
 
 // partitioned is a node that is partitioned from the quorum: it can read only what it has applied.
@@ -21,6 +22,7 @@ func (n partitioned) Read(ctx context.Context, level balsa.ReadConsistency) (bal
 func TestNotReadyWithoutAMajority(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
+	l.Before, l.Now = nodetest.Three(balsa.Member{ID: 3})
 	s := &endpoints{Member: l.member()}
 	if err := s.checkRead(t.Context()); err != nil {
 		t.Errorf("with a majority: %v", err)
