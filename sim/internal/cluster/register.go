@@ -205,7 +205,9 @@ func (r soleRegister) KeepsAlone() (stateBytes int64, yes bool) {
 		alone := r.M.W.Knobs.Alone
 		return alone.StateBytes, r.M.W.Now >= alone.From
 	}
-	return r.Embedded.Durable().KeepsAlone()
+	stateBytes, yes = r.Embedded.Durable().KeepsAlone()
+	r.M.W.EmbeddedBytesMax = max(r.M.W.EmbeddedBytesMax, stateBytes)
+	return stateBytes, yes
 }
 
 // KeepAlone reports whether the state machines of a run may have the only copy of their state on a member.

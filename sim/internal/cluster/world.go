@@ -24,6 +24,8 @@ type World struct {
 
 	Members []*Member // ordered by ID: see Member
 	Network *Network
+
+	EmbeddedBytesMax int64 // the largest state size that an embedder's state machine has reported
 }
 
 // NewWorld prepares the run of a seed. The initial members are not started yet.

@@ -42,10 +42,7 @@ func demandCompaction(w *cluster.World) {
 // threshold, plus twice the tail that is retained before a snapshot.
 func logMax(w *cluster.World) int64 {
 	c := w.Knobs.Compaction
-	size := int64(0)
-	if w.Knobs.Alone.Yes { // this much log is retained for a member that is down
-		size = w.Knobs.Alone.StateBytes
-	}
+	size := max(w.Knobs.Alone.StateBytes, w.EmbeddedBytesMax) // this much log is retained for a member that is down
 	for _, m := range check.Cluster(w) {
 		names, err := m.Disk.FS.List(cluster.SnapshotsDir)
 		if err != nil {
