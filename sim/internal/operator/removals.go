@@ -28,8 +28,7 @@ func scheduleRemoval(w *cluster.World) {
 		}
 		if m := w.Members[w.Rand.IntN(len(w.Members))]; mayRemove(m) {
 			m.Tell("is to remove the group, and to join it again")
-			bootstrapped := m.Disk.Durable.Last() > 0 // otherwise no host might be left that knows the initial members
-			m.Removes, m.Joins = true, m.Joins || w.Chance(500) && bootstrapped
+			m.Removes, m.Joins = true, m.Joins || w.Chance(500) && mayOmitInitialMembers(m)
 			if m.Up {
 				m.Die(cluster.Death{Power: w.Chance(500), Keep: w.Rand.Float64()})
 			}
@@ -39,6 +38,16 @@ func scheduleRemoval(w *cluster.World) {
 		}
 		scheduleRemoval(w)
 	})
+}
+
+// mayOmitInitialMembers reports whether a member may rejoin without them. Before the bootstrap, no host might be left
+// that knows them. And unless its log has recorded its incarnation, it could not vote until a leader has caught it up:
+// a membership change could then leave no quorum to elect one.
+func mayOmitInitialMembers(m *cluster.Member) bool {
+	_, stored := check.CheckerOf(m.W).ConfigurationOnDisk(m)
+	self, _ := stored.Member(m.ID)
+	isRecorded := self.Incarnation == m.Identity.Incarnation
+	return m.Disk.Durable.Last() > 0 && (isRecorded || !m.W.Knobs.Faults.Has(plan.FaultMembers))
 }
 
 // mayRemove reports whether the others can continue without a member's data. They must be a quorum in every
