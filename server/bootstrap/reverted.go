@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
@@ -60,10 +61,13 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 	}
 	_ = s.standby.ServePeers(s.servePeer) // a wait reports the error
 	lookup := s.askForReplacement(ctx, v.peerAddresses())
-	if lookup.peers == startup.Unlisted || lookup.peers == startup.Successor {
+	if lookup.peers == startup.Successor {
 		return lookup
 	}
 	others, isListedHere := s.collectReports(ctx, v)
+	if lookup.peers == startup.Unlisted {
+		return s.warnIfOnlyCopy(lookup, v.own, others)
+	}
 	if v.floor != nil {
 		return v.awaitOtherFloors(others)
 	}
@@ -88,6 +92,16 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 		v.served.Store(new(v.own))
 		return v.awaitOtherFloors(others)
 	}
+}
+
+// warnIfOnlyCopy adds a warning to the response for an apparent copy. It may be the original, whose place an older copy
+// has taken.
+func (s *starter) warnIfOnlyCopy(lookup response, own resume.Report, others []resume.Report) response {
+	if len(others) > 0 && own.Last.Index > 0 && !slices.ContainsFunc(others, own.IsPrefixOf) {
+		lookup.cause = fmt.Errorf("%w. No responding member is known to have all its entries, so keep it. If the "+
+			`cluster lacks writes, save them with "balsa data salvage %s FILE"`, lookup.cause, shell.Path(s.Server.Dir))
+	}
+	return lookup
 }
 
 // withoutReports leaves the decision to the lookup. A member that exits names the revert, and not a silent peer.
