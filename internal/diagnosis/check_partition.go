@@ -150,7 +150,7 @@ func (c *cluster) partition(broken []link) Finding {
 // adviseOnOtherLinks covers members that reach each other in neither direction, while another link is rejected.
 func adviseOnOtherLinks(f *Finding, broken []link) {
 	for _, l := range broken {
-		if !l.peer().Rejected && !(link{l.to, l.from}).isRejectedByItsPeer() {
+		if !l.isRejectedByItsPeer() && !(link{l.to, l.from}).isRejectedByItsPeer() {
 			f.Advice += sprintf(" %s does not reach the port of %s at all: check firewalls, routes, proxies and DNS.",
 				l.from.title, l.to.title)
 			f.Commands = append(f.Commands, l.curl())
