@@ -114,6 +114,9 @@ func (c *cluster) splitBackup(with []*member) Finding {
 		if b.Error == "" && b.URL != leader.Backup.URL && b.History != leader.Backup.History {
 			return false
 		}
+		if r.Behind != "" { // it recognizes its cluster's history only by the entries that it has applied
+			return true
+		}
 		if b.Newest.IsZero() { // the leader's last full backup may be its first
 			return b.Error != "" ||
 				min(r.Time.Sub(r.Started), leader.Time.Sub(leader.Backup.LastFull)) < backupFollowMax

@@ -132,6 +132,10 @@ func TestFindings(t *testing.T) {
 				r[i].Backup = &Backup{URL: "file:///" + name, History: name, Newest: now}
 			}
 		}, "warning backup n3", "does not see the backups"},
+		{"a member that has not found its history yet", func(r []*Report) {
+			r[0].Backup = &Backup{Newest: now, LastFull: now.Add(-m)}
+			r[1].Backup, r[2].Backup, r[2].Behind = r[0].Backup, &Backup{}, "x"
+		}, "warning lagging-member n3", ""},
 		{"an old backup", each(func(r *Report) { r.Backup = &Backup{Newest: now.Add(-6 * m)} }),
 			"warning backup", "last 6 minutes"},
 		{"no backup ever", each(func(r *Report) { r.Backup = &Backup{} }), "warning backup", "last 2 days"},
