@@ -358,8 +358,10 @@ func (d *drill) salvageLastCopy(a advice) bool {
 	cannotRebuild := func(h *host) bool {
 		return isRunning(h) && strings.Count(h.server.String(), "failed to rebuild the store") > 5
 	}
-	if count(d.members, cannotRebuild) == len(d.members) {
-		return d.salvageAndRestore(d.bestOf(d.members))
+	mayBeSource := func(h *host) bool { return !cannotRebuild(h) && (!isRunning(h) || d.read(h, true) != nil) }
+	stuck := filter(d.members, cannotRebuild)
+	if len(stuck) > len(d.members)/2 && !slices.ContainsFunc(d.members, mayBeSource) {
+		return d.salvageAndRestore(d.bestOf(stuck))
 	}
 	return len(a.about) == 1 && len(d.onlyOn(a.about[0])) > 0 && d.salvageAndRestore(a.about[0])
 }
