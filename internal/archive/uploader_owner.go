@@ -52,7 +52,15 @@ func (u *Uploader) pollInterval() time.Duration { return min(u.options.LogInterv
 
 // objectionTimeout is how long a leader waits for an objection. It expires just before the second poll after a
 // question.
-func (u *Uploader) objectionTimeout() time.Duration { return u.pollInterval() * 7 / 4 }
+func (u *Uploader) objectionTimeout() time.Duration {
+	timeout := u.pollInterval() * 7 / 4
+	if u.isMisplaced() {
+		// A clone of a running sole member keeps the listed address, and would write into its original's history. So it
+		// also waits for an original that is backing off after an outage of the store.
+		timeout += pauseMax + u.pollInterval()
+	}
+	return timeout
+}
 
 // write stores an ownership record of this process. Its timestamps increase monotonically, even if the clock does not.
 func (u *Uploader) write(ctx context.Context, r record, h header) error {
@@ -81,8 +89,12 @@ func (u *Uploader) hasMoved(all records, h *history) bool {
 
 // isMoving reports whether a sole member may be about to change its listed address, which it does after its election.
 func (u *Uploader) isMoving(holder record) bool {
-	misplaced := len(u.addresses) == 1 && u.options.Advertise != "" && u.addresses[0] != u.options.Advertise
-	return misplaced && u.leader().startedAfter(holder)
+	return u.isMisplaced() && u.leader().startedAfter(holder)
+}
+
+// isMisplaced reports whether this is a sole member that is listed at another address than its own.
+func (u *Uploader) isMisplaced() bool {
+	return len(u.addresses) == 1 && u.options.Advertise != "" && u.addresses[0] != u.options.Advertise
 }
 
 // sendObjections writes an objection to each question about the history that this leader holds.
