@@ -54,6 +54,7 @@ type drill struct {
 
 	archivedRevision int64 // a restore must start above it
 	mayLowerRevision bool
+	s3FixedAt        time.Time
 	detectionDelay   time.Duration // how long the leader may take to detect a fault in the archive
 	archiveCorrupted bool
 	everCorrupted    bool

@@ -290,6 +290,9 @@ func (d *drill) runTest(flags ...string) {
 		}
 		return
 	}
+	if time.Since(d.s3FixedAt) < reactionTime { // production counts as stopped while it backs off
+		d.sleep(reactionTime)
+	}
 	d.startTest(h)
 	if d.random.IntN(2) == 0 {
 		d.stop(h)
@@ -380,6 +383,7 @@ func (d *drill) fixS3() (fixed bool) {
 	})
 	if fixed {
 		d.logf("  repair S3")
+		d.s3FixedAt = time.Now()
 	}
 	return fixed
 }
