@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -16,11 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
-	"github.com/balsa-raft/balsa/vfs"
-	"github.com/balsa-raft/balsa/wal"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
@@ -281,55 +276,6 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 		return response{peers: startup.Unlisted, cause: s.removed(), endpoints: all.ClientURLs(s.Server.ID)}
 	}
 	return response{peers: startup.Known, responded: all.peerAddresses(s.Server.ID)}
-}
-
-// askForRepair finds out whether a missing WAL could be repaired now. If it is not known where the log ended, this
-// member cannot vote until a leader has reported that position. A majority that started such a repair would never elect
-// one.
-func (s *starter) askForRepair(ctx context.Context) response {
-	peers, endKnown := s.readSummary()
-	own := s.step.State.Identity
-	ask := func(ctx context.Context, peer string) (balsa.MemberLookup, error) {
-		p, err := s.findSelf(ctx, peer)
-		if err != nil || endKnown || p.Cluster != own.ClusterID {
-			return p, err
-		}
-		state, err := s.askReplaceState(ctx, peer)
-		if err != nil || state == peerquery.NoLeader {
-			p.Version = 0
-		}
-		return p, err
-	}
-	for _, a := range askAll(ctx, slices.Concat(s.seek(ctx), peers, s.callers()), askTimeout, ask) {
-		if a.lookup.Cluster == own.ClusterID && a.lookup.Version > 0 {
-			return response{peers: startup.Known}
-		} else if a.err == nil && lineage.Replaces(a.lookup.Cluster, own.ClusterID) {
-			return response{peers: startup.Successor, cluster: a.lookup.Cluster}
-		}
-	}
-	if len(peers) == 0 {
-		return response{peers: startup.None}
-	}
-	return negative(startup.Silent, "%s has no WAL segments, and the running members cannot repair it; nothing was "+
-		"changed", filepath.Join(s.Server.Dir, datadir.WALDir))
-}
-
-// readSummary returns the addresses of the other members according to the WAL's summary, and whether that is complete.
-func (s *starter) readSummary() (addresses []string, complete bool) {
-	const group = 1 // of balsa.Open
-	log, err := wal.Salvage(vfs.OS(), filepath.Join(s.Server.Dir, datadir.WALDir), wal.Options{
-		ID: s.step.State.Incarnation, Summary: filepath.Join(s.Server.Dir, datadir.SummaryName),
-	})
-	if err != nil {
-		return nil, false
-	}
-	c, _ := raft.DecodeConfiguration(log.Group(group).Members.Data) // without one there are none
-	for _, m := range c.Members {
-		if m.ID != s.step.State.Member {
-			addresses = append(addresses, m.Address)
-		}
-	}
-	return addresses, log.Complete
 }
 
 // askForReplacement checks whether this server is the member that owns its data directory. If the directory has lost

@@ -9,6 +9,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -111,6 +112,15 @@ func (s *starter) others() []string {
 	addresses := s.Config.others()
 	if survivor := s.step.Survivor; survivor != nil && !slices.Contains(addresses, survivor.Address) {
 		addresses = append(addresses, survivor.Address)
+	}
+	return addresses
+}
+
+func otherAddresses(c raft.Configuration, self raft.NodeID) (addresses []string) {
+	for _, m := range c.Members {
+		if m.ID != self {
+			addresses = append(addresses, m.Address)
+		}
 	}
 	return addresses
 }

@@ -60,7 +60,7 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 		return s.withoutReports(r)
 	}
 	_ = s.standby.ServePeers(s.servePeer) // a wait reports the error
-	lookup := s.askForReplacement(ctx, v.peerAddresses())
+	lookup := s.askForReplacement(ctx, otherAddresses(v.members, v.own.Member))
 	if lookup.peers == startup.Successor {
 		return lookup
 	}
@@ -155,15 +155,6 @@ func (s *starter) servePeer(conn net.Conn) {
 	if v := s.reverted.Load(); v != nil && query == stamp.ReportQuery {
 		conn.Write(v.served.Load().Encode()) // if that fails, the peer asks again
 	}
-}
-
-func (v *reverted) peerAddresses() (addresses []string) {
-	for _, m := range v.members.Members {
-		if m.ID != v.own.Member {
-			addresses = append(addresses, m.Address)
-		}
-	}
-	return addresses
 }
 
 // collectReports asks every member at its listed address. It also reports whether this server is at its own.

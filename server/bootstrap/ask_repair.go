@@ -1,0 +1,77 @@
+package bootstrap
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/wal"
+)
+
+// askForRepair finds out whether a missing WAL could be repaired now. If it is not known where the log ended, this
+// member cannot vote until a leader has reported that position. A majority that started such a repair would never elect
+// one.
+func (s *starter) askForRepair(ctx context.Context) response {
+	members, endKnown := s.readSummary()
+	own := s.step.State.Identity
+	peers := otherAddresses(members, own.Member)
+	ask := func(ctx context.Context, peer string) (balsa.MemberLookup, error) {
+		p, err := s.findSelf(ctx, peer)
+		if err == nil && p.Cluster == own.ClusterID && s.mayBeSecondCluster(ctx, peer, p, members) {
+			p.Version = 0
+		}
+		if err != nil || endKnown || p.Cluster != own.ClusterID {
+			return p, err
+		}
+		state, err := s.askReplaceState(ctx, peer)
+		if err != nil || state == peerquery.NoLeader {
+			p.Version = 0
+		}
+		return p, err
+	}
+	for _, a := range askAll(ctx, slices.Concat(s.seek(ctx), peers, s.callers()), askTimeout, ask) {
+		if a.lookup.Cluster == own.ClusterID && a.lookup.Version > 0 {
+			return response{peers: startup.Known}
+		} else if a.err == nil && lineage.Replaces(a.lookup.Cluster, own.ClusterID) {
+			return response{peers: startup.Successor, cluster: a.lookup.Cluster}
+		}
+	}
+	if len(peers) == 0 {
+		return response{peers: startup.None}
+	}
+	return negative(startup.Silent, "%s has no WAL segments, and the running members cannot repair it; nothing was "+
+		"changed", filepath.Join(s.Server.Dir, datadir.WALDir))
+}
+
+// mayBeSecondCluster reports whether neither this member nor a peer lists the other's data directory. Such a peer
+// cannot repair this member, whose unmounted WAL may be the only one of the first cluster. self is the peer's view.
+func (s *starter) mayBeSecondCluster(
+	ctx context.Context, peer string, self balsa.MemberLookup, c raft.Configuration,
+) bool {
+	if self.Member == 0 || self.Incarnation == s.step.State.Incarnation {
+		return false
+	}
+	actual, err := s.identify(ctx, peer)
+	listed, _ := c.Member(actual.Member)
+	return err != nil || listed.Incarnation != 0 && listed.Incarnation != actual.Incarnation
+}
+
+// readSummary returns the members according to the WAL's summary, and whether that is complete.
+func (s *starter) readSummary() (c raft.Configuration, complete bool) {
+	const group = 1 // of balsa.Open
+	log, err := wal.Salvage(vfs.OS(), filepath.Join(s.Server.Dir, datadir.WALDir), wal.Options{
+		ID: s.step.State.Incarnation, Summary: filepath.Join(s.Server.Dir, datadir.SummaryName),
+	})
+	if err != nil {
+		return c, false
+	}
+	c, _ = raft.DecodeConfiguration(log.Group(group).Members.Data) // without one there are none
+	return c, log.Complete
+}
