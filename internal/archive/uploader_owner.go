@@ -50,14 +50,13 @@ var errWaiting = errors.New("waiting for an objection")
 
 func (u *Uploader) pollInterval() time.Duration { return min(u.options.LogInterval, pollMax) }
 
-// objectionTimeout is how long a leader waits for an objection. It expires just before the second poll after a
-// question.
+// objectionTimeout is how long a leader waits for an objection. It expires just before a poll.
 func (u *Uploader) objectionTimeout() time.Duration {
 	timeout := u.pollInterval() * 7 / 4
 	if u.isMisplaced() {
 		// A clone of a running sole member keeps the listed address, and would write into its original's history. So it
-		// also waits for an original that is backing off after an outage of the store.
-		timeout += pauseMax + u.pollInterval()
+		// also waits for an original that is busy with a slow upload. Any longer, and a shutdown could not wait for it.
+		timeout *= 2
 	}
 	return timeout
 }

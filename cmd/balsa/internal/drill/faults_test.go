@@ -290,7 +290,7 @@ func (d *drill) runTest(flags ...string) {
 		}
 		return
 	}
-	if time.Since(d.s3FixedAt) < reactionTime { // production counts as stopped while it backs off
+	if time.Since(d.s3FixedAt) < reactionTime { // production counts as stopped until its slow request ends
 		d.sleep(reactionTime)
 	}
 	d.startTest(h)
