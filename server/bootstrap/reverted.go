@@ -97,7 +97,7 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 // warnIfOnlyCopy adds a warning to the response for an apparent copy. It may be the original, whose place an older copy
 // has taken.
 func (s *starter) warnIfOnlyCopy(lookup response, own resume.Report, others []resume.Report) response {
-	if len(others) > 0 && own.Last.Index > 0 && !slices.ContainsFunc(others, own.IsPrefixOf) {
+	if own.Last.Index > 0 && !slices.ContainsFunc(others, own.IsPrefixOf) {
 		lookup.cause = fmt.Errorf("%w. No responding member is known to have all its entries, so keep it. If the "+
 			`cluster lacks writes, save them with "balsa data salvage %s FILE"`, lookup.cause, shell.Path(s.Server.Dir))
 	}
