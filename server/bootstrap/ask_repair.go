@@ -50,8 +50,8 @@ func (s *starter) askForRepair(ctx context.Context) response {
 		"changed", filepath.Join(s.Server.Dir, datadir.WALDir))
 }
 
-// mayBeSecondCluster reports whether neither this member nor a peer lists the other's data directory. Such a peer
-// cannot repair this member, whose unmounted WAL may be the only one of the first cluster. self is the peer's view.
+// mayBeSecondCluster reports whether this member and a peer list each other, but not with their data directories. That
+// peer cannot repair this member, whose unmounted WAL may be the first cluster's only one. self is the peer's view.
 func (s *starter) mayBeSecondCluster(
 	ctx context.Context, peer string, self balsa.MemberLookup, c raft.Configuration,
 ) bool {
