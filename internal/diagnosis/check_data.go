@@ -110,18 +110,19 @@ func (c *cluster) repair(m *member) Finding {
 	case c.leader == nil: // the others may be intact, but stale
 		f.Advice = "It can repair itself only from a member that has the lost data. Start all members, and delete no " +
 			"data directory. If there is still no leader, follow that finding."
-	case !slices.ContainsFunc(c.running(), (*member).isRepairSource):
+	case !slices.ContainsFunc(c.running(), m.canRepairFrom):
 		f.Severity = Critical
 		f.Advice = "The members with intact data are not up to date, so it may have the only copy of recent writes. " +
-			"Start all members, and delete no data directory. If none of them catches up, restore a backup, or stop " +
-			`this member and run "balsa data salvage DATA-DIR FILE".`
+			"Start all members, and delete no data directory. If none of them catches up, restore a backup. Or stop " +
+			`all members, run "balsa data salvage DATA-DIR FILE" on each, and restore the most complete file.`
 	}
 	return f
 }
 
-func (m *member) isRepairSource() bool {
-	r := m.seen.Report
-	return r.Repair == "" && r.Behind == "" && r.Condition == ""
+// canRepairFrom reports whether source has an intact state, which the log of m continues.
+func (m *member) canRepairFrom(source *member) bool {
+	r := source.seen.Report
+	return r.Repair == "" && r.Behind == "" && r.Condition == "" && r.Applied+1 >= m.seen.Report.First
 }
 
 // quotaPercentMax is the share of the quota from which the log and the alerting rules warn, too.

@@ -77,6 +77,8 @@ func (c *cluster) lagCause(m *member) (cause, advice string) {
 	switch {
 	case r.Partial:
 		return "", search
+	case c.leader.seen.Report.Repair != "" && r.Durable+1 < c.leader.seen.Report.First:
+		return "it needs a snapshot, and the leader's data is corrupt", "Follow the finding about the leader."
 	case c.hasSlowDisk(m):
 		return "its disk is slow", "Give it a faster disk."
 	case r.Health.isStalled(health.StoreWrite) || r.Health.delay(health.StoreRead) >= fsyncMax:

@@ -154,6 +154,8 @@ func TestFindings(t *testing.T) {
 		{"a repair", func(r []*Report) { r[1].Repair, r[1].Applied = "bad block", 0 }, "warning corruption n2", ""},
 		{"a repair without a source", func(r []*Report) { r[0].Repair, r[1].Behind, r[2].Behind = "bad", "x", "x" },
 			"critical corruption n1, warning lagging-member n2, warning lagging-member n3", ""},
+		{"a repair with stale sources", func(r []*Report) { r[0].Repair, r[0].First = "bad", r[1].Applied+2 },
+			"critical corruption n1", ""},
 		{"a finished repair", func(r []*Report) { r[1].Repaired = []time.Time{now} }, "notice corruption n2", ""},
 		{"a resumed member", func(r []*Report) { r[1].Resumed = now }, "notice reverted-disk n2", "older copy"},
 		{"a resuming member", func(r []*Report) { r[1].Resuming = true }, "warning reverted-disk n2", "older copy"},

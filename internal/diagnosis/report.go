@@ -44,6 +44,7 @@ type Report struct {
 
 	Leader  ID     `json:"leader,omitzero"`
 	Term    uint64 `json:"term,omitzero"`
+	First   uint64 `json:"first,omitzero"` // the first index of its log; zero from 0.4.0 and older
 	Durable uint64 `json:"durable,omitzero"`
 	Commit  uint64 `json:"commit,omitzero"`
 	Applied uint64 `json:"applied,omitzero"`

@@ -35,7 +35,7 @@ func (s *Member) Report(ctx context.Context) *diagnosis.Report {
 		ClusterName: s.Config.ClusterName,
 		Version:     s.Config.Version, Platform: runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH,
 		Time: diagnosis.Now(), Started: s.sampler.started,
-		Leader: diagnosis.ID(n.Leader), Term: uint64(n.Term),
+		Leader: diagnosis.ID(n.Leader), Term: uint64(n.Term), First: uint64(n.FirstIndex),
 		Durable: uint64(n.DurableIndex), Commit: uint64(n.CommitIndex), Applied: uint64(n.AppliedIndex),
 		Settled: s.sampler.settled(), Members: s.ReportedMembers(n), Pending: s.withMemberNames(n.MembersPending),
 		Peers: st.peers(), Health: diagnosis.HealthOf(st.health), Dir: s.Config.Dir,

@@ -358,10 +358,13 @@ func (d *drill) salvageLastCopy(a advice) bool {
 	cannotRebuild := func(h *host) bool {
 		return isRunning(h) && strings.Count(h.server.String(), "failed to rebuild the store") > 5
 	}
-	mayBeSource := func(h *host) bool { return !cannotRebuild(h) && (!isRunning(h) || d.read(h, true) != nil) }
-	stuck := filter(d.members, cannotRebuild)
-	if len(stuck) > len(d.members)/2 && !slices.ContainsFunc(d.members, mayBeSource) {
-		return d.salvageAndRestore(d.bestOf(stuck))
+	mayBeSource := func(h *host) bool {
+		has := d.read(h, true)
+		return !isRunning(h) || has != nil && len(has.missing(d.required)) == 0 && !cannotRebuild(h)
+	}
+	if slices.ContainsFunc(d.members, cannotRebuild) && d.mayLoseQuorum() &&
+		!slices.ContainsFunc(d.members, mayBeSource) {
+		return d.salvageAndRestore(d.bestOf(d.members))
 	}
 	return len(a.about) == 1 && len(d.onlyOn(a.about[0])) > 0 && d.salvageAndRestore(a.about[0])
 }
