@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
@@ -144,15 +145,15 @@ func (s *Server) rebuildStore(ctx context.Context, disk capability.RepairableDis
 		if len(peers) == 0 {
 			continue
 		}
-		s.config.Logger.Info("no reachable member has an intact store; rebuilding this member's from the corrupt ones")
+		s.config.Logger.Info("no reachable member has an intact, current store; rebuilding this member's from theirs")
 		err := disk.Rebuild(ctx, peers)
 		if err == nil {
 			s.stopForRepair(fmt.Errorf("the store was rebuilt, and has to be reopened: %w", cause))
 			return
 		}
 		if _, cause = disk.Corruption(); cause != nil && ctx.Err() == nil {
-			s.config.Logger.Warn(`failed to rebuild the store; will retry. Start all members. If it fails on all of `+
-				`them, restore a backup, or run "balsa data salvage DATA-DIR FILE"`, "error", err)
+			s.config.Logger.Warn("failed to rebuild the store; will retry. Start all members. If it keeps failing, "+
+				condition.RestoreOrSalvage, "error", err)
 		}
 		backoff = min(2*backoff, rebuildPauseMax)
 		pause = backoff + time.Since(started)

@@ -20,6 +20,7 @@ const (
 	sole                        // no other member has the data
 	serving                     // it takes part in a quorum
 	needed                      // the others have no quorum without it, so it may have the only copy of a write
+	onlySource                  // the others have a quorum, but cannot repair their corrupt data without it
 	replaceable
 )
 
@@ -36,6 +37,8 @@ func (c *cluster) verdictOn(m *member) verdict {
 		return serving
 	case len(others) < c.quorum():
 		return needed
+	case slices.ContainsFunc(others, func(o *member) bool { return o.lacksRepairSource(others) }):
+		return onlySource
 	}
 	return replaceable
 }
@@ -72,6 +75,9 @@ func (c *cluster) adviseReplacement(m *member, premise string, more ...string) s
 	case needed:
 		return sprintf("Do not replace %s yet: the others have no quorum without it. Start all members. If that "+
 			`gives them none, keep all directories and run "balsa recover plan".`, m.title)
+	case onlySource:
+		return sprintf("Do not replace %s yet: it may have the only intact copy of recent writes. Keep its data "+
+			"directory, and follow the finding about corrupt data.", m.title)
 	}
 	steps := []string{
 		sprintf("Stop %s, and move the contents of its data directory aside.", m.title),

@@ -106,17 +106,25 @@ func (c *cluster) repair(m *member) Finding {
 	case !slices.ContainsFunc(c.running(), func(o *member) bool { return o.seen.Report.Repair == "" }):
 		f.Severity = Critical
 		f.Advice = "No running member has intact data. Start all members, so that they can repair each other, and " +
-			`delete no data directory. If that fails, restore a backup, or run "balsa data salvage DATA-DIR FILE".`
+			"delete no data directory. If that fails, " + condition.RestoreOrSalvage + "."
 	case c.leader == nil: // the others may be intact, but stale
 		f.Advice = "It can repair itself only from a member that has the lost data. Start all members, and delete no " +
 			"data directory. If there is still no leader, follow that finding."
-	case !slices.ContainsFunc(c.running(), m.canRepairFrom):
+	case m.lacksRepairSource(c.running()):
 		f.Severity = Critical
 		f.Advice = "The members with intact data are not up to date, so it may have the only copy of recent writes. " +
-			"Start all members, and delete no data directory. If none of them catches up, restore a backup. Or stop " +
-			`all members, run "balsa data salvage DATA-DIR FILE" on each, and restore the most complete file.`
+			"Start all members, and delete no data directory. If none of them catches up, " +
+			condition.RestoreOrSalvage + "."
+	case m.seen.Report.First == 0: // the report does not show how current a source has to be
+		f.Advice = "It can repair itself only from a member that is up to date. Keep all members running, delete no " +
+			"data directory, and check its disk."
 	}
 	return f
+}
+
+// lacksRepairSource reports whether m needs a repair that none of the given running members can provide.
+func (m *member) lacksRepairSource(among []*member) bool {
+	return m.seen.Report.Repair != "" && !slices.ContainsFunc(among, m.canRepairFrom)
 }
 
 // canRepairFrom reports whether source has an intact state, which the log of m continues.

@@ -154,8 +154,6 @@ func TestFindings(t *testing.T) {
 		{"a repair", func(r []*Report) { r[1].Repair, r[1].Applied = "bad block", 0 }, "warning corruption n2", ""},
 		{"a repair without a source", func(r []*Report) { r[0].Repair, r[1].Behind, r[2].Behind = "bad", "x", "x" },
 			"critical corruption n1, warning lagging-member n2, warning lagging-member n3", ""},
-		{"a repair with stale sources", func(r []*Report) { r[0].Repair, r[0].First = "bad", r[1].Applied+2 },
-			"critical corruption n1", ""},
 		{"a finished repair", func(r []*Report) { r[1].Repaired = []time.Time{now} }, "notice corruption n2", ""},
 		{"a resumed member", func(r []*Report) { r[1].Resumed = now }, "notice reverted-disk n2", "older copy"},
 		{"a resuming member", func(r []*Report) { r[1].Resuming = true }, "warning reverted-disk n2", "older copy"},
@@ -290,6 +288,22 @@ func TestNoPromiseWithoutLeader(t *testing.T) {
 	if !strings.Contains(got, "needs repair") || !strings.Contains(got, "n3 is unreachable") ||
 		strings.Contains(got, "It repairs itself") || strings.Contains(got, "One more failure") {
 		t.Error(got)
+	}
+}
+
+// TestCorruptLeader: n1 can repair itself only from n2, which lags, or from n3, which is down.
+func TestCorruptLeader(t *testing.T) {
+	const promise, replace, salvage, cause = "It repairs itself", "members replace", "on each", "it needs a snapshot"
+	for first, want := range map[uint64][]string{501: {promise, replace}, 502: {salvage, cause}, 0: {replace}} {
+		r := healthy()[:2]
+		r[0].Repair, r[0].First, r[0].Peers[1].Down = "bad block", first, true
+		r[1].Durable, r[1].Applied = 500, 500
+		got := fmt.Sprint(Diagnose(surveyOf(r), Options{}).Findings)
+		for _, text := range []string{promise, replace, salvage, cause} {
+			if wanted := slices.Contains(want, text); strings.Contains(got, text) != wanted {
+				t.Errorf("first index %d: %q is wanted: %v, but got %s", first, text, wanted, got)
+			}
+		}
 	}
 }
 

@@ -15,6 +15,11 @@ const (
 	noQuorum    = ".\nIf the other members have no quorum, keep all directories and run \"balsa recover plan\""
 )
 
+// RestoreOrSalvage ends the advice for a cluster in which no member can repair the store. A stale member's salvage
+// reports no loss, so the revision has to come first.
+const RestoreOrSalvage = `restore a backup. Or stop all members, run "balsa data salvage DATA-DIR FILE" on each, and ` +
+	"restore the file with the highest revision, or among those the one with the fewest losses"
+
 // JoinFlags returns the change to a server's configuration with which it joins at urls. Without the exception, the
 // operator would turn off the automatic restore.
 func JoinFlags(urls string) string {

@@ -351,24 +351,6 @@ func (d *drill) recoverIfNoQuorum(a advice) bool {
 	return d.recoverCluster(nil)
 }
 
-func (d *drill) salvageLastCopy(a advice) bool {
-	if len(d.members) == 1 {
-		return d.salvageAndRestore(d.members[0])
-	}
-	cannotRebuild := func(h *host) bool {
-		return isRunning(h) && strings.Count(h.server.String(), "failed to rebuild the store") > 5
-	}
-	mayBeSource := func(h *host) bool {
-		has := d.read(h, true)
-		return !isRunning(h) || has != nil && len(has.missing(d.required)) == 0 && !cannotRebuild(h)
-	}
-	if slices.ContainsFunc(d.members, cannotRebuild) && d.mayLoseQuorum() &&
-		!slices.ContainsFunc(d.members, mayBeSource) {
-		return d.salvageAndRestore(d.bestOf(d.members))
-	}
-	return len(a.about) == 1 && len(d.onlyOn(a.about[0])) > 0 && d.salvageAndRestore(a.about[0])
-}
-
 func (d *drill) restoreIfMissing(a advice) bool {
 	has := d.read(d.members[0], false)
 	return has != nil && len(has.missing(d.claimed)) > 0 && d.restoreArchiveTo(newest)

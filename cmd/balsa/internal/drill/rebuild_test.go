@@ -282,24 +282,6 @@ func (d *drill) restoreAnything() bool {
 	return true
 }
 
-func (d *drill) salvageAndRestore(h *host) bool {
-	d.stop(h)
-	s := saved{path: d.newPath("salvaged") + ".db"}
-	fill := values{"DATA-DIR": {dataDir}, "FILE": {s.path}}
-	p := d.run(h, d.parse(d.commandIn(d.advised, "balsa data salvage"), fill)...)
-	if !exists(s.path) {
-		return d.restoreAnything()
-	}
-	s.has = d.contentsOf(s.path)
-	if missing := s.has.missing(d.required); p.code == 0 && len(missing) > 0 && !d.mayFork() {
-		d.fail(nothingLost, "the salvage reports no loss, but lacks %s", describe(missing))
-	}
-	if p.code != 0 {
-		d.allowGaps()
-	}
-	return d.restoreFileBy(d.commandIn(p.stdout.String(), "balsa snapshot restore"), s)
-}
-
 // rollBack returns to etcd's files, and migrates them again. etcd itself cannot run on a simulated clock.
 func (d *drill) rollBack() {
 	on := filter(d.members, isOn)

@@ -251,7 +251,7 @@ func (out *salvageJSON) print(a *cli.App, file string) {
 		file, counted(out.Keys, "key"), out.Revision, out.Source)
 	summary := out.losses.Summary()
 	if out.Complete {
-		summary = []string{"No key, lease or user is lost."}
+		summary = []string{"No key, lease or user is lost up to that revision. Other members may have later writes."}
 	}
 	fmt.Fprintf(a.Stdout, "%s\nTo start a new cluster from it, if no quorum has the data:\n%s\n",
 		strings.Join(summary, "\n"), restoreSteps(a.Program+" snapshot restore "+shell.Path(file)))
