@@ -59,7 +59,7 @@ func TestOutageWithoutLogin(t *testing.T) {
 		t.Errorf("a healthy member reveals %s", got)
 	}
 	for _, m := range c.members[1:] {
-		m.Signal(syscall.SIGSTOP)
+		m.Pause(t)
 	}
 	b := openAt(t, 390, http.NotFoundHandler(), "/")
 	b.do(chromedp.Navigate("http://" + c.addresses[0]))
@@ -111,7 +111,7 @@ func TestStall(t *testing.T) {
 	leader := b.text(`document.getElementById("facts").innerText.split(" ")[0]`)
 	b.do(chromedp.Navigate("about:blank"))
 	paused := slices.Index([]string{"m1", "m2", "m3"}, leader)
-	c.members[paused].Signal(syscall.SIGSTOP)
+	c.members[paused].Pause(t)
 	others := &cluster{t: t, addresses: []string{c.addresses[(paused+1)%3]}}
 	for end := time.Now().Add(patience); !others.call("put", map[string]any{"key": []byte("k")}); {
 		if time.Now().After(end) {

@@ -146,7 +146,7 @@ func TestUnmountDoesNotBootstrap(t *testing.T) {
 		await(t, p.name+" to wait", func() bool { return strings.Contains(p.log.String(), "waiting to replace") })
 	}
 	for _, p := range m.all {
-		p.Cmd.Process.Signal(syscall.SIGSTOP)
+		p.Pause(t)
 	}
 	for _, p := range m.all {
 		m.toggle(p, "")
