@@ -291,6 +291,20 @@ func TestNoPromiseWithoutLeader(t *testing.T) {
 	}
 }
 
+// TestSplitByHandshake: n3 lists no data directories, so only the handshakes show which cluster it belongs to.
+func TestSplitByHandshake(t *testing.T) {
+	for isMutual, want := range map[bool]int{true: 2, false: 1} {
+		r := healthy()
+		r[2].Members = nil
+		for i := range 2 {
+			r[i].Peers[1], r[2].Peers[i].Down = Peer{ID: 3, Down: true, Condition: condition.SecondCluster}, isMutual
+		}
+		if got := len(surveyOf(r).histories()); got != want {
+			t.Errorf("mutual rejection: %v: got %d clusters, want %d", isMutual, got, want)
+		}
+	}
+}
+
 // TestCorruptLeader: n1 can repair itself only from n2, which lags, or from n3, which is down.
 func TestCorruptLeader(t *testing.T) {
 	const promise, replace, salvage, cause = "It repairs itself", "members replace", "on each", "it needs a snapshot"

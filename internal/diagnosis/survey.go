@@ -190,6 +190,13 @@ func isClone(a, b *Report) bool {
 	return a.ID == b.ID && !a.Started.Equal(b.Started) && a.Started.Before(b.Time) && b.Started.Before(a.Time)
 }
 
+// isSecondCluster reports whether a handshake has shown two members to be from different bootstraps. Their lists of
+// data directories do not always show that. If one direction works, the result is outdated, or about another server.
+func isSecondCluster(a, b *Report) bool {
+	ab, ba := a.peer(b.ID), b.peer(a.ID)
+	return ab.Down && ba.Down && (ab.Condition == condition.SecondCluster || ba.Condition == condition.SecondCluster)
+}
+
 func incarnations(r *Report) (all []ID) {
 	for _, m := range r.Members {
 		if m.Incarnation != 0 {
@@ -219,7 +226,8 @@ func belongsTo(r *Report, group []Observation) bool {
 	certain, shared := false, false
 	for _, o := range group {
 		other := o.Report
-		if isClone(r, other) || r.Cluster != 0 && other.Cluster != 0 && r.Cluster != other.Cluster {
+		hasOtherID := r.Cluster != 0 && other.Cluster != 0 && r.Cluster != other.Cluster
+		if hasOtherID || isClone(r, other) || isSecondCluster(r, other) {
 			return false
 		}
 		if len(incarnations(other)) > 0 {
