@@ -338,7 +338,10 @@ func (d *drill) chooseCluster(a advice) bool {
 }
 
 func (d *drill) recoverIfNoQuorum(a advice) bool {
-	if a.hasLeader {
+	for _, h := range d.members {
+		d.supervise(h) // it may have crashed while the doctor ran
+	}
+	if a.hasLeader || d.isRecoveringFromCrash() {
 		return false
 	}
 	// The manual's first option is to start the members that have data.
