@@ -23,18 +23,18 @@ func (s *starter) askForRepair(ctx context.Context) response {
 	own := s.step.State.Identity
 	peers := otherAddresses(members, own.Member)
 	ask := func(ctx context.Context, peer string) (balsa.MemberLookup, error) {
-		p, err := s.findSelf(ctx, peer)
-		if err == nil && p.Cluster == own.ClusterID && s.mayBeSecondCluster(ctx, peer, p, members) {
-			p.Version = 0
+		other, self, err := s.findPeerAndSelf(ctx, peer)
+		switch {
+		case err != nil || self.Cluster != own.ClusterID:
+		case s.mayBeSecondCluster(other, self, members):
+			self.Version = 0
+		case !endKnown:
+			var state balsa.Index
+			if state, err = s.askReplaceState(ctx, peer); err != nil || state == peerquery.NoLeader {
+				self.Version = 0
+			}
 		}
-		if err != nil || endKnown || p.Cluster != own.ClusterID {
-			return p, err
-		}
-		state, err := s.askReplaceState(ctx, peer)
-		if err != nil || state == peerquery.NoLeader {
-			p.Version = 0
-		}
-		return p, err
+		return self, err
 	}
 	for _, a := range askAll(ctx, slices.Concat(s.seek(ctx), peers, s.callers()), askTimeout, ask) {
 		if a.lookup.Cluster == own.ClusterID && a.lookup.Version > 0 {
@@ -52,15 +52,12 @@ func (s *starter) askForRepair(ctx context.Context) response {
 
 // mayBeSecondCluster reports whether this member and a peer list each other, but not with their data directories. That
 // peer cannot repair this member, whose unmounted WAL may be the first cluster's only one. self is the peer's view.
-func (s *starter) mayBeSecondCluster(
-	ctx context.Context, peer string, self balsa.MemberLookup, c raft.Configuration,
-) bool {
+func (s *starter) mayBeSecondCluster(peer, self balsa.MemberLookup, c raft.Configuration) bool {
 	if self.Member == 0 || self.Incarnation == s.step.State.Incarnation {
 		return false
 	}
-	actual, err := s.identify(ctx, peer)
-	listed, _ := c.Member(actual.Member)
-	return err != nil || listed.Incarnation != 0 && listed.Incarnation != actual.Incarnation
+	listed, _ := c.Member(peer.Member)
+	return listed.Incarnation != 0 && listed.Incarnation != peer.Incarnation
 }
 
 // readSummary returns the members according to the WAL's summary, and whether that is complete.

@@ -39,20 +39,28 @@ func (s *starter) identify(ctx context.Context, peer string) (balsa.MemberLookup
 	return balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, "")
 }
 
-// findSelf asks a peer for this member by ID, because this server may have moved, and its address may be unknown or
-// another member's. Older members support only lookups by address.
+// findSelf asks a peer how it lists this member.
 func (s *starter) findSelf(ctx context.Context, peer string) (balsa.MemberLookup, error) {
+	_, self, err := s.findPeerAndSelf(ctx, peer)
+	return self, err
+}
+
+// findPeerAndSelf asks a peer which member it is, and how it lists this one. It asks by ID, because this server may
+// have moved, and its address may be unknown or another member's. Older members support only lookups by address.
+func (s *starter) findPeerAndSelf(ctx context.Context, peer string) (other, self balsa.MemberLookup, err error) {
 	dial := balsa.Config{TLS: s.Server.PeerTLS}
-	self, err := s.identify(ctx, peer)
+	other, err = s.identify(ctx, peer)
 	switch {
 	case err != nil:
-		return self, err
-	case self.Member != 0:
-		return dial.FindMember(ctx, peer, balsa.NodeID(s.Server.ID))
+		return other, other, err
+	case other.Member != 0:
+		self, err = dial.FindMember(ctx, peer, balsa.NodeID(s.Server.ID))
 	case len(s.PeerURLs) == 0:
-		return self, errors.New("the query needs a peer address, and this server has none")
+		return other, other, errors.New("the query needs a peer address, and this server has none")
+	default:
+		self, err = dial.FindMemberByAddress(ctx, peer, addressOf(s.PeerURLs[0]))
 	}
-	return dial.FindMemberByAddress(ctx, peer, addressOf(s.PeerURLs[0]))
+	return other, self, err
 }
 
 // askReplaceState asks a peer what a replacement of the directory's member would wait for. It changes nothing.
