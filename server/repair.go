@@ -194,7 +194,7 @@ func (s *Server) repairServiceDesc() *grpc.ServiceDesc {
 	hasState := func(_ context.Context, first *wrapperspb.UInt64Value) (*wrapperspb.BoolValue, error) {
 		st := s.Status()
 		intact := st.Repair == "" && s.member.Node.CheckCaughtUp() == nil
-		return wrapperspb.Bool(intact && uint64(st.AppliedIndex)+1 >= first.Value), nil
+		return wrapperspb.Bool(intact && condition.LogContinues(first.Value, uint64(st.AppliedIndex))), nil
 	}
 	readCorrupt := func(_ context.Context, request *wrapperspb.BytesValue) (*wrapperspb.BytesValue, error) {
 		if s.config.repair.disk == nil {

@@ -130,7 +130,8 @@ func (m *member) lacksRepairSource(among []*member) bool {
 // canRepairFrom reports whether source has an intact state, which the log of m continues.
 func (m *member) canRepairFrom(source *member) bool {
 	r := source.seen.Report
-	return r.Repair == "" && r.Behind == "" && r.Condition == "" && r.Applied+1 >= m.seen.Report.First
+	intact := r.Repair == "" && r.Behind == "" && r.Condition == ""
+	return intact && condition.LogContinues(m.seen.Report.First, r.Applied)
 }
 
 // quotaPercentMax is the share of the quota from which the log and the alerting rules warn, too.

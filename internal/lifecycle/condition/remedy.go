@@ -15,6 +15,10 @@ const (
 	noQuorum    = ".\nIf the other members have no quorum, keep all directories and run \"balsa recover plan\""
 )
 
+// LogContinues reports whether a log that starts at index first continues a state with the given applied index. Only
+// such a state can repair the store. If the doctor had its own rule, it could promise a repair that never starts.
+func LogContinues(first, applied uint64) bool { return first <= applied+1 }
+
 // RestoreOrSalvage ends the advice for a cluster in which no member can repair the store. A stale member's salvage
 // reports no loss, so the revision has to come first.
 const RestoreOrSalvage = `restore a backup. Or stop all members, run "balsa data salvage DATA-DIR FILE" on each, and ` +
