@@ -338,9 +338,6 @@ func (d *drill) chooseCluster(a advice) bool {
 }
 
 func (d *drill) recoverIfNoQuorum(a advice) bool {
-	for _, h := range d.members {
-		d.supervise(h) // it may have crashed while the doctor ran
-	}
 	if a.hasLeader || d.isRecoveringFromCrash() {
 		return false
 	}

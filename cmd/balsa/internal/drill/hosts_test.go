@@ -236,12 +236,17 @@ func (d *drill) restart(h *host) {
 
 // supervise does what systemd does.
 func (d *drill) supervise(h *host) {
-	p := h.server
-	if p == nil && !h.restartAt.IsZero() && time.Now().After(h.restartAt) {
+	d.collectExit(h)
+	if h.server == nil && !h.restartAt.IsZero() && time.Now().After(h.restartAt) {
 		exit := h.exit
 		h.restartAt, h.server = time.Time{}, d.spawn(h, append([]string{"server"}, d.serverFlags(h)...)...)
 		h.exit = exit // the log still has it
 	}
+}
+
+// collectExit checks why a server has ended, if it has, and schedules its restart.
+func (d *drill) collectExit(h *host) {
+	p := h.server
 	if p == nil || !p.hasEnded() {
 		return
 	}

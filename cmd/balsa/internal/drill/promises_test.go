@@ -170,6 +170,9 @@ func (d *drill) followAdvice() {
 		}
 		found := d.doctor()
 		d.checkAdvice(found)
+		for _, h := range d.members {
+			d.collectExit(h) // it may have crashed while the doctor ran
+		}
 		switch {
 		case isGreen(found) && d.detectionDelay > 0:
 			d.sleep(d.detectionDelay - reactionTime)

@@ -29,11 +29,13 @@ func (d *drill) salvageLastCopy(a advice) bool {
 		has := d.read(h, true)
 		return !isRunning(h) || has != nil && len(has.missing(d.required)) == 0 && !cannotRebuild(h)
 	}
-	if strings.Contains(a.text, "the highest revision") && d.mayLoseQuorum() &&
-		slices.ContainsFunc(d.members, cannotRebuild) && !slices.ContainsFunc(d.members, mayBeSource) {
-		return d.salvageEach()
+	isLastCopy := len(a.about) == 1 && len(d.onlyOn(a.about[0])) > 0
+	if !strings.Contains(a.text, "the highest revision") {
+		return isLastCopy && d.salvageAndRestore(a.about[0])
 	}
-	return len(a.about) == 1 && len(d.onlyOn(a.about[0])) > 0 && d.salvageAndRestore(a.about[0])
+	repairFails := d.mayLoseQuorum() && slices.ContainsFunc(d.members, cannotRebuild) &&
+		!slices.ContainsFunc(d.members, mayBeSource)
+	return (isLastCopy || repairFails) && d.salvageEach()
 }
 
 func (d *drill) salvageAndRestore(h *host) bool {
