@@ -205,8 +205,9 @@ func (r soleRegister) KeepsAlone() (stateBytes int64, yes bool) {
 		alone := r.M.W.Knobs.Alone
 		return alone.StateBytes, r.M.W.Now >= alone.From
 	}
-	stateBytes, yes = r.Embedded.Durable().KeepsAlone()
-	r.M.W.EmbeddedBytesMax = max(r.M.W.EmbeddedBytesMax, stateBytes)
+	if stateBytes, yes = r.Embedded.Durable().KeepsAlone(); yes {
+		r.M.W.EmbeddedBytesMax = max(r.M.W.EmbeddedBytesMax, stateBytes)
+	}
 	return stateBytes, yes
 }
 
