@@ -45,9 +45,18 @@ func (a *Archive) read(ctx context.Context, pending string) (c catalog, err erro
 func (c *catalog) maySkip(id string, err error) bool {
 	_, listed := c.claim.entryFor(id)
 	deleted := c.find(id) == nil
-	inUse := id == c.pending || slices.Contains(c.claimed, id)
+	retired := (listed || deleted) && !slices.Contains(c.claimed, id) || c.hasUnrecordedSuccessor(id)
 	//mutant:false archive-retired-history-blocks
-	return staysUnreadable(err) && (listed || deleted) && !inUse
+	return staysUnreadable(err) && retired && id != c.pending
+}
+
+// hasUnrecordedSuccessor reports whether a history has replaced id, and the claim has not retired that successor, as
+// when the successor's own claim is lost or corrupt. Both then contend, so no restore takes either by default.
+func (c *catalog) hasUnrecordedSuccessor(id string) bool {
+	return len(c.claimed) > 0 && slices.ContainsFunc(c.intact(), func(h *history) bool {
+		_, listed := c.claim.entryFor(h.id)
+		return !listed && h.id != id && slices.Contains(h.newest().Replaces, id)
+	})
 }
 
 // readClaim finds the latest claim. It skips the claim of a history that has never had a full backup: until then, only
@@ -181,6 +190,10 @@ func (c *catalog) ambiguous(ctx context.Context, among []*history) error {
 			continue
 		}
 		end, err := c.loadHead(ctx, h)
+		if c.maySkip(h.id, err) {
+			texts = append(texts, h.id+" (its log is unreadable)")
+			continue
+		}
 		if err != nil {
 			return err
 		}

@@ -129,6 +129,45 @@ func TestUnreadableRetiredHistory(t *testing.T) {
 	})
 }
 
+// TestLostClaim: nothing records that the previous history is retired. If it is unreadable, backups and a promotion
+// still work, and nothing is chosen for the operator.
+func TestLostClaim(t *testing.T) {
+	forAll(func(c *choices) {
+		f, ctx, old, current := newFixture(t), t.Context(), hexID(1), hexID(2)
+		f.addFull(old, 10)
+		f.addSegment(old, 10, 30)
+		f.check(f.putRecord(ctx, record{kind: kindReached, history: old, number: 30}, header{Last: at(30)}))
+		f.check(f.putRecord(ctx, record{kind: kindClaim, history: old, number: 1}, header{}))
+		m := f.addFull(current, 5, old)
+		hasName := c.flag() // that is all that a corrupt claim shows
+		if hasName {
+			f.check(f.putRecord(ctx, record{kind: kindClaim, history: current, number: 2}, header{}))
+		}
+		for _, prefix := range []string{fullDir + old, logDir(old), logDir(old) + "0"} {
+			if c.flag() {
+				f.failing[prefix] = fs.ErrPermission
+			}
+		}
+		if got, err := f.Choose(ctx, Restorer{}); !errors.Is(err, ErrAmbiguous) {
+			t.Fatalf("with %v the restore returns %+v, %v", f.failing, got, err)
+		}
+		if got, err := f.Choose(ctx, Restorer{History: old}); (err == nil) != (len(f.failing) == 0) {
+			t.Fatalf("with %v a restore of the old history returns %+v, %v", f.failing, got, err)
+		}
+		u := f.uploader(time.Hour)
+		_, err := u.candidates(ctx, f.catalog())
+		f.check(err)
+		if found, err := u.acquire(ctx, f.catalog(), time.Time{}, m.header); err != nil || found.displaced == hasName {
+			t.Fatalf("with %v the leader finds %+v, %v", f.failing, found, err)
+		}
+		_, err = f.Promote(ctx, current, time.Unix(1, 0))
+		f.check(err)
+		if got, err := f.Choose(ctx, Restorer{}); err != nil || got.History != current || got.RevisionMax != 30 {
+			t.Fatalf("with %v and a promotion, the restore returns %+v, %v", f.failing, got, err)
+		}
+	})
+}
+
 func TestUnreadableCurrentHistory(t *testing.T) {
 	id := hexID(1)
 	for _, prefix := range []string{fullDir + id, dataDir(id) + "0", logDir(id), logDir(id) + "0", recordDir} {

@@ -219,10 +219,16 @@ func (u *Uploader) previous(ctx context.Context, c *catalog, id string) (found [
 
 // isOwn reports whether a history is a twin of m's, or one of the same cluster that has lost its manifests.
 func (c *catalog) isOwn(ctx context.Context, h *history, m *header) (bool, error) {
+	if h.unreadable != nil {
+		return false, nil
+	}
 	if len(h.fulls) == 0 { // without an intact claim either, nothing shows that it is foreign
 		return c.claim.History != h.id || c.claim.isTwinOf(m), nil
 	}
 	end, err := c.loadHead(ctx, h) // the members may all have been replaced since the manifest
+	if c.maySkip(h.id, err) {
+		return false, nil
+	}
 	return h.newest().isTwinOf(m) && end.hasMemberOf(m.Incarnations), err
 }
 
