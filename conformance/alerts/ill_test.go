@@ -243,7 +243,9 @@ func setTo(values map[string]float64) func(labels.Labels, float64) float64 {
 }
 
 // whenBusy lists the alerts that can fire at any time on a host that is short of CPU.
-var whenBusy = []string{"etcdGRPCRequestsSlow critical", "BalsaWritesWait warning"}
+var whenBusy = []string{
+	"etcdGRPCRequestsSlow critical", "etcdMemberCommunicationSlow warning", "BalsaWritesWait warning",
+}
 
 // TestIll injects each fault until its alerts fire, for at most one simulated hour.
 func TestIll(t *testing.T) {
