@@ -54,23 +54,50 @@ func TestRepair(t *testing.T) {
 func TestRepairWithoutAnIntactStore(t *testing.T) {
 	long.Test(t)
 	c := newRepairCluster(t)
-	c.round([]int{0, 1, 2}, "stopped", func(i int) (what string) {
-		names, _ := filepath.Glob(filepath.Join(c.dir, c.processes[i].name, "store/*/*.blob"))
-		for _, name := range names {
-			b, _ := os.ReadFile(name)
-			if at := bytes.Index(b, repairValue(coldKey(100 * i))[:32]); at >= 0 {
-				b[at] ^= 1
-				noError(t, os.WriteFile(name, b, 0o600))
-				what += name
-			}
-		}
-		return what
-	})
+	c.round([]int{0, 1, 2}, "stopped", func(i int) string { return c.corruptValue(i, coldKey(100*i)) })
 	if !slices.ContainsFunc(c.processes, func(p *process) bool {
 		return strings.Contains(p.log.String(), "the store was rebuilt")
 	}) {
 		t.Error("no member has rebuilt its store")
 	}
+}
+
+// TestDoctorWithoutAnIntactStore: all members lose the same value. They elect a leader, but grant no login.
+func TestDoctorWithoutAnIntactStore(t *testing.T) {
+	long.Test(t)
+	c := newRepairCluster(t)
+	endpoints := "--endpoints=" + c.processes[0].client
+	for _, command := range []string{"user add root:secret", "user grant-role root root", "auth enable"} {
+		if r := try(t, "", append(strings.Fields(command), endpoints)...); r.code != 0 {
+			t.Fatalf("%s: %+v", command, r)
+		}
+	}
+	for i, p := range c.processes {
+		noError(t, p.Stop())
+		c.corruptValue(i, coldKey(0))
+	}
+	for _, p := range c.processes {
+		p.start(t)
+	}
+	c.processes[0].AwaitLog(t, "failed to rebuild the store")
+	await(t, "the advice", func() bool {
+		out := try(t, "", "doctor", "--user=root:secret", endpoints).out
+		return strings.Contains(out, "has corrupt data") && !strings.Contains(out, "There is no leader")
+	})
+}
+
+// corruptValue flips a bit of a cold key's value at a stopped member, and returns the names of the changed files.
+func (c *repairCluster) corruptValue(member int, key string) (what string) {
+	names, _ := filepath.Glob(filepath.Join(c.dir, c.processes[member].name, "store/*/*.blob"))
+	for _, name := range names {
+		b, _ := os.ReadFile(name)
+		if at := bytes.Index(b, repairValue(key)[:32]); at >= 0 {
+			b[at] ^= 1
+			noError(c.t, os.WriteFile(name, b, 0o600))
+			what += name
+		}
+	}
+	return what
 }
 
 // repairCluster has keys that are written once, with a value that follows from the key.

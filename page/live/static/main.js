@@ -92,7 +92,7 @@ function drawWithoutAccess() {
 	drawFindings(outage?.findings ?? []);
 	drawVerdict(outage?.summary ?? "Please sign in.", outage ? "critical" : "");
 	const states = outage?.members.map((m) => `${m.name}: ${m.state}`).join(" · ");
-	const why = $("login").hidden ? "" : " Nobody can sign in here without a quorum, so details are hidden.";
+	const why = $("login").hidden ? "" : " Details are hidden: signing in needs a quorum and intact data.";
 	text($("facts"), outage ? `${states}.${why}` : "");
 }
 

@@ -89,7 +89,8 @@ func (s *service) isAdmin(ctx context.Context) bool {
 }
 
 func (s *service) quorum(ctx context.Context, _ *empty) (*diagnosis.Survey, error) {
-	if s.View.HasLeader() && !s.Metrics.Health.View().WritesStalled {
+	grantsLogins := s.View.HasLeader() && !s.Metrics.Health.View().WritesStalled && s.Node.Status().Repair == ""
+	if grantsLogins {
 		return nil, status.Error(codes.FailedPrecondition, "balsa: this member has a leader: log in for a diagnosis")
 	}
 	survey, err := s.surveyor.get(ctx)
