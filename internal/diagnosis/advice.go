@@ -20,7 +20,7 @@ const (
 	sole                        // no other member has the data
 	serving                     // it takes part in a quorum
 	needed                      // the others have no quorum without it, so it may have the only copy of a write
-	onlySource                  // the others have a quorum, but cannot repair their corrupt data without it
+	onlySource                  // the others have a quorum, but may need it to repair their corrupt data
 	replaceable
 )
 
@@ -29,7 +29,7 @@ func (c *cluster) verdictOn(m *member) verdict {
 	switch {
 	case m.ID == 0:
 		return unidentified
-	case len(c.histories) > 1:
+	case len(c.histories) > 1 || slices.ContainsFunc(c.survey.Observations, Observation.waitsInAnotherCluster):
 		return split
 	case len(c.members) == 1:
 		return sole
@@ -37,10 +37,16 @@ func (c *cluster) verdictOn(m *member) verdict {
 		return serving
 	case len(others) < c.quorum():
 		return needed
-	case slices.ContainsFunc(others, func(o *member) bool { return o.lacksRepairSource(others) }):
+	case slices.ContainsFunc(others, func(o *member) bool { return o.seen.Report.Repair != "" }):
 		return onlySource
 	}
 	return replaceable
+}
+
+// waitsInAnotherCluster finds a server that has no report, and that this cluster may know only as a member that is
+// down.
+func (o Observation) waitsInAnotherCluster() bool {
+	return o.Condition.Refine(o.Error) == condition.NoWALSource
 }
 
 // follows reports whether a member is the leader of a quorum, or says that it follows that leader.

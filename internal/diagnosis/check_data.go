@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -53,6 +54,10 @@ func checkResumed(c *cluster) (found []Finding) {
 			f.Advice = "The cluster has continued from its newest log. If all members were reverted, later writes " +
 				"are lost: restart clients that cache revisions."
 			f.Commands = []string{c.command("status")}
+			if b := r.Backup; b != nil {
+				f.Advice += " The previous history in the backup archive may still have those writes."
+				f.Commands = append(f.Commands, "balsa backup list "+shell.Quote(cmp.Or(b.URL, "BACKUP-URL")))
+			}
 		default:
 			continue
 		}
@@ -106,25 +111,26 @@ func (c *cluster) repair(m *member) Finding {
 	case !slices.ContainsFunc(c.running(), func(o *member) bool { return o.seen.Report.Repair == "" }):
 		f.Severity = Critical
 		f.Advice = "No running member has intact data. Start all members, so that they can repair each other, and " +
-			"delete no data directory. If that fails, " + condition.RestoreOrSalvage + "."
+			"delete no data directory. If that fails, " + condition.RestoreOrRecover + "."
 	case c.leader == nil: // the others may be intact, but stale
 		f.Advice = "It can repair itself only from a member that has the lost data. Start all members, and delete no " +
 			"data directory. If there is still no leader, follow that finding."
-	case m.lacksRepairSource(c.running()):
+	case c.lacksRepairSource(m):
 		f.Severity = Critical
 		f.Advice = "The members with intact data are not up to date, so it may have the only copy of recent writes. " +
 			"Start all members, and delete no data directory. If none of them catches up, " +
-			condition.RestoreOrSalvage + "."
+			condition.RestoreOrRecover + "."
 	case m.seen.Report.First == 0: // the report does not show how current a source has to be
-		f.Advice = "It can repair itself only from a member that is up to date. Keep all members running, delete no " +
-			"data directory, and check its disk."
+		f.Advice = "It can repair itself only from a member that is up to date. Start all members, delete no " +
+			"data directory, and check its disk. If its log keeps reporting a failed rebuild, " +
+			condition.RestoreOrRecover + "."
 	}
 	return f
 }
 
-// lacksRepairSource reports whether m needs a repair that none of the given running members can provide.
-func (m *member) lacksRepairSource(among []*member) bool {
-	return m.seen.Report.Repair != "" && !slices.ContainsFunc(among, m.canRepairFrom)
+// lacksRepairSource reports whether m needs a repair that no running member can provide.
+func (c *cluster) lacksRepairSource(m *member) bool {
+	return m.seen.Report.Repair != "" && !slices.ContainsFunc(c.running(), m.canRepairFrom)
 }
 
 // canRepairFrom reports whether source has an intact state, which the log of m continues.

@@ -77,7 +77,7 @@ func (c *cluster) lagCause(m *member) (cause, advice string) {
 	switch {
 	case r.Partial:
 		return "", search
-	case c.leader.lacksRepairSource(c.running()) && r.Durable+1 < c.leader.seen.Report.First:
+	case c.lacksRepairSource(c.leader) && r.Durable+1 < c.leader.seen.Report.First:
 		return "it needs a snapshot, and the leader's data is corrupt", "Follow the finding about the leader."
 	case c.hasSlowDisk(m):
 		return "its disk is slow", "Give it a faster disk."

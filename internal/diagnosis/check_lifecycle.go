@@ -13,6 +13,7 @@ import (
 var problems = map[condition.Kind]string{
 	condition.Joining:        "waits to join the cluster",
 	condition.NoWAL:          "has no WAL in its data directory",
+	condition.NoWALSource:    "has no WAL, and the other members may have bootstrapped a second cluster",
 	condition.Replacing:      "has no usable data directory, and waits for a quorum to replace it",
 	condition.Unlisted:       "has no usable data directory, and the members that it reaches do not list it",
 	condition.Reverted:       "has an older copy of its data directory, and waits to compare it with the others",
@@ -37,7 +38,7 @@ func (c *cluster) isExplained(m *member) bool {
 func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
 	m := members[0]
 	f := Finding{Severity: Warning, Members: titles(members), Commands: []string{c.command("doctor")}}
-	if c.leader == nil {
+	if c.leader == nil || kind == condition.NoWALSource {
 		f.Severity = Critical
 	}
 	f.Advice = kind.Hint(condition.Member{}) + "."

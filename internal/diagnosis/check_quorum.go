@@ -178,7 +178,9 @@ func needsRepair(m *member) bool { return m.runs() && !m.Learner && m.seen.Repor
 func (c *cluster) describeDown(m *member) string {
 	text := strings.TrimSuffix(m.title+" at "+m.address(), " at ") + ": " + m.reason()
 	if last := c.lastContact(m); !last.IsZero() {
-		text += sprintf("; last contact at %s, %s ago", moment(last), duration(max(c.survey.Time.Sub(last), 0)))
+		// A member that has started since then reports when it first missed m, which may be much later.
+		text += sprintf("; no contact for at least %s, since %s", duration(max(c.survey.Time.Sub(last), 0)),
+			moment(last))
 	}
 	return text
 }

@@ -307,16 +307,20 @@ func TestSplitByHandshake(t *testing.T) {
 
 // TestCorruptLeader: n1 can repair itself only from n2, which lags, or from n3, which is down.
 func TestCorruptLeader(t *testing.T) {
-	const promise, replace, salvage, cause = "It repairs itself", "members replace", "on each", "it needs a snapshot"
-	for first, want := range map[uint64][]string{501: {promise, replace}, 502: {salvage, cause}, 0: {replace}} {
+	const promise, replace, compare, cause = "It repairs itself", "members replace", "recover", "it needs a snapshot"
+	for first, want := range map[uint64][]string{501: {promise}, 502: {compare, cause}, 0: {compare}} {
 		r := healthy()[:2]
 		r[0].Repair, r[0].First, r[0].Peers[1].Down = "bad block", first, true
 		r[1].Durable, r[1].Applied = 500, 500
 		got := fmt.Sprint(Diagnose(surveyOf(r), Options{}).Findings)
-		for _, text := range []string{promise, replace, salvage, cause} {
+		for _, text := range []string{promise, replace, compare, cause} {
 			if wanted := slices.Contains(want, text); strings.Contains(got, text) != wanted {
 				t.Errorf("first index %d: %q is wanted: %v, but got %s", first, text, wanted, got)
 			}
+		}
+		got = fmt.Sprint(Diagnose(surveyOf(r).QuorumOnly(), Options{}).Findings)
+		if strings.Contains(got, promise) || strings.Contains(got, replace) || !strings.Contains(got, compare) {
+			t.Errorf("first index %d, without a login: %s", first, got)
 		}
 	}
 }

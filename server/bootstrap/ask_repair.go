@@ -2,10 +2,12 @@ package bootstrap
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"slices"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
@@ -14,6 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
 )
+
+var errSecondCluster = errors.New("the peer may be from another bootstrap")
 
 // askForRepair finds out whether a missing WAL could be repaired now. If it is not known where the log ended, this
 // member cannot vote until a leader has reported that position. A majority that started such a repair would never elect
@@ -27,7 +31,7 @@ func (s *starter) askForRepair(ctx context.Context) response {
 		switch {
 		case err != nil || self.Cluster != own.ClusterID:
 		case s.mayBeSecondCluster(other, self, members):
-			self.Version = 0
+			err = errSecondCluster
 		case !endKnown:
 			var state balsa.Index
 			if state, err = s.askReplaceState(ctx, peer); err != nil || state == peerquery.NoLeader {
@@ -36,18 +40,22 @@ func (s *starter) askForRepair(ctx context.Context) response {
 		}
 		return self, err
 	}
+	prefix := ""
 	for _, a := range askAll(ctx, slices.Concat(s.seek(ctx), peers, s.callers()), askTimeout, ask) {
-		if a.lookup.Cluster == own.ClusterID && a.lookup.Version > 0 {
+		switch {
+		case errors.Is(a.err, errSecondCluster):
+			prefix = condition.NoWALSourcePrefix
+		case a.lookup.Cluster == own.ClusterID && a.lookup.Version > 0:
 			return response{peers: startup.Known}
-		} else if a.err == nil && lineage.Replaces(a.lookup.Cluster, own.ClusterID) {
+		case a.err == nil && lineage.Replaces(a.lookup.Cluster, own.ClusterID):
 			return response{peers: startup.Successor, cluster: a.lookup.Cluster}
 		}
 	}
 	if len(peers) == 0 {
 		return response{peers: startup.None}
 	}
-	return negative(startup.Silent, "%s has no WAL segments, and the running members cannot repair it; nothing was "+
-		"changed", filepath.Join(s.Server.Dir, datadir.WALDir))
+	return negative(startup.Silent, "%s%s has no WAL segments, and the running members cannot repair it; nothing was "+
+		"changed", prefix, filepath.Join(s.Server.Dir, datadir.WALDir))
 }
 
 // mayBeSecondCluster reports whether this member and a peer list each other, but not with their data directories. That

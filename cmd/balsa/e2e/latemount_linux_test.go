@@ -135,6 +135,23 @@ func TestSecondClusterKeepsBoth(t *testing.T) {
 	m.awaitKey(m.all...)
 }
 
+// TestOnlyCopyLacksItsWAL: the other members have bootstrapped again, and know the first only as one that is down.
+func TestOnlyCopyLacksItsWAL(t *testing.T) {
+	long.Test(t)
+	m := newMounts(t)
+	p := m.all[0]
+	noError(t, p.Stop())
+	m.restartToggled("", m.all[1:]...)
+	m.awaitReadyz(m.all[1], "")
+	m.restartToggled("wal", p)
+	await(t, "the advice", func() bool { return strings.Contains(p.log.String(), "the only copy of your data") })
+	m.awaitReadyz(p, condition.NoWAL)
+	out := try(t, "", "doctor", "--endpoints", p.client+","+m.all[1].client+","+m.all[2].client).out
+	if !strings.Contains(out, "bootstrapped") || strings.Contains(out, "members re") {
+		t.Errorf("the doctor does not keep the only copy:\n%s", out)
+	}
+}
+
 // TestUnmountDoesNotBootstrap: members that lose their volumes while they run wait for them.
 func TestUnmountDoesNotBootstrap(t *testing.T) {
 	long.Test(t)

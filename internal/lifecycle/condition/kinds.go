@@ -19,15 +19,24 @@ const (
 	Restarting  Kind = "restarting"
 	Restoring   Kind = "restoring" // it restores the backup archive, or waits for the others to do so
 	Unlisted    Kind = "unlisted"  // as Replacing, but the members that respond do not list it: see Refine
+
+	NoWALSource Kind = "wal-source-missing" // as NoWAL, but the members that respond are from another bootstrap
 )
 
-// UnlistedPrefix starts the cause with which a member reports Unlisted. Its probes say Replacing, which scripts match.
-const UnlistedPrefix = "not listed by its peers: "
+// These start the causes with which a member reports Unlisted and NoWALSource. Its probes say Replacing and NoWAL,
+// which scripts match.
+const (
+	UnlistedPrefix    = "not listed by its peers: "
+	NoWALSourcePrefix = "its peers may have bootstrapped a second cluster: "
+)
 
 // Refine returns the kind of a member that has reported k, with this text.
 func (k Kind) Refine(text string) Kind {
-	if k == Replacing && strings.Contains(text, UnlistedPrefix) {
+	switch {
+	case k == Replacing && strings.Contains(text, UnlistedPrefix):
 		return Unlisted
+	case k == NoWAL && strings.Contains(text, NoWALSourcePrefix):
+		return NoWALSource
 	}
 	return k
 }

@@ -19,10 +19,10 @@ const (
 // such a state can repair the store. If the doctor had its own rule, it could promise a repair that never starts.
 func LogContinues(first, applied uint64) bool { return first <= applied+1 }
 
-// RestoreOrSalvage ends the advice for a cluster in which no member can repair the store. A stale member's salvage
-// reports no loss, so the revision has to come first.
-const RestoreOrSalvage = `restore a backup. Or stop all members, run "balsa data salvage DATA-DIR FILE" on each, and ` +
-	"restore the file with the highest revision, or among those the one with the fewest losses"
+// RestoreOrRecover ends the advice for a cluster in which no member can repair the store. Salvaged files could not be
+// compared: a stale member reports no loss, and its revision does not show a missed change of users or leases.
+const RestoreOrRecover = `restore a backup. Or stop all members, and compare what each can still read, starting with ` +
+	`"balsa recover report DATA-DIR report.json"`
 
 // JoinFlags returns the change to a server's configuration with which it joins at urls. Without the exception, the
 // operator would turn off the automatic restore.
@@ -48,6 +48,11 @@ var hints = map[Kind]string{
 		`"balsa migrate rollback" on each: etcd's files have all data`,
 	NoWAL: "Mount the disk of {dir}/wal: the member then starts by itself. If that disk is lost, it needs the " +
 		"others. " + startOthers + noQuorum,
+	NoWALSource: "Do not replace this member: {dir} may have the only copy of your data.\n" + shell.Steps(
+		"Check that every member has its volume mounted, and this one the disk of {dir}/wal.",
+		"If the others lack your data, because they have bootstrapped again or were reverted, stop all members, and "+
+			`run "balsa recover plan".`,
+		"Only if they have a leader and your data, move {dir} aside, and start this server again"),
 	Replacing:  "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum,
 	Restarting: "Wait until it has repaired itself, and check its disk",
 	Restoring:  "Start all members, or mount their volumes if those still have data. Check that this host reaches them",

@@ -57,7 +57,12 @@ var remedies = []remedy{
 	{`choose the one with the right data`, (*drill).chooseCluster},
 	{`bootstrapped again or were reverted`, (*drill).chooseDirectory},
 	{`ompare the members' histories`, (*drill).compareHistories},
-	{`balsa recover`, (*drill).recoverIfNoQuorum},
+	{`balsa recover`, func(d *drill, a advice) bool {
+		if strings.Contains(a.text, "compare what each can still read") {
+			return d.recoverIfRepairFails(a)
+		}
+		return d.recoverIfNoQuorum(a)
+	}},
 	{`balsa data salvage`, (*drill).salvageLastCopy},
 	{`stop the copy`, func(d *drill, _ advice) bool { return d.stopTests() }},
 	{`restore that history`, (*drill).restoreIfMissing},
@@ -68,6 +73,7 @@ var remedies = []remedy{
 	{`--backup-history`, (*drill).nameHistory},
 	{`check the archive's server|the same --backup-url|and backup settings|Fix the cause and start again`,
 		func(d *drill, _ advice) bool { return d.fixS3() }},
+	{`must be retrieved before it can be read`, (*drill).retrieveIfUnclaimed},
 	{`start without --backup-auto-restore`, (*drill).disableAutoRestore},
 	{`delete \S*/data/(\S+) to start without that data`, (*drill).abandonRestore},
 	{`List all members in --initial-cluster`, func(d *drill, _ advice) bool { return d.listMembers() }},
@@ -179,7 +185,7 @@ func (d *drill) compareHistories(a advice) bool {
 }
 
 func (d *drill) chooseDirectory(a advice) bool {
-	return len(a.about) == 1 && len(d.onlyOn(a.about[0])) > 0 && d.recoverCluster(a.about[0])
+	return d.isAboutLastCopy(a) && d.recoverCluster(a.about[0])
 }
 
 func (d *drill) enableAutoReplace(a advice) bool {
@@ -359,6 +365,19 @@ func (d *drill) restoreIfMissing(a advice) bool {
 func (d *drill) promote(a advice) bool {
 	fill := values{"BACKUP-URL": {archiveURL}, "HISTORY": {a.match[1]}}
 	return d.run(d.shell, d.parse(d.commandIn(a.text, "balsa backup promote"), fill)...).code == 0
+}
+
+// retrieveIfUnclaimed ends cold storage if the archive has lost all claims. With one, old histories must block nothing.
+func (d *drill) retrieveIfUnclaimed(advice) (retrieved bool) {
+	d.s3.with(func() {
+		for key := range d.s3.objects {
+			if strings.HasPrefix(key, "prod/owner/current-") {
+				return
+			}
+		}
+		retrieved, d.s3.cold = len(d.s3.cold) > 0, nil
+	})
+	return retrieved
 }
 
 func (d *drill) restartExited(a advice) bool {

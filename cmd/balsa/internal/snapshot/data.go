@@ -251,7 +251,10 @@ func (out *salvageJSON) print(a *cli.App, file string) {
 		file, counted(out.Keys, "key"), out.Revision, out.Source)
 	summary := out.losses.Summary()
 	if out.Complete {
-		summary = []string{"No key, lease or user is lost up to that revision. Other members may have later writes."}
+		summary = []string{
+			"No key, lease or user of this member is lost.",
+			`Other members may have later writes, even at the same revision: "balsa recover" compares them.`,
+		}
 	}
 	fmt.Fprintf(a.Stdout, "%s\nTo start a new cluster from it, if no quorum has the data:\n%s\n",
 		strings.Join(summary, "\n"), restoreSteps(a.Program+" snapshot restore "+shell.Path(file)))
