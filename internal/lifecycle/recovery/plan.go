@@ -185,6 +185,10 @@ func (p *Plan) choose(wanted string) error {
 		case len(r.unreadable()) < len(best.unreadable()):
 			return p.undecided(fmt.Sprintf("%s has the newest log, but more of its data is unreadable than of %s's; "+
 				`"balsa data salvage" lists it`, a, b))
+		case len(best.unreadable()) > 0 && r.Store != nil && r.Store.Keys > best.Store.Keys:
+			// The case above counts kinds of losses, so one lost key would tie with a million.
+			return p.undecided(fmt.Sprintf("%s and %s are both partly unreadable, and %[2]s has more keys; "+
+				`"balsa data salvage" lists their losses`, a, b))
 		}
 	}
 	p.Survivor = best.Member

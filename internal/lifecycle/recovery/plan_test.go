@@ -80,6 +80,13 @@ func TestNewPlan(t *testing.T) {
 	if got := describe(p, err); !strings.Contains(got, "Group 2: The newer entries of n1") {
 		t.Errorf("hosts:\n%s", got)
 	}
+	fuller := report(2, 2, 8, corrupt, func(r *Report) { r.Store.Keys = 1000 })
+	for last, want := range map[raft.Index]string{7: "data of n2", 8: "n2 has more keys", 9: "n2 has more keys"} {
+		p, err := NewPlan([]Report{report(1, 2, last, corrupt), fuller}, Options{Dead: []string{"3", "4"}})
+		if got := describe(p, err); !strings.Contains(got, want) {
+			t.Errorf("two corrupt survivors: no %q in\n%s", want, got)
+		}
+	}
 }
 
 func samplePlan(t testing.TB) *Plan {
