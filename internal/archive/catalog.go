@@ -45,9 +45,9 @@ func (a *Archive) read(ctx context.Context, pending string) (c catalog, err erro
 func (c *catalog) maySkip(id string, err error) bool {
 	_, listed := c.claim.entryFor(id)
 	deleted := c.find(id) == nil
-	retired := (listed || deleted) && !slices.Contains(c.claimed, id) || c.hasUnrecordedSuccessor(id)
+	retired := (listed || deleted) && !slices.Contains(c.claimed, id)
 	//mutant:false archive-retired-history-blocks
-	return staysUnreadable(err) && retired && id != c.pending
+	return staysUnreadable(err) && id != c.pending && (retired || c.hasUnrecordedSuccessor(id))
 }
 
 // hasUnrecordedSuccessor reports whether a history has replaced id, and the claim has not retired that successor, as
@@ -160,7 +160,7 @@ func (c *catalog) contenders(ctx context.Context) (found []*history, _ error) {
 		return c.infer(ctx, c.all)
 	}
 	for _, h := range c.all {
-		s := standing{claimed: slices.Contains(c.claimed, h.id), intact: len(h.fulls) > 0}
+		s := standing{claimed: slices.Contains(c.claimed, h.id), intact: len(h.fulls) > 0 || h.unreadable != nil}
 		entry, listed := c.claim.entryFor(h.id)
 		s.listed, s.ended = listed, entry.End.Index != 0
 		s.newerFull = h.lastFull > entry.End.Index || h.lastFullAt.After(entry.End.Time)
@@ -185,21 +185,26 @@ func (c *catalog) contenders(ctx context.Context) (found []*history, _ error) {
 func (c *catalog) ambiguous(ctx context.Context, among []*history) error {
 	var texts []string
 	for _, h := range among {
-		if len(h.fulls) == 0 {
-			texts = append(texts, h.id+" (no intact full backup)")
-			continue
-		}
-		end, err := c.loadHead(ctx, h)
+		text, err := c.describe(ctx, h)
 		if c.maySkip(h.id, err) {
-			texts = append(texts, h.id+" (its log is unreadable)")
-			continue
-		}
-		if err != nil {
+			text = "it may have the newest data, but cannot be checked: " + err.Error()
+		} else if err != nil {
 			return err
 		}
-		texts = append(texts, fmt.Sprintf("%s (%s, up to %v)", h.id, strings.Join(h.addresses(), " "), end.Last))
+		texts = append(texts, h.id+" ("+text+")")
 	}
 	return fmt.Errorf("%w: choose one of %s", ErrAmbiguous, strings.Join(texts, ", "))
+}
+
+func (c *catalog) describe(ctx context.Context, h *history) (string, error) {
+	if h.unreadable != nil {
+		return "", h.unreadable
+	}
+	if len(h.fulls) == 0 {
+		return "no intact full backup", nil
+	}
+	end, err := c.loadHead(ctx, h)
+	return fmt.Sprintf("%s, up to %v", strings.Join(h.addresses(), " "), end.Last), err
 }
 
 func joinIDs(all []*history) string {

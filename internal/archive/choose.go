@@ -70,7 +70,7 @@ type standing struct {
 	claimed bool // by one of the latest claims
 	listed  bool // the claim's writer knew of it
 	ended   bool // the claim has replaced it, and records its end
-	intact  bool // it has an intact manifest
+	intact  bool // it has a manifest that is not known to be corrupt
 
 	newerFull, newerLog bool // it has such an object after its recorded end or, without one, at all
 }

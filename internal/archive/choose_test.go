@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -134,8 +135,12 @@ func TestUnreadableRetiredHistory(t *testing.T) {
 func TestLostClaim(t *testing.T) {
 	forAll(func(c *choices) {
 		f, ctx, old, current := newFixture(t), t.Context(), hexID(1), hexID(2)
-		f.addFull(old, 10)
-		f.addSegment(old, 10, 30)
+		if c.flag() {
+			f.addFull(old, 30)
+		} else {
+			f.addFull(old, 10)
+			f.addSegment(old, 10, 30)
+		}
 		f.check(f.putRecord(ctx, record{kind: kindReached, history: old, number: 30}, header{Last: at(30)}))
 		f.check(f.putRecord(ctx, record{kind: kindClaim, history: old, number: 1}, header{}))
 		m := f.addFull(current, 5, old)
@@ -148,15 +153,23 @@ func TestLostClaim(t *testing.T) {
 				f.failing[prefix] = fs.ErrPermission
 			}
 		}
-		if got, err := f.Choose(ctx, Restorer{}); !errors.Is(err, ErrAmbiguous) {
+		got, denied := f.Choose(ctx, Restorer{History: old})
+		if denied == nil && got.Newest.Index != 30 {
+			t.Fatalf("with %v a restore of the old history returns %+v", f.failing, got)
+		}
+		got, err := f.Choose(ctx, Restorer{})
+		if !errors.Is(err, ErrAmbiguous) || denied != nil && !strings.Contains(err.Error(), denied.Error()) {
 			t.Fatalf("with %v the restore returns %+v, %v", f.failing, got, err)
 		}
-		if got, err := f.Choose(ctx, Restorer{History: old}); (err == nil) != (len(f.failing) == 0) {
-			t.Fatalf("with %v a restore of the old history returns %+v, %v", f.failing, got, err)
-		}
 		u := f.uploader(time.Hour)
-		_, err := u.candidates(ctx, f.catalog())
+		_, err = u.candidates(ctx, f.catalog())
 		f.check(err)
+		if denied != nil && !hasName {
+			starting := header{History: hexID(3), Replaces: []string{old, current}}
+			if claims, err := u.mayTakeOver(ctx, f.catalog(), time.Time{}, starting, nil); claims || err != nil {
+				t.Fatalf("with %v a third history claims the archive: %v, %v", f.failing, claims, err)
+			}
+		}
 		if found, err := u.acquire(ctx, f.catalog(), time.Time{}, m.header); err != nil || found.displaced == hasName {
 			t.Fatalf("with %v the leader finds %+v, %v", f.failing, found, err)
 		}

@@ -18,7 +18,7 @@ type history struct {
 	lastFull   raft.Index    // highest index of any manifest, intact or not
 	lastFullAt time.Time     // time of that manifest
 	corrupt    error         // the error for its corrupt manifests
-	unreadable error         // the error for its unreadable manifests; only a retired history has any
+	unreadable error         // the error for its unreadable manifests; only a retired or replaced history has any
 	segments   []segmentName // see loadLog
 }
 

@@ -85,7 +85,7 @@ func (c *catalog) endOf(ctx context.Context, id string) (Point, error) {
 		return end, nil
 	//mutant:false archive-unknown-revisions-ignored
 	case end.Revision == 0:
-		return end, fmt.Errorf("the revisions of the retired history %s are unknown, so a restore needs "+
+		return end, fmt.Errorf("the revisions of the earlier history %s are unknown, so a restore needs "+
 			"--bump-revision: %w", id, err)
 	}
 	entry, _ := c.claim.entryFor(id)

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -184,6 +185,9 @@ func (u *Uploader) mayTakeOver(
 	ends := map[string]Point{}
 	for _, h := range previous {
 		t, err := u.takeoverOf(ctx, c, h, m)
+		if c.maySkip(h.id, cmp.Or(err, h.unreadable)) { // its end is unknown, so an operator decides
+			return false, nil
+		}
 		if err != nil || !t.isAllowed() {
 			return false, err
 		}
@@ -219,16 +223,10 @@ func (u *Uploader) previous(ctx context.Context, c *catalog, id string) (found [
 
 // isOwn reports whether a history is a twin of m's, or one of the same cluster that has lost its manifests.
 func (c *catalog) isOwn(ctx context.Context, h *history, m *header) (bool, error) {
-	if h.unreadable != nil {
-		return false, nil
-	}
 	if len(h.fulls) == 0 { // without an intact claim either, nothing shows that it is foreign
 		return c.claim.History != h.id || c.claim.isTwinOf(m), nil
 	}
 	end, err := c.loadHead(ctx, h) // the members may all have been replaced since the manifest
-	if c.maySkip(h.id, err) {
-		return false, nil
-	}
 	return h.newest().isTwinOf(m) && end.hasMemberOf(m.Incarnations), err
 }
 
@@ -288,12 +286,17 @@ func (u *Uploader) lostIn(ctx context.Context, c *catalog, others []*history) st
 	if u.options.Origin.Kind != datadir.Recovered {
 		return ""
 	}
+	const unchecked = ", which is unreadable, and may have writes that the recovery has lost"
 	for _, h := range others {
+		if h.unreadable != nil {
+			return unchecked
+		}
 		if len(h.fulls) == 0 || !slices.Contains(u.options.Former, h.newest().Cluster) {
 			continue
 		}
 		switch loss, end, err := c.lossIn(ctx, h, u.options.Origin, u.options.Former); {
 		case err != nil:
+			return unchecked
 		case loss == LossCertain:
 			return fmt.Sprintf(", which has writes that the recovery has lost, up to %v", end)
 		case loss == LossPossible:
