@@ -474,7 +474,7 @@ func (c Config) memberConfig() member.Config {
 		Listeners:                c.exposed,
 		RecentLog:                c.recentLog,
 		InitialPeerURLs:          initial,
-		Scrubber:                 c.repair.disk,
+		StoreDisk:                c.repair.disk,
 		OnDisk:                   c.OpenStore != nil,
 		MemoryBytes:              c.memory(),
 		GoMemoryBytes:            c.goMemory(),

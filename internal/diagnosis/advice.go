@@ -90,6 +90,10 @@ func (c *cluster) adviseReplacement(m *member, premise string, more ...string) s
 		shell.Step("Replace it with a new member", c.replaceCommand(m)),
 		c.joinStep(m),
 	}
+	if c.condition(m) == condition.OtherMember {
+		steps[0] = sprintf("Do not stop or empty the server at the address of %s: it is another member. Choose a "+
+			"server with an empty data directory, and put its peer URL in the next command.", m.title)
+	}
 	return sprintf("%s, replace %s:\n%s", premise, m.title, shell.Steps(append(steps, more...)...))
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
@@ -100,6 +101,12 @@ func TestAdviceTexts(t *testing.T) {
 	r.Auth, r.Members[2].Name, r.Members[2].PeerURLs = true, "x\n  reboot", []string{"https://[::1]:1", "https://b:1"}
 	exited := surveyIn(inQuorum, inQuorum, crashed)
 	exited.Observations[0].Report.Peers[1] = Peer{ID: 3, LastContact: now, Error: "connection refused"}
+	displaced := surveyIn(inQuorum, inQuorum, crashed)
+	displaced.Observations[0].Report.Peers[1].Condition = condition.OtherMember
+	twin := healthy()[2]
+	twin.Leader, twin.Started = 0, now.Add(-time.Second)
+	twins := surveyOf(healthy())
+	twins.Observations = append(twins.Observations, surveyOf([]*Report{twin}).QuorumOnly().Observations[0])
 	withOutsider := func(s Survey) Survey {
 		s.Observations = append(s.Observations, Observation{Endpoint: "x", Error: "x", Condition: condition.Unlisted})
 		return s
@@ -113,6 +120,8 @@ func TestAdviceTexts(t *testing.T) {
 		{withOutsider(surveyIn(inQuorum, inQuorum, inQuorum)), "1. Stop x.", "members replace"},
 		{withOutsider(surveyIn(inQuorum, crashed, crashed)), "Keep its data directory", "aside"},
 		{withOutsider(surveyIn(inQuorum, inQuorum, restored)), "Keep its data directory", "aside"},
+		{displaced, "it is another member", "Stop n3"},
+		{twins, "2 separate histories", "members replace"},
 		{exited, "members replace 3", "Do not replace"},
 		{secured, "BALSA_USER", "balsa server"},
 		{surveyIn(restored, inQuorum, inQuorum), "Only the cluster of n2 and n3 has a quorum", "stop all members"},

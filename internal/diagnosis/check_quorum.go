@@ -46,7 +46,7 @@ func checkSplit(c *cluster) []Finding {
 func describeContents(r *Report) string {
 	switch {
 	case r.Partial && r.Version == "":
-		return "contents not checked, because a login needs a quorum"
+		return "contents not checked, because a login needs a quorum and an intact store"
 	case r.Partial:
 		return sprintf("revision %d, %s", r.Store.Revision, size(r.Store.Bytes))
 	case r.Behind != "": // its store may look empty, although its log has the only copy of the data

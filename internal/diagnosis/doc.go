@@ -16,8 +16,8 @@ const (
 	MethodDiagnose = "/" + Service + "/Diagnose" // returns a Diagnosis
 	MethodSurvey   = "/" + Service + "/Survey"   // returns a Survey
 	MethodDebug    = "/" + Service + "/Debug"    // returns a Debug
-	// MethodQuorum returns Survey.QuorumOnly, and only while the member has no leader, needs repair, or writes are
-	// stalled. It needs no user, because logins fail then.
+	// MethodQuorum returns Survey.QuorumOnly, and only while the member has no leader or a corrupt store, or
+	// writes are stalled. It needs no user, because logins fail then.
 	MethodQuorum = "/" + Service + "/Quorum"
 	// MethodOutage returns the Diagnosis of what MethodQuorum returns, or an empty object if that would fail.
 	MethodOutage = "/" + Service + "/Outage"

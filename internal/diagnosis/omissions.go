@@ -24,7 +24,7 @@ func (c *cluster) omissions(ignored []string) (all []Omission) {
 	ofMembers("the request for a report has failed", func(m *member) bool { return !m.runs() && responded(m) })
 	ofMembers("etcd and Balsa 0.2.0 or older do not report them",
 		func(m *member) bool { return isPartial(m) && m.seen.Report.Version != "" })
-	ofMembers("no complete report was available, as when nobody can log in without a quorum",
+	ofMembers("no complete report was available, as when nobody can log in without a quorum or an intact store",
 		func(m *member) bool { return isPartial(m) && m.seen.Report.Version == "" })
 	all = append(all, c.restartOmissions()...)
 	if c.mayHaveQuorumElsewhere() {

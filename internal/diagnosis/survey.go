@@ -156,6 +156,8 @@ func (s Survey) QuorumOnly() Survey {
 			ID: r.ID, Cluster: r.Cluster, Partial: true, Leader: r.Leader, Term: r.Term, Condition: r.Condition,
 			Pending: redact(r.Pending), Repair: redact(r.Repair), Stopped: redact(r.Stopped), Health: r.Health,
 			Resuming: r.Resuming,
+			// Without these, a second server that runs as the same member would hide behind the first one's report.
+			Started: r.Started, Time: r.Time,
 		}
 		for _, m := range r.Members {
 			// Without the incarnations, two clusters with the same ID would pass for one that is partitioned.

@@ -89,12 +89,20 @@ func (s *service) isAdmin(ctx context.Context) bool {
 }
 
 func (s *service) quorum(ctx context.Context, _ *empty) (*diagnosis.Survey, error) {
-	grantsLogins := s.View.HasLeader() && !s.Metrics.Health.View().WritesStalled && s.Node.Status().Repair == ""
+	grantsLogins := s.View.HasLeader() && !s.Metrics.Health.View().WritesStalled && !s.hasCorruptStore()
 	if grantsLogins {
 		return nil, status.Error(codes.FailedPrecondition, "balsa: this member has a leader: log in for a diagnosis")
 	}
 	survey, err := s.surveyor.get(ctx)
 	return new(survey.QuorumOnly()), err
+}
+
+func (s *service) hasCorruptStore() bool {
+	if s.Config.StoreDisk == nil {
+		return false
+	}
+	_, err := s.Config.StoreDisk.Corruption()
+	return err != nil
 }
 
 // outageResponse is an empty object without a diagnosis.

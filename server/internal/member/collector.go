@@ -61,10 +61,10 @@ func (s *Member) state() *state {
 func (s *state) isLeader() bool { return s.node.Leader == s.node.ID }
 
 func (s *state) scrubbed() (bytes, seconds float64) {
-	if s.Config.Scrubber == nil {
+	if s.Config.StoreDisk == nil {
 		return 0, 0
 	}
-	n, at := s.Config.Scrubber.ScrubStatus()
+	n, at := s.Config.StoreDisk.ScrubStatus()
 	return float64(n), float64(at.UnixMilli()) / 1000
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/lifecycle/rehearsal"
 	"github.com/balsa-raft/balsa/internal/renewal"
@@ -73,10 +74,7 @@ type Config struct {
 	Listeners    []diagnosis.Listener // that other hosts may be able to reach
 	RecentLog    *logtail.Tail
 
-	// Scrubber is the store's scrubber, or nil.
-	Scrubber interface {
-		ScrubStatus() (bytes int64, completed time.Time)
-	}
+	StoreDisk capability.RepairableDisk // nil for a store that detects no corruption
 
 	// LeaseBacklog is filled by the node. If it is nil, renewals wait for the applier.
 	LeaseBacklog *renewal.Backlog

@@ -79,7 +79,7 @@ func fetchWithSurvey(ctx context.Context, c *client.Client, m *memberStatus) {
 		if !m.failure.Responded() {
 			return
 		}
-		// Without a quorum nobody can log in.
+		// Without a quorum or an intact store, nobody can log in.
 		one.Login, one.Timeout, method = nil, 2*diagnosis.ReportTimeout, diagnosis.MethodQuorum
 	}
 	var s diagnosis.Survey
