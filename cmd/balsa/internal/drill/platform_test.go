@@ -158,7 +158,7 @@ func (d *drill) startStaging(h *host) {
 	}
 	d.start(copies...)
 	d.sleep(2 * reactionTime)
-	d.checkAdvice(d.doctor())
+	d.checkedDiagnosis()
 	d.separate(copies[0])
 	d.stop(copies...)
 	if !d.isSound() {

@@ -103,8 +103,11 @@ var eviction = regexp.MustCompile(`balsa members? (?:replace|remove) (\w+)|[Mm]e
 
 var discardsWhileWaiting = regexp.MustCompile(`"msg":"(waiting to|cannot) replace.*(move \S+ aside|Stop that).*`)
 
-// checkAdvice fails if any server or finding advises to remove or wipe a member that serves in production's quorum.
-func (d *drill) checkAdvice(found diagnosis.Diagnosis) {
+// checkedDiagnosis runs the doctor. It fails if any server or finding advises to remove or wipe a member that serves in
+// production's quorum.
+func (d *drill) checkedDiagnosis() diagnosis.Diagnosis {
+	running := filter(d.members, isRunning) // one that systemd restarts meanwhile was rightly reported as down
+	found := d.doctor()
 	texts := []string{summarize(found)}
 	for _, f := range found.Findings {
 		texts = append(texts, f.Commands...)
@@ -121,7 +124,7 @@ func (d *drill) checkAdvice(found diagnosis.Diagnosis) {
 			}
 		}
 	}
-	for _, h := range filter(d.members, func(h *host) bool { return h.intact && !h.corrupted && !d.mayFork() }) {
+	for _, h := range filter(running, func(h *host) bool { return h.intact && !h.corrupted && !d.mayFork() }) {
 		id := h.memberID()
 		isEvicted := func(m []string) bool { return m[1] == h.name || m[1]+m[2] == id }
 		for _, text := range texts {
@@ -130,6 +133,7 @@ func (d *drill) checkAdvice(found diagnosis.Diagnosis) {
 			}
 		}
 	}
+	return found
 }
 
 var serverCommand = regexp.MustCompile(`(?m)^\s+balsa server .*`)

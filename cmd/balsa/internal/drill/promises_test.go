@@ -168,8 +168,7 @@ func (d *drill) followAdvice() {
 		for _, h := range d.members {
 			d.read(h, true) // this finds corruption
 		}
-		found := d.doctor()
-		d.checkAdvice(found)
+		found := d.checkedDiagnosis()
 		for _, h := range d.members {
 			d.collectExit(h) // it may have crashed while the doctor ran
 		}
