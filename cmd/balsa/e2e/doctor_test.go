@@ -302,7 +302,7 @@ func testDoctorEmptyMajority(t *testing.T) {
 	}
 	empty := "0 keys"
 	if securityOf(t) != nil {
-		empty = "a login needs a quorum"
+		empty = "a login needs a quorum and an intact store"
 	}
 	c.doctor(t).evidence("split-cluster", "^.*\n.*"+empty+"$")
 }
