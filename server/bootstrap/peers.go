@@ -25,7 +25,7 @@ type peerReply struct {
 func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Duration) []peerReply {
 	return askAll(ctx, peers, timeout, func(ctx context.Context, peer string) (best balsa.MemberLookup, err error) {
 		for i, about := range addressesOf(s.PeerURLs) {
-			lookup, failure := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, about)
+			lookup, failure := s.askAbout(ctx, peer, about)
 			if i == 0 || best.Member == 0 {
 				best, err = lookup, failure
 			}
@@ -34,9 +34,16 @@ func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Durati
 	})
 }
 
+// askAbout asks a peer about an address or a query of package peerquery, and passes any error on to the standby.
+func (s *starter) askAbout(ctx context.Context, peer, about string) (balsa.MemberLookup, error) {
+	lookup, err := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, about)
+	s.standby.ObservePeerError(err)
+	return lookup, err
+}
+
 // identify asks a peer which member it is.
 func (s *starter) identify(ctx context.Context, peer string) (balsa.MemberLookup, error) {
-	return balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, "")
+	return s.askAbout(ctx, peer, "")
 }
 
 // findSelf asks a peer how it lists this member.
@@ -48,17 +55,16 @@ func (s *starter) findSelf(ctx context.Context, peer string) (balsa.MemberLookup
 // findPeerAndSelf asks a peer which member it is, and how it lists this one. It asks by ID, because this server may
 // have moved, and its address may be unknown or another member's. Older members support only lookups by address.
 func (s *starter) findPeerAndSelf(ctx context.Context, peer string) (other, self balsa.MemberLookup, err error) {
-	dial := balsa.Config{TLS: s.Server.PeerTLS}
 	other, err = s.identify(ctx, peer)
 	switch {
 	case err != nil:
 		return other, other, err
 	case other.Member != 0:
-		self, err = dial.FindMember(ctx, peer, balsa.NodeID(s.Server.ID))
+		self, err = balsa.Config{TLS: s.Server.PeerTLS}.FindMember(ctx, peer, balsa.NodeID(s.Server.ID))
 	case len(s.PeerURLs) == 0:
 		return other, other, errors.New("the query needs a peer address, and this server has none")
 	default:
-		self, err = dial.FindMemberByAddress(ctx, peer, addressOf(s.PeerURLs[0]))
+		self, err = s.askAbout(ctx, peer, addressOf(s.PeerURLs[0]))
 	}
 	return other, self, err
 }
@@ -66,7 +72,7 @@ func (s *starter) findPeerAndSelf(ctx context.Context, peer string) (other, self
 // askReplaceState asks a peer what a replacement of the directory's member would wait for. It changes nothing.
 func (s *starter) askReplaceState(ctx context.Context, peer string) (balsa.Index, error) {
 	query := peerquery.Replace{Member: s.step.State.Member, Cluster: s.step.State.ClusterID}.String()
-	a, err := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, query)
+	a, err := s.askAbout(ctx, peer, query)
 	return a.Version, err
 }
 
@@ -76,7 +82,7 @@ func (s *starter) isConnectedElsewhere(ctx context.Context, peer string) bool {
 	defer cancel()
 	// This comes first, because a connection to this server's previous process may time out between the queries.
 	for _, own := range addressesOf(s.PeerURLs) {
-		a, err := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, peerquery.ConnectedAt+own)
+		a, err := s.askAbout(ctx, peer, peerquery.ConnectedAt+own)
 		if err != nil || a.Member != 0 {
 			return false
 		}

@@ -99,6 +99,7 @@ func (r *restorer) query(ctx context.Context, address string) peer {
 	}
 	if p.err != nil {
 		p.state = unreachable
+		r.standby.ObservePeerError(p.err)
 	}
 	return p
 }

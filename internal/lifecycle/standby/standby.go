@@ -63,7 +63,7 @@ func (s *Standby) Wait(kind condition.Kind, text string) (shouldLog bool) {
 		s.stopProbes = server.Standby(s.ctx, s.config, s.currentReason)
 	}
 	if time.Since(s.untrustedAt) < untrustedTTL { // otherwise the peer only seems to be down
-		text += ". TLS handshakes at its peer port fail: it or a peer may have a peer certificate that the other " +
+		text += ". TLS handshakes with its peers fail: it or a peer may have a peer certificate that the other " +
 			`side does not trust. Check them with "balsa certs"`
 	}
 	if s.reason != nil && s.reason.Error() == text && time.Since(s.loggedAt) < reminderInterval {
@@ -126,7 +126,15 @@ func (s *Standby) serve(conn net.Conn, serve func(net.Conn)) {
 		serve(conn)
 	} else if secured, err := (*transport.TLS)(s.config.PeerTLS).Greet(conn); err == nil {
 		serve(secured)
-	} else if isUntrusted(err) {
+	} else {
+		s.ObservePeerError(err)
+	}
+}
+
+// ObservePeerError records err for Wait, if a certificate has caused it. A server that no member dials learns of that
+// only from its own queries.
+func (s *Standby) ObservePeerError(err error) {
+	if err != nil && isUntrusted(err) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.untrustedAt = time.Now()
