@@ -43,6 +43,7 @@ func TestPeerMoves(t *testing.T) {
 			t.Errorf("reached at %v before it moved", one.ConnectedAt())
 		}
 		two.Close()
+		synctest.Wait() // or waitConnected could still see the old connection
 		two = n.start(t, 2, "new:1", func(c *Config) { c.Peers = map[raft.NodeID]string{1: "n1:1"} })
 		one.waitConnected(t, 2)
 		synctest.Wait()
