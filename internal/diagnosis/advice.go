@@ -37,7 +37,7 @@ func (c *cluster) verdictOn(m *member) verdict {
 		return serving
 	case len(others) < c.quorum():
 		return needed
-	case slices.ContainsFunc(others, func(o *member) bool { return o.seen.Report.Repair != "" }):
+	case slices.ContainsFunc(others, needsRepair):
 		return onlySource
 	}
 	return replaceable

@@ -51,6 +51,9 @@ func checkBackup(c *cluster) (found []Finding) {
 	return found
 }
 
+// urlArgument returns the archive's URL for a printed command, or a placeholder if the report has none.
+func (b *Backup) urlArgument() string { return shell.Quote(cmp.Or(b.URL, "BACKUP-URL")) }
+
 // failingBackup includes the errors of followers, because backups would stop if one of them became the leader.
 func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 	r := uploader.seen.Report
@@ -73,7 +76,7 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 	}
 	switch {
 	case b.Conflict:
-		url := shell.Quote(cmp.Or(b.URL, "BACKUP-URL"))
+		url := b.urlArgument()
 		f.Problem = "The backup archive has another history, of an earlier cluster or of one that still runs."
 		f.Advice = "If two clusters run, stop the copy, or give it its own --backup-url; restore a test with " +
 			"--drill. If this cluster lacks data that the other history has, restore that history: see " +

@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"time"
@@ -56,7 +55,7 @@ func checkResumed(c *cluster) (found []Finding) {
 			f.Commands = []string{c.command("status")}
 			if b := r.Backup; b != nil {
 				f.Advice += " The previous history in the backup archive may still have those writes."
-				f.Commands = append(f.Commands, "balsa backup list "+shell.Quote(cmp.Or(b.URL, "BACKUP-URL")))
+				f.Commands = append(f.Commands, "balsa backup list "+b.urlArgument())
 			}
 		default:
 			continue
