@@ -255,9 +255,6 @@ func (d *drill) bestOf(hosts []*host) *host {
 
 // removeUnknown removes a member that no host runs, as after a revert or a move.
 func (d *drill) removeUnknown(a advice) bool {
-	if d.isRecoveringFromCrash() { // the member may have returned since the doctor ran
-		return false
-	}
 	mayBeIt := func(h *host) bool { return d.read(h, false) == nil }
 	return a.hasLeader && !slices.ContainsFunc(a.about, mayBeIt) && d.runPrinted(d.shell, a.match[0]).code == 0
 }
@@ -347,7 +344,7 @@ func (d *drill) chooseCluster(a advice) bool {
 }
 
 func (d *drill) recoverIfNoQuorum(a advice) bool {
-	if a.hasLeader || d.isRecoveringFromCrash() {
+	if a.hasLeader {
 		return false
 	}
 	// The manual's first option is to start the members that have data.

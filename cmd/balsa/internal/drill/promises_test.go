@@ -182,7 +182,7 @@ func (d *drill) followAdvice() {
 				d.fail(greenIsTrue, "%d hosts run production, which has these voters: %+v", len(d.members), voters)
 			}
 			return
-		case !d.faulty && d.isRecoveringFromCrash():
+		case d.isRecoveringFromCrash(): // the member may have returned since the doctor ran
 		case !d.faulty && !found.Healthy && !d.hasCorrupted():
 			d.fail(quiet, "the doctor reports:%s", summarize(found))
 		case remedies == remediesMax:
