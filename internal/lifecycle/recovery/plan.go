@@ -182,13 +182,12 @@ func (p *Plan) choose(wanted string) error {
 		case r.mayHaveForked(best):
 			return p.undecided(fmt.Sprintf("%s has the newest log, but %s has stopped because a disk was reverted, "+
 				"and may have acknowledged writes that the others lack", a, b))
-		case len(r.unreadable()) < len(best.unreadable()):
-			return p.undecided(fmt.Sprintf("%s has the newest log, but more of its data is unreadable than of %s's; "+
-				`"balsa data salvage" lists it`, a, b))
-		case len(best.unreadable()) > 0 && r.Store != nil && r.Store.Keys > best.Store.Keys:
-			// The case above counts kinds of losses, so one lost key would tie with a million.
-			return p.undecided(fmt.Sprintf("%s and %s are both partly unreadable, and %[2]s has more keys; "+
-				`"balsa data salvage" lists their losses`, a, b))
+		case r.mayHaveLossesOf(best) && r.main().Last.Compare(best.main().Last) < 0:
+			return p.undecided(fmt.Sprintf("%s has the newest log, but is partly unreadable. %s may have the lost "+
+				`data, but lacks later writes, including deletions; "balsa data salvage" lists the lost keys`, a, b))
+		case r.mayHaveLossesOf(best):
+			return p.undecided(fmt.Sprintf("%s and %s are both partly unreadable, and have lost different data; "+
+				`"balsa data salvage" lists the lost keys`, a, b))
 		}
 	}
 	p.Survivor = best.Member
@@ -222,6 +221,9 @@ func (p *Plan) undecided(cause string) error {
 	var list strings.Builder
 	for _, r := range p.Reports {
 		fmt.Fprintf(&list, "\n  %s: %v", p.label(r.Member), r)
+		for _, loss := range r.unreadable() {
+			fmt.Fprintf(&list, "\n    %s", loss)
+		}
 	}
 	return fmt.Errorf("%s. Choose the one with your data by --survivor:%s", cause, &list)
 }

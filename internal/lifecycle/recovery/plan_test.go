@@ -80,11 +80,29 @@ func TestNewPlan(t *testing.T) {
 	if got := describe(p, err); !strings.Contains(got, "Group 2: The newer entries of n1") {
 		t.Errorf("hosts:\n%s", got)
 	}
-	fuller := report(2, 2, 8, corrupt, func(r *Report) { r.Store.Keys = 1000 })
-	for last, want := range map[raft.Index]string{7: "data of n2", 8: "n2 has more keys", 9: "n2 has more keys"} {
-		p, err := NewPlan([]Report{report(1, 2, last, corrupt), fuller}, Options{Dead: []string{"3", "4"}})
-		if got := describe(p, err); !strings.Contains(got, want) {
-			t.Errorf("two corrupt survivors: no %q in\n%s", want, got)
+}
+
+func TestCorruptSurvivors(t *testing.T) {
+	corrupt := func(id ID, last raft.Index, keys int64, lost ...string) Report {
+		return report(id, 2, last, func(r *Report) { r.Corrupt, r.Store.Keys, r.Store.Unreadable = true, keys, lost })
+	}
+	const older = "n2 may have the lost data, but lacks later writes"
+	for name, c := range map[string]struct {
+		other Report
+		want  string
+	}{
+		"same losses":           {corrupt(2, 8, 10, "users"), "data of n1"},
+		"newer, same losses":    {corrupt(2, 9, 99, "users"), "data of n2"},
+		"newer and readable":    {corrupt(2, 9, 1), "data of n2"},
+		"older and readable":    {corrupt(2, 7, 1), older},
+		"older, with more keys": {corrupt(2, 7, 99, "users"), older},
+		"more keys":             {corrupt(2, 8, 99, "users"), "have lost different data"},
+		"another loss":          {corrupt(2, 8, 9, "a key"), "have lost different data"},
+		"more kinds of losses":  {corrupt(2, 8, 9, "a key", "a range"), "\n    a key\n    a range"},
+	} {
+		p, err := NewPlan([]Report{corrupt(1, 8, 10, "users"), c.other}, Options{Dead: []string{"3", "4"}})
+		if got := describe(p, err); !strings.Contains(got, c.want) {
+			t.Errorf("%s: no %q in\n%s", name, c.want, got)
 		}
 	}
 }

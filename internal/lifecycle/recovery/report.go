@@ -195,6 +195,12 @@ func (r Report) unreadable() []string {
 	return r.Store.Unreadable
 }
 
+// mayHaveLossesOf reports whether r shows signs of data that corruption has destroyed in o. Equal summaries do not rule
+// that out, because a lost range may hold one key or a million.
+func (r Report) mayHaveLossesOf(o Report) bool {
+	return len(o.unreadable()) > 0 && (!slices.Equal(r.unreadable(), o.unreadable()) || r.Store.Keys > o.Store.Keys)
+}
+
 // String summarizes the directory's contents in a line.
 func (r Report) String() string {
 	s := "log ends at " + r.main().Last.String()
