@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"regexp"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -143,7 +143,10 @@ func (s *Standby) ObservePeerError(err error) {
 
 // isUntrusted reports whether either side of a TLS handshake has rejected the other's certificate. The transport keeps
 // only the text of such an error, and crypto/tls has no type for a received alert.
-func isUntrusted(err error) bool { return strings.Contains(err.Error(), "certificate") }
+func isUntrusted(err error) bool { return certificateWord.MatchString(err.Error()) }
+
+// certificateWord matches no part of a host name, which errors also contain.
+var certificateWord = regexp.MustCompile(` certificate[:,;]?( |$)`)
 
 // Reject serves a peer connection. It records the member that dialed, and rejects it with the reason. A query gets no
 // response, because its sender would mistake that for a running cluster's.
