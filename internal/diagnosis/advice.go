@@ -90,7 +90,7 @@ func (c *cluster) adviseReplacement(m *member, premise string, more ...string) s
 		shell.Step("Replace it with a new member", c.replaceCommand(m)),
 		c.joinStep(m),
 	}
-	if c.condition(m) == condition.OtherMember {
+	if c.isAddressTaken(m) {
 		steps[0] = sprintf("Do not stop or empty the server at the address of %s: it is another member. Choose a "+
 			"server with an empty data directory, and put its peer URL in the next command.", m.title)
 	}
@@ -112,8 +112,15 @@ func (c *cluster) adviseRejoin(m *member) string {
 
 // replaceCommand uses the ID. With the name, a second run would evict the healthy successor.
 func (c *cluster) replaceCommand(m *member) string {
-	return c.command("members", "replace", m.ID.String(), cmp.Or(strings.Join(m.PeerURLs, ","), "PEER-URL"))
+	urls := strings.Join(m.PeerURLs, ",")
+	if urls == "" || c.isAddressTaken(m) {
+		urls = "PEER-URL"
+	}
+	return c.command("members", "replace", m.ID.String(), urls)
 }
+
+// isAddressTaken reports whether another member runs at the peer URL of m.
+func (c *cluster) isAddressTaken(m *member) bool { return c.condition(m) == condition.OtherMember }
 
 // joinStep prints no server command, which would lack the member's settings for TLS and backups.
 func (c *cluster) joinStep(m *member) string {

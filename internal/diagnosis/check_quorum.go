@@ -202,6 +202,9 @@ func checkDown(c *cluster) (found []Finding) {
 				c.adviseReplacement(m, "If its data is lost, or its log says to replace it") + c.adviseRemoval(m),
 			Commands: []string{onHost("systemctl restart balsa", m.title)},
 		}
+		if c.isAddressTaken(m) { // a restart at that address would stop the other member
+			f.Commands = []string{c.command("members")}
+		}
 		if c.leader != nil && !m.Learner && len(c.runningVoters()) == c.quorum() && len(c.blockingWrites()) == 0 {
 			f.Problem += " One more failure would lose the quorum."
 		}

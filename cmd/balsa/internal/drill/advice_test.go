@@ -209,7 +209,7 @@ func replacementIn(a advice) (match []string) {
 	h := a.about[0]
 	for _, f := range a.findings {
 		for _, m := range replacement.FindAllStringSubmatch(f.Advice, -1) {
-			if m[3] == h.peerURL() {
+			if m[3] == h.peerURL() || m[3] == "PEER-URL" && strings.Contains(f.Evidence[0], h.ip+":") {
 				return m
 			} else if m[2] == h.memberID() {
 				match = m
@@ -233,7 +233,8 @@ func (d *drill) replace(a advice) bool {
 	}
 	d.reconfigured = true
 	d.stop(a.about[0])
-	return d.runPrinted(d.shell, m[1]).code == 0 && d.rejoinBy(a, m[0])
+	command := d.parse(m[1], values{"PEER-URL": {a.about[0].peerURL()}})
+	return d.run(d.shell, command...).code == 0 && d.rejoinBy(a, m[0])
 }
 
 // forceBest continues with the member that has most of production's writes.
