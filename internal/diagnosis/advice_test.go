@@ -121,6 +121,7 @@ func TestAdviceTexts(t *testing.T) {
 		{withOutsider(surveyIn(inQuorum, crashed, crashed)), "Keep its data directory", "aside"},
 		{withOutsider(surveyIn(inQuorum, inQuorum, restored)), "Keep its data directory", "aside"},
 		{displaced, "it is another member", "Stop n3"},
+		{displaced, "First check that each server has its own peer URL", "Stop n3"},
 		{displaced, "members replace 3 PEER-URL", "systemctl restart"},
 		{twins, "2 separate histories", "members replace"},
 		{exited, "members replace 3", "Do not replace"},

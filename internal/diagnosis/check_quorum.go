@@ -203,6 +203,8 @@ func checkDown(c *cluster) (found []Finding) {
 			Commands: []string{onHost("systemctl restart balsa", m.title)},
 		}
 		if c.isAddressTaken(m) { // a restart at that address would stop the other member
+			f.Advice = sprintf("Another member runs at the address of %s. First check that each server has its own "+
+				"peer URL and data directory.\n", m.title) + f.Advice
 			f.Commands = []string{c.command("members")}
 		}
 		if c.leader != nil && !m.Learner && len(c.runningVoters()) == c.quorum() && len(c.blockingWrites()) == 0 {
