@@ -74,6 +74,9 @@ type ArchiveStatus struct {
 	Conflict                      bool   // Error is about another cluster's history: see Archive.Promote
 	// Checking means that this member leads, and has yet to confirm that a restore reaches Newest.
 	Checking bool
+	// Reverts counts how often this member has started a new history because an earlier one has entries that the
+	// cluster's log lacks, as after all disks were reverted. It counts since this member started.
+	Reverts uint64
 }
 
 // open returns the archive of a Host's group. Group zero selects the archive of a cluster started with Open.

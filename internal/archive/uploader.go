@@ -124,6 +124,7 @@ type Status struct {
 	Gaps, Failures, UploadedBytes uint64
 	Error                         string
 	Conflict, Checking            bool
+	Reverts                       uint64
 }
 
 // NewUploader returns an uploader. It makes no request before its first step.

@@ -225,18 +225,13 @@ func (u *Uploader) newHistory(c *catalog, reverted []candidate) header {
 		History: hexID(u.options.Rand()), Started: u.timeline.Now().UTC(), Replaces: u.predecessors(all, reverted),
 		Named: u.options.Origin.Kind == datadir.RestoredByName,
 	}
-	isGap := len(reverted) > 0 &&
-		u.evidenceFor(c.records, reverted[0]).decideDescent(reverted[0].head) == descentUnknown
-	if isGap {
-		u.update(func() { u.status.Gaps++ })
-	}
-	u.logNewHistory(h, reverted, isGap)
+	u.reportNewHistory(c, h, reverted)
 	t.proposed = h
 	return h
 }
 
-// logNewHistory logs why the leader continues none of its cluster's histories.
-func (u *Uploader) logNewHistory(h header, own []candidate, isGap bool) {
+// reportNewHistory records in the log and the status why the leader continues none of its cluster's histories.
+func (u *Uploader) reportNewHistory(c *catalog, h header, own []candidate) {
 	log := u.options.Logger.With("history", h.History)
 	if len(own) == 0 {
 		log.Info("starting a new history in the archive", "replaces", h.Replaces)
@@ -244,11 +239,17 @@ func (u *Uploader) logNewHistory(h header, own []candidate, isGap bool) {
 	}
 	kept := own[0]
 	log = log.With("kept-history", kept.id, "archived-index", uint64(kept.head.Index))
-	if !isGap {
-		log.Warn("this cluster does not continue its history, so it was reverted, copied or moved; starting a new one")
+	descentFrom := func(h candidate) descent { return u.evidenceFor(c.records, h).decideDescent(h.head) }
+	if descentFrom(kept) == descentUnknown {
+		u.update(func() { u.status.Gaps++ })
+		log.Warn("failed to compare the log with the archive, because it was compacted; starting a new history")
 		return
 	}
-	log.Warn("failed to compare the log with the archive, because it was compacted; starting a new history")
+	// After a second revert to the same copy, the lost entries may be in an earlier history than the kept one.
+	if slices.ContainsFunc(own, func(h candidate) bool { return descentFrom(h) == descentRefuted }) {
+		u.update(func() { u.status.Reverts++ })
+	}
+	log.Warn("this cluster does not continue its history, so it was reverted, copied or moved; starting a new one")
 }
 
 // predecessors returns the histories that a new one replaces: those from which this cluster was restored, recovered or

@@ -38,33 +38,6 @@ func checkCorruption(c *cluster) (found []Finding) {
 	return found
 }
 
-func checkResumed(c *cluster) (found []Finding) {
-	for _, m := range c.running() {
-		f := Finding{
-			Severity: Notice, Members: []string{m.title},
-			Problem: m.title + " has resumed with an older copy of its data directory, such as a volume snapshot.",
-		}
-		switch r := m.seen.Report; {
-		case r.Resuming:
-			f.Severity, f.Evidence = Warning, []string{"it does not have the newest log yet"}
-			f.Advice, f.Commands = "Keep all members running until it has caught up.", []string{c.command("doctor")}
-		case !r.Resumed.IsZero():
-			f.Evidence = []string{"it resumed at " + moment(r.Resumed)}
-			f.Advice = "The cluster has continued from its newest log. If all members were reverted, later writes " +
-				"are lost: restart clients that cache revisions."
-			f.Commands = []string{c.command("status")}
-			if b := r.Backup; b != nil {
-				f.Advice += " The previous history in the backup archive may still have those writes."
-				f.Commands = append(f.Commands, "balsa backup list "+b.urlArgument())
-			}
-		default:
-			continue
-		}
-		found = append(found, f)
-	}
-	return found
-}
-
 // corruptAlarm explains the CORRUPT alarm of a member, or of none if the ID is zero.
 func (c *cluster) corruptAlarm(id ID) Finding {
 	f := Finding{

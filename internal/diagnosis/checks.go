@@ -87,7 +87,7 @@ var Checks = []Check{
 	{"split-cluster", "endpoints-belong-to-different-clusters", checkSplit},
 	{"certificate", "a-certificate-expires", checkTLS},
 	{"corruption", "corruption-and-repair", checkCorruption},
-	{"reverted-disk", "a-member-has-resumed-from-a-volume-snapshot", checkResumed},
+	{"reverted-disk", "members-have-started-from-volume-snapshots", checkReverted},
 	{"migration", "a-migration-from-etcd-is-incomplete", checkMigration},
 	{"data-directory", "a-member-cannot-use-its-data-directory", checkDirectories},
 	{"no-quorum", "no-leader-or-requests-time-out", checkQuorum},

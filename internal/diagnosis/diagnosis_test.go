@@ -157,6 +157,8 @@ func TestFindings(t *testing.T) {
 		{"a finished repair", func(r []*Report) { r[1].Repaired = []time.Time{now} }, "notice corruption n2", ""},
 		{"a resumed member", func(r []*Report) { r[1].Resumed = now }, "notice reverted-disk n2", "older copy"},
 		{"a resuming member", func(r []*Report) { r[1].Resuming = true }, "warning reverted-disk n2", "older copy"},
+		{"a revert of all members", each(func(r *Report) { r.Backup, r.ArchiveAhead = &Backup{Newest: now}, now }),
+			"notice reverted-disk", "older copies"},
 		{"a stopped node", func(r []*Report) { r[1].Stopped = "I/O error" }, "warning member-down n2", "I/O error"},
 		{"blocked log output", func(r []*Report) { r[1].LogBlocked = 5 * s }, "warning member-error n2", "log output"},
 		{"a stale view of a replaced member", func(r []*Report) { r[1].Members[2].Incarnation = 55 }, "", ""},

@@ -351,6 +351,9 @@ func TestArchiveOfRevertedCluster(t *testing.T) {
 	c.start(0)
 	awaitFullBackup(t, c.nodes[0])
 	c.add(0, 100)
+	if got := c.nodes[0].Status().Archive.Reverts; got != 0 {
+		t.Errorf("%d reverts after a restart", got)
+	}
 	c.stop(0)
 	if err := errors.Join(os.RemoveAll(dir), os.Rename(dir+".old", dir)); err != nil {
 		t.Fatal(err)
@@ -361,6 +364,9 @@ func TestArchiveOfRevertedCluster(t *testing.T) {
 		s := c.nodes[0].Status().Archive
 		return s.History != first && s.Index > 0
 	})
+	if got := c.nodes[0].Status().Archive.Reverts; got != 1 {
+		t.Errorf("%d reverts, want 1", got)
+	}
 	c.stop(0)
 	expectArchived(t, archive, newestMoment, 1)
 	expectArchived(t, archive, balsa.ArchiveTarget{History: first}, 100)

@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -37,6 +39,36 @@ func testDoctorLostDirectories(t *testing.T) {
 		m.toggle(p, "wal")
 	}
 	doctor.awaitHealthy()
+}
+
+// TestDoctorRevertedCluster: all volumes are copied while the cluster is stopped, so no member is behind another.
+func TestDoctorRevertedCluster(t *testing.T) {
+	long.Test(t)
+	m, archive := mounts{T: t, dir: t.TempDir()}, "file://"+t.TempDir()
+	c := startClusterIn(t, m.dir, binary(t), "--backup-url", archive)
+	doctor := c.doctor(t)
+	doctor.awaitHealthy()
+	for _, p := range c.processes {
+		p.Kill()
+	}
+	for _, p := range c.processes {
+		dir := filepath.Join(m.dir, p.name)
+		noError(t, os.CopyFS(dir+".volume", os.DirFS(dir)))
+		p.start(t)
+	}
+	m.awaitOutput(c.processes[0], "OK", "put", "key", "later")
+	list := func() string { return try(t, "", "backup", "list", archive).out }
+	await(t, "the write to be archived", func() bool { return !strings.Contains(list(), "revisions 1 to 1,") })
+	doctor.awaitHealthy()
+
+	m.restartToggled("", c.processes...)
+	doctor.has("reverted-disk", "The cluster has started from older copies")
+	for _, p := range c.processes {
+		noError(t, p.Stop())
+		p.start(t)
+		p.awaitReady(t)
+	}
+	doctor.has("reverted-disk", "The cluster has started from older copies")
 }
 
 // TestDoctorSupersededDirectory: a member runs on the directory that it had before it was replaced.

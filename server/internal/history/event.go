@@ -50,6 +50,7 @@ const (
 	BackupFailing Kind = "backup-failing"
 	BackupResumed Kind = "backup-resumed"
 	BackupGap     Kind = "backup-gap"
+	BackupAhead   Kind = "backup-ahead" // see balsa.ArchiveStatus.Reverts
 
 	DiskStalled   Kind = "disk-stalled"
 	DiskFull      Kind = "disk-full"

@@ -201,6 +201,9 @@ func (o *Observer) observeArchive(now balsa.ArchiveStatus) {
 	if now.Gaps > before.Gaps {
 		o.record(Event{Kind: BackupGap})
 	}
+	if now.Reverts > before.Reverts {
+		o.record(Event{Kind: BackupAhead})
+	}
 	switch {
 	case now.Error != "" && before.Error == "":
 		o.record(Event{Kind: BackupFailing})

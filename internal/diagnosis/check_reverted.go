@@ -1,0 +1,53 @@
+package diagnosis
+
+// The check for members that have started from older copies of their data directories.
+
+func checkReverted(c *cluster) []Finding { return append(checkArchiveAhead(c), checkResumed(c)...) }
+
+// checkArchiveAhead also finds a revert of all members to the same moment, of which only the archive has evidence.
+func checkArchiveAhead(c *cluster) []Finding {
+	f := Finding{
+		Severity: Notice,
+		Problem:  "The cluster has started from older copies of its data directories, such as volume snapshots.",
+		Advice: "It lacks any writes that came after those copies. List the backups, and compare the ends of the " +
+			"old histories with the start of the newest. To get the later writes back, pass their history to " +
+			`"balsa backup restore --history", as in docs/operate/restore.md. That loses the writes since the ` +
+			"revert. If you keep the reverted data, restart clients that cache revisions.",
+	}
+	for _, m := range c.running() {
+		r := m.seen.Report
+		if r.ArchiveAhead.IsZero() || r.Backup == nil {
+			continue
+		}
+		f.Evidence = append(f.Evidence, sprintf("at %s, %s found log entries in the backup archive that the "+
+			"cluster lacks", moment(r.ArchiveAhead), m.title))
+		f.Commands = []string{"balsa backup list " + r.Backup.urlArgument()}
+	}
+	if len(f.Evidence) == 0 {
+		return nil
+	}
+	return []Finding{f}
+}
+
+func checkResumed(c *cluster) (found []Finding) {
+	for _, m := range c.running() {
+		f := Finding{
+			Severity: Notice, Members: []string{m.title},
+			Problem: m.title + " has resumed with an older copy of its data directory, such as a volume snapshot.",
+		}
+		switch r := m.seen.Report; {
+		case r.Resuming:
+			f.Severity, f.Evidence = Warning, []string{"it does not have the newest log yet"}
+			f.Advice, f.Commands = "Keep all members running until it has caught up.", []string{c.command("doctor")}
+		case !r.Resumed.IsZero():
+			f.Evidence = []string{"it resumed at " + moment(r.Resumed)}
+			f.Advice = "The cluster has continued from its newest log. If all members were reverted, later writes " +
+				"are lost: restart clients that cache revisions."
+			f.Commands = []string{c.command("status")}
+		default:
+			continue
+		}
+		found = append(found, f)
+	}
+	return found
+}
