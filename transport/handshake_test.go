@@ -268,3 +268,22 @@ func TestClusterMismatchLog(t *testing.T) {
 	m := start1(t, 2, func(c *Config) { c.Peers = map[raft.NodeID]string{1: other.Addr()} })
 	eventually(t, "the mismatch is logged", func() bool { return m.logs.count(`error="cluster ID mismatch"`) > 0 })
 }
+
+// A member that stops while it opens a peer stream closes the connection with unread data, which resets it.
+func TestResetBeforeStreamIsNoRejection(t *testing.T) {
+	m := start1(t, 2, func(*Config) {})
+	f := dialRaw(t, m)
+	f.write(wire.AppendHello(nil, wire.Hello{Address: wire.AboutConversations}))
+	f.readResponse()
+	f.Conn.(*net.TCPConn).SetLinger(0)
+	f.Close()
+	eventually(t, "the handshake has ended", func() bool {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return len(m.unidentified) == 0
+	})
+	m.Close() // waits for the connection's goroutine
+	if n := m.Refused(); n != 0 {
+		t.Errorf("%d connections were rejected", n)
+	}
+}

@@ -259,8 +259,8 @@ func (t *Transport) negotiateStream(conn net.Conn) (wire.Hello, raft.GroupID, er
 			h, err = wire.ReadHello(conn)
 		}
 	}
-	if errors.Is(err, io.EOF) {
-		err = errQueryServed // the dialer only wanted the response
+	if isClosedByPeer(err) {
+		err = errQueryServed // the dialer only wanted the response, or has stopped before it read that
 	}
 	return h, raft.GroupID(group), err
 }
