@@ -239,14 +239,17 @@ func (u *Uploader) reportNewHistory(c *catalog, h header, own []candidate) {
 	}
 	kept := own[0]
 	log = log.With("kept-history", kept.id, "archived-index", uint64(kept.head.Index))
-	descentFrom := func(h candidate) descent { return u.evidenceFor(c.records, h).decideDescent(h.head) }
-	if descentFrom(kept) == descentUnknown {
+	var descents []descent
+	for _, h := range own {
+		descents = append(descents, u.evidenceFor(c.records, h).decideDescent(h.head))
+	}
+	if descents[0] == descentUnknown {
 		u.update(func() { u.status.Gaps++ })
 		log.Warn("failed to compare the log with the archive, because it was compacted; starting a new history")
 		return
 	}
 	// After a second revert to the same copy, the lost entries may be in an earlier history than the kept one.
-	if slices.ContainsFunc(own, func(h candidate) bool { return descentFrom(h) == descentRefuted }) {
+	if slices.Contains(descents, descentRefuted) {
 		u.update(func() { u.status.Reverts++ })
 	}
 	log.Warn("this cluster does not continue its history, so it was reverted, copied or moved; starting a new one")
