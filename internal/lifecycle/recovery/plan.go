@@ -182,12 +182,8 @@ func (p *Plan) choose(wanted string) error {
 		case r.mayHaveForked(best):
 			return p.undecided(fmt.Sprintf("%s has the newest log, but %s has stopped because a disk was reverted, "+
 				"and may have acknowledged writes that the others lack", a, b))
-		case r.mayHaveLossesOf(best) && r.main().Last.Compare(best.main().Last) < 0:
-			return p.undecided(fmt.Sprintf("%s has the newest log, but is partly unreadable. %s may have the lost "+
-				`data, but lacks later writes, including deletions; "balsa data salvage" lists the lost keys`, a, b))
 		case r.mayHaveLossesOf(best):
-			return p.undecided(fmt.Sprintf("%s and %s are both partly unreadable, and have lost different data; "+
-				`"balsa data salvage" lists the lost keys`, a, b))
+			return p.undecided(p.describeLosses(best, r) + `; "balsa data salvage" lists the lost keys`)
 		}
 	}
 	p.Survivor = best.Member
@@ -197,6 +193,16 @@ func (p *Plan) choose(wanted string) error {
 		}
 	}
 	return nil
+}
+
+// describeLosses compares best, which is partly unreadable, with another survivor that may have what it has lost.
+func (p *Plan) describeLosses(best, other Report) string {
+	a, b := p.label(best.Member), p.label(other.Member)
+	if other.main().Last.Compare(best.main().Last) < 0 {
+		return fmt.Sprintf("%s has the newest log, but is partly unreadable. %s may have the lost data, but lacks "+
+			"later writes, including deletions", a, b)
+	}
+	return fmt.Sprintf("%s and %s are both partly unreadable, and have lost different data", a, b)
 }
 
 // rank orders survivors: by the number of groups with state, then by the number in which no other survivor is ahead,
