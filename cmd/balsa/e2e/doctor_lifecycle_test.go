@@ -3,6 +3,7 @@ package e2e
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -57,8 +58,10 @@ func TestDoctorRevertedCluster(t *testing.T) {
 		p.start(t)
 	}
 	m.awaitOutput(c.processes[0], "OK", "put", "key", "later")
-	list := func() string { return try(t, "", "backup", "list", archive).out }
-	await(t, "the write to be archived", func() bool { return !strings.Contains(list(), "revisions 1 to 1,") })
+	written := regexp.MustCompile(`revisions \d+ to [2-9],`) // a retried put may be applied more than once
+	await(t, "the write to be archived", func() bool {
+		return written.MatchString(try(t, "", "backup", "list", archive).out)
+	})
 	doctor.awaitHealthy()
 
 	m.restartToggled("", c.processes...)
