@@ -2,10 +2,13 @@ package diagnosis
 
 // The check for members that have started from older copies of their data directories.
 
-func checkReverted(c *cluster) []Finding { return append(checkArchiveAhead(c), checkResumed(c)...) }
+func checkReverted(c *cluster) []Finding {
+	found := checkBackupRevert(c)
+	return append(found, checkResumed(c, len(found) > 0)...)
+}
 
-// checkArchiveAhead also finds a revert of all members to the same moment, of which only the archive has evidence.
-func checkArchiveAhead(c *cluster) []Finding {
+// checkBackupRevert also finds a revert of all members to the same moment, of which only the archive has evidence.
+func checkBackupRevert(c *cluster) []Finding {
 	f := Finding{
 		Severity: Notice,
 		Problem:  "The cluster has started from older copies of its data directories, such as volume snapshots.",
@@ -16,11 +19,11 @@ func checkArchiveAhead(c *cluster) []Finding {
 	}
 	for _, m := range c.running() {
 		r := m.seen.Report
-		if r.ArchiveAhead.IsZero() || r.Backup == nil {
+		if r.BackupRevert.IsZero() || r.Backup == nil {
 			continue
 		}
 		f.Evidence = append(f.Evidence, sprintf("at %s, %s found log entries in the backup archive that the "+
-			"cluster lacks", moment(r.ArchiveAhead), m.title))
+			"cluster lacks", moment(r.BackupRevert), m.title))
 		f.Commands = []string{"balsa backup list " + r.Backup.urlArgument()}
 	}
 	if len(f.Evidence) == 0 {
@@ -29,7 +32,7 @@ func checkArchiveAhead(c *cluster) []Finding {
 	return []Finding{f}
 }
 
-func checkResumed(c *cluster) (found []Finding) {
+func checkResumed(c *cluster, archiveReported bool) (found []Finding) {
 	for _, m := range c.running() {
 		f := Finding{
 			Severity: Notice, Members: []string{m.title},
@@ -44,6 +47,10 @@ func checkResumed(c *cluster) (found []Finding) {
 			f.Advice = "The cluster has continued from its newest log. If all members were reverted, later writes " +
 				"are lost: restart clients that cache revisions."
 			f.Commands = []string{c.command("status")}
+			if r.Backup != nil && !archiveReported { // a leader with a compacted log cannot detect the revert
+				f.Advice += " An older history in the backup archive may still have those writes."
+				f.Commands = append(f.Commands, "balsa backup list "+r.Backup.urlArgument())
+			}
 		default:
 			continue
 		}

@@ -157,7 +157,7 @@ func TestFindings(t *testing.T) {
 		{"a finished repair", func(r []*Report) { r[1].Repaired = []time.Time{now} }, "notice corruption n2", ""},
 		{"a resumed member", func(r []*Report) { r[1].Resumed = now }, "notice reverted-disk n2", "older copy"},
 		{"a resuming member", func(r []*Report) { r[1].Resuming = true }, "warning reverted-disk n2", "older copy"},
-		{"a revert of all members", each(func(r *Report) { r.Backup, r.ArchiveAhead = &Backup{Newest: now}, now }),
+		{"a revert of all members", each(func(r *Report) { r.Backup, r.BackupRevert = &Backup{Newest: now}, now }),
 			"notice reverted-disk", "older copies"},
 		{"a stopped node", func(r []*Report) { r[1].Stopped = "I/O error" }, "warning member-down n2", "I/O error"},
 		{"blocked log output", func(r []*Report) { r[1].LogBlocked = 5 * s }, "warning member-error n2", "log output"},
@@ -181,6 +181,24 @@ func TestFindings(t *testing.T) {
 		if want := test.want == "" || strings.HasPrefix(test.want, "notice"); d.Healthy != want ||
 			strings.Contains(d.Summary, "healthy") != want {
 			t.Errorf("%s: healthy is %v: %s", test.name, d.Healthy, d.Summary)
+		}
+	}
+}
+
+// TestRevertPointsToArchive: the advice lists the backups once, whether or not the leader has detected the revert.
+func TestRevertPointsToArchive(t *testing.T) {
+	for _, detected := range []time.Time{{}, now} {
+		reports := healthy()
+		for _, r := range reports {
+			r.Backup = &Backup{Newest: now}
+		}
+		reports[0].BackupRevert, reports[1].Resumed = detected, now
+		var commands []string
+		for _, f := range Diagnose(surveyOf(reports), Options{}).Findings {
+			commands = append(commands, f.Commands...)
+		}
+		if strings.Count(strings.Join(commands, "\n"), "balsa backup list") != 1 {
+			t.Errorf("detected at %v: %q", detected, commands)
 		}
 	}
 }

@@ -69,8 +69,8 @@ type Report struct {
 	// the newest log.
 	Resumed  time.Time `json:"resumed,omitzero"`
 	Resuming bool      `json:"resuming,omitzero"`
-	// ArchiveAhead is when it found log entries in the backup archive that the cluster lacks, if within the last day.
-	ArchiveAhead time.Time `json:"archiveAhead,omitzero"`
+	// BackupRevert is when it found log entries in the backup archive that the cluster lacks, if within the last day.
+	BackupRevert time.Time `json:"backupRevert,omitzero"`
 	// Errors are those of a partial report that have no field.
 	Errors []string `json:"errors,omitzero"`
 	// LogBlocked is the age of the oldest unfinished write of a log line, in whole seconds.

@@ -15,7 +15,7 @@ const categories = {
 	backups: /^(backup|snapshot-saved)/,
 };
 const failures = /^(crash|peer-down|leader-lost|alarm-raised|corruption|disk-(stalled|full)|backup-(failing|gap))$/;
-const warnings = /^(election|pause|slow-|clock-|backup-ahead)/;
+const warnings = /^(election|pause|slow-|clock-|backup-revert)/;
 
 const stallsShown = 3; // until the user asks for all
 const eventsShown = 100; // and so many more with each click

@@ -33,7 +33,7 @@ var descriptions = map[Kind]string{
 	BackupFailing:     "Backups on {name} started failing",
 	BackupResumed:     "Backups on {name} resumed",
 	BackupGap:         "The backup archive has a gap: {name} compacted entries before they were archived",
-	BackupAhead:       "{name} found that the backup archive has log entries that the cluster lacks",
+	BackupRevert:      "{name} found that the backup archive has log entries that the cluster lacks",
 	DiskStalled:       "The disk of {name} stalled",
 	DiskFull:          "The disk of {name} is full",
 	DiskRecovered:     "The disk of {name} recovered after {duration}",

@@ -50,7 +50,7 @@ const (
 	BackupFailing Kind = "backup-failing"
 	BackupResumed Kind = "backup-resumed"
 	BackupGap     Kind = "backup-gap"
-	BackupAhead   Kind = "backup-ahead" // see balsa.ArchiveStatus.Reverts
+	BackupRevert  Kind = "backup-revert" // see balsa.ArchiveStatus.Reverts
 
 	DiskStalled   Kind = "disk-stalled"
 	DiskFull      Kind = "disk-full"

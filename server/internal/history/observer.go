@@ -202,7 +202,7 @@ func (o *Observer) observeArchive(now balsa.ArchiveStatus) {
 		o.record(Event{Kind: BackupGap})
 	}
 	if now.Reverts > before.Reverts {
-		o.record(Event{Kind: BackupAhead})
+		o.record(Event{Kind: BackupRevert})
 	}
 	switch {
 	case now.Error != "" && before.Error == "":

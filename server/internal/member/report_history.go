@@ -52,8 +52,8 @@ func addEvents(r *diagnosis.Report, events []history.Event) {
 			r.Repaired = append(r.Repaired, e.At)
 		case e.Kind == history.Resumed:
 			r.Resumed = e.At
-		case e.Kind == history.BackupAhead:
-			r.ArchiveAhead = e.At
+		case e.Kind == history.BackupRevert:
+			r.BackupRevert = e.At
 		case e.Kind == history.PeerDown && downSince[member].IsZero():
 			downSince[member] = e.At
 		case e.Kind == history.PeerBack:
