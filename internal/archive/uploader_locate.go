@@ -240,16 +240,20 @@ func (u *Uploader) reportNewHistory(c *catalog, h header, own []candidate) {
 	kept := own[0]
 	log = log.With("kept-history", kept.id, "archived-index", uint64(kept.head.Index))
 	var descents []descent
-	for _, h := range own {
-		descents = append(descents, u.evidenceFor(c.records, h).decideDescent(h.head))
+	hasOnlyMoved := false
+	for _, o := range own {
+		d := u.evidenceFor(c.records, o).decideDescent(o.head)
+		descents = append(descents, d)
+		hasOnlyMoved = hasOnlyMoved || d == descentProven && c.isClaimed(o.id) && u.hasMoved(c.records, o.history)
 	}
 	if descents[0] == descentUnknown {
 		u.update(func() { u.status.Gaps++ })
 		log.Warn("failed to compare the log with the archive, because it was compacted; starting a new history")
 		return
 	}
-	// After a second revert to the same copy, the lost entries may be in an earlier history than the kept one.
-	if slices.Contains(descents, descentRefuted) {
+	// After a second revert to the same copy, the lost entries may be in an earlier history than the kept one. Such
+	// a history stays refuted, so without the exception a later move would count as another revert.
+	if slices.Contains(descents, descentRefuted) && !hasOnlyMoved {
 		u.update(func() { u.status.Reverts++ })
 	}
 	log.Warn("this cluster does not continue its history, so it was reverted, copied or moved; starting a new one")

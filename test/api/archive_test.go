@@ -372,6 +372,49 @@ func TestArchiveOfRevertedCluster(t *testing.T) {
 	expectArchived(t, archive, balsa.ArchiveTarget{History: first}, 100)
 }
 
+// TestMoveAfterRevert: the history that a revert has abandoned does not make a later move look like another revert.
+func TestMoveAfterRevert(t *testing.T) {
+	archive := &balsa.Archive{Store: &bucket{}}
+	c := newCluster(t, 1, func(c *balsa.Config) { c.Archive = archive })
+	awaitFullBackup(t, c.nodes[0])
+	history, dir := c.nodes[0].Status().Archive.History, c.config(0).Dir
+	expectNewHistory := func(cause string, reverts uint64) {
+		t.Helper()
+		eventually(t, "a new history after "+cause, func() bool {
+			s := c.nodes[0].Status().Archive
+			return s.History != history && s.Index > 0 && !s.Newest.IsZero() && !s.Checking
+		})
+		s := c.nodes[0].Status().Archive
+		if history = s.History; s.Reverts != reverts {
+			t.Errorf("%d reverts after %s, want %d", s.Reverts, cause, reverts)
+		}
+	}
+	copyAndRevert := func() {
+		t.Helper()
+		c.stop(0)
+		if err := os.CopyFS(dir+".old", os.DirFS(dir)); err != nil {
+			t.Fatal(err)
+		}
+		c.start(0)
+		awaitFullBackup(t, c.nodes[0])
+		c.add(0, 100)
+		c.stop(0)
+		if err := errors.Join(os.RemoveAll(dir), os.Rename(dir+".old", dir)); err != nil {
+			t.Fatal(err)
+		}
+		c.start(0)
+		c.add(0, 1)
+	}
+	copyAndRevert()
+	expectNewHistory("a revert", 1)
+	c.stop(0)
+	c.members = []balsa.Member{{ID: 1, Address: c.address(0)}}
+	c.start(0)
+	expectNewHistory("a move", 0)
+	copyAndRevert()
+	expectNewHistory("a revert at the new address", 1)
+}
+
 func TestArchiveOfGroups(t *testing.T) {
 	archive := &balsa.Archive{Store: balsa.DirStore(t.TempDir())}
 	f := newFleet(t, 1, func(c *balsa.Config) { c.Archive = archive })
