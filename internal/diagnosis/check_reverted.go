@@ -12,8 +12,8 @@ func checkBackupRevert(c *cluster) []Finding {
 	f := Finding{
 		Severity: Notice,
 		Problem:  "The cluster has started from older copies of its data directories, such as volume snapshots.",
-		Advice: "It lacks any writes that came after those copies. List the backups, and compare the ends of the " +
-			"old histories with the start of the newest. To get the later writes back, pass their history to " +
+		Advice: "The cluster lacks any writes that came after those copies. List the backups, and compare the ends " +
+			"of the old histories with the start of the newest. To get the later writes back, pass their history to " +
 			`"balsa backup restore --history", as in docs/operate/restore.md. That loses the writes since the ` +
 			"revert. If you keep the reverted data, restart clients that cache revisions.",
 	}
