@@ -54,14 +54,21 @@ func (g *Group) RecordCommit() {
 	}
 }
 
+// storeCommit keeps a later commit that the log has lost. It may be the only evidence that this member had the newest
+// log: without it, reverted peers would resume from an older one.
 func (y *History) storeCommit(c datadir.Commit) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	if i, ok := y.findCommit(c.Group); ok {
+	switch i, ok := y.findCommit(c.Group); {
+	case ok && !isEarlier(c, y.commits[i]):
 		y.commits[i], y.dirty = c, true
-	} else if len(y.commits) < commitsMax {
+	case !ok && len(y.commits) < commitsMax:
 		y.commits, y.dirty = slices.Insert(y.commits, i, c), true
 	}
+}
+
+func isEarlier(a, b datadir.Commit) bool {
+	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index)) < 0
 }
 
 // contradicts reports whether m proves that a leader is missing an entry that was committed before this Join.

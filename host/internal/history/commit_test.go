@@ -27,3 +27,22 @@ func TestKnownCommitContradicts(t *testing.T) {
 		}
 	}
 }
+
+// TestCommitSurvivesRepair: a member that has lost its log commits old entries again while it fetches them.
+func TestCommitSurvivesRepair(t *testing.T) {
+	lost := datadir.Commit{Index: 85, Term: 3}
+	for name, c := range map[string]struct {
+		datadir.Commit
+		replaces bool
+	}{
+		"an earlier term":           {datadir.Commit{Index: 25, Term: 2}, false},
+		"an earlier entry":          {datadir.Commit{Index: 84, Term: 3}, false},
+		"a later entry":             {datadir.Commit{Index: 86, Term: 3}, true},
+		"a later term, lower index": {datadir.Commit{Index: 62, Term: 5}, true},
+	} {
+		y := History{commits: []datadir.Commit{lost}}
+		if y.storeCommit(c.Commit); (y.commits[0] != lost) != c.replaces {
+			t.Errorf("%s: stored %+v", name, y.commits[0])
+		}
+	}
+}
