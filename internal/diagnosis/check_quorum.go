@@ -155,7 +155,8 @@ func (c *cluster) noLeader() Finding {
 		f.Advice = sprintf(`Start %s with the data directories. If those are lost, keep all others, and run "balsa `+
 			`recover plan".`, list(f.Members))
 	}
-	if damaged := c.filter(needsRepair); len(damaged) > 0 && len(c.runningVoters())-len(damaged) < c.quorum() {
+	damaged, incomplete := c.filter(needsRepair), c.filter(hasIncompleteLog)
+	if len(damaged) > 0 && len(c.runningVoters())-len(incomplete) < c.quorum() {
 		f.Problem = "There is no leader, because members that have lost a part of their log cannot vote yet."
 		f.Members = titles(damaged)
 		f.Advice = `If a WAL's volume is not mounted, stop that member and mount it. Start all members. If there is ` +
@@ -174,6 +175,11 @@ func (c *cluster) noLeader() Finding {
 }
 
 func needsRepair(m *member) bool { return m.runs() && !m.Learner && m.seen.Report.Repair != "" }
+
+// hasIncompleteLog includes a resumed voter: it may be waiting for the entries that a damaged one has lost.
+func hasIncompleteLog(m *member) bool {
+	return needsRepair(m) || m.runs() && !m.Learner && m.seen.Report.Resuming
+}
 
 func (c *cluster) describeDown(m *member) string {
 	text := strings.TrimSuffix(m.title+" at "+m.address(), " at ") + ": " + m.reason()

@@ -230,6 +230,10 @@ func TestCauses(t *testing.T) {
 			r[0].Repair, r[1].Repair = "bad record", "bad record"
 			return leaderless(r)
 		}, "", "have lost a part of their log"},
+		"a lost log beside a resumed member": {func(r []*Report) []*Report {
+			r[0].Repair, r[1].Resuming = "bad record", true
+			return leaderless(r)
+		}, "", "have lost a part of their log"},
 		"a diverged member": {func(r []*Report) []*Report {
 			r[0].Peers[1] = Peer{ID: 3, Down: true, Condition: condition.Diverged}
 			return r[:2]
