@@ -110,6 +110,10 @@ func (j *joining) open() error {
 		return err
 	}
 	g.starting.Store(h.config.resume().AwaitVoters && state.Last > 0)
+	// A crash after Remove may have left a history. A repair keeps it, to detect a leader that lacks the lost entries.
+	if state.Last == 0 && !tombstone.Repair {
+		h.history.Forget(g.id)
+	}
 	j.shard.history = h.history.Join(g.id, state, h.log, &j.shard.raft)
 	if err := j.shard.raft.Init(j.config, state); err != nil {
 		return err

@@ -37,9 +37,6 @@ type peerPrints struct {
 func (g *Group) loadFingerprint(last raft.Index) {
 	y := g.history
 	g.prints.recovered = last
-	if last == 0 {
-		y.Forget(g.id) // a crash after Remove may have left some
-	}
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	for _, f := range y.prints {

@@ -38,5 +38,13 @@ func (g *Group) RevealsLostWrite(from raft.NodeID, m raft.Message) bool {
 	return g.known.contradicts(m) || g.isFromForkedLeader(from, m)
 }
 
-// Committed returns the last commit index that was recorded.
-func (g *Group) Committed() raft.Index { return g.known.Index }
+// Committed returns the last commit index that was recorded, even if the log has lost that entry.
+func (g *Group) Committed() raft.Index {
+	y := g.history
+	y.mu.Lock()
+	defer y.mu.Unlock()
+	if i, ok := y.findCommit(g.id); ok {
+		return max(g.known.Index, y.commits[i].Index)
+	}
+	return g.known.Index
+}
