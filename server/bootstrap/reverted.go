@@ -246,9 +246,14 @@ func (v *reverted) explainFork(all []resume.Report) error {
 		if r.Reverted {
 			subject += ", an older copy,"
 		}
-		list = append(list, fmt.Sprintf("%s ends at %v", subject, r.Last))
+		end := fmt.Sprintf("%s ends at %v", subject, r.Last)
+		if r.Committed.Compare(r.Last) > 0 { // or the newest copy would look like the oldest
+			end += fmt.Sprintf(", but had committed entries up to %d", r.Committed.Index)
+		}
+		list = append(list, end)
 		if r.Lost.Compare(r.Last) > 0 { // a forced start fails if the store is ahead of the log
-			remedy = `run "balsa recover plan", because one of the logs is incomplete`
+			remedy = `run "balsa recover plan", because one of the logs is incomplete. But if a WAL's volume is not ` +
+				"mounted, mount it and start them again instead"
 		}
 	}
 	return fmt.Errorf("no member's log is known to contain all others (%s): stop all members, and %s; see "+
