@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
@@ -89,6 +90,16 @@ func (l *serverLog) add(w walReader) {
 	if c, err := raft.DecodeConfiguration(w.Members.Data); err == nil && len(c.Members) > 0 {
 		l.members = c
 	}
+}
+
+// contradicts reports whether the log has an entry of another term at a position.
+func (l *serverLog) contradicts(p recovery.Position) bool {
+	for _, w := range l.wals {
+		if term, ok := w.Term(p.Index); ok && term != 0 && p.Term != 0 {
+			return term != p.Term
+		}
+	}
+	return false
 }
 
 // next returns the first readable entries from an index on, or none.

@@ -411,3 +411,29 @@ func TestSalvageIsTheUnion(t *testing.T) {
 		t.Errorf("got %q, with %+v", got, l)
 	}
 }
+
+// TestSalvageWithLogOfAnotherHistory: a file backup was extracted over a directory that had continued differently.
+func TestSalvageWithLogOfAnotherHistory(t *testing.T) {
+	dir, _ := fixture(t, true)
+	check(errors.Join(os.RemoveAll(filepath.Join(dir, "wal")), os.RemoveAll(filepath.Join(dir, "wal-summary"))))
+	o := (&Dir{path: dir}).walOptions()
+	log, state := must(wal.Open(nosyncfs.OS(), filepath.Join(dir, "wal"), o)), raft.HardState{CurrentTerm: 2}
+	save := wal.Save{Group: serverGroup, HardState: state, First: synced, BaseTerm: 1, Reset: true}
+	for i := raft.Index(synced); i <= entries; i++ {
+		c := kv.Command{Put: &kv.PutRequest{Key: []byte("other")}}
+		data := must(c.AppendBinary(bytes.Repeat([]byte{1}, host.HeaderBytes)))
+		save.Entries = append(save.Entries, raft.Entry{Term: 2, Index: i, Type: raft.EntryCommand, Data: data})
+	}
+	check(errors.Join(log.Append([]wal.Save{save}), log.Close()))
+	for _, hasSnapshot := range []bool{true, false} { // a snapshot replaces a conflicting log, as at a start
+		d := openCopy(t, dir)
+		if !hasSnapshot {
+			check(os.Remove(d.join(d.snapshotName(d.snapshotNames()[0]))))
+		}
+		s := must(d.Salvage(false))
+		if s.last != (recovery.Position{Term: 1, Index: synced}) || (len(s.Losses.Summary()) == 0) != hasSnapshot {
+			t.Errorf("snapshot %v: %s up to %v, losses %q", hasSnapshot, s.Source, s.last, s.Losses.Summary())
+		}
+		s.Close()
+	}
+}

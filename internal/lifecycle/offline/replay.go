@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/snapshot"
 )
 
 // Losses lists all ways in which a salvaged state may differ from the member's.
@@ -23,6 +24,7 @@ type Losses struct {
 	Revision int64
 	OpenEnd  bool // the log may have had more entries
 	Metadata bool // leases, users and roles may be missing or outdated
+	OtherLog bool // the log is of another history than the state, and was not applied
 }
 
 // Summary describes the losses without listing keys. It is empty if there are none.
@@ -42,6 +44,7 @@ func (l Losses) Summary() (lines []string) {
 	add(l.OpenEnd || len(l.Entries) > 0,
 		"Lost entries may have created any key, or changed any with a mod revision up to %d.", l.Revision)
 	add(l.Metadata, "Leases, users and roles may be missing or outdated, and authentication may be off.")
+	add(l.OtherLog, "The WAL is of another history than the store, so writes that only the WAL has are left out.")
 	return lines
 }
 
@@ -65,6 +68,12 @@ func (d *Dir) replay(s *Salvaged, log *serverLog, stopAtGap bool) error {
 	s.members = log.members
 	s.Losses = Losses{Ranges: s.found.Ranges, Metadata: s.found.Metadata, OpenEnd: log.openEnd}
 	r := replayer{s, setOf(s.found.Lost), setOf(s.found.Uncertain), s.found.Inexact}
+	if log.contradicts(s.last) { // a replay would mix two histories
+		// After a crash, the log that a received snapshot replaces may still exist. It has no later commits.
+		isReceived := func(m snapshot.Meta) bool { return m.Index == s.last.Index && m.Term == s.last.Term }
+		s.Losses.OtherLog = !slices.ContainsFunc(d.snapshotNames(), isReceived)
+		return r.finish()
+	}
 	for s.last.Index < log.last {
 		from := s.last.Index + 1
 		es, err := log.next(from)

@@ -92,6 +92,10 @@ func (d *Dir) Salvage(stopAtGap bool) (best *Salvaged, err error) {
 		if len(s.Losses.Summary()) == 0 && (log.summarized || !s.corrupt) {
 			return s, nil
 		}
+		// A later source might match the log, and then hide that the store has other writes.
+		if s.Losses.OtherLog && len(s.Losses.Summary()) == 1 {
+			return s, nil
+		}
 	}
 	last := slices.MaxFunc(all, func(a, b *Salvaged) int { return cmp.Compare(a.last.Index, b.last.Index) }).last.Index
 	for _, s := range all {

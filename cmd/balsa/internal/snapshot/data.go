@@ -147,6 +147,7 @@ type salvageJSON struct {
 	LostEnd       bool             `json:"lost_log_end,omitempty"`
 	UncertainUpTo int64            `json:"uncertain_up_to_revision,omitempty"`
 	Metadata      bool             `json:"uncertain_metadata,omitempty"`
+	OtherLog      bool             `json:"wal_of_other_history,omitempty"`
 
 	losses offline.Losses
 }
@@ -212,7 +213,7 @@ func (out *salvageJSON) run(d *offline.Dir, file string, stopAtGap bool) error {
 	*out = salvageJSON{
 		Source: s.Source, Auth: s.Store.Auth().Enabled(), Complete: len(l.Summary()) == 0,
 		LostKeys: asBytes(l.Keys), Uncertain: asBytes(l.Uncertain), LostEntries: l.Entries, LostEnd: l.OpenEnd,
-		UncertainUpTo: l.Revision, Metadata: l.Metadata, losses: l,
+		UncertainUpTo: l.Revision, Metadata: l.Metadata, OtherLog: l.OtherLog, losses: l,
 	}
 	for _, r := range l.Ranges {
 		out.Ranges = append(out.Ranges, asBytes(r[:]))
@@ -247,8 +248,11 @@ func (out *salvageJSON) print(a *cli.App, file string) {
 		}
 		fmt.Fprintf(a.Stdout, "uncertain range from %s to %s\n", ends[0], ends[1])
 	}
-	fmt.Fprintf(a.Stdout, "%s has %s at revision %d, from %s and the WAL.\n",
-		file, counted(out.Keys, "key"), out.Revision, out.Source)
+	source := out.Source
+	if !out.OtherLog {
+		source += " and the WAL"
+	}
+	fmt.Fprintf(a.Stdout, "%s has %s at revision %d, from %s.\n", file, counted(out.Keys, "key"), out.Revision, source)
 	summary := out.losses.Summary()
 	if out.Complete {
 		summary = []string{
