@@ -22,6 +22,7 @@ type serverLog struct {
 	last       raft.Index  // the member's last index, whether or not that entry is readable
 	openEnd    bool        // it may have had more entries
 	summarized bool
+	intact     bool // the current WAL has no corruption
 	members    raft.Configuration
 	close      func() error
 }
@@ -52,6 +53,7 @@ func (d *Dir) readLog() (*serverLog, error) {
 	if intact, err := wal.Read(readOnly, d.join(datadir.WALDir), o); err == nil {
 		l.openEnd = len(d.glob(datadir.LiveSegments)) == 0 && datadir.HasRun(readOnly, d.path)
 		w.Recovered, w.entries, l.close = intact.Group(serverGroup), intact.Entries, intact.Close
+		l.intact = true
 	}
 	l.add(w)
 	summaries := d.glob(datadir.EvidenceDir+"/wal-*/summary*", asideDir+"/summary")
@@ -92,14 +94,11 @@ func (l *serverLog) add(w walReader) {
 	}
 }
 
-// contradicts reports whether the log has an entry of another term at a position.
+// contradicts reports whether the current WAL is known to have an entry of another term at a position. A corrupt one
+// without a summary may show the terms of entries that were overwritten.
 func (l *serverLog) contradicts(p recovery.Position) bool {
-	for _, w := range l.wals {
-		if term, ok := w.Term(p.Index); ok && term != 0 && p.Term != 0 {
-			return term != p.Term
-		}
-	}
-	return false
+	term, ok := l.wals[0].Term(p.Index)
+	return (l.intact || l.summarized) && ok && term != 0 && p.Term != 0 && term != p.Term
 }
 
 // next returns the first readable entries from an index on, or none.
