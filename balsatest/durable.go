@@ -79,7 +79,7 @@ type durablePlayer[C, R any] struct {
 	disk       Disk[C, R]
 	durable    balsa.OnDiskStateMachine
 	synced     int // entries that were applied at the last Sync
-	appliedMax int // upper bound on the entries that the state may include
+	appliedMax int // upper bound on the entries in the state; those that one crash has lost may be back after the next
 	// restoring is the number of entries in the snapshot that is being restored, or zero.
 	restoring int
 	slot      int // the state machine's index in subject.opened
@@ -170,8 +170,7 @@ func (k *durablePlayer[C, R]) reopen() {
 	// The old state machine has crashed or is closed, and must not be closed again.
 	k.s.opened[k.slot] = nil
 	k.open()
-	// Lost entries are applied again, possibly in different batches.
-	k.appliedMax = k.applied
+	k.appliedMax = max(k.appliedMax, k.applied)
 }
 
 // powerFailure is the panic value with which a simulated crash interrupts a state machine's method.

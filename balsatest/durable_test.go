@@ -239,6 +239,30 @@ func TestDurableSound(t *testing.T) {
 	StateMachine(t, createOn(sound), randomOrder, o)
 }
 
+// TestLostEntriesReturn: entries that one crash has lost may be back after the next, as when a state machine truncates
+// a torn tail without a sync.
+func TestLostEntriesReturn(t *testing.T) {
+	alternating := func() Disk[order, string] {
+		current, other := memfs.New(), memfs.New()
+		return Disk[order, string]{
+			Open:  func() (balsa.StateMachine[order, string], error) { return openTable(current, func(*bugs) {}) },
+			Crash: func() { current, other = other, current },
+		}
+	}
+	crashTwice := check[order, string]{run: func(s *subject[order, string], _ uint64) {
+		s.player("a state machine that never crashes").applyTo(s.length, one)
+		k := s.durablePlayer(alternating, "a state machine that crashes twice")
+		k.run(s.length).crash()
+		k.run(1).crash()
+		if k.applied != s.length {
+			t.Errorf("%d commands are back, want %d", k.applied, s.length)
+		}
+	}}
+	if err := runCheck(crashTwice, createOn(alternating), randomOrder, Options[order, string]{}); err != nil {
+		t.Error(err)
+	}
+}
+
 // indexedRestorer is a durable state machine whose snapshots do not have their log index.
 type indexedRestorer struct{ *durableTable }
 

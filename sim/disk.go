@@ -17,7 +17,9 @@ import (
 // it did not write, or resume from an earlier index up to which everything is intact.
 type embeddedDisk[C, R any] struct {
 	balsatest.Disk[C, R]
-	maxIndex raft.Index // the last entry that may be on it
+	// maxIndex is the last entry that may be on it. It never decreases: entries that a state machine truncates after
+	// one crash can be back after the next.
+	maxIndex raft.Index
 	synced   raft.Index // the last entry that must be on it
 	corrupt  bool       // corruption was injected
 	reported bool       // a state machine has returned an error since the corruption

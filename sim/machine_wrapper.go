@@ -377,7 +377,7 @@ func (v *visitor[C, R]) Applied() (i raft.Index, term raft.Term, err error) {
 	if i < v.disk.synced {
 		v.w.Report.NoticedRot++
 	}
-	v.disk.maxIndex, v.disk.synced = i, min(i, v.disk.synced)
+	v.disk.synced = min(i, v.disk.synced)
 	v.lastApplied, v.origin = i, fmt.Sprintf("has recovered the state of entry %d", i)
 	v.checkState()
 	if v.w.Failure != nil {
