@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/balsa-raft/balsa/server/internal/metrics"
@@ -82,7 +83,7 @@ func testMetricsAreTrue(t *testing.T) {
 		events += len(response.Events)
 	}
 	countOthers(ctx, t, s)
-	now := s.values(t)
+	now := s.valuesOnceIdle(t)
 	for name, want := range map[string]float64{
 		"etcd_debugging_mvcc_events_total": putsCounted, "etcd_debugging_mvcc_watch_stream_total": 1,
 		"etcd_debugging_mvcc_watcher_total":      1,
@@ -96,21 +97,19 @@ func testMetricsAreTrue(t *testing.T) {
 	}
 }
 
-// valuesOnceApplied waits until the node's status shows everything as applied. A caller gets its response before that.
-func (s *testServer) valuesOnceApplied(t *testing.T) (now values) {
+// valuesOnceIdle waits until the server is idle. A caller gets its response before the node publishes its commit and
+// applied indexes.
+func (s *testServer) valuesOnceIdle(t *testing.T) values {
 	t.Helper()
-	eventually(t, "all to be applied", func() bool {
-		now = s.values(t)
-		return now["etcd_server_proposals_applied_total"] == now["etcd_server_proposals_committed_total"]
-	})
-	return now
+	synctest.Wait()
+	return s.values(t)
 }
 
 // countPuts puts keys, and checks every metric that counts them.
 func countPuts(ctx context.Context, t *testing.T, s *testServer) {
 	const puts = putsCounted
 	kv := pb.NewKVClient(s.conn)
-	before := s.valuesOnceApplied(t)
+	before := s.valuesOnceIdle(t)
 	received, sent := 0, 0
 	for i := range puts {
 		request := &pb.PutRequest{Key: fmt.Appendf(nil, "p%02d", i), Value: make([]byte, 100)}
@@ -120,7 +119,7 @@ func countPuts(ctx context.Context, t *testing.T, s *testServer) {
 		}
 		received, sent = received+proto.Size(request), sent+proto.Size(response)
 	}
-	after := s.valuesOnceApplied(t)
+	after := s.valuesOnceIdle(t)
 	const put = `{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"}`
 	checkIncreases(t, before, after, map[string]float64{
 		"etcd_mvcc_put_total":                             puts,
@@ -161,7 +160,7 @@ func countPuts(ctx context.Context, t *testing.T, s *testServer) {
 // countOthers makes one call of each of several other kinds, and checks their metrics.
 func countOthers(ctx context.Context, t *testing.T, s *testServer) {
 	kv, leases := pb.NewKVClient(s.conn), pb.NewLeaseClient(s.conn)
-	before := s.values(t)
+	before := s.valuesOnceIdle(t)
 	grant, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 60})
 	if err == nil {
 		_, err = kv.Put(ctx, &pb.PutRequest{Key: []byte("leased"), Lease: grant.ID})
@@ -182,7 +181,7 @@ func countOthers(ctx context.Context, t *testing.T, s *testServer) {
 	if _, err = kv.Put(ctx, &pb.PutRequest{Key: []byte("x"), Lease: 12345}); err == nil {
 		t.Fatal("a put with a nonexistent lease succeeded")
 	}
-	checkIncreases(t, before, s.values(t), map[string]float64{
+	checkIncreases(t, before, s.valuesOnceIdle(t), map[string]float64{
 		"etcd_mvcc_delete_total": 2, "etcd_mvcc_range_total": 2, "etcd_mvcc_txn_total": 1,
 		"etcd_debugging_mvcc_keys_total":     -1,
 		"etcd_debugging_lease_granted_total": 1, "etcd_debugging_lease_revoked_total": 1,
