@@ -95,7 +95,8 @@ func (l *serverLog) add(w walReader) {
 }
 
 // contradicts reports whether the current WAL is known to have an entry of another term at a position. A corrupt one
-// without a summary may show the terms of entries that were overwritten.
+// without a summary may show the terms of entries that were overwritten. Unlike a member at startup, a salvage accepts
+// a state that is ahead of the log: the end of the log may be what was lost.
 func (l *serverLog) contradicts(p recovery.Position) bool {
 	term, ok := l.wals[0].Term(p.Index)
 	return (l.intact || l.summarized) && ok && term != 0 && p.Term != 0 && term != p.Term

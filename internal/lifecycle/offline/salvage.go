@@ -88,12 +88,7 @@ func (d *Dir) Salvage(stopAtGap bool) (best *Salvaged, err error) {
 		if err != nil { // such as a full disk; a worse source must not hide that
 			return nil, err
 		}
-		// Without its summary the log may have lost its end unnoticed, and a corrupt store may be ahead of it.
-		if len(s.Losses.Summary()) == 0 && (log.summarized || !s.corrupt) {
-			return s, nil
-		}
-		// A later source might match the log, and then hide that the store has other writes.
-		if s.Losses.OtherLog && len(s.Losses.Summary()) == 1 {
+		if s.isFinal(log) {
 			return s, nil
 		}
 	}
@@ -114,6 +109,20 @@ func (d *Dir) Salvage(stopAtGap bool) (best *Salvaged, err error) {
 		}
 	}
 	return best, nil
+}
+
+// isFinal reports whether no later source can improve on s.
+func (s *Salvaged) isFinal(log *serverLog) bool {
+	unreadable := s.Losses
+	unreadable.OtherLog = false
+	switch {
+	case len(unreadable.Summary()) > 0:
+		return false
+	case s.Losses.OtherLog: // a later source might match the log, and then hide that the store has other writes
+		return true
+	}
+	// Without its summary the log may have lost its end unnoticed, and a corrupt store may be ahead of it.
+	return log.summarized || !s.corrupt
 }
 
 // isBetter prefers fewer lost entries and keys, then more keys, then fewer uncertain ones.
