@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -60,15 +61,15 @@ func (y *History) storeCommit(c datadir.Commit) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	switch i, ok := y.findCommit(c.Group); {
-	case ok && !isEarlier(c, y.commits[i]):
+	case ok && positionOf(c).Compare(positionOf(y.commits[i])) >= 0:
 		y.commits[i], y.dirty = c, true
 	case !ok && len(y.commits) < commitsMax:
 		y.commits, y.dirty = slices.Insert(y.commits, i, c), true
 	}
 }
 
-func isEarlier(a, b datadir.Commit) bool {
-	return cmp.Or(cmp.Compare(a.Term, b.Term), cmp.Compare(a.Index, b.Index)) < 0
+func positionOf(c datadir.Commit) resume.Position {
+	return resume.Position{Term: c.Term, Index: c.Index}
 }
 
 // contradicts reports whether m proves that a leader is missing an entry that was committed before this Join.
