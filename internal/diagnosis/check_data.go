@@ -82,9 +82,8 @@ func (c *cluster) repair(m *member) Finding {
 		f.Commands = []string{c.command("snapshot", "save", "backup.db")}
 	case !slices.ContainsFunc(c.running(), func(o *member) bool { return o.seen.Report.Repair == "" }):
 		f.Severity = Critical
-		f.Advice = "No running member has intact data. If a WAL's volume is not mounted, stop that member and mount " +
-			"it. Start all members, so that they can repair each other, and delete no data directory. If that " +
-			"fails, " + condition.RestoreOrRecover + "."
+		f.Advice = "No running member has intact data. " + condition.MountWAL + ". Start all members, so that they " +
+			"can repair each other, and delete no data directory. If that fails, " + condition.RestoreOrRecover + "."
 	case c.leader == nil: // the others may be intact, but stale
 		f.Advice = "It can repair itself only from a member that has the lost data. Start all members, and delete no " +
 			"data directory. If there is still no leader, follow that finding."

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // The checks of who is in the cluster, and who reaches whom.
@@ -159,8 +160,8 @@ func (c *cluster) noLeader() Finding {
 	if len(damaged) > 0 && len(c.runningVoters())-len(incomplete) < c.quorum() {
 		f.Problem = "There is no leader, because members that have lost a part of their log cannot vote yet."
 		f.Members = titles(damaged)
-		f.Advice = `If a WAL's volume is not mounted, stop that member and mount it. Start all members. If there is ` +
-			`still no leader, keep all data directories, and run "balsa recover plan".`
+		f.Advice = condition.MountWAL + ". Start all members. If there is still no leader, keep all data " +
+			`directories, and run "balsa recover plan".`
 	}
 	if broken := c.brokenLinks(); !c.hasConnectedQuorum(broken) {
 		f = c.partition(broken)

@@ -24,6 +24,9 @@ func LogContinues(first, applied uint64) bool { return first <= applied+1 }
 const RestoreOrRecover = `restore a backup. Or stop all members, and compare what each can still read, starting with ` +
 	`"balsa recover report DATA-DIR report.json"`
 
+// MountWAL comes before any advice that gives up on a lost log: the log may be intact, on a volume of its own.
+const MountWAL = "If a WAL's volume is not mounted, stop that member and mount it"
+
 // JoinFlags returns the change to a server's configuration with which it joins at urls. Without the exception, the
 // operator would turn off the automatic restore.
 func JoinFlags(urls string) string {
