@@ -239,12 +239,9 @@ func (u *Uploader) reportNewHistory(c *catalog, h header, own []candidate) {
 	}
 	kept := own[0]
 	log = log.With("kept-history", kept.id, "archived-index", uint64(kept.head.Index))
-	var descents []descent
-	hasOnlyMoved := false
+	var descents []descent // decided once, because a compaction can change them
 	for _, o := range own {
-		d := u.evidenceFor(c.records, o).decideDescent(o.head)
-		descents = append(descents, d)
-		hasOnlyMoved = hasOnlyMoved || d == descentProven && c.isClaimed(o.id) && u.hasMoved(c.records, o.history)
+		descents = append(descents, u.evidenceFor(c.records, o).decideDescent(o.head))
 	}
 	if descents[0] == descentUnknown {
 		u.update(func() { u.status.Gaps++ })
@@ -253,10 +250,20 @@ func (u *Uploader) reportNewHistory(c *catalog, h header, own []candidate) {
 	}
 	// After a second revert to the same copy, the lost entries may be in an earlier history than the kept one. Such
 	// a history stays refuted, so without the exception a later move would count as another revert.
-	if slices.Contains(descents, descentRefuted) && !hasOnlyMoved {
+	if slices.Contains(descents, descentRefuted) && !u.hasOnlyMoved(c, own, descents) {
 		u.update(func() { u.status.Reverts++ })
 	}
 	log.Warn("this cluster does not continue its history, so it was reverted, copied or moved; starting a new one")
+}
+
+// hasOnlyMoved reports whether the log continues a history that the cluster wrote at other addresses.
+func (u *Uploader) hasOnlyMoved(c *catalog, own []candidate, descents []descent) bool {
+	for i, o := range own {
+		if descents[i] == descentProven && c.isClaimed(o.id) && u.hasMoved(c.records, o.history) {
+			return true
+		}
+	}
+	return false
 }
 
 // predecessors returns the histories that a new one replaces: those from which this cluster was restored, recovered or

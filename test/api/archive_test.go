@@ -343,7 +343,24 @@ func TestArchiveOfRevertedCluster(t *testing.T) {
 	archive := &balsa.Archive{Store: &bucket{}}
 	c := newCluster(t, 1, func(c *balsa.Config) { c.Archive = archive })
 	awaitFullBackup(t, c.nodes[0])
-	first, dir := c.nodes[0].Status().Archive.History, c.config(0).Dir
+	first := c.nodes[0].Status().Archive.History
+	copyAndRevert(t, c)
+	eventually(t, "a new history", func() bool {
+		s := c.nodes[0].Status().Archive
+		return s.History != first && s.Index > 0
+	})
+	if got := c.nodes[0].Status().Archive.Reverts; got != 1 {
+		t.Errorf("%d reverts, want 1", got)
+	}
+	c.stop(0)
+	expectArchived(t, archive, newestMoment, 1)
+	expectArchived(t, archive, balsa.ArchiveTarget{History: first}, 100)
+}
+
+// copyAndRevert copies the only member's directory, and adds 100. Then it puts the copy back, and adds 1.
+func copyAndRevert(t *testing.T, c *cluster) {
+	t.Helper()
+	dir := c.config(0).Dir
 	c.stop(0)
 	if err := os.CopyFS(dir+".old", os.DirFS(dir)); err != nil {
 		t.Fatal(err)
@@ -360,16 +377,6 @@ func TestArchiveOfRevertedCluster(t *testing.T) {
 	}
 	c.start(0)
 	c.add(0, 1) // the same index and term as the 100
-	eventually(t, "a new history", func() bool {
-		s := c.nodes[0].Status().Archive
-		return s.History != first && s.Index > 0
-	})
-	if got := c.nodes[0].Status().Archive.Reverts; got != 1 {
-		t.Errorf("%d reverts, want 1", got)
-	}
-	c.stop(0)
-	expectArchived(t, archive, newestMoment, 1)
-	expectArchived(t, archive, balsa.ArchiveTarget{History: first}, 100)
 }
 
 // TestMoveAfterRevert: the history that a revert has abandoned does not make a later move look like another revert.
@@ -377,7 +384,7 @@ func TestMoveAfterRevert(t *testing.T) {
 	archive := &balsa.Archive{Store: &bucket{}}
 	c := newCluster(t, 1, func(c *balsa.Config) { c.Archive = archive })
 	awaitFullBackup(t, c.nodes[0])
-	history, dir := c.nodes[0].Status().Archive.History, c.config(0).Dir
+	history := c.nodes[0].Status().Archive.History
 	expectNewHistory := func(cause string, reverts uint64) {
 		t.Helper()
 		eventually(t, "a new history after "+cause, func() bool {
@@ -389,29 +396,13 @@ func TestMoveAfterRevert(t *testing.T) {
 			t.Errorf("%d reverts after %s, want %d", s.Reverts, cause, reverts)
 		}
 	}
-	copyAndRevert := func() {
-		t.Helper()
-		c.stop(0)
-		if err := os.CopyFS(dir+".old", os.DirFS(dir)); err != nil {
-			t.Fatal(err)
-		}
-		c.start(0)
-		awaitFullBackup(t, c.nodes[0])
-		c.add(0, 100)
-		c.stop(0)
-		if err := errors.Join(os.RemoveAll(dir), os.Rename(dir+".old", dir)); err != nil {
-			t.Fatal(err)
-		}
-		c.start(0)
-		c.add(0, 1)
-	}
-	copyAndRevert()
+	copyAndRevert(t, c)
 	expectNewHistory("a revert", 1)
 	c.stop(0)
 	c.members = []balsa.Member{{ID: 1, Address: c.address(0)}}
 	c.start(0)
 	expectNewHistory("a move", 0)
-	copyAndRevert()
+	copyAndRevert(t, c)
 	expectNewHistory("a revert at the new address", 1)
 }
 
