@@ -22,13 +22,31 @@ func demandWiped(w *cluster.World) {
 		if awaitConverged(w); w.Failure != nil || !allRecorded(w) {
 			return
 		}
+		mustJoin := wouldBootstrapAgain(w, batch)
 		for _, m := range batch {
 			operator.Lose(m)
-			m.AutoReplace, m.Old = true, nil
+			m.AutoReplace, m.Old, m.Joins = true, nil, m.Joins || mustJoin
 			m.Restart()
 		}
 		demandReturned(w, batch, late)
 	}
+}
+
+// wouldBootstrapAgain reports whether wiped members are a quorum of the initial ones, and the rest of those have left
+// the cluster. Nothing then tells them that it exists, so the manual has them restart without the initial members.
+func wouldBootstrapAgain(w *cluster.World, wiped []*cluster.Member) bool {
+	empty := 0
+	for _, m := range w.Members[:w.Knobs.Members] {
+		switch {
+		case !slices.Contains(wiped, m):
+			if slices.Contains(check.Cluster(w), m) {
+				return false
+			}
+		case !m.Joins:
+			empty++
+		}
+	}
+	return empty > w.Knobs.Members/2
 }
 
 // allRecorded reports whether all members run, and know each other's data directories.
