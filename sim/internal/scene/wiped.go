@@ -33,7 +33,7 @@ func demandWiped(w *cluster.World) {
 }
 
 // wouldBootstrapAgain reports whether wiped members are a quorum of the initial ones, and the rest of those have left
-// the cluster. Nothing then tells them that it exists, so the manual has them restart without the initial members.
+// the cluster. Members that were added later do not prevent a second bootstrap: see docs/operate/membership.md.
 func wouldBootstrapAgain(w *cluster.World, wiped []*cluster.Member) bool {
 	empty := 0
 	for _, m := range w.Members[:w.Knobs.Members] {
