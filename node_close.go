@@ -37,7 +37,7 @@ func (n *Node[C, R]) Err() error {
 // A leader first transfers leadership, so that the others need no election timeout and pending proposals get their
 // outcome. That takes a few round trips, or up to three election timeouts if it fails. A second Close waits for the
 // first, and returns the same error. With Config.Archive, the member then archives what it has applied. That takes up
-// to 30 seconds, or 2 if the store is unreachable.
+// to 30 seconds, or 2 if the store is unreachable. A member that has failed skips both steps.
 //
 // Close interrupts a restore, a replay, a long batch and a snapshot: see StateMachine. Proposals that wait for the
 // state machine get half a second, and then fail with ErrUnknownOutcome.
@@ -61,7 +61,11 @@ func (n *Node[C, R]) release() error {
 func (r *replica) drain() {
 	r.shutdown.do(func() {
 		u := r.uploader.Load()
-		if u != nil {
+		// A failed group cannot read its log. Waiting for the store would only delay its restart, and a reverted member
+		// would miss the first election.
+		//mutant:true 2 failed-member-waits-for-the-archive
+		archives := u != nil && r.group.Err() == nil
+		if archives {
 			u.Settle()
 		}
 		wasLeader := r.transferLeadership()
@@ -69,7 +73,7 @@ func (r *replica) drain() {
 		if !wasLeader {
 			r.transferLeadership() // a leader that stops at the same time may just have chosen this member
 		}
-		if u != nil {
+		if archives {
 			//mutant:skip stop-skips-the-archive
 			u.Flush()
 		}

@@ -290,6 +290,24 @@ func TestArchiveThatHangsDelaysNothing(t *testing.T) {
 	})
 }
 
+// TestFailedMemberSkipsTheArchive: it has nothing to upload, and may have to restart before its peers elect a leader.
+func TestFailedMemberSkipsTheArchive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &bucket{}
+		m := balsatest.NewCluster(t, 1, func() *faulty { return &faulty{} },
+			func(c *balsa.Config) { c.Archive = &balsa.Archive{Store: store} }).Leader()
+		awaitFullBackup(t, m.Node())
+		store.hung.Store(true)
+		if _, err := m.Node().Propose(t.Context(), -1); !errors.Is(err, balsa.ErrFailed) {
+			t.Fatalf("a command that fails the state machine returned %v", err)
+		}
+		start := time.Now()
+		if m.Stop(); time.Since(start) > 0 {
+			t.Errorf("Close waited for %v", time.Since(start))
+		}
+	})
+}
+
 func TestArchiveEncryption(t *testing.T) {
 	withArchive(t, 3, balsa.Archive{Encrypt: encodeBase64}, func(t *testing.T, a *archived) {
 		a.write(5)
