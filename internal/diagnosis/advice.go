@@ -66,12 +66,18 @@ func (c *cluster) isHeardByLeader(m *member) bool {
 
 func (c *cluster) isCorrupt(m *member) bool { return slices.Contains(c.alarms("CORRUPT"), m.ID) }
 
+const identifyFirst = "Keep its data directory, and run the doctor with the endpoints of all members."
+
 // adviseReplacement returns the steps that replace a member, followed by more, or else why it must not be replaced.
 // premise starts a sentence, and is what only the operator can know.
 func (c *cluster) adviseReplacement(m *member, premise string, more ...string) string {
 	switch c.verdictOn(m) {
 	case unidentified:
-		return "Keep its data directory, and run the doctor with the endpoints of all members."
+		if c.newest == nil { // no member reports, so no finding about the quorum says how to continue
+			return identifyFirst + " If there is still no leader, and a missing member cannot return with its data " +
+				`and its peer URL, run "balsa recover plan" with a report of every directory that is left.`
+		}
+		return identifyFirst
 	case split:
 		return sprintf("Keep the data directory of %s until the endpoints are one cluster.", m.title)
 	case sole:
@@ -100,9 +106,11 @@ func (c *cluster) adviseReplacement(m *member, premise string, more ...string) s
 // adviseRejoin is for a server that waits with an unlisted directory. It has --auto-replace, so an empty directory is
 // all that it needs.
 func (c *cluster) adviseRejoin(m *member) string {
-	verdict := c.verdictOn(m)
-	isOutsideQuorum := verdict == unidentified && c.leader != nil && len(c.histories) == 1
-	if verdict != replaceable && !isOutsideQuorum {
+	hasOneQuorum := c.leader != nil && len(c.histories) == 1
+	switch verdict := c.verdictOn(m); {
+	case verdict == unidentified && !hasOneQuorum:
+		return identifyFirst
+	case verdict != unidentified && verdict != replaceable:
 		return c.adviseReplacement(m, "If its data is lost")
 	}
 	return "The others have a quorum without it. If they have bootstrapped again or were reverted, it may have the " +

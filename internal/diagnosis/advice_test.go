@@ -93,6 +93,27 @@ func TestAdviceKeepsTheQuorum(t *testing.T) {
 	}
 }
 
+// TestAdviceWithoutReports: if all servers wait, the doctor knows no member. Its advice must still lead to a cluster,
+// even if a voter that they wait for is gone.
+func TestAdviceWithoutReports(t *testing.T) {
+	for kind := range problems {
+		command := `"balsa recover plan"`
+		switch kind {
+		case condition.Restarting, condition.OtherDirectory, condition.SecondCluster: // it waits for no other member
+			continue
+		case condition.Restoring: // it has no data to recover
+			command = `"balsa backup restore"`
+		}
+		waiting := Observation{Endpoint: "a", Error: "waiting", Condition: kind}
+		gone := Observation{Endpoint: "b", Error: "refused", Failure: Refused}
+		found := Diagnose(Survey{Observations: []Observation{waiting, gone}}, Options{}).Findings
+		i := slices.IndexFunc(found, func(f Finding) bool { return strings.Contains(f.Problem, problems[kind]) })
+		if i < 0 || strings.Count(found[i].Advice, command) != 1 {
+			t.Errorf("%s: want one way to continue without b in\n%v", kind, found)
+		}
+	}
+}
+
 func TestAdviceTexts(t *testing.T) {
 	sole := healthy()[0]
 	sole.Members, sole.Peers, sole.Alarms = sole.Members[:1], nil, []Alarm{{1, "CORRUPT"}}

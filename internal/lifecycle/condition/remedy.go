@@ -47,7 +47,7 @@ var salvage = shell.Step("This member cannot repair itself. To list what is corr
 var hints = map[Kind]string{
 	DiskFull: "Free space on its disk, or grow the disk. The member resumes by itself",
 	Joining:  startOthers + noQuorum,
-	Migrating: "If the member that starts the Balsa cluster is lost, stop all members, and run " +
+	Migrating: "If the migration waits for a member whose disk is lost, stop all members, and run " +
 		`"balsa migrate rollback" on each: etcd's files have all data`,
 	NoWAL: "Mount the disk of {dir}/wal: the member then starts by itself. If that disk is lost, it needs the " +
 		"others. " + startOthers + noQuorum,
@@ -58,8 +58,9 @@ var hints = map[Kind]string{
 		"Only if they have a leader and your data, move {dir} aside, and start this server again"),
 	Replacing:  "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum,
 	Restarting: "Wait until it has repaired itself, and check its disk",
-	Restoring:  "Start all members, or mount their volumes if those still have data. Check that this host reaches them",
-	Unlisted:   "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum,
+	Restoring: "Start all members, or mount their volumes if those still have data. Check that this host reaches " +
+		`them. If one cannot come back, and no other has data, run "balsa backup restore"`,
+	Unlisted: "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum,
 
 	Removed: "If nobody has removed it, check that the other members have their volumes mounted: if they have " +
 		`bootstrapped again or were reverted, {dir} may have the only copy: keep it, and run "balsa recover plan".` +

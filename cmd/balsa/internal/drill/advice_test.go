@@ -61,7 +61,7 @@ var remedies = []remedy{
 		if strings.Contains(a.text, "compare what each can still read") {
 			return d.recoverIfRepairFails(a)
 		}
-		return d.recoverIfNoQuorum(a)
+		return d.Seed%2 == 0 && d.forceBest(a) || d.recoverIfNoQuorum(a) // forked logs have both options
 	}},
 	{`balsa data salvage`, (*drill).salvageLastCopy},
 	{`stop the copy`, func(d *drill, _ advice) bool { return d.stopTests() }},
