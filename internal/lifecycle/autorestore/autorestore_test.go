@@ -4,12 +4,16 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/vfs"
@@ -38,6 +42,50 @@ func TestMayCommit(t *testing.T) {
 		r.prepared.Store(c.reported)
 		if got := r.mayCommit(c.peers, c.staged); got != c.want {
 			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
+// TestWaitingPeer: the operator must not be told to give up a server that waits with its data, even if another is down.
+func TestWaitingPeer(t *testing.T) {
+	socket, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	go func() {
+		if conn, err := socket.Accept(); err == nil {
+			standby.New(t.Context(), server.Config{}).Reject(conn)
+			conn.Close()
+		}
+	}()
+	asker := &restorer{standby: standby.New(t.Context(), server.Config{})}
+	waiting := asker.query(t.Context(), socket.Addr().String())
+	down := peer{address: "a:1", state: unreachable, err: errors.New("connection refused")}
+
+	withBackup := func(r *restorer, peers []peer) {
+		r.archiveState.Store(uint64(archiveHasBackup))
+		if err := r.step(t.Context(), peers); err != nil {
+			t.Fatal(err)
+		}
+	}
+	withoutBackup := func(r *restorer, peers []peer) { r.isEmptyForAll(peers) }
+	for _, test := range []struct {
+		wait           func(*restorer, []peer)
+		peers          []peer
+		want, unwanted string
+	}{
+		{withBackup, []peer{down}, "balsa backup restore", "its log"},
+		{withBackup, []peer{down, waiting}, "its log", "balsa backup restore"},
+		{withoutBackup, []peer{down}, "start without", "its log"},
+		{withoutBackup, []peer{down, waiting}, "its log", "start without"},
+	} {
+		var log strings.Builder
+		r := &restorer{log: slog.New(slog.NewTextHandler(&log, nil)), standby: standby.New(t.Context(), server.Config{})}
+		test.wait(r, test.peers)
+		r.standby.Close()
+		if got := log.String(); !strings.Contains(got, test.want) || strings.Contains(got, test.unwanted) {
+			t.Errorf("want %q without %q in %s", test.want, test.unwanted, got)
 		}
 	}
 }

@@ -2,7 +2,9 @@ package autorestore
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"sync"
@@ -39,6 +41,10 @@ type peer struct {
 func (p peer) mayHaveData() bool { return p.state != empty }
 func (p peer) hasLog() bool      { return p.state == running && p.Version > 0 }
 
+// isWaiting finds a server that has not started its member, such as one with a reverted directory: it responds to no
+// query. A TCP proxy in front of a stopped server looks the same.
+func (p peer) isWaiting() bool { return errors.Is(p.err, io.EOF) }
+
 // mayHaveBackup reports whether a peer has yet to confirm that the archive is empty. A running peer has already
 // bootstrapped.
 func (p peer) mayHaveBackup() bool {
@@ -52,10 +58,25 @@ func (p peer) otherArchive() string {
 
 // blocker explains why a peer that is not empty prevents a restore.
 func (p peer) blocker() string {
-	if p.state == running {
+	switch {
+	case p.state == running:
 		return p.address + " runs without a log: start it with an empty data directory and --backup-auto-restore"
+	case p.isWaiting():
+		return p.address + " closes connections without a response, and may still have its data: follow the advice " +
+			"in its log, or start it if it is down"
 	}
 	return p.address + ` is unreachable, and may still have its data: start it, or run "balsa backup restore"`
+}
+
+// findBlocker returns a peer for which blocks holds, or nil. It prefers one that is waiting: the advice about any other
+// would give up that peer's data.
+func findBlocker(peers []peer, blocks func(peer) bool) *peer {
+	for _, is := range []func(peer) bool{peer.isWaiting, blocks} {
+		if i := slices.IndexFunc(peers, is); i >= 0 {
+			return &peers[i]
+		}
+	}
+	return nil
 }
 
 // serve responds to restoreQuery.

@@ -126,15 +126,16 @@ func (r *restorer) whileLocked(change func() error) error {
 // isEmptyForAll reports whether every member sees an empty archive, and otherwise publishes what it waits for. Members
 // whose archive directory is not mounted see an empty archive, and a quorum of them would start an empty cluster.
 func (r *restorer) isEmptyForAll(peers []peer) bool {
-	i := slices.IndexFunc(peers, peer.mayHaveBackup)
-	switch {
-	case i < 0:
+	switch p := findBlocker(peers, peer.mayHaveBackup); {
+	case p == nil:
 		return true
-	case peers[i].state == empty && peers[i].Version == archiveHasBackup:
-		r.wait(peers[i].otherArchive(), nil)
+	case p.isWaiting(): // without --backup-auto-restore, the empty members would bootstrap beside its data
+		r.wait(p.blocker(), p.err)
+	case p.state == empty && p.Version == archiveHasBackup:
+		r.wait(p.otherArchive(), nil)
 	default:
-		r.wait("the archive is empty, and "+peers[i].address+" has yet to confirm that: start all members, or start "+
-			"without --backup-auto-restore", peers[i].err)
+		r.wait("the archive is empty, and "+p.address+" has yet to confirm that: start all members or, if none has "+
+			"data, start without --backup-auto-restore", p.err)
 	}
 	return false
 }
@@ -168,8 +169,8 @@ func (r *restorer) step(ctx context.Context, peers []peer) error {
 			return err
 		}
 	}
-	if i := slices.IndexFunc(peers, peer.mayHaveData); i >= 0 {
-		r.wait(peers[i].blocker(), peers[i].err)
+	if p := findBlocker(peers, peer.mayHaveData); p != nil {
+		r.wait(p.blocker(), p.err)
 		return nil
 	}
 	if i := slices.IndexFunc(peers, func(p peer) bool { return p.Version == archiveEmpty }); i >= 0 {
