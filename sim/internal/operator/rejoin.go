@@ -43,13 +43,30 @@ func Lose(m *cluster.Member) {
 // configuration, they can elect a leader and bootstrap again. Entries that m had committed together with some of them
 // then exist only in the lost directory.
 func WouldBeginAnew(w *cluster.World, m *cluster.Member) bool {
-	unaware := 0
-	for _, o := range w.Members[:w.Knobs.Members] {
-		if o == m || !check.CheckerOf(w).KnowsFolder(o, m) {
-			unaware++
+	isUnaware := func(o *cluster.Member) bool { return o == m || !check.CheckerOf(w).KnowsFolder(o, m) }
+	return isInitial(m) && isInitialQuorum(w, isUnaware)
+}
+
+// WouldBeginAnewTogether is WouldBeginAnew for members that are wiped at once, in a cluster that has recorded all
+// directories. An initial member that remains prevents a second bootstrap, but one that was added later does not: see
+// docs/operate/membership.md.
+func WouldBeginAnewTogether(w *cluster.World, wiped []*cluster.Member) bool {
+	remains := func(o *cluster.Member) bool { return isInitial(o) && !slices.Contains(wiped, o) }
+	bootstraps := func(o *cluster.Member) bool { return slices.Contains(wiped, o) && !o.Joins }
+	return !slices.ContainsFunc(check.Cluster(w), remains) && isInitialQuorum(w, bootstraps)
+}
+
+func isInitial(m *cluster.Member) bool { return int(m.ID) <= m.W.Knobs.Members }
+
+// isInitialQuorum reports whether a majority of the initial members satisfies is.
+func isInitialQuorum(w *cluster.World, is func(*cluster.Member) bool) bool {
+	n := 0
+	for _, m := range w.Members[:w.Knobs.Members] {
+		if is(m) {
+			n++
 		}
 	}
-	return int(m.ID) <= w.Knobs.Members && unaware > w.Knobs.Members/2
+	return n > w.Knobs.Members/2
 }
 
 // Empty gives a non-member an empty data directory to join with.

@@ -22,7 +22,7 @@ func demandWiped(w *cluster.World) {
 		if awaitConverged(w); w.Failure != nil || !allRecorded(w) {
 			return
 		}
-		mustJoin := wouldBootstrapAgain(w, batch)
+		mustJoin := operator.WouldBeginAnewTogether(w, batch)
 		for _, m := range batch {
 			operator.Lose(m)
 			m.AutoReplace, m.Old, m.Joins = true, nil, m.Joins || mustJoin
@@ -30,23 +30,6 @@ func demandWiped(w *cluster.World) {
 		}
 		demandReturned(w, batch, late)
 	}
-}
-
-// wouldBootstrapAgain reports whether wiped members are a quorum of the initial ones, and the rest of those have left
-// the cluster. Members that were added later do not prevent a second bootstrap: see docs/operate/membership.md.
-func wouldBootstrapAgain(w *cluster.World, wiped []*cluster.Member) bool {
-	empty := 0
-	for _, m := range w.Members[:w.Knobs.Members] {
-		switch {
-		case !slices.Contains(wiped, m):
-			if slices.Contains(check.Cluster(w), m) {
-				return false
-			}
-		case !m.Joins:
-			empty++
-		}
-	}
-	return empty > w.Knobs.Members/2
 }
 
 // allRecorded reports whether all members run, and know each other's data directories.
