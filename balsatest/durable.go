@@ -170,7 +170,6 @@ func (k *durablePlayer[C, R]) reopen() {
 	// The old state machine has crashed or is closed, and must not be closed again.
 	k.s.opened[k.slot] = nil
 	k.open()
-	k.appliedMax = max(k.appliedMax, k.applied)
 }
 
 // powerFailure is the panic value with which a simulated crash interrupts a state machine's method.
