@@ -59,7 +59,7 @@ var hints = map[Kind]string{
 	Replacing:  "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum,
 	Restarting: "Wait until it has repaired itself, and check its disk",
 	Restoring: "Start all members, or mount their volumes if those still have data. Check that this host reaches " +
-		`them. If one cannot come back, and no other has data, run "balsa backup restore"`,
+		`them. If one cannot come back, and only the archive has your data, run "balsa backup restore"`,
 	Unlisted: "If its volume is not mounted, stop it and mount that. " + startOthers + noQuorum,
 
 	Removed: "If nobody has removed it, check that the other members have their volumes mounted: if they have " +
