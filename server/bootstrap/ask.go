@@ -237,8 +237,10 @@ func (s *starter) add(ctx context.Context) (response, error) {
 	return s.listed(added.Header.ClusterId, added.Member.ID, false), nil
 }
 
-// failedCall converts the error of a call to a response. It also returns an error if the failure is permanent.
+// failedCall counts a failed call, and converts its error to a response. It also returns an error if the failure is
+// permanent.
 func (s *starter) failedCall(err error) (response, error) {
+	s.failedCalls++
 	if errors.As(err, new(*unreachableError)) {
 		return response{peers: startup.Silent, cause: err}, nil
 	}

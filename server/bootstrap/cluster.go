@@ -21,15 +21,17 @@ import (
 
 // cluster is an existing cluster. It is queried at the client addresses of its servers.
 type cluster struct {
-	endpoints []string // as in Config.Join
+	endpoints []string // those of Config.Join
 	timeout   time.Duration
 	tls       func(host string) *tls.Config
 	options   []grpc.DialOption
 }
 
-// toJoin returns the cluster that this server joins.
+// toJoin returns the cluster that this server joins. After a failed call, it starts with the next endpoint: hosts that
+// are down, or a member without a quorum, would otherwise use up the timeout of every attempt.
 func (s *starter) toJoin(timeout time.Duration) cluster {
-	return cluster{s.Join, timeout, s.JoinTLS, s.JoinOptions}
+	first := s.failedCalls % max(len(s.Join), 1)
+	return cluster{slices.Concat(s.Join[first:], s.Join[:first]), timeout, s.JoinTLS, s.JoinOptions}
 }
 
 func (c cluster) dial(ctx context.Context, endpoint string) (*grpc.ClientConn, error) {
@@ -130,6 +132,7 @@ func (c cluster) call(ctx context.Context, do func(ctx context.Context, conn *gr
 	if last != nil {
 		return last
 	}
+	slices.Sort(failures) // or each attempt would have a new error, and be logged
 	return &unreachableError{failures}
 }
 

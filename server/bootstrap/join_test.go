@@ -101,3 +101,32 @@ func expectError(t *testing.T, c Config, reason Reason, text string) {
 		t.Errorf("got %v, want reason %d, %q", err, reason, text)
 	}
 }
+
+// TestJoinBehindUnusableEndpoints: the first endpoints must not use up the timeout of every attempt.
+func TestJoinBehindUnusableEndpoints(t *testing.T) {
+	t.Run("hosts that are down", func(t *testing.T) {
+		onPlatform(t, func(p *platform) {
+			p.members["a"].Close()
+			p.network.Host("new")
+			for _, host := range []string{"x", "y", "z"} {
+				p.network.Host(host)
+				p.network.BothWays("new", host, memnet.Link{Down: true})
+			}
+			c := p.joining("new")
+			c.Join = []string{"x:2379", "y:2379", "z:2379", "b:2379"}
+			_, err := p.open(c)
+			p.must(err)
+		})
+	})
+	t.Run("a member without a quorum", func(t *testing.T) {
+		onPlatform(t, func(p *platform) {
+			p.network.BothWays("a", "b", memnet.Link{Down: true})
+			p.network.BothWays("a", "c", memnet.Link{Down: true})
+			time.Sleep(10 * time.Second)
+			c := p.joining("new")
+			c.Server.Name, c.Join = "new", []string{"a:2379", "b:2379"}
+			_, err := p.open(c)
+			p.must(err)
+		})
+	})
+}
