@@ -81,7 +81,8 @@ func TestWaitingPeer(t *testing.T) {
 		{withoutBackup, []peer{down, waiting}, "its log", "start without"},
 	} {
 		var log strings.Builder
-		r := &restorer{log: slog.New(slog.NewTextHandler(&log, nil)), standby: standby.New(t.Context(), server.Config{})}
+		r := &restorer{standby: standby.New(t.Context(), server.Config{})}
+		r.log = slog.New(slog.NewTextHandler(&log, nil))
 		test.wait(r, test.peers)
 		r.standby.Close()
 		if got := log.String(); !strings.Contains(got, test.want) || strings.Contains(got, test.unwanted) {
