@@ -290,7 +290,7 @@ func TestArchiveThatHangsDelaysNothing(t *testing.T) {
 	})
 }
 
-// TestFailedMemberSkipsTheArchive: it has nothing to upload, and may have to restart before its peers elect a leader.
+// TestFailedMemberSkipsTheArchive: it cannot read its log, and may have to restart before its peers elect a leader.
 func TestFailedMemberSkipsTheArchive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &bucket{}
@@ -298,6 +298,7 @@ func TestFailedMemberSkipsTheArchive(t *testing.T) {
 			func(c *balsa.Config) { c.Archive = &balsa.Archive{Store: store} }).Leader()
 		awaitFullBackup(t, m.Node())
 		store.hung.Store(true)
+		m.Propose(1) // with nothing left to archive, no shutdown would wait
 		if _, err := m.Node().Propose(t.Context(), -1); !errors.Is(err, balsa.ErrFailed) {
 			t.Fatalf("a command that fails the state machine returned %v", err)
 		}
