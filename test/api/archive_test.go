@@ -302,6 +302,7 @@ func TestFailedMemberSkipsTheArchive(t *testing.T) {
 		if _, err := m.Node().Propose(t.Context(), -1); !errors.Is(err, balsa.ErrFailed) {
 			t.Fatalf("a command that fails the state machine returned %v", err)
 		}
+		await(t, m.Node().Done()) // the proposal fails before the member does
 		start := time.Now()
 		if m.Stop(); time.Since(start) > 0 {
 			t.Errorf("Close waited for %v", time.Since(start))
