@@ -34,6 +34,7 @@ type response struct {
 	cause           error    // the reason to wait or exit
 	responded       []string // peer addresses
 	endpoints       []string // client URLs
+	addAt           string   // the endpoint of Config.Join that has served the member list
 }
 
 func negative(peers startup.Peers, format string, args ...any) response {
@@ -165,7 +166,7 @@ func (s *starter) askExisting(ctx context.Context) response {
 // askByClient looks up this server in the cluster to join, through its client API. A startup that was interrupted after
 // the member was added thus resumes as that member.
 func (s *starter) askByClient(ctx context.Context) (response, error) {
-	all, err := s.toJoin(joinTimeout).members(ctx)
+	all, endpoint, err := s.toJoin(joinTimeout).members(ctx)
 	switch m := all.memberAt(s.PeerURLs); {
 	case err != nil:
 		return s.failedCall(err)
@@ -178,7 +179,9 @@ func (s *starter) askByClient(ctx context.Context) (response, error) {
 		known, _ := newest(s.askAt(ctx, s.seek(ctx), askTimeout))
 		return s.listed(all.Cluster, m.ID, uint64(known.lookup.Member) == m.ID && known.lookup.Incarnation != 0), nil
 	}
-	return s.askAboutNamesakes(ctx, all), nil
+	r := s.askAboutNamesakes(ctx, all)
+	r.addAt = endpoint
+	return r, nil
 }
 
 // defaultName is the name of a server without --name. It identifies no member.
@@ -228,7 +231,7 @@ func (s *starter) mayBeRunning(ctx context.Context, cluster uint64, m *pb.Member
 }
 
 func (s *starter) add(ctx context.Context) (response, error) {
-	added, err := s.toJoin(joinTimeout).add(ctx, s.PeerURLs)
+	added, err := s.toJoin(joinTimeout).add(ctx, s.last.addAt, s.PeerURLs)
 	if err != nil {
 		return s.failedCall(err)
 	}
@@ -237,10 +240,8 @@ func (s *starter) add(ctx context.Context) (response, error) {
 	return s.listed(added.Header.ClusterId, added.Member.ID, false), nil
 }
 
-// failedCall counts a failed call, and converts its error to a response. It also returns an error if the failure is
-// permanent.
+// failedCall converts the error of a call to a response. It also returns an error if the failure is permanent.
 func (s *starter) failedCall(err error) (response, error) {
-	s.failedCalls++
 	if errors.As(err, new(*unreachableError)) {
 		return response{peers: startup.Silent, cause: err}, nil
 	}
@@ -260,7 +261,7 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 	// Without this, the query waits for an election. After a restore of all volumes, this directory may be the newest,
 	// and the older ones would elect a leader without it.
 	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
-	all, err := s.toJoin(askTimeout).members(ctx)
+	all, _, err := s.toJoin(askTimeout).members(ctx)
 	switch own := s.step.State.ClusterID; {
 	case err != nil:
 		s.log.Info("failed to query the cluster to join; starting from the data directory", "cause", err.Error())

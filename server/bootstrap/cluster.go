@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/dial"
@@ -27,15 +28,9 @@ type cluster struct {
 	options   []grpc.DialOption
 }
 
-// toJoin returns the cluster that this server joins. After a failed call, it starts with the next endpoint: hosts that
-// are down, or a member without a quorum, would otherwise use up the timeout of every attempt.
+// toJoin returns the cluster that this server joins.
 func (s *starter) toJoin(timeout time.Duration) cluster {
-	first := s.failedCalls % max(len(s.Join), 1)
-	return cluster{slices.Concat(s.Join[first:], s.Join[:first]), timeout, s.JoinTLS, s.JoinOptions}
-}
-
-func (c cluster) dial(ctx context.Context, endpoint string) (*grpc.ClientConn, error) {
-	return dial.Dialer{Timeout: min(dialTimeout, c.timeout), TLS: c.tls}.Endpoint(ctx, endpoint, c.options...)
+	return cluster{s.Join, timeout, s.JoinTLS, s.JoinOptions}
 }
 
 const dialTimeout = 2 * time.Second
@@ -54,18 +49,59 @@ func AskRoster(ctx context.Context, conn *grpc.ClientConn) (Roster, error) {
 	return Roster{r.GetHeader().GetClusterId(), r.GetMembers(), len(header.Get(server.MetadataVersion)) > 0}, err
 }
 
-// members fetches the member list.
-func (c cluster) members(ctx context.Context) (r Roster, err error) {
-	err = c.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-		r, err = AskRoster(ctx, conn)
+// listing is the result of one endpoint's query for the member list.
+type listing struct {
+	Roster
+	err error
+}
+
+// members fetches the member list from the first of c.endpoints that serves it, and returns that endpoint too. It
+// queries all at once: hosts that are down, or a member without a quorum, would otherwise use up the timeout.
+func (c cluster) members(ctx context.Context) (_ Roster, endpoint string, _ error) {
+	var queries sync.WaitGroup
+	defer queries.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make([]chan listing, len(c.endpoints))
+	for i, endpoint := range c.endpoints {
+		results[i] = make(chan listing, 1)
+		queries.Go(func() { results[i] <- c.membersAt(ctx, endpoint) })
+	}
+	var failures []string
+	var transient, notSupported error
+	for i, result := range results {
+		l := <-result
+		switch failed, isUnreachable := errors.AsType[*unreachableError](l.err); {
+		case isUnreachable:
+			failures = append(failures, failed.failures...)
+		case isTransient(l.err):
+			transient = l.err
+		case isOneOf(l.err, rpctypes.ErrGRPCNotSupportedForLearner):
+			notSupported = l.err
+		default:
+			return l.Roster, c.endpoints[i], l.err
+		}
+	}
+	switch {
+	case transient != nil:
+		return Roster{}, "", transient
+	case notSupported != nil && len(failures) == 0: // this error ends the retries
+		return Roster{}, "", notSupported
+	}
+	return Roster{}, "", &unreachableError{failures}
+}
+
+func (c cluster) membersAt(ctx context.Context, endpoint string) (l listing) {
+	l.err = c.call(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		l.Roster, err = AskRoster(ctx, conn)
 		return err
 	})
-	return r, err
+	return l
 }
 
 // add adds a member at these URLs.
-func (c cluster) add(ctx context.Context, peerURLs []string) (added *pb.MemberAddResponse, err error) {
-	err = c.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
+func (c cluster) add(ctx context.Context, endpoint string, peerURLs []string) (added *pb.MemberAddResponse, err error) {
+	err = c.call(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
 		var trailer metadata.MD
 		var err error
 		request := &pb.MemberAddRequest{PeerURLs: peerURLs}
@@ -81,17 +117,14 @@ func (c cluster) add(ctx context.Context, peerURLs []string) (added *pb.MemberAd
 
 // peerAddresses returns the peer addresses that the servers advertise. It queries all of them, and needs no leader.
 func (c cluster) peerAddresses(ctx context.Context) (all []string) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
-	defer cancel()
 	found := make(chan []string, len(c.endpoints))
 	for _, endpoint := range c.endpoints {
 		go func() {
-			var header metadata.MD
-			if conn, err := c.dial(ctx, endpoint); err == nil {
-				// An error leaves the header empty.
-				pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header))
-				conn.Close()
-			}
+			var header metadata.MD // an error leaves it empty
+			c.call(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
+				_, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header))
+				return err
+			})
 			found <- header.Get(server.MetadataPeerAddress)
 		}()
 	}
@@ -109,31 +142,16 @@ func (e *unreachableError) Error() string {
 		strings.Join(e.failures, "; "))
 }
 
-// call tries the endpoints in turn until one serves the call.
-func (c cluster) call(ctx context.Context, do func(ctx context.Context, conn *grpc.ClientConn) error) error {
+// call connects to one endpoint, and sends it a request.
+func (c cluster) call(ctx context.Context, endpoint string, do func(context.Context, *grpc.ClientConn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	var failures []string
-	var last error
-	for _, endpoint := range c.endpoints {
-		conn, err := c.dial(ctx, endpoint)
-		if err != nil {
-			failures = append(failures, err.Error())
-			continue
-		}
-		err = do(ctx, conn)
-		conn.Close()
-		// A learner, or a server without a leader, rejects the call with no effect, so another server may be tried.
-		if !isOneOf(err, rpctypes.ErrGRPCNotSupportedForLearner, rpctypes.ErrGRPCNoLeader) {
-			return err
-		}
-		last = err
+	conn, err := dial.Dialer{Timeout: min(dialTimeout, c.timeout), TLS: c.tls}.Endpoint(ctx, endpoint, c.options...)
+	if err != nil {
+		return &unreachableError{[]string{err.Error()}}
 	}
-	if last != nil {
-		return last
-	}
-	slices.Sort(failures) // or each attempt would have a new error, and be logged
-	return &unreachableError{failures}
+	defer conn.Close()
+	return do(ctx, conn)
 }
 
 // isOneOf reports whether err came from a server and has the text of one of these etcd errors.

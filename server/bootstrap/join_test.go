@@ -12,6 +12,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
 	"github.com/balsa-raft/balsa/internal/serverenv"
@@ -129,4 +130,54 @@ func TestJoinBehindUnusableEndpoints(t *testing.T) {
 			p.must(err)
 		})
 	})
+}
+
+// TestRestartBehindAHostThatIsDown: the check of the directory's cluster must not depend on the first endpoint.
+func TestRestartBehindAHostThatIsDown(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		alone := p.config("x", "x")
+		alone.InitialCluster = []server.Member{{Name: "x", PeerURLs: alone.PeerURLs}}
+		m, err := p.open(alone)
+		p.must(err)
+		m.Close()
+		p.network.Host("y")
+		p.network.BothWays("x", "y", memnet.Link{Down: true})
+		alone.InitialCluster, alone.Join = nil, []string{"y:2379", "b:2379"}
+		if _, err := p.open(alone); err == nil || !strings.Contains(err.Error(), "but --join names cluster") {
+			p.Errorf("got %v", err)
+		}
+	})
+}
+
+// rejecting is a server that fails every query for the member list.
+type rejecting struct {
+	pb.UnimplementedClusterServer
+	err error
+}
+
+func (r rejecting) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberListResponse, error) {
+	return nil, r.err
+}
+
+// TestJoinBesideALearner: the server must retry while another endpoint may yet serve it.
+func TestJoinBesideALearner(t *testing.T) {
+	serve := func(rejection error) string {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := grpc.NewServer()
+		pb.RegisterClusterServer(s, rejecting{err: rejection})
+		go s.Serve(l)
+		t.Cleanup(s.Stop)
+		return l.Addr().String()
+	}
+	learner, voter := serve(rpctypes.ErrGRPCNotSupportedForLearner), serve(rpctypes.ErrGRPCNoLeader)
+	down := loopback.Address(t)
+	for _, endpoints := range [][]string{{learner}, {voter, learner}, {learner, voter}, {down, learner}} {
+		_, _, err := cluster{endpoints: endpoints, timeout: time.Minute}.members(t.Context())
+		if err == nil || isTransient(err) != (len(endpoints) > 1) {
+			t.Errorf("%v: got %v", endpoints, err)
+		}
+	}
 }

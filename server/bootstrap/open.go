@@ -36,8 +36,6 @@ type starter struct {
 	checked bool         // preflight has succeeded
 	running *server.Server
 
-	failedCalls int // to the cluster in Config.Join
-
 	reverted   atomic.Pointer[reverted] // the peer port reads it
 	failedRead failedRead
 }
