@@ -68,15 +68,15 @@ func (c *cluster) isCorrupt(m *member) bool { return slices.Contains(c.alarms("C
 
 const identifyFirst = "Keep its data directory, and run the doctor with the endpoints of all members."
 
+// recoverIfLost is for a survey in which no member reports, so that no finding about the quorum says how to continue.
+const recoverIfLost = "If there is still no leader, and a missing member cannot return with its data and its peer " +
+	`URL, run "balsa recover plan" with a report of every directory that is left.`
+
 // adviseReplacement returns the steps that replace a member, followed by more, or else why it must not be replaced.
 // premise starts a sentence, and is what only the operator can know.
 func (c *cluster) adviseReplacement(m *member, premise string, more ...string) string {
 	switch c.verdictOn(m) {
 	case unidentified:
-		if c.newest == nil { // no member reports, so no finding about the quorum says how to continue
-			return identifyFirst + " If there is still no leader, and a missing member cannot return with its data " +
-				`and its peer URL, run "balsa recover plan" with a report of every directory that is left.`
-		}
 		return identifyFirst
 	case split:
 		return sprintf("Keep the data directory of %s until the endpoints are one cluster.", m.title)
@@ -107,10 +107,8 @@ func (c *cluster) adviseReplacement(m *member, premise string, more ...string) s
 // all that it needs.
 func (c *cluster) adviseRejoin(m *member) string {
 	hasOneQuorum := c.leader != nil && len(c.histories) == 1
-	switch verdict := c.verdictOn(m); {
-	case verdict == unidentified && !hasOneQuorum:
-		return identifyFirst
-	case verdict != unidentified && verdict != replaceable:
+	verdict := c.verdictOn(m)
+	if isDispensable := verdict == replaceable || verdict == unidentified && hasOneQuorum; !isDispensable {
 		return c.adviseReplacement(m, "If its data is lost")
 	}
 	return "The others have a quorum without it. If they have bootstrapped again or were reverted, it may have the " +

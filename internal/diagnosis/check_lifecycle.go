@@ -44,6 +44,9 @@ func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
 	f.Advice = kind.Hint(condition.Member{}) + "."
 	if kind.MayNeedReplacement() {
 		f.Advice += "\n" + c.adviseReplacement(m, "To continue without this directory")
+		if c.newest == nil {
+			f.Advice += " " + recoverIfLost
+		}
 	} else if kind == condition.Unlisted {
 		f.Advice += "\n" + c.adviseRejoin(m)
 	}
