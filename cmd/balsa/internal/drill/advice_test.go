@@ -83,7 +83,7 @@ var remedies = []remedy{
 func (d *drill) follow(found diagnosis.Diagnosis) bool {
 	var all []advice
 	for _, h := range d.members {
-		if h.exit != "" && d.read(h, true) == nil && !hasStartedAgain(h) {
+		if d.hasCurrentError(h) {
 			all = append(all, advice{text: h.exit, about: []*host{h}})
 		}
 	}
@@ -109,9 +109,12 @@ func (d *drill) follow(found diagnosis.Diagnosis) bool {
 	return false
 }
 
-// hasStartedAgain reports whether a restart has got past the error in h.exit, so that its advice is outdated.
-func hasStartedAgain(h *host) bool {
-	return isRunning(h) && strings.Contains(h.server.String(), "serving client traffic")
+// hasCurrentError reports whether the advice in h.exit still applies: no restart has got past that error.
+func (d *drill) hasCurrentError(h *host) bool {
+	if h.exit == "" || d.read(h, true) != nil {
+		return false
+	}
+	return !isRunning(h) || !strings.Contains(h.server.String(), "serving client traffic")
 }
 
 // isAbout matches by address, because a moved disk takes its member's name to another host.

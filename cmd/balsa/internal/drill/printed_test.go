@@ -113,7 +113,7 @@ func (d *drill) checkedDiagnosis() diagnosis.Diagnosis {
 		texts = append(texts, f.Commands...)
 	}
 	for _, h := range d.hosts {
-		if h.exit != "" && d.read(h, true) == nil {
+		if d.hasCurrentError(h) {
 			texts = append(texts, h.exit)
 		}
 		if p := h.server; p != nil {
