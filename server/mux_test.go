@@ -11,6 +11,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/balsa-raft/balsa/server/internal/listener"
@@ -38,6 +39,7 @@ func testHostileConnections(t *testing.T) {
 	if code, _ := httpGet(t, s, "/health"); code != 200 {
 		t.Errorf("HTTP: %d", code)
 	}
+	synctest.Wait() // Close does not wait for a connection whose first bytes are still unread
 	// A shutdown waits for silent clients only as long as for calls in flight.
 	started := time.Now()
 	if err := s.Close(); err != nil {
