@@ -224,6 +224,8 @@ func TestReleasedDurable(t *testing.T) {
 			for range 2 {
 				b := openFileBank(t, dir, alone)
 				expectAndWrite(t, b, want)
+				// The Sync after Open races with the replay. If it is late, only a snapshot keeps the results.
+				orFatal(b.Compact(t.Context()))(t)
 				if err := b.Close(); err != nil {
 					t.Fatal(err)
 				}
