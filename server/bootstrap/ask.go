@@ -245,7 +245,8 @@ func (s *starter) failedCall(err error) (response, error) {
 	if errors.As(err, new(*unreachableError)) {
 		return response{peers: startup.Silent, cause: err}, nil
 	}
-	if isOneOf(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound, rpctypes.ErrGRPCPermissionDenied) {
+	if isOneOf(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound, rpctypes.ErrGRPCPermissionDenied,
+		rpctypes.ErrGRPCAuthFailed) {
 		err = fmt.Errorf("%w: authentication is on, so set BALSA_USER and BALSA_PASSWORD to a user with the root role"+
 			" (in package embed, Config.JoinUser and JoinPassword)", err)
 	}

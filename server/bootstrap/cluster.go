@@ -138,7 +138,7 @@ func (c cluster) peerAddresses(ctx context.Context) (all []string) {
 type unreachableError struct{ failures []string }
 
 func (e *unreachableError) Error() string {
-	return fmt.Sprintf("cannot reach %s (--join needs the client URLs of running members)",
+	return fmt.Sprintf("cannot reach %s (--join needs the client URLs of running voters)",
 		strings.Join(e.failures, "; "))
 }
 

@@ -181,3 +181,12 @@ func TestJoinBesideALearner(t *testing.T) {
 		}
 	}
 }
+
+func TestJoinWithBadCredentials(t *testing.T) {
+	for _, rejection := range []error{rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCAuthFailed} {
+		_, err := new(starter).failedCall(rejection)
+		if err == nil || !strings.Contains(err.Error(), "BALSA_PASSWORD") {
+			t.Errorf("%v: got %v", rejection, err)
+		}
+	}
+}
