@@ -140,8 +140,21 @@ func TestInterruptedCommit(t *testing.T) {
 func TestDirectoryWithoutIdentity(t *testing.T) {
 	dir := t.TempDir()
 	check(t, os.Mkdir(filepath.Join(dir, "wal"), 0o700))
+	check(t, os.WriteFile(filepath.Join(dir, "wal", "wal-0000000000000001"), []byte("entries"), 0o600))
 	if staging(dir).prepare("plan", restoreEmpty) == nil {
 		t.Error("restored beside a WAL")
+	}
+}
+
+// TestEmptyWALDirectory: the steps of a recovery leave that directory, because it may be a mount point.
+func TestEmptyWALDirectory(t *testing.T) {
+	for _, left := range []string{"wal", "wal/lost+found"} {
+		dir := t.TempDir()
+		check(t, os.MkdirAll(filepath.Join(dir, left), 0o700))
+		check(t, staging(dir).prepare("plan", restoreEmpty))
+		if check(t, staging(dir).commit()); hasNoIdentity(dir) {
+			t.Errorf("nothing was restored beside %s", left)
+		}
 	}
 }
 
