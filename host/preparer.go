@@ -88,7 +88,9 @@ func (p *Preparer) Rest() {
 	p.appends = appends
 	p.recheckLimit(idle)
 	p.repair.snapshotting = nil
-	if p.host.corruption.Load() != nil || len(p.host.repairs.PendingGroups()) > 0 {
+	repairing := p.host.corruption.Load() != nil || len(p.host.repairs.PendingGroups()) > 0
+	// Without Reclaimable, an idle WAL would keep the compacted segments that a slow read has pinned.
+	if repairing || p.host.log.Reclaimable() {
 		p.wake()
 	}
 	if !idle || p.host.Err() != nil {

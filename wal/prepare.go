@@ -30,9 +30,9 @@ type spare struct {
 // Prepare does background maintenance. It moves the few live entries out of the oldest segment, reclaims the oldest
 // segments that have no live entries, and prepares the next segment, so that Append need not wait for one.
 //
-// Call it every few batches, or the log keeps growing. It is cheap if there is nothing to do. Otherwise it blocks for
-// as long as writing a segment takes, without blocking Append. With Options.BytesMax, call it again for as long as it
-// changes Stats.Moved or Stats.Bytes.
+// Call it every few batches, or the log keeps growing, and when an idle log is Reclaimable. It is cheap if there is
+// nothing to do. Otherwise it blocks for as long as writing a segment takes, without blocking Append. With
+// Options.BytesMax, call it again for as long as it changes Stats.Moved or Stats.Bytes.
 //
 // If the error wraps ErrFailed, the log has stopped. After any other error, such as a full disk, the log continues
 // while its current segment has free space, and later calls return the same error until a retry is due.
@@ -70,17 +70,31 @@ func (l *Log) reclaim() error {
 	return nil
 }
 
-// detachDead removes the oldest segment from the index if it has no live entries and no readers. It never removes the
-// last segment, so the next segment's checkpoint is durable.
+// Reclaimable reports whether Prepare would reclaim a segment now. That can become true without an Append: a segment
+// that is being read stays until the read ends, and so do all later ones.
+func (l *Log) Reclaimable() bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.isOldestDead()
+}
+
+// isOldestDead reports whether the oldest segment has no live entries and no readers. The last segment is never dead,
+// so the next segment's checkpoint is durable.
+func (l *Log) isOldestDead() bool {
+	s := l.segments[0]
+	//mutant:true 2 wal-live-segment-removed
+	//mutant:true 3 wal-segment-recycled-during-a-read
+	return len(l.segments) > 1 && s.live == 0 && s.readers.Load() == 0
+}
+
+// detachDead removes the oldest segment from the index if it is dead.
 func (l *Log) detachDead() *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := l.segments[0]
-	//mutant:false 2 wal-live-segment-removed
-	//mutant:false 3 wal-segment-recycled-during-a-read
-	if len(l.segments) == 1 || s.live > 0 || s.readers.Load() > 0 {
+	if !l.isOldestDead() {
 		return nil
 	}
+	s := l.segments[0]
 	l.segments = slices.Delete(l.segments, 0, 1)
 	return s
 }

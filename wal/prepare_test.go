@@ -296,16 +296,22 @@ func TestReadersKeepTheirSegment(t *testing.T) {
 		if st := l.Stats(); st.Recycled+st.Removed != 0 {
 			t.Errorf("given back under a reader: %+v", st)
 		}
+		if l.Reclaimable() {
+			t.Error("reclaimable during the read")
+		}
 		return nil
 	})
 	es, err := l.Entries(1, 1, 6, 1<<20)
 	if err != nil || reading == 0 || len(es) != 6 || string(es[4].Data) != "batch 2" {
 		t.Fatalf("entries %v, %v", es, err)
 	}
+	if !l.Reclaimable() {
+		t.Error("not reclaimable after the read")
+	}
 	if err := l.Prepare(); err != nil {
 		t.Fatal(err)
 	}
-	if st := l.Stats(); st.Recycled+st.Removed < 4 {
+	if st := l.Stats(); st.Recycled+st.Removed < 4 || l.Reclaimable() {
 		t.Errorf("not given back: %+v", st)
 	}
 	if _, err := l.Entries(1, 1, 6, 1<<20); !errors.Is(err, ErrNotFound) {

@@ -81,6 +81,15 @@ func CheckFolders(w *cluster.World) {
 	}
 }
 
+// reclaimAfterReads runs the periodic maintenance, and the preparer if that wakes it. Segments that a slow read has
+// pinned stay until then, and the simulator's maintenance interval is longer than a real one.
+func reclaimAfterReads(m *cluster.Member) {
+	m.Step(host.PartRest)
+	if m.Up && !m.Host.Idle(host.PartPreparer) {
+		m.Step(host.PartPreparer)
+	}
+}
+
 // isHealthy reports whether a member is running and has had no disk fault in this incarnation.
 func isHealthy(m *cluster.Member) bool {
 	if !m.Up || m.Disk.Rotten || m.DiskFailed || dirStates.Of(m).failed || m.Disk.WasFull == m.Incarnation {
@@ -137,6 +146,9 @@ func checkLogDir(m *cluster.Member) {
 	const parts, segments = 6, 4
 	limit := parts*(entries*cluster.BlockBytes+stats.Live) + int64(segments+w.Knobs.SpareSegments)*largest
 	if bytes > limit {
+		if reclaimAfterReads(m); !m.Up || m.Host.LogStats().Bytes <= limit {
+			return
+		}
 		w.Fail("Room", "n%d's log takes %d bytes on disk for %d entries of %d bytes; the limit is %d",
 			m.ID, bytes, entries, stats.Live, limit)
 	}
