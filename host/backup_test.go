@@ -216,6 +216,30 @@ func TestBadBackups(t *testing.T) {
 	}
 }
 
+func TestRestoreIntoEmptyVolumes(t *testing.T) {
+	m := compacting(t, 1).elect(1)
+	fresh := newUnbootstrapped(t, 1).member(1)
+	volumes := []string{"data/wal/lost+found", "data/snapshots/lost+found"}
+	for _, dir := range volumes {
+		if err := fresh.fs.MkdirAll(dir); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, _, err := Restore(fresh.fs, "data", fresh.bootstrapData(), bytes.NewReader(m.backup())); err != nil {
+		t.Fatal(err)
+	}
+	h, err := Open(fresh.config())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Close()
+	for _, dir := range volumes {
+		if _, err := fresh.fs.List(dir); err != nil {
+			t.Errorf("%s: %v", dir, err)
+		}
+	}
+}
+
 // disk lists the files of the data directory.
 func disk(t *testing.T, fs *memfs.FS) string {
 	names, err := fs.List("data")

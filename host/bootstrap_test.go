@@ -167,7 +167,7 @@ func TestBootstrapRejects(t *testing.T) {
 	}{
 		{"is the data directory of member 1 of cluster 7", func(m *member, _ *Beginning) { m.start(); m.close() }},
 		{"is the data directory of member 1 of cluster", func(m *member, _ *Beginning) { m.bootstrap() }},
-		{`contains "wal"`, func(m *member, _ *Beginning) { m.fs.MkdirAll("data/wal") }},
+		{`contains "wal"`, func(m *member, _ *Beginning) { m.fs.MkdirAll("data/wal"); m.fs.Create("data/wal/a") }},
 		{"in use", func(m *member, _ *Beginning) { m.fs.MkdirAll("data"); m.fs.Lock("data/lock") }},
 		{"checksum mismatch", func(m *member, _ *Beginning) { m.bootstrap(); flipBoth(m.fs, "identity", 20) }},
 	} {

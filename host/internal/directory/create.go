@@ -136,12 +136,12 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
-	names, err := fsys.List(dir)
+	names, err := datadir.Contents(fsys, dir)
 	if err != nil {
 		return errorf("balsa: list %s: %w", dir, err)
 	}
-	if name := datadir.FirstStray(names); name != "" {
-		return errorf("balsa: %s contains %q; use an empty directory: %w", dir, name, ErrFolderInUse)
+	if len(names) > 0 {
+		return errorf("balsa: %s contains %q; use an empty directory: %w", dir, names[0], ErrFolderInUse)
 	}
 	return nil
 }
@@ -154,14 +154,16 @@ func removeWAL(fsys vfs.FS, dir string) error {
 	return errors.Join(RemoveFiles(fsys, dir), fsys.SyncDir(dir))
 }
 
-// RemoveFiles empties a directory, if it exists.
+// RemoveFiles empties a directory, if it exists. It may be a mount point, whose lost+found stays.
 func RemoveFiles(fsys vfs.FS, dir string) error {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, name := range names {
-		err = errors.Join(err, fsys.Remove(path.Join(dir, name)))
+		if name != datadir.LostAndFound {
+			err = errors.Join(err, fsys.Remove(path.Join(dir, name)))
+		}
 	}
 	return err
 }

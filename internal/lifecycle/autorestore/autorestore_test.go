@@ -146,9 +146,18 @@ func TestDirectoryWithoutIdentity(t *testing.T) {
 	}
 }
 
-// TestEmptyWALDirectory: the steps of a recovery leave that directory, because it may be a mount point.
-func TestEmptyWALDirectory(t *testing.T) {
-	for _, left := range []string{"wal", "wal/lost+found"} {
+// TestDanglingWALLink: the link's target may be on a disk that is not mounted.
+func TestDanglingWALLink(t *testing.T) {
+	dir := t.TempDir()
+	check(t, os.Symlink(filepath.Join(t.TempDir(), "unmounted"), filepath.Join(dir, "wal")))
+	if staging(dir).prepare("plan", restoreEmpty) == nil {
+		t.Error("restored beside a WAL that cannot be read")
+	}
+}
+
+// TestEmptySubdirectory: the steps of a recovery leave such a directory, because it may be a mount point.
+func TestEmptySubdirectory(t *testing.T) {
+	for _, left := range []string{"wal", "wal/lost+found", "snapshots/lost+found", "store"} {
 		dir := t.TempDir()
 		check(t, os.MkdirAll(filepath.Join(dir, left), 0o700))
 		check(t, staging(dir).prepare("plan", restoreEmpty))

@@ -66,24 +66,13 @@ func (s staging) prepare(plan string, restore func(dir string) error) error {
 
 // checkEmpty protects a directory that has lost only its identity: its WAL may be newer than the archive.
 func (s staging) checkEmpty() error {
-	names, err := datadir.List(vfs.OS(), string(s))
+	names, err := datadir.Contents(vfs.OS(), string(s))
 	for _, name := range names {
-		if s.mayHaveData(name) {
+		if slices.Contains(datadir.Entries(), name) && name != datadir.OriginName { // an interrupted join leaves that
 			return fmt.Errorf("the data directory %s is not empty: move %s out of it", s, name)
 		}
 	}
 	return err
-}
-
-func (s staging) mayHaveData(entry string) bool {
-	switch entry {
-	case datadir.OriginName: // an interrupted join leaves it
-		return false
-	case datadir.WALDir: // it may be a mount point, so it stays when a member's files move aside
-		files, err := datadir.List(vfs.OS(), filepath.Join(string(s), entry))
-		return err != nil || slices.ContainsFunc(files, func(name string) bool { return name != datadir.LostAndFound })
-	}
-	return slices.Contains(datadir.Entries(), entry)
 }
 
 func (s staging) discard() error {

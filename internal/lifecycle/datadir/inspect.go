@@ -238,15 +238,3 @@ func kindWithoutIdentity(fsys vfs.FS, dir string, names []string) (Kind, error) 
 	}
 	return Empty, nil
 }
-
-// FirstStray returns the first of a directory's names that rules it out as a new data directory, or "". An interrupted
-// start may have left the lock and an uncommitted identity, and every new disk has lost+found.
-func FirstStray(names []string, allowed ...string) string {
-	allowed = append(allowed, LockName, IdentityName+".new", LostAndFound)
-	for _, name := range names {
-		if !slices.Contains(allowed, name) {
-			return name
-		}
-	}
-	return ""
-}

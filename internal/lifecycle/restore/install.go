@@ -91,9 +91,11 @@ func checkEmpty(in datadir.Install) error {
 		return fmt.Errorf("%s is the data directory of member %s of cluster %x, and was not changed: %w",
 			in.Dir, member.Hex(), cluster, balsa.ErrDataDirNotEmpty)
 	}
-	names, err := datadir.List(in.FS, in.Dir)
-	if name := datadir.FirstStray(names, in.Work); name != "" {
-		return fmt.Errorf("%s contains %q: %w", in.Dir, name, balsa.ErrDataDirNotEmpty)
+	names, err := datadir.Contents(in.FS, in.Dir)
+	for _, name := range names {
+		if name != in.Work {
+			return fmt.Errorf("%s contains %q: %w", in.Dir, name, balsa.ErrDataDirNotEmpty)
+		}
 	}
 	return err
 }

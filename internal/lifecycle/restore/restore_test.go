@@ -142,6 +142,32 @@ func TestInterruptedRestore(t *testing.T) {
 	check(t, err)
 }
 
+func TestRestoreIntoEmptyVolumes(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"wal", "snapshots", "store"} {
+		config, volume := member(t, 1), filepath.Join(t.TempDir(), "volume")
+		check(t, os.MkdirAll(config.Dir, 0o700), os.Symlink(volume, filepath.Join(config.Dir, name)))
+		restore := func() error {
+			_, err := run(t.Context(), config, Options{soleCopy: true}, applying(put("a")))
+			return err
+		}
+		if err := restore(); !errors.Is(err, balsa.ErrDataDirNotEmpty) {
+			t.Fatalf("%s is a dangling link: %v", name, err)
+		}
+		old := filepath.Join(volume, "old")
+		check(t, os.MkdirAll(filepath.Join(volume, "lost+found"), 0o700), os.WriteFile(old, nil, 0o600))
+		if err := restore(); !errors.Is(err, balsa.ErrDataDirNotEmpty) {
+			t.Fatalf("%s has a file: %v", name, err)
+		}
+		check(t, os.Remove(old), restore())
+		if files, err := os.ReadDir(volume); len(files) < 2 {
+			t.Errorf("the volume of %s has %v, %v; want lost+found and the new files", name, files, err)
+		}
+		_, err := FromSnapshot(t.Context(), member(t, 1), Snapshot{Path: config.Dir}, Options{soleCopy: true})
+		check(t, err)
+	}
+}
+
 func TestBump(t *testing.T) {
 	const step = backup.RaiseDefault
 	for _, c := range []struct{ revision, above, want int64 }{

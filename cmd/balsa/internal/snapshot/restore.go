@@ -237,7 +237,8 @@ func describeContent(c detach.Content) string {
 }
 
 func dirInUse(err error) error {
-	return cli.InputError("%w: choose a new directory with --data-dir, or move that one away", err)
+	return cli.InputError("%w: choose a new directory with --data-dir, or move that one away; leave mount "+
+		"points in place, and move their contents", err)
 }
 
 // printNextSteps prints how to start the cluster. same says how the other members get the same state.
