@@ -38,6 +38,8 @@ type memberHistory struct {
 	// SendsLate is the last index at the time when a scene slowed the member's sender. The sender still sends whatever
 	// was queued then.
 	SendsLate raft.Index
+	// HadSlowRead is set once a scene has blocked a read of the member's log, which pins segments.
+	HadSlowRead bool
 }
 
 var Pasts = cluster.NewNote[memberHistory]()

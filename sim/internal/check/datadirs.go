@@ -145,10 +145,14 @@ func checkLogDir(m *cluster.Member) {
 	entries := int64(m.Disk.Durable.Last() + 1 - m.Disk.Durable.First) // each may be in a frame of its own
 	const parts, segments = 6, 4
 	limit := parts*(entries*cluster.BlockBytes+stats.Live) + int64(segments+w.Knobs.SpareSegments)*largest
-	if bytes > limit {
-		if reclaimAfterReads(m); !m.Up || m.Host.LogStats().Bytes <= limit {
+	if bytes > limit && Pasts.Of(m).HadSlowRead {
+		reclaimAfterReads(m)
+		if !m.Up {
 			return
 		}
+		bytes = m.Host.LogStats().Bytes
+	}
+	if bytes > limit {
 		w.Fail("Room", "n%d's log takes %d bytes on disk for %d entries of %d bytes; the limit is %d",
 			m.ID, bytes, entries, stats.Live, limit)
 	}

@@ -38,6 +38,7 @@ func Reads(m *cluster.Member, op memfs.Op, name string) error {
 // process has died meanwhile, the read is aborted.
 func whileReading(m *cluster.Member, by host.Part, f func()) {
 	part, nested, incarnation := m.Part, m.Nested, m.Incarnation
+	check.Pasts.Of(m).HadSlowRead = true
 	hold(m, by, true)
 	m.Nested = true
 	f()
