@@ -52,7 +52,7 @@ type Beginning struct {
 }
 
 // ErrFolderInUse is wrapped by the error of Begin for a directory that is not empty.
-var ErrFolderInUse = errors.New("the directory is not empty")
+var ErrFolderInUse = datadir.ErrNotEmpty
 
 // Begin bootstraps dir as the data directory of a member with an initial state. dir must be new, empty, or left by an
 // incomplete Begin. After an error no member can start in it until Begin has succeeded or it is emptied.
@@ -138,7 +138,7 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 	}
 	names, err := datadir.Contents(fsys, dir)
 	if err != nil {
-		return errorf("balsa: list %s: %w", dir, err)
+		return errorf("balsa: check that %s is empty: %w", dir, err)
 	}
 	if len(names) > 0 {
 		return errorf("balsa: %s contains %q; use an empty directory: %w", dir, names[0], ErrFolderInUse)

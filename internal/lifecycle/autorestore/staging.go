@@ -69,7 +69,8 @@ func (s staging) checkEmpty() error {
 	names, err := datadir.Contents(vfs.OS(), string(s))
 	for _, name := range names {
 		if slices.Contains(datadir.Entries(), name) && name != datadir.OriginName { // an interrupted join leaves that
-			return fmt.Errorf("the data directory %s is not empty: move %s out of it", s, name)
+			return fmt.Errorf("the data directory %s is not empty: move %s out of it, or only its contents if it is "+
+				"a mount point or a symbolic link", s, name)
 		}
 	}
 	return err

@@ -1,29 +1,36 @@
 package datadir
 
 import (
+	"errors"
+	"io/fs"
 	"path"
 	"slices"
 
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Contents lists a data directory, which need not exist, without the entries that an unused one may have. A restore
-// treats the directory as empty if nothing else is left.
+// ErrNotEmpty is wrapped by the error of a restore into a directory that has, or may have, data.
+var ErrNotEmpty = errors.New("the directory is not empty")
+
+// Volumes returns the subdirectories that may be mount points or symbolic links.
+func Volumes() []string { return []string{WALDir, SnapshotsDir, StoreDir} }
+
+// Contents lists the entries that make a data directory non-empty for a restore. The directory need not exist.
+// It omits lost+found, what an interrupted first start leaves, and empty Volumes, which an operator cannot move away.
 func Contents(fsys vfs.FS, dir string) ([]string, error) {
 	names, err := List(fsys, dir)
-	return slices.DeleteFunc(names, func(name string) bool {
-		switch name {
-		case LockName, IdentityName + ".new": // an interrupted start leaves them
-			return true
-		case WALDir, SnapshotsDir, StoreDir: // a mount point or a link stays when a member's files move aside
-			return isEmptyDir(fsys, path.Join(dir, name))
+	unused := []string{LostAndFound, LockName, IdentityName + ".new"}
+	for _, name := range Volumes() {
+		if !slices.Contains(names, name) {
+			continue
 		}
-		return name == LostAndFound
-	}), err
-}
-
-// isEmptyDir is false for a dangling link: its target may be on a disk that has data, and is not mounted.
-func isEmptyDir(fsys vfs.FS, dir string) bool {
-	names, err := fsys.List(dir)
-	return err == nil && !slices.ContainsFunc(names, func(name string) bool { return name != LostAndFound })
+		switch files, err := fsys.List(path.Join(dir, name)); {
+		case errors.Is(err, fs.ErrNotExist): // the missing disk may have newer data than the backup
+			return nil, errorf("%s is a symbolic link whose target is missing, so mount its disk first: %w",
+				path.Join(dir, name), ErrNotEmpty)
+		case err == nil && (len(files) == 0 || slices.Equal(files, []string{LostAndFound})):
+			unused = append(unused, name)
+		}
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(unused, name) }), err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/internal/archiveurl"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/restore/detach"
@@ -237,8 +239,23 @@ func describeContent(c detach.Content) string {
 }
 
 func dirInUse(err error) error {
-	return cli.InputError("%w: choose a new directory with --data-dir, or move that one away; leave mount "+
-		"points in place, and move their contents", err)
+	return cli.InputError("%w: choose a new directory with --data-dir, or move that one away. Of a mount point or a "+
+		"symbolic link, move only the contents", err)
+}
+
+// chownCommand also names the targets of symbolic links, which "chown -R" does not follow.
+func chownCommand(dir string) string {
+	command := "chown -R USER: " + shell.Path(dir)
+	for _, name := range datadir.Volumes() {
+		link := filepath.Join(dir, name)
+		if _, notLink := os.Readlink(link); notLink != nil {
+			continue
+		}
+		if target, err := filepath.EvalSymlinks(link); err == nil {
+			command += " " + shell.Path(target)
+		}
+	}
+	return command
 }
 
 // printNextSteps prints how to start the cluster. same says how the other members get the same state.
@@ -251,7 +268,7 @@ func (m *newMember) printNextSteps(a *cli.App, cmd *cobra.Command, cluster uint6
 	var chown string
 	if os.Geteuid() == 0 {
 		chown = shell.Step("If the server does not run as root, give the directory to its user",
-			"chown -R USER: "+shell.Path(m.config.Dir))
+			chownCommand(m.config.Dir))
 	}
 	start := shell.Step("Start it as its usual user, with its usual configuration. This command has only the settings "+
 		"that the restore was given, so add any others for client URLs, TLS and backups", strings.Join(words, " "))
