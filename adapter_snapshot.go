@@ -3,6 +3,8 @@ package balsa
 import (
 	"cmp"
 	"io"
+
+	"github.com/balsa-raft/balsa/internal/restorer"
 )
 
 // Snapshot implements host.Machine.
@@ -29,10 +31,7 @@ func (m *machine[C, R]) Restore(r io.Reader) error { return m.user.Restore(r) }
 
 // RestoreAt implements host.RestorerAt.
 func (m *machine[C, R]) RestoreAt(r io.Reader, i Index, t Term) error {
-	if at, ok := m.user.(RestorerAt); ok {
-		return at.RestoreAt(r, i, t)
-	}
-	return m.Restore(r)
+	return restorer.Restore(m.user, r, i, t)
 }
 
 // snapshotCheckBytes is how much of a snapshot is written between two calls of Config.MaySnapshot.

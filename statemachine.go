@@ -153,6 +153,9 @@ type OnDiskStateMachine interface {
 
 // RestorerAt is implemented by a state machine that needs its applied index, as an OnDiskStateMachine does, and whose
 // snapshots do not contain it. Balsa calls RestoreAt instead of Restore, with the index and term of the new state.
+//
+// If an in-memory state machine has its RestoreAt from an embedded type, and overrides that type's Restore, Balsa calls
+// the overriding Restore. An OnDiskStateMachine always gets RestoreAt.
 type RestorerAt interface {
 	RestoreAt(r io.Reader, i Index, t Term) error
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/restorer"
 )
 
 // player applies the history to a state machine, and compares its results and state with those of the others.
@@ -242,13 +243,9 @@ func (p *player[C, R]) restore(r io.Reader, at int) *player[C, R] {
 // restoreMachine restores a state machine from a snapshot after at commands. As in a member, a RestorerAt receives the
 // index and term.
 func (s *subject[C, R]) restoreMachine(m balsa.StateMachine[C, R], r io.Reader, at int) error {
-	restorer, ok := m.(balsa.RestorerAt)
-	if !ok {
-		return m.Restore(r)
-	}
 	var last logEntry
 	if at > 0 {
 		last = *s.entry(at - 1)
 	}
-	return restorer.RestoreAt(r, last.index, last.term)
+	return restorer.Restore(m, r, last.index, last.term)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/restorer"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/internal/fault"
@@ -335,8 +336,8 @@ func (v *visitor[C, R]) restoreAndCheck(r io.Reader, i raft.Index) error {
 }
 
 func (v *visitor[C, R]) restore(r io.Reader, i raft.Index) error {
-	if m, ok := v.machine.(balsa.RestorerAt); ok && i > 0 {
-		return m.RestoreAt(r, i, v.applied[i].term)
+	if i > 0 {
+		return restorer.Restore(v.machine, r, i, v.applied[i].term)
 	}
 	return v.machine.Restore(r)
 }
