@@ -78,10 +78,10 @@ var (
 	ErrClosed = host.ErrClosed
 	// ErrFailed is wrapped by the errors of all calls once the node has stopped by itself: its disk failed, its WAL is
 	// corrupt, its state machine returned an error, or a Raft invariant was violated. Node.Err returns the cause. Close
-	// the node, and fix the cause before you reopen it.
+	// the node, and fix the cause before you reopen it. Test for ErrRemoved first: a removal wraps both.
 	ErrFailed = host.ErrFailed
-	// ErrRemoved is wrapped, with ErrFailed, once this member was removed from the cluster (Node.ChangeMembers). Its
-	// data directory is obsolete. Config.Dir explains how the server can become a member again.
+	// ErrRemoved is wrapped, with ErrFailed, once this member was removed from the cluster (Node.ChangeMembers). That
+	// is no fault, but its data directory is obsolete. Config.Dir explains how the server can become a member again.
 	ErrRemoved = host.ErrRemoved
 	// ErrDiverged is wrapped, with ErrFailed, if this member has applied entries differently from a majority: see
 	// Entry.SetDigest. Its data is kept as evidence, and Open or StartGroup rejects it from then on. Replace the

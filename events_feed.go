@@ -24,7 +24,8 @@ type source struct {
 	feed        *feed
 	group       raft.GroupID
 	status      func() Status
-	leaderships sync.Map // the keys are *leadership
+	done        <-chan struct{} // Node.Done
+	leaderships sync.Map        // the keys are *leadership
 
 	subscribers []*subscriber // subscribers to this source only
 	stopped     *Event        // the final event, once the source has stopped
@@ -101,6 +102,9 @@ func (f *feed) events(ctx context.Context, s *source) iter.Seq2[Event, Status] {
 				case <-ctx.Done():
 				}
 				continue
+			}
+			if next.Kind == EventStopped { // a program may exit at this event, so its cause must be in the log
+				<-next.source.done
 			}
 			// Read the status after dequeuing the event, so that every later change is still followed by an event.
 			e, status := next.Event, next.source.status()

@@ -17,8 +17,10 @@ func TestSlowLoop(t *testing.T) {
 	const groups, rounds = 10_000, 3
 	f, terms := newFeed(), make([]Term, groups+1)
 	var sources []*source
+	closed := make(chan struct{})
+	close(closed)
 	for g := range raft.GroupID(groups) {
-		s := &source{group: g + 1, status: func() Status { return Status{Term: terms[g+1]} }}
+		s := &source{group: g + 1, status: func() Status { return Status{Term: terms[g+1]} }, done: closed}
 		sources = append(sources, s)
 		f.addSource(s)
 	}

@@ -77,7 +77,7 @@ func StartGroup[C, R any](
 		n.group.Leave()
 		return nil, err
 	}
-	n.group.OnStop(n.markStopped)
+	n.group.OnStop(n.onStop)
 	n.startEvents()
 	return n, nil
 }

@@ -41,7 +41,7 @@ const hostsGroup raft.GroupID = 1<<64 - 1
 //
 // The settings for timeouts, TLS, leases, instrumentation and snapshots apply to all groups. The groups share
 // PendingBytesMax: each can use as much as it leaves free for the others. Events of a single group are logged at debug
-// level, except for failures.
+// level, except for failures and its removal.
 //
 // OpenHost returns as soon as the host is running, which may be before any other host is. The host runs until Close,
 // regardless of ctx. OpenHost rejects a data directory of Open or of the server, and changes nothing in it.
@@ -129,8 +129,8 @@ func (h *Host) Events(ctx context.Context) iter.Seq2[Event, Status] {
 	return h.hosts.feed.events(ctx, nil)
 }
 
-// Done returns a channel that is closed when the host stops after a failure, or when Close starts. The failure of a
-// single group stops only that group's Node.
+// Done returns a channel that is closed when the host has stopped by itself and logged why, or when Close starts: see
+// Node.Done. The failure of a single group stops only that group's Node.
 func (h *Host) Done() <-chan struct{} { return h.hosts.Done() }
 
 // Err returns why the host stopped, as Node.Err does. It is nil while the host runs.
@@ -186,7 +186,7 @@ func (h *Host) Abort() error {
 	err := h.hosts.Abort()
 	for _, r := range h.replicas() {
 		r.shutdown.do(func() {})
-		r.markStopped(ErrClosed)
+		r.markClosed()
 	}
 	return err
 }

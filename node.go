@@ -3,7 +3,6 @@ package balsa
 import (
 	"context"
 	"io"
-	"sync"
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/host"
@@ -37,8 +36,7 @@ type replica struct {
 
 	shutdown chanOnce // the first Close transfers leadership and drains before done is closed
 	done     chan struct{}
-	once     sync.Once
-	err      error // why the node stopped; written before done is closed
+	err      atomic.Pointer[error] // why the node stopped; set before done is closed
 }
 
 // Address returns this member's peer listen address, host:port. If it was configured with port 0, the result has the

@@ -3,32 +3,55 @@ package balsa
 import (
 	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// markStopped marks the replica as stopped. Only the first error is kept.
-func (r *replica) markStopped(err error) {
-	r.once.Do(func() {
-		r.err = err
-		close(r.done)
-		if r.source != nil {
-			r.source.feed.stop(r.source, err)
-		}
-	})
+// recordStop records why the replica has stopped, and reports whether that is the first reason. If so, the caller must
+// close done.
+func (r *replica) recordStop(err error) (first bool) {
+	if !r.err.CompareAndSwap(nil, &err) {
+		return false
+	}
+	if r.source != nil {
+		r.source.feed.stop(r.source, err)
+	}
+	return true
 }
 
-// Done returns a channel that is closed when the node stops after a failure, or when Close starts. Call Close after a
-// failure too: the node still holds its data directory and its address.
+// markClosed returns once done is closed, also if the replica has already stopped by itself.
+func (r *replica) markClosed() {
+	if r.recordStop(ErrClosed) {
+		close(r.done)
+	}
+	<-r.done
+}
+
+// onStop is called when the group has stopped by itself, and has logged why. A program may exit as soon as done is
+// closed, so that line must be written first. The caller runs other groups too, and must not wait for it.
+func (n *Node[C, R]) onStop(err error) {
+	if n.recordStop(err) {
+		go func() {
+			asynclog.Flush(n.config.Logger)
+			close(n.done)
+		}()
+	}
+}
+
+// Done returns a channel that is closed when the node has stopped by itself, or when Close starts. Call Close in both
+// cases: the node still holds its data directory and its address.
+//
+// A node that stops by itself first writes the cause to Config.Logger, so the program may exit at once. It waits two
+// seconds for a logger that is blocked, and at most eight for a slow one.
 func (n *Node[C, R]) Done() <-chan struct{} { return n.done }
 
-// Err returns why the node stopped: ErrClosed, or an error that wraps ErrFailed. It is nil while the node runs.
+// Err returns why the node stopped: ErrClosed, or an error that wraps ErrFailed. It is nil while the node runs, and
+// does not wait for the logger as Done does.
 func (n *Node[C, R]) Err() error {
-	select {
-	case <-n.done:
-		return n.err
-	default:
-		return nil
+	if err := n.err.Load(); err != nil {
+		return *err
 	}
+	return nil
 }
 
 // Close shuts the member down gracefully, and waits for its goroutines. Blocked calls return, and the state machine is
@@ -78,7 +101,7 @@ func (r *replica) drain() {
 			u.Flush()
 		}
 	})
-	r.markStopped(ErrClosed)
+	r.markClosed()
 }
 
 // transferLeadership transfers leadership if this member is the leader, and reports whether it was. If the transfer
@@ -117,6 +140,6 @@ func (o *chanOnce) skip() {
 // the state machine to return. It also cuts short a Close that is in progress.
 func (n *Node[C, R]) Abort() error {
 	n.shutdown.skip()
-	n.markStopped(ErrClosed)
+	n.markClosed()
 	return n.release()
 }

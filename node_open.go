@@ -70,7 +70,7 @@ func newNode[C, R any](ctx context.Context, p *process, id raft.GroupID, m *mach
 	n.listening, n.stopListening = listening, &stop
 	m.node = n
 	if id != hostsGroup {
-		n.source = &source{feed: p.feed, group: id, status: n.Status}
+		n.source = &source{feed: p.feed, group: id, status: n.Status, done: n.done}
 	}
 	return n
 }
@@ -107,7 +107,7 @@ func (n *Node[C, R]) start(ctx context.Context, id raft.GroupID) (err error) {
 		return err
 	}
 	n.machine.group.Store(n.group)
-	n.group.OnStop(n.markStopped)
+	n.group.OnStop(n.onStop)
 	n.initUnverified(n.group.Configuration().Configuration)
 	if err := n.connect(n.group); err != nil {
 		return err

@@ -110,7 +110,7 @@ func (m *testCluster) open(config Config) *Node[string, string] {
 	if n.group, err = n.host.Join(soleGroup, config.raft(), n.machine.forHost()); err != nil {
 		m.t.Fatal(err)
 	}
-	n.group.OnStop(n.markStopped)
+	n.group.OnStop(n.onStop)
 	n.host.Connect(&testTransport{m, config.ID})
 	// This transport exists only for Close. Nothing is sent over it. A real socket would stop a simulated clock.
 	if n.transport, err = transport.Listen(transport.Config{ID: config.ID, Listen: "n:1",

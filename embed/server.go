@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/supervisor"
 )
@@ -81,9 +83,17 @@ func (s *Server) supervise(ctx context.Context, config Config) error {
 	defer s.member.watching.Wait()
 	err = supervisor.New(c, s.member).Run(ctx)
 	if err != nil && config.binary() == nil { // an application may never read Err
-		c.Config.Logger.Error("server failed", "error", explain(err))
+		logStop(c.Config.Logger, explain(err))
 	}
 	return err
+}
+
+func logStop(log *slog.Logger, err error) {
+	if errors.Is(err, balsa.ErrRemoved) {
+		log.Info("server stopped", "cause", err)
+	} else {
+		log.Error("server failed", "error", err)
+	}
 }
 
 // Ready returns a channel that is closed once the cluster has a leader and this member serves requests. It stays

@@ -1,11 +1,13 @@
 package host
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/history"
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/recording"
@@ -94,8 +96,13 @@ func (g *shardGroup) fail(err error) {
 	if g.shared.Err() != nil {
 		return
 	}
-	err = errorf("%w: %w", ErrFailed, directory.MarkCorrupt(err))
-	g.host.logger.Error("group stopped", "group", uint64(g.id), "error", err)
+	if errors.Is(err, ErrRemoved) {
+		err = datadir.MarkFailed(err)
+		g.host.logger.Info("group stopped", "group", uint64(g.id), "cause", err)
+	} else {
+		err = errorf("%w: %w", ErrFailed, directory.MarkCorrupt(err))
+		g.host.logger.Error("group stopped", "group", uint64(g.id), "error", err)
+	}
 	g.shared.stop(err)
 	g.failCalls(err)
 	g.shard.stopped(g)

@@ -47,6 +47,7 @@ type Server struct {
 	rejections    *listener.Rejections
 
 	ready   chan struct{} // closed once the member is published
+	done    chan struct{} // closed once the node has stopped, and that is in the log
 	stop    context.CancelFunc
 	wait    sync.WaitGroup
 	history sync.WaitGroup // for the last write of the history
@@ -128,7 +129,7 @@ func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 	n = closedOnce{n, once(n.Close)}
 	s := &Server{
 		config: config, peerTransport: raftnode.NewPeerTransport(n), health: health.NewServer(), events: events,
-		ready:      make(chan struct{}),
+		ready: make(chan struct{}), done: make(chan struct{}),
 		rejections: &listener.Rejections{Logger: config.Logger, Total: config.metrics.RejectedConns},
 	}
 	s.close = once(s.stopAll)
@@ -210,15 +211,21 @@ func (s *Server) start(f func()) {
 	}()
 }
 
-// watchNode fails health checks and streams, and logs the error, if the node stops by itself.
+// watchNode fails health checks and streams, and logs the cause, if the node stops by itself. Close cancels ctx before
+// it stops the node.
 func (s *Server) watchNode(ctx context.Context) {
-	select {
-	case <-s.member.Node.Done():
-		s.health.Shutdown()
-		s.member.Streams.End(rpctypes.ErrGRPCStopped, false)
-		s.config.Logger.Error("this member has stopped", "error", s.Err())
-	case <-ctx.Done():
+	defer close(s.done)
+	if <-s.member.Node.Done(); ctx.Err() != nil {
+		return
 	}
+	s.health.Shutdown()
+	s.member.Streams.End(rpctypes.ErrGRPCStopped, false)
+	if err := s.Err(); errors.Is(err, balsa.ErrRemoved) {
+		s.config.Logger.Info("this member has stopped", "cause", err)
+	} else {
+		s.config.Logger.Error("this member has stopped", "error", err)
+	}
+	asynclog.Flush(s.config.Logger) // the program may exit as soon as done is closed
 }
 
 // Addrs returns the addresses of the client listeners, in the order of Config.ListenClients.
@@ -249,7 +256,8 @@ func (s *Server) Others() (urls []string) {
 }
 
 // Done returns a channel that is closed when the member has stopped, by Close or by itself. Err returns the reason.
-func (s *Server) Done() <-chan struct{} { return s.member.Node.Done() }
+// A member that stops by itself first logs it, unless Config.Logger is blocked for two seconds.
+func (s *Server) Done() <-chan struct{} { return s.done }
 
 // Err returns why the member stopped: balsa.ErrClosed, or an error that wraps balsa.ErrFailed or ErrDiskFull. It
 // returns nil while the member runs. If it wraps balsa.ErrCorrupt, Close and Open start the repair.

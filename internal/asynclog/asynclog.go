@@ -36,6 +36,13 @@ func Wrap(l *slog.Logger) (_ *slog.Logger, flush func()) {
 	return New(l.Handler())
 }
 
+// Flush is the flush of the function that has created l's queues. It does nothing if l has none.
+func Flush(l *slog.Logger) {
+	if h, ok := l.Handler().(*handler); ok {
+		h.flush()
+	}
+}
+
 // Tee adds an output without a queue, which must never block. l must be from New or Wrap.
 func Tee(l *slog.Logger, direct slog.Handler) *slog.Logger {
 	h := l.Handler().(*handler)

@@ -70,10 +70,13 @@ func (s State) Condition() error {
 func (s State) StartError() error {
 	switch s.Kind {
 	case Forked, Diverged, Reverted, Superseded, BootstrappedTwice:
-		return failedError{s.Condition()}
+		return MarkFailed(s.Condition())
 	}
 	return s.Condition()
 }
+
+// MarkFailed returns an error with the text of err that also wraps ErrFailed.
+func MarkFailed(err error) error { return failedError{err} }
 
 type failedError struct{ error }
 
