@@ -59,7 +59,8 @@ func (s *starter[C, R]) execute(ctx context.Context) error {
 	if len(c.Members) == 0 {
 		settings.Mode = startup.ModeExisting
 	}
-	return startup.Execute(ctx, c.FS, c.Dir, settings, startup.Actions{Replace: s.replace, Open: s.open})
+	actions := startup.Actions{Logger: c.Logger, Replace: s.replace, Open: s.open}
+	return startup.Execute(ctx, c.FS, c.Dir, settings, actions)
 }
 
 // validate precedes all actions, or a call that is going to be rejected could replace the data directory.

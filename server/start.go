@@ -40,7 +40,8 @@ func startServer(ctx context.Context, config Config) (s *Server, err error) {
 		return err
 	}
 	files, dir := config.files()
-	err = startup.Execute(ctx, files, dir, settings, startup.Actions{Replace: checked.replace, Open: open})
+	actions := startup.Actions{Logger: checked.Logger, Replace: checked.replace, Open: open}
+	err = startup.Execute(ctx, files, dir, settings, actions)
 	return s, err
 }
 

@@ -68,7 +68,7 @@ func (s *starter) execute(ctx context.Context) error {
 	caller := private.OptionOf[startup.Options](&s.Server)
 	settings, actions := caller.Settings, caller.Actions
 	settings.Mode, settings.AutoReplace = s.mode(), s.Server.AutoReplace
-	actions.Begin = s.begin
+	actions.Logger, actions.Begin = s.log, s.begin
 	actions.AskPeers, actions.Add, actions.Wait = s.query(s.ask), s.query(s.add), s.wait
 	actions.Install, actions.Replace, actions.Open = install, s.replace, s.open
 	err := startup.Execute(ctx, files, s.Server.Dir, settings, actions)

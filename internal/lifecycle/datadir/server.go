@@ -80,11 +80,10 @@ func InspectWithEtcd(fsys vfs.FS, dir string) (State, error) {
 	// An application may have files of its own with the names of these directories, so not every error counts.
 	_, errSnap := fsys.List(path.Join(dir, placeholderName))
 	isHidden := errors.Is(errSnap, fs.ErrPermission) || errors.Is(errSnap, syscall.EIO)
-	isMigrating, _ := exists(fsys, path.Join(dir, Migration.Filling))
 	hasEtcdWAL, _ := hasFile(fsys, dir, etcdSegments)
 	switch {
 	//mutant:false etcd-directory-taken-for-empty
-	case s.Member == 0 && (s.HasEtcdDir || isMigrating && s.HasEtcdFiles):
+	case s.Member == 0 && (s.HasEtcdDir || s.HasEtcdFiles && IsMigrating(fsys, dir)):
 		s.Kind = Etcd
 	case s.HasEtcdDir:
 		s.Kind = Mixed
@@ -99,6 +98,12 @@ func InspectWithEtcd(fsys vfs.FS, dir string) (State, error) {
 			dir, placeholderName)
 	}
 	return s, nil
+}
+
+// IsMigrating reports whether a migration from etcd is committed, and has not moved all files into place.
+func IsMigrating(fsys vfs.FS, dir string) bool {
+	has, _ := exists(fsys, path.Join(dir, Migration.Filling))
+	return has
 }
 
 // FindStores returns the subdirectories that have a disk store, unless that is known to be another member's. An

@@ -3,16 +3,19 @@ package startup
 import (
 	"context"
 	"errors"
+	"log/slog"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 )
 
-// Actions carry out decisions. Only Open is required.
+// Actions carry out decisions. Only Open is required, and either Inspect or Logger.
 type Actions struct {
-	// Inspect replaces datadir.InspectWithEtcd, for a caller that knows etcd's settings.
+	// Inspect is for a caller that migrates, and knows etcd's settings. Other callers ignore etcd's files where that is
+	// safe, with a warning to Logger.
 	Inspect func() (datadir.State, error)
+	Logger  *slog.Logger
 	// Begin precedes each action, also an exit.
 	Begin func(Step)
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -20,7 +21,7 @@ import (
 func Execute(ctx context.Context, fsys vfs.FS, dir string, settings Settings, actions Actions) error {
 	e := &executor{fs: fsys, dir: dir, settings: settings, actions: actions}
 	if actions.Inspect == nil {
-		e.actions.Inspect = func() (datadir.State, error) { return datadir.InspectWithEtcd(fsys, dir) }
+		e.actions.Inspect = e.inspectBesideEtcd
 	}
 	if actions.Begin == nil {
 		e.actions.Begin = func(Step) {}
@@ -46,6 +47,8 @@ type executor struct {
 	needsLock bool            // in the next step
 	hasWaited bool
 	isOpen    bool
+	// ignoresEtcd is set once the start has warned about etcd's files.
+	ignoresEtcd bool
 	// replacement is the incarnation of the directory that this start has created in place of another.
 	replacement uint64
 }
@@ -127,6 +130,23 @@ func (e *executor) inspect() error {
 		e.settings.WasMember = true
 	}
 	return nil
+}
+
+// inspectBesideEtcd is the inspection of a caller that never reads etcd's files. They stop it only if it would start an
+// empty cluster in their place, or if a migration has begun to move them.
+func (e *executor) inspectBesideEtcd() (datadir.State, error) {
+	own, err := datadir.Inspect(e.fs, e.dir)
+	wouldBootstrap := own.Kind == datadir.Empty && e.settings.Mode == ModeNew
+	//mutant:false bootstrap-ignores-etcd
+	if wouldBootstrap || own.Member == 0 && datadir.IsMigrating(e.fs, e.dir) {
+		return datadir.InspectWithEtcd(e.fs, e.dir)
+	}
+	if own.HasEtcdDir && !e.ignoresEtcd {
+		e.ignoresEtcd = true
+		e.actions.Logger.Warn("ignoring etcd's data in the data directory", "path", path.Join(e.dir, datadir.EtcdDir),
+			"advice", `move it away if it is no longer needed; "balsa server" and package embed do not start beside it`)
+	}
+	return own, err
 }
 
 // decide applies the table to the inspection and the findings.
