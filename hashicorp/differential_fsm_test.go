@@ -237,6 +237,35 @@ func TestAddVoterThatLags(t *testing.T) {
 	})
 }
 
+func TestFourthVoterThatLags(t *testing.T) {
+	onBalsa(t, func(t *testing.T, c *cluster) {
+		leader, slow, resume := c.bootstrap(3), c.server().start(), make(chan struct{})
+		defer close(resume)
+		slow.fsm.blocked.Store(&resume)
+		leader.put("a")
+		added := leader.AddVoter(slow.ID, slow.Address, 0, 0)
+		time.Sleep(30 * electionTimeout)
+		is(t, leader.members()[3].Suffrage, raft.Nonvoter)
+		is(t, added.Error(), nil)
+		is(t, leader.members()[3].Suffrage, raft.Voter)
+
+		// As the third of three voters, it would promise a fault tolerance that the cluster does not have.
+		other := c.servers[slices.IndexFunc(c.servers, func(s *server) bool { return s != leader })]
+		is(t, leader.RemoveServer(other.ID, 0, 0).Error(), nil)
+		is(t, leader.members()[2].Suffrage, raft.Nonvoter)
+	})
+}
+
+func TestAddVoterIsCanceled(t *testing.T) {
+	onBoth(t, func(t *testing.T, c *cluster) {
+		leader, down := c.bootstrap(3), c.server()
+		added := leader.AddVoter(down.ID, down.Address, 0, 0)
+		time.Sleep(electionTimeout)
+		is(t, leader.RemoveServer(down.ID, 0, 0).Error(), nil)
+		is(t, added.Error(), nil)
+	})
+}
+
 func TestObserverDeregistersItself(t *testing.T) {
 	onBalsa(t, func(t *testing.T, c *cluster) {
 		s := c.server().start()

@@ -244,7 +244,7 @@ var scenarios = map[string]func(*testing.T, *cluster){
 		a = c.in(raft.Leader)
 		down := c.server()
 		down.ID = "first"
-		c.see("`AddVoter` of a server that is down", a.AddVoter(down.ID, down.Address, 0, 0).Error())
+		c.see("`AddVoter` of a third voter that is down", a.AddVoter(down.ID, down.Address, 0, 0).Error())
 		c.see("`GetConfiguration` sorts by ID, and not by the time of addition", a.members()[0].ID == down.ID)
 		c.see("`Suffrage` of that server", sorted(a.members())[0].Suffrage)
 		down.conf.LocalID = down.ID
@@ -252,6 +252,24 @@ var scenarios = map[string]func(*testing.T, *cluster){
 		time.Sleep(4 * settleTime)
 		calls := a.fsm.takeCalls()
 		c.see("the configuration once it has started", fmt.Sprint(sorted(a.members()), calls[len(calls)-1]))
+		a.stop()
+		c.in(raft.Leader).put("a")
+	},
+	"add a fourth voter that is down": func(t *testing.T, c *cluster) {
+		a := c.bootstrap(3)
+		fourth, fifth, start := c.server(), c.server(), time.Now()
+		c.see("AddVoter", a.AddVoter(fourth.ID, fourth.Address, 0, 0).Error())
+		is(t, time.Since(start) < 3*electionTimeout, true)
+		c.see("the leader's configuration", sorted(a.members()))
+		time.Sleep(4 * settleTime)
+		c.see("a follower's configuration", sorted(c.in(raft.Follower).members()))
+		calls := a.fsm.takeCalls()
+		c.see("the FSM's configuration", calls[len(calls)-1])
+		c.see("`AddVoter` of a fifth voter that is down", a.AddVoter(fifth.ID, fifth.Address, 0, 0).Error())
+		fourth.start()
+		fifth.start()
+		time.Sleep(4 * settleTime)
+		c.in(raft.Follower).stop()
 		a.stop()
 		c.in(raft.Leader).put("a")
 	},

@@ -32,12 +32,34 @@ func (r *Raft) serverOf(m balsa.Member) raft.Server {
 	return s
 }
 
-func (r *Raft) configurationOf(members []balsa.Member) (c raft.Configuration) {
+func (r *Raft) configurationOf(members []balsa.Member) raft.Configuration {
+	return r.configurationWith(members, r.acceptedLearner(members))
+}
+
+// configurationWith lists the learner accepted as a Voter, as long as the fault tolerance does not depend on it.
+func (r *Raft) configurationWith(members []balsa.Member, accepted balsa.NodeID) (c raft.Configuration) {
+	voters, _ := countVoters(members)
 	for _, m := range members {
+		if m.Promoting && m.ID == accepted && toleratesAsMuch(voters, voters+1) {
+			m.Learner = false
+		}
 		c.Servers = append(c.Servers, r.serverOf(m))
 	}
 	slices.SortFunc(c.Servers, func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
 	return c
+}
+
+// acceptedLearner returns the learner for which AddVoter has succeeded, or zero. The recorded configuration shows it to
+// all servers: it has that one as a Voter.
+func (r *Raft) acceptedLearner(members []balsa.Member) balsa.NodeID {
+	last := r.machine.configuration.Load()
+	for _, m := range members {
+		isVoter := func(s raft.Server) bool { return ID(s.ID) == m.ID && s.Suffrage == raft.Voter }
+		if m.Promoting && last != nil && slices.ContainsFunc(raft.DecodeConfiguration(last.Data).Servers, isVoter) {
+			return m.ID
+		}
+	}
+	return 0
 }
 
 func find(s balsa.Status, id balsa.NodeID) (balsa.Member, bool) {
@@ -57,14 +79,14 @@ type configurationFuture struct {
 func (f configurationFuture) Configuration() raft.Configuration { return f.configuration }
 
 // GetConfiguration returns the latest configuration, which may be uncommitted, sorted by ID. As in hashicorp/raft 1.7,
-// the future's Index is zero. A server from AddVoter is a Nonvoter until it has caught up.
+// the future's Index is zero. A server from AddVoter is a Nonvoter until it has caught up, or the call has succeeded.
 func (r *Raft) GetConfiguration() raft.ConfigurationFuture {
 	return configurationFuture{completed(nil), r.configurationOf(r.status().Members)}
 }
 
-// AddVoter adds a server, promotes it or updates its address. The server is a Nonvoter until it has caught up, and
-// the future succeeds only once it votes. If it is down or too slow, the future fails, but the server stays in the
-// configuration, and becomes a Voter when it has caught up.
+// AddVoter adds a server, promotes it or updates its address. The server votes once it has caught up, and the future
+// waits for that. If the server is down or too slow, it stays in the configuration, and is promoted later. The future
+// then fails if the server is needed: for the quorum, or to tolerate one more failure, as a third or fifth voter is.
 //
 // If the server rejects this one, for example because it has bootstrapped a cluster of its own, the error wraps
 // balsa.ErrRejected, and the server is not added.
@@ -101,7 +123,11 @@ func (r *Raft) addServer(s raft.Server, prevIndex uint64, timeout time.Duration)
 		if added.Index() != 0 {
 			return added.Index(), err
 		}
-		r.recordConfiguration(l)
+		if err == nil {
+			r.recordAccepted(l, m.ID)
+		} else {
+			r.recordConfiguration(l)
+		}
 		return r.configurationIndex(), err
 	})
 }
@@ -117,9 +143,10 @@ const (
 const failureAgeMin = 3 * time.Second
 
 // awaitServer waits until a server that was added is connected and, if it is to be a voter, promoted. So the caller can
-// stop the leader, or transfer leadership, right afterwards.
+// stop the leader, or transfer leadership, right afterwards. It gives up without an error on a server that is optional.
 func (r *Raft) awaitServer(l *leadership, s raft.Server) error {
 	timeout, start := r.conf.ElectionTimeout, time.Now()
+	optional := s.Suffrage != raft.Voter
 	for rejected := error(nil); ; {
 		status, c := l.node.Status(), connection(l.node, ID(s.ID))
 		m, listed := find(status, ID(s.ID))
@@ -128,9 +155,15 @@ func (r *Raft) awaitServer(l *leadership, s raft.Server) error {
 		} else if listed {
 			rejected = nil
 		}
+		voters, promoted := countVoters(status.Members)
+		if s.Suffrage == raft.Voter && m.Promoting {
+			optional = toleratesAsMuch(voters, promoted)
+		}
 		silent := min(time.Since(start), time.Since(c.LastContact))
+		down := silent > connectTimeouts*timeout && c.Err != nil
 		failed := silent > max(connectTimeouts*timeout, failureAgeMin)
 		slow := time.Since(start) > max(catchUpTimeouts*timeout, failureAgeMin)
+		canceled := !listed || m.Learner && !m.Promoting
 		switch {
 		case rejected != nil:
 			if failed || !listed { // a concurrent call may have removed it for that reason
@@ -140,24 +173,26 @@ func (r *Raft) awaitServer(l *leadership, s raft.Server) error {
 			if c.Connected || c.Err != nil || !listed || silent > connectTimeouts*timeout {
 				return nil
 			}
-		case !listed || m.Learner && !m.Promoting:
-			return fmt.Errorf("balsa: server %q was removed or demoted before it had caught up: add it again", s.ID)
-		case !m.Learner:
+		case listed && !m.Learner:
 			// The first barrier commits the joint configuration, the second the final one.
 			if l.barrier() != nil {
 				return r.translate(raft.ErrLeadershipLost)
 			}
 			l.barrier()
 			return nil
+		case optional && (down || failed || slow || canceled):
+			return nil
+		case canceled:
+			return fmt.Errorf("balsa: server %q was removed or demoted before it had caught up: add it again", s.ID)
 		case failed:
 			return fmt.Errorf("balsa: server %q at %s does not respond, and is a Nonvoter until it has caught up: "+
 				"start it, or remove it: %w", s.ID, s.Address, cmp.Or(c.Err, context.DeadlineExceeded))
-		case slow && hasQuorumWithoutLearners(status.Members):
+		case slow && isQuorum(voters, promoted):
 			return fmt.Errorf("balsa: server %q at %s is a Nonvoter until it has caught up: call AddVoter again to "+
 				"keep waiting: %w", s.ID, s.Address, context.DeadlineExceeded)
 		}
 		if !sleep(l.ctx, pollInterval) {
-			if s.Suffrage == raft.Voter || rejected != nil {
+			if !optional || rejected != nil {
 				return r.translate(raft.ErrLeadershipLost)
 			}
 			return nil
@@ -165,17 +200,25 @@ func (r *Raft) awaitServer(l *leadership, s raft.Server) error {
 	}
 }
 
-// hasQuorumWithoutLearners reports whether the voters are still a quorum after the pending promotions.
-func hasQuorumWithoutLearners(members []balsa.Member) bool {
-	lead := 0
+// countVoters returns the number of voters now, and after the pending promotions.
+func countVoters(members []balsa.Member) (now, promoted int) {
 	for _, m := range members {
-		if m.Promoting {
-			lead--
-		} else if !m.Learner {
-			lead++
+		if !m.Learner {
+			now++
+		}
+		if !m.Learner || m.Promoting {
+			promoted++
 		}
 	}
-	return lead > 0
+	return now, promoted
+}
+
+func isQuorum(voters, of int) bool { return voters > of/2 }
+
+// toleratesAsMuch reports whether the present voters are a quorum of a larger configuration, and survive as many
+// failures as it does. An application that counts on the larger one is then not misled.
+func toleratesAsMuch(voters, larger int) bool {
+	return isQuorum(voters, larger) && (voters-1)/2 == (larger-1)/2
 }
 
 // add adds or updates a member. It does not use AddMember, which would wait for the server to start.
@@ -292,10 +335,17 @@ func (r *Raft) recordConfigurations(l *leadership) {
 
 // recordConfiguration replicates a changed configuration as a command, because Balsa's own configuration entries do not
 // reach a ConfigurationStore or BatchingFSM. If it fails, the next leader does it.
-func (r *Raft) recordConfiguration(l *leadership) {
+func (r *Raft) recordConfiguration(l *leadership) { r.recordAccepted(l, 0) }
+
+// recordAccepted is recordConfiguration after AddVoter has succeeded for a server, which may still be a learner.
+func (r *Raft) recordAccepted(l *leadership, id balsa.NodeID) {
 	l.recording <- struct{}{}
 	defer func() { <-l.recording }()
-	data := raft.EncodeConfiguration(r.configurationOf(l.node.Status().Members))
+	status := l.node.Status()
+	if m, _ := find(status, id); !m.Promoting {
+		id = r.acceptedLearner(status.Members)
+	}
+	data := raft.EncodeConfiguration(r.configurationWith(status.Members, id))
 	if last := r.machine.configuration.Load(); last == nil || !bytes.Equal(last.Data, data) {
 		l.propose(&raft.Log{Type: raft.LogConfiguration, Data: data})
 	}
