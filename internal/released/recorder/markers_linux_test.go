@@ -113,6 +113,33 @@ func TestStoreOwner(t *testing.T) {
 		})
 }
 
+// bootstrapWithWALDisk bootstraps a cluster in which m0 has its WAL on another file system. It then kills all members,
+// and moves that WAL into the data directory, since a fixture has no links.
+func (s *scene) bootstrapWithWALDisk(names ...string) {
+	disk, err := os.MkdirTemp("/dev/shm", "balsa")
+	s.check(err)
+	defer os.RemoveAll(disk)
+	s.check(os.Mkdir(s.path(m0), 0o700))
+	s.check(os.Symlink(disk, s.path("m0/wal")))
+	s.bootstrap("", names...)
+	s.kill(names...)
+	s.wipe("m0/wal")
+	s.copy(disk, s.path("m0/wal"))
+}
+
+func TestWALOnItsOwnDisk(t *testing.T) {
+	skipIn(t, "0.3.0", "0.4.0")
+	t.Parallel()
+	const second = "wal/wal-summary.tmp"
+	record(t, "wal-disk", "The only member was killed, and its WAL was moved from its own disk.",
+		markers{second, "wal-summary"}, starts{restart}, func(s *scene) { s.bootstrapWithWALDisk(m0) })
+	record(t, "wal-disk-corrupt", "All three members were killed, and a bit of a WAL on its own disk was flipped.",
+		markers{second, "wal-summary"}, starts{rejoinTo("corrupt/wal-*/summary")}, func(s *scene) {
+			s.bootstrapWithWALDisk(m0, m1, m2)
+			s.flipBit("m0/wal/wal-*", "value of first")
+		})
+}
+
 func TestForcedNewCluster(t *testing.T) {
 	t.Parallel()
 	survive := func(s *scene) {

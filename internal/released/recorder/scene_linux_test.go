@@ -72,10 +72,10 @@ func record(t *testing.T, name, about string, m markers, all starts, play func(*
 	})
 }
 
-// skipIn skips the scenarios of files that a release does not write.
-func skipIn(t *testing.T, name string) {
-	if *release == name {
-		t.Skipf("%s does not write these files", name)
+// skipIn skips the scenarios of files that these releases do not write.
+func skipIn(t *testing.T, names ...string) {
+	if slices.Contains(names, *release) {
+		t.Skipf("%s does not write these files", *release)
 	}
 }
 
