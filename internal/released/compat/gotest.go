@@ -1,0 +1,145 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
+)
+
+// test runs the selected tests of a part.
+func (w *workspace) test(p part, s selection, excepted exceptions) error {
+	if err := w.prepare(p, excepted); err != nil {
+		return err
+	}
+	dirs, err := w.testedPackages(p.suite)
+	if err != nil {
+		return err
+	}
+	env := []string{proctest.BinaryVariable + "=", "RELEASED_REQUIRED=1", "LONG_TESTS=", "GOWORK=off"}
+	if !p.suite.ofLibrary {
+		env = append(env, proctest.BinaryVariable+"="+w.binary)
+	}
+	if !s.short || p.suite.onlyLong {
+		env = append(env, "LONG_TESTS=1")
+	}
+	var failed []string
+	passed := 0
+	for _, dir := range dirs {
+		t := packageTest{name: dir, dir: filepath.Join(w.tree, dir), env: env, pattern: s.tests, out: os.Stdout}
+		r := t.runWithRetry(excepted.tests(dir))
+		passed += len(r.passed)
+		if !r.ok {
+			failed = append(failed, strings.Join(append([]string{dir}, r.failed()...), " "))
+		}
+	}
+	switch {
+	case len(failed) > 0:
+		return fmt.Errorf("tests failed: %s\nundo the break; only a reason in may-fail.txt excuses one",
+			strings.Join(failed, "; "))
+	case passed == 0:
+		return errors.New("no test ran")
+	}
+	return nil
+}
+
+// testedPackages returns the directories of the suite's packages that have tests, relative to the tree.
+func (w *workspace) testedPackages(s suite) ([]string, error) {
+	const format = "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}"
+	args := append([]string{"list", "-f", format}, s.packages...)
+	paths, err := output(filepath.Join(w.tree, s.module), "go", args...)
+	var dirs []string
+	for path := range strings.FieldsSeq(paths) {
+		dirs = append(dirs, filepath.Clean("."+strings.TrimPrefix(path, "github.com/balsa-raft/balsa")))
+	}
+	return dirs, err
+}
+
+// packageTest is go test in one package.
+type packageTest struct {
+	name, dir string
+	env       []string
+	pattern   string
+	out       io.Writer
+}
+
+// runWithRetry repeats all tests that have not passed, which includes those that a panic has kept from starting.
+func (t packageTest) runWithRetry(skip []string) result {
+	r := t.run(skip)
+	if len(r.failed()) > 0 {
+		fmt.Fprintf(t.out, "%s%s: repeating one at a time: %s\n", r.report(), t.name, strings.Join(r.failed(), " "))
+		first := r
+		r = t.run(slices.Concat(skip, first.passed, first.skipped), "-parallel=1")
+		r.passed, r.skipped = slices.Concat(first.passed, r.passed), slices.Concat(first.skipped, r.skipped)
+	}
+	if !r.ok {
+		fmt.Fprint(t.out, r.report())
+	}
+	fmt.Fprintf(t.out, "%s: %d passed, %d failed, %d skipped, %d in may-fail.txt\n", t.name, len(r.passed),
+		len(r.failed()), len(r.skipped), len(skip))
+	return r
+}
+
+func (t packageTest) run(skip []string, flags ...string) result {
+	args := []string{"test", "-json", "-count=1", "-vet=off", "-timeout=60m", "-run=" + t.pattern,
+		"-skip=" + exactly(skip)}
+	cmd := exec.Command("go", append(args, flags...)...)
+	cmd.Dir, cmd.Env, cmd.Stderr = t.dir, append(os.Environ(), t.env...), os.Stderr
+	events, err := cmd.Output()
+	r := parseResult(events)
+	r.ok = err == nil
+	return r
+}
+
+// result is the outcome of one go test. It names only top-level tests.
+type result struct {
+	ok              bool
+	passed, skipped []string
+	// output is that of the tests that have failed or not finished. The key of the package's own is empty.
+	output map[string][]string
+}
+
+// parseResult reads the output of go test -json.
+func parseResult(events []byte) result {
+	r := result{output: map[string][]string{}}
+	for line := range bytes.Lines(events) {
+		var e struct{ Action, Test, Output string }
+		if json.Unmarshal(line, &e) != nil {
+			e.Output = string(line)
+		}
+		test, _, isSubtest := strings.Cut(e.Test, "/")
+		isTopLevel := test != "" && !isSubtest
+		switch {
+		case isTopLevel && e.Action == "pass":
+			r.passed = append(r.passed, test)
+			delete(r.output, test)
+		case isTopLevel && e.Action == "skip":
+			r.skipped = append(r.skipped, test)
+			delete(r.output, test)
+		case !strings.HasPrefix(e.Output, "=== "):
+			r.output[test] = append(r.output[test], e.Output)
+		}
+	}
+	return r
+}
+
+func (r result) failed() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.output)), func(test string) bool { return test == "" })
+}
+
+func (r result) report() string {
+	var text []string
+	for _, test := range append(r.failed(), "") {
+		text = append(text, r.output[test]...)
+	}
+	return strings.Join(text, "")
+}
