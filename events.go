@@ -46,6 +46,13 @@ const (
 	EventRepair = EventKind(host.NoticeRepair)
 	// EventPeer reports that the member Event.Peer is down or, if Event.Err is nil, back. See Connection.Down.
 	EventPeer = EventRepair + 1
+	// EventNotStarted reports that Event.Group lists this host as a member, and is not started here: the host has lost
+	// its disk, or the group was created or changed without it. Call StartGroup with only the ID. Only Host.Events
+	// sends it, with a Status that has only ID and Cluster. It is repeated about once a minute.
+	//
+	// It is not sent for a group that the application has closed since OpenHost, or has removed and that has not added
+	// this host again.
+	EventNotStarted = EventPeer + 1
 )
 
 // Event is a change that a member has observed: see Node.Events.
@@ -80,6 +87,8 @@ func (e Event) String() string {
 		b.WriteString("repair complete")
 	case EventPeer:
 		fmt.Fprintf(&b, "member %x is back", uint64(e.Peer))
+	case EventNotStarted:
+		fmt.Fprintf(&b, "group %d lists this host, and is not started", e.Group)
 	case EventLag:
 		b.WriteString("caught up")
 	case EventSnapshotTaken:

@@ -9,14 +9,20 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/discovery"
 	"github.com/balsa-raft/balsa/raft"
 )
 
 // feed fans out the events of a host's groups to subscribers. It never blocks on them.
 type feed struct {
+	// Set by OpenHost, for EventNotStarted.
+	self    NodeID
+	tracker *discovery.Tracker
+
 	mu             sync.Mutex
 	sources        map[raft.GroupID]*source // the groups that are running
 	allSubscribers []*subscriber            // subscribers to every source
+	announced      []raft.GroupID           // for later subscribers; sorted, and some may have been started since
 }
 
 // source is a group whose events are published. Its fields after the first block are guarded by feed.mu.
@@ -94,8 +100,11 @@ func (f *feed) events(ctx context.Context, s *source) iter.Seq2[Event, Status] {
 	return func(yield func(Event, Status) bool) {
 		sub := f.subscribe(s)
 		defer f.unsubscribe(s, sub)
-		for ctx.Err() == nil {
-			next, ok := sub.take()
+		for announces := false; ctx.Err() == nil; announces = !announces { // alternate, so that neither kind starves
+			e, status, ok := f.next(sub, announces)
+			if !ok {
+				e, status, ok = f.next(sub, !announces)
+			}
 			if !ok {
 				select {
 				case <-sub.wake:
@@ -103,19 +112,31 @@ func (f *feed) events(ctx context.Context, s *source) iter.Seq2[Event, Status] {
 				}
 				continue
 			}
-			if next.Kind == EventStopped { // a program may exit at this event, so its cause must be in the log
-				<-next.source.done
-			}
-			// Read the status after dequeuing the event, so that every later change is still followed by an event.
-			e, status := next.Event, next.source.status()
-			if e.Kind == EventResync || e.Kind == EventStopped {
-				e.Term, e.Leader = status.Term, status.Leader
-			}
 			if !yield(e, status) || s != nil && e.Kind == EventStopped {
 				return
 			}
 		}
 	}
+}
+
+// next returns a subscriber's next announcement, or its next event from a source, if there is one.
+func (f *feed) next(sub *subscriber, announcement bool) (_ Event, _ Status, ok bool) {
+	if announcement {
+		return f.nextAnnouncement(sub)
+	}
+	next, ok := sub.take()
+	if !ok {
+		return Event{}, Status{}, false
+	}
+	if next.Kind == EventStopped { // a program may exit at this event, so its cause must be in the log
+		<-next.source.done
+	}
+	// Read the status after dequeuing the event, so that every later change is still followed by an event.
+	e, status := next.Event, next.source.status()
+	if e.Kind == EventResync || e.Kind == EventStopped {
+		e.Term, e.Leader = status.Term, status.Leader
+	}
+	return e, status, true
 }
 
 // subscribers returns the subscriber list of s, or the list for all sources if s is nil. It is called with mu held.
@@ -128,6 +149,7 @@ func (f *feed) subscribers(s *source) *[]*subscriber {
 
 func (f *feed) subscribe(s *source) *subscriber {
 	sub := &subscriber{wake: make(chan struct{}, 1), overflows: map[*source]*overflow{}}
+	sub.announcements.queued = map[raft.GroupID]bool{}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s != nil {
@@ -136,6 +158,7 @@ func (f *feed) subscribe(s *source) *subscriber {
 		for _, s := range f.sources {
 			sub.queueInitial(s)
 		}
+		sub.announce(f.announced)
 	}
 	all := f.subscribers(s)
 	*all = append(*all, sub)
@@ -162,6 +185,8 @@ type subscriber struct {
 	overflows map[*source]*overflow // invariant: its keys are those in order, and none has events in queue
 	order     []*source             // sources that are due an EventResync; served before queue
 	final     *sourcedEvent         // a pending EventStopped; served first
+
+	announcements announcements
 }
 
 // sourcedEvent is an event with its source.

@@ -23,7 +23,7 @@ const GroupIDMax GroupID = 1<<groupIDBits - 1
 const groupIDBits = 48
 
 // GroupConfig selects the group that a host joins. ID is required, and either Members or Join unless the host's data
-// directory has the group already.
+// directory has the group already, or an EventNotStarted has announced it.
 type GroupConfig struct {
 	ID GroupID
 	// Members are the group's initial members, the same on each of them: host IDs, with Learner and Priority. Their IDs

@@ -33,6 +33,10 @@ func StartGroup[C, R any](
 	if err := h.awaitAdded(ctx); err != nil {
 		return nil, err
 	}
+	byID := config.Join == 0 && len(config.Members) == 0
+	if byID {
+		h.awaitGroups(ctx)
+	}
 	if err := h.awaitReplaced(ctx); err != nil {
 		return nil, err
 	}
@@ -41,6 +45,9 @@ func StartGroup[C, R any](
 		return nil, err
 	}
 	defer release()
+	if byID && h.storedNumber(config.ID) == 0 {
+		config.Join = uint64(h.knownNumber(config.ID))
+	}
 	number, mistaken, err := h.numberOf(ctx, config)
 	if err != nil {
 		return nil, err

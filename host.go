@@ -8,6 +8,8 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -19,6 +21,9 @@ type Host struct {
 	// hosts is this host's member of the group of all hosts, whose configuration has their addresses. So a host can
 	// move or be added without a change in any other group.
 	hosts *Node[nothing, nothing]
+
+	opened   time.Time
+	sweeping atomic.Bool // it is replaced, and has started to ask the other hosts for its groups
 
 	mu     sync.Mutex
 	closed bool
@@ -47,7 +52,9 @@ const hostsGroup raft.GroupID = 1<<64 - 1
 // regardless of ctx. OpenHost rejects a data directory of Open or of the server, and changes nothing in it.
 //
 // If the host replaces a lost data directory (Config.AutoReplace, Replace), OpenHost waits for that, so that
-// Host.Groups lists the groups to join again.
+// Host.Groups lists the groups to join again. A host that reaches no peer at first learns of the loss only when one
+// dials it. OpenHost then returns at once, and Host.Groups waits instead. Host.Events announces every group that is
+// found, also later: see EventNotStarted.
 func OpenHost(ctx context.Context, config Config) (*Host, error) {
 	config.manyGroups = true
 	hosts, err := startProcess(ctx, config, hostsGroup, nothing{})
@@ -56,7 +63,7 @@ func OpenHost(ctx context.Context, config Config) (*Host, error) {
 	}
 	h := &Host{
 		hosts: hosts, joined: map[raft.GroupID]*replica{}, numbers: map[GroupID]raft.GroupID{},
-		claimed: map[GroupID]bool{},
+		claimed: map[GroupID]bool{}, opened: time.Now(),
 	}
 	for _, number := range hosts.host.Stored() {
 		if number != hostsGroup {
@@ -65,7 +72,8 @@ func OpenHost(ctx context.Context, config Config) (*Host, error) {
 	}
 	stray := h.handleStray
 	hosts.stray.Store(&stray)
-	hosts.running.Go(func() { hosts.replaceSelf(h.discoverGroups) })
+	hosts.feed.self, hosts.feed.tracker = config.ID, hosts.tracker()
+	hosts.running.Go(h.discoverGroups)
 	if err := h.awaitReplaced(ctx); err != nil {
 		return nil, errors.Join(err, h.Abort())
 	}
@@ -91,6 +99,10 @@ type HostStatus struct {
 
 	Unsafe  string // as in Status
 	Refused uint64
+
+	// NotStarted has the groups that list this host as a member and wait for StartGroup, in ascending order: see
+	// EventNotStarted. Each of them lacks a replica.
+	NotStarted []GroupID
 }
 
 // Status returns the host list, and totals over this host's groups. Node.Status describes one group.
@@ -99,7 +111,7 @@ func (h *Host) Status() HostStatus {
 	s := HostStatus{
 		ID: status.ID, Cluster: status.Cluster, Hosts: status.Members, HostsVersion: status.MembersVersion,
 		HostsPending: status.MembersPending, LogBytes: status.LogBytes, LogWritten: status.LogWritten,
-		Unsafe: status.Unsafe, Refused: status.Refused,
+		Unsafe: status.Unsafe, Refused: status.Refused, NotStarted: h.notStarted(),
 	}
 	for _, r := range h.replicas() {
 		group := r.group.Status()
@@ -125,6 +137,16 @@ func (h *Host) Connections() []Connection { return h.hosts.Connections() }
 
 // Events is Node.Events for all groups that have a Node here; Event.Group identifies the group. Each group's events
 // start with an EventResync, also for a group that is joined later. The loop ends with ctx.
+//
+// A group that lists this host and has no Node here gets an EventNotStarted instead. No loop misses one, however late
+// or slow it is:
+//
+//	for event := range host.Events(ctx) {
+//		if event.Kind == balsa.EventNotStarted {
+//			node, err := balsa.StartGroup(ctx, host, balsa.GroupConfig{ID: event.Group}, newMachine(event.Group))
+//			...
+//		}
+//	}
 func (h *Host) Events(ctx context.Context) iter.Seq2[Event, Status] {
 	return h.hosts.feed.events(ctx, nil)
 }

@@ -1,6 +1,7 @@
 package balsa
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,7 +17,13 @@ import (
 //		node, err := balsa.StartGroup(ctx, host, balsa.GroupConfig{ID: id}, newMachine(id))
 //		...
 //	}
+//
+// On a host that has replaced a lost data directory, it also returns the groups that the other hosts have reported.
+// With Config.AutoReplace, an empty host may not know yet whether it is new. Groups then waits for a peer to dial it,
+// until two seconds after OpenHost at most, and then for the replacement: up to ten seconds, or ten election timeouts
+// if that is longer.
 func (h *Host) Groups() []GroupID {
+	h.awaitGroups(context.Background())
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return slices.Sorted(maps.Keys(h.numbers))
@@ -35,13 +42,15 @@ var ErrNoGroup = errors.New("balsa: this host has no such group")
 // But if the group was removed from all its hosts, or from so many that none is certain to have the newest state, the
 // group and its ID are lost: StartGroup fails, or finds no leader.
 //
+// Remove also declines a group of an EventNotStarted, which this process then does not announce again.
+//
 // A small tombstone file remains for each removed group, with its member's term and vote.
 func (h *Host) Remove(id GroupID) error {
+	number := h.knownNumber(id)
 	h.mu.Lock()
-	number, known := h.numbers[id]
 	r := h.joined[number]
 	h.mu.Unlock()
-	if !known {
+	if number == 0 {
 		return errorf("%w: group %d", ErrNoGroup, id)
 	}
 	if r != nil {

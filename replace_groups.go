@@ -1,11 +1,10 @@
 package balsa
 
 import (
-	"cmp"
 	"context"
-	"fmt"
+	"time"
 
-	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // awaitReplaced waits until a host that has lost its data directory has rediscovered its groups.
@@ -26,39 +25,40 @@ func (h *Host) awaitReplaced(ctx context.Context) error {
 	}
 }
 
-// discoverGroups records the groups that list this host, according to the hosts that respond.
-func (h *Host) discoverGroups() error {
-	p := h.hosts.process
-	for _, m := range p.members.Configuration().Members {
-		for after, failures := raft.GroupID(0), 0; m.ID != p.config.ID && failures < 2; {
-			address := cmp.Or(p.transport.ConnectedAt()[m.ID], m.Address)
-			a, err := p.transport.Ask(p.ctx, address, fmt.Sprintf(nextGroupFormat, uint64(p.config.ID), uint64(after)))
-			if err != nil {
-				failures++
-				continue
-			}
-			if a.ClusterID != p.replacer.self.ClusterID || a.Member != p.config.ID || raft.GroupID(a.At) <= after {
-				break
-			}
-			after, failures = raft.GroupID(a.At), 0
-			if err := h.expect(after); err != nil {
-				return err
-			}
+const (
+	// firstDialTimeout is how long after OpenHost a host that has lost its disk has been dialed by a peer. Peers dial
+	// at least once per second.
+	firstDialTimeout = 2 * time.Second
+	// replaceTimeouts, in election timeouts, covers an election and the replacement. Timeouts below a second do not
+	// shorten it, because each round of queries waits two seconds for configured peers that no longer exist.
+	replaceTimeouts    = 10
+	groupsPollInterval = 10 * time.Millisecond
+)
+
+// awaitGroups waits while an empty host may be about to find the groups of a lost data directory. A host that reaches
+// no peer cannot tell that from a first start until one dials it, and OpenHost must not delay a first start. The wait
+// is bounded, because the caller may be the one that adds this host or starts the rest of a quorum.
+func (h *Host) awaitGroups(ctx context.Context) {
+	for waited := false; h.mayFindGroups(); waited = true {
+		limit := firstDialTimeout
+		if h.hosts.host.Replacing() || h.hosts.replacer.hasUnconfiguredPeer() {
+			limit += replaceTimeouts * max(h.hosts.config.ElectionTimeout, time.Second)
+		}
+		isListing := waited && h.sweeping.Load() // with thousands of groups that takes a while, but it ends
+		if time.Since(h.opened) >= limit && !isListing || !wakeup.Sleep(ctx, groupsPollInterval) {
+			return
 		}
 	}
-	return nil
 }
 
-// expect adds a discovered group to Groups, unless this host stores another group with the same ID.
-func (h *Host) expect(number raft.GroupID) error {
-	if stored := h.storedNumber(idOf(number)); stored != 0 && stored != number {
-		return nil
-	}
-	if err := h.hosts.host.Expect(number); err != nil {
-		return err
+// mayFindGroups reports whether this host is replacing a lost data directory, or may yet learn that it has to.
+func (h *Host) mayFindGroups() bool {
+	if !h.hosts.config.AutoReplace || h.Err() != nil {
+		return false
 	}
 	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.numbers[idOf(number)] = number
-	return nil
+	empty := len(h.numbers) == 0
+	h.mu.Unlock()
+	// Replacing is read last: it becomes true only while the log is empty.
+	return empty && h.hosts.members.Status().LastIndex == 0 || h.hosts.host.Replacing()
 }

@@ -3,6 +3,7 @@ package balsa
 import (
 	"fmt"
 
+	"github.com/balsa-raft/balsa/internal/discovery"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -37,21 +38,11 @@ func parseNextGroup(s string) (member NodeID, after raft.GroupID, ok bool) {
 	return member, after, err == nil
 }
 
-// serveNextGroupQuery returns the group as the version. It skips groups that have not bootstrapped yet, because they
-// may need the member as an initial member.
+// serveNextGroupQuery returns the group as the version, and discovery.Listing.LearnerAt as the incarnation.
 func (p *process) serveNextGroupQuery(member NodeID, after raft.GroupID) (NodeID, uint64, Index) {
-	next := hostsGroup
-	for _, g := range p.host.Groups() {
-		if g.ID() <= after || g.ID() >= next {
-			continue
-		}
-		c := g.Configuration()
-		if _, listed := c.Member(member); listed && c.Index > 0 {
-			next = g.ID()
-		}
-	}
-	if next == hostsGroup {
+	next := discovery.Next(p.host.Groups(), hostsGroup, member, after)
+	if next.Group == 0 {
 		return 0, 0, 0
 	}
-	return member, 0, Index(next)
+	return member, uint64(next.LearnerAt), Index(next.Group)
 }

@@ -45,6 +45,19 @@ func (r *replacer) recordInbound(m transport.Meeting) {
 	}
 }
 
+// hasUnconfiguredPeer reports whether a peer that is not in Config.Members has dialed. So a cluster has added this
+// member: just now, or with a data directory that is lost.
+func (r *replacer) hasUnconfiguredPeer() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for id := range r.inbound {
+		if !slices.ContainsFunc(r.config.Members, func(m Member) bool { return m.ID == id }) {
+			return true
+		}
+	}
+	return false
+}
+
 // seekTimeout bounds a call of Config.Seek.
 const seekTimeout = 2 * time.Second
 

@@ -45,6 +45,7 @@ func (h *Host) Join(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		return nil, directory.MarkCorrupt(err)
 	}
 	g, resumed := j.group, j.applier.resumed
+	h.tracker().Started(id)
 	h.registry.add(j.shard, h.shard)
 	if resumed.Index > 0 {
 		g.noteResumed(resumed) // not earlier: a failure stops the group, and the shard must know the group by then

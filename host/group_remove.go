@@ -16,5 +16,9 @@ func (h *Host) Remove(id raft.GroupID) error {
 		return err
 	}
 	defer h.registry.release(id)
-	return h.repairs.Remove(id)
+	if err := h.repairs.Remove(id); err != nil {
+		return err
+	}
+	h.tracker().Removed(id)
+	return nil
 }

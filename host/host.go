@@ -23,6 +23,7 @@ import (
 // Host is one member: a data directory, a log, and the groups that it takes part in.
 type Host struct {
 	stamps
+	tracking
 
 	config         Config
 	logger         *slog.Logger

@@ -42,7 +42,7 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 		//mutant:false wiped-member-admitted
 		if !readmitted && g.rejects(c, peer, incarnation) {
 			isListed := current || added
-			if g.id == allHosts || !isListed {
+			if g.id == h.hostsGroup() || !isListed {
 				// The peer logs this. Its directory may be the only copy of another cluster's data.
 				return condition.New(condition.OtherDirectory, fmt.Errorf("the cluster knows member %x with another "+
 					"data directory than this one, which may have lost what that one acknowledged", uint64(peer)), "")

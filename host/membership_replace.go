@@ -37,6 +37,9 @@ func (r *Replacement) Err() error { return r.err }
 // groups follow it.
 const allHosts raft.GroupID = math.MaxUint64
 
+// hostsGroup returns allHosts, except in the simulator, whose first group has that role.
+func (h *Host) hostsGroup() raft.GroupID { return h.tracker().Hosts }
+
 // replacedHosts has the incarnations of the hosts that were admitted although some group rejects them. Such a group
 // exchanges no messages with the host. If it rejected the connection, one group without a quorum would keep the host
 // out of all others.
@@ -69,7 +72,7 @@ func (r *replacedHosts) set(peer raft.NodeID, incarnation uint64) {
 
 // listedHost returns a peer's entry in the group of all hosts, or the zero Member.
 func (h *Host) listedHost(peer raft.NodeID) (m raft.Member) {
-	if hosts := h.Group(allHosts); hosts != nil {
+	if hosts := h.Group(h.hostsGroup()); hosts != nil {
 		m, _ = hosts.knownMembers().Member(peer)
 		m.Incarnation = hosts.confirmations.incarnationOf(m)
 	}
@@ -79,5 +82,5 @@ func (h *Host) listedHost(peer raft.NodeID) (m raft.Member) {
 // isFenced reports whether peer is a replaced host that this group knows with another data directory.
 func (g *Group) isFenced(peer raft.NodeID) bool {
 	incarnation := g.host.replaced.of(peer)
-	return incarnation != 0 && g.id != allHosts && g.rejects(g.knownMembers(), peer, incarnation)
+	return incarnation != 0 && g.id != g.host.hostsGroup() && g.rejects(g.knownMembers(), peer, incarnation)
 }

@@ -27,6 +27,7 @@ const (
 	// NoticeRepair: Err describes the corruption that this member is repairing. It is nil once the repair is complete.
 	NoticeRepair
 	_ // balsa.EventPeer has this number
+	_ // balsa.EventNotStarted has this number
 )
 
 // Notice reports to the application a change of a group's state on this member.

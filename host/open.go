@@ -41,6 +41,7 @@ func Open(config Config) (_ *Host, err error) {
 	}
 	h := &Host{config: config, logger: config.Logger, lock: lock}
 	h.replacing.Store(state.Replacing)
+	h.tracker().Init(allHosts, discoveryLink{h}, h.logger)
 	h.makeParts()
 	random := config.Rand.Uint64()
 	if err := h.openMetadata(random); err != nil {

@@ -21,7 +21,7 @@ func (g *shardGroup) rejectedByPeer(err error) {
 
 // hasHostsLog reports whether the group of all hosts is joined, and has entries here.
 func (s *Shard) hasHostsLog() bool {
-	hosts := s.host.Group(allHosts)
+	hosts := s.host.Group(s.host.hostsGroup())
 	if g := s.byHandle[hosts]; g != nil {
 		return g.raft.Status().LastIndex > 0
 	}

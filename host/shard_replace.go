@@ -1,7 +1,9 @@
 package host
 
 import (
+	"context"
 	"errors"
+	"log/slog"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -29,8 +31,12 @@ func (g *shardGroup) replace(member raft.NodeID, incarnation uint64, lost bool) 
 	was, _ := g.raft.Configuration().Member(member)
 	err := g.raft.Replace(member, incarnation, lost)
 	if err == nil && was.Incarnation != incarnation {
-		g.host.logger.Warn("replacing a member that has lost its data directory", "group", uint64(g.id),
-			"member-id", member.Hex())
+		level := slog.LevelWarn
+		if lost { // the group of all hosts has warned already, and thousands of groups may follow it
+			level = slog.LevelInfo
+		}
+		g.host.logger.Log(context.Background(), level, "replacing a member that has lost its data directory",
+			"group", uint64(g.id), "member-id", member.Hex())
 	}
 	return err
 }
@@ -43,7 +49,7 @@ func (s *Shard) followReplacedHosts() {
 		return
 	}
 	// Without a leader the list of hosts may be older than what a group knows.
-	hosts := s.byHandle[h.Group(allHosts)]
+	hosts := s.byHandle[h.Group(h.hostsGroup())]
 	if hosts == nil || s.ticks%uint64(1+hosts.raft.ElectionTicks()/2) != 0 ||
 		!hosts.raft.HearsLeader() {
 		return

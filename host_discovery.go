@@ -1,0 +1,85 @@
+package balsa
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/discovery"
+	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+func (p *process) tracker() *discovery.Tracker { return private.OptionOf[discovery.Tracker](p.host) }
+
+// discoverGroups completes the replacement of this host, if it needs one. Then it announces the groups that list this
+// host and are not started, until the host stops.
+func (h *Host) discoverGroups() {
+	p := h.hosts.process
+	p.replaceSelf(func() error {
+		h.sweeping.Store(true)
+		return p.tracker().Sweep(h.discoveryRound())
+	})
+	for h.Err() == nil && p.ctx.Err() == nil {
+		groups, err := p.tracker().Step(h.discoveryRound())
+		if err != nil {
+			p.members.Fail(err)
+			return
+		}
+		p.feed.announce(groups)
+		wakeup.Wait(p.ctx, max(peerCheckInterval, p.config.ElectionTimeout/4))
+	}
+}
+
+func (h *Host) discoveryRound() discovery.Round {
+	p := h.hosts.process
+	r := discovery.Round{
+		Now: time.Since(h.opened), Timeout: p.config.ElectionTimeout, NextGroup: p.askNextGroup, Record: h.expect,
+		IsConnected: func(id NodeID) bool { return p.transport.ConnectedAt()[id] != "" },
+	}
+	for _, m := range p.members.Configuration().Members {
+		if m.ID != p.config.ID {
+			r.Hosts = append(r.Hosts, m.ID)
+		}
+	}
+	return r
+}
+
+// askNextGroup asks a host for the next group that lists this one: see serveNextGroupQuery.
+func (p *process) askNextGroup(peer NodeID, after raft.GroupID) (discovery.Listing, error) {
+	m, _ := p.members.Configuration().Member(peer)
+	address := cmp.Or(p.transport.ConnectedAt()[peer], m.Address)
+	a, err := p.transport.Ask(p.ctx, address, fmt.Sprintf(nextGroupFormat, uint64(p.config.ID), uint64(after)))
+	if err != nil || a.ClusterID != p.host.Identity().ClusterID || a.Member != p.config.ID {
+		return discovery.Listing{}, err
+	}
+	return discovery.Listing{Group: raft.GroupID(a.At), LearnerAt: Index(a.Incarnation)}, nil
+}
+
+// expect adds a discovered group to Groups, unless this host stores another group with the same ID.
+func (h *Host) expect(number raft.GroupID) error {
+	if stored := h.storedNumber(idOf(number)); stored != 0 && stored != number {
+		return nil
+	}
+	if err := h.hosts.host.Expect(number); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.numbers[idOf(number)] = cmp.Or(h.numbers[idOf(number)], number) // a concurrent StartGroup takes precedence
+	return nil
+}
+
+// knownNumber returns the number of a group that this host stores or has announced, or zero.
+func (h *Host) knownNumber(id GroupID) raft.GroupID {
+	return cmp.Or(h.storedNumber(id), h.hosts.tracker().Find(uint64(id)))
+}
+
+// notStarted returns HostStatus.NotStarted.
+func (h *Host) notStarted() (ids []GroupID) {
+	for _, number := range h.hosts.tracker().NotStarted() {
+		ids = append(ids, idOf(number))
+	}
+	return ids
+}
