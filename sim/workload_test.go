@@ -30,6 +30,7 @@ func TestGroupsCoverage(t *testing.T) {
 		": deleted", ": removes its data", "operation: remove again", ": has lost its state machine's files",
 		"lost its state, and", ": restored to", ": the change of the members ends: <nil>", ": quiesces",
 		": version 2 is proposed: <nil>", "with the newer binary", "injected failure", "is paused", "loses power",
+		": is announced", "loses its data directory",
 	)
 }
 

@@ -118,7 +118,7 @@ func (k *Knobs) drawRemovals(o Options) {
 }
 
 // drawGroups makes the hosts run many groups. It uses its own random stream. The hosts stay the same and keep their
-// data directories, and no clock jumps further than leases tolerate.
+// data directories during the fault phase, and no clock jumps further than leases tolerate.
 func (k *Knobs) drawGroups(o Options) {
 	k.drawQuiescence(o)
 	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, OfGroups)))

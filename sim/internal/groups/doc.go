@@ -9,6 +9,8 @@
 //	client.go     writes, pipelines, sessions, versioned commands and reads
 //	operation.go  a table of operations: create, stop, move, remove, lose state, and more
 //	reconcile.go  makes each host run the replicas that it should
+//	discovery.go  has each host announce the groups that list it and are not started
+//	diskloss.go   two hosts lose their disks, and must get their groups back
 //	safety.go     what must hold at all times
 //	liveness.go   what must happen once faults have ended
 //

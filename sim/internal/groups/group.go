@@ -63,6 +63,9 @@ type replica struct {
 	upgrade          bool
 	removeAfterSaves int // remove it again after that many writes to its WAL
 
+	forgotten bool // the application starts it only once the host has announced it
+	startedIn int  // the last process that has started it and not removed it
+
 	stored     bool // the host may have data of the group
 	isInitial  bool // it is an initial member, and has never been removed
 	wasRemoved bool // a membership change has removed it, so it may stop with host.ErrRemoved
@@ -132,6 +135,12 @@ func (r *run) create() *group {
 	r.groups = append(r.groups, g)
 	w.Tell("in group %d: created with %v state machines and the members %v", g.id, g.kind, g.initialConfig)
 	return g
+}
+
+// delete has all hosts remove the group.
+func (g *group) delete() {
+	g.w.Tell("in group %d: deleted", g.id)
+	g.members, g.target = nil, nil
 }
 
 func newMember(w *cluster.World, id raft.NodeID, s raft.Suffrage) raft.Member {

@@ -27,12 +27,12 @@ const rounds = 8
 
 // Exercise checks liveness after all faults have ended. First all groups must recover. Then it repeatedly operates on
 // some groups, or stops or corrupts one host. Each group that still has a quorum and a copy of its state must elect a
-// leader without a client call, and serve. No other group may hold an election.
-func Exercise(w *cluster.World, corrupt func(*cluster.Member)) {
+// leader without a client call, and serve. No other group may hold an election. Last, two hosts lose their disks.
+func Exercise(w *cluster.World, corrupt func(*cluster.Member), lose LoseDisk) {
 	r := runs.Of(w)
 	w.With(w.Stream(plan.OfGroups, 1, 0), func() {
 		w.Run(w.MendedAt+w.Knobs.LateMax, nil) // a late message may start an election
-		// Such a host has lost both its WAL and the summary. It must be replaced, which this workload does not do.
+		// Such a host has lost both its WAL and the summary. The operator leaves it down.
 		if slices.ContainsFunc(w.Members, func(m *cluster.Member) bool { return m.Disk.Refuses }) {
 			return
 		}
@@ -48,6 +48,9 @@ func Exercise(w *cluster.World, corrupt func(*cluster.Member)) {
 			} else {
 				r.operateOnSome()
 			}
+		}
+		if w.Failure == nil {
+			r.loseDisks(lose)
 		}
 	})
 }

@@ -48,8 +48,7 @@ func (r *run) operate() { r.operateOn(r.pick()) }
 func (r *run) operateOn(g *group) (duration time.Duration) {
 	w := r.w
 	if w.Chance(80) && len(r.groups) < groupsMax {
-		w.Tell("in group %d: deleted", g.id)
-		g.members, g.target = nil, nil
+		g.delete()
 		r.create()
 		return 0
 	}

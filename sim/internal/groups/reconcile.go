@@ -16,6 +16,11 @@ import (
 // tick reconciles all groups periodically until the run ends. It does not call a group that is in its desired state, so
 // it does not wake quiescent groups.
 func (r *run) tick() {
+	for _, m := range r.w.Members {
+		if isOperable(m) {
+			m.Guard(func() { r.discover(m) })
+		}
+	}
 	for _, g := range r.groups {
 		for _, p := range g.replicas {
 			p.reconcile()
@@ -26,10 +31,15 @@ func (r *run) tick() {
 	r.w.After(2*plan.Tick, r.tick)
 }
 
+// isOperable reports whether a host's application can call it now.
+func isOperable(m *cluster.Member) bool {
+	return m.Up && !m.Paused() && m.W.Now >= m.StuckUntil && m.W.Failure == nil && m.Host.Err() == nil
+}
+
 // reconcile joins, stops or removes the replica. It is called between steps.
 func (p *replica) reconcile() {
 	m := p.m
-	if !m.Up || m.Paused() || m.W.Now < m.StuckUntil || m.W.Failure != nil || m.Host.Err() != nil {
+	if !isOperable(m) {
 		return
 	}
 	switch {
@@ -76,7 +86,7 @@ func (p *replica) maintain() {
 	if p.upgrade {
 		p.maxVersion = 2
 	}
-	if p.wanted() && p.w.Now >= p.stoppedUntil {
+	if p.wanted() && !p.forgotten && p.w.Now >= p.stoppedUntil {
 		p.join()
 	}
 }
@@ -89,7 +99,7 @@ func (p *replica) removeData() bool {
 		p.checkStopped(err)
 		return false
 	}
-	p.disk, p.stored, p.removing = machineDisk{}, false, false
+	p.disk, p.stored, p.removing, p.startedIn = machineDisk{}, false, false, 0
 	p.checkRemoved()
 	if leader := p.leader(); leader != nil && p.wanted() && p.mayDisturb() && p.w.Chance(300) {
 		leader.logf("operation: abort") // the others must then elect a leader with the vote of a member without a log
@@ -119,7 +129,7 @@ func (p *replica) join() {
 		p.checkStopped(err)
 		return
 	}
-	p.live = live
+	p.live, p.startedIn = live, p.m.Incarnation
 	p.logf("joins: %v", live.Status().Status)
 	p.checkJoined()
 	p.m.Wake()

@@ -32,6 +32,20 @@ func demandWiped(w *cluster.World) {
 	}
 }
 
+// LoseDisk wipes one member, calls wiped, and checks that the member is replaced. It does nothing unless all members
+// know each other's data directories.
+func LoseDisk(m *cluster.Member, wiped func()) {
+	w := m.W
+	if awaitConverged(w); w.Failure != nil || !allRecorded(w) {
+		return
+	}
+	operator.Lose(m)
+	wiped()
+	m.AutoReplace, m.Old = true, nil
+	m.Restart()
+	demandReturned(w, []*cluster.Member{m}, nil)
+}
+
 // allRecorded reports whether all members run, and know each other's data directories.
 func allRecorded(w *cluster.World) bool {
 	all := check.Cluster(w)

@@ -131,7 +131,7 @@ func run(w *cluster.World) {
 	}
 	if singleGroup {
 		scene.PlayAll(w)
-	} else if groups.Exercise(w, fault.RotOnce); w.Failure == nil {
+	} else if groups.Exercise(w, fault.RotOnce, scene.LoseDisk); w.Failure == nil {
 		scene.DemandProgress(w)
 	}
 	if w.Failure == nil {

@@ -25,7 +25,7 @@ var wiring = cluster.Hooks{
 	Starts:   inOrder(plotStarts, operator.Move, fault.AmbushStart, operator.StrikeRemoval, archives.Starts),
 	Removes:  inOrder(check.Removes),
 	Removed:  inOrder(check.Removed),
-	Opened:   inOrder(check.Recovered, check.CheckStarted),
+	Opened:   inOrder(check.Recovered, check.CheckStarted, groups.Opened),
 	Started:  inOrder(operator.ListSelf, client.AskAfterStart, companionStarts, archives.Started),
 	Stops:    inOrder(scene.StopsReverted, scene.StopsDiverged, operator.Stops, fault.StartsDamaged),
 	Excuses:  inOrder(fault.ExcusedByRot, fault.ExcusedByRoom, fault.EmbeddedSaysDamaged),
