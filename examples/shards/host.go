@@ -41,6 +41,8 @@ type host struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
+	placing chan struct{} // a semaphore, held while replicas are started or deleted
+
 	mu     sync.Mutex
 	shards map[balsa.GroupID]*replica
 }
@@ -54,8 +56,9 @@ type replica struct {
 }
 
 // open starts a host. config has its ID, data directory and address. A host that is not among the initial ones waits
-// until an existing host has admitted it.
+// until an existing host has admitted it. A host that has lost its disk restarts with the same config.
 func open(ctx context.Context, config balsa.Config, initial []balsa.Member, splitBytes int) (*host, error) {
+	config.AutoReplace = true
 	group := balsa.GroupConfig{ID: directoryID, Members: initial}
 	if slices.ContainsFunc(initial, func(m balsa.Member) bool { return m.ID == config.ID }) {
 		config.Members = initial
@@ -65,7 +68,7 @@ func open(ctx context.Context, config balsa.Config, initial []balsa.Member, spli
 	}
 	h := &host{
 		id: config.ID, splitBytes: splitBytes, log: cmp.Or(config.Logger, slog.Default()),
-		directory: newDirectory(), shards: map[balsa.GroupID]*replica{},
+		directory: newDirectory(), shards: map[balsa.GroupID]*replica{}, placing: make(chan struct{}, 1),
 	}
 	for _, m := range initial {
 		h.initial = append(h.initial, m.ID)
@@ -81,6 +84,7 @@ func open(ctx context.Context, config balsa.Config, initial []balsa.Member, spli
 	h.peers = &http.Client{Transport: h.transport()}
 	h.server = &http.Server{Handler: h.peerHandler()}
 	h.running.Go(func() { h.server.Serve(h.node.Listener()) }) // until Close
+	h.running.Go(h.startAnnounced)
 	h.running.Go(func() { h.repeat(h.ctx, "reconcile host", h.reconcileHost) })
 	h.running.Go(func() { h.repeat(h.ctx, "reconcile cluster", h.reconcileCluster) })
 	return h, nil
@@ -143,12 +147,31 @@ func (h *host) order(ctx context.Context, o order) error {
 // errRejected is wrapped by the error of an order that is invalid, or not possible now.
 var errRejected = errors.New("rejected")
 
+// startAnnounced starts the shards that list this host and do not run on it, as after the loss of its disk. That needs
+// no plan, so they regain their replica even while the directory has no quorum.
+func (h *host) startAnnounced() {
+	for event := range h.Events(h.ctx) {
+		if event.Kind != balsa.EventNotStarted {
+			continue
+		}
+		h.placing <- struct{}{}
+		if slices.Contains(h.Status().NotStarted, event.Group) { // reconcileHost may have been faster
+			if err := h.start(h.ctx, balsa.GroupConfig{ID: event.Group}); err != nil && h.ctx.Err() == nil {
+				h.log.Warn("failed to start a shard; the event will be repeated", "shard", event.Group, "error", err)
+			}
+		}
+		<-h.placing
+	}
+}
+
 // reconcileHost joins the shards that belong on this host, and deletes the others.
 func (h *host) reconcileHost(ctx context.Context) error {
 	p, err := h.readPlan(ctx)
 	if err != nil {
 		return err
 	}
+	h.placing <- struct{}{}
+	defer func() { <-h.placing }()
 	for _, s := range p.Shards {
 		if s.isOn(h.id) {
 			err = errors.Join(err, h.join(ctx, s))
@@ -183,7 +206,12 @@ func (h *host) join(ctx context.Context, s shard) error {
 	if !slices.Contains(s.Founders, h.id) || slices.Contains(s.Returned, h.id) {
 		group = balsa.GroupConfig{ID: s.ID, Join: group.Cluster()}
 	}
-	r := &replica{id: s.ID, store: newStore()}
+	return h.start(ctx, group)
+}
+
+// start starts a replica of a shard, and the host's work for it.
+func (h *host) start(ctx context.Context, group balsa.GroupConfig) error {
+	r := &replica{id: group.ID, store: newStore()}
 	var err error
 	if r.node, err = balsa.StartGroup(ctx, h.Host, group, r.store); err != nil {
 		return err
@@ -192,7 +220,7 @@ func (h *host) join(ctx context.Context, s shard) error {
 	stopped := make(chan struct{})
 	h.running.Go(func() {
 		defer close(stopped)
-		h.repeat(shardCtx, fmt.Sprint("reconcile shard ", s.ID),
+		h.repeat(shardCtx, fmt.Sprint("reconcile shard ", r.id),
 			func(ctx context.Context) error { return h.reconcileShard(ctx, r) })
 	})
 	r.leave = func() error {

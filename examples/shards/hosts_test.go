@@ -330,6 +330,33 @@ func TestShardsUnderLoad(t *testing.T) {
 	})
 }
 
+// TestTwoLostDisks: a host gets its shards back, so they survive the loss of another disk.
+func TestTwoLostDisks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		defer func() {
+			for _, s := range f.servers {
+				s.kill()
+			}
+		}()
+		p := f.await("there is a shard", func(p plan) bool { return len(p.Shards) == 1 })
+		time.Sleep(seconds(5))
+		if status, response := f.servers[2].request("PUT", "/keys/apple", "red"); status != http.StatusOK {
+			t.Fatal(status, response)
+		}
+		for _, s := range f.servers[:2] {
+			s.kill()
+			s.disk = memfs.New()
+			s.start()
+			time.Sleep(seconds(20))
+			if status, value := s.request("GET", "/keys/apple", ""); status != http.StatusOK || value != "red" {
+				t.Errorf("host %d returns %d %q", s.id, status, value)
+			}
+		}
+		f.checkStores(p)
+	})
+}
+
 // checkStores compares what each host has with the plan.
 func (f *fleet) checkStores(p plan) {
 	for _, s := range p.Shards {

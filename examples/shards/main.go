@@ -10,7 +10,8 @@
 //	curl -X POST '127.0.0.1:8001/shards/3/move?from=1&to=4'
 //
 // In production each host is its own server. All get the same flags, except for -id. To add a host, append its
-// addresses to its -peers and -clients; running hosts need not know them.
+// addresses to its -peers and -clients; running hosts need not know them. If a host loses its disk, restart it with
+// the same flags: it gets its shards back from the others.
 //
 // Status 503 means that the request had no effect. After 504 or a timeout, a write may have been applied, or may still
 // be: read the key before you write it again.
