@@ -31,8 +31,8 @@ func TestMayFailNamesTestedReleases(t *testing.T) {
 func TestExceptionsNeedAValidReason(t *testing.T) {
 	const line = "0.4.0 test/api TestA\n"
 	for text, valid := range map[string]bool{
-		"# Wrong result: it lost a write,\n# and more.\n" + line + line:  true,
-		"# Not available to users: a field.\n0.4.0 test/api/a_test.go\n": true,
+		"# Wrong result: it lost a write,\n# and more.\n" + line + line:    true,
+		"# No user can depend on it: a field.\n0.4.0 test/api/a_test.go\n": true,
 
 		line:                                 false,
 		"# The changelog lists it.\n" + line: false,

@@ -15,7 +15,7 @@ import (
 var mayFail string
 
 // validReasons start the comment above an exception.
-var validReasons = []string{"# Wrong result: ", "# Not available to users: "}
+var validReasons = []string{"# Wrong result: ", "# No user can depend on it: "}
 
 // exception is a test that may fail, or a file of tests that need not compile.
 type exception struct {

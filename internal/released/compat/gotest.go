@@ -100,11 +100,11 @@ func (t packageTest) run(skip []string, flags ...string) result {
 	return r
 }
 
-// result is the outcome of one go test. It names only top-level tests.
+// result is the outcome of one go test.
 type result struct {
 	ok              bool
-	passed, skipped []string
-	// output is that of the tests that have failed or not finished. The key of the package's own is empty.
+	passed, skipped []string // top-level tests
+	// output is that of the tests and subtests that have failed or not finished. The package's own has an empty key.
 	output map[string][]string
 }
 
@@ -116,29 +116,33 @@ func parseResult(events []byte) result {
 		if json.Unmarshal(line, &e) != nil {
 			e.Output = string(line)
 		}
-		test, _, isSubtest := strings.Cut(e.Test, "/")
-		isTopLevel := test != "" && !isSubtest
 		switch {
-		case isTopLevel && e.Action == "pass":
-			r.passed = append(r.passed, test)
-			delete(r.output, test)
-		case isTopLevel && e.Action == "skip":
-			r.skipped = append(r.skipped, test)
-			delete(r.output, test)
+		case e.Test != "" && (e.Action == "pass" || e.Action == "skip"):
+			delete(r.output, e.Test)
 		case !strings.HasPrefix(e.Output, "=== "):
-			r.output[test] = append(r.output[test], e.Output)
+			r.output[e.Test] = append(r.output[e.Test], e.Output)
+		}
+		switch {
+		case !isTopLevel(e.Test):
+		case e.Action == "pass":
+			r.passed = append(r.passed, e.Test)
+		case e.Action == "skip":
+			r.skipped = append(r.skipped, e.Test)
 		}
 	}
 	return r
 }
 
+func isTopLevel(test string) bool { return test != "" && !strings.Contains(test, "/") }
+
+// failed returns the top-level tests that have failed or not finished.
 func (r result) failed() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.output)), func(test string) bool { return test == "" })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.output)), func(test string) bool { return !isTopLevel(test) })
 }
 
 func (r result) report() string {
 	var text []string
-	for _, test := range append(r.failed(), "") {
+	for _, test := range slices.Sorted(maps.Keys(r.output)) {
 		text = append(text, r.output[test]...)
 	}
 	return strings.Join(text, "")

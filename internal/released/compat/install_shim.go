@@ -28,7 +28,7 @@ func Main(string) int { return shim.Exec() }
 
 func Run(ctx context.Context, a *cli.App, args []string) int {
 	return shim.Command{
-		Program: a.Program, Args: args, Env: a.Environ(),
+		Args: args, Env: a.Environ(),
 		Stdin: a.Stdin, Stdout: a.Stdout, Stderr: a.Stderr, IsTerminal: a.IsTerminal,
 	}.Run(ctx)
 }

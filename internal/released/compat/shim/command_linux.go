@@ -6,8 +6,10 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -21,16 +23,17 @@ const killDelay = time.Minute
 // settingVariable matches the variables that a test's commands must not inherit from whoever runs the test.
 var settingVariable = regexp.MustCompile(`^(BALSA|ETCD|ETCDCTL)_`)
 
+func binary() string { return os.Getenv(proctest.BinaryVariable) }
+
 // Exec replaces this process by the binary. It returns only if that fails, with an exit code.
 func Exec() int {
-	err := syscall.Exec(os.Getenv(proctest.BinaryVariable), os.Args, os.Environ())
+	err := syscall.Exec(binary(), os.Args, os.Environ())
 	fmt.Fprintf(os.Stderr, "execute $%s: %v\n", proctest.BinaryVariable, err)
 	return 127
 }
 
 // Command is a command line, and the environment that a test gives it.
 type Command struct {
-	Program        string
 	Args, Env      []string
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
@@ -39,10 +42,10 @@ type Command struct {
 
 // Run runs the command, and returns its exit code. The end of ctx interrupts it, as Ctrl-C does.
 func (c Command) Run(ctx context.Context) int {
-	cmd := exec.CommandContext(ctx, os.Getenv(proctest.BinaryVariable), c.Args...)
-	cmd.Args[0] = c.Program
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), settingVariable.MatchString), c.Env...)
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, killDelay
+	c = c.withBinaryValueOnStdin()
+	// See interrupt for the signal. The binary is found in PATH, because commands print the name that was called.
+	cmd := exec.Command("env", append([]string{"--ignore-signal=INT", filepath.Base(binary())}, c.Args...)...)
+	cmd.Env = c.environment()
 
 	var copying sync.WaitGroup
 	defer copying.Wait()
@@ -54,10 +57,52 @@ func (c Command) Run(ctx context.Context) int {
 	if c.Stderr == c.Stdout { // two goroutines would reorder the lines, and race for the writer
 		cmd.Stderr = stdout
 	}
-	if err := cmd.Run(); cmd.ProcessState == nil {
-		fmt.Fprintf(stderr, "start $%s: %v\n", proctest.BinaryVariable, err)
-	}
+	check(cmd.Start())
+	exited := make(chan struct{})
+	defer close(exited)
+	defer context.AfterFunc(ctx, func() { interrupt(cmd.Process, exited) })()
+	cmd.Wait()
 	return cmd.ProcessState.ExitCode()
+}
+
+// withBinaryValueOnStdin handles "put KEY VALUE" with a zero byte, which no process can have in an argument.
+func (c Command) withBinaryValueOnStdin() Command {
+	if len(c.Args) > 2 && c.Args[0] == "put" && strings.ContainsRune(c.Args[2], 0) {
+		c.Stdin, c.Args = strings.NewReader(c.Args[2]), slices.Concat(c.Args[:2], c.Args[3:])
+	}
+	return c
+}
+
+func (c Command) environment() []string {
+	own := slices.Clone(c.Env)
+	slices.Reverse(own) // for a test the first of two values counts, and for exec.Cmd the last
+	path := "PATH=" + filepath.Dir(binary()) + ":" + os.Getenv("PATH")
+	return slices.Concat(slices.DeleteFunc(os.Environ(), settingVariable.MatchString), own, []string{path})
+}
+
+// interrupt waits until the process handles SIGINT, because a test may cancel a command before it has started. A Go
+// program that starts with that signal ignored installs a handler only when it asks for the signal.
+func interrupt(p *os.Process, exited <-chan struct{}) {
+	for deadline, sent := time.After(killDelay), false; ; {
+		if !sent && handlesInterrupt(p.Pid) {
+			sent = p.Signal(os.Interrupt) == nil
+		}
+		select {
+		case <-exited:
+			return
+		case <-deadline:
+			p.Kill()
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}
+
+func handlesInterrupt(pid int) bool {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, mask, _ := strings.Cut(string(status), "\nSigCgt:")
+	var caught uint64
+	fmt.Sscanf(mask, "%x", &caught)
+	return caught&(1<<(syscall.SIGINT-1)) != 0
 }
 
 // input returns a file with the bytes of Stdin. With another kind of reader, exec.Cmd would wait for its end.
