@@ -113,14 +113,20 @@ func (p *Plan) Others() (others []Member) {
 func (p *Plan) label(id ID) string { return p.Member(id).Label() }
 
 // find resolves a name or an ID. The chosen log comes first: in an older one, a replaced member has the same name.
+// Of two members of one log with that name, the one without a report is meant.
 func (p *Plan) find(name string) (ID, error) {
 	var known []string
 	for _, r := range append([]Report{p.Chosen()}, p.Reports...) {
+		var found ID
 		for _, m := range r.main().Members {
-			if p.isNamed(m.ID, name) && !slices.Contains(p.Dead, m.ID) {
-				return m.ID, nil
+			_, isReported := p.report(found)
+			if p.isNamed(m.ID, name) && !slices.Contains(p.Dead, m.ID) && (found == 0 || isReported) {
+				found = m.ID
 			}
 			known = append(known, p.label(m.ID))
+		}
+		if found != 0 {
+			return found, nil
 		}
 	}
 	slices.Sort(known)

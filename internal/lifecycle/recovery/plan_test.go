@@ -82,6 +82,15 @@ func TestNewPlan(t *testing.T) {
 	}
 }
 
+// TestDeadNamesake: the plan asks for --dead n1, which must not mean the survivor.
+func TestDeadNamesake(t *testing.T) {
+	survivor := report(1, 2, 8, func(r *Report) { r.Groups[0].Members[1].Name = "n1" })
+	p, err := NewPlan([]Report{survivor}, Options{Dead: []string{"n1", "n3", "n4"}})
+	if err != nil || p.Dead[0] != 2 {
+		t.Errorf("got %s", describe(p, err))
+	}
+}
+
 func TestCorruptSurvivors(t *testing.T) {
 	corrupt := func(id ID, last raft.Index, keys int64, lost ...string) Report {
 		return report(id, 2, last, func(r *Report) { r.Corrupt, r.Store.Keys, r.Store.Unreadable = true, keys, lost })
