@@ -43,6 +43,37 @@ func (c *cluster) verdictOn(m *member) verdict {
 	return replaceable
 }
 
+// Presence is what a survey shows of whether a member is running.
+type Presence int
+
+// The presences.
+const (
+	Unknown Presence = iota // the survey shows none of the following
+	Serving                 // it has reported that it follows the leader
+	Heard                   // it has reported, or a member has heard from it within the last seconds
+	Silent                  // all running members report it as down, and they can do without it
+)
+
+// Presence returns what the survey shows of a member. Only its own report makes it Serving: its peers take seconds to
+// notice a power failure.
+func (s Survey) Presence(id ID) Presence {
+	c := newCluster(s, "")
+	m := c.member(id)
+	hears := func(o *member) bool { p := o.seen.Report.peer(id); return !p.Down && !p.LastContact.IsZero() }
+	mayHear := func(o *member) bool { return !o.seen.Report.peer(id).Down }
+	switch {
+	case m == nil:
+		return Unknown
+	case c.follows(m):
+		return Serving
+	case m.runs() || m.stopped || slices.ContainsFunc(c.running(), hears):
+		return Heard
+	case c.verdictOn(m) == replaceable && !slices.ContainsFunc(c.running(), mayHear):
+		return Silent
+	}
+	return Unknown
+}
+
 // waitsInAnotherCluster finds a server that has no report, and that this cluster may know only as a member that is
 // down.
 func (o Observation) waitsInAnotherCluster() bool {

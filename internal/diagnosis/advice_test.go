@@ -93,6 +93,30 @@ func TestAdviceKeepsTheQuorum(t *testing.T) {
 	}
 }
 
+func TestPresence(t *testing.T) {
+	withPeer := func(p Peer) Survey {
+		s := surveyIn(inQuorum, inQuorum, crashed)
+		s.Observations[1].Report.Peers[1] = p
+		return s
+	}
+	for name, test := range map[string]struct {
+		survey Survey
+		want   Presence
+	}{
+		"it follows":                {surveyIn(inQuorum, inQuorum, inQuorum), Serving},
+		"it has no leader":          {surveyIn(inQuorum, inQuorum, accusing), Heard},
+		"a follower hears it":       {withPeer(Peer{ID: 3, LastContact: now}), Heard},
+		"a follower has no opinion": {withPeer(Peer{ID: 3}), Unknown},
+		"it is down":                {surveyIn(inQuorum, inQuorum, crashed), Silent},
+		"the others need it":        {surveyIn(inQuorum, crashed, crashed), Unknown},
+		"nobody reports":            {Survey{}, Unknown},
+	} {
+		if got := test.survey.Presence(3); got != test.want {
+			t.Errorf("%s: got %d, want %d", name, got, test.want)
+		}
+	}
+}
+
 // TestAdviceWithoutReports: if all servers wait, the doctor knows no member. Its advice must still lead to a cluster,
 // even if a voter that they wait for is gone.
 func TestAdviceWithoutReports(t *testing.T) {
