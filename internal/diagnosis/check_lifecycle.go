@@ -12,6 +12,7 @@ import (
 // problems completes a sentence that starts with a member's name.
 var problems = map[condition.Kind]string{
 	condition.Joining:        "waits to join the cluster",
+	condition.Namesake:       "waits to join the cluster, because its name is in use and a member is down",
 	condition.NoWAL:          "has no WAL in its data directory",
 	condition.NoWALSource:    "has no WAL, and the other members may have bootstrapped a second cluster",
 	condition.Replacing:      "has no usable data directory, and waits for a quorum to replace it",
@@ -47,6 +48,8 @@ func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
 		if c.newest == nil {
 			f.Advice += " " + recoverIfLost
 		}
+	} else if kind == condition.Namesake && c.newest == nil {
+		f.Advice += " " + recoverIfLost
 	} else if kind == condition.Unlisted {
 		f.Advice += "\n" + c.adviseRejoin(m)
 	}

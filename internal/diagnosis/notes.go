@@ -11,7 +11,7 @@ func (c *cluster) notes() (all []string) {
 		same := c.filter(func(o *member) bool { return o.Name == m.Name })
 		if m.Name != "" && len(same) > 1 && same[0] == m {
 			all = append(all, sprintf("The members %s have the same name, %q, so commands need their IDs. Restart "+
-				"each with its own --name.", list(titles(same)), m.Name))
+				"each with its own --name, or remove the one that the other succeeds.", list(titles(same)), m.Name))
 		}
 	}
 	if c.allReport(func(r *Report) bool { return r.Backup == nil }) {

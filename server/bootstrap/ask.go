@@ -15,8 +15,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/transport"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
 )
@@ -35,6 +33,8 @@ type response struct {
 	responded       []string // peer addresses
 	endpoints       []string // client URLs
 	addAt           string   // the endpoint of Config.Join that has served the member list
+	namesakes       []string // IDs of the running members with this server's name
+	removable       uint64   // a member that is down, and whose removal would end the wait
 }
 
 func negative(peers startup.Peers, format string, args ...any) response {
@@ -179,55 +179,9 @@ func (s *starter) askByClient(ctx context.Context) (response, error) {
 		known, _ := newest(s.askAt(ctx, s.seek(ctx), askTimeout))
 		return s.listed(all.Cluster, m.ID, uint64(known.lookup.Member) == m.ID && known.lookup.Incarnation != 0), nil
 	}
-	r := s.askAboutNamesakes(ctx, all)
+	r := s.askAboutNamesakes(ctx, all, endpoint)
 	r.addAt = endpoint
 	return r, nil
-}
-
-// defaultName is the name of a server without --name. It identifies no member.
-const defaultName = "default"
-
-// askAboutNamesakes keeps a host that returns at a new address from becoming an additional voter. Its old member would
-// stay in the quorum, so the replacement of the next host would lose that.
-func (s *starter) askAboutNamesakes(ctx context.Context, all Roster) response {
-	name := s.Server.Name
-	namesakes := slices.DeleteFunc(slices.Clone(all.Members), func(m *pb.Member) bool { return m.Name != name })
-	//mutant:true namesake-becomes-another-voter
-	if len(namesakes) == 0 || name == "" || name == defaultName {
-		return response{peers: startup.Unlisted}
-	}
-	m := namesakes[0]
-	taken := fmt.Sprintf("the cluster already has a member named %q, %x at %s", name, m.ID,
-		strings.Join(m.PeerURLs, ","))
-	switch {
-	case s.mayBeRunning(ctx, all.Cluster, m):
-		return negative(startup.Namesake, "%s, whose peer port is open: give this server its own --name", taken)
-	case len(namesakes) > 1:
-		return negative(startup.Namesake, "%s, and more with that name: give this server its own --name", taken)
-	case !s.step.Settings.AutoReplace:
-		return negative(startup.Namesake, "%s, which does not respond. If that host is permanently lost, start "+
-			"this server with --auto-replace. Otherwise give it its own --name", taken)
-	}
-	r := s.listed(all.Cluster, m.ID, true)
-	r.responded = all.peerAddresses(m.ID) // the leader dials the old address, so this server has to find the leader
-	return r
-}
-
-// mayBeRunning reports whether anything but another member listens at a member's peer URLs. A member that is starting
-// or waiting responds to no query.
-func (s *starter) mayBeRunning(ctx context.Context, cluster uint64, m *pb.Member) bool {
-	return slices.ContainsFunc(askAll(ctx, addressesOf(m.PeerURLs), askTimeout, s.identify), func(a peerReply) bool {
-		if a.err == nil && a.lookup.Member != 0 {
-			return a.lookup.Cluster == cluster && uint64(a.lookup.Member) == m.ID
-		}
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-		defer cancel()
-		conn, err := transport.Config{}.Connect(ctx, a.peer)
-		if err == nil {
-			conn.Close()
-		}
-		return err == nil
-	})
 }
 
 func (s *starter) add(ctx context.Context) (response, error) {
@@ -237,6 +191,11 @@ func (s *starter) add(ctx context.Context) (response, error) {
 	}
 	s.log.Info("this server was added to the cluster; it becomes a voter as soon as it has caught up",
 		"member-id", hex(added.Member.ID), "cluster-id", hex(added.Header.ClusterId))
+	if ids := s.last.namesakes; len(ids) > 0 {
+		s.log.Warn("joined beside a member with the same name", "name", s.Server.Name, "other-member-id",
+			strings.Join(ids, ","), "advice", "if this server succeeds that member, remove it by its ID once this one "+
+				"is a voter; otherwise give each its own --name")
+	}
 	return s.listed(added.Header.ClusterId, added.Member.ID, false), nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/network/dial"
 	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/server/internal/diagnostics"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -97,6 +98,15 @@ func (c cluster) membersAt(ctx context.Context, endpoint string) (l listing) {
 		return err
 	})
 	return l
+}
+
+// presences has one endpoint survey all members.
+func (c cluster) presences(ctx context.Context, endpoint string) (all map[uint64]diagnostics.Presence, err error) {
+	err = c.call(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		all, err = diagnostics.AskPresences(ctx, conn)
+		return err
+	})
+	return all, err
 }
 
 // add adds a member at these URLs.

@@ -1,10 +1,12 @@
 package bootstrap
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
@@ -40,6 +42,8 @@ type Config struct {
 	JoinTLS func(host string) *tls.Config
 	// JoinOptions are dial options for those servers, such as credentials if authentication is enabled.
 	JoinOptions []grpc.DialOption
+
+	lostAfter time.Duration // lostAfterDefault, except in tests
 }
 
 // normalize returns the configuration with every URL in canonical form.
@@ -47,6 +51,7 @@ func (c Config) normalize() (Config, error) {
 	if c.Token == "" {
 		c.Token = DefaultToken
 	}
+	c.lostAfter = cmp.Or(c.lostAfter, lostAfterDefault)
 	var err error
 	if c.PeerURLs, err = peerURLs(c.PeerURLs); err != nil {
 		return c, invalid("Config.PeerURLs: %v", err)

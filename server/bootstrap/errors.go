@@ -63,7 +63,7 @@ func (s *starter) explain(err error, others []string) error {
 // describe returns the values for the commands in a remedy.
 func (s *starter) describe(others []string) condition.Member {
 	endpoints := cmp.Or(strings.Join(others, ","), strings.Join(s.Join, ","))
-	return condition.Member{Dir: s.Server.Dir, PeerURL: s.firstURL(), Endpoints: endpoints}
+	return condition.Member{Dir: s.Server.Dir, PeerURL: s.firstURL(), Endpoints: endpoints, Down: s.last.removable}
 }
 
 // removed is the error of a server that is no longer a member.

@@ -114,7 +114,7 @@ func TestJoinBehindUnusableEndpoints(t *testing.T) {
 				p.network.BothWays("new", host, memnet.Link{Down: true})
 			}
 			c := p.joining("new")
-			c.Join = []string{"x:2379", "y:2379", "z:2379", "b:2379"}
+			c.Server.Name, c.Join = "new", []string{"x:2379", "y:2379", "z:2379", "b:2379"}
 			_, err := p.open(c)
 			p.must(err)
 		})

@@ -38,6 +38,8 @@ type starter struct {
 
 	reverted   atomic.Pointer[reverted] // the peer port reads it
 	failedRead failedRead
+	silence    silence
+	probe      atomic.Pointer[probe] // the peer port reads it
 }
 
 // Open determines which member the server is, and starts it. It returns as soon as the member runs, which may be before
@@ -137,7 +139,11 @@ func (s *starter) wait(ctx context.Context, step startup.Step, cause error) erro
 		s.log.Warn(message, "cause", cause.Error(), "advice", kind.Refine(cause.Error()).Remedy(s.describe(nil)))
 	}
 	err := s.standby.ServePeers(s.servePeer)
-	wakeup.Sleep(ctx, waitPause)
+	if s.last.peers == startup.Namesake {
+		wakeup.Sleep(ctx, surveyPause)
+	} else {
+		wakeup.Sleep(ctx, waitPause)
+	}
 	return err
 }
 

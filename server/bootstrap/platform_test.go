@@ -59,12 +59,15 @@ func (p *platform) config(name, host string) Config {
 	return c
 }
 
-// open returns a member that is ready within 20 seconds. Like a supervisor, it opens a reverted one again.
-func (p *platform) open(c Config) (*Member, error) {
+// open returns a member that is ready within 20 seconds.
+func (p *platform) open(c Config) (*Member, error) { return p.openWithin(20*time.Second, c) }
+
+// openWithin returns a member that is ready in time. Like a supervisor, it opens a reverted one again.
+func (p *platform) openWithin(timeout time.Duration, c Config) (*Member, error) {
 	host, _, _ := strings.Cut(c.Server.ListenPeer, ":")
 	time.Sleep(p.startAfter[host])
 	ctx := serverenv.With(p.Context(), serverenv.Env{Network: p.network.Host(host)})
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
 		m, err := Open(ctx, c)
@@ -250,31 +253,6 @@ func TestRevertedBesideAQuorum(t *testing.T) {
 		p.copy("copy-a", "a")
 		if _, err := p.open(p.config("a", "a")); condition.Of(err) != condition.Reverted {
 			p.Errorf("in place of its original: %v", err)
-		}
-	})
-}
-
-func TestNamesake(t *testing.T) {
-	onPlatform(t, func(p *platform) {
-		c := p.config("a", "new")
-		c.InitialCluster, c.Join, c.Server.AutoReplace = nil, []string{"b:2379"}, true
-		if _, err := p.open(c); condition.Of(err) != condition.Invalid {
-			p.Fatalf("while its namesake runs: %v", err)
-		}
-		p.members["a"].Close()
-		c.Server.AutoReplace = false
-		if _, err := p.open(c); condition.Of(err) != condition.Invalid {
-			p.Fatalf("without AutoReplace: %v", err)
-		}
-		c.Server.AutoReplace = true
-		m, err := p.open(c)
-		p.must(err)
-		time.Sleep(5 * time.Second)
-		s := m.Status()
-		for _, o := range s.Members {
-			if len(s.Members) != 3 || o.Learner || (o.ID == s.ID) != (o.Address == "new:2380") {
-				p.Fatalf("members: %+v", s.Members)
-			}
 		}
 	})
 }

@@ -152,6 +152,7 @@ func (s *starter) readLog() (resume.Report, error) {
 // servePeer serves the peer port of a waiting member.
 func (s *starter) servePeer(conn net.Conn) {
 	query := s.standby.Greet(conn)
+	s.probe.Load().observe(query)
 	if v := s.reverted.Load(); v != nil && query == stamp.ReportQuery {
 		conn.Write(v.served.Load().Encode()) // if that fails, the peer asks again
 	}

@@ -19,15 +19,17 @@ const (
 	Restarting  Kind = "restarting"
 	Restoring   Kind = "restoring" // it restores the backup archive, or waits for the others to do so
 	Unlisted    Kind = "unlisted"  // as Replacing, but the members that respond do not list it: see Refine
+	Namesake    Kind = "namesake"  // as Joining, but it waits for a member that has the name of another, and is down
 
 	NoWALSource Kind = "wal-source-missing" // as NoWAL, but the members that respond are from another bootstrap
 )
 
-// These start the causes with which a member reports Unlisted and NoWALSource. Its probes say Replacing and NoWAL,
-// which scripts match.
+// These start the causes with which a member reports Unlisted, NoWALSource and Namesake. Its probes say Replacing,
+// NoWAL and Joining, which scripts match.
 const (
 	UnlistedPrefix    = "not listed by its peers: "
 	NoWALSourcePrefix = "its peers may have bootstrapped a second cluster: "
+	NamesakePrefix    = "its name is in use: "
 )
 
 // Refine returns the kind of a member that has reported k, with this text.
@@ -37,6 +39,8 @@ func (k Kind) Refine(text string) Kind {
 		return Unlisted
 	case k == NoWAL && strings.Contains(text, NoWALSourcePrefix):
 		return NoWALSource
+	case k == Joining && strings.Contains(text, NamesakePrefix):
+		return Namesake
 	}
 	return k
 }

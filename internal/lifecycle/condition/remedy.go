@@ -2,6 +2,7 @@ package condition
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
@@ -9,6 +10,7 @@ import (
 
 // A server cannot tell whether it is its member or a copy beside it, nor whether the others have a quorum. So no remedy
 // has a command that changes the membership: it points to the doctor, which decides in internal/diagnosis/advice.go.
+// The exception is Namesake, for which the server has the doctor's verdict.
 
 const (
 	startOthers = "Start the other members, and check that this host reaches them"
@@ -49,6 +51,9 @@ var hints = map[Kind]string{
 	Joining:  startOthers + noQuorum,
 	Migrating: "If the migration waits for a member whose disk is lost, stop all members, and run " +
 		`"balsa migrate rollback" on each: etcd's files have all data`,
+	Namesake: "If this server is an additional member, give it its own --name. If the other member is rebooting, " +
+		"wait: this server joins once that is back. If its host is permanently lost, remove it: this server then " +
+		"joins by itself",
 	NoWAL: "Mount the disk of {dir}/wal: the member then starts by itself. If that disk is lost, it needs the " +
 		"others. " + startOthers + noQuorum,
 	NoWALSource: "Do not replace this member: {dir} may have the only copy of your data.\n" + shell.Steps(
@@ -103,7 +108,10 @@ var hints = map[Kind]string{
 }
 
 // Member has the values for the commands in a remedy.
-type Member struct{ Dir, PeerURL, Endpoints string }
+type Member struct {
+	Dir, PeerURL, Endpoints string
+	Down                    uint64 // with Namesake: the member that is down, if the others can do without it
+}
 
 // Hint returns the part of the remedy that does not depend on the other members, or "".
 func (k Kind) Hint(m Member) string { return m.fill(hints[k]) }
@@ -113,6 +121,9 @@ func (k Kind) Remedy(m Member) string {
 	if k == Unlisted {
 		return k.Hint(m) + ".\n" + `Keep the directory until "balsa doctor", with the endpoints of this server ` +
 			"and of all members, prints how to rejoin"
+	}
+	if k == Namesake {
+		return k.Hint(m) + ".\n" + m.fill(m.removal())
 	}
 	if !k.MayNeedReplacement() {
 		return k.Hint(m)
@@ -126,6 +137,15 @@ func (k Kind) Remedy(m Member) string {
 		"If this member is running there, this server is a duplicate. Leave the member alone, and give this server "+
 			"its own --name, --initial-advertise-peer-urls and --data-dir.",
 		"If it reports a leader, and this member as unreachable, "+how) + noQuorum)
+}
+
+// removal returns the step that removes the member for which a server waits, or else the one that finds that step.
+func (m Member) removal() string {
+	if m.Down == 0 {
+		return checkCluster
+	}
+	return shell.Step("To remove it, with the TLS flags and --user that the cluster's clients need",
+		fmt.Sprintf("balsa members remove %x --endpoints {endpoints}", m.Down))
 }
 
 // WrongCluster returns the remedy for a usable directory of another cluster than the one in --join.

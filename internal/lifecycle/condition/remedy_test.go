@@ -5,6 +5,14 @@ import (
 	"testing"
 )
 
+// TestRemovalOfANamesake: the command needs the ID, because the server that logs it is about to have the name.
+func TestRemovalOfANamesake(t *testing.T) {
+	text := Namesake.Remedy(Member{Endpoints: "https://[::2]:2379", Down: 0xab})
+	if !strings.HasSuffix(text, "\n  balsa members remove ab --endpoints 'https://[::2]:2379'") {
+		t.Errorf("got %s", text)
+	}
+}
+
 // TestRemedies: a server's own view changes no membership, and its values are quoted.
 func TestRemedies(t *testing.T) {
 	m := Member{Dir: "-my data", PeerURL: "https://[::1]:2380", Endpoints: "https://[::2]:2379"}

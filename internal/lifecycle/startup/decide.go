@@ -42,7 +42,7 @@ const (
 	OtherCluster Peers = "other cluster" // their cluster is not that of the directory or of the settings
 	Stranded     Peers = "stranded"      // they lack a quorum or are starting, and this reverted directory may resume
 	Forked       Peers = "forked"        // they have a leader, and lack entries that this directory has committed
-	Namesake     Peers = "namesake"      // they list a member with this name at another URL
+	Namesake     Peers = "namesake"      // they list a member with this name at another URL, and it is down
 	Successor    Peers = "successor"     // their cluster was recovered from the directory's
 )
 
@@ -177,7 +177,9 @@ func decideEmpty(s Settings, peers Peers) Decision {
 		return Decision{Action: Replace}
 	case peers == Known:
 		return exit(condition.Lost)
-	case peers == OtherCluster, peers == Successor, peers == Namesake, peers == None && s.Mode != ModeNew:
+	case peers == Namesake: // it returns, is removed, or counts as lost
+		return Decision{Wait, condition.Joining, 0}
+	case peers == OtherCluster, peers == Successor, peers == None && s.Mode != ModeNew:
 		return exit(condition.Invalid)
 	case peers == Unlisted && s.Mode == ModeNew:
 		return exit(condition.Removed)

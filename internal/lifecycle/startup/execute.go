@@ -188,6 +188,9 @@ func (e *executor) consult(ctx context.Context, s Step) (err error) {
 	case Exit:
 		return e.exitError(s)
 	case Wait:
+		if s.Limit == 0 { // otherwise an election after a long wait would end the start at once
+			e.known.since = time.Now()
+		}
 		return e.wait(ctx, s, e.waitCause(s))
 	case Restore:
 		return e.retryOrFail(ctx, e.restore(ctx, s))

@@ -109,6 +109,7 @@ var faults = []action{
 	{"start from staggered volume snapshots", 7, all((*drill).startFromVolumes)},
 	{"start copies beside production", 4, (*drill).startStaging},
 	{"replace a host under its name", 5, (*drill).replaceHost},
+	{"start the successor of a rebooting host", 3, (*drill).rebootBesideSuccessor},
 	{"restore a snapshot on one member", 3, (*drill).restoreOneMember},
 	{"recover an idle cluster", 5, (*drill).recoverIdle},
 	{"renew certificates with another CA", 4, (*drill).renewByOtherCA},

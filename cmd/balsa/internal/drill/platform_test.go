@@ -197,19 +197,72 @@ func (d *drill) replaceHost(h *host) {
 	d.changeAddress(h)
 	h.joins = true
 	d.sleep(d.duration(20 * time.Second))
-	d.start(h)
-	d.awaitReady(h)
 	if !isSound {
+		d.start(h)
 		return
 	}
-	namesakes := filter(d.doctor().Members, func(m diagnosis.MemberState) bool {
-		return slices.Contains(m.PeerURLs, oldURL) || slices.Contains(m.PeerURLs, h.peerURL())
-	})
-	if len(namesakes) > 1 && d.read(h, false) != nil {
-		d.fail(quiet, "%s has joined beside its namesake: %+v", h, namesakes)
+	defer d.postponeCrash()()
+	d.start(h)
+	d.expectWaiting(h, 2*reactionTime)
+	if p := d.run(d.shell, d.removalIn(h)...); p.code != 0 {
+		d.fail(adviceWorks, "the command that %s has logged fails: %s", h, p.failure())
 	}
-	if h.autoReplace && d.read(h, false) == nil {
-		d.fail(quiet, "%s has not replaced its namesake: %s", h, h.exit)
+	d.expectServing(h)
+	if slices.ContainsFunc(d.doctor().Members, func(m diagnosis.MemberState) bool {
+		return slices.Contains(m.PeerURLs, oldURL)
+	}) {
+		d.fail(quiet, "%s has joined beside its namesake", h)
+	}
+}
+
+var loggedRemoval = regexp.MustCompile(`balsa members remove \w+ --endpoints [^\s"]+`)
+
+// removalIn returns the command with which a server's log says to end its wait.
+func (d *drill) removalIn(h *host) []string {
+	line := loggedRemoval.FindString(h.server.stderr.String())
+	if line == "" {
+		d.fail(adviceWorks, "%s does not log how to remove its namesake: %s", h, h.server)
+	}
+	return d.parse(line, nil)
+}
+
+// rebootBesideSuccessor starts a host's successor while that host reboots. Both must end up as members.
+func (d *drill) rebootBesideSuccessor(h *host) {
+	if len(d.members) < 3 || !d.isSound() {
+		return
+	}
+	defer d.postponeCrash()()
+	id, successor := h.memberID(), d.newHost(h.name)
+	successor.joins, d.members, d.reconfigured = true, append(d.members, successor), true
+	d.powerOff(h)
+	d.start(successor)
+	d.expectWaiting(successor, reactionTime+d.duration(time.Minute))
+	d.checkedDiagnosis() // the advice so far was for a member that is down
+	d.start(h)
+	d.expectServing(h)
+	d.expectServing(successor)
+	d.sleep(reactionTime)
+	if voters := filter(d.checkedDiagnosis().Members, isVoter); len(voters) != len(d.members) || h.memberID() != id {
+		d.fail(quiet, "%s and its successor are not both voters: %+v", h, voters)
+	}
+	d.members = d.others(h)
+	if p := d.command("members", "remove", id); p.code != 0 {
+		d.fail(adviceWorks, "%s cannot be removed: %s", h, p.failure())
+	}
+	d.sleep(3 * time.Second)
+	d.stop(h)
+	d.listMembers()
+}
+
+func (d *drill) expectWaiting(h *host, duration time.Duration) {
+	if d.await(duration, func() bool { return d.read(h, false) != nil }) || !isRunning(h) {
+		d.fail(quiet, "%s does not wait for its namesake: %s", h, h.exit)
+	}
+}
+
+func (d *drill) expectServing(h *host) {
+	if !d.await(3*reactionTime, func() bool { return d.read(h, false) != nil }) {
+		d.fail(quiet, "%s does not become ready: %s", h, h.exit)
 	}
 }
 
