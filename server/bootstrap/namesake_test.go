@@ -303,6 +303,20 @@ func TestNamesakeAtTheListedAddress(t *testing.T) {
 	})
 }
 
+// TestDuplicateOfARebootingMember: a server has a copy of a member's settings, with its peer URL.
+func TestDuplicateOfARebootingMember(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		c := p.joining("duplicate")
+		c.PeerURLs = []string{"http://a:2380"}
+		duplicate := p.startOpening(c)
+		duplicate.expectWaiting(5*time.Second, "another server")
+		p.members["a"].Close()
+		duplicate.expectWaiting(time.Minute, "another server")
+		p.start("a")
+		p.expectVoters(p.members["a"], 3)
+	})
+}
+
 // TestOriginalReturnsAfterNamesake: the original exits. If it waited, it would evict the namesake at its next reboot.
 func TestOriginalReturnsAfterNamesake(t *testing.T) {
 	// An IP address never replaces a host name, so with that one the cluster still lists the original's peer URL.

@@ -40,6 +40,8 @@ type starter struct {
 	failedRead failedRead
 	silence    silence
 	probe      atomic.Pointer[probe] // the peer port reads it
+	// isDuplicate means that another server has responded at this one's peer URL, as its member.
+	isDuplicate bool
 }
 
 // Open determines which member the server is, and starts it. It returns as soon as the member runs, which may be before

@@ -3,6 +3,8 @@ package bootstrap
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
@@ -35,4 +37,21 @@ func (s *starter) listensAt(ctx context.Context, addresses []string) bool {
 		return s.askAbout(ctx, address, p.query)
 	})
 	return p.hasArrived.Load()
+}
+
+// checkDuplicate fails once the member that this server is about to replace has responded at this server's peer URL,
+// until that URL leads here. The leader alone would let this server replace the member at its next reboot.
+func (s *starter) checkDuplicate(ctx context.Context) error {
+	own := addressesOf(s.PeerURLs)
+	isMember := func(a peerReply) bool {
+		return a.err == nil && a.lookup.Cluster == s.Server.Join && uint64(a.lookup.Member) == s.Server.ID
+	}
+	s.isDuplicate = slices.ContainsFunc(askAll(ctx, own, askTimeout, s.identify), isMember) ||
+		s.isDuplicate && !s.listensAt(ctx, own)
+	if !s.isDuplicate {
+		return nil
+	}
+	return fmt.Errorf("another server has responded as this member, %x, at %s, and that URL does not lead to this "+
+		"server. Give this one its own --name and --initial-advertise-peer-urls, or restart it if the other is "+
+		"permanently lost", s.Server.ID, s.firstURL())
 }

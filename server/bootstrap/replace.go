@@ -26,6 +26,11 @@ const (
 
 // replace makes one attempt to have the cluster replace the data directory.
 func (s *starter) replace(ctx context.Context, step startup.Step) error {
+	//mutant:false duplicate-replaces-a-rebooting-member
+	if err := s.checkDuplicate(ctx); err != nil {
+		step.Condition = condition.Replacing
+		return cmp.Or(s.wait(ctx, step, err), startup.ErrRetry)
+	}
 	cause := step.State.Condition()
 	if cause != nil {
 		s.log.Error("the data directory is unusable; replacing it", "error", s.explain(cause, nil))
