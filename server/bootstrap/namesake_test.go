@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/balsa-raft/balsa"
@@ -256,6 +257,23 @@ func TestSilenceIsNotEnough(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestSilenceStartsAgain: the member may have returned while nobody could look.
+func TestSilenceStartsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s silence
+		for _, step := range []struct {
+			gap    time.Duration
+			member uint64
+			want   time.Duration
+		}{{0, 1, 0}, {time.Minute, 1, time.Minute}, {61 * time.Second, 1, 0}, {time.Second, 2, 0}} {
+			time.Sleep(step.gap)
+			if s.extend(step.member); time.Since(s.since) != step.want {
+				t.Errorf("%+v: silent for %v", step, time.Since(s.since))
+			}
+		}
+	})
 }
 
 // TestTwoNamesakes: nothing says which of the two the server succeeds.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/network/grpcjson"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // Presence is what a survey shows of whether a member is running. The zero value means that it shows nothing.
@@ -21,6 +22,10 @@ const (
 
 // AskPresences is a client of Service. It returns the presence of each member, by ID.
 func AskPresences(ctx context.Context, conn *grpc.ClientConn) (map[uint64]Presence, error) {
+	// A cached survey could show a member that had stopped before this call as serving.
+	if !wakeup.Sleep(ctx, 2*surveyAge) {
+		return nil, ctx.Err()
+	}
 	var s diagnosis.Survey
 	if err := grpcjson.Call(ctx, conn, diagnosis.MethodSurvey, empty{}, &s); err != nil {
 		return nil, err
