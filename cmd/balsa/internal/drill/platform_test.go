@@ -204,7 +204,7 @@ func (d *drill) replaceHost(h *host) {
 	defer d.postponeCrash()()
 	d.start(h)
 	d.expectWaiting(h, 2*reactionTime)
-	if p := d.run(d.shell, d.removalIn(h)...); p.code != 0 {
+	if p := d.run(d.laptop, d.removalIn(h)...); p.code != 0 { // the log says to add the TLS flags
 		d.fail(adviceWorks, "the command that %s has logged fails: %s", h, p.failure())
 	}
 	d.expectServing(h)
@@ -232,8 +232,10 @@ func (d *drill) rebootBesideSuccessor(h *host) {
 		return
 	}
 	defer d.postponeCrash()()
-	id, successor := h.memberID(), d.newHost(h.name)
+	id, flags, successor := h.memberID(), d.serverFlags(h), d.newHost(h.name)
+	d.initialCluster = initialCluster(append(d.others(h), successor)...)
 	successor.joins, d.members, d.reconfigured = true, append(d.members, successor), true
+	h.printedFlags = flags // it reboots with its old configuration
 	d.powerOff(h)
 	d.start(successor)
 	d.expectWaiting(successor, reactionTime+d.duration(time.Minute))
@@ -250,8 +252,9 @@ func (d *drill) rebootBesideSuccessor(h *host) {
 		d.fail(adviceWorks, "%s cannot be removed: %s", h, p.failure())
 	}
 	d.sleep(3 * time.Second)
-	d.stop(h)
-	d.listMembers()
+	if d.stop(h); d.AutoRestore {
+		d.rollingRestart() // for the new --initial-cluster
+	}
 }
 
 func (d *drill) expectWaiting(h *host, duration time.Duration) {
