@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 )
 
 func TestTruncatedPolicyRevokesNothing(t *testing.T) {
@@ -22,6 +24,38 @@ func TestTruncatedPolicyRevokesNothing(t *testing.T) {
 		noError(t, os.WriteFile(path, []byte(step.policy), 0o600))
 		r := try(t, "", "auth", "apply", path, "--endpoints", d.endpoints())
 		if !strings.Contains(r.out+r.err, step.want) {
+			t.Errorf("%q: got %+v, want %q", step.policy, r, step.want)
+		}
+	}
+}
+
+// TestPruneLastOfAKind: a section may disappear with its last entry, but a truncated file deletes no user.
+func TestPruneLastOfAKind(t *testing.T) {
+	t.Parallel()
+	const roles, users = "roles:\n  app: [{access: read, key: k}]\n", "users:\n  ann: {}\n"
+	const full = roles + "users:\n  ann: {roles: [app]}\n"
+	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
+	path := filepath.Join(t.TempDir(), "policy.yaml")
+	for _, step := range []struct {
+		policy, want string
+		code         int
+	}{
+		{users, "Role app deleted", cli.ExitOK},
+		{users + "roles:\n", "Role app deleted", cli.ExitOK},
+		{"roles:\n" + users, "Role app deleted", cli.ExitOK},
+		{roles, "User ann deleted", cli.ExitOK},
+		{roles, `Warning: the file lists no users`, cli.ExitOK},
+		{"users:\n" + roles, "User ann deleted", cli.ExitOK},
+		{roles + "users:\n  O’Brien: {}\n", "User ann deleted", cli.ExitOK},
+		{roles + "users:\n", "may be truncated", cli.ExitInput},
+		{roles + "  other:\n", "may be truncated", cli.ExitInput},
+	} {
+		var r outcome
+		for _, policy := range []string{full, step.policy} {
+			noError(t, os.WriteFile(path, []byte(policy), 0o600))
+			r = try(t, "", "auth", "apply", "--prune", path, "--endpoints", d.endpoints())
+		}
+		if r.code != step.code || !strings.Contains(r.out+r.err, step.want) {
 			t.Errorf("%q: got %+v, want %q", step.policy, r, step.want)
 		}
 	}

@@ -80,6 +80,8 @@ func (x applier) apply(ctx context.Context, p policy, passwords map[string]strin
 	if err := x.checkRevocations(ctx, p, users.Users, roles.Roles); err != nil {
 		return err
 	}
+	x.warnOfMissingSection("users", p.Users == nil, staleUsers)
+	x.warnOfMissingSection("roles", p.Roles == nil, staleRoles)
 	for _, name := range missing(append(roleNames, root), roles.Roles) {
 		if err := mutate(ctx, x.app, x.client, pb.AuthClient.RoleAdd, &pb.AuthRoleAddRequest{Name: name},
 			fmt.Sprintf("Role %s created", name)); err != nil {
@@ -102,30 +104,34 @@ func (x applier) apply(ctx context.Context, p policy, passwords map[string]strin
 	return x.delete(ctx, staleUsers, staleRoles)
 }
 
-// checkRevocations rejects a file that may be truncated, if an existing user or role would lose all its rights.
+// checkRevocations rejects a file that may be cut off in an existing user or role, which would lose all its rights.
 func (x applier) checkRevocations(ctx context.Context, p policy, users, roles []string) error {
 	const format = "the file revokes all %s %s, and nothing was changed: %w"
-	truncated := p.checkEnd()
-	if truncated == nil {
-		return nil
-	}
 	for _, name := range users {
-		if u, listed := p.Users[name]; listed && len(u.Roles) == 0 {
+		if p.end.isIn("users", name) && len(p.Users[name].Roles) == 0 {
 			have, err := query(ctx, x.client, pb.AuthClient.UserGet, &pb.AuthUserGetRequest{Name: name})
 			if err != nil || len(have.Roles) > 0 {
-				return cmp.Or(err, cli.InputError(format, "roles of user", name, truncated))
+				return cmp.Or(err, cli.InputError(format, "roles of user", name, p.end.err()))
 			}
 		}
 	}
 	for _, name := range roles {
-		if permissions, listed := p.Roles[name]; listed && len(permissions) == 0 {
+		if p.end.isIn("roles", name) && len(p.Roles[name]) == 0 {
 			have, err := query(ctx, x.client, pb.AuthClient.RoleGet, &pb.AuthRoleGetRequest{Role: name})
 			if err != nil || len(have.Perm) > 0 {
-				return cmp.Or(err, cli.InputError(format, "permissions of role", name, truncated))
+				return cmp.Or(err, cli.InputError(format, "permissions of role", name, p.end.err()))
 			}
 		}
 	}
 	return nil
+}
+
+// warnOfMissingSection reports that --prune deletes all users or all roles, unless the file says so explicitly.
+func (x applier) warnOfMissingSection(section string, isMissing bool, stale []string) {
+	if isMissing && len(stale) > 0 {
+		fmt.Fprintf(x.app.Stderr, "Warning: the file lists no %s, so --prune deletes all but root. If that is "+
+			"intended, write \"%[1]s: {}\".\n", section)
+	}
 }
 
 // missing returns the names that are not in from.

@@ -25,6 +25,7 @@ type policy struct {
 	Users map[string]user // like Roles, nil if no document has the section
 
 	text []byte // of the file
+	end  openEnd
 }
 
 type permission struct {
@@ -55,6 +56,7 @@ func parsePolicy(text []byte) (p policy, err error) {
 	if len(p.Roles)+len(p.Users) == 0 { // with --prune, a truncated file would delete everything
 		return p, errors.New("it has no users and no roles")
 	}
+	p.end = findOpenEnd(text)
 	for name, permissions := range p.Roles {
 		if name == "" || name == root {
 			return p, fmt.Errorf("role %q cannot be defined: choose another name", name)

@@ -68,20 +68,30 @@ func TestReadPasswords(t *testing.T) {
 
 func TestPruneNeedsAnUnambiguousFile(t *testing.T) {
 	for text, want := range map[string]string{
-		"roles: {a: []}\n---\nusers: {}":        "",
-		"roles: {a: []}":                        "does not list users",
-		"roles: {a: []}\nusers:\n":              "does not list users",
-		"users: {}\nroles:\n a: # x\n # y":      "may be truncated",
-		"users: {}\nroles:\n a:\n  -":           "may be truncated",
-		"users: {}\nroles: {a: []} # x:\n---\n": "",
-		"users: {ann: {}}":                      "does not list roles",
-		"roles: {}\nusers:\n  ann:\n":           "may be truncated",
-		"roles: {a: []}\nusers: {null: {}}":     "quote it",
-		"roles: {}\nusers:\n \u00a0bob: {}":     "invisible characters",
+		"roles: {a: []}\n---\nusers: {}":               "",
+		"roles: {a: []}":                               "",
+		"users: {ann: {}}":                             "",
+		"users:\nroles: {a: []}":                       "",
+		"users: {ann: {}}\nroles:\n":                   "",
+		"users: {}\nroles:\n a:\n":                     "",
+		"roles: {}\nusers: {ann: }":                    "",
+		"roles: {}\nusers:\n  ann: ~\n":                "",
+		"users: {}\nroles: {a: []} # x:\n---\n":        "",
+		"roles: {a: [{access: read, key: 'x NULL:'}]}": "",
+		"users: {O’Brien: {}, \"a\\u200cb\": {}}":      "",
+		"roles: {a: []}\nusers:\n":                     "line 2, and may be truncated",
+		"roles: {a: []}\n---\nusers:":                  "line 3, and may be truncated",
+		"roles:\n a: # x\n # y":                        "line 2, and may be truncated",
+		"roles:\n a:\n  -":                             "line 3, and may be truncated",
+		"roles: {}\nusers:\n  ann:\n":                  "line 3, and may be truncated",
+		"roles: {a: []}\nusers: {null: {}}":            "quote it",
+		"roles: {}\nusers:\n \u00a0bob: {}":            "invisible characters",
+		"roles: {}\nusers:\n “bob”: {}":                "typographic quotes",
+		"roles: {b\u200b: []}":                         "invisible characters",
 	} {
 		p, err := parsePolicy([]byte(text))
 		if err == nil {
-			err = p.checkPrune([]string{"bob"}, []string{"b"})
+			err = p.checkPrune([]string{"bob", "null"}, []string{"b"})
 		}
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got error %v, want %q", text, err, want)

@@ -8,45 +8,76 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/encoding/yamlfile"
+	"go.yaml.in/yaml/v3"
 )
 
-var (
-	// danglingKey matches a key or a list item without a value, if only comments follow.
-	danglingKey = regexp.MustCompile(`(?m)^([^#\n]*:| *-)(\s+#.*)*\s*\z`)
-	// nullKey matches a name that YAML reads as null. The decoder drops its entry.
-	nullKey = regexp.MustCompile(`(?m)^([^#\n]*[ {,])?(null|Null|NULL|~) *:`)
-	// pastedName matches a name with characters that an editor or a web page has added.
-	pastedName = regexp.MustCompile(`^\pZ|\pZ$|[\p{Cf}\x{a0}“”‘’]`)
-)
+// openEnd is a key or a list item without a value at the very end of a file, which may have been cut off there.
+type openEnd struct {
+	line int      // zero if the file ends with a value
+	path []string // the keys that lead to it, such as users, ann, roles
+}
 
-// checkPrune returns an error unless the file clearly means to delete these users and roles.
-func (p policy) checkPrune(users, roles []string) error {
-	const noSection = `it does not list %[1]s, and may be incomplete: to delete %[2]s, write "%[1]s: {}"`
-	switch {
-	case len(users)+len(roles) == 0:
-		return nil
-	case len(users) > 0 && p.Users == nil:
-		return fmt.Errorf(noSection, "users", strings.Join(users, ", "))
-	case len(roles) > 0 && p.Roles == nil:
-		return fmt.Errorf(noSection, "roles", strings.Join(roles, ", "))
+// findOpenEnd needs a text that parses.
+func findOpenEnd(text []byte) (end openEnd) {
+	documents, _ := yamlfile.Documents[yaml.Node](text)
+	node := documents[len(documents)-1].Content[0]
+	for len(node.Content) > 0 && node.Style&yaml.FlowStyle == 0 { // a closing bracket shows that nothing is missing
+		if node.Kind == yaml.MappingNode {
+			end.path = append(end.path, node.Content[len(node.Content)-2].Value)
+		}
+		node = node.Content[len(node.Content)-1]
 	}
-	if err := p.checkEnd(); err != nil {
+	if node.Tag != "!!null" || node.Value != "" || end.path == nil {
+		return openEnd{}
+	}
+	end.line = node.Line
+	return end
+}
+
+func (e openEnd) isIn(path ...string) bool {
+	return len(e.path) >= len(path) && slices.Equal(e.path[:len(path)], path)
+}
+
+func (e openEnd) err() error {
+	return fmt.Errorf("it ends without a value on line %d, and may be truncated: write {} or [] for none", e.line)
+}
+
+// checkPrune returns an error if the file may be meant to keep one of these users and roles.
+func (p policy) checkPrune(users, roles []string) error {
+	// Roles need no such check. If the file is cut off before a role that one of its users has, it is invalid.
+	if len(users) > 0 && p.end.line > 0 && (p.Users == nil || p.end.isIn("users")) {
+		return p.end.err()
+	}
+	if err := p.checkSpelling(users, slices.Sorted(maps.Keys(p.Users))); err != nil {
 		return err
 	}
-	if line := yamlfile.LineOf(nullKey, p.text); line > 0 {
-		return fmt.Errorf("line %d has a name that YAML reads as null: quote it", line)
-	}
-	names := slices.Concat(slices.Sorted(maps.Keys(p.Users)), slices.Sorted(maps.Keys(p.Roles)))
-	if i := slices.IndexFunc(names, pastedName.MatchString); i >= 0 {
-		return fmt.Errorf("the name %+q has invisible characters or typographic quotes: remove them", names[i])
+	return p.checkSpelling(roles, slices.Sorted(maps.Keys(p.Roles)))
+}
+
+// nullNames are read as null by YAML. The decoder drops their entries.
+var nullNames = []string{"null", "Null", "NULL", "~"}
+
+// checkSpelling returns an error if the file seems to list a stale name.
+func (p policy) checkSpelling(stale, listed []string) error {
+	for _, name := range stale {
+		if slices.Contains(nullNames, name) {
+			if line := yamlfile.LineOf(regexp.MustCompile(`(?m)^([^#\n]*[ {,])?`+name+` *:`), p.text); line > 0 {
+				return fmt.Errorf("line %d has a name that YAML reads as null: quote it", line)
+			}
+		}
+		for _, other := range listed {
+			if retyped(other) == name {
+				return fmt.Errorf("the name %+q has invisible characters or typographic quotes: remove them", other)
+			}
+		}
 	}
 	return nil
 }
 
-// checkEnd returns an error if the file may be cut off after a key.
-func (p policy) checkEnd() error {
-	if line := yamlfile.LineOf(danglingKey, p.text); line > 0 {
-		return fmt.Errorf("it ends without a value on line %d, and may be truncated: write {} or [] for none", line)
-	}
-	return nil
+var invisible = regexp.MustCompile(`\p{Cf}`)
+
+// retyped returns a name without the changes that an editor or a web page makes.
+func retyped(name string) string {
+	name = strings.Trim(strings.TrimSpace(invisible.ReplaceAllString(name, "")), "“”‘’")
+	return strings.NewReplacer("\u00a0", " ", "’", "'").Replace(name)
 }
