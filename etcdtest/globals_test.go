@@ -1,10 +1,12 @@
 package etcdtest
 
 import (
+	"context"
 	"flag"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,24 +14,21 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// These tests are not in package server, whose own tests register flags and gzip.
+// These tests are not in package server, whose own tests register flags and gRPC's gzip.
 
-func TestServerRegistersNothing(t *testing.T) {
+func TestServerRegistersNoHandlersFlagsOrMetrics(t *testing.T) {
 	firstPut(t, connect(t, Start(t)))
 	for _, path := range []string{"/", "/debug/pprof/", "/metrics", "/health"} {
 		if _, pattern := http.DefaultServeMux.Handler(httptest.NewRequest(http.MethodGet, path, nil)); pattern != "" {
 			t.Errorf("http.DefaultServeMux has %s", pattern)
 		}
-	}
-	if encoding.GetCompressor("gzip") != nil {
-		t.Error("gRPC's registry has gzip")
 	}
 	flag.VisitAll(func(f *flag.Flag) {
 		if !strings.HasPrefix(f.Name, "test.") {
@@ -57,17 +56,34 @@ func TestProtobufNames(t *testing.T) {
 	})
 }
 
-// TestCompressedCalls: they work although gzip is not registered, and their size is limited.
+// responseEncoding is a stats.Handler that keeps the compression of the last response.
+type responseEncoding struct{ atomic.Value }
+
+func (e *responseEncoding) HandleRPC(_ context.Context, s stats.RPCStats) {
+	if header, ok := s.(*stats.InHeader); ok {
+		e.Store(header.Compression)
+	}
+}
+
+func (*responseEncoding) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context { return ctx }
+func (*responseEncoding) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context {
+	return ctx
+}
+func (*responseEncoding) HandleConn(context.Context, stats.ConnStats) {}
+
+// TestCompressedCalls: they work in both directions without an import of gzip, and their size is limited.
 func TestCompressedCalls(t *testing.T) {
-	//lint:ignore SA1019 the replacement registers gzip
-	compressed := grpc.WithCompressor(grpc.NewGZIPCompressor())
-	conn, err := grpc.NewClient("passthrough:///"+strings.TrimPrefix(Start(t), "http://"), compressed,
+	var encoding responseEncoding
+	conn, err := grpc.NewClient("passthrough:///"+strings.TrimPrefix(Start(t), "http://"),
+		grpc.WithDefaultCallOptions(grpc.UseCompressor("gzip")), grpc.WithStatsHandler(&encoding),
 		grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	firstPut(t, conn)
+	if firstPut(t, conn); encoding.Load() != "gzip" {
+		t.Errorf("the response has the encoding %q", encoding.Load())
+	}
 	_, err = pb.NewKVClient(conn).Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 4<<20)})
 	if status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("a put that is too large once it is decompressed: %v", err)

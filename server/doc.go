@@ -16,14 +16,11 @@
 // # Process-wide state
 //
 // A server does not exit, handle signals or tune the garbage collector, and counts only its own memory: see
-// [Config.LimitMemory]. It registers no flags, metrics, HTTP handlers or gRPC codecs. Its protobuf messages are under
-// the name balsa, so a program can link etcd's server too. Two of its dependencies add to http.DefaultServeMux: gRPC
-// adds /debug/requests and /debug/events, and Prometheus's client adds /debug/vars. gRPC and the JSON gateway report
-// malformed requests and failed responses to grpclog, which writes to standard error unless the program sets a logger.
+// [Config.LimitMemory]. It registers no flags, metrics or HTTP handlers. Its protobuf messages are under the name
+// balsa, so a program can link etcd's server too. Two of its dependencies add to http.DefaultServeMux: gRPC adds
+// /debug/requests and /debug/events, and Prometheus's client adds /debug/vars.
 //
-// Requests may be compressed with gzip. Their responses are compressed only if the program imports
-// google.golang.org/grpc/encoding/gzip. Likewise, delta profiles such as /debug/pprof/heap?seconds=30 need an import of
-// net/http/pprof.
+// The package registers a gzip compressor with gRPC, unless the program has its own.
 //
 // # The path of a put
 //

@@ -32,8 +32,8 @@ var (
 	etcdModules   = []string{"google.golang.org", "go.etcd.io/etcd/api/v3"} // gRPC, protobuf and etcd's messages
 	serverModules = slices.Concat(etcdModules, []string{
 		"github.com/KimMachineGun/automemlimit", "github.com/dustin/go-humanize", "github.com/golang-jwt/jwt/v5",
-		"github.com/gorilla/websocket", "github.com/grpc-ecosystem/grpc-gateway", "github.com/prometheus",
-		"golang.org/x/crypto/bcrypt", bbolt,
+		"github.com/google/pprof/profile", "github.com/gorilla/websocket", "github.com/grpc-ecosystem/grpc-gateway",
+		"github.com/prometheus", "golang.org/x/crypto/bcrypt", bbolt,
 	})
 	embedModules = slices.Concat(serverModules, []string{
 		"filippo.io/age", "github.com/klauspost/compress/zstd", "github.com/minio/minio-go/v7", "go.yaml.in/yaml",

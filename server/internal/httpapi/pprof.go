@@ -5,6 +5,7 @@ import (
 	"html"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"runtime"
 	"runtime/pprof"
@@ -27,18 +28,18 @@ const (
 // serveProfile serves a profile of runtime/pprof by its name, or their index.
 func serveProfile(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, pprofPath)
+	debug, _ := strconv.Atoi(r.FormValue("debug"))
 	switch profile := pprof.Lookup(name); {
 	case name == "":
 		serveProfileIndex(w)
 	case profile == nil:
 		pprofError(w, http.StatusNotFound, "Unknown profile")
 	case r.FormValue("seconds") != "":
-		serveDeltaProfile(w, r)
+		serveDeltaProfile(w, r, profile, debug)
 	default:
 		if gc, _ := strconv.Atoi(r.FormValue("gc")); name == "heap" && gc > 0 {
 			runtime.GC()
 		}
-		debug, _ := strconv.Atoi(r.FormValue("debug"))
 		if debug == 0 {
 			setAttachment(w, name)
 		} else {
@@ -48,35 +49,30 @@ func serveProfile(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// serveProfileIndex keeps the texts and links of net/http/pprof, which scripts search for.
 func serveProfileIndex(w http.ResponseWriter) {
+	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	fmt.Fprintf(w, "<!doctype html>\n<title>%s</title>\n", pprofPath)
+	fmt.Fprintf(w, "<!doctype html>\n<title>%s</title>\nTypes of profiles available:\n<table>\n", pprofPath)
+	row := func(count int, name string) {
+		link := url.URL{Path: name, RawQuery: "debug=1"}
+		fmt.Fprintf(w, "<tr><td>%d</td><td><a href='%s'>%s</a></td></tr>\n", count, html.EscapeString(link.String()),
+			html.EscapeString(name))
+	}
 	for _, p := range pprof.Profiles() {
-		fmt.Fprintf(w, "<a href='%[1]s?debug=1'>%[1]s</a> (%d)<br>\n", html.EscapeString(p.Name()), p.Count())
+		row(p.Count(), p.Name())
 	}
-	for _, name := range []string{"goroutine?debug=2", "cmdline", "profile", "symbol", "trace"} {
-		fmt.Fprintf(w, "<a href='%[1]s'>%[1]s</a><br>\n", name)
+	for _, name := range []string{"cmdline", "profile", "symbol", "trace"} {
+		row(0, name)
 	}
-}
-
-// serveDeltaProfile uses net/http/pprof if the program imports it. Nothing else in the standard library subtracts
-// profiles.
-func serveDeltaProfile(w http.ResponseWriter, r *http.Request) {
-	get := r.Clone(r.Context())
-	get.Method = http.MethodGet // the only method that it registers
-	h, pattern := http.DefaultServeMux.Handler(get)
-	if !strings.HasSuffix(pattern, pprofPath) {
-		pprofError(w, http.StatusNotImplemented, "this program does not import net/http/pprof, so it has no delta "+
-			"profiles: take two without ?seconds, and compare them with go tool pprof -base")
-		return
-	}
-	h.ServeHTTP(w, get)
+	io.WriteString(w, "</table>\n<a href=\"goroutine?debug=2\">full goroutine stack dump</a>\n")
 }
 
 // serveRecording returns a handler that records for the request's seconds, or by default for standard.
 func serveRecording(name string, standard time.Duration, start func(io.Writer) error, stop func()) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		duration, err := time.ParseDuration(r.FormValue("seconds") + "s")
+		seconds, err := strconv.ParseFloat(r.FormValue("seconds"), 64)
+		duration := time.Duration(seconds * float64(time.Second))
 		if err != nil || duration <= 0 {
 			duration = standard
 		}

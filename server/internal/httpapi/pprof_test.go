@@ -4,13 +4,19 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	_ "net/http/pprof" // as in the binary
+	_ "net/http/pprof" // the reference
 	"reflect"
+	"regexp"
 	"runtime/pprof"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/google/pprof/profile"
 )
+
+var customProfile = pprof.NewProfile("example.com/custom")
 
 // TestProfiles compares the responses with those of net/http/pprof.
 func TestProfiles(t *testing.T) {
@@ -20,7 +26,18 @@ func TestProfiles(t *testing.T) {
 		handler    http.HandlerFunc
 		path, want string
 	}{
-		{serveProfile, "", "goroutine?debug=1"},
+		{serveProfile, "", "<a href='goroutine?debug=1'>goroutine</a>"},
+		{serveProfile, "", "Types of profiles available:"},
+		{serveProfile, "", `<a href="goroutine?debug=2">full goroutine stack dump</a>`},
+		{serveProfile, customProfile.Name(), gzipMagic},
+		{serveProfile, customProfile.Name() + "?seconds=1", "not supported"},
+		{serveProfile, "heap?seconds=0", `invalid value for "seconds"`},
+		{serveProfile, "heap?seconds=1&debug=1", "incompatible"},
+		{serveProfile, "heap?seconds=1&gc=1", gzipMagic},
+		{serveProfile, "allocs?seconds=1", gzipMagic},
+		{serveProfile, "block?seconds=1", gzipMagic},
+		{serveProfile, "mutex?seconds=1", gzipMagic},
+		{serveProfile, "threadcreate?seconds=1", gzipMagic},
 		{serveProfile, "heap?gc=1", gzipMagic},
 		{serveProfile, "goroutine?debug=2", "TestProfiles"},
 		{serveProfile, "heap?seconds=x", `invalid value for "seconds"`},
@@ -30,10 +47,13 @@ func TestProfiles(t *testing.T) {
 	} {
 		got, standard := httptest.NewRecorder(), httptest.NewRecorder()
 		r := httptest.NewRequest(http.MethodGet, pprofPath+test.path, nil)
-		test.handler(got, r)
-		http.DefaultServeMux.ServeHTTP(standard, r)
-		sameType := got.Header().Get("Content-Type") == standard.Header().Get("Content-Type")
-		if got.Code != standard.Code || !sameType || !strings.Contains(got.Body.String(), test.want) {
+		synctest.Test(t, func(*testing.T) {
+			test.handler(got, r)
+			http.DefaultServeMux.ServeHTTP(standard, r)
+		})
+		isSame := func(header string) bool { return got.Header().Get(header) == standard.Header().Get(header) }
+		sameHeaders := isSame("Content-Type") && isSame("Content-Disposition") && isSame("X-Go-Pprof")
+		if got.Code != standard.Code || !sameHeaders || !strings.Contains(got.Body.String(), test.want) {
 			t.Errorf("%s: %d %v %.200q", test.path, got.Code, got.Header(), got.Body)
 		}
 	}
@@ -44,3 +64,33 @@ func TestProfiles(t *testing.T) {
 		t.Errorf("the CPU profile: %d %.200q", got.Code, got.Body)
 	}
 }
+
+// TestDeltaProfile: of five goroutines with one stack, only the three that start during the request count.
+func TestDeltaProfile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		startParked := func(n int) {
+			for range n {
+				go park(t.Context().Done())
+			}
+			synctest.Wait()
+		}
+		startParked(2)
+		time.AfterFunc(time.Second, func() { startParked(3) })
+		got := httptest.NewRecorder()
+		serveProfile(got, httptest.NewRequest(http.MethodGet, pprofPath+"goroutine?seconds=2", nil))
+		delta, err := profile.Parse(got.Body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		delta.FilterSamplesByName(regexp.MustCompile(`httpapi\.park$`), nil, nil, nil)
+		var parked int64
+		for _, s := range delta.Sample {
+			parked += s.Value[0]
+		}
+		if parked != 3 || delta.DurationNanos != int64(2*time.Second) {
+			t.Errorf("%d goroutines in %d ns", parked, delta.DurationNanos)
+		}
+	})
+}
+
+func park(until <-chan struct{}) { <-until }

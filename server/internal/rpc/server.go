@@ -8,7 +8,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/health"
 	"google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
@@ -50,10 +49,6 @@ func newServer(s *Interceptor, options []grpc.ServerOption, h *health.Server, st
 		grpc.StreamInterceptor(s.interceptStream), grpc.InTapHandle(s.tap),
 		grpc.ConnectionTimeout(listener.HandshakeTimeout), grpc.Creds(listener.NewCredentials(&s.Budget.Meter)),
 	)
-	if encoding.GetCompressor("gzip") == nil { // compressed calls would be rejected
-		//lint:ignore SA1019 the replacement would register gzip for all of the application's clients and servers
-		options = append(options, grpc.RPCDecompressor(grpc.NewGZIPDecompressor()))
-	}
 	g := grpc.NewServer(append(options, s.Budget.Meter.Options()...)...)
 	registerServices(meteredRegistrar{g, s}, s.Member, h, start)
 	return g
