@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/network/grpcjson"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // TestProbesDuringStall stalls the WALs of followers.
@@ -85,20 +87,49 @@ func (s *testServer) expectProbes(t *testing.T, ready, healthy bool, summary str
 	}
 }
 
-// TestProbesTimeOut: a read may hang before the health signal shows why.
-func TestProbesTimeOut(t *testing.T) { simulate(t, testProbesTimeOut) }
-
-func testProbesTimeOut(t *testing.T) {
-	s := start(t, nil)
-	s.node.read.Store(new(func(ctx context.Context) error {
-		<-ctx.Done()
-		return ctx.Err()
-	}))
+// TestProbesWaitForSlowRead: a slow read passes, and one that hangs fails like a client's.
+func TestProbesWaitForSlowRead(t *testing.T) {
 	for _, path := range []string{"/readyz", "/health"} {
-		started := time.Now()
-		code, body := httpGet(t, s, path)
-		if code == http.StatusOK || time.Since(started) >= time.Second {
-			t.Errorf("%s after %v: %d %s", path, time.Since(started), code, body)
+		for delay, want := range map[time.Duration]int{3 * time.Second: 200, time.Hour: 503} {
+			t.Run(fmt.Sprint(path, " ", delay), func(t *testing.T) {
+				simulate(t, func(t *testing.T) {
+					s := start(t, nil)
+					s.delayReads(delay)
+					started := time.Now()
+					if code, body := httpGet(t, s, path); code != want || time.Since(started) > s.Timeout+time.Second {
+						t.Errorf("after %v: %d %s", time.Since(started), code, body)
+					}
+				})
+			})
 		}
 	}
+}
+
+// TestProbesStopAtFault: a read may hang before the cause is known.
+func TestProbesStopAtFault(t *testing.T) {
+	for _, path := range []string{"/readyz", "/health"} {
+		for fault, limit := range map[time.Duration]time.Duration{
+			300 * time.Millisecond: time.Second, 2 * time.Second: 2500 * time.Millisecond,
+		} {
+			t.Run(fmt.Sprint(path, " ", fault), func(t *testing.T) {
+				simulate(t, func(t *testing.T) {
+					s := start(t, nil)
+					s.delayReads(time.Hour)
+					time.AfterFunc(fault, s.node.loseLeader)
+					started := time.Now()
+					code, body := httpGet(t, s, path)
+					if code != 503 || !strings.Contains(body, "no leader") || time.Since(started) >= limit {
+						t.Errorf("after %v: %d %s", time.Since(started), code, body)
+					}
+				})
+			})
+		}
+	}
+}
+
+func (s *testServer) delayReads(delay time.Duration) {
+	s.node.read.Store(new(func(ctx context.Context) error {
+		wakeup.Sleep(ctx, delay)
+		return ctx.Err()
+	}))
 }

@@ -50,8 +50,24 @@ func (s *endpoints) readyz() healthChecks {
 
 // checkRead does a linearizable read. It fails at once if the reason is known, which a timeout would hide.
 func (s *endpoints) checkRead(ctx context.Context) error {
-	v := s.Metrics.Health.View()
-	switch {
+	if err := s.knownFault(); err != nil {
+		return err
+	}
+	if s.Node.Status().Repair != "" {
+		if err := s.Node.CheckCaughtUp(); err != nil { // the read would wait for the repair
+			return err
+		}
+	}
+	if err := s.read(ctx, s.Metrics.Health.View()); err != nil {
+		// The deadline is not the client's.
+		return cmp.Or(s.knownFault(), etcdapi.ReadError(context.WithoutCancel(ctx), err))
+	}
+	return s.awaitPublished(ctx)
+}
+
+// knownFault returns a reason why this member is not ready that needs no read to find.
+func (s *endpoints) knownFault() error {
+	switch v := s.Metrics.Health.View(); {
 	case !s.reachesLeader(v):
 		return rpctypes.ErrGRPCNoLeader
 	case v.WritesStalled:
@@ -60,15 +76,7 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 		// Even with a proxy: if it passed, a rolling update would stop a member that the quorum now depends on.
 		return fmt.Errorf("this member is stalled (%s): run \"balsa doctor\"", v.Self.Stalled)
 	}
-	if s.Node.Status().Repair != "" {
-		if err := s.Node.CheckCaughtUp(); err != nil { // the read would wait for the repair
-			return err
-		}
-	}
-	if err := s.read(ctx, v); err != nil {
-		return etcdapi.ReadError(context.WithoutCancel(ctx), err) // the deadline is not the client's
-	}
-	return s.awaitPublished(ctx)
+	return nil
 }
 
 // awaitPublished keeps a new member from being ready before clients and the doctor can find it in the member list.
@@ -129,19 +137,29 @@ func (s *endpoints) checkVoter(ctx context.Context) error {
 	}
 }
 
-// A probe responds within kubelet's default timeout of a second. It waits longer only if the heartbeat interval was
-// raised for distant members, whose reads would otherwise never pass.
-const probeTimeoutMin, probeHeartbeats = 800 * time.Millisecond, 8
+// probeGrace is how long a probe waits although a fault is known. It is less than kubelet's default timeout of a
+// second, so that the reason reaches it.
+const probeGrace = 800 * time.Millisecond
 
 // probe gives all checks of a request one deadline. It detaches them from the request's context: net/http cancels that
 // when the client half-closes the connection, as netcat does, and a healthy member would fail.
 func (s *endpoints) probe(serve http.HandlerFunc) http.HandlerFunc {
 	return get(func(w http.ResponseWriter, r *http.Request) {
-		timeout := max(probeTimeoutMin, probeHeartbeats*s.Config.HeartbeatInterval)
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), timeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), s.Timeout)
 		defer cancel()
+		go func() {
+			defer cancel()
+			s.awaitFault(ctx)
+		}()
 		serve(w, r.WithContext(ctx))
 	})
+}
+
+// awaitFault returns when a probe should stop waiting. A read that is merely slow, as on a distant link, must pass.
+func (s *endpoints) awaitFault(ctx context.Context) {
+	for wait := probeGrace; wakeup.Sleep(ctx, wait) && s.knownFault() == nil; {
+		wait = s.Config.HeartbeatInterval
+	}
 }
 
 // serveAll runs the checks that ?exclude= does not name.
@@ -226,7 +244,7 @@ func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
 		return "WRITES STALLED: " + errWritesStalled.Error()
 	}
 	if err := s.read(ctx, v); err != nil {
-		return "RANGE ERROR:" + err.Error()
+		return "RANGE ERROR:" + cmp.Or(s.knownFault(), err).Error()
 	}
 	return ""
 }
