@@ -189,6 +189,11 @@ func TestNotes(t *testing.T) {
 		"the same name":        func(r *Report) { r.Name = "n" },
 		"no continuous backup": func(r *Report) { r.Backup = nil },
 		"--unsafe-no-fsync":    func(r *Report) { r.Settings = map[string]string{"unsafe-no-fsync": "true"} },
+		"working directory": func(r *Report) {
+			if r.ID == r.Leader {
+				r.Restart = &Restart{Risks: []string{"--backup-url b depends on the working directory"}}
+			}
+		},
 	} {
 		all := healthy()
 		for _, r := range all {

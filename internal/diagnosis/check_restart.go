@@ -13,6 +13,8 @@ type Restart struct {
 	Handshakes []Handshake `json:"handshakes,omitzero"`
 	// Ambiguous are the settings, in use or in its file, that may not mean what the member takes them to mean.
 	Ambiguous []string `json:"ambiguous,omitzero"`
+	// Risks are the settings in use that are doubtful, but may be deliberate.
+	Risks []string `json:"risks,omitzero"`
 	// Issuers expire before the member's own certificates. It reports them in Report.Certificates, by side.
 	Issuers map[string]*x509.Certificate `json:"-"`
 }

@@ -22,6 +22,11 @@ func (c *cluster) notes() (all []string) {
 		all = append(all, "The members run with --unsafe-no-fsync, so a power failure can lose acknowledged writes. "+
 			"Remove that setting, unless the data is disposable.")
 	}
+	for _, m := range c.rehearsing() {
+		for _, risk := range m.seen.Report.Restart.Risks {
+			all = append(all, m.title+": "+risk)
+		}
+	}
 	return all
 }
 

@@ -92,7 +92,7 @@ func (c *Server) checkBackup(values map[string]sourcedValue) error {
 	if startsWithDot(b.URL) {
 		c.notes = append(c.notes, relative)
 	} else if archiveurl.IsRelative(b.URL) {
-		c.concerns = append(c.concerns, relative+", or s3://bucket/prefix; backups now go to "+absPath(b.URL))
+		c.risks = append(c.risks, relative+", or s3://bucket/prefix; backups now go to "+absPath(b.URL))
 	}
 	if b.Keys.IdentityFile != "" && len(b.Keys.Recipients) == 0 {
 		c.notes = append(c.notes, "--backup-identity-file only decrypts: to encrypt backups, set --backup-recipients")

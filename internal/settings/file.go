@@ -1,7 +1,6 @@
 package settings
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -23,15 +22,12 @@ type configFile struct {
 	warnings []string
 	visits   int // number of mappings read
 
-	merged      map[string]bool // the settings from a merge key, which are meant to be overridden
 	ambiguities []ambiguity
 	added       []string // the settings from documents after the first
 }
 
 func newConfigFile(path string) *configFile {
-	return &configFile{
-		path: path, values: map[string]sourcedValue{}, keys: map[string]string{}, merged: map[string]bool{},
-	}
+	return &configFile{path: path, values: map[string]sourcedValue{}, keys: map[string]string{}}
 }
 
 // readConfigFile reads a file in etcd's own format: YAML or JSON, with the names of flags as keys. A value with
@@ -63,9 +59,6 @@ func (f *configFile) parse(b []byte) error {
 		return Invalid("--config-file %s: %w", f.path, cmp.Or(diagnoseSyntax(b), err))
 	case err != nil:
 		f.skipDocument(fmt.Errorf("%s: %w", f.path, err))
-	case len(bytes.TrimSpace(b)) == 0: // as after a failed export
-		f.mayHaveLostLimits("is empty")
-		return nil
 	case len(documents) == 0:
 		return nil
 	}
@@ -171,12 +164,8 @@ func (f *configFile) merge(node *yaml.Node, section string, depth int) error {
 		if m = resolveAlias(m); m.Kind != yaml.MappingNode {
 			return Invalid("%s line %d: << must refer to a mapping", f.path, node.Line)
 		}
-		before := maps.Clone(f.values)
 		if err := f.read(m, section, depth+1); err != nil {
 			return err
-		}
-		for name, g := range f.values {
-			f.merged[name] = f.merged[name] || g != before[name]
 		}
 	}
 	return nil
@@ -190,8 +179,8 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 	_, isEtcds := etcdFlags[name]
 	switch other, isSet := f.values[name]; {
 	case err == nil && value == "":
-		if slices.Contains(defaultDeletes, name) {
-			f.ambiguous(name, "%s has no value: set one, or remove the key", where)
+		if deletions[name].byDefault { // a template may have failed
+			f.warn("%s has no value, and is ignored: set one, or remove the key", where)
 		}
 		return nil
 	case !isEtcds && (!IsSetting(name) || name == "config-file"):
@@ -201,13 +190,10 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 	case !isSet || other.value == value:
 	case f.keys[name] != key:
 		return Invalid("%s conflicts with %s: remove one of them", where, other.where)
-	case decidesDeletion(name) && !f.merged[name]:
-		f.ambiguous(name, "%s conflicts with %s: remove one of them", where, other.where)
 	default:
 		f.warn("%s overrides %s", where, other.where)
 	}
 	f.values[name], f.keys[name] = sourcedValue{value, fromFile, where}, key
-	delete(f.merged, name)
 	return nil
 }
 

@@ -96,7 +96,7 @@ func combine(in Input, f *configFile, fileErr error, compare func(*loadResult)) 
 	if len(r.errs) == 0 { // otherwise the settings cannot be compared with each other
 		compare(r)
 	}
-	r.warnings = append(r.warnings, r.settings.concerns...)
+	r.warnings = slices.Concat(r.warnings, r.settings.concerns, r.settings.risks)
 	if in.Embedded {
 		r.settings.anchorDirs()
 		r.settings.advertiseActualPorts()

@@ -24,7 +24,7 @@ func (c *Server) restartLoader(in Input) rehearsal.Loader {
 	return func() (l rehearsal.Loaded) {
 		next := started
 		next.notes, next.peer.optional = nil, false
-		l.Ambiguous, l.Issuers = started.concerns, map[string]*x509.Certificate{}
+		l.Ambiguous, l.Risks, l.Issuers = started.concerns, started.risks, map[string]*x509.Certificate{}
 		var invalid error
 		if rereads {
 			if r := loadWith(in, (*loadResult).checkRestart); len(r.errs) > 0 {

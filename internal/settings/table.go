@@ -422,4 +422,5 @@ type Server struct {
 	compactHashCheck time.Duration // interval, if CompactHashCheck is on
 	notes            []string      // warnings about settings that are allowed
 	concerns         []string      // warnings that the doctor reports too
+	risks            []string      // warnings that the doctor only notes, because the setting may be deliberate
 }
