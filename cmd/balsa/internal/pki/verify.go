@@ -34,22 +34,27 @@ func verifyFiles(files []certFile, warnings io.Writer) (errs []error) {
 		leaf := f.chain[0]
 		switch {
 		case time.Now().Before(leaf.NotBefore):
-			errs = append(errs, fmt.Errorf("%s is not valid until %v: check the clocks", f.path, leaf.NotBefore))
+			// It may have been issued ahead of a rotation.
+			fmt.Fprintf(warnings, "Warning: %s is not valid until %v: check the clocks\n", f.path, leaf.NotBefore)
 		case leaf.IsCA, time.Now().After(leaf.NotAfter): // showCerts reports an expiry
 		default:
-			errs = append(errs, f.verifyKey(), f.verifyIssuer(cas, warnings))
+			errs = append(errs, f.verifyKey(warnings), f.verifyIssuer(cas, warnings))
 		}
 	}
 	return errs
 }
 
 // verifyKey checks NAME.key, if this user can read one beside NAME.crt.
-func (f certFile) verifyKey() error {
+func (f certFile) verifyKey(warnings io.Writer) error {
 	_, err := certs.Load(certs.Config{Cert: f.path, Key: strings.TrimSuffix(f.path, filepath.Ext(f.path)) + ".key"})
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-		return nil
+	switch {
+	case err == nil, errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
+	case strings.Contains(err.Error(), "does not match public key"): // crypto/tls has no sentinel for it
+		return err
+	default: // a key with a password, or in a hardware token, may be meant for another program
+		fmt.Fprintf(warnings, "Warning: failed to verify the key of %s: %v\n", f.path, err)
 	}
-	return err
+	return nil
 }
 
 func (f certFile) verifyIssuer(cas []*x509.Certificate, warnings io.Writer) error {
