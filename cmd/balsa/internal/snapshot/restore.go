@@ -217,11 +217,12 @@ func (m *newMember) create(ctx context.Context, a *cli.App, progress *byteProgre
 	if errors.Is(err, balsa.ErrDataDirNotEmpty) {
 		err = dirInUse(err)
 	}
-	if err == nil {
-		err = offline.RestoreOwner(m.config.Dir, "")
-	}
 	if err != nil {
 		return restore.Result{}, err
+	}
+	if err := offline.RestoreOwner(m.config.Dir, ""); err != nil { // a container's root may lack CAP_CHOWN
+		first, _, _ := strings.Cut(err.Error(), "\n") // there is one line for each file
+		fmt.Fprintf(a.Stderr, "Warning: failed to give the restored files to the directory's owner: %s\n", first)
 	}
 	fmt.Fprintf(a.Stdout, "%s has %s, restored and verified.\n", m.config.Dir, describeContent(result.Content))
 	if !o.KeepRevisions && result.Revision <= o.Above {
