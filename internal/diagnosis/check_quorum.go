@@ -186,8 +186,8 @@ func (c *cluster) describeDown(m *member) string {
 	text := strings.TrimSuffix(m.title+" at "+m.address(), " at ") + ": " + m.reason()
 	if last := c.lastContact(m); !last.IsZero() {
 		// A member that has started since then reports when it first missed m, which may be much later.
-		text += sprintf("; no contact for at least %s, since %s", duration(max(c.survey.Time.Sub(last), 0)),
-			moment(last))
+		text += sprintf("; last contact at or before %s, so no contact for at least %s", moment(last),
+			duration(max(c.survey.Time.Sub(last), 0)))
 	}
 	return text
 }

@@ -139,7 +139,7 @@ func testDoctorMembers(t *testing.T) {
 
 	m[2].Kill()
 	f := doctor.first("member-down", "m2 is unreachable: connection refused. One more failure", "m2")
-	doctor.evidence("member-down", "^.*"+m[2].client+".*no contact for at least")
+	doctor.evidence("member-down", "^.*"+m[2].client+".*last contact at.*no contact for at least")
 	s := securityOf(t)
 	browser := http.Client{Transport: &http.Transport{TLSClientConfig: s.clientTLS()}}
 	post := func(path, token, body string, result any) {
