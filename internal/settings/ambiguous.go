@@ -60,8 +60,8 @@ func decidesDeletion(name string) bool {
 var (
 	// Other tools read a capital M as months. After hours or days it can only be minutes.
 	capitalM = regexp.MustCompile(`^\+?[0-9. ]+M`)
-	// Backup tools such as restic also read a small m as months. Multiples of five are usual only for minutes.
-	smallM = regexp.MustCompile(`^(1?[1-46-9]|2[1-4]|36|48|72|84) ?m$`)
+	// Backup tools such as restic also read a small m as months. Numbers such as 30 and 90 are usual for minutes.
+	smallM = regexp.MustCompile(`^(1?[0-9]|2[0-4]|36|48|72|84) ?m$`)
 	// In many locales, 1.095 is a thousand and ninety-five.
 	thousands = regexp.MustCompile(`^[1-9][0-9]{0,2}\.[0-9]{3} ?[A-Za-z]+$`)
 )
@@ -88,13 +88,16 @@ func (r *loadResult) checkUnit(name string, g sourcedValue) {
 	}
 }
 
-// checkEmptyVariables warns of a variable without a value, if its setting's default deletes data.
+// checkEmptyVariables records a variable without a value, if its setting's default deletes data.
 func (r *loadResult) checkEmptyVariables(environ []string) {
 	for _, assignment := range environ {
 		variable, value, _ := strings.Cut(assignment, "=")
 		isSetting := strings.HasPrefix(variable, "BALSA_") || strings.HasPrefix(variable, "ETCD_")
 		if isSetting && value == "" && deletions[nameOfVariable(variable)].byDefault {
-			r.warnings = append(r.warnings, variable+" has no value, and is ignored: set one, or unset the variable")
+			r.ambiguities = append(r.ambiguities, ambiguity{
+				setting: nameOfVariable(variable), origin: fromDefault, isGuess: true,
+				text: variable + " has no value: set one, or unset the variable",
+			})
 		}
 	}
 }

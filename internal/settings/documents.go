@@ -39,15 +39,19 @@ func (f *configFile) addDocument(document *yaml.Node) {
 	}
 }
 
+// defaultDeletes are the settings that must not fall back to their defaults by accident.
+var defaultDeletes = []string{"backup-retention", "audit-log-bytes"}
+
 // skipDocument reports an invalid document after the first.
 func (f *configFile) skipDocument(cause error) {
 	f.ambiguous("", "a YAML document after the first is ignored: %v", cause)
-	for _, name := range slices.Sorted(maps.Keys(deletions)) {
-		if deletions[name].byDefault {
-			text := fmt.Sprintf("%s has an invalid YAML document, and may be meant to set %s: correct the file", f.path,
-				name)
-			f.ambiguities = append(f.ambiguities, ambiguity{setting: name, origin: fromFile, text: text, isGuess: true})
-		}
+	f.mayHaveLostLimits("has an invalid YAML document")
+}
+
+func (f *configFile) mayHaveLostLimits(reason string) {
+	for _, name := range defaultDeletes {
+		text := fmt.Sprintf("%s %s, and may be meant to set %s: correct the file", f.path, reason, name)
+		f.ambiguities = append(f.ambiguities, ambiguity{setting: name, origin: fromFile, text: text, isGuess: true})
 	}
 }
 

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -22,12 +23,15 @@ type configFile struct {
 	warnings []string
 	visits   int // number of mappings read
 
+	merged      map[string]bool // the settings from a merge key, which are meant to be overridden
 	ambiguities []ambiguity
 	added       []string // the settings from documents after the first
 }
 
 func newConfigFile(path string) *configFile {
-	return &configFile{path: path, values: map[string]sourcedValue{}, keys: map[string]string{}}
+	return &configFile{
+		path: path, values: map[string]sourcedValue{}, keys: map[string]string{}, merged: map[string]bool{},
+	}
 }
 
 // readConfigFile reads a file in etcd's own format: YAML or JSON, with the names of flags as keys. A value with
@@ -59,6 +63,9 @@ func (f *configFile) parse(b []byte) error {
 		return Invalid("--config-file %s: %w", f.path, cmp.Or(diagnoseSyntax(b), err))
 	case err != nil:
 		f.skipDocument(fmt.Errorf("%s: %w", f.path, err))
+	case len(bytes.TrimSpace(b)) == 0: // as after a failed export
+		f.mayHaveLostLimits("is empty")
+		return nil
 	case len(documents) == 0:
 		return nil
 	}
@@ -164,8 +171,12 @@ func (f *configFile) merge(node *yaml.Node, section string, depth int) error {
 		if m = resolveAlias(m); m.Kind != yaml.MappingNode {
 			return Invalid("%s line %d: << must refer to a mapping", f.path, node.Line)
 		}
+		before := maps.Clone(f.values)
 		if err := f.read(m, section, depth+1); err != nil {
 			return err
+		}
+		for name, g := range f.values {
+			f.merged[name] = f.merged[name] || g != before[name]
 		}
 	}
 	return nil
@@ -179,8 +190,8 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 	_, isEtcds := etcdFlags[name]
 	switch other, isSet := f.values[name]; {
 	case err == nil && value == "":
-		if deletions[name].byDefault { // a template may have failed
-			f.warn("%s has no value, and is ignored: set one, or remove the key", where)
+		if slices.Contains(defaultDeletes, name) {
+			f.ambiguous(name, "%s has no value: set one, or remove the key", where)
 		}
 		return nil
 	case !isEtcds && (!IsSetting(name) || name == "config-file"):
@@ -190,10 +201,14 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 	case !isSet || other.value == value:
 	case f.keys[name] != key:
 		return Invalid("%s conflicts with %s: remove one of them", where, other.where)
+	// For compaction the last value counts, as in etcd. Without compaction the store would grow until writes stop.
+	case slices.Contains(defaultDeletes, name) && !f.merged[name]:
+		f.ambiguous(name, "%s conflicts with %s: remove one of them", where, other.where)
 	default:
 		f.warn("%s overrides %s", where, other.where)
 	}
 	f.values[name], f.keys[name] = sourcedValue{value, fromFile, where}, key
+	delete(f.merged, name)
 	return nil
 }
 
