@@ -63,8 +63,10 @@ func (s *starter) askAboutNamesakes(ctx context.Context, all Roster, endpoint st
 		if presences[m.ID] != diagnostics.Serving && !(hasNoSurvey && s.mayBeRunning(ctx, all.Cluster, m)) {
 			return s.askAboutAbsent(ctx, all, m, presences[m.ID])
 		}
+		if m.ID == s.silence.member {
+			s.silence = silence{}
+		}
 	}
-	s.silence = silence{}
 	r := response{peers: startup.Unlisted}
 	for _, m := range namesakes {
 		r.namesakes = append(r.namesakes, hex(m.ID))

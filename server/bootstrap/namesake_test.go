@@ -335,6 +335,31 @@ func TestDuplicateOfARebootingMember(t *testing.T) {
 	})
 }
 
+// TestDuplicateStartsDuringAReboot: it has never seen the member run, and its peer URL still does not lead to it.
+func TestDuplicateStartsDuringAReboot(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		p.members["a"].Close()
+		c := p.joining("duplicate")
+		c.PeerURLs = []string{"http://a:2380"}
+		p.startOpening(c).expectWaiting(time.Minute, "does not lead to this server")
+		p.start("a")
+		p.expectVoters(p.members["a"], 3)
+	})
+}
+
+// TestReplacementThatCannotDialItself: as behind a NAT, only the other members reach its peer URL.
+func TestReplacementThatCannotDialItself(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		p.members["a"].Close()
+		c := p.joining("a")
+		p.must(os.RemoveAll(c.Server.Dir))
+		p.network.OneWay("a", "a", memnet.Link{Down: true})
+		m, err := p.open(c)
+		p.must(err)
+		p.expectVoters(m, 3)
+	})
+}
+
 // TestOriginalReturnsAfterNamesake: the original exits. If it waited, it would evict the namesake at its next reboot.
 func TestOriginalReturnsAfterNamesake(t *testing.T) {
 	// An IP address never replaces a host name, so with that one the cluster still lists the original's peer URL.

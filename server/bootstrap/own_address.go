@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // A server that has a member's peer address is evidence that the member is gone from there. Advertising that address
@@ -39,19 +42,41 @@ func (s *starter) listensAt(ctx context.Context, addresses []string) bool {
 	return p.hasArrived.Load()
 }
 
-// checkDuplicate fails once the member that this server is about to replace has responded at this server's peer URL,
-// until that URL leads here. The leader alone would let this server replace the member at its next reboot.
-func (s *starter) checkDuplicate(ctx context.Context) error {
+// isDialedAsMember reports whether another member has reached this server when it dialed this server's member. Behind a
+// NAT, a server may be unable to reach its own address.
+func (s *starter) isDialedAsMember() bool {
+	return slices.ContainsFunc(s.standby.Callers(), func(h wire.Hello) bool {
+		return h.ClusterID == s.Server.Join && uint64(h.To) == s.Server.ID
+	})
+}
+
+// checkOwnAddress fails while this server may be a duplicate of the member that it is about to replace. The leader
+// alone would let a duplicate replace the member during a reboot.
+func (s *starter) checkOwnAddress(ctx context.Context, dir datadir.Kind) error {
 	own := addressesOf(s.PeerURLs)
 	isMember := func(a peerReply) bool {
 		return a.err == nil && a.lookup.Cluster == s.Server.Join && uint64(a.lookup.Member) == s.Server.ID
 	}
-	s.isDuplicate = slices.ContainsFunc(askAll(ctx, own, askTimeout, s.identify), isMember) ||
-		s.isDuplicate && !s.listensAt(ctx, own)
-	if !s.isDuplicate {
+	switch {
+	case slices.ContainsFunc(askAll(ctx, own, askTimeout, s.identify), isMember):
+		s.isDuplicate = true
+	case dir != datadir.Empty && !s.isDuplicate: // it has the member's volume, perhaps at a new address
+		return nil
+	case s.listensAt(ctx, own) || s.isDialedAsMember():
+		s.isDuplicate = false
 		return nil
 	}
-	return fmt.Errorf("another server has responded as this member, %x, at %s, and that URL does not lead to this "+
-		"server. Give this one its own --name and --initial-advertise-peer-urls, or restart it if the other is "+
-		"permanently lost", s.Server.ID, s.firstURL())
+	if s.isDuplicate {
+		return fmt.Errorf("another server has responded as this member, %x, at %s, and that URL does not lead to this "+
+			"server. Give this one its own --name and --initial-advertise-peer-urls, or restart it if the other is "+
+			"permanently lost", s.Server.ID, s.firstURL())
+	}
+	s.silence.extend(s.Server.ID)
+	deadline := s.silence.since.Add(s.lostAfter)
+	if !time.Now().Before(deadline) {
+		return nil
+	}
+	return fmt.Errorf("%s does not lead to this server, so member %x may only be rebooting there. Correct "+
+		"--initial-advertise-peer-urls, or the route to it. Otherwise this server replaces that member if it stays "+
+		"down until %s", s.firstURL(), s.Server.ID, deadline.UTC().Format(time.RFC3339))
 }

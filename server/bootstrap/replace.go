@@ -27,7 +27,7 @@ const (
 // replace makes one attempt to have the cluster replace the data directory.
 func (s *starter) replace(ctx context.Context, step startup.Step) error {
 	//mutant:false duplicate-replaces-a-rebooting-member
-	if err := s.checkDuplicate(ctx); err != nil {
+	if err := s.checkOwnAddress(ctx, step.State.Kind); err != nil {
 		step.Condition = condition.Replacing
 		return cmp.Or(s.wait(ctx, step, err), startup.ErrRetry)
 	}
