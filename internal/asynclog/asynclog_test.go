@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // slowOutput takes delay for each line, and writes none before resume.
@@ -102,6 +104,21 @@ type counter struct{ N int }
 type valuer struct{ *counter }
 
 func (v valuer) LogValue() slog.Value { return slog.IntValue(v.N) }
+
+func TestFlushKeepsARemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		out := &slowOutput{delay: time.Second}
+		log, _ := New(text(out))
+		for range 9 {
+			log.Info("x")
+		}
+		log.Info("stopped", "cause", condition.Sentinel(condition.Removed, "removed"))
+		log.Info("x")
+		if Flush(log); !strings.HasSuffix(out.String(), "msg=stopped cause=removed\n") {
+			t.Errorf("got\n%s", out)
+		}
+	})
+}
 
 func TestAttributesMayChangeAfterLogging(t *testing.T) {
 	asJSON := func(w io.Writer) slog.Handler { return slog.NewJSONHandler(w, bare) }

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"reflect"
 	"slices"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // lineBytesMin is roughly the memory of a line without its texts.
@@ -17,10 +19,15 @@ type line struct {
 	output slog.Handler
 	record slog.Record
 	bytes  int
+	// explainsStop is set for an error, and for a removal, which stops a member without being one.
+	explainsStop bool
 }
 
 func newLine(output slog.Handler, r slog.Record) *line {
-	l := &line{output, slog.NewRecord(r.Time, r.Level, r.Message, r.PC), lineBytesMin + len(r.Message)}
+	l := &line{
+		output: output, record: slog.NewRecord(r.Time, r.Level, r.Message, r.PC), bytes: lineBytesMin + len(r.Message),
+		explainsStop: r.Level >= slog.LevelError,
+	}
 	for a := range r.Attrs {
 		l.record.AddAttrs(slog.Attr{Key: a.Key, Value: l.capture(a.Value)})
 	}
@@ -50,6 +57,7 @@ func (l *line) captureAny(v any) any {
 	l.bytes += 2 * len(text)
 	switch v := v.(type) {
 	case error: // immutable by convention, and a handler may unwrap it
+		l.explainsStop = l.explainsStop || condition.Of(v) == condition.Removed
 		return v
 	case []string:
 		return slices.Clone(v)

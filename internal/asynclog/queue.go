@@ -25,7 +25,7 @@ type queue struct {
 	mu         sync.Mutex
 	lines      []*line
 	bytes      int
-	lastError  *line // the newest error that was evicted from lines
+	lastError  *line // the newest line with explainsStop that was evicted from lines
 	unreported uint64
 	reportedAt time.Time
 	hasWritten bool          // a line since the last report; otherwise a very slow output would get only reports
@@ -48,7 +48,7 @@ func (q *queue) put(l *line) {
 func (q *queue) evict(bytesMax int) {
 	for len(q.lines) > 0 && q.bytes > bytesMax {
 		lost := q.pop()
-		if lost.record.Level >= slog.LevelError {
+		if lost.explainsStop {
 			lost, q.lastError = q.lastError, lost
 		}
 		if lost != nil {
