@@ -50,8 +50,8 @@ const (
 	// its disk, or the group was created or changed without it. Call StartGroup with only the ID. Only Host.Events
 	// sends it, with a Status that has only ID and Cluster. It is repeated about once a minute.
 	//
-	// It is not sent for a group that the application has closed since OpenHost, or has removed and that has not added
-	// this host again.
+	// It is not sent for a group that the application has closed since OpenHost. After a removal, by the group or with
+	// Host.Remove, it is sent if the group adds this host again.
 	EventNotStarted = EventPeer + 1
 )
 

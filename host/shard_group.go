@@ -98,6 +98,7 @@ func (g *shardGroup) fail(err error) {
 	}
 	if errors.Is(err, ErrRemoved) {
 		err = datadir.MarkFailed(err)
+		g.host.tracker().Dropped(g.id)
 		g.host.logger.Info("group stopped", "group", uint64(g.id), "cause", err)
 	} else {
 		err = errorf("%w: %w", ErrFailed, directory.MarkCorrupt(err))

@@ -42,7 +42,7 @@ type Tracker struct {
 
 	mu       sync.Mutex
 	pending  map[uint64]*candidate // by public ID, so that only one group with an ID is reported
-	started  map[uint64]bool       // by public ID: started by this process, and not removed since
+	started  map[uint64]bool       // by public ID: started by this process, and not removed or dropped since
 	declined map[raft.GroupID]bool // removed, and no tombstone shows it
 }
 
@@ -103,6 +103,13 @@ func (t *Tracker) Started(group raft.GroupID) {
 	t.started[datadir.PublicID(group)] = true
 	delete(t.pending, datadir.PublicID(group))
 	delete(t.declined, group)
+}
+
+// Dropped records that a group has stopped here because it no longer lists this host. It may add the host again.
+func (t *Tracker) Dropped(group raft.GroupID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.started, datadir.PublicID(group))
 }
 
 // Removed records that the application has removed a group.

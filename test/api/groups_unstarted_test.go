@@ -257,6 +257,20 @@ func TestStoppedGroupsAreNotReported(t *testing.T) {
 	})
 }
 
+// TestGroupAddsRemovedHostAgain: the application has closed the Node only because the group had removed it.
+func TestGroupAddsRemovedHostAgain(t *testing.T) {
+	withHosts(t, 3, 3, func(s *hostSet) {
+		all := s.create(7, 1, 2, 3)
+		s.soloCluster.change(all[0].ChangeMembers, 1, 2)
+		<-all[2].Done()
+		s.must(all[2].Close())
+		s.expectNotStarted(3)
+		s.soloCluster.change(all[0].ChangeMembers, 1, 2, 3)
+		s.expectNotStarted(3, 7)
+		s.recover(3, 7)
+	})
+}
+
 // TestReportEndsWithMembership: a group that has dropped the host is no longer reported.
 func TestReportEndsWithMembership(t *testing.T) {
 	withHosts(t, 3, 3, func(s *hostSet) {
