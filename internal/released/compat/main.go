@@ -9,7 +9,7 @@
 //
 //	api       test/api
 //	adapter   the module hashicorp
-//	programs  the programs in the manual, in examples, and in the root package's examples
+//	programs  the programs in the manual, in the directory examples, and in the packages' examples
 //	e2e       cmd/balsa/e2e
 //
 // The first three are compiled with the checkout's library. e2e is compiled with the release's own packages, so it does
