@@ -79,7 +79,8 @@ type configurationFuture struct {
 func (f configurationFuture) Configuration() raft.Configuration { return f.configuration }
 
 // GetConfiguration returns the latest configuration, which may be uncommitted, sorted by ID. As in hashicorp/raft 1.7,
-// the future's Index is zero. A server from AddVoter is a Nonvoter until it has caught up, or the call has succeeded.
+// the future's Index is zero. A server from AddVoter is a Nonvoter until it has caught up, unless the call has
+// succeeded without that and the fault tolerance does not depend on it.
 func (r *Raft) GetConfiguration() raft.ConfigurationFuture {
 	return configurationFuture{completed(nil), r.configurationOf(r.status().Members)}
 }
