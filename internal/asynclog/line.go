@@ -29,9 +29,18 @@ func newLine(output slog.Handler, r slog.Record) *line {
 		explainsStop: r.Level >= slog.LevelError,
 	}
 	for a := range r.Attrs {
+		l.explainsStop = l.explainsStop || isRemoval(a)
 		l.record.AddAttrs(slog.Attr{Key: a.Key, Value: l.capture(a.Value)})
 	}
 	return l
+}
+
+func isRemoval(a slog.Attr) bool {
+	if a.Key != "cause" {
+		return false
+	}
+	err, _ := a.Value.Any().(error)
+	return condition.Of(err) == condition.Removed
 }
 
 // capture returns an immutable copy of v, and adds its size to the line's.
@@ -57,7 +66,6 @@ func (l *line) captureAny(v any) any {
 	l.bytes += 2 * len(text)
 	switch v := v.(type) {
 	case error: // immutable by convention, and a handler may unwrap it
-		l.explainsStop = l.explainsStop || condition.Of(v) == condition.Removed
 		return v
 	case []string:
 		return slices.Clone(v)

@@ -92,7 +92,7 @@ func TestBroken(t *testing.T) {
 	t.Run("listed too", func(t *testing.T) { t.Fail() })
 }
 
-func TestBrokenToo(t *testing.T) { t.Fail() }
+func TestBrokenToo(t *testing.T) { panic("always") }
 `
 
 // TestOnlyListedTestsMayFail also covers tests that a panic has kept from starting.

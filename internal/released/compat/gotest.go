@@ -72,20 +72,33 @@ type packageTest struct {
 	out       io.Writer
 }
 
-// runWithRetry repeats all tests that have not passed, which includes those that a panic has kept from starting.
+// runWithRetry runs the tests, and then again those that have not passed.
 func (t packageTest) runWithRetry(skip []string) result {
-	r := t.run(skip)
+	r := t.runPastPanics(skip)
 	if len(r.failed()) > 0 {
 		fmt.Fprintf(t.out, "%s%s: repeating one at a time: %s\n", r.report(), t.name, strings.Join(r.failed(), " "))
-		first := r
-		r = t.run(slices.Concat(skip, first.passed, first.skipped), "-parallel=1")
-		r.passed, r.skipped = slices.Concat(first.passed, r.passed), slices.Concat(first.skipped, r.skipped)
+		r = t.runPastPanics(slices.Concat(skip, r.passed, r.skipped), "-parallel=1").after(r)
 	}
 	if !r.ok {
 		fmt.Fprint(t.out, r.report())
 	}
 	fmt.Fprintf(t.out, "%s: %d passed, %d failed, %d skipped, %d in may-fail.txt\n", t.name, len(r.passed),
 		len(r.failed()), len(r.skipped), len(skip))
+	return r
+}
+
+// runPastPanics continues with the other tests if one has panicked, which ends the process.
+func (t packageTest) runPastPanics(skip []string, flags ...string) result {
+	first := t.run(skip, flags...)
+	if len(first.ended) == 0 || !strings.Contains(first.report(), "\npanic: ") {
+		return first
+	}
+	r := t.runPastPanics(slices.Concat(skip, first.passed, first.skipped, first.ended), flags...).after(first)
+	for test, output := range first.output {
+		if top, _, _ := strings.Cut(test, "/"); slices.Contains(first.ended, top) {
+			r.ok, r.output[test] = false, output
+		}
+	}
 	return r
 }
 
@@ -104,6 +117,7 @@ func (t packageTest) run(skip []string, flags ...string) result {
 type result struct {
 	ok              bool
 	passed, skipped []string // top-level tests
+	ended           []string // top-level tests that have ended with a failure
 	// output is that of the tests and subtests that have failed or not finished. The package's own has an empty key.
 	output map[string][]string
 }
@@ -128,8 +142,16 @@ func parseResult(events []byte) result {
 			r.passed = append(r.passed, e.Test)
 		case e.Action == "skip":
 			r.skipped = append(r.skipped, e.Test)
+		case e.Action == "fail":
+			r.ended = append(r.ended, e.Test)
 		}
 	}
+	return r
+}
+
+// after adds the tests that an earlier run has passed or skipped.
+func (r result) after(earlier result) result {
+	r.passed, r.skipped = slices.Concat(earlier.passed, r.passed), slices.Concat(earlier.skipped, r.skipped)
 	return r
 }
 

@@ -75,7 +75,10 @@ func (c Command) withBinaryValueOnStdin() Command {
 
 func (c Command) environment() []string {
 	own := slices.Clone(c.Env)
-	slices.Reverse(own) // for a test the first of two values counts, and for exec.Cmd the last
+	// Of two values in a test, a server reads the last and a client the first. exec.Cmd keeps the last.
+	if isServer := len(c.Args) > 0 && c.Args[0] == "server"; !isServer {
+		slices.Reverse(own)
+	}
 	path := "PATH=" + filepath.Dir(binary()) + ":" + os.Getenv("PATH")
 	return slices.Concat(slices.DeleteFunc(os.Environ(), settingVariable.MatchString), own, []string{path})
 }
