@@ -29,13 +29,13 @@ func (w *workspace) test(p part, s selection, excepted exceptions) error {
 	if !p.suite.ofLibrary {
 		env = append(env, proctest.BinaryVariable+"="+w.binary)
 	}
-	if !s.short || p.suite.onlyLong {
-		env = append(env, "LONG_TESTS=1")
-	}
 	var failed []string
 	passed := 0
 	for _, dir := range dirs {
 		t := packageTest{name: dir, dir: filepath.Join(w.tree, dir), env: env, pattern: s.tests, out: os.Stdout}
+		if !s.short || dir == manualPrograms {
+			t.env = append(slices.Clip(env), "LONG_TESTS=1")
+		}
 		r := t.runWithRetry(excepted.tests(dir))
 		passed += len(r.passed)
 		if !r.ok {

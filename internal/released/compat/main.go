@@ -57,7 +57,7 @@ func main() {
 	flag.StringVar(&s.suite, "suite", "", "run only this suite: api, adapter, programs or e2e")
 	flag.StringVar(&s.tests, "run", "", "run only the tests that match, as in go test")
 	flag.Int64Var(&s.seed, "seed", -1, "run only the one suite and release that this number selects")
-	flag.BoolVar(&s.short, "short", false, "leave out the long tests of api and e2e")
+	flag.BoolVar(&s.short, "short", false, "leave out the long tests, except for the programs of the manual")
 	flag.Parse()
 	if err := run(s); err != nil {
 		fmt.Fprintln(os.Stderr, "compat:", err)

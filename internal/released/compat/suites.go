@@ -12,15 +12,16 @@ type suite struct {
 	packages []string
 	// ofLibrary is set if the tests are compiled with the checkout's packages, and not with the release's.
 	ofLibrary bool
-	// onlyLong is set if a short run would leave out most of it.
-	onlyLong bool
 }
+
+// manualPrograms is the package that runs the programs of the manual. That is a long test, and a short run includes it.
+const manualPrograms = "internal/testkit/pages"
 
 var suites = []suite{
 	{name: "api", module: ".", packages: []string{"./test/api"}, ofLibrary: true},
 	{name: "adapter", module: "hashicorp", packages: []string{"./..."}, ofLibrary: true},
-	{name: "programs", module: ".", ofLibrary: true, onlyLong: true,
-		packages: []string{".", "./balsatest", "./etcdtest", "./sim", "./examples/...", "./internal/testkit/pages"}},
+	{name: "programs", module: ".", ofLibrary: true,
+		packages: []string{".", "./balsatest", "./etcdtest", "./sim", "./examples/...", "./" + manualPrograms}},
 	{name: "e2e", module: ".", packages: []string{"./cmd/balsa/e2e"}},
 }
 
