@@ -21,13 +21,13 @@ var suites = []suite{
 	{name: "api", module: ".", packages: []string{"./test/api"}, ofLibrary: true},
 	{name: "adapter", module: "hashicorp", packages: []string{"./..."}, ofLibrary: true},
 	{name: "programs", module: ".", ofLibrary: true,
-		packages: []string{".", "./balsatest", "./etcdtest", "./sim", "./examples/...", "./" + manualPrograms}},
+		packages: []string{".", "./balsatest", "./etcdtest", "./examples/...", "./" + manualPrograms}},
 	{name: "e2e", module: ".", packages: []string{"./cmd/balsa/e2e"}},
 }
 
 // libraryTestFiles matches the tests of the library, the programs and pages that they run, and their helpers.
 var libraryTestFiles = regexp.MustCompile(`^(test/api/|README\.md$|docs/|examples/|` +
-	`(balsatest/|etcdtest/|sim/)?example[^/]*_test\.go$|` +
+	`(balsatest/|etcdtest/)?example[^/]*_test\.go$|` +
 	`hashicorp/(example/|.*_test\.go$|(.*/)?testdata/)|internal/(testkit|released)/)`)
 
 // takesFromRelease reports whether the suite's source tree has the release's version of a file.
