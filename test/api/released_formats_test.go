@@ -162,9 +162,13 @@ func recordLibraryFixtures(t *testing.T) {
 		released.Fixture{Name: name, About: about, Markers: markers, Library: true}.Record(t, work)
 	}
 	config := soleMember(filepath.Join(work, released.Subject))
+	// A running host would write its first entries while its files are copied, and the copy would be corrupt.
+	if err := orFatal(balsa.OpenHost(t.Context(), config))(t).Close(); err != nil {
+		t.Fatal(err)
+	}
+	record("library-host", "A host has no groups yet.", "host", "!single")
 	h := orFatal(balsa.OpenHost(t.Context(), config))(t)
 	defer h.Close()
-	record("library-host", "A host has no groups yet.", "host", "!single")
 	for _, id := range []balsa.GroupID{1, 2} {
 		b := joinBank(t, h, balsa.GroupConfig{ID: id, Members: config.Members})
 		orFatal(b.Propose(t.Context(), booking{"cash", 100}))(t)
