@@ -24,7 +24,7 @@ func startWithSlowLog(t *testing.T) (*testServer, *slowLog) {
 	log := &slowLog{}
 	logger, flush := asynclog.New(slog.NewTextHandler(log, nil))
 	t.Cleanup(flush)
-	return start(t, func(c *Config) { c.Logger = logger }), log
+	return startInitialMember(t, func(c *Config) { c.Logger = logger }), log
 }
 
 func TestCauseIsLoggedBeforeDone(t *testing.T) {
