@@ -12,7 +12,7 @@ import (
 // tracking is embedded in Host, where package balsa and the simulator find it.
 type tracking = private.Option[discovery.Tracker]
 
-func (h *Host) tracker() *discovery.Tracker { return private.OptionOf[discovery.Tracker](h) }
+func (h *Host) tracker() *discovery.Tracker { return private.OptionOf[discovery.Tracker](&h.tracking) }
 
 // discoveryLink implements discovery.Local.
 type discoveryLink struct{ h *Host }

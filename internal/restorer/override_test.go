@@ -16,7 +16,7 @@ type stub struct{ both }
 func (*stub) Restore(io.Reader) error                    { return nil }
 func (s *stub) RestoreAt(r io.Reader, _, _ uint64) error { return s.both.Restore(r) }
 
-type generic[T any] struct{ state T }
+type generic[T any] struct{}
 
 func (*generic[T]) Restore(io.Reader) error                   { return nil }
 func (*generic[T]) RestoreAt(io.Reader, uint64, uint64) error { return nil }
@@ -54,7 +54,7 @@ func TestHidesRestoreAt(t *testing.T) {
 	for want, machines := range map[bool][]twoMethods{
 		true: {
 			&ownRestore{}, valueRestore{}, &valueRestore{}, &genericRestore[int]{}, &genericRestore[*both]{},
-			interfaceRestore{}, &struct{ ownRestore }{}, &recursive{},
+			interfaceRestore{}, &struct{ ownRestore }{}, &recursive{recursive: &recursive{}},
 		},
 		false: {
 			&both{}, &stub{}, &generic[int]{}, &ownRestoreAt{}, &embedsBoth{}, &embedsStub{}, &embedsGeneric[int]{},
