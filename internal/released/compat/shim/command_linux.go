@@ -20,7 +20,7 @@ import (
 // killDelay is how long a process may take to exit after an interrupt.
 const killDelay = time.Minute
 
-// settingVariable matches the variables that a test's commands must not inherit from whoever runs the test.
+// settingVariable matches the variables that a test's commands must not inherit from the test process.
 var settingVariable = regexp.MustCompile(`^(BALSA|ETCD|ETCDCTL)_`)
 
 func binary() string { return os.Getenv(proctest.BinaryVariable) }
