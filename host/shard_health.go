@@ -82,9 +82,19 @@ func (g *shardGroup) tickHealth() {
 	c.signal.Publish(view)
 	if s.Role == raft.Leader {
 		for _, m := range s.Configuration.Members {
-			g.raft.ReportHealth(c.Health(m.ID))
+			g.raft.ReportHealth(c.forPlacement(m.ID))
 		}
 	}
+}
+
+// forPlacement returns what the core is told about a member. Without reach and distance, health is no reason for a
+// transfer. The rest still keeps a priority from moving leadership to a member that is slow or lacks space.
+func (c *healthCheck) forPlacement(id raft.NodeID) raft.Health {
+	h := c.Health(id)
+	if c.signal.NoReroute {
+		h.Reach, h.Distance = 0, 0
+	}
+	return h
 }
 
 // needsProbe reports whether m is a transfer from a leader whose disk may be stalled. If the storage is shared, this

@@ -90,6 +90,10 @@ type Config struct {
 	AutoReplace bool
 	// LeaderPriority is recorded as this member's balsa.Member.Priority at each start. Zero keeps the recorded one.
 	LeaderPriority uint8
+	// NoAutoReroute keeps this member from forwarding its clients' calls while it is degraded, and from transferring
+	// leadership to a voter that is faster or better connected. It still reports its health and serves as a proxy, and
+	// still transfers leadership on request, for a priority, or if its WAL stalls.
+	NoAutoReroute bool
 
 	// Moved makes this member dial the addresses in Members instead of those that the cluster has recorded.
 	Moved bool
@@ -282,6 +286,7 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	c.leaseBacklog = &renewal.Backlog{}
 	c.metrics = metrics.New(!c.BasicMetrics)
+	c.metrics.Health.NoReroute = c.NoAutoReroute
 	c.disk = c.newDisk()
 	c.repair = &storeRepair{}
 	switch {

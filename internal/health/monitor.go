@@ -137,7 +137,7 @@ func (m *Monitor) view(s *raft.Status) View {
 			v.Peers = append(v.Peers, member(p.id, &p.report))
 		}
 	}
-	if m.proxy != nil {
+	if m.proxy != nil && !m.signal.NoReroute {
 		v.Proxy = m.proxy.id
 	}
 	return v

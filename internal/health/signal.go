@@ -21,6 +21,9 @@ type Store interface {
 type Signal struct {
 	// Store may be nil. It must be set before the host starts.
 	Store Store
+	// NoReroute keeps this member from choosing a proxy, and from transferring leadership for health, reach or
+	// distance. It must be set before the host starts.
+	NoReroute bool
 	// LacksSpace keeps a priority from bringing leadership back to a member whose disk is nearly full.
 	LacksSpace atomic.Bool
 

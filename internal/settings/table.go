@@ -106,6 +106,12 @@ var groups = []group{
 				c.Config.LeaderPriority, err = priority.Parse(v)
 				return err
 			}},
+		{"auto-reroute", "true", "forward client requests and transfer leadership while this member is slow or " +
+			"poorly connected", kindBool, nil,
+			func(c *Server, v string) error {
+				c.Config.NoAutoReroute = v == "false"
+				return nil
+			}},
 		boolSetting("force-new-cluster", "turn this data directory into a new one-member cluster, after a permanent "+
 			"loss of quorum", func(c *Server) *bool { return &c.ForceNew }),
 	}},
