@@ -35,8 +35,8 @@ func testProbesDuringStall(t *testing.T) {
 	}
 
 	resumeThree := stall(three)
-	one.expectProbes(t, true, true, "is available")
-	three.expectProbes(t, false, true, "is available")
+	one.expectProbes(t, true, "is available")
+	three.expectProbes(t, false, "is available")
 	_, text := httpGet(t, three, "/metrics")
 	for _, want := range []string{"balsa_disk_trouble 1", `balsa_degraded{component="wal"} 1`} {
 		if !strings.Contains(text, want+"\n") {
@@ -46,7 +46,7 @@ func testProbesDuringStall(t *testing.T) {
 
 	resumeTwo := stall(two)
 	for _, s := range []*testServer{one, two, three} {
-		s.expectProbes(t, false, false, "Writes fail")
+		s.expectProbes(t, false, "Writes fail")
 	}
 	var anonymous diagnosis.Survey
 	err := grpcjson.Call(t.Context(), one.conn, diagnosis.MethodQuorum, struct{}{}, &anonymous)
@@ -57,15 +57,15 @@ func testProbesDuringStall(t *testing.T) {
 	resumeTwo()
 	resumeThree()
 	time.Sleep(20 * time.Second)
-	three.expectProbes(t, true, true, "is healthy")
+	three.expectProbes(t, true, "is healthy")
 }
 
 // expectProbes also checks that the member is live, and that all responses together take less than a second.
-func (s *testServer) expectProbes(t *testing.T, ready, healthy bool, summary string) {
+func (s *testServer) expectProbes(t *testing.T, healthy bool, summary string) {
 	t.Helper()
 	started := time.Now()
 	for path, want := range map[string]bool{
-		"/livez": true, "/health?serializable=true": true, "/metrics": true, "/readyz": ready, "/health": healthy,
+		"/livez": true, "/health?serializable=true": true, "/metrics": true, "/readyz": healthy, "/health": healthy,
 	} {
 		code, body := httpGet(t, s, path)
 		if (code == http.StatusOK) != want {

@@ -12,6 +12,8 @@ import (
 
 type lagging struct{ nodetest.Lagging }
 
+func (*lagging) CheckCaughtUp() error { return nil }
+
 // member returns a member that runs on l.
 func (l *lagging) member() *member.Member {
 	config := member.Config{ID: 1, Name: "one", MaxLearners: 1, MaxTxnOps: 128, Logger: slog.New(slog.DiscardHandler)}

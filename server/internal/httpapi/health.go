@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
@@ -58,7 +58,7 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.read(ctx, s.Metrics.Health.View()); err != nil {
+	if err := s.read(ctx); err != nil {
 		// The deadline is not the client's.
 		return cmp.Or(s.knownFault(), etcdapi.ReadError(context.WithoutCancel(ctx), err))
 	}
@@ -67,14 +67,12 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 
 // knownFault returns a reason why this member is not ready that needs no read to find.
 func (s *endpoints) knownFault() error {
-	switch v := s.Metrics.Health.View(); {
-	case !s.reachesLeader(v):
+	f := s.Faults(s.Node.Status())
+	if f.NoLeader != nil {
 		return rpctypes.ErrGRPCNoLeader
-	case v.WritesStalled:
-		return errWritesStalled
-	case isStalled(v.Self):
-		// Even with a proxy: if it passed, a rolling update would stop a member that the quorum now depends on.
-		return fmt.Errorf("this member is stalled (%s): run \"balsa doctor\"", v.Self.Stalled)
+	}
+	if stall := cmp.Or(f.WritesStalled, f.Stalled); stall != nil {
+		return fmt.Errorf(`%s: run "balsa doctor"`, errprefix.Trim(stall))
 	}
 	return nil
 }
@@ -89,20 +87,9 @@ func (s *endpoints) awaitPublished(ctx context.Context) error {
 	return nil
 }
 
-var errWritesStalled = errors.New("no write can commit, because too many voters have a stalled WAL")
-
-// isStalled ignores a long flush or batch on a member that is no slower than the others.
-func isStalled(m health.Member) bool {
-	return m.Stalled == health.WAL || m.Stalled != health.None && m.Degraded != health.None
-}
-
-func (s *endpoints) reachesLeader(v *health.View) bool {
-	return s.View.HasLeader() || v.Proxy != 0 && v.Self.Degraded == health.Link
-}
-
 // read does a linearizable read, unless a healthy peer serves those of this member's clients.
-func (s *endpoints) read(ctx context.Context, v *health.View) error {
-	if v.Proxy != 0 && s.Node.CheckCaughtUp() == nil {
+func (s *endpoints) read(ctx context.Context) error {
+	if s.Metrics.Health.View().Proxy != 0 && s.Node.CheckCaughtUp() == nil {
 		return nil
 	}
 	_, err := s.Node.Read(ctx, balsa.Linearizable)
@@ -233,17 +220,22 @@ func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
 	if serializable {
 		return ""
 	}
-	if repair := s.Node.Status().Repair; repair != "" {
-		return "CORRUPT: " + repair
-	}
-	v := s.Metrics.Health.View()
-	switch {
-	case !s.reachesLeader(v):
+	st := s.Node.Status()
+	switch f := s.Faults(st); {
+	case f.Repair != nil:
+		return "CORRUPT: " + st.Repair
+	case f.NoLeader != nil:
 		return "RAFT NO LEADER"
-	case v.WritesStalled:
-		return "WRITES STALLED: " + errWritesStalled.Error()
+	case f.WritesStalled != nil:
+		return "WRITES STALLED: " + errprefix.Trim(f.WritesStalled)
+	case f.Stalled != nil:
+		return "STALLED: " + errprefix.Trim(f.Stalled)
 	}
-	if err := s.read(ctx, v); err != nil {
+	err := s.read(ctx)
+	if err == nil {
+		err = s.AwaitHealthy(ctx)
+	}
+	if err != nil {
 		return "RANGE ERROR:" + cmp.Or(s.knownFault(), err).Error()
 	}
 	return ""

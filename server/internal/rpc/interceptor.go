@@ -133,6 +133,9 @@ func (s *Interceptor) interceptUnary(
 	if err := cmp.Or(call.Rejected, s.checkLearner(call.counted.Method, request)); err != nil {
 		return s.endUnary(call, nil, err)
 	}
+	if err := s.holdHealthRead(call, request); err != nil {
+		return s.endUnary(call, nil, err)
+	}
 	defer func() { clientlimit.EndCall(call.client) }()
 	route := s.routeFor(call.Memory, call.counted.Method, call)
 	if route == nil {
@@ -303,20 +306,4 @@ func (s *Interceptor) tap(ctx context.Context, call *tap.Info) (context.Context,
 		return ctx, s.Budget.ClientErrorAs(membudget.RejectedRequest, err)
 	}
 	return s.Metrics.Calls.Tap(metered, call)
-}
-
-// WaitedFor names what a slow call spent most of its time on.
-func (s *Interceptor) WaitedFor(c *rpcinfo.Call) string {
-	ctx, ok := c.Ctx.(*member.CallContext)
-	if !ok {
-		return ""
-	}
-	s.View.Refresh()
-	switch {
-	case s.View.Leader.Load() == 0 || s.View.Term.Load() != ctx.Term:
-		return "a leader"
-	case ctx.ReadIndexTook > 0 && ctx.ReadIndexTook < c.Took/2:
-		return "this member"
-	}
-	return "the cluster"
 }

@@ -93,21 +93,15 @@ func statusOf(
 	}
 	member.SetBackupHeader(ctx, st.Archive)
 	response.Header.RaftTerm = response.RaftTerm // the header's may be older by ViewAgeMax
-	if st.Leader == 0 {
-		response.Errors = append(response.Errors, "etcdserver: no leader")
+	for _, fault := range s.Faults(st).All() {
+		response.Errors = append(response.Errors, fault.Error())
 	}
 	response.Errors = append(response.Errors, alarms...)
 	if r := s.Quota.Disk.Status(); r.IsInsufficient() {
 		response.Errors = append(response.Errors, "balsa: "+r.String())
 	}
-	if st.Repair != "" {
-		response.Errors = append(response.Errors, "balsa: needs repair: "+st.Repair)
-	}
 	if unsafe := s.Unsafe(st); unsafe != "" {
 		response.Errors = append(response.Errors, "balsa: unsafe: "+unsafe)
-	}
-	if err := s.Node.CheckCaughtUp(); err != nil { // then the revision may be lower than one served before
-		response.Errors = append(response.Errors, err.Error())
 	}
 	return response
 }
