@@ -374,7 +374,7 @@ var notInKey = map[string]string{
 	".peers[].machine.roundEnd":      "as lastRoundSlow", ".peers[].machine.roundStarted": "as lastRoundSlow",
 	".rivals":            "but for having deferred in this term, it only sets electionTimeout",
 	".placement":         "it only decides when a transfer starts, which a model may do at any time",
-	".peers[].placement": "as placement", ".yields": "as placement",
+	".peers[].placement": "as placement", ".yields": "as placement", ".fallbacks": "as placement",
 	".stalls.last":   "no model waits so long",
 	".forwards.term": "nobody forwards: asserted", ".forwards.stream": "asserted", ".forwards.lastSeq": "asserted",
 	".peers[].loaded":  "as catchUp",

@@ -48,6 +48,7 @@ type situation struct {
 	mayBeCutOff   bool // a quorum would be quick if the voters that do not respond were
 	mayYield      bool // the backoff after transfers for reach has passed
 	mayOptimize   bool // the backoff after transfers for priority or distance has passed
+	mayFallBack   bool // to an unfit voter: see Raft.mayFallBack
 }
 
 // candidate is what a leader knows about a voter that could take over.
@@ -97,7 +98,7 @@ func (why reason) holds(s *situation, c *candidate) bool {
 		return s.isStalled
 	case degraded:
 		// Slowness may be caused by leading. Once all voters have shown that, another transfer does not help.
-		isWorthIt := s.Stalled || s.Pinned || !c.Unfit
+		isWorthIt := s.mayFallBack || s.Pinned || !c.Unfit
 		return s.Degraded && isWorthIt && c.Reach > 0 && c.isHealthy()
 	case outOfReach:
 		return c.reachesMore && s.mayYield && c.isHealthy()

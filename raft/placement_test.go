@@ -54,7 +54,7 @@ func TestPlace(t *testing.T) {
 		{"degraded, like all", []change{slow, n2Slow, n3Slow}, 0, noReason},
 		{"degraded, and nothing is known", []change{slow, noReports}, 0, noReason},
 		{"degraded, like all before", []change{slow, allUnfit}, 0, noReason},
-		{"degraded by a stall", []change{slow, allUnfit, func(f *facts) { f.Stalled = true }}, 2, degraded},
+		{"degraded by a new fault", []change{slow, allUnfit, func(f *facts) { f.mayFallBack = true }}, 2, degraded},
 
 		{"n3 reaches more", []change{n3Reaches}, 3, outOfReach},
 		{"n3 reaches more than the pinned", []change{n3Reaches, pinned}, 3, outOfReach},

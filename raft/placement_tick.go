@@ -23,6 +23,8 @@ type placement struct {
 	failures  int    // transfers in this term, all of which have failed if the server still leads
 	failedFor reason // a more urgent reason does not wait for retryAt
 	retryAt   uint64 // Raft.ticks
+
+	healthyFor, longestHealthy uint64 // ticks in a row in which this leader was neither degraded nor stalled
 }
 
 // peerPlacement is a leader's state for the policy about one peer. Times are Raft.ticks.
@@ -49,6 +51,7 @@ func (r *Raft) ReportHealth(h Health) {
 
 // tickPlacement transfers leadership if the policy says so. It is called on leaders.
 func (r *Raft) tickPlacement() {
+	r.placement.observeSelf()
 	for _, p := range r.peers {
 		r.observePeer(p)
 	}
@@ -66,7 +69,7 @@ func (r *Raft) tickPlacement() {
 	if to == 0 || isBackingOff {
 		return
 	}
-	r.recordAttempt(why)
+	r.recordAttempt(why, r.peer(to))
 	// There is one target. If all disks have stalled since the last entry, each target falls silent while it tries to
 	// persist its term, and a second one would cost this leader its quorum.
 	r.startTransfer(r.peer(to), transfer{awaitsCommit: why != cannotCommit})
@@ -78,10 +81,14 @@ func (r *Raft) mayHaveReason() bool {
 	return r.stalled() || r.placement.health.Reach > 0 || slices.ContainsFunc(r.members.inForce().Members, hasPriority)
 }
 
-func (r *Raft) recordAttempt(why reason) {
+func (r *Raft) recordAttempt(why reason, to *peer) {
 	switch why {
 	case diskStalled, cannotCommit:
 		r.stalls.record(r.ticks)
+	case degraded:
+		if to.placement.health.Unfit && !r.hasNewStall() {
+			r.fallbacks.record(r.ticks)
+		}
 	case outOfReach:
 		r.yields.record(r.ticks)
 	case outranked, distant:
@@ -95,9 +102,33 @@ func (r *Raft) recordAttempt(why reason) {
 	r.placement.retryAt = r.ticks + uint64(r.config.ElectionTicks)<<min(r.placement.failures, stallDoublings)
 }
 
+func (s *placement) observeSelf() {
+	s.healthyFor++
+	if s.health.Degraded || s.health.Stalled {
+		s.healthyFor = 0
+	}
+	s.longestHealthy = max(s.longestHealthy, s.healthyFor)
+}
+
+// mayFallBack reports whether a degraded leader may choose an unfit voter. Slowness that is caused by leading shows
+// soon after each election, and would move leadership forever.
+func (r *Raft) mayFallBack() bool {
+	timeout := uint64(r.config.ElectionTicks)
+	backoff := r.fallbacks.backoff(r, timeout, preferDoublings)
+	if r.placement.health.Stalled {
+		return r.hasNewStall() || r.ticks-r.ledSince >= backoff-timeout
+	}
+	return r.placement.longestHealthy >= preferTimeouts*backoff
+}
+
+// hasNewStall reports whether this leader has stalled after it led well for a while.
+func (r *Raft) hasNewStall() bool {
+	return r.placement.health.Stalled && r.placement.longestHealthy >= uint64(preferTimeouts*r.config.ElectionTicks)
+}
+
 func (r *Raft) observePeer(p *peer) {
 	s := &p.placement
-	if p.probing || !r.isCaughtUp(p) || s.health.Degraded {
+	if p.probing || !r.isCaughtUp(p) || s.health.Degraded || s.health.Unfit {
 		p.steadySince = r.ticks
 	}
 	s.reachesMore++
@@ -146,6 +177,7 @@ func (r *Raft) situation() situation {
 		mayBeCutOff: r.members.quorum.has(func(id NodeID) bool {
 			return id != r.config.ID && (r.isQuick(id) || !r.isActive(r.peer(id)))
 		}),
+		mayFallBack: r.mayFallBack(),
 		mayYield:    hasWaited(&r.yields, r.yields.backoff(r, timeout, preferDoublings)),
 		mayOptimize: hasWaited(&r.preference, r.preference.backoff(r, preferTimeouts*timeout, preferDoublings)),
 	}

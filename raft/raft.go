@@ -80,6 +80,7 @@ type Raft struct {
 	refusals   []ChangeError // on leaders: rejected forwarded changes, oldest first
 	preference attempts      // to transfer leadership for priority or distance
 	stalls     attempts      // to transfer leadership because the disk is stalled
+	fallbacks  attempts      // to transfer leadership from a degraded leader to an unfit voter
 	yields     attempts      // to transfer leadership to a voter that reaches more voters
 	placement  placement     // on leaders
 	members    members

@@ -10,6 +10,9 @@ import (
 // slowFactor is how many times longer than on the other voters a delay must be.
 const slowFactor = 3
 
+// ordinaryDelay is what a healthy member can show merely because it is busy.
+const ordinaryDelay = 50 * time.Millisecond
+
 // firstSlow returns the first component that is slow in this interval.
 func (m *Monitor) firstSlow() Component {
 	for c := WAL; c < Components; c++ {
@@ -41,7 +44,7 @@ func (m *Monitor) tolerance(c Component) time.Duration {
 	case c == WAL:
 		return 5 * time.Millisecond
 	}
-	return 50 * time.Millisecond
+	return ordinaryDelay
 }
 
 const (
@@ -109,35 +112,6 @@ func (m *Monitor) peerScore() (score int) {
 		score = max(score, int(p.report.Score))
 	}
 	return score
-}
-
-// chooseProxy keeps the proxy while it is healthy, because each change interrupts the forwarded streams.
-func (m *Monitor) chooseProxy() (best *peer) {
-	if m.own.Degraded == None {
-		return nil
-	}
-	toLeader := func(p *peer) time.Duration { return p.link.delay(m.now) + p.report.Delays[Link] }
-	for p := range m.reportingVoters {
-		isBehindSlowLink := m.own.Degraded >= Link && p.id == m.leader && m.hasDetour()
-		switch {
-		case !m.isUp(p) || !p.report.isHealthy():
-		case p == m.proxy && (!isBehindSlowLink || m.verdict.streak == 0):
-			return p
-		case p.report.Leader == 0 || isBehindSlowLink:
-		case best == nil || toLeader(p) < toLeader(best):
-			best = p
-		}
-	}
-	return best
-}
-
-func (m *Monitor) hasDetour() bool {
-	for p := range m.reportingVoters {
-		if m.isDetour(p) {
-			return true
-		}
-	}
-	return false
 }
 
 // areWritesStalled reports whether stalled WALs leave no quorum, together with the voters that have stopped responding.

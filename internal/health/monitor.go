@@ -20,6 +20,7 @@ type Monitor struct {
 	leader raft.NodeID   // of the latest term, even if only a peer reaches it
 	peers  []*peer
 	proxy  *peer
+	waits  waits
 
 	wal, apply, replication queue
 	catchUp                 queue // after the start
@@ -102,8 +103,10 @@ func (m *Monitor) EndInterval(s *raft.Status, now time.Duration) View {
 		m.verdict = verdict{} // it was about the link to another leader
 	}
 	m.own.IsUnfit = m.signal.LacksSpace.Load() || m.verdict.hasRelapsed()
-	m.own.Degraded, m.own.Score = m.verdict.degraded, uint16(m.verdict.score)
+	m.own.Degraded, m.own.HasRecovered = m.verdict.degraded, m.verdict.hasRecovered
+	m.own.Score = uint16(m.verdict.score)
 	m.own.Reach, m.own.Distance = m.reach(s), m.distance.update(m.quorumDistance())
+	m.measureWaits()
 	m.proxy = m.chooseProxy()
 	m.request()
 	return m.view(s)
@@ -153,8 +156,11 @@ func (m *Monitor) Health(id raft.NodeID) raft.Health {
 		}
 		r = &p.report
 	}
+	// Without this, a voter that has just become slow would be preferred to one that is fast in its hold time.
+	isPoorSuccessor := m.own.isSlowNow() && r.localWait() >= max(m.interval(), m.own.localWait()/slowFactor)
 	return raft.Health{
-		ID: id, Degraded: r.Degraded != None || r.IsStarting, Stalled: r.Stalled != None, Unfit: r.IsUnfit,
+		ID: id, Degraded: r.isSlowNow() || r.IsStarting, Stalled: r.Stalled != None,
+		Unfit: r.IsUnfit || r.Degraded != None || isPoorSuccessor,
 		Reach: int(r.Reach), Distance: raft.Nanos(r.Distance), Pinned: r.PinnedTerm == r.Term,
 	}
 }

@@ -27,11 +27,12 @@ func (m *member) Delays() (read, write time.Duration) { return m.read, m.write }
 // cluster has three members, of which the first leads. Reports arrive at once.
 type cluster struct {
 	members [3]member
+	leader  raft.NodeID
 	now     time.Duration
 }
 
 func newCluster() *cluster {
-	c := new(cluster)
+	c := &cluster{leader: 1}
 	for i := range c.members {
 		m, id := &c.members[i], raft.NodeID(i+1)
 		m.Monitor = NewMonitor(id, time.Second, &Signal{Store: m}, func(to raft.NodeID, b []byte) {
@@ -45,7 +46,7 @@ func newCluster() *cluster {
 }
 
 func (c *cluster) pass(d time.Duration) {
-	s := &raft.Status{Term: 1, Leader: 1, CommitIndex: 2, DurableIndex: 2}
+	s := &raft.Status{Term: 1, Leader: c.leader, CommitIndex: 2, DurableIndex: 2}
 	s.Configuration.Configuration = raft.NewConfiguration(1, 2, 3)
 	for end := c.now + d; c.now < end; {
 		c.now += 100 * ms

@@ -15,6 +15,8 @@ type peer struct {
 	hasReported bool
 	report      report
 	reportedAt  time.Duration
+	waits       waits // of a request that is forwarded to it
+	leaderless  int   // intervals since it last reported a leader
 }
 
 func (m *Monitor) peer(id raft.NodeID) *peer {

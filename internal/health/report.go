@@ -32,7 +32,14 @@ type report struct {
 	PinnedTerm raft.Term   // the latest term whose leader an operator has chosen
 	Reach      uint16      // as in raft.Health
 	Distance   time.Duration
+
+	// A report of 0.5.0 ends here. Missing fields are zero.
+
+	HasRecovered bool // see verdict
 }
+
+// The sizes of a report of 0.5.0, and of this release.
+const reportBytesMin, reportBytes = 163, 164
 
 // delayMax keeps the arithmetic on another member's delays from overflowing.
 const delayMax = 10 * 365 * 24 * time.Hour
@@ -47,8 +54,10 @@ func (r report) encode() []byte {
 }
 
 func decodeReport(b []byte) (r report, ok bool) {
-	_, err := binary.Decode(b, binary.LittleEndian, &r)
-	if err != nil || !IsReport(b) || max(r.Degraded, r.Stalled) >= Components {
+	var padded [reportBytes]byte
+	copy(padded[:], b)
+	_, err := binary.Decode(padded[:], binary.LittleEndian, &r)
+	if err != nil || len(b) < reportBytesMin || !IsReport(b) || max(r.Degraded, r.Stalled) >= Components {
 		return r, false
 	}
 	durations := slices.Concat(r.Delays[:], r.Recent[:], []time.Duration{r.SentAt, r.Distance})
@@ -56,3 +65,7 @@ func decodeReport(b []byte) (r report, ok bool) {
 }
 
 func (r *report) isHealthy() bool { return r.Degraded == None && r.Stalled == None && !r.IsStarting }
+
+// isSlowNow and isFastNow ignore the hold time, which only delays the sender's own return.
+func (r *report) isSlowNow() bool { return r.Degraded != None && !r.HasRecovered }
+func (r *report) isFastNow() bool { return !r.isSlowNow() && r.Stalled == None && !r.IsStarting }

@@ -10,6 +10,8 @@ type verdict struct {
 	healthy  int  // since the last recovery
 	episodes int  // that have followed each other closely
 	isRepeat bool // the last episode came within unfitFor of another
+
+	hasRecovered bool // it is fast now, and degraded only for the hold time
 }
 
 const (
@@ -17,6 +19,9 @@ const (
 	// burstScore is the score of an election timeout of slow intervals.
 	burstScore = Intervals * slowPoints
 	scoreMax   = 2 * burstScore
+
+	// trendIntervals in a row show that a degraded member has become fast, or slow again.
+	trendIntervals = 3
 
 	holdMin       = 3 * Intervals
 	holdDoublings = 4
@@ -38,6 +43,9 @@ func (v *verdict) update(slow, stalled Component, delays *Delays, peerScore int)
 	}
 	v.streak, v.streakOf, v.score, v.calm = v.streak+1, slow, min(v.score+slowPoints, scoreMax), 0
 	isSteady, isBursty := v.streak >= Intervals, v.score >= burstScore+2*peerScore
+	if isBursty || v.streak >= trendIntervals {
+		v.hasRecovered = false
+	}
 	switch {
 	case v.degraded == None && (isSteady || isBursty):
 		v.degrade(slow)
@@ -58,6 +66,10 @@ func (v *verdict) relax(delays *Delays) {
 	v.score, v.calm = max(v.score-1, 0), v.calm+1
 	if delays[v.streakOf] > 0 || v.calm >= holdMin {
 		v.streak = 0
+	}
+	hasWorkedFast := v.streak == 0 && v.calm >= trendIntervals
+	if hasWorkedFast || v.calm >= Intervals {
+		v.hasRecovered = true
 	}
 	if v.degraded != None && v.calm >= holdMin<<min(v.episodes-1, holdDoublings) {
 		// With the whole score, a single slow interval would be a relapse.

@@ -48,7 +48,8 @@ type View struct {
 	Self Member
 	// Peers are the members with a recent report. The others are down, unreachable, or run 0.4.0 or older.
 	Peers []Member
-	// Proxy is a healthy voter that can serve this member's clients sooner. It is zero unless this member is degraded.
+	// Proxy is a voter that can serve this member's clients at least as soon, by their current delays. It may be in its
+	// hold time, and have a proxy itself. It is zero unless this member is degraded.
 	Proxy raft.NodeID
 	// WritesStalled reports that so many voters have a stalled WAL that no write can commit.
 	WritesStalled bool
