@@ -15,9 +15,11 @@ type healthCheck struct {
 	*health.Monitor
 	signal           *health.Signal
 	intervalTicks    uint64
-	saved, persisted uint64 // raft.Save.Seq
-	probes, probed   uint64 // started and finished
-	probeStarted     uint64 // Shard.ticks
+	tickedAt         time.Duration // Shard.now at the last tick
+	missedTicks      uint64        // while the process did not run
+	saved, persisted uint64        // raft.Save.Seq
+	probes, probed   uint64        // started and finished
+	probeStarted     uint64        // Shard.ticks
 }
 
 // healthTimeoutMin is the shortest time in which a member is judged. A short election timeout suits a fast network, but
@@ -74,7 +76,7 @@ func (g *shardGroup) tickHealth() {
 		return
 	}
 	c.Late(g.shard.late)
-	if g.shard.ticks%c.intervalTicks != 0 {
+	if !c.tick(g.shard) {
 		return
 	}
 	view := c.EndInterval(s, g.shard.now)
@@ -95,6 +97,16 @@ func (c *healthCheck) forPlacement(id raft.NodeID) raft.Health {
 		h.Reach, h.Distance = 0, 0
 	}
 	return h
+}
+
+// tick reports whether an interval has ended. It also counts the ticks that a pause has swallowed, or a member that
+// lacks CPU would take many times as long to notice.
+func (c *healthCheck) tick(s *Shard) (endsInterval bool) {
+	before := s.ticks - 1 + c.missedTicks
+	if s.now > c.tickedAt { // an idle shard delivers several ticks in one step
+		c.tickedAt, c.missedTicks = s.now, c.missedTicks+uint64(max(s.late/s.tick, 0))
+	}
+	return (s.ticks+c.missedTicks)/c.intervalTicks > before/c.intervalTicks
 }
 
 // needsProbe reports whether m is a transfer from a leader whose disk may be stalled. If the storage is shared, this
@@ -135,6 +147,7 @@ var degradedMessages = [health.Components]string{
 	health.Apply:       "this member is degraded: it applies entries much later than the other members",
 	health.Link:        "this member is degraded: its link to the leader is much slower than through another member",
 	health.Replication: "this member is degraded: it receives entries much later than the other members",
+	health.CPU:         "this member is degraded: its process waits much longer for a CPU than the other members",
 }
 
 // logHealth logs the changes of this member's health. Shard.observe logs the stalls of the WAL.

@@ -48,6 +48,7 @@ func (c *cluster) diskFault(m *member) (part health.Component, state string) {
 		}
 	}
 	switch {
+	case m.lacksCPU(): // its pauses count as the time of its fsyncs
 	case r.Fsync.Unfinished > 0:
 		return health.WAL, "stalled: an fsync has not returned after " + duration(r.Fsync.Unfinished)
 	case r.DiskTrouble != "" && r.Disk.Surplus >= 0:

@@ -79,6 +79,8 @@ func (c *cluster) lagCause(m *member) (cause, advice string) {
 		return "", search
 	case c.lacksRepairSource(c.leader) && r.Durable+1 < c.leader.seen.Report.First:
 		return "it needs a snapshot, and the leader's data is corrupt", "Follow the finding about the leader."
+	case m.lacksCPU():
+		return "it lacks CPU", "Check its CPU limit, and its host's load."
 	case c.hasSlowDisk(m):
 		return "its disk is slow", "Give it a faster disk."
 	case r.Health.isStalled(health.StoreWrite) || r.Health.delay(health.StoreRead) >= fsyncMax:
@@ -181,16 +183,23 @@ func describePauses(m *member) string {
 func checkPauses(c *cluster) (found []Finding) {
 	for _, m := range c.reporting() {
 		r := m.seen.Report
-		if n := len(r.Pauses); n >= pausesMax && isOngoing(n, r.Pauses[0].At, r.Pauses[n-1].At, r.Time) {
-			found = append(found, Finding{
-				Severity: Warning, Members: []string{m.title},
-				Problem:  sprintf("The process of %s is paused repeatedly.", m.title),
-				Evidence: []string{describePauses(m)},
-				Advice: "Its host does not schedule it: look for a CPU limit, other processes, swapping, and " +
-					"snapshots or migrations of its virtual machine.",
-				Commands: []string{onHost("vmstat 1 10", m.title)},
-			})
+		f := Finding{
+			Severity: Warning, Members: []string{m.title},
+			Advice: "Its host does not schedule it: look for a CPU limit, other processes, swapping, and " +
+				"snapshots or migrations of its virtual machine.",
+			Commands: []string{onHost("vmstat 1 10", m.title)},
 		}
+		switch n := len(r.Pauses); {
+		case n >= pausesMax && isOngoing(n, r.Pauses[0].At, r.Pauses[n-1].At, r.Time):
+			f.Problem = sprintf("The process of %s is paused repeatedly.", m.title)
+			f.Evidence = []string{describePauses(m)}
+		case m.lacksCPU():
+			f.Problem = sprintf("The process of %s lacks CPU.", m.title)
+			f.Evidence = []string{"it waits much longer to be scheduled than the other members"}
+		default:
+			continue
+		}
+		found = append(found, f)
 	}
 	return found
 }

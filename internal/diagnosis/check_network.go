@@ -16,7 +16,8 @@ func (c *cluster) longLinks() []link {
 	return c.links(func(l link) bool {
 		heartbeat := l.from.seen.Report.Heartbeat
 		isLong := l.peer().RTT.exceeds(max(heartbeat/2, rttMin)) || l.degradedDelay() >= rttMin
-		return heartbeat > 0 && !l.peer().Down && isLong
+		includesPauses := l.from.lacksCPU() || l.to.lacksCPU()
+		return heartbeat > 0 && !l.peer().Down && isLong && !includesPauses
 	})
 }
 

@@ -56,3 +56,5 @@ func (h *Health) isStalled(c health.Component) bool {
 func movesLeadership(from, to *member) bool {
 	return from.seen.Report.Health != nil && to.seen.Report.Health != nil
 }
+
+func (m *member) lacksCPU() bool { return m.runs() && m.seen.Report.Health.isDegraded(health.CPU) }

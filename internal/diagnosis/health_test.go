@@ -61,6 +61,10 @@ func TestHealthFindings(t *testing.T) {
 			"move-leader n2", "critical"},
 		"a distant leader": {func(r []*Report) { r[0].Peers[0].RTT, r[0].Peers[1].RTT = steady(60*ms), steady(70*ms) },
 			"healthy", "move-leader"},
+		"a lack of CPU": {func(r []*Report) {
+			degrade(health.CPU, 300*ms, r[2])
+			r[1].Peers[1].RTT, r[2].Fsync, r[2].Applied = steady(200*ms), steady(150*ms), 5
+		}, "n3 lacks CPU.*because it lacks CPU", "healthy|slow-network|slow-disk"},
 		"a link to the leader": {func(r []*Report) { degrade(health.Link, 200*ms, r[2]) },
 			"between n1 and n3 are slow: they take 200 ms", "move-leader"},
 		"a link between followers": {func(r []*Report) { r[1].Peers[1].RTT = steady(200 * ms) },

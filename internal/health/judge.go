@@ -13,21 +13,25 @@ const slowFactor = 3
 // ordinaryDelay is what a healthy member can show merely because it is busy.
 const ordinaryDelay = 50 * time.Millisecond
 
-// firstSlow returns the first component that is slow in this interval.
+// firstSlow returns the first component that is slow in this interval, other than the CPU.
 func (m *Monitor) firstSlow() Component {
-	for c := WAL; c < Components; c++ {
-		// A member that is short of CPU sees all its work finish late, and its successor would too.
-		excess := m.own.Delays[c] - 2*m.lateness.longest() - m.tolerance(c)
-		if excess <= 0 {
-			continue
-		}
-		limit, known := m.limit(c)
-		//mutant:true 2 health-ignores-the-peers
-		if known && excess > limit {
+	for c := WAL; c < CPU; c++ {
+		// A member that is short of CPU sees all its work finish late.
+		excess := m.own.Delays[c] - 2*m.lateness() - m.tolerance(c)
+		if m.exceedsLimit(c, excess) && !m.isExplainedByCPU(c) {
 			return c
 		}
 	}
 	return None
+}
+
+func (m *Monitor) exceedsLimit(c Component, excess time.Duration) bool {
+	if excess <= 0 {
+		return false
+	}
+	limit, known := m.limit(c)
+	//mutant:true 2 health-ignores-the-peers
+	return known && excess > limit
 }
 
 // tolerance returns the delay that never counts as slow. Healthy members differ by that much, since they flush, compact
@@ -64,6 +68,7 @@ func (m *Monitor) limit(c Component) (limit time.Duration, known bool) {
 	var limits []time.Duration
 	for p := range m.reportingVoters {
 		switch {
+		case c == CPU && !p.report.MeasuresCPU:
 		case c != Link:
 			limits = append(limits, slowFactor*p.report.Recent[c]+p.link.distance())
 		case m.isDetour(p):
@@ -74,7 +79,7 @@ func (m *Monitor) limit(c Component) (limit time.Duration, known bool) {
 		return 0, false
 	}
 	slices.Sort(limits)
-	if m.own.Delays[c] >= m.timeout {
+	if c != CPU && m.own.Delays[c] >= m.timeout {
 		return limits[0], true // any peer that makes progress is better than a stall
 	}
 	return limits[len(limits)/2], true // one fast member does not make all others slow
@@ -87,7 +92,7 @@ func (m *Monitor) isDetour(p *peer) bool {
 
 // firstStalled returns the first component whose delay has reached an election timeout.
 func (m *Monitor) firstStalled() Component {
-	for c := WAL; c < Components; c++ {
+	for c := WAL; c < CPU; c++ {
 		if m.own.Delays[c] >= m.timeout {
 			return c
 		}

@@ -26,12 +26,12 @@ type Monitor struct {
 	catchUp                 queue // after the start
 	windows                 [Components]window
 	late                    time.Duration // the longest scheduling delay in this interval
-	lateness                window
 	loadedUntil             time.Duration // until then, round trips may include this member's own backlog
 	appended, volume        uint64        // bytes since the start, and in about the last volumeIntervals
 
 	distance steadyDistance
 	verdict  verdict
+	cpu      cpuVerdict
 	own      report
 
 	unreported int  // intervals since the last requests
@@ -40,7 +40,8 @@ type Monitor struct {
 
 // NewMonitor returns the monitor of a member that has just started.
 func NewMonitor(id raft.NodeID, timeout time.Duration, signal *Signal, send func(raft.NodeID, []byte)) *Monitor {
-	return &Monitor{id: id, timeout: timeout, signal: signal, send: send, own: report{IsStarting: true}}
+	own := report{IsStarting: true, MeasuresCPU: true}
+	return &Monitor{id: id, timeout: timeout, signal: signal, send: send, own: own}
 }
 
 func (m *Monitor) interval() time.Duration { return m.timeout / Intervals }
@@ -98,11 +99,13 @@ func (m *Monitor) EndInterval(s *raft.Status, now time.Duration) View {
 	m.followLeader(s)
 	m.measure()
 	m.own.Stalled = m.firstStalled()
+	m.judgeCPU()
 	m.verdict.update(m.firstSlow(), m.own.Stalled, &m.own.Delays, m.peerScore())
 	if s.Role == raft.Leader && m.verdict.degraded >= Link {
 		m.verdict = verdict{} // it was about the link to another leader
 	}
-	m.own.IsUnfit = m.signal.LacksSpace.Load() || m.verdict.hasRelapsed()
+	m.own.IsUnfit = m.signal.LacksSpace.Load() || m.verdict.hasRelapsed() || m.cpu.degraded != None || m.cpu.hasRelapsed()
+	m.own.LacksCPU = m.cpu.degraded != None && !m.cpu.hasRecovered
 	m.own.Degraded, m.own.HasRecovered = m.verdict.degraded, m.verdict.hasRecovered
 	m.own.Score = uint16(m.verdict.score)
 	m.own.Reach, m.own.Distance = m.reach(s), m.distance.update(m.quorumDistance())
@@ -123,17 +126,17 @@ func (m *Monitor) measure() {
 	if m.late >= m.timeout/2 {
 		d = m.own.Delays // the process was paused, which would look like a stall of all its components
 	}
+	d[CPU] = m.late
 	for c := range d {
 		m.windows[c].add(d[c])
 		m.own.Recent[c] = m.windows[c].recent()
 	}
-	m.lateness.add(m.late)
 	m.volume -= m.volume / volumeIntervals
 	m.own.Delays, m.late = d, 0
 }
 
 func (m *Monitor) view(s *raft.Status) View {
-	member := func(id raft.NodeID, r *report) Member { return Member{id, r.Delays, r.Degraded, r.Stalled} }
+	member := func(id raft.NodeID, r *report) Member { return Member{id, r.Delays, r.cause(), r.Stalled} }
 	v := View{Self: member(m.id, &m.own), WritesStalled: m.areWritesStalled(s)}
 	for _, p := range m.peers {
 		if m.reports(p) {
@@ -157,9 +160,9 @@ func (m *Monitor) Health(id raft.NodeID) raft.Health {
 		r = &p.report
 	}
 	// Without this, a voter that has just become slow would be preferred to one that is fast in its hold time.
-	isPoorSuccessor := m.own.isSlowNow() && r.localWait() >= max(m.interval(), m.own.localWait()/slowFactor)
+	isPoorSuccessor := m.own.leadsPoorly() && r.localWait() >= max(m.interval(), m.own.localWait()/slowFactor)
 	return raft.Health{
-		ID: id, Degraded: r.isSlowNow() || r.IsStarting, Stalled: r.Stalled != None,
+		ID: id, Degraded: r.leadsPoorly() || r.IsStarting, Stalled: r.Stalled != None,
 		Unfit: r.IsUnfit || r.Degraded != None || isPoorSuccessor,
 		Reach: int(r.Reach), Distance: raft.Nanos(r.Distance), Pinned: r.PinnedTerm == r.Term,
 	}

@@ -16,6 +16,7 @@ type member struct {
 	*Monitor
 	read, write, late time.Duration
 	isOld             bool // it ignores reports
+	runs050           bool
 	unapplied         raft.Index
 	appended          uint64
 	view              View
@@ -37,6 +38,9 @@ func newCluster() *cluster {
 		m, id := &c.members[i], raft.NodeID(i+1)
 		m.Monitor = NewMonitor(id, time.Second, &Signal{Store: m}, func(to raft.NodeID, b []byte) {
 			m.sent++
+			if m.runs050 {
+				b = b[:reportBytesMin]
+			}
 			if !m.isOld && !c.members[to-1].isOld {
 				c.members[to-1].Receive(id, b, c.now)
 			}
@@ -73,7 +77,7 @@ func TestJudge(t *testing.T) {
 		{"a stalled applier", func(m members) { m[2].unapplied = 1 }, Apply, 1},
 		{"backpressure", func(m members) { m[2].unapplied, m[2].appended = 1, 300e6 }, None, 0},
 		{"short of CPU", func(m members) { m[2].read, m[2].late = 100*ms, 40*ms }, None, 0},
-		{"paused", func(m members) { m[2].read, m[2].late = time.Minute, time.Second }, None, 0},
+		{"paused", func(m members) { m[2].read, m[2].late = time.Minute, time.Second }, CPU, 0},
 		{"one fast member", func(m members) { m[1].read, m[2].read = 100*ms, 100*ms }, None, 0},
 		{"two are stalled", func(m members) { m[0].read, m[2].read = time.Minute, time.Minute }, StoreRead, 2},
 		{"an old leader", func(m members) { m[0].isOld = true }, None, 0},

@@ -159,7 +159,7 @@ func (m *Monitor) isAlert() bool {
 		overdue := p.link.silence(m.now) - 2*p.link.distance()
 		return p.hasReported && overdue > m.interval()/2 && overdue < 5*m.timeout
 	}
-	wasSlow := m.verdict.calm < Intervals
+	wasSlow := m.verdict.calm < Intervals || m.cpu.lost > 0
 	return wasSlow || !m.own.isHealthy() || slices.ContainsFunc(m.peers, hasFallenSilent)
 }
 
@@ -180,7 +180,7 @@ func (m *Monitor) Receive(from raft.NodeID, b []byte, now time.Duration) {
 		m.send(from, response.encode())
 	case r.SentAt <= p.link.sentAt: // otherwise the request is from before a restart
 		p.link.responded(r.SentAt, now)
-		isLoaded := now < m.loadedUntil || slowFactor*m.lateness.longest() > p.link.roundTrip
+		isLoaded := now < m.loadedUntil || slowFactor*m.lateness() > p.link.roundTrip
 		p.link.updateDistance(isLoaded, now, 2*m.timeout)
 	}
 }

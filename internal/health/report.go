@@ -12,8 +12,7 @@ import (
 // to 0.4.0 ignore a format that they do not know.
 const reportFormat = 0x81
 
-// report is a request or its response. Both describe their sender. The format is these fields in little-endian order,
-// and a later release may append more.
+// report is a request or its response. Both describe their sender.
 type report struct {
 	Format     uint8
 	IsResponse bool
@@ -22,7 +21,7 @@ type report struct {
 	IsStarting bool
 	IsUnfit    bool // as in raft.Health
 
-	Degraded, Stalled Component
+	Degraded, Stalled Component // never CPU, which 0.5.0 would reject
 	Delays            Delays
 	Recent            Delays // the reference for the other members: see window
 	Score             uint16 // see verdict
@@ -33,13 +32,24 @@ type report struct {
 	Reach      uint16      // as in raft.Health
 	Distance   time.Duration
 
-	// A report of 0.5.0 ends here. Missing fields are zero.
+	// These fields, and the delays of the CPU, are zero in a report of 0.5.0.
 
 	HasRecovered bool // see verdict
+	MeasuresCPU  bool
+	LacksCPU     bool // now: its hold time shows only in IsUnfit
+}
+
+// fields is the format, in little-endian order. A later release may append more.
+func (r *report) fields() []any {
+	return []any{
+		&r.Format, &r.IsResponse, &r.SentAt, &r.IsAlert, &r.IsStarting, &r.IsUnfit, &r.Degraded, &r.Stalled,
+		r.Delays[:CPU], r.Recent[:CPU], &r.Score, &r.Term, &r.Leader, &r.PinnedTerm, &r.Reach, &r.Distance,
+		&r.HasRecovered, &r.MeasuresCPU, &r.LacksCPU, &r.Delays[CPU], &r.Recent[CPU],
+	}
 }
 
 // The sizes of a report of 0.5.0, and of this release.
-const reportBytesMin, reportBytes = 163, 164
+const reportBytesMin, reportBytes = 163, 182
 
 // delayMax keeps the arithmetic on another member's delays from overflowing.
 const delayMax = 10 * 365 * 24 * time.Hour
@@ -49,15 +59,21 @@ func IsReport(b []byte) bool { return len(b) > 0 && b[0] == reportFormat }
 
 func (r report) encode() []byte {
 	r.Format = reportFormat
-	b, _ := binary.Append(nil, binary.LittleEndian, &r) // it fails only for types without a fixed size
+	b := make([]byte, 0, reportBytes)
+	for _, field := range r.fields() {
+		b, _ = binary.Append(b, binary.LittleEndian, field) // it fails only for types without a fixed size
+	}
 	return b
 }
 
 func decodeReport(b []byte) (r report, ok bool) {
-	var padded [reportBytes]byte
-	copy(padded[:], b)
-	_, err := binary.Decode(padded[:], binary.LittleEndian, &r)
-	if err != nil || len(b) < reportBytesMin || !IsReport(b) || max(r.Degraded, r.Stalled) >= Components {
+	padded := make([]byte, reportBytes)
+	copy(padded, b)
+	for _, field := range r.fields() {
+		n, _ := binary.Decode(padded, binary.LittleEndian, field) // it fails only for a short buffer
+		padded = padded[n:]
+	}
+	if len(b) < reportBytesMin || !IsReport(b) || max(r.Degraded, r.Stalled) >= CPU {
 		return r, false
 	}
 	durations := slices.Concat(r.Delays[:], r.Recent[:], []time.Duration{r.SentAt, r.Distance})
@@ -69,3 +85,13 @@ func (r *report) isHealthy() bool { return r.Degraded == None && r.Stalled == No
 // isSlowNow and isFastNow ignore the hold time, which only delays the sender's own return.
 func (r *report) isSlowNow() bool { return r.Degraded != None && !r.HasRecovered }
 func (r *report) isFastNow() bool { return !r.isSlowNow() && r.Stalled == None && !r.IsStarting }
+
+func (r *report) leadsPoorly() bool { return r.isSlowNow() || r.LacksCPU }
+
+// cause returns Member.Degraded.
+func (r *report) cause() Component {
+	if r.Degraded == None && r.LacksCPU {
+		return CPU
+	}
+	return r.Degraded
+}

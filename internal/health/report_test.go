@@ -46,7 +46,7 @@ func TestReportsOfRelease050(t *testing.T) {
 		t.Error("accepted a truncated report")
 	}
 
-	want.HasRecovered = true
+	want.HasRecovered, want.MeasuresCPU, want.LacksCPU, want.Delays[CPU], want.Recent[CPU] = true, true, true, 20, 21
 	if got := decode050(t, want.encode()); got != old {
 		t.Errorf("0.5.0 decodes %+v", got)
 	}

@@ -54,6 +54,14 @@ func (v *verdict) update(slow, stalled Component, delays *Delays, peerScore int)
 	}
 }
 
+// sustain ends an interval in which the member is known to be degraded.
+func (v *verdict) sustain(cause Component) {
+	v.calm, v.hasRecovered = 0, false
+	if v.degraded == None {
+		v.degrade(cause)
+	}
+}
+
 func (v *verdict) degrade(cause Component) {
 	v.isRepeat = v.episodes > 0 && v.healthy < unfitFor
 	if v.healthy > relapseWithin {

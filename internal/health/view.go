@@ -22,12 +22,13 @@ const (
 	Apply                 // from when an entry is committed and durable until it is applied
 	Link                  // a round trip to the leader
 	Replication           // from when an entry is known to be committed until it has arrived
+	CPU                   // from when the process should run until it does; it delays all the others
 	Components            // the length of an array that is indexed by Component
 )
 
 // String returns the component's name in metrics and logs.
 func (c Component) String() string {
-	return [...]string{"none", "wal", "store-write", "store-read", "apply", "link", "replication"}[c]
+	return [...]string{"none", "wal", "store-write", "store-read", "apply", "link", "replication", "cpu"}[c]
 }
 
 // Delays has the current delay of each component. It includes the age of unfinished work, and is zero without work.
@@ -37,9 +38,11 @@ type Delays [Components]time.Duration
 type Member struct {
 	ID     raft.NodeID
 	Delays Delays
-	// Degraded is the component that is much slower than on the other members, or recently was.
+	// Degraded is the component that is much slower than on the other members, or recently was. It is CPU only if
+	// no other is.
 	Degraded Component
-	// Stalled is the first component whose delay has reached an election timeout, however slow the others are.
+	// Stalled is the first component whose delay has reached an election timeout, however slow the others are. It is
+	// never CPU.
 	Stalled Component
 }
 
@@ -49,7 +52,7 @@ type View struct {
 	// Peers are the members with a recent report. The others are down, unreachable, or run 0.4.0 or older.
 	Peers []Member
 	// Proxy is a voter that can serve this member's clients at least as soon, by their current delays. It may be in its
-	// hold time, and have a proxy itself. It is zero unless this member is degraded.
+	// hold time, and have a proxy itself. It is zero unless this member is degraded, and not just by its CPU.
 	Proxy raft.NodeID
 	// WritesStalled reports that so many voters have a stalled WAL that no write can commit.
 	WritesStalled bool

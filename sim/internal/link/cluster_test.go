@@ -60,6 +60,7 @@ type member struct {
 	calls      []call
 	signal     health.Signal
 	delays     [host.PartCount]func() time.Duration // of a part's next step, in addition
+	pause      func() time.Duration                 // until the process runs again
 	cut        map[raft.NodeID]bool
 }
 
@@ -158,7 +159,19 @@ func (m *member) start(config raft.Config) {
 	m.c.After(loop.Between(m.c.Rand, 0, tick), m.tick)
 }
 
+// postpones has f run at the end of the process's pause, if it is paused.
+func (m *member) postpones(f func()) bool {
+	isPaused := m.pause != nil && m.pause() > 0
+	if isPaused {
+		m.c.After(m.pause(), f)
+	}
+	return isPaused
+}
+
 func (m *member) tick() {
+	if m.postpones(m.tick) {
+		return
+	}
 	m.c.After(tick, m.tick)
 	if m.host.Sending() {
 		m.step(host.PartSender)
@@ -194,7 +207,14 @@ func (m *member) wake() {
 			delay += m.delays[p]()
 		}
 		m.due[p] = true
-		m.c.After(delay, func() { m.due[p] = false; m.step(p) })
+		m.c.After(delay, func() { m.stepDue(p) })
+	}
+}
+
+func (m *member) stepDue(p host.Part) {
+	if !m.postpones(func() { m.stepDue(p) }) {
+		m.due[p] = false
+		m.step(p)
 	}
 }
 
