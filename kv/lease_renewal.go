@@ -5,22 +5,22 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability/private"
 )
 
-type leaseCapability = private.Capability[capability.LeaseStore]
+type storeCapability = private.Capability[capability.Store]
 
-var _ private.Provider[capability.LeaseStore] = (*Store)(nil)
+var _ private.Provider[capability.Store] = (*Store)(nil)
 
-// leaseStore implements capability.LeaseStore.
-type leaseStore struct{ s *Store }
+// privateStore implements capability.Store.
+type privateStore struct{ s *Store }
 
-func (s *Store) offerLeases() {
-	s.leaseCapability = private.Offer[capability.LeaseStore](s, leaseStore{s})
+func (s *Store) offerCapability() {
+	s.storeCapability = private.Offer[capability.Store](s, privateStore{s})
 }
 
 // Count implements capability.LeaseStore.
-func (ls leaseStore) Count() int64 { return ls.s.gauges.leases.Load() }
+func (ps privateStore) Count() int64 { return ps.s.gauges.leases.Load() }
 
 // AffectsLeases implements capability.LeaseStore. A command that this version cannot read may affect anything.
-func (leaseStore) AffectsLeases(command []byte) bool {
+func (privateStore) AffectsLeases(command []byte) bool {
 	d := decoder{rest: command}
 	format, kind := d.byte(), d.byte()
 	if kind == kindCaller {
@@ -41,8 +41,8 @@ type leaseRenewer struct {
 }
 
 // CheckWriter implements capability.LeaseStore.
-func (ls leaseStore) CheckWriter(id int64, user string, authRevision uint64, check func() error) error {
-	s, writer := ls.s, leaseWriter{user, authRevision}
+func (ps privateStore) CheckWriter(id int64, user string, authRevision uint64, check func() error) error {
+	s, writer := ps.s, leaseWriter{user, authRevision}
 	s.mu.RLock()
 	l, at := s.visibleLease(id), s.visible.current
 	isCacheable := l != nil && s.disk != nil // in memory, lease.changed is not maintained

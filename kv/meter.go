@@ -69,3 +69,20 @@ func (v *view) abandoned() bool {
 	}
 	return v.meter.err != nil
 }
+
+// startResponse marks the applier as reading for a caller, until endResponse. Otherwise the health signal would take
+// that time for a fault of this member.
+func (v *view) startResponse() {
+	if v.applying && v.meter.building() {
+		v.s.isResponding.Store(true)
+	}
+}
+
+func (v *view) endResponse() {
+	if v.applying {
+		v.s.isResponding.Store(false)
+	}
+}
+
+// IsBuildingResponse implements capability.Store.
+func (ps privateStore) IsBuildingResponse() bool { return ps.s.isResponding.Load() }

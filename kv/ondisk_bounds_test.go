@@ -20,6 +20,7 @@ type watchedDisk struct {
 	Disk
 	valuesFound int
 	batchBytes  int // of the largest one
+	onFind      func()
 }
 
 type watchedReader struct {
@@ -42,6 +43,9 @@ func (d *watchedDisk) Commit(b *DiskBatch) error {
 }
 
 func (r watchedReader) Find(key string, revision int64, value bool) (Stored, bool, error) {
+	if r.of.onFind != nil {
+		r.of.onFind()
+	}
 	if value {
 		r.of.valuesFound++
 	}

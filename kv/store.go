@@ -17,7 +17,7 @@ import (
 // memory, or on disk with package disk. The replicated log makes them durable: at startup a member applies the entries
 // that its store is missing.
 type Store struct {
-	leaseCapability
+	storeCapability
 
 	// mu guards the memory of everything below. Consistency comes from the revisions: see view.
 	mu sync.RWMutex
@@ -31,6 +31,8 @@ type Store struct {
 	applying view  // of the command being applied; a local variable would be allocated for each command
 	sub      int32 // how many changes the command being applied has made
 	work     int   // commands applied since the lock was last released
+
+	isResponding atomic.Bool // see startResponse
 
 	digester digester // of the command being applied
 
@@ -103,7 +105,7 @@ func New() *Store {
 
 func newStore(initial state) *Store {
 	s := &Store{state: initial}
-	s.offerLeases()
+	s.offerCapability()
 	s.makeVisible()
 	s.gauges.update(&s.state)
 	return s

@@ -166,7 +166,9 @@ func (v *view) applyOps(r *TxnRequest, path []bool) (response *TxnResponse, rest
 		case ops[i].Range != nil && !v.meter.building():
 			v.ops++
 		case ops[i].Range != nil:
+			v.startResponse()
 			found := v.rangeKeys(ops[i].Range)
+			v.endResponse()
 			result.Range = &found
 		case ops[i].Put != nil:
 			result.Put = v.put(ops[i].Put)

@@ -21,6 +21,10 @@ func (v *view) put(r *PutRequest) *PutResponse {
 	v.ops++
 	s.counters.puts.Add(1)
 	s.counters.putBytes.Add(uint64(len(r.Key) + len(r.Value)))
+	if r.PrevKV {
+		v.startResponse()
+		defer v.endResponse()
+	}
 	c := v.latest(r.Key, r.PrevKV && v.meter.building() || r.IgnoreValue)
 	next := version{create: s.current + 1, number: 1, lease: r.Lease}
 	var previous version // a tombstone if the key is not there
@@ -72,6 +76,10 @@ func (v *view) deleteRange(r *DeleteRangeRequest) *DeleteRangeResponse {
 	v.ops++
 	v.s.counters.deletes.Add(1)
 	response := &DeleteRangeResponse{}
+	if r.PrevKV {
+		v.startResponse()
+		defer v.endResponse()
+	}
 	var arena keyArena
 	v.scan(r.Key, r.RangeEnd, v.s.current+1, r.PrevKV && v.meter.building(), func(c *chain, ver *version) bool {
 		response.Deleted++

@@ -74,6 +74,7 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		config.repair.disk, _ = d.disk.(capability.RepairableDisk)
 		config.metrics.Health.Store = private.Of[health.Store](d.disk)
 	}
+	config.metrics.Health.IsBuildingResponse = private.Of[capability.Store](st).IsBuildingResponse
 	st.Observe(config.metrics.ObserveApply)
 	config.disk.NextSnapshotBytes = func() int64 { return nextSnapshotBytes(sm) }
 	if config.OpenStore != nil {

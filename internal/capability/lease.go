@@ -20,7 +20,7 @@ type LogObserver interface {
 	Advance(committed, applied raft.Index)
 }
 
-// LeaseStore is what a *kv.Store offers, through package private, so that renewals need not wait for its disk.
+// LeaseStore is the part of Store that keeps renewals from waiting for the store's disk.
 type LeaseStore interface {
 	// Count returns the number of leases, without locking the store.
 	Count() int64

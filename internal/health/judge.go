@@ -17,7 +17,7 @@ const ordinaryDelay = 50 * time.Millisecond
 func (m *Monitor) firstSlow() Component {
 	for c := WAL; c < CPU; c++ {
 		// A member that is short of CPU sees all its work finish late.
-		excess := m.own.Delays[c] - 2*m.lateness() - m.tolerance(c)
+		excess := m.own.Delays[c] - 2*m.lateness() - m.tolerance(c) - m.excused(c)
 		if m.exceedsLimit(c, excess) && !m.isExplainedByCPU(c) {
 			return c
 		}

@@ -54,9 +54,9 @@ func (w *window) add(delay time.Duration) {
 	}
 }
 
-func push(newestFirst []time.Duration, d time.Duration) {
+func push[T any](newestFirst []T, sample T) {
 	copy(newestFirst[1:], newestFirst)
-	newestFirst[0] = d
+	newestFirst[0] = sample
 }
 
 func (w *window) longest() time.Duration { return slices.Max(w.latest[:]) }

@@ -25,6 +25,7 @@ type Monitor struct {
 	wal, apply, replication queue
 	catchUp                 queue // after the start
 	windows                 [Components]window
+	work                    ownWork
 	late                    time.Duration // the longest scheduling delay in this interval
 	loadedUntil             time.Duration // until then, round trips may include this member's own backlog
 	appended, volume        uint64        // bytes since the start, and in about the last volumeIntervals
@@ -98,6 +99,8 @@ func (m *Monitor) EndInterval(s *raft.Status, now time.Duration) View {
 	m.followMembers(s)
 	m.followLeader(s)
 	m.measure()
+	m.measureOwnWork()
+	m.probeForPeers()
 	m.own.Stalled = m.firstStalled()
 	m.judgeCPU()
 	m.verdict.update(m.firstSlow(), m.own.Stalled, &m.own.Delays, m.peerScore())

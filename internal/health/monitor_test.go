@@ -21,9 +21,25 @@ type member struct {
 	appended          uint64
 	view              View
 	sent              int
+
+	disk             time.Duration // the time of a test read
+	probes           int           // intervals with test reads that are left
+	reads            Reads         // in each interval
+	isResponding     bool
+	savesSlowly      bool // each save takes an interval
+	saved, persisted uint64
 }
 
-func (m *member) Delays() (read, write time.Duration) { return m.read, m.write }
+func (m *member) Delays() (read, write time.Duration) {
+	if m.probes > 0 {
+		m.probes--
+		return max(m.read, m.disk), m.write
+	}
+	return m.read, m.write
+}
+
+func (m *member) Reads() Reads { return m.reads }
+func (m *member) ProbeReads()  { m.probes = 3 * Intervals }
 
 // cluster has three members, of which the first leads. Reports arrive at once.
 type cluster struct {
@@ -36,7 +52,8 @@ func newCluster() *cluster {
 	c := &cluster{leader: 1}
 	for i := range c.members {
 		m, id := &c.members[i], raft.NodeID(i+1)
-		m.Monitor = NewMonitor(id, time.Second, &Signal{Store: m}, func(to raft.NodeID, b []byte) {
+		signal := &Signal{Store: m, IsBuildingResponse: func() bool { return m.isResponding }}
+		m.Monitor = NewMonitor(id, time.Second, signal, func(to raft.NodeID, b []byte) {
 			m.sent++
 			if m.runs050 {
 				b = b[:reportBytesMin]
@@ -56,7 +73,13 @@ func (c *cluster) pass(d time.Duration) {
 		c.now += 100 * ms
 		for i := range c.members {
 			m := &c.members[i]
-			m.Track(Progress{Status: s, Committed: 1, Applied: 2 - m.unapplied, AppendedBytes: m.appended}, c.now)
+			if m.savesSlowly {
+				m.saved, m.persisted = m.saved+1, m.saved
+			}
+			m.Track(Progress{
+				Status: s, Committed: 1, Applied: 2 - m.unapplied, AppendedBytes: m.appended,
+				Saved: m.saved, Persisted: m.persisted,
+			}, c.now)
 			m.Late(m.late)
 			m.view = m.EndInterval(s, c.now)
 		}

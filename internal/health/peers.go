@@ -160,7 +160,8 @@ func (m *Monitor) isAlert() bool {
 		return p.hasReported && overdue > m.interval()/2 && overdue < 5*m.timeout
 	}
 	wasSlow := m.verdict.calm < Intervals || m.cpu.lost > 0
-	return wasSlow || !m.own.isHealthy() || slices.ContainsFunc(m.peers, hasFallenSilent)
+	waitsForReads := m.work.reads[0].Took >= m.interval()/2 // the peers then test their disks
+	return wasSlow || waitsForReads || !m.own.isHealthy() || slices.ContainsFunc(m.peers, hasFallenSilent)
 }
 
 // Receive handles a report. It ignores one that is malformed, or not from a member.

@@ -15,12 +15,18 @@ type Store interface {
 	// Delays returns the duration of the slowest read, and of the slowest write or fsync, that has finished since the
 	// last call or is still in progress. It never waits for the disk.
 	Delays() (read, write time.Duration)
+	// Reads returns those that have finished since the last call.
+	Reads() Reads
+	// ProbeReads starts a few seconds of uncached test reads, which count in Delays.
+	ProbeReads()
 }
 
 // Signal connects a host's Monitor to the server. The zero value is ready, and has an empty View.
 type Signal struct {
 	// Store may be nil. It must be set before the host starts.
 	Store Store
+	// IsBuildingResponse is that of capability.Store. It may be nil, and is set like Store.
+	IsBuildingResponse func() bool
 	// NoReroute keeps this member from choosing a proxy, and from transferring leadership for health, reach or
 	// distance. It must be set before the host starts.
 	NoReroute bool

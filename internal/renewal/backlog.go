@@ -36,7 +36,7 @@ var _ capability.LogObserved[balsa.ReadConsistency] = Observed{}
 
 // Observe returns the Observed for a state machine that wraps store.
 func (b *Backlog) Observe(store *kv.Store) Observed {
-	return Observed{b, private.Of[capability.LeaseStore](store)}
+	return Observed{b, private.Of[capability.Store](store)}
 }
 
 // ObserveLog implements capability.LogObserved.

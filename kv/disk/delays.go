@@ -15,24 +15,44 @@ type offersDelays = private.Capability[health.Store]
 // delays times the file operations of all stores in a data directory, so it outlives a restore.
 type delays struct {
 	reads, writes opTimer
-	readWasSlow   chan struct{} // wakes probeReads
+	uncached      struct{ count, bytes, took atomic.Int64 }
+	wantsProbes   chan struct{} // wakes probeReads
 }
 
 func newDelays() *delays {
 	epoch := time.Now().Add(-1) // a start time of zero marks a free slot
-	return &delays{opTimer{epoch: epoch}, opTimer{epoch: epoch}, make(chan struct{}, 1)}
+	return &delays{reads: opTimer{epoch: epoch}, writes: opTimer{epoch: epoch}, wantsProbes: make(chan struct{}, 1)}
 }
 
 // Delays implements health.Store.
 func (d *delays) Delays() (read, write time.Duration) {
 	read, write = d.reads.take(), d.writes.take()
 	if read > slowRead {
-		select {
-		case d.readWasSlow <- struct{}{}:
-		default:
-		}
+		d.ProbeReads()
 	}
 	return read, write
+}
+
+// Reads implements health.Store.
+func (d *delays) Reads() health.Reads {
+	u := &d.uncached
+	return health.Reads{Count: u.count.Swap(0), Bytes: u.bytes.Swap(0), Took: time.Duration(u.took.Swap(0))}
+}
+
+// ProbeReads implements health.Store.
+func (d *delays) ProbeReads() {
+	select {
+	case d.wantsProbes <- struct{}{}:
+	default:
+	}
+}
+
+func (d *delays) endRead(op timedOp, bytes int) {
+	if took := op.finish(); took >= health.DiskReadMin {
+		d.uncached.count.Add(1)
+		d.uncached.bytes.Add(int64(bytes))
+		d.uncached.took.Add(int64(took))
+	}
 }
 
 // opTimer finds the slowest of concurrent operations. It neither locks nor allocates.
@@ -63,7 +83,9 @@ func (t *opTimer) start() timedOp {
 	return timedOp{t, nil, now}
 }
 
-func (o timedOp) end() {
+func (o timedOp) end() { o.finish() }
+
+func (o timedOp) finish() time.Duration {
 	took, slowest := o.timer.now()-o.started, &o.timer.slowest
 	for old := slowest.Load(); took > old && !slowest.CompareAndSwap(old, took); {
 		old = slowest.Load()
@@ -71,6 +93,7 @@ func (o timedOp) end() {
 	if o.slot != nil {
 		o.slot.Store(0)
 	}
+	return time.Duration(took)
 }
 
 func (t *opTimer) take() time.Duration {
@@ -152,7 +175,7 @@ type timedFile struct {
 }
 
 func (f *timedFile) ReadAt(b []byte, offset int64) (int, error) {
-	defer f.reads.start().end()
+	defer f.endRead(f.reads.start(), len(b))
 	return f.File.ReadAt(b, offset)
 }
 

@@ -16,15 +16,16 @@ const (
 	readProbes, readProbeInterval = 15, 200 * time.Millisecond
 )
 
-// probeReads keeps measuring the disk after a slow read, until ctx is done. A member that forwards its requests hardly
-// reads, so it would otherwise seem to have recovered, and take its clients back.
+// probeReads keeps measuring the disk after a slow read here or at a peer, until ctx is done. A member that forwards
+// its requests hardly reads, so it would otherwise seem to have recovered, and take its clients back.
 func (f *dataDir) probeReads(ctx context.Context) {
 	for {
 		select {
-		case <-f.delays.readWasSlow:
+		case <-f.delays.wantsProbes:
 		case <-ctx.Done():
 			return
 		}
+		f.probeRead() // at once: until a peer has this figure, its reads count as slow
 		for i := 0; i < readProbes && wakeup.Sleep(ctx, readProbeInterval); i++ {
 			f.probeRead()
 		}

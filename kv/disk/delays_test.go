@@ -62,6 +62,11 @@ func TestDelays(t *testing.T) {
 			time.Sleep(time.Minute) // the stalled read may be one of Pebble's own
 			expect(2)
 			expect(0)
+			got := timer.Reads()
+			isCounted := got.Count == 1 && got.Bytes > 0 && got.Took == 2*time.Second
+			if isCounted != (c.op == memfs.OpReadAt) || timer.Reads() != (health.Reads{}) {
+				t.Errorf("%+v: the reads are %+v", c, got)
+			}
 		})
 	}
 }

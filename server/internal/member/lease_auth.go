@@ -49,7 +49,7 @@ func (s *Member) RenewFor(ctx context.Context, ids []int64, wait time.Duration) 
 // renewal would read the keys from a disk that may be stalled.
 func (s *Member) permitsRenewal(a *auth.State, c *auth.Caller, id int64) error {
 	check := func() error { return s.permitsLease(a, c, id, a.MayWrite) }
-	store := private.Of[capability.LeaseStore](s.Store)
+	store := private.Of[capability.Store](s.Store)
 	// The cache does not cover the validity of the caller's token.
 	if store == nil || a.Authenticated(*c) != nil || a.MayAdminister(*c) == nil {
 		return check()

@@ -29,7 +29,7 @@ func (s *Member) estimateMemory() int64 {
 		// A cache never shrinks. If one that is too large counted in full, the member would reject calls forever.
 		store = min(store, s.Config.StoreCacheBytes, s.Config.GoMemoryBytes/2)
 	}
-	if leases := private.Of[capability.LeaseStore](s.Store); leases != nil {
+	if leases := private.Of[capability.Store](s.Store); leases != nil {
 		store += leases.Count() * leaseBytes
 	}
 	conns, httpStreams, _ := s.Conns.Usage()

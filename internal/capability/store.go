@@ -1,0 +1,9 @@
+package capability
+
+// Store is what a *kv.Store offers, through package private.
+type Store interface {
+	LeaseStore
+	// IsBuildingResponse reports whether the applier is in an operation that reads for a caller at this member. The
+	// other members skip those reads. It does not lock the store.
+	IsBuildingResponse() bool
+}
