@@ -107,7 +107,8 @@ func (m *Monitor) EndInterval(s *raft.Status, now time.Duration) View {
 	if s.Role == raft.Leader && m.verdict.degraded >= Link {
 		m.verdict = verdict{} // it was about the link to another leader
 	}
-	m.own.IsUnfit = m.signal.LacksSpace.Load() || m.verdict.hasRelapsed() || m.cpu.degraded != None || m.cpu.hasRelapsed()
+	hasLackedCPU := m.cpu.degraded != None || m.cpu.hasRelapsed()
+	m.own.IsUnfit = m.signal.LacksSpace.Load() || m.verdict.hasRelapsed() || hasLackedCPU
 	m.own.LacksCPU = m.cpu.degraded != None && !m.cpu.hasRecovered
 	m.own.Degraded, m.own.HasRecovered = m.verdict.degraded, m.verdict.hasRecovered
 	m.own.Score = uint16(m.verdict.score)

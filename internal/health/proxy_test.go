@@ -39,6 +39,7 @@ func TestProxyFollowsCurrentDelays(t *testing.T) {
 		{"the proxy's flush stalls", func(m members) { m[0].write = time.Second }, 2},
 		{"both are slow, but faster", func(m members) { m[0].read, m[1].read = 200*ms, 150*ms }, 1},
 		{"both are slower", func(m members) { m[0].read, m[1].read = 400*ms, 400*ms }, 0},
+		{"all stall", func(m members) { m[0].read, m[1].read, m[2].read = time.Second, time.Second, time.Hour }, 0},
 		{"the fault ends", func(m members) { m[2].read = 0 }, 1},
 		{"the fault moves to both", func(m members) { m[0].read, m[1].read, m[2].read = 200*ms, 200*ms, 0 }, 0},
 	} {
@@ -91,6 +92,11 @@ func TestPlacementFollowsCurrentDelays(t *testing.T) {
 	c.members[2].read = 300 * ms
 	c.pass(400 * ms)
 	expect(3, true, true)
+	c.members[2].read = 0 // without work, recovery takes longer to show
+	c.pass(500 * ms)
+	expect(3, true, true)
+	c.pass(600 * ms)
+	expect(3, false, true)
 
 	c.members[0].read = time.Second
 	c.pass(2 * time.Second)
