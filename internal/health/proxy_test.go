@@ -105,3 +105,13 @@ func TestPlacementFollowsCurrentDelays(t *testing.T) {
 	c.pass(200 * ms)
 	expect(2, false, true)
 }
+
+// TestRelapseBesideBurstyPeers: their score hides this member's bursts, but not a run of slow intervals.
+func TestRelapseBesideBurstyPeers(t *testing.T) {
+	v := verdict{degraded: WAL, episodes: 1, hasRecovered: true}
+	for i, want := range []bool{true, true, false} {
+		if v.update(WAL, None, &Delays{}, scoreMax); v.hasRecovered != want {
+			t.Errorf("after %d slow intervals: %+v", i+1, v)
+		}
+	}
+}
