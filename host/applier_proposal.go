@@ -6,17 +6,19 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/proposaltag"
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// proposalOf finds the proposal of a committed entry by its header, if it was made on this member and its caller still
-// waits. From now on an entry of a later term does not cause a retry. Called by the applier with mu held.
-func (g *applierGroup) proposalOf(header []byte) *Proposal {
+// proposalOf finds the proposal of a committed entry by its header, if a caller on this member still waits for it. From
+// now on an entry of a later term does not cause a retry. Called by the applier with mu held.
+func (g *applierGroup) proposalOf(header []byte) (p *Proposal) {
 	//mutant:false result-of-another-members-proposal
 	if binary.LittleEndian.Uint64(header) != g.shared.origin {
-		return nil
+		p = g.shared.tagged[proposaltag.Tag(header)]
+	} else {
+		p = g.shared.waiting[binary.LittleEndian.Uint64(header[8:])]
 	}
-	p := g.shared.waiting[binary.LittleEndian.Uint64(header[8:])]
 	p.markCommitted()
 	if p != nil {
 		delete(g.shared.waiting, p.id)

@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/receiver"
 	"github.com/balsa-raft/balsa/host/internal/sender"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/proposaltag"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -99,6 +100,8 @@ type guarded struct {
 	failed       bool        // it has stopped by itself
 	onStop       func(error) // may be nil
 	outcomes     Outcomes
+
+	tagged map[proposaltag.Tag]*Proposal // the unfinished proposals with a tag
 }
 
 // ID returns the group's id.

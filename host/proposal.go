@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/balsa-raft/balsa/host/internal/session"
+	"github.com/balsa-raft/balsa/internal/proposaltag"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -39,6 +40,9 @@ type Proposal struct {
 
 	session *sessionProposal // nil unless it is a session entry
 	order   *Order           // nil if it may take effect before or after any other
+
+	tag         *proposaltag.Tag // replaces the header if two members await the command; otherwise nil
+	isDelegated bool             // the other member proposes it, so it is only in Group.tagged
 
 	done   chan struct{} // closed on completion; if pooled, it receives a token instead
 	pooled bool          // done is reused: see Do
@@ -106,6 +110,10 @@ func (g *Group) register(p *Proposal, header []byte) (first, alone bool, err err
 	p.id = g.lastID
 	binary.LittleEndian.PutUint64(header, g.origin)
 	binary.LittleEndian.PutUint64(header[8:], p.id)
+	if p.tag != nil {
+		copy(header, p.tag[:])
+		g.expectTag(p)
+	}
 	g.waiting[p.id] = p
 	g.proposed = append(g.proposed, p)
 	g.pendingBytes += p.size()
@@ -143,6 +151,11 @@ func (g *Group) Outcome(p *Proposal) (raft.Index, error) { return p.index, p.err
 // Do proposes, and waits for the outcome. If ctx ends first, Do abandons the proposal. The caller must not use
 // Done.
 func (g *Group) Do(ctx context.Context, p *Proposal) (raft.Index, error) {
+	use := proposaltag.Of(ctx)
+	p.tag = use.Tag
+	if use.Delegate != nil {
+		return g.awaitDelegated(ctx, p, use.Delegate)
+	}
 	p.pooled = true
 	if err := g.Propose(p); err != nil {
 		return 0, err
@@ -198,6 +211,12 @@ func (g *Group) setOutcome(p *Proposal, i raft.Index, err error) bool {
 		return false
 	}
 	p.finished, p.index, p.err = true, i, err
+	if p.tag != nil {
+		delete(g.tagged, *p.tag)
+	}
+	if p.isDelegated {
+		return true
+	}
 	g.outcomes.count(err)
 	delete(g.waiting, p.id)
 	g.pendingBytes -= p.size()

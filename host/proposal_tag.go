@@ -1,0 +1,35 @@
+package host
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa/internal/proposaltag"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// expectTag makes the applier find p by its tag. Called with mu held.
+func (g *Group) expectTag(p *Proposal) {
+	if g.tagged == nil {
+		g.tagged = map[proposaltag.Tag]*Proposal{}
+	}
+	g.tagged[*p.tag] = p
+}
+
+// awaitDelegated waits until the command that another member proposes with p's tag is applied here. Only that member
+// can know that the command was lost, so each error is an unknown outcome.
+func (g *Group) awaitDelegated(ctx context.Context, p *Proposal, delegate func()) (raft.Index, error) {
+	p.isDelegated, p.done = true, make(chan struct{})
+	g.mu.Lock()
+	g.expectTag(p)
+	g.mu.Unlock()
+	delegate() // not earlier, or the applier could miss the tag
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+	case <-g.halted:
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.finish(p, 0, ErrUnknownOutcome)
+	return p.index, p.err
+}
