@@ -28,6 +28,8 @@ type Store struct {
 	visibleAuth atomic.Pointer[auth.State]
 	visibleKeys int // number of keys at the visible revision
 
+	visibleCurrent, visibleCompacted atomic.Int64 // visible, for Revision
+
 	applying view  // of the command being applied; a local variable would be allocated for each command
 	sub      int32 // how many changes the command being applied has made
 	work     int   // commands applied since the lock was last released
@@ -75,6 +77,8 @@ func (s *Store) makeVisible() {
 	if s.disk != nil {
 		s.disk.visible.copyFrom(&s.state)
 	}
+	s.visibleCurrent.Store(s.current)
+	s.visibleCompacted.Store(s.compacted)
 }
 
 // workPerSlice is how many commands are applied before the lock is released for readers: about 100 us.
@@ -283,11 +287,10 @@ func (s *Store) setPeerURLs(p *MemberPeerURLs) {
 }
 
 // Revision returns the revision of the last command that changed something, 1 if there was none, and the revision
-// of the last compaction, -1 if there was none.
+// of the last compaction, -1 if there was none. It never waits.
 func (s *Store) Revision() (current, compacted int64) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.visible.current, s.visible.compacted
+	compacted = s.visibleCompacted.Load() // first, or it could be ahead of current
+	return s.visibleCurrent.Load(), compacted
 }
 
 // Members returns the attributes of the members, sorted by ID.
