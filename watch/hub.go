@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -27,8 +29,13 @@ const (
 	freshCapMax = 4096
 )
 
+type offersNotified = private.Capability[capability.NotifiedRevision]
+
 // Hub tracks which streams watch which keys, and notifies them. A store has one hub. It is safe for concurrent use.
 type Hub struct {
+	offersNotified
+	published atomic.Int64 // notified, as of the last complete advance
+
 	history  History
 	window   window
 	floors   floors
@@ -55,11 +62,13 @@ type Hub struct {
 func NewHub(h History) *Hub {
 	f := h.Follow()
 	notified, _ := f.Next(nil, nil)
-	return &Hub{
+	hub := &Hub{
 		history: h, window: windowDefault, floors: floorsDefault, follower: f, notified: notified,
 		streams: map[*Stream]int{}, readers: make(chan struct{}, readersMax),
 		tail: tail{max: tailBytesMax},
 	}
+	hub.offersNotified = private.Offer[capability.NotifiedRevision](hub, hub.published.Load)
+	return hub
 }
 
 // Advance notifies the streams of new changes in the store. Call it when the store has changed.
@@ -100,6 +109,7 @@ func (h *Hub) advance() {
 			h.evict(h.tail.trim(h.firstUnread()))
 		}
 	}
+	h.published.Store(notified)
 	clear(h.fresh) // otherwise it would keep values alive
 	if h.fresh, h.freshBytes = h.fresh[:0], 0; cap(h.fresh) > freshCapMax {
 		h.fresh = nil
