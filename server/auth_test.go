@@ -10,12 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 
 const (
@@ -219,7 +220,7 @@ func testWatchFromBeforeUsers(t *testing.T) {
 	stream, _ := caller{t, s.conn}.watch("a", "")
 	c, root, _ := s.withUsers(t)
 	c.mustCall("Put", `key:"a" value:"secret"`, "token", root)
-	if r, err := stream.Recv(); status.Convert(err).Message() != status.Convert(rpc.ErrWatchReauth).Message() {
+	if r, err := stream.Recv(); status.Convert(err).Message() != status.Convert(etcdapi.ErrWatchReauth).Message() {
 		t.Errorf("%v %v", r, err)
 	}
 }

@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/server/internal/authn"
-	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/golang-jwt/jwt/v5"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 
 // startWithJWT starts a member with an HS256 secret. sign returns a token for root with one more claim.
@@ -116,7 +117,7 @@ func testExpiredTokenOnOpenStream(t *testing.T) {
 			CreateRequest: &pb.WatchCreateRequest{Key: []byte("b")}}})
 		r, err := watches.Recv()
 		if kind == "jwt" && r.GetCancelReason() != rpctypes.ErrGRPCInvalidAuthToken.Error() ||
-			kind == "simple" && status.Code(err) != status.Code(rpc.ErrWatchReauth) {
+			kind == "simple" && status.Code(err) != status.Code(etcdapi.ErrWatchReauth) {
 			t.Errorf("%s: a new watcher: %v, %v", kind, r, err)
 		}
 		if got := c.call("Range", `key:"a"`, "token", ann); got != old {

@@ -36,5 +36,5 @@
 //  5. The interceptor reports the call to metrics, usage and auditing.
 //
 // A read skips step 3, and waits until the local store is current. ranges encodes large results incrementally.
-// On a degraded member, the interceptor forwards the call to a healthy one, which takes steps 2 to 4.
+// On a degraded member, the interceptor may forward the call to a healthy one, which takes steps 2 to 4.
 package server

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -78,7 +77,7 @@ func clusterOnHosts(t *testing.T) (all []*testServer) {
 	return all
 }
 
-// soleClient has one endpoint, requires a leader, and reopens its streams as etcd's client does.
+// soleClient has one endpoint, and requires a leader.
 type soleClient struct {
 	caller
 	ctx     context.Context
@@ -90,17 +89,14 @@ func startSoleClient(t *testing.T, s *testServer) *soleClient {
 	c := &soleClient{caller: caller{t, s.conn}, lease: newHolder(t, s).grant(5)}
 	c.ctx = metadata.AppendToOutgoingContext(t.Context(), "hasleader", "true")
 	c.watched.Store(1)
-	go c.reopen(c.watchEvents, time.Millisecond)
-	go c.reopen(c.renew, 500*time.Millisecond)
+	go c.keepOpen(c.watchEvents)
+	go c.keepOpen(c.renew)
 	return c
 }
 
-func (c *soleClient) reopen(stream func() error, pause time.Duration) {
-	for err := stream(); c.sleep(pause); err = stream() {
-		if !strings.Contains(err.Error(), rerouted) {
-			c.t.Errorf("a stream has ended: %v", err)
-			return
-		}
+func (c *soleClient) keepOpen(stream func() error) {
+	if err := stream(); c.sleep(time.Millisecond) {
+		c.t.Errorf("a stream has ended: %v", err)
 	}
 }
 

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -9,7 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 
@@ -26,12 +25,9 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
-const (
-	rerouted     = "code = Unavailable desc = balsa: this member started or stopped forwarding"
-	writeUnknown = "Unavailable: etcdserver: request timed out"
-)
+const writeUnknown = "Unavailable: etcdserver: request timed out"
 
-// TestForwardedMethods: a member without a leader serves exactly the methods with rpcinfo.Forward through its proxy.
+// TestForwardedMethods: a member without a leader serves all but the rpcinfo.Local methods through its proxy.
 func TestForwardedMethods(t *testing.T) { simulate(t, testForwardedMethods) }
 
 func testForwardedMethods(t *testing.T) {
@@ -57,15 +53,16 @@ func testForwardedMethods(t *testing.T) {
 	}
 }
 
-// TestForwardWithLockedStore: no call waits for the store's lock, not even one that was waiting already. A simulated
-// clock would stop at the lock.
+// TestForwardWithLockedStore: only a write that was in flight waits for the store's lock. A simulated clock would stop
+// at the lock.
 func TestForwardWithLockedStore(t *testing.T) {
 	t.Parallel()
 	c := newProxyCluster(t, func(c *Config) { auditTo(t, c, AuditAll) })
 	_, root, _ := c.origin.withUsers(t)
 	c.mustCall("Put", `key:"a" value:"1"`, "token", root)
 	locked, unlock := make(chan struct{}), make(chan struct{})
-	defer close(unlock)
+	release := sync.OnceFunc(func() { close(unlock) })
+	defer release()
 	go c.origin.Store.(*kv.Store).Apply(func(func(balsa.Entry[kv.Command, kv.Response]) bool) {
 		close(locked)
 		<-unlock
@@ -73,17 +70,17 @@ func TestForwardWithLockedStore(t *testing.T) {
 	<-locked
 	defer time.AfterFunc(testTimeout, func() { c.origin.conn.Close() }).Stop()
 	read := c.callAsync("Range", `key:"a" serializable:true`, "token", root)
-	login := c.callAsync("Authenticate", `name:"ann" password:"a"`)
 	write := c.callAsync("Put", `key:"z"`, "token", root)
 	w := newWatcher(t, pb.NewWatchClient(c.conn), "token", root)
 	w.create(&pb.WatchCreateRequest{Key: []byte("a")})
-	eventually(t, "the calls wait", func() bool { return len(c.origin.Budget.Meter.Unclaimed()) == 4 })
+	eventually(t, "the calls wait", func() bool { return len(c.origin.Budget.Meter.Unclaimed()) == 2 })
 
 	c.origin.forwardTo(t, c.proxy)
 	expectText(t, <-read, `value:"1"`)
-	expectText(t, <-login, "token:")
-	expectText(t, <-write, writeUnknown)
-	expectText(t, w.next(), rerouted)
+	c.login("ann", "a")
+	expectText(t, w.next(), "created")
+	c.mustCall("Put", `key:"a" value:"2"`, "token", root)
+	expectText(t, w.next(), "PUT a=2")
 	for method, request := range map[string]string{
 		"Status": "", "MemberList": "", "Put": `key:"b"`, "Txn": "", "LeaseGrant": "TTL:60", "Lock": `name:"l"`,
 	} {
@@ -92,6 +89,8 @@ func TestForwardWithLockedStore(t *testing.T) {
 	if _, created := c.watch("a", root); !created.Created || created.Canceled {
 		t.Error(created)
 	}
+	release()
+	expectText(t, <-write, "revision:")
 }
 
 // TestForwardedHeaders: responses describe the member that the client has called.
@@ -177,60 +176,19 @@ func testForwardingEndsOnceCaughtUp(t *testing.T) {
 	c.mustCall("Put", `key:"a" value:"2"`)
 	w.expect("0 @2 created", "0 @3 PUT a=2")
 	resume()
-	expectText(t, w.next(), rerouted)
-	time.Sleep(time.Second)
-	c.origin.partition()
-	expectText(t, c.call("Range", `key:"a" serializable:true`), `value:"2"`)
+	eventually(t, "the member serves locally", func() bool { return c.origin.Routing.Route() == nil })
+	c.mustCall("Put", `key:"a" value:"3"`)
+	w.expect("0 @4 PUT a=3")
+	c.leader.Close()
+	c.proxy.Close()
+	expectText(t, c.call("Range", `key:"a" serializable:true`), `value:"3"`)
+	_, metrics := httpGet(t, c.origin, "/metrics")
+	expectText(t, metrics, "balsa_forwarded_calls_total 3\n")
+	expectText(t, metrics, "balsa_route_changes_total 2\n")
 }
 
-// TestForwardedWriteIsInterrupted: its outcome is unknown, and it is not sent again.
-func TestForwardedWriteIsInterrupted(t *testing.T) { simulate(t, testForwardedWriteIsInterrupted) }
-
-func testForwardedWriteIsInterrupted(t *testing.T) {
-	c := newProxyCluster(t, nil)
-	c.origin.forwardTo(t, c.proxy)
-	var puts atomic.Int32
-	propose := func(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error) {
-		result, err := c.proxy.node.Node.Propose(ctx, command)
-		if command.Put != nil {
-			puts.Add(1)
-			<-ctx.Done()
-		}
-		return result, err
-	}
-	c.proxy.node.propose.Store(&propose)
-	write := c.callAsync("Put", `key:"a"`)
-	eventually(t, "the put is applied", func() bool { return puts.Load() == 1 })
-	c.proxy.proxy.Stop()
-	expectText(t, <-write, writeUnknown)
-	c.origin.forwardTo(t, c.leader)
-	expectText(t, c.call("Range", `key:"a"`), "version:1")
-}
-
-// TestWaitersKeepTheirTurn: a client that waits for a lock or an election notices neither change of route.
-func TestWaitersKeepTheirTurn(t *testing.T) { simulate(t, testWaitersKeepTheirTurn) }
-
-func testWaitersKeepTheirTurn(t *testing.T) {
-	c := newProxyCluster(t, nil)
-	c.mustCall("LeaseGrant", "ID:1 TTL:100")
-	c.mustCall("Lock", `name:"l" lease:1`)
-	c.mustCall("Campaign", `name:"e" lease:1`)
-	lock, campaign := c.callAsync("Lock", `name:"l"`), c.callAsync("Campaign", `name:"e"`)
-	time.Sleep(time.Second)
-	c.origin.forwardTo(t, c.proxy)
-	time.Sleep(time.Second)
-	c.origin.Streams.End(context.Canceled, false) // the local handlers fail, and must leave the keys alone
-	c.origin.loseProxy(t)
-	time.Sleep(10 * time.Second)
-	c.mustCall("LeaseRevoke", "ID:1")
-	expectText(t, <-lock, `key:"l/`)
-	expectText(t, <-campaign, `key:"e/`)
-	time.Sleep(time.Second)
-	expectText(t, c.call("Range", `key:"a" range_end:"z" count_only:true`), "count:2")
-}
-
-// TestForwardedIdentity: the proxy authorizes the client, and the origin audits it, although the origin does not know
-// that authentication is on.
+// TestForwardedIdentity: the proxy authorizes the client, although the origin does not know that authentication is
+// on. The origin audits all calls, and the proxy the writes.
 func TestForwardedIdentity(t *testing.T) { simulate(t, testForwardedIdentity) }
 
 func testForwardedIdentity(t *testing.T) {
@@ -246,6 +204,12 @@ func testForwardedIdentity(t *testing.T) {
 	c.mustCall("LeaseGrant", "ID:1 TTL:60", "token", root)
 	c.mustCall("Put", `key:"leased" lease:1`, "token", root)
 	c.mustCall("LeaseRevoke", "ID:1", "token", root)
+	c.mustCall("LeaseGrant", "ID:0xabcdef12 TTL:60", "token", root)
+	c.mustCall("Lock", `name:"l" lease:0xabcdef12`, "token", root)
+	c.mustCall("Unlock", `key:"l/abcdef12"`, "token", root)
+	expectText(t, c.call("HashKV", ""), unknown)
+	expectText(t, c.call("HashKV", "", "token", ann), denied)
+	c.mustCall("HashKV", "", "token", root)
 	c.mustCall("UserRevokeRole", `name:"ann" role:"reader"`, "token", root)
 	expectText(t, c.call("Range", `key:"a" serializable:true`, "token", ann), denied)
 
@@ -259,17 +223,22 @@ func testForwardedIdentity(t *testing.T) {
 	resume()
 	c.origin.Close()
 	c.proxy.Close()
-	log := logs[c.origin.config.ID]()
-	for _, line := range []string{
-		`"user":"ann".*"by token"`, `"user":"ann".*"by certificate"`, `"user":"ann".*"by watch"`,
-		`"LeaseRevoke".*"leased"`,
-	} {
-		if n := len(regexp.MustCompile(line).FindAllString(log, -1)); n != 1 {
-			t.Errorf("%d lines match %s:\n%s", n, line, log)
-		}
+	reads := []string{`"user":"ann".*"by token"`, `"user":"ann".*"by certificate"`, `"user":"ann".*"by watch"`}
+	writes := []string{
+		`"root".*"Put","key":"leased"`, `"LeaseRevoke".*"leased"`, `"root".*"Lock","key":"l"`, `"Unlock","key":"l"`,
 	}
-	if log := logs[c.proxy.config.ID](); log != "" {
-		t.Errorf("the proxy has audited:\n%s", log)
+	expectLines(t, logs[c.origin.config.ID](), 1, append(reads, writes...)...)
+	expectLines(t, logs[c.origin.config.ID](), 0, "abcdef12", "forwarded_by")
+	expectLines(t, logs[c.proxy.config.ID](), 1, append(writes, `"forwarded_by".*"AuthEnable"`)...)
+	expectLines(t, logs[c.proxy.config.ID](), 0, append(reads, "abcdef12")...)
+}
+
+func expectLines(t *testing.T, log string, want int, patterns ...string) {
+	t.Helper()
+	for _, pattern := range patterns {
+		if n := len(regexp.MustCompile(pattern).FindAllString(log, -1)); n != want {
+			t.Errorf("%d lines match %s, want %d:\n%s", n, pattern, want, log)
+		}
 	}
 }
 
@@ -315,10 +284,10 @@ func testForwardedLimits(t *testing.T) {
 	c.mustCall("Put", fmt.Sprintf(`key:"a" value:%q`, strings.Repeat("v", 1<<20)))
 	c.mustCall("Range", `key:"a"`)
 	eventually(t, "the memory is released", func() bool { return c.origin.Budget.Held()+c.proxy.Budget.Held() == 0 })
-	for _, s := range []*testServer{c.origin, c.proxy} {
+	for s, want := range map[*testServer]string{c.origin: "ResourceExhausted", c.proxy: "count:1"} {
 		const all = 1 << 50
 		s.Budget.Force(all)
-		expectText(t, c.call("Range", `key:"a"`), "ResourceExhausted")
+		expectText(t, c.call("Range", `key:"a"`), want)
 		s.Budget.Give(all)
 	}
 

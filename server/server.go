@@ -9,9 +9,14 @@ import (
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/health"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
 	"github.com/balsa-raft/balsa/server/internal/history"
 	"github.com/balsa-raft/balsa/server/internal/httpapi"
@@ -20,9 +25,6 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/health"
 )
 
 // closeGrace is how long Close waits for calls in flight. Without a quorum they would block Close for the whole request
@@ -172,7 +174,7 @@ func (s *Server) serve(ds listener.Set) *Server {
 	s.stop = stop
 	s.member.StartLoops(ctx, s.start, s.ready)
 	s.start(func() { s.watchNode(ctx) })
-	s.start(func() { rpc.ForwardWhileDegraded(ctx, s.member, s.start) })
+	s.start(func() { forward.HedgeWhileDegraded(ctx, s.member) })
 	if s.events != nil {
 		s.start(func() { s.member.WatchLeader(ctx, s.events) })
 		s.history.Go(func() { s.member.RecordHistory(ctx, s.events, s.start, s.ready) })
@@ -283,8 +285,10 @@ func (s *Server) stopAll() error {
 	defer cancel()
 	ended := make(chan struct{})
 	s.start(func() {
+		var proxy sync.WaitGroup
+		proxy.Go(s.proxy.GracefulStop) // at once, or other members would keep sending writes until they are cut off
 		s.grpc.GracefulStop()
-		s.proxy.GracefulStop()
+		proxy.Wait()
 		// HTTP calls end with their gRPC calls. This flushes their responses.
 		if s.http.Shutdown(grace) == nil {
 			s.gateway.Websockets.Wait()

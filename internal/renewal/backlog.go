@@ -56,6 +56,13 @@ func (b *Backlog) Covers(i balsa.Index) bool {
 	return i <= b.committed && b.barrier <= b.applied
 }
 
+// CommitIndex returns the commit index. Unlike that of the node's status, it is never behind the store.
+func (b *Backlog) CommitIndex() balsa.Index {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return max(b.committed, b.applied)
+}
+
 // add adds a committed command. The caller holds mu.
 func (b *Backlog) add(c *command) {
 	id, isForLease := c.leaseID()

@@ -21,6 +21,7 @@ type Entry struct {
 	From        string // the client's address
 	User        string // the authenticated user
 	Certificate string // the common name in the client's certificate
+	ForwardedBy string // the degraded member that the client has called, which logs the call too
 
 	Method string
 	Range
@@ -82,6 +83,7 @@ func (e *Entry) appendLine(b []byte, member string, part int64, operations []Ope
 	b = appendField(b, "from", e.From)
 	b = appendField(b, "user", e.User)
 	b = appendField(b, "certificate", e.Certificate)
+	b = appendField(b, "forwarded_by", e.ForwardedBy)
 	b = appendField(b, "method", e.Method)
 	b = e.Range.appendFields(b)
 	b, operations = appendOperations(b, operations, first+lineBytesMax)

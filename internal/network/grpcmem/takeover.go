@@ -30,13 +30,17 @@ func (c *Call) AllowTakeover(task any) {
 	c.responder.Store(unclaimed)
 }
 
-// Task returns the argument of AllowTakeover, or nil. Only the handler may call it.
-func (c *Call) Task() any { return c.task }
-
-// ReleaseOnTakeover makes a takeover call release before it responds. It replaces an earlier function. c may be nil.
-func (c *Call) ReleaseOnTakeover(release func()) {
+// SetRelease registers an idempotent function for Release. It replaces an earlier one. c may be nil.
+func (c *Call) SetRelease(release func()) {
 	if c != nil {
 		c.release.Store(&release)
+	}
+}
+
+// Release frees what a blocked handler has reserved for its response, so that another response fits.
+func (c *Call) Release() {
+	if release := c.release.Load(); release != nil {
+		(*release)()
 	}
 }
 
@@ -59,10 +63,6 @@ func (c *Call) TakeOver(stream grpc.ServerStream, respond func() error) {
 		return
 	}
 	defer close(done)
-	release := c.release.Load()
-	if release != nil {
-		(*release)()
-	}
 	writer.WriteStatus(status.Convert(respond())) // it fails only if the client has gone
 }
 

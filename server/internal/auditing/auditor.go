@@ -11,14 +11,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/server/audit"
-	"github.com/balsa-raft/balsa/server/internal/authn"
-	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/server/audit"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
 // The kinds of calls in Config.AuditCalls.
@@ -127,14 +128,30 @@ func (a *Auditor) CallEnded(c *rpcinfo.Call) {
 	a.log.Add(&e)
 }
 
+// ForwardedCallEnded logs a write that this member has served as a proxy. The origin logs it too, but its disk may be
+// stalled.
+func (a *Auditor) ForwardedCallEnded(c rpcinfo.Call) {
+	if a == nil || !writes(c.Method, c.Request) {
+		return
+	}
+	if origin, _ := rpcinfo.OriginOf(c.Ctx); origin.StepOf != "" { // the keys of the step would reveal the lease
+		c.Method, c.Request, NoteOf(c.Ctx).Key = origin.StepOf, nil, origin.StepKey
+	}
+	a.CallEnded(&c)
+}
+
 func newEntry(ctx context.Context, method string) audit.Entry {
 	if rpcinfo.Methods[method] != nil { // otherwise /any.Service/Put would be logged as a Put
 		method = path.Base(method)
 	}
-	return audit.Entry{
+	e := audit.Entry{
 		Time: time.Now(), Method: method,
 		From: rpcinfo.ClientAddress(ctx), User: authn.UserOf(ctx), Certificate: rpcinfo.ClientCommonName(ctx),
 	}
+	if origin, ok := rpcinfo.OriginOf(ctx); ok {
+		e.ForwardedBy, e.Certificate = etcdapi.HexID(origin.Member), origin.CertificateUser
+	}
+	return e
 }
 
 // outcomeOf classifies a call's result. A streaming RPC that its client cancels has succeeded.

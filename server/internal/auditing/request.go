@@ -1,10 +1,11 @@
 package auditing
 
 import (
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // describeRequest adds the keys and names of a request to e, and no secrets. A lease ID is a secret, because it is
@@ -119,4 +120,11 @@ func appendOperation(all []audit.Operation, op *pb.RequestOp, resp *pb.TxnRespon
 		return all
 	}
 	return append(all, o)
+}
+
+// KeyOf returns the key that the entry of a request has without a Note.
+func KeyOf(request any) []byte {
+	var e audit.Entry
+	describeRequest(&e, request, nil)
+	return e.Key
 }

@@ -1,12 +1,14 @@
 package auditing
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
-	"github.com/balsa-raft/balsa/server/audit"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/server/audit"
 )
 
 // auditedStream logs the start of a streaming RPC, and the start and end of each of its watches.
@@ -18,6 +20,7 @@ type auditedStream struct {
 	number int64
 
 	mu             sync.Mutex
+	user           string        // see NoteStreamUser
 	started        bool          // the log has an entry for the start, or for a watch of this call
 	request        any           // the request, unless the client streams
 	pendingWatches []audit.Range // create requests without a response yet; bounded by the limit on queued requests
@@ -34,6 +37,15 @@ func (a *Auditor) WrapStream(stream grpc.ServerStream, method string) grpc.Serve
 	s := &auditedStream{ServerStream: stream, audit: a, method: method, number: a.streams.Add(1)}
 	s.ctx = context.WithValue(stream.Context(), auditedKey{}, s)
 	return s
+}
+
+// NoteStreamUser names the user of a stream that only a proxy could authenticate.
+func NoteStreamUser(ctx context.Context, user string) {
+	if s, ok := ctx.Value(auditedKey{}).(*auditedStream); ok {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.user = user
+	}
 }
 
 // Context implements grpc.ServerStream.
@@ -106,7 +118,7 @@ func (s *auditedStream) ended() (started bool, request any) {
 // add logs an event of the call.
 func (s *auditedStream) add(event string, describe func(*audit.Entry)) {
 	e := newEntry(s.ctx, s.method)
-	e.Event, e.Stream, e.Outcome = event, s.number, audit.OK
+	e.Event, e.Stream, e.Outcome, e.User = event, s.number, audit.OK, cmp.Or(e.User, s.user)
 	describe(&e)
 	if s.audit.Wants(s.method, nil, e.Outcome) {
 		s.audit.log.Add(&e)

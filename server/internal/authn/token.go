@@ -9,8 +9,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
 // Clients log in once, and then send a token with each call. A token is a signed JWT (RFC 7519) that every member can
@@ -93,6 +95,9 @@ func (t *Tokens) Check(ctx context.Context, a *auth.State, token string) (*cache
 		}
 		defer t.addToCache(token, cached, now)
 	}
+	if !cached.Valid(now) && originOwnsExpiry(ctx) {
+		return cached, nil // without Touch, which would revive the token for other calls
+	}
 	if !cached.Valid(now) && t.Signer.UsesClusterKey() {
 		cached.SetExpiry(now.Add(t.RemainingAtPeers(ctx, token)))
 	}
@@ -101,6 +106,11 @@ func (t *Tokens) Check(ctx context.Context, a *auth.State, token string) (*cache
 	}
 	t.Touch(cached)
 	return cached, nil
+}
+
+func originOwnsExpiry(ctx context.Context) bool {
+	origin, _ := rpcinfo.OriginOf(ctx)
+	return origin.OwnsExpiry
 }
 
 // never is in 2242. Unix nanoseconds overflow 20 years later, which would make such a token look expired.

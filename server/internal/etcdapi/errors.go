@@ -169,3 +169,8 @@ func IsDropped(err error) bool { return IsShortOfMemory(err) || err == memory.Er
 func IsMemoryError(err error) bool {
 	return IsShortOfMemory(err) || strings.HasPrefix(status.Convert(err).Message(), "balsa: memory limit")
 }
+
+// ErrWatchReauth ends a stream whose client must authenticate again. On this code etcd's clients resume their watches
+// without missing events.
+var ErrWatchReauth = status.Error(codes.Unavailable,
+	"balsa: the user or password changed, or authentication was enabled: watch again")

@@ -5,14 +5,16 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/peer"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/proposaltag"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/peer"
 )
 
 // CertificateUser returns the common name in the client's certificate if certificate authentication is on. It is empty
@@ -34,8 +36,14 @@ func (s *Member) CertificateUser(ctx context.Context) string {
 
 // proposeForCaller proposes a command on behalf of the call's client. If this member did not know at the start of the
 // call that authentication is on, the command is rejected as anonymous, and is proposed again with the user.
-func (s *Member) proposeForCaller(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
-	result, err := s.Node.Propose(ctx, c)
+func (s *Member) proposeForCaller(
+	ctx context.Context, c kv.Command, tag *proposaltag.Tag,
+) (balsa.Result[kv.Response], error) {
+	first := ctx
+	if tag != nil {
+		first = proposaltag.With(ctx, proposaltag.Use{Tag: tag})
+	}
+	result, err := s.Node.Propose(first, c)
 	if c.Caller != nil || err != nil || result.Value.Err != auth.ErrUserEmpty {
 		return result, err
 	}

@@ -3,13 +3,14 @@ package member
 import (
 	"context"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/etcd/requests"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // Authorize returns an error unless the client may call the method with the request. It runs before each handler, and
@@ -218,4 +219,10 @@ func (s *Member) permitsPart(ctx context.Context, a *auth.State, request any) er
 		who = s.identify(ctx, a)
 	}
 	return s.Permits(a, who, rpcinfo.PerMessage, request)
+}
+
+// IsDeniedLocally reports whether authorization would wait for a linearizable read.
+func (s *Member) IsDeniedLocally(ctx context.Context, needed rpcinfo.Permission, request any) bool {
+	a, who := s.Store.Auth(), authn.IdentityOf(ctx)
+	return a.Enabled() && (who == nil || s.Permits(a, who, needed, request) != nil)
 }

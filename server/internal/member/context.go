@@ -20,7 +20,8 @@ type CallContext struct {
 	// Encoded is the response to a list, and replaces the handler's. The context's creator frees it.
 	Encoded  *ranges.Response
 	Memory   *grpcmem.Call
-	Rejected error // why the request was not decoded
+	Rejected error        // why the request was not decoded
+	Shared   *SharedWrite // nil unless the call is a forwarded write
 	audit    auditing.Note
 }
 

@@ -36,8 +36,13 @@ func (l *leadership) isOutOfContact() bool {
 
 // bind returns a child of ctx that ends with the leadership.
 func (l *leadership) bind(ctx context.Context) (context.Context, context.CancelFunc) {
+	return endWith(ctx, l.ctx)
+}
+
+// endWith returns a child of ctx that also ends with other.
+func endWith(ctx, other context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	stop := context.AfterFunc(l.ctx, cancel)
+	stop := context.AfterFunc(other, cancel)
 	return ctx, func() {
 		stop()
 		cancel()

@@ -2,7 +2,10 @@ package member
 
 import (
 	"context"
+	"math"
+	"math/rand/v2"
 	"sync"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -101,3 +104,12 @@ func timeToLiveResponse(id int64, r renewal.Result) (*pb.LeaseTimeToLiveResponse
 
 // LeasesPerRead is how many leases are read from the store at once. Commands wait meanwhile.
 const LeasesPerRead = 512
+
+// RandomLeaseID returns an ID for a grant that names none.
+func RandomLeaseID() int64 { return 1 + rand.Int64N(math.MaxInt64) }
+
+// TTLMin returns etcd's minimum TTL, in seconds: one and a half election timeouts.
+func (s *Member) TTLMin() int64 {
+	ticks := int64(s.Config.ElectionTimeout / s.Config.HeartbeatInterval)
+	return int64(math.Ceil((time.Duration(3*ticks/2) * s.Config.HeartbeatInterval).Seconds()))
+}

@@ -41,6 +41,7 @@ type Member struct {
 	Streams        *streams
 	Peers          raftnode.Peers
 	Routing        *routing
+	relayed        *relayed
 	lessor         *lessor
 	forwarder      *forwarder
 	levels         *levels
@@ -78,7 +79,8 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		Metrics:        config.Metrics,
 		Watches:        watch.NewHub(st),
 		Streams:        newStreams(),
-		Routing:        &routing{relayedLate: make(chan struct{}, 1)},
+		Routing:        newRouting(),
+		relayed:        &relayed{uncovered: make(chan struct{}, 1)},
 		levels:         newLevels(),
 		Quota:          config.quota(),
 		WatchMemory:    &membudget.WatchMemory{},
@@ -123,6 +125,8 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 	start(func() { s.Conns.TrackDescriptors(ctx) })
 	start(func() { s.forgetRemoved(ctx) })
 	start(func() { s.notifyWatches(ctx) })
+	start(func() { s.followHealth(ctx) })
+	start(func() { s.coverRelayed(ctx) })
 	start(func() { s.lessor.run(ctx) })
 	start(func() { s.forwarder.run(ctx) })
 	start(func() { s.watchCertificates(ctx) })
@@ -148,6 +152,10 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 
 // Propose replicates a command and returns the store's response. It returns errors for the client.
 func (s *Member) Propose(ctx context.Context, request proto.Message, command kv.Command) (*kv.Response, error) {
+	shared := takeSharedWrite(ctx, request)
+	if shared.Result != nil {
+		return s.responseOf(ctx, shared.Result)
+	}
 	command.Caller = authn.CallerOf(ctx)
 	if err := command.Check(s.TxnLimits()); err != nil {
 		return nil, etcdapi.StoreError(err)
@@ -181,19 +189,24 @@ func (s *Member) Propose(ctx context.Context, request proto.Message, command kv.
 	waiting, cancel := s.Deadline(ctx)
 	defer cancel()
 	s.Metrics.Pending.Add(1)
-	result, err := s.proposeForCaller(waiting, command)
+	result, err := s.proposeForCaller(waiting, command, shared.Tag)
 	s.Metrics.Pending.Add(-1)
 	if err != nil {
 		s.Metrics.Failed.Add(1)
 		return nil, etcdapi.ProposeError(ctx, err)
 	}
-	if etcdapi.IsDropped(result.Value.Err) {
-		return nil, s.ResponseDropped(ctx, result.Value.Err)
+	return s.responseOf(ctx, &result.Value)
+}
+
+// responseOf returns the client's error for an applied command that has no response.
+func (s *Member) responseOf(ctx context.Context, r *kv.Response) (*kv.Response, error) {
+	if etcdapi.IsDropped(r.Err) {
+		return nil, s.ResponseDropped(ctx, r.Err)
 	}
-	if result.Value.Err != nil {
-		return nil, etcdapi.StoreError(result.Value.Err)
+	if r.Err != nil {
+		return nil, etcdapi.StoreError(r.Err)
 	}
-	return &result.Value, nil
+	return r, nil
 }
 
 // admit rejects a write that this member has no memory or time for, before it has any effect. The caller calls done at

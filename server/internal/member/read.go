@@ -5,13 +5,14 @@ import (
 	"errors"
 	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
 // RequireLeader fails immediately if the client requires a leader and this member has none.
@@ -22,8 +23,8 @@ func (s *Member) RequireLeader(ctx context.Context) error {
 	return nil
 }
 
-// isInTransfer reports whether this member has just lost its leader to a transfer. The clients of a degraded leader
-// reopen their streams at that moment, and would give up their watches and leases on "no leader".
+// isInTransfer reports whether this member has just lost its leader to a transfer. A client that opens a stream at
+// that moment would give up its watches and leases on "no leader".
 func (s *Member) isInTransfer() bool {
 	lostAt, term := s.View.lastLeader().lostAt.Load(), s.View.Term.Load()
 	isRecent := lostAt == nil || time.Since(*lostAt) < s.Config.ElectionTimeout
@@ -65,7 +66,7 @@ func (s *Member) AwaitMonotonic(ctx context.Context) error {
 	timeout, code := s.catchUpTimeout(ctx)
 	err := s.catchUp(ctx, timeout)
 	if err == nil {
-		return nil
+		return s.AwaitCaughtUp(ctx)
 	}
 	if ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded) {
 		return etcdapi.ReadError(ctx, err)
@@ -74,9 +75,20 @@ func (s *Member) AwaitMonotonic(ctx context.Context) error {
 		"new as their responses: use another member")
 }
 
+// catchUp waits for the responses that this member has passed on. A proxy cannot know what the origin has served, so it
+// does a linearizable read.
+func (s *Member) catchUp(ctx context.Context, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if rpcinfo.IsForwarded(ctx) {
+		return s.readLatest(ctx)
+	}
+	return s.awaitRelayed(ctx)
+}
+
 // mayBeBehindCaller reports whether forwarding may have shown a call's client newer state than the local one.
 func (s *Member) mayBeBehindCaller(ctx context.Context) bool {
-	if !s.Routing.mayBeBehindClients() {
+	if !s.IsBehindClients() {
 		return rpcinfo.IsForwarded(ctx)
 	}
 	method, _ := grpc.Method(ctx)

@@ -60,7 +60,7 @@ func (s *Member) reserveLarge(ctx context.Context, bytes, unread int64) (done fu
 			return nil, err
 		}
 		done = sync.OnceFunc(func() { client.Held[clientlimit.ResponseBytes].Add(-unread) })
-		grpcmem.Of(ctx).ReleaseOnTakeover(done) // or a blocked handler would get the repeated read rejected
+		grpcmem.Of(ctx).SetRelease(done) // or a blocked handler would get the repeated read rejected
 	}
 	if err := memory.Of(ctx).Reserve(ctx, bytes); err != nil {
 		done()

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
-// Route is a period in which this member forwards its clients' calls to one proxy (ADR 36).
+// Route is a period in which this member forwards calls to one proxy, or to none (ADR 36).
 type Route struct {
 	context.Context // ends with the period
 	Proxy           balsa.NodeID
@@ -19,118 +19,97 @@ type Route struct {
 	end             context.CancelFunc
 }
 
-// routing says where calls are served, and whether clients may have seen more than the local store has.
-type routing struct {
-	route atomic.Pointer[Route]
-	// relayed counts the responses from proxies. covered is its value at the start of a linearizable read that has
-	// succeeded here, so the local store is at least as new as that many responses.
-	relayed, covered atomic.Uint64
-	relayedLate      chan struct{} // wakes FollowHealth
+// Bind returns a child of ctx that ends with the period.
+func (r *Route) Bind(ctx context.Context) (context.Context, context.CancelFunc) {
+	return endWith(ctx, r)
 }
 
-// Route returns nil while this member serves calls itself.
-func (r *routing) Route() *Route { return r.route.Load() }
+// routing has the current route.
+type routing struct{ current atomic.Pointer[Route] }
 
-// NoteRelayed must be called between receiving a proxy's response and passing it on. Otherwise a later serializable
-// read could be older.
-func (r *routing) NoteRelayed() {
-	r.relayed.Add(1)
-	if r.Route() == nil {
-		select {
-		case r.relayedLate <- struct{}{}:
-		default:
-		}
-	}
+func newRouting() *routing {
+	r := &routing{}
+	r.set(&Route{})
+	return r
 }
 
-func (r *routing) mayBeBehindClients() bool { return r.covered.Load() < r.relayed.Load() }
+// Current returns the current period, which may have no proxy.
+func (r *routing) Current() *Route { return r.current.Load() }
 
-func (r *routing) setRoute(route *Route) {
-	old := r.route.Swap(route)
-	if old != nil {
-		old.end()
-	}
-}
-
-// catchUp waits until the local store is as new as anything that any member has served.
-func (s *Member) catchUp(ctx context.Context, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	relayed := s.Routing.relayed.Load()
-	if _, err := s.Node.Read(ctx, balsa.Linearizable); err != nil {
-		return err
-	}
-	covered := s.Routing.covered.Load()
-	for covered < relayed && !s.Routing.covered.CompareAndSwap(covered, relayed) {
-		covered = s.Routing.covered.Load()
+// Route returns nil while this member has no proxy.
+func (r *routing) Route() *Route {
+	if route := r.Current(); route.Proxy != 0 {
+		return route
 	}
 	return nil
 }
 
-// FollowHealth sets the route according to the health signal, until ctx ends. It calls started for each new route.
-func (s *Member) FollowHealth(ctx context.Context, started func(*Route)) {
+func (r *routing) set(route *Route) {
+	route.Context, route.end = context.WithCancel(context.Background())
+	if old := r.current.Swap(route); old != nil {
+		old.end()
+	}
+}
+
+// slowRead is the health signal's tolerance for the store's reads.
+const slowRead = 50 * time.Millisecond
+
+// HasSlowReads reports whether a read of the local store is likely to wait for the disk. The verdict alone names only
+// the first slow component.
+func (s *Member) HasSlowReads() bool {
+	self := &s.Metrics.Health.View().Self
+	return self.Degraded == health.StoreRead || self.Delays[health.StoreRead] > slowRead
+}
+
+// followHealth sets the route according to the health signal, until ctx ends.
+func (s *Member) followHealth(ctx context.Context) {
 	for ctx.Err() == nil {
 		view, changed := s.Metrics.Health.Watch()
 		var retry <-chan time.Time
-		if !s.updateRoute(ctx, view, started) {
+		if s.updateRoute(ctx, view); s.Routing.Current().Proxy != view.Proxy {
 			retry = time.After(s.Config.HeartbeatInterval)
 		}
 		select {
 		case <-changed:
 		case <-retry:
-		case <-s.Routing.relayedLate:
 		case <-ctx.Done():
 		}
 	}
 }
 
-// updateRoute takes one step toward the route that the view calls for, and reports whether that was the last.
-func (s *Member) updateRoute(ctx context.Context, view *health.View, started func(*Route)) (settled bool) {
-	route := s.Routing.Route()
+func (s *Member) updateRoute(ctx context.Context, view *health.View) {
+	old := s.Routing.Current().Proxy
 	switch {
-	case route != nil && route.Proxy == view.Proxy:
-		return true
-	case view.Proxy != 0:
-		isStarted := s.startForwarding(ctx, view.Proxy, started)
-		if !isStarted && route != nil && !isHealthyPeer(view, route.Proxy) {
-			s.stopForwarding(ctx, route, view)
-		}
-		return isStarted
-	case route != nil:
-		s.stopForwarding(ctx, route, view)
-		return false
+	case old == view.Proxy:
+	case view.Proxy != 0 && s.startForwarding(ctx, view.Proxy):
+	case old != 0 && !s.isStillCatchingUp(ctx, view, old):
+		s.Routing.set(&Route{})
+		s.Metrics.RouteChanges.Inc()
+		s.Config.Logger.Info("stopped forwarding client requests", "proxy-member-id", old.Hex())
 	}
-	// If this were left to the next serializable read, that would fail if the quorum has been lost by then.
-	return !s.Routing.mayBeBehindClients() || s.catchUp(ctx, s.Config.ElectionTimeout) == nil
 }
 
 // startForwarding connects first, because a slow member serves its clients better than a proxy that it cannot dial.
-func (s *Member) startForwarding(ctx context.Context, proxy balsa.NodeID, started func(*Route)) bool {
+func (s *Member) startForwarding(ctx context.Context, proxy balsa.NodeID) bool {
 	dialing, cancel := context.WithTimeout(ctx, s.Config.ElectionTimeout)
 	defer cancel()
 	conn, err := s.Peers.ProxyConn(proxy)
 	if err != nil || !conn.AwaitReady(dialing) {
 		return false
 	}
-	route := &Route{Proxy: proxy, Conn: conn}
-	route.Context, route.end = context.WithCancel(ctx)
-	s.Routing.setRoute(route)
-	started(route)
+	s.Routing.set(&Route{Proxy: proxy, Conn: conn})
+	s.Metrics.RouteChanges.Inc()
 	s.Config.Logger.Info("started forwarding client requests", "proxy-member-id", proxy.Hex())
 	return true
 }
 
-// stopForwarding returns to local service, unless this member is still catching up and the proxy can serve meanwhile.
-func (s *Member) stopForwarding(ctx context.Context, route *Route, view *health.View) {
-	if isHealthyPeer(view, route.Proxy) && s.View.HasLeader() && s.catchUp(ctx, s.Config.ElectionTimeout) != nil {
-		return
+// isStillCatchingUp reports whether this member has recovered, but only the proxy can serve a linearizable read.
+func (s *Member) isStillCatchingUp(ctx context.Context, view *health.View, proxy balsa.NodeID) bool {
+	isHealthyProxy := func(m health.Member) bool { return m.ID == proxy && m.Degraded == health.None }
+	if view.Self.Degraded != health.None || !slices.ContainsFunc(view.Peers, isHealthyProxy) || !s.View.HasLeader() {
+		return false
 	}
-	s.Routing.setRoute(nil)
-	s.Config.Logger.Info("stopped forwarding client requests", "proxy-member-id", route.Proxy.Hex())
-}
-
-func isHealthyPeer(view *health.View, id balsa.NodeID) bool {
-	return slices.ContainsFunc(view.Peers, func(m health.Member) bool {
-		return m.ID == id && m.Degraded == health.None
-	})
+	ctx, cancel := context.WithTimeout(ctx, s.Config.ElectionTimeout)
+	defer cancel()
+	return s.readLatest(ctx) != nil
 }

@@ -5,9 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/wakeup"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // streams tracks the streaming RPCs, to cancel them when this member stops. Those that require a leader are also
@@ -70,10 +71,10 @@ func wantsLeader(ctx context.Context) bool {
 // Reopening them at another member costs a client more than waiting for an election.
 const leaderlessMax = 3
 
-// cancelWhenLeaderless cancels the streams that require a leader while there is none.
+// cancelWhenLeaderless cancels the streams that require a leader while there is none, and no proxy that has one.
 func (s *Member) cancelWhenLeaderless(ctx context.Context) {
 	for missing := 0; wakeup.Wait(ctx, s.Config.ElectionTimeout); {
-		if missing++; s.View.HasLeader() {
+		if missing++; s.View.HasLeader() || s.Routing.Route() != nil {
 			missing = 0
 		}
 		if missing >= leaderlessMax {

@@ -40,9 +40,9 @@ const (
 	capacitySamples = 10
 
 	// WatchStreamBytes is a stream's memory in package watch, including its uncharged events.
-	WatchStreamBytes = 6 << 10
+	WatchStreamBytes = 7 << 10
 	// watcherBytes is a watcher's memory without its keys. WatcherSlotBytes is its memory in maps that never shrink.
-	watcherBytes, WatcherSlotBytes = 512, 128
+	watcherBytes, WatcherSlotBytes = 768, 176
 	// watchersBytesMin is the memory that watchers may always use, however small the budget is.
 	watchersBytesMin = 4 << 20
 	// largeWatcherBytes is the size from which a watcher may use only half of the limit, so that small ones still fit.
@@ -83,7 +83,7 @@ func (m *WatchMemory) Sample() {
 	m.peak.Store(slices.Max(m.capacities[:]))
 }
 
-// WatcherCost is the memory of a watcher. With authentication on, its keys are kept twice.
+// WatcherCost is the memory of a watcher. Its keys are kept twice.
 func WatcherCost(key, end []byte) int64 { return watcherBytes + 2*int64(len(key)+len(end)) }
 
 // AddWatcher charges for a watcher or its stream, or returns the client's error.

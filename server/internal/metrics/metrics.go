@@ -12,6 +12,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
+	"github.com/prometheus/common/expfmt"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/capability"
@@ -21,11 +27,6 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/roundtrip"
 	"github.com/balsa-raft/balsa/server/usagepb"
 	"github.com/balsa-raft/balsa/trace"
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-	dto "github.com/prometheus/client_model/go"
-	"github.com/prometheus/common/expfmt"
 )
 
 // Metrics has the counters and histograms of one member. Names, labels and buckets are etcd's, so that etcd's
@@ -78,6 +79,8 @@ type Metrics struct {
 	lateHeartbeats     prometheus.Counter
 	Healthy, Unhealthy prometheus.Counter
 	RejectedConns      prometheus.Counter
+	Forwarded          prometheus.Counter
+	RouteChanges       prometheus.Counter
 }
 
 var (
@@ -123,6 +126,10 @@ func New(extensive bool) *Metrics {
 		"The total number of leader heartbeat send failures (likely overloaded from slow disk).")
 	m.RejectedConns = m.counter("balsa_client_strangers_total",
 		"Total number of rejected client connections, for example without TLS or a valid certificate.")
+	m.Forwarded = m.counter("balsa_forwarded_calls_total",
+		"Total number of calls that this member has sent to a proxy while it was degraded.")
+	m.RouteChanges = m.counter("balsa_route_changes_total",
+		"Total number of times that this member has started or stopped forwarding, or changed its proxy.")
 	m.Healthy = m.counter("etcd_server_health_success", "The total number of successful health checks")
 	m.Unhealthy = m.counter("etcd_server_health_failures", "The total number of failed health checks")
 	return m

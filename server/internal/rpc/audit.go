@@ -4,49 +4,59 @@ import (
 	"context"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
-	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"github.com/balsa-raft/balsa/server/internal/forward"
+	"github.com/balsa-raft/balsa/server/internal/member"
 )
-
-// wantsNote reports whether the audit log of the member that the client has called needs the call's auditing.Note.
-func wantsNote(ctx context.Context, local *auditing.Auditor) bool {
-	if origin, ok := rpcinfo.OriginOf(ctx); ok {
-		return origin.WantsNote
-	}
-	method, _ := grpc.Method(ctx)
-	isCostly := method == pb.Lease_LeaseRevoke_FullMethodName
-	return local != nil && (!isCostly || local.Wants(method, nil, audit.OK))
-}
 
 // noteQueueKey notes the key that a lock or election call writes. The client chooses name, key and lease ID freely, so
 // only the store can tell whether it is the key of a lock, and only before the call.
 func (s *queues) noteQueueKey(ctx context.Context, request any) {
-	key := auditing.QueueKeyOf(request)
-	if key == nil || !wantsNote(ctx, s.Config.Audit) {
+	note, key := auditing.NoteOf(ctx), auditing.QueueKeyOf(request)
+	note.Key = auditing.KeyOf(request) // a proxy may have an audit log, even if this member has none
+	if key == nil || !forward.WantsNote(ctx, s.Config.Audit) {
 		return
 	}
-	note := auditing.NoteOf(ctx)
 	note.Key = key
 	name, id, ok := auditing.SplitLockKey(key)
 	if !ok {
 		return
 	}
-	// it may have been granted just now
-	if _, exists := s.Store.Lease(id); !exists && s.AwaitReadable(ctx, false) != nil {
-		return
-	}
-	if _, exists := s.Store.Lease(id); !exists {
-		return
-	}
-	got, err := s.Store.Range(kv.RangeRequest{Key: key})
-	if err == nil && (len(got.KVs) == 0 || got.KVs[0].Lease == id) {
+	isLock, _ := forward.Step[bool]{
+		Local:   func(ctx context.Context) (bool, error) { return s.isLockKey(ctx, key, id) },
+		AtProxy: func(ctx context.Context, p forward.Client) (bool, error) { return isLockKeyAt(ctx, p, key, id) },
+	}.Run(ctx, s.Member)
+	if isLock || ctx.Err() != nil {
 		note.Key = name
 	}
+}
+
+// isLockKey reports whether a lease exists, and the key is new or attached to it.
+func (s *queues) isLockKey(ctx context.Context, key []byte, id int64) (bool, error) {
+	if _, exists := s.Store.Lease(id); !exists { // it may have been granted just now
+		if err := s.AwaitReadable(ctx, false); err != nil {
+			return false, err
+		}
+	}
+	if _, exists := s.Store.Lease(id); !exists {
+		return false, nil
+	}
+	got, err := s.Store.Range(kv.RangeRequest{Key: key})
+	return err == nil && (len(got.KVs) == 0 || got.KVs[0].Lease == id), err
+}
+
+func isLockKeyAt(ctx context.Context, p forward.Client, key []byte, id int64) (bool, error) {
+	r := p.Call(ctx, pb.Lease_LeaseTimeToLive_FullMethodName, &pb.LeaseTimeToLiveRequest{ID: id})
+	if lease, err := forward.DecodeReply(ctx, p.Member, r, &pb.LeaseTimeToLiveResponse{}); err != nil || lease.TTL < 0 {
+		return err != nil, err // in doubt, the lease stays secret
+	}
+	r = p.Call(ctx, pb.KV_Range_FullMethodName, &pb.RangeRequest{Key: key})
+	got, err := forward.DecodeReply(ctx, p.Member, r, &pb.RangeResponse{})
+	return len(got.Kvs) == 0 || got.Kvs[0].Lease == id, err
 }
 
 // auditKeyBytes is the per-key memory overhead in the audit note of a lease revocation.
@@ -54,7 +64,7 @@ const auditKeyBytes = 160
 
 // noteLeaseKeys notes the keys that revoking a lease deletes.
 func (s *LeaseService) noteLeaseKeys(ctx context.Context, id int64) error {
-	if !wantsNote(ctx, s.Config.Audit) {
+	if !forward.WantsNote(ctx, s.Config.Audit) || member.IsApplied(ctx) {
 		return nil
 	}
 	if err := s.AwaitReadable(ctx, false); err != nil { // a member that lags would miss keys

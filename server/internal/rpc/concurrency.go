@@ -9,16 +9,11 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa/internal/etcd/concurrency"
-	"github.com/balsa-raft/balsa/internal/memory"
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
-	"github.com/balsa-raft/balsa/watch"
 )
 
 // queues is the state that the Lock and Election services share. It gives etcd's recipe (package concurrency)
@@ -26,60 +21,6 @@ import (
 type queues struct {
 	*KVService
 	leases *LeaseService
-}
-
-var _ concurrency.Cluster = (*queues)(nil)
-
-func (q *queues) Watch(ctx context.Context, r *pb.WatchCreateRequest, visit func(*pb.WatchResponse) bool) error {
-	memory.Of(ctx).Keep(0) // the call's earlier reads are garbage, and the wait may last for hours
-	bytes, waits := membudget.WatchStreamBytes+membudget.WatcherCost(r.Key, r.RangeEnd),
-		membudget.Stall{WatchMemory: q.WatchMemory}
-	if err := q.WatchMemory.AddWatcher(bytes); err != nil {
-		return err
-	}
-	defer q.WatchMemory.RemoveWatcher(bytes)
-	stream := q.Watches.NewStream(q.Config.MaxRequestBytes)
-	defer stream.Close()
-	if _, _, err := stream.Create(watch.Request{Key: r.Key, RangeEnd: r.RangeEnd, Start: r.StartRevision}); err != nil {
-		return err
-	}
-	for {
-		next, ok, again, err := waits.Next(stream)
-		for ; ok; next, ok, again, err = waits.Next(stream) {
-			if next.Compacted != 0 {
-				return concurrency.ErrCompacted
-			}
-			response, err := q.watchResponse(&next)
-			if err == nil {
-				err = q.AuthorizeOperation(ctx, r) // after the read: see kv.Store.Auth
-			}
-			if err != nil || !visit(response) {
-				return err
-			}
-		}
-		if err != nil {
-			return err
-		}
-		select {
-		case <-again:
-		case <-stream.Wake():
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-}
-
-func (q *queues) watchResponse(r *watch.Response) (*pb.WatchResponse, error) {
-	events := make([]byte, 0, r.Bytes)
-	for _, e := range r.Events {
-		events = e.AppendField(events, false)
-	}
-	response := &pb.WatchResponse{}
-	if err := proto.Unmarshal(events, response); err != nil {
-		return nil, err
-	}
-	response.Header = q.View.FillHeader(&pb.ResponseHeader{}, r.Revision)
-	return response, nil
 }
 
 // queueTTL is the TTL, in seconds, of the lease that is granted if a request has none. It is etcd's.
@@ -90,10 +31,9 @@ func (q *queues) lease(ctx context.Context, id int64, key, end []byte) (int64, e
 	if id != 0 {
 		return id, nil
 	}
-	if err := q.mayReadWrite(ctx, key, end); err != nil {
-		return 0, err
-	}
-	r, err := q.leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: queueTTL})
+	readWrite := &pb.DeleteRangeRequest{Key: key, RangeEnd: end, PrevKv: true} // it needs both permissions
+	grant := &pb.LeaseGrantRequest{TTL: queueTTL}
+	r, err := writeStep(ctx, q, pb.Lease_LeaseGrant_FullMethodName, grant, q.leases.LeaseGrant, readWrite)
 	return r.GetID(), err
 }
 
@@ -139,11 +79,10 @@ func (q *queues) awaitTurn(
 
 // abandon deletes the key of a call that has failed. If that fails too, the key expires with its lease.
 func abandon(ctx context.Context, queue *concurrency.Queue, entry *concurrency.Place) {
-	switch {
-	case !grpcmem.Of(ctx).Claim(): // it was taken over, and its client may hold the lock through the proxy
-	case rpcinfo.IsForwarded(ctx): // its client may have had an error long ago, and hold the lock after a retry
+	// 0.5.0 forwards whole calls. Its client may have had an error long ago, and hold the lock after a retry.
+	if rpcinfo.IsForwarded(ctx) {
 		queue.LeaveIfWaiting(context.WithoutCancel(ctx), entry)
-	default:
+	} else {
 		queue.Leave(context.WithoutCancel(ctx), entry)
 	}
 }
@@ -204,8 +143,7 @@ func queueKeyValue(kv *mvccpb.KeyValue) *concurrencypb.KeyValue {
 // startWait is BeginStream for a call that alternates between reading and watching, as locks and elections do. Its
 // context has a separate account, which queues.Watch empties, while the request stays charged to the call's.
 func (s *queues) startWait(ctx context.Context) (_ context.Context, done func(), err error) {
-	account := &memory.Account{}
-	account.Open(&s.Budget.Budget)
-	ctx, end, err := s.BeginStream(memory.With(ctx, account))
-	return ctx, func() { end(); account.Close() }, err
+	ctx, release := s.WithOwnAccount(ctx)
+	ctx, end, err := s.BeginStream(ctx)
+	return ctx, func() { end(); release() }, err
 }

@@ -5,11 +5,12 @@ import (
 	"context"
 	"errors"
 
-	"github.com/balsa-raft/balsa/internal/etcd/concurrency"
-	"github.com/balsa-raft/balsa/server/concurrencypb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/internal/etcd/concurrency"
+	"github.com/balsa-raft/balsa/server/concurrencypb"
 )
 
 // These have etcd's texts.
@@ -54,7 +55,6 @@ func (s *electionService) campaign(
 		return nil, err
 	}
 	if !entry.First {
-		resumeWith(ctx, &concurrencypb.CampaignRequest{Name: r.Name, Lease: entry.Lease, Value: r.Value})
 		if _, err := s.awaitTurn(ctx, queue, entry, concurrency.ErrNotLeader); err != nil {
 			return nil, err
 		}
@@ -130,8 +130,13 @@ func (s *electionService) observe(stream grpc.ServerStream) error {
 	}
 	defer done()
 	var failed error
+	var sent *mvccpb.KeyValue
 	queue := concurrency.NewQueue(s.queues, string(r.Name))
 	err = queue.Observe(ctx, func(h *pb.ResponseHeader, leader *mvccpb.KeyValue) bool {
+		if leader.ModRevision == sent.GetModRevision() && bytes.Equal(leader.Key, sent.GetKey()) {
+			return true // it was read again after a compaction
+		}
+		sent = &mvccpb.KeyValue{Key: leader.Key, ModRevision: leader.ModRevision}
 		failed = stream.SendMsg(&concurrencypb.LeaderResponse{Header: queueHeader(h), Kv: queueKeyValue(leader)})
 		return failed == nil
 	})

@@ -8,19 +8,19 @@ import (
 	"sync/atomic"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/tap"
+
 	"github.com/balsa-raft/balsa/internal/network/grpcmem"
-	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/tap"
 )
 
 // admit returns an error if this member lacks what the method needs. It runs before each handler.
@@ -108,8 +108,8 @@ type Interceptor struct {
 type unaryCall struct {
 	member.CallContext
 	unaryRequest
-	client     *clientlimit.Client // nil until the call is admitted
-	resumption atomic.Value        // see resumeWith
+	client   *clientlimit.Client          // nil until the call is admitted
+	hedgedOn atomic.Pointer[member.Route] // the latest route on which a hedge is in flight
 }
 
 // unaryRequest is constant once the call can be taken over. So no handler may modify its request.
@@ -137,15 +137,9 @@ func (s *Interceptor) interceptUnary(
 		return s.endUnary(call, nil, err)
 	}
 	defer func() { clientlimit.EndCall(call.client) }()
-	route := s.routeFor(call.Memory, call.counted.Method, call)
-	if route == nil {
-		response, err = s.serveUnary(call, request, handle)
-	}
+	response, err = s.routeUnary(call, handle)
 	if !call.Memory.Claim() {
-		return nil, errRerouted // the call has ended already
-	}
-	if route != nil {
-		response, err = s.forwardUnary(call, route)
+		return nil, rpctypes.ErrGRPCCanceled // the client has the proxy's response
 	}
 	return s.endUnary(call, response, err)
 }
@@ -158,11 +152,12 @@ func (s *Interceptor) serveUnary(call *unaryCall, request any, handle grpc.Unary
 	if err == nil {
 		call.Identity, err = s.Authorize(call.Context, m, request, nil)
 	}
-	call.client, err = s.admitCall(call, call.method, request, err)
+	if err == nil && call.client == nil {
+		err = s.admitUnary(call)
+	}
 	if err != nil {
 		return nil, err
 	}
-	call.client.CountUnsent(call.Memory)
 	response, err := handle(&call.CallContext, request)
 	if err != nil {
 		return response, s.Budget.ClientError(err)
@@ -173,15 +168,10 @@ func (s *Interceptor) serveUnary(call *unaryCall, request any, handle grpc.Unary
 	return response, nil
 }
 
-// forwardUnary applies the client's limits, and leaves the other checks to the proxy.
-func (s *Interceptor) forwardUnary(call *unaryCall, route *member.Route) (_ any, err error) {
-	call.Identity = s.presumedIdentity(call.Context, call.counted.Method)
+func (s *Interceptor) admitUnary(call *unaryCall) (err error) {
 	call.client, err = s.admitCall(call, call.method, call.request, nil)
-	if err != nil {
-		return nil, err
-	}
 	call.client.CountUnsent(call.Memory)
-	return s.forward(call, route, call.request)
+	return err
 }
 
 // endUnary encodes the response, and reports the call.
@@ -228,52 +218,46 @@ func (s *Interceptor) interceptStream(
 	}
 	defer metered.Leave()
 	defer listener.ConnOf(stream.Context()).Use().Unuse()
-	call := &streamCall{
-		ServerStream: &meteredStream{stream, s, metered}, interceptor: s, method: info.FullMethod,
-		counted: s.Metrics.Calls.CallStarted(info.FullMethod), began: time.Now(), rerouted: make(chan struct{}, 1),
-	}
-	var route *member.Route
-	if call.counted != nil {
-		call.ServerStream = s.Metrics.Calls.CountStream(call.ServerStream, call.counted)
-		route = s.routeFor(metered, call.counted.Method, call)
-	}
+	method, began := info.FullMethod, time.Now()
+	stream = &meteredStream{stream, s, metered}
+	var user *userStream
 	var err error
-	if route == nil {
-		err = s.serveStream(srv, call, handle)
-	}
-	if !metered.Claim() {
-		return errRerouted // the call has ended already
-	}
-	if route != nil {
-		return call.end(s.forwardStream(call.ServerStream, info, route))
-	}
-	return call.end(call.auditContext(), err)
-}
-
-// serveStream serves a streaming call from this member's state.
-func (s *Interceptor) serveStream(srv any, call *streamCall, handle grpc.StreamHandler) (err error) {
-	stream, method := call.ServerStream, call.method
-	m := rpcinfo.Methods[method]
-	if m != nil {
-		stream = s.newUserStream(stream, m)
-		err = s.checkLearner(m, nil)
-	}
-	if m != nil && err == nil {
-		err = s.admit(stream.Context(), m)
+	counted := s.Metrics.Calls.CallStarted(method)
+	if counted != nil {
+		user = s.newUserStream(s.Metrics.Calls.CountStream(stream, counted), counted.Method)
+		stream, err = user, s.admitStream(user.Context(), counted.Method)
 	}
 	if s.isProxy { // the other member audits the stream, and waits for its user
-		stream.SendHeader(metadata.Pairs(metadataUser, authn.UserOf(stream.Context())))
+		forward.ReportUser(stream)
 	} else {
 		stream = s.Config.Audit.WrapStream(stream, method)
 	}
-	call.audited.Store(new(stream.Context()))
+	if method == pb.KV_RangeStream_FullMethodName && forward.RouteOf(stream.Context(), s.Member) != nil {
+		handle = func(any, grpc.ServerStream) error { return s.routeRangeStream(srv.(pb.KVServer), stream, user) }
+	}
 	client, err := s.admitCall(stream.Context(), method, nil, err)
-	defer clientlimit.EndCall(client)
 	if err == nil {
-		client.CountUnsent(grpcmem.Of(stream.Context()))
+		client.CountUnsent(metered)
 		err = s.Budget.ClientError(handle(srv, stream))
 	}
+	clientlimit.EndCall(client)
+	s.Ended(&rpcinfo.Call{Ctx: stream.Context(), Method: method, Took: time.Since(began), Err: err}, counted)
 	return err
+}
+
+// admitStream is admit for a streaming RPC. One that can use the proxy needs no leader here.
+func (s *Interceptor) admitStream(ctx context.Context, m *rpcinfo.Method) error {
+	err, route := s.checkLearner(m, nil), forward.RouteOf(ctx, s.Member)
+	if err != nil || route != nil && m.WhenDegraded != rpcinfo.Local {
+		return err
+	}
+	if route != nil {
+		err = s.confirmPermission(ctx, m, route)
+	}
+	if err != nil {
+		return err
+	}
+	return s.admit(ctx, m)
 }
 
 // Ended runs at the end of each call, in the call's goroutine, before the response is sent.
@@ -284,7 +268,8 @@ func (s *Interceptor) Ended(c *rpcinfo.Call, counted *metrics.MethodMetrics) {
 	}
 	s.RecentKeys.Count(c)
 	if s.isProxy {
-		reportToOrigin(c)
+		forward.ReportToOrigin(c, s.Position())
+		s.Config.Audit.ForwardedCallEnded(*c)
 	} else {
 		s.Config.Audit.CallEnded(c)
 	}

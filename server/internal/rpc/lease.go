@@ -3,8 +3,6 @@ package rpc
 import (
 	"context"
 	"errors"
-	"math"
-	"math/rand/v2"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -25,10 +23,10 @@ type LeaseService struct {
 // LeaseGrant creates a lease. As in etcd, a TTL that is too short to survive an election is raised, and the response
 // has the new value.
 func (s *LeaseService) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
-	request := kv.LeaseGrantRequest{ID: r.ID, TTL: max(r.TTL, s.ttlMin())}
+	request := kv.LeaseGrantRequest{ID: r.ID, TTL: max(r.TTL, s.TTLMin())}
 	for {
 		if r.ID == 0 {
-			request.ID = 1 + rand.Int64N(math.MaxInt64)
+			request.ID = member.RandomLeaseID()
 		}
 		got, err := s.Propose(ctx, r, kv.Command{LeaseGrant: &request})
 		if r.ID == 0 && errors.Is(err, rpctypes.ErrGRPCLeaseExist) {
@@ -41,12 +39,6 @@ func (s *LeaseService) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) 
 			Header: s.View.FillHeader(&pb.ResponseHeader{}, got.LeaseGrant.Revision), ID: request.ID, TTL: request.TTL,
 		}, nil
 	}
-}
-
-// ttlMin returns etcd's minimum TTL, in seconds: one and a half election timeouts.
-func (s *LeaseService) ttlMin() int64 {
-	ticks := int64(s.Config.ElectionTimeout / s.Config.HeartbeatInterval)
-	return int64(math.Ceil((time.Duration(3*ticks/2) * s.Config.HeartbeatInterval).Seconds()))
 }
 
 // LeaseRevoke revokes a lease and deletes its keys.
@@ -63,7 +55,7 @@ func (s *LeaseService) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest
 
 // LeaseKeepAlive renews leases. A lease that no longer exists gets a TTL of 0.
 func (s *LeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
-	return serveKeepAlive(s.Member, stream, s.RenewFor, false)
+	return serveKeepAlive(s.Member, stream, s.renew, false)
 }
 
 // LeaseTimeToLive returns a lease's remaining TTL and its keys. The TTL is -1 if the lease no longer exists.

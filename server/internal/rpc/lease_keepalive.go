@@ -33,7 +33,7 @@ type keepAlive struct {
 	undecided undecided
 }
 
-// renewFunc has the contract of member.Member.RenewFor.
+// renewFunc has the contract of member.Member.RenewFor. With an error, it may still return the first TTLs.
 type renewFunc func(ctx context.Context, ids []int64, wait time.Duration) ([]int64, error)
 
 // keepAliveBatch is the renewals of a stream that are served together.
@@ -168,7 +168,7 @@ func (k *keepAlive) launch(b *keepAliveBatch) error {
 	b.wait = k.undecided.wait()
 	// Read the revision before the renewal. A client must not see a lease renewed at a revision at which it had already
 	// expired.
-	b.revision, _ = k.Store.Revision()
+	b.revision = k.ServedRevision()
 	k.inFlight = append(k.inFlight, b)
 	k.window.Start()
 	if k.window.IsPipelined() {
@@ -211,9 +211,10 @@ func (k *keepAlive) finishOldest() error {
 	if b.err == nil && b.renewsGone() { // the earlier batch may have been retried, and have the newer result
 		b.ttls, b.err = k.renew(k.ctx, b.ids, b.wait)
 	}
-	if b.err != nil {
+	if b.err != nil && b.renewsGone() {
 		return b.err
 	}
+	b.ids = b.ids[:len(b.ttls)]
 	k.noteGone(b)
 	header := k.View.FillHeader(&pb.ResponseHeader{}, b.revision)
 	for i, id := range b.ids {
@@ -221,7 +222,7 @@ func (k *keepAlive) finishOldest() error {
 			return err
 		}
 	}
-	return nil
+	return b.err
 }
 
 // sendOrQueue sends a response, unless the renewal must be retried for a client.

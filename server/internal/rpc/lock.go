@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 
-	"github.com/balsa-raft/balsa/internal/etcd/concurrency"
-	"github.com/balsa-raft/balsa/server/concurrencypb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/internal/etcd/concurrency"
+	"github.com/balsa-raft/balsa/server/concurrencypb"
 )
 
 // ErrLockExpired has etcd's text.
@@ -36,7 +37,6 @@ func (s *lockService) lock(ctx context.Context, r *concurrencypb.LockRequest) (*
 	}
 	header := entry.Header
 	if !entry.First {
-		resumeWith(ctx, &concurrencypb.LockRequest{Name: r.Name, Lease: entry.Lease})
 		header, err = s.awaitTurn(ctx, queue, entry, ErrLockExpired)
 		if err != nil {
 			return nil, err

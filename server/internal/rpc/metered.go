@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/server/internal/ranges"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"github.com/balsa-raft/balsa/server/internal/watchcall"
 )
 
 // This file passes every request and response through package grpcmem, which charges their memory.
@@ -89,8 +90,8 @@ func (s *Interceptor) encodeMessage(ctx context.Context, call *grpcmem.Call, res
 	}
 	var more grpcmem.Fields
 	var moreBytes int
-	if e, ok := response.(*eventResponse); ok {
-		response, more, moreBytes = &e.response, e, e.Size()
+	if e, ok := response.(*watchcall.EventResponse); ok {
+		response, more, moreBytes = &e.Response, e, e.Size()
 	}
 	m := response.(proto.Message)
 	if rpcinfo.OverHTTP(ctx) {

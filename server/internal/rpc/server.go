@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/diagnostics"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/watchcall"
 )
 
 // Options are the transport settings of the gRPC server. server.Config documents them.
@@ -56,7 +57,7 @@ func newServer(s *Interceptor, options []grpc.ServerOption, h *health.Server, st
 
 func registerServices(g grpc.ServiceRegistrar, m *member.Member, h *health.Server, start func(func())) {
 	g.RegisterService(&pb.KV_ServiceDesc, &KVService{Member: m})
-	g.RegisterService(&pb.Watch_ServiceDesc, &watchService{Member: m})
+	g.RegisterService(&pb.Watch_ServiceDesc, &watchcall.Service{Member: m})
 	g.RegisterService(&pb.Lease_ServiceDesc, &LeaseService{Member: m})
 	g.RegisterService(&pb.Cluster_ServiceDesc, &clusterService{Member: m})
 	snapshots := NewSnapshotter(m, start)

@@ -3,13 +3,16 @@ package rpc
 import (
 	"context"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc"
 )
 
 // userStream authorizes a streaming RPC: each message from the client, and again before a response if the permissions
@@ -19,6 +22,8 @@ type userStream struct {
 	member *member.Member
 	method *rpcinfo.Method
 	ctx    context.Context // has the identity, if there is one
+	// defersAuthorization leaves the messages to the handler, which may ask a proxy instead of the local state.
+	defersAuthorization bool
 
 	// These are set only for calls with a single request that reads keys. It is received before the first response is
 	// sent.
@@ -29,6 +34,7 @@ type userStream struct {
 
 func (s *Interceptor) newUserStream(stream grpc.ServerStream, m *rpcinfo.Method) *userStream {
 	u := &userStream{ServerStream: stream, member: s.Member, method: m, ctx: stream.Context()}
+	u.defersAuthorization = m.WhenDegraded == rpcinfo.InSteps
 	if a := s.Store.Auth(); a.Enabled() {
 		u.ctx = context.WithValue(u.ctx, authn.IdentityKey{}, s.IdentifyFor(u.ctx, a, m))
 	}
@@ -43,9 +49,13 @@ func (u *userStream) RecvMsg(m any) error {
 	if err := u.ServerStream.RecvMsg(m); err != nil {
 		return err
 	}
-	if err := u.checkToken(m); err != nil {
+	if err := u.checkToken(m); err != nil || u.defersAuthorization {
 		return err
 	}
+	return u.authorize(m)
+}
+
+func (u *userStream) authorize(m any) error {
 	authState := u.member.Store.Auth()
 	who, err := u.member.Authorize(u.ctx, u.method, m, authn.IdentityOf(u.ctx))
 	switch m.(type) {
@@ -55,11 +65,14 @@ func (u *userStream) RecvMsg(m any) error {
 	return err
 }
 
+// errWatchExpired has the code of etcdapi.ErrWatchReauth, for the same reason.
+var errWatchExpired = status.Error(codes.Unavailable, "balsa: invalid auth token: log in and watch again")
+
 // checkToken ends the stream if a request arrives after its token has expired.
 func (u *userStream) checkToken(request any) error {
 	if r, ok := request.(*pb.WatchRequest); ok {
 		// A simple token comes from a login, which etcd's client repeats for a new stream. A JWT may be the only one
-		// that the client has: its watchers stay, and mayWatch rejects new ones.
+		// that the client has: its watchers stay, and the handler rejects new ones.
 		if r.GetCreateRequest() != nil && u.member.Tokens.Signer.UsesClusterKey() && u.member.TokenExpired(u.ctx) {
 			return errWatchExpired
 		}

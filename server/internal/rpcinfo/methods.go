@@ -92,14 +92,17 @@ type routing int
 const (
 	// Forward: through a healthy peer. For Status, that supplies only the authorization and what the store knows.
 	Forward routing = iota + 1
-	// Local: the method is about this member.
+	// InSteps: the call stays here, because it may outlast any route. Its handler forwards single steps.
+	InSteps
+	// Local: the method is about this member. The proxy only confirms the client's permission.
 	Local
 )
 
-// IsForwardable reports whether a method exists and has Forward.
+// IsForwardable reports whether a method exists and is not Local. A proxy also serves whole calls of
+// those with InSteps, which 0.5.0 forwards.
 func IsForwardable(method string) bool {
 	m := Methods[method]
-	return m != nil && m.WhenDegraded == Forward
+	return m != nil && m.WhenDegraded != Local
 }
 
 // Methods has a row for each gRPC method, by full name. The interceptors of package rpc apply it before each handler.
@@ -115,21 +118,21 @@ var Methods = map[string]*Method{
 	"/etcdserverpb.KV/Compact": {voters, NeedsProposal, Frees, Admin, Forward, "Compaction"},
 
 	// Each watcher is NeedsCatchUp.
-	"/etcdserverpb.Watch/Watch": {voters, NeedsLocalView, Reads, PerOperation, Forward, "watch"},
+	"/etcdserverpb.Watch/Watch": {voters, NeedsLocalView, Reads, PerOperation, InSteps, "watch"},
 
 	"/etcdserverpb.Lease/LeaseGrant":      {voters, NeedsProposal, Grows, AnyUser, Forward, "LeaseGrant"},
 	"/etcdserverpb.Lease/LeaseRevoke":     {voters, NeedsProposal, Frees, AnyUser, Forward, "LeaseRevoke"},
-	"/etcdserverpb.Lease/LeaseKeepAlive":  {voters, NeedsQuorum, Reads, PerMessage, Forward, "lease-keepalive"},
+	"/etcdserverpb.Lease/LeaseKeepAlive":  {voters, NeedsQuorum, Reads, PerMessage, InSteps, "lease-keepalive"},
 	"/etcdserverpb.Lease/LeaseTimeToLive": {voters, NeedsQuorum, Reads, PerMessage, Forward, ""},
 	"/etcdserverpb.Lease/LeaseLeases":     {voters, NeedsCatchUp, Reads, PerMessage, Forward, ""},
 
-	"/v3lockpb.Lock/Lock":             {voters, NeedsQuorum, Grows, PerOperation, Forward, ""},
-	"/v3lockpb.Lock/Unlock":           {voters, NeedsQuorum, Frees, PerOperation, Forward, ""},
-	"/v3electionpb.Election/Campaign": {voters, NeedsQuorum, Grows, PerOperation, Forward, ""},
-	"/v3electionpb.Election/Proclaim": {voters, NeedsQuorum, Grows, PerOperation, Forward, ""},
-	"/v3electionpb.Election/Leader":   {voters, NeedsQuorum, Reads, PerOperation, Forward, ""},
-	"/v3electionpb.Election/Observe":  {voters, NeedsQuorum, Reads, PerOperation, Forward, ""},
-	"/v3electionpb.Election/Resign":   {voters, NeedsQuorum, Frees, PerOperation, Forward, ""},
+	"/v3lockpb.Lock/Lock":             {voters, NeedsQuorum, Grows, PerOperation, InSteps, ""},
+	"/v3lockpb.Lock/Unlock":           {voters, NeedsQuorum, Frees, PerOperation, InSteps, ""},
+	"/v3electionpb.Election/Campaign": {voters, NeedsQuorum, Grows, PerOperation, InSteps, ""},
+	"/v3electionpb.Election/Proclaim": {voters, NeedsQuorum, Grows, PerOperation, InSteps, ""},
+	"/v3electionpb.Election/Leader":   {voters, NeedsQuorum, Reads, PerOperation, InSteps, ""},
+	"/v3electionpb.Election/Observe":  {voters, NeedsQuorum, Reads, PerOperation, InSteps, ""},
+	"/v3electionpb.Election/Resign":   {voters, NeedsQuorum, Frees, PerOperation, InSteps, ""},
 
 	"/etcdserverpb.Cluster/MemberList":    {voters, needsByRequest, Reads, AnyUser, Forward, ""},
 	"/etcdserverpb.Cluster/MemberAdd":     {voters, NeedsQuorum, Administers, Admin, Forward, ""},

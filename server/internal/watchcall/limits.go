@@ -1,16 +1,16 @@
-package rpc
+package watchcall
 
 import (
 	"context"
 	"errors"
 
+	"google.golang.org/grpc/status"
+
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/status"
 )
 
-// clientWatches counts the watchers of a call for its client, and their memory. It belongs to the call's goroutine.
+// clientWatches counts the watchers of a call for its client, and their memory.
 type clientWatches struct {
 	clients *clientlimit.Tracker
 	client  *clientlimit.Client
@@ -19,11 +19,11 @@ type clientWatches struct {
 	slots   int             // the peak number of open watchers
 }
 
-func (s *watchService) watching(ctx context.Context) clientWatches {
+func (s *Service) watching(ctx context.Context) clientWatches {
 	return clientWatches{clients: s.Clients, client: s.Clients.Of(ctx), memory: s.WatchMemory, open: map[int64]int64{}}
 }
 
-// admit charges a new watcher, or returns why it is rejected. The caller then calls created or undo.
+// admit charges a new watcher, or returns why it is rejected. The caller then calls created.
 func (w *clientWatches) admit(bytes int64) error {
 	err := w.clients.Take(w.client, clientlimit.Watches, 1)
 	if err == nil {
@@ -47,22 +47,15 @@ func (w *clientWatches) created(id, bytes int64) {
 	}
 }
 
-func (w *clientWatches) undo(bytes int64) {
+func (w *clientWatches) canceled(id int64) {
 	w.client.Held[clientlimit.Watches].Add(-1)
-	w.memory.RemoveWatcher(bytes)
-}
-
-// observe inspects every response, because a watcher can be canceled for several reasons.
-func (w *clientWatches) observe(r *pb.WatchResponse) {
-	if r.Canceled && !r.Created {
-		w.undo(w.open[r.WatchId])
-		delete(w.open, r.WatchId)
-	}
+	w.memory.RemoveWatcher(w.open[id])
+	delete(w.open, id)
 }
 
 func (w *clientWatches) releaseAll() {
-	for _, bytes := range w.open {
-		w.undo(bytes)
+	for id := range w.open {
+		w.canceled(id)
 	}
 	w.memory.RemoveWatcher(int64(w.slots) * membudget.WatcherSlotBytes)
 }

@@ -1,0 +1,182 @@
+// Package forward sends the calls of a degraded member's clients to a proxy (ADR 36). Of the store, this path may use
+// only Auth, Revision and Size: the other methods take a lock that a stalled applier may hold.
+package forward
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/balsa-raft/balsa/internal/encoding/priority"
+	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+)
+
+// These errors mean that a proxy has given no result. Clients never see them.
+var (
+	ErrUnserved    = errors.New("the call has had no effect at the proxy")
+	ErrInterrupted = errors.New("the call may have had an effect at the proxy")
+)
+
+// IsResult reports whether err, which may be nil, is what any member would have responded.
+func IsResult(err error) bool { return err != ErrUnserved && err != ErrInterrupted }
+
+// clientMetadata are the keys that are passed on to the proxy. With all keys, a client could set its rpcinfo.Origin.
+var clientMetadata = []string{
+	rpctypes.TokenFieldNameGRPC, rpctypes.TokenFieldNameSwagger, rpctypes.MetadataRequireLeaderKey,
+	rpctypes.MetadataClientAPIVersionKey, etcdapi.MetadataForce, etcdapi.MetadataReplaces, priority.Metadata,
+}
+
+// RouteOf returns the route that a call may use, or nil. Two members could pass a forwarded call back and forth.
+func RouteOf(ctx context.Context, m *member.Member) *member.Route {
+	if route := m.Routing.Route(); route != nil && !rpcinfo.IsForwarded(ctx) {
+		return route
+	}
+	return nil
+}
+
+// Client calls a proxy on behalf of one client.
+type Client struct {
+	*member.Member
+	route  *member.Route
+	Origin rpcinfo.Origin
+}
+
+// NewClient returns a client for the call of ctx, whose identity must be in ctx.
+func NewClient(ctx context.Context, m *member.Member, route *member.Route) Client {
+	who := authn.IdentityOf(ctx)
+	return Client{m, route, rpcinfo.Origin{
+		Member: m.View.SelfID, Address: rpcinfo.ClientAddress(ctx), CertificateUser: m.CertificateUser(ctx),
+		WantsNote: WantsNote(ctx, m.Config.Audit), OwnsExpiry: who != nil && who.Token != nil,
+	}}
+}
+
+// Open starts a call, or returns ErrUnserved. The caller must cancel ctx.
+func (p Client) Open(ctx context.Context, method string) (grpc.ClientStream, error) {
+	conn := p.route.Conn
+	if conn.GetState() != connectivity.Ready { // the call would wait for the dial, and miss the next route
+		conn.Connect()
+		return nil, ErrUnserved
+	}
+	md := p.Origin.Metadata()
+	for _, key := range clientMetadata {
+		md.Set(key, metadata.ValueFromIncomingContext(ctx, key)...)
+	}
+	conn.StartRequest()
+	context.AfterFunc(ctx, conn.FinishRequest)
+	clientStreams, isStream := p.Budget.Meter.ClientStreams[method]
+	desc := &grpc.StreamDesc{ClientStreams: clientStreams, ServerStreams: isStream}
+	upstream, err := conn.NewStream(metadata.NewOutgoingContext(ctx, md), desc, method,
+		grpc.ForceCodecV2(grpcmem.RawCodec{}))
+	if err != nil {
+		return nil, ErrUnserved
+	}
+	p.Metrics.Forwarded.Inc()
+	return upstream, nil
+}
+
+// Reply is how a unary call has ended at the proxy.
+type Reply struct {
+	Raw             grpcmem.Raw
+	Header, Trailer metadata.MD
+	Err             error
+}
+
+// Call makes a unary call. The response is reserved in the account of ctx.
+func (p Client) Call(ctx context.Context, method string, request any) *Reply {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	upstream, err := p.Open(ctx, method)
+	if err != nil {
+		return &Reply{Err: err}
+	}
+	upstream.SendMsg(request) // RecvMsg returns the errors of both
+	r := &Reply{}
+	r.Header, _ = upstream.Header()
+	bytes := numberOf(r.Header, metadataResponseBytes)
+	if bytes > 0 {
+		grpcmem.Of(ctx).Release()
+	}
+	done, err := p.ReserveResponse(ctx, 0, bytes) // until RecvMsg, flow control keeps the response at the proxy
+	if err != nil {
+		return &Reply{Err: p.dropped(ctx, method, request, err)}
+	}
+	defer done()
+	r.Err = Classify(upstream, upstream.RecvMsg(&r.Raw))
+	r.Trailer = upstream.Trailer()
+	return r
+}
+
+// dropped returns the error of a call whose response this member has no memory for.
+func (p Client) dropped(ctx context.Context, method string, request any, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return ErrInterrupted
+	case rpcinfo.Methods[method].IsReadOnly(request):
+		return p.Budget.ClientError(err)
+	}
+	return p.ResponseDropped(ctx, err)
+}
+
+// Classify replaces the errors that describe the proxy, and not the request.
+func Classify(upstream grpc.ClientStream, err error) error {
+	if err == nil {
+		return nil
+	}
+	st := status.Convert(err)
+	startsWith := func(e error) bool { return strings.HasPrefix(st.Message(), rpctypes.ErrorDesc(e)) }
+	code, isOwn := st.Code(), strings.HasPrefix(st.Message(), "balsa: ")
+	wasHandled := valueOf(upstream.Trailer(), metadataNote) != ""
+	switch {
+	case code == codes.ResourceExhausted && isOwn: // also before the handler
+		return ErrUnserved
+	case !wasHandled, code == codes.Canceled, code == codes.DeadlineExceeded, startsWith(rpctypes.ErrGRPCTimeout):
+		return ErrInterrupted
+	case slices.ContainsFunc(memberErrors, startsWith):
+		return ErrUnserved
+	case code == codes.Unavailable && isOwn && !errors.Is(err, etcdapi.ErrWatchReauth):
+		return ErrUnserved
+	}
+	return err
+}
+
+// memberErrors are those of etcd's errors that another member may not have. A write has had no effect.
+var memberErrors = []error{
+	rpctypes.ErrGRPCStopped, rpctypes.ErrGRPCNoLeader, rpctypes.ErrGRPCLeaderChanged,
+	rpctypes.ErrGRPCRequestTooManyRequests, rpctypes.ErrGRPCNotSupportedForLearner,
+}
+
+// Decode frees raw, and charges the message to the call.
+func Decode[M proto.Message](ctx context.Context, raw *grpcmem.Raw, m M) (M, error) {
+	b := raw.Bytes()
+	raw.Free()
+	if err := memory.Of(ctx).Await(ctx, int64(len(b))+grpcmem.DecodedBytes(m, b)); err != nil {
+		return m, err
+	}
+	return m, proto.Unmarshal(b, m)
+}
+
+// Receive returns the next message of a stream, and charges it to the account of ctx.
+func Receive[M proto.Message](ctx context.Context, upstream grpc.ClientStream, m M) (M, error) {
+	var raw grpcmem.Raw
+	if err := upstream.RecvMsg(&raw); err != nil {
+		return m, Classify(upstream, err)
+	}
+	if _, err := Decode(ctx, &raw, m); err != nil {
+		return m, ErrInterrupted
+	}
+	return m, nil
+}

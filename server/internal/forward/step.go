@@ -1,0 +1,86 @@
+package forward
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+)
+
+// Step is a part of a long call that may be repeated, such as a lock's wait or a batch of renewals.
+type Step[T any] struct {
+	Local   func(context.Context) (T, error)
+	AtProxy func(context.Context, Client) (T, error)
+	// PrefersLocal delays the proxy by a heartbeat interval. Otherwise the local attempt is delayed.
+	PrefersLocal bool
+}
+
+type stepResult[T any] struct {
+	value T
+	err   error
+}
+
+// Run makes one local attempt, and one on each route, until the first has a result. The local one may outlive it.
+func (s Step[T]) Run(call context.Context, m *member.Member) (none T, _ error) {
+	if rpcinfo.IsForwarded(call) {
+		return s.Local(call)
+	}
+	ctx, finish := context.WithCancel(call)
+	defer finish()
+	local := make(chan stepResult[T], 1)
+	startLocal := sync.OnceFunc(func() {
+		go func() {
+			value, err := s.Local(ctx)
+			if local <- (stepResult[T]{value, err}); err == nil { // an error may be due to the degradation
+				finish()
+			}
+		}()
+	})
+	for usesProxy := !s.PrefersLocal; ; usesProxy = true {
+		route := m.Routing.Current()
+		var retry <-chan time.Time
+		if route.Proxy != 0 && usesProxy {
+			if value, err := s.tryProxy(ctx, m, route, startLocal); IsResult(err) {
+				return value, err
+			}
+		}
+		if route.Proxy != 0 {
+			retry = time.After(m.Config.HeartbeatInterval)
+		}
+		startLocal()
+		select {
+		case r := <-local:
+			return r.value, r.err
+		case <-retry:
+		case <-route.Done():
+		case <-call.Done():
+			return none, context.Cause(call)
+		}
+	}
+}
+
+func (s Step[T]) tryProxy(ctx context.Context, m *member.Member, route *member.Route, startLocal func()) (T, error) {
+	if !m.HasSlowReads() { // otherwise each step would leave a blocked goroutine behind
+		defer time.AfterFunc(m.Config.HeartbeatInterval, startLocal).Stop()
+	}
+	ctx, cancel := route.Bind(ctx)
+	defer cancel()
+	ctx, done := m.WithOwnAccount(ctx)
+	defer done()
+	return s.AtProxy(ctx, NewClient(ctx, m, route))
+}
+
+// DecodeReply returns the proxy's response to a step.
+func DecodeReply[M proto.Message](ctx context.Context, m *member.Member, r *Reply, response M) (M, error) {
+	if IsResult(r.Err) {
+		r.NoteRelayed(m)
+	}
+	if r.Err != nil {
+		return response, r.Err
+	}
+	return Decode(ctx, &r.Raw, response)
+}

@@ -1,0 +1,80 @@
+package rpc
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/renewal"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/forward"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+)
+
+// renew is the renewFunc for clients. A renewal needs the link to the leader, and no disk. Only its authorization needs
+// a store that is current and readable.
+func (s *LeaseService) renew(ctx context.Context, ids []int64, wait time.Duration) ([]int64, error) {
+	needsProxy := s.Routing.Route() != nil &&
+		(s.Metrics.Health.View().Self.Degraded == health.Link || !s.View.HasLeader() || s.Store.Auth().Enabled())
+	return forward.Step[[]int64]{
+		Local:        func(ctx context.Context) ([]int64, error) { return s.renewLocally(ctx, ids, wait) },
+		AtProxy:      func(ctx context.Context, p forward.Client) ([]int64, error) { return renewAt(ctx, p, ids) },
+		PrefersLocal: !needsProxy,
+	}.Run(ctx, s.Member)
+}
+
+// renewLocally renews the leases up to the first that the client may not renew.
+func (s *LeaseService) renewLocally(ctx context.Context, ids []int64, wait time.Duration) (ttls []int64, denial error) {
+	method, request := rpcinfo.Methods[pb.Lease_LeaseKeepAlive_FullMethodName], &pb.LeaseKeepAliveRequest{}
+	for i, id := range ids {
+		request.ID = id
+		if _, denial = s.Authorize(ctx, method, request, authn.IdentityOf(ctx)); denial != nil {
+			ids = ids[:i]
+			break
+		}
+	}
+	if len(ids) == 0 {
+		return nil, denial
+	}
+	ttls, err := s.RenewFor(ctx, ids, wait)
+	if err != nil {
+		return nil, err
+	}
+	return ttls, denial
+}
+
+// renewAt matches the responses by ID, because the proxy postpones those that the lessor cannot decide.
+func renewAt(ctx context.Context, p forward.Client, ids []int64) ([]int64, error) {
+	attempt, cancel := context.WithCancel(ctx)
+	defer cancel()
+	upstream, err := p.Open(attempt, pb.Lease_LeaseKeepAlive_FullMethodName)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range ids { // a batch fits in the flow control window
+		upstream.SendMsg(&pb.LeaseKeepAliveRequest{ID: id}) // RecvMsg returns the errors of both
+	}
+	upstream.CloseSend()
+	ttls := slices.Repeat([]int64{renewal.TTLNotYet}, len(ids))
+	for received := range ids {
+		r, err := forward.Receive(attempt, upstream, &pb.LeaseKeepAliveResponse{})
+		if !forward.IsResult(err) && received > 0 {
+			break
+		}
+		if err != nil {
+			return ttls, err
+		}
+		if received == 0 {
+			defer time.AfterFunc(inOrderWait, cancel).Stop()
+		}
+		for i, id := range ids {
+			if id == r.ID {
+				ttls[i] = r.TTL
+			}
+		}
+	}
+	return ttls, nil
+}

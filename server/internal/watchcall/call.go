@@ -1,0 +1,111 @@
+// Package watchcall implements etcd's Watch service, on package watch and on the proxy of a degraded member.
+package watchcall
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/forward"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+)
+
+// Service is etcdserverpb.Watch.
+type Service struct {
+	pb.UnimplementedWatchServer
+	*member.Member
+}
+
+// call is one Watch call. Its events come from the local store and, while this member is degraded, from a proxy
+// too. The table merges both feeds, so a change of route never interrupts the client.
+type call struct {
+	*member.Member
+	stream pb.Watch_WatchServer
+	ctx    context.Context // its cause is the error with which the call ends
+	cancel context.CancelCauseFunc
+	table  *table
+}
+
+// Watch serves one client's watchers. One goroutine receives requests, and this one is the local feed, so a client that
+// does not read blocks only itself.
+func (s *Service) Watch(stream pb.Watch_WatchServer) error {
+	ctx, done, err := s.BeginStream(stream.Context())
+	if err != nil {
+		return err
+	}
+	defer done()
+	if err := s.WatchMemory.AddWatcher(membudget.WatchStreamBytes); err != nil {
+		return err
+	}
+	defer s.WatchMemory.RemoveWatcher(membudget.WatchStreamBytes)
+	c := &call{Member: s.Member, stream: stream}
+	c.ctx, c.cancel = context.WithCancelCause(ctx)
+	c.table = newTable(c, s.watching(ctx))
+	defer c.table.close()
+	if !rpcinfo.IsForwarded(ctx) {
+		grpcmem.Of(ctx).AllowTakeover(c)
+		defer grpcmem.Of(ctx).Claim()
+	}
+	if route := forward.RouteOf(ctx, s.Member); route != nil {
+		c.Hedge(route)
+	}
+	go c.receive() // it ends with the call, because Recv fails then
+	c.cancel(serveLocalFeed(c))
+	return c.clientError()
+}
+
+// clientError returns the client's error for a call that has ended.
+func (c *call) clientError() error {
+	if err := context.Cause(c.ctx); !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return rpctypes.ErrGRPCWatchCanceled
+}
+
+// fail ends the call, even if its handler is blocked on the disk.
+func (c *call) fail(err error) {
+	if c.cancel(err); c.Routing.Route() != nil {
+		grpcmem.Of(c.ctx).TakeOver(c.stream, c.clientError)
+	}
+}
+
+// receive handles one request at a time: only the last one is charged. After a half-close the watchers keep running.
+func (c *call) receive() {
+	for c.ctx.Err() == nil {
+		r, err := c.stream.Recv()
+		if errors.Is(err, io.EOF) {
+			return
+		}
+		if err == nil && forward.RouteOf(c.ctx, c.Member) == nil {
+			err = c.AwaitCaughtUp(c.ctx)
+		}
+		if err != nil {
+			c.fail(err)
+			return
+		}
+		c.handle(r)
+	}
+}
+
+// handle ignores requests of unknown kinds, as etcd does.
+func (c *call) handle(r *pb.WatchRequest) {
+	switch create := r.GetCreateRequest(); {
+	case r.GetCancelRequest() != nil:
+		c.table.cancel(r.GetCancelRequest().WatchId)
+	case r.GetProgressRequest() != nil, r.RequestUnion == nil && rpcinfo.IsForwarded(c.ctx): // 0.5.0 ends a route so
+		c.table.askProgress()
+	case create == nil:
+	case create.StartRevision < 0:
+		c.table.reject(rpctypes.ErrCompacted)
+	case c.TokenExpired(c.ctx):
+		c.table.reject(rpctypes.ErrGRPCInvalidAuthToken)
+	default:
+		c.table.create(create)
+	}
+}
