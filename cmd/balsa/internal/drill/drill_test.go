@@ -106,7 +106,10 @@ func (d *drill) play(t *testing.T) {
 	d.setUp(t)
 	// Printed commands name files such as plan.json. All hosts share them, as if the operator had copied them.
 	must(os.Chdir(d.laptop.dir))
-	if d.Slow != nil {
+	switch {
+	case d.Slow != nil && d.NoReroute:
+		d.slowDownWithoutReroute(*d.Slow)
+	case d.Slow != nil:
 		d.slowDown(*d.Slow)
 	}
 	for i, s := range d.Steps {

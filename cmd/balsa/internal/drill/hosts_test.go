@@ -153,6 +153,9 @@ func (d *drill) serverFlags(h *host) []string {
 	if h.autoReplace {
 		flags = append(flags, "--auto-replace")
 	}
+	if d.NoReroute {
+		flags = append(flags, "--auto-reroute=false")
+	}
 	if d.AutoRestore && !h.isTest {
 		flags = append(flags, "--backup-auto-restore")
 	}

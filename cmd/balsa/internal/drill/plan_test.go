@@ -22,6 +22,8 @@ type plan struct {
 	// CloseSnapshots takes volume snapshots faster than the members save their peers' positions.
 	CloseSnapshots bool `json:",omitzero"`
 
+	NoReroute bool `json:",omitzero"` // --auto-reroute=false
+
 	Slow  *slowdown `json:",omitzero"`
 	Steps []step
 }

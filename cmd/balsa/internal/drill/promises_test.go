@@ -31,6 +31,7 @@ const (
 	masked        promise = "one slow member does not slow the cluster"
 	leasesSurvive promise = "a renewed lease survives"
 	leaderStays   promise = "no needless election"
+	staysLocal    promise = "--auto-reroute=false is obeyed"
 	consistent    promise = "reads and watches are consistent"
 )
 

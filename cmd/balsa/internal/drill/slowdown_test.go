@@ -46,6 +46,7 @@ type slowdown struct {
 	Factor    int
 	// The component is slow during the first Burst of each Period. If they are zero, it is slow throughout.
 	Burst, Period time.Duration `json:",omitzero"`
+	Length        time.Duration `json:",omitzero"` // faultLength by default
 }
 
 func (s slowdown) String() string {
@@ -75,9 +76,9 @@ func (t *timing) remaining(c component) time.Duration {
 	if !isAffected {
 		return 0
 	}
-	elapsed := time.Since(t.since)
-	burst, period := cmp.Or(t.Burst, faultLength), cmp.Or(t.Period, faultLength)
-	return max(min(burst-elapsed%period, faultLength-elapsed), 0)
+	elapsed, length := time.Since(t.since), cmp.Or(t.Length, faultLength)
+	burst, period := cmp.Or(t.Burst, length), cmp.Or(t.Period, length)
+	return max(min(burst-elapsed%period, length-elapsed), 0)
 }
 
 // wait sleeps for an operation that normally takes so long. One that the page cache absorbs waits only for a stall.
