@@ -107,6 +107,8 @@ func (d *drill) play(t *testing.T) {
 	// Printed commands name files such as plan.json. All hosts share them, as if the operator had copied them.
 	must(os.Chdir(d.laptop.dir))
 	switch {
+	case d.Scenario != nil:
+		d.playScenario(*d.Scenario)
 	case d.Slow != nil && d.NoReroute:
 		d.slowDownWithoutReroute(*d.Slow)
 	case d.Slow != nil:

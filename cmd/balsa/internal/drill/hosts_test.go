@@ -153,6 +153,9 @@ func (d *drill) serverFlags(h *host) []string {
 	if h.autoReplace {
 		flags = append(flags, "--auto-replace")
 	}
+	if d.Scenario != nil {
+		flags = append(flags, "--bcrypt-cost", "4")
+	}
 	if d.NoReroute {
 		flags = append(flags, "--auto-reroute=false")
 	}

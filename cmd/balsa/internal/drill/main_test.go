@@ -103,7 +103,7 @@ func playHere(t *testing.T, p plan) {
 	cryptotest.SetGlobalRandom(t, p.Seed)
 	files := &disks{FS: vfs.OS(), root: os.TempDir()}
 	simdisk.Installed, endpoint.SimulatedOnly = files, true
-	simdisk.TakesTime = p.Slow != nil
+	simdisk.TakesTime = p.Slow != nil || p.Scenario != nil
 	go watchClock()
 	synctest.Test(t, func(t *testing.T) {
 		newDrill(p, files).play(t)

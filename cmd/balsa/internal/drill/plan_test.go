@@ -24,8 +24,9 @@ type plan struct {
 
 	NoReroute bool `json:",omitzero"` // --auto-reroute=false
 
-	Slow  *slowdown `json:",omitzero"`
-	Steps []step
+	Slow     *slowdown `json:",omitzero"`
+	Scenario *scenario `json:",omitzero"`
+	Steps    []step
 }
 
 type step struct {

@@ -72,11 +72,7 @@ const (
 
 // slowDown injects a slowdown under the workload, and checks the promises.
 func (d *drill) slowDown(s slowdown) {
-	d.pace, d.faulty = 0, true
-	d.writeColdKeys()
-	for _, h := range d.members {
-		h.timing.Store(&timing{})
-	}
+	d.prepareSlowdowns()
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	w := d.startWorkload(ctx)
@@ -111,14 +107,27 @@ func (d *drill) slowDown(s slowdown) {
 	d.logf("  all promises hold")
 }
 
+// prepareSlowdowns stops the drill's own writes, and lets the components take time.
+func (d *drill) prepareSlowdowns() {
+	d.pace, d.faulty = 0, true
+	d.writeColdKeys()
+	for _, h := range d.members {
+		h.timing.Store(&timing{})
+	}
+}
+
+func (d *drill) delayLinks() {
+	for _, h := range d.members {
+		d.network.BothWays(h.ip, d.after(h).ip, h.timing.Load().link())
+	}
+}
+
 func (d *drill) after(h *host) *host { return d.members[(slices.Index(d.members, h)+1)%len(d.members)] }
 
 // serve runs the workload.
 func (d *drill) serve(w *workload, length time.Duration) {
 	for range length / tick {
-		for _, h := range d.members {
-			d.network.BothWays(h.ip, d.after(h).ip, h.timing.Load().link())
-		}
+		d.delayLinks()
 		w.send(d.random)
 		d.sleep(tick)
 		w.checkLeases()
@@ -144,18 +153,21 @@ func (d *drill) provoke(s slowdown, leader *host) (elections uint64) {
 		d.spawn(d.laptop, "move-leader", d.after(leader).name, "--endpoints", endpoints(d.members))
 		return 1
 	case storeWrites:
-		go flushStores(d.connect(leader))
+		kv := d.connect(leader)
+		go func() { must(flushStores(kv)) }()
 	}
 	return 0
 }
 
 // flushStores appends enough log for a snapshot, which syncs the store. It changes no key.
-func flushStores(kv pb.KVClient) {
+func flushStores(kv pb.KVClient) error {
 	txn := &pb.TxnRequest{Failure: []*pb.RequestOp{putZeros([]byte("unused"), 1<<20)}}
 	for range 8 {
-		_, err := kv.Txn(context.Background(), txn)
-		must(err)
+		if _, err := kv.Txn(context.Background(), txn); err != nil {
+			return err
+		}
 	}
+	return nil
 }
 
 func (d *drill) checkElections(s slowdown, termMax uint64) {

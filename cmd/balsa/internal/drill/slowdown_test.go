@@ -98,7 +98,7 @@ func (t *timing) wait(c component, normal time.Duration) {
 
 // link returns the current state of the link to the next member.
 func (t *timing) link() memnet.Link {
-	if t.remaining(peerLink) == 0 {
+	if t == nil || t.remaining(peerLink) == 0 {
 		return memnet.Link{Delay: normalLatency}
 	}
 	t.delayed.Add(1)

@@ -42,8 +42,9 @@ type workload struct {
 
 type pinnedClient struct {
 	*workload
-	host *host
-	conn *grpc.ClientConn
+	host      *host
+	conn      *grpc.ClientConn
+	leaseLost func(why string)
 
 	samples []sample
 	seen    int64 // the highest revision in a response from this member
@@ -89,6 +90,7 @@ func (d *drill) startWorkload(ctx context.Context) *workload {
 	w := &workload{fail: d.fail}
 	for _, h := range d.members {
 		c := &pinnedClient{workload: w, host: h, conn: h.client.conn}
+		c.leaseLost = func(why string) { d.fail(leasesSurvive, "at %s, %s", h, why) }
 		lease, err := pb.NewLeaseClient(c.conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64(leaseTTL.Seconds())})
 		must(err)
 		c.watched.Store(lease.Header.Revision)
@@ -106,39 +108,58 @@ func (w *workload) send(random *rand.Rand) {
 	read, written := coldKey(w.rounds), coldKey(coldKeys/2+w.rounds)
 	soon := func(f func()) { time.AfterFunc(time.Duration(random.Int64N(int64(tick))), f) }
 	for _, c := range w.clients {
-		soon(func() { c.put(written) })
-		soon(func() { c.get("linearizable get", &w.revision, &pb.RangeRequest{Key: read}) })
-		soon(func() { c.get("serializable get", &c.seen, &pb.RangeRequest{Key: read, Serializable: true}) })
+		for _, r := range []request{c.put(written), c.linearizableGet(read), c.serializableGet(read)} {
+			soon(func() { c.call(r, requestTimeout) })
+		}
 	}
 }
 
-func (c *pinnedClient) put(key []byte) {
-	c.call("put", &c.revision, func(ctx context.Context) (*pb.ResponseHeader, error) {
+// request is a call that a client can make. The response's revision must be at least what floor was at the start.
+type request struct {
+	kind  string
+	floor *int64
+	do    func(context.Context) (response, error)
+}
+
+type response interface{ GetHeader() *pb.ResponseHeader }
+
+func (c *pinnedClient) put(key []byte) request {
+	return request{"put", &c.revision, func(ctx context.Context) (response, error) {
 		now := time.Now().AppendFormat(nil, time.RFC3339Nano)
-		r, err := pb.NewKVClient(c.conn).Put(ctx, &pb.PutRequest{Key: key, Value: now, PrevKv: true})
-		return r.GetHeader(), err
-	})
+		return pb.NewKVClient(c.conn).Put(ctx, &pb.PutRequest{Key: key, Value: now, PrevKv: true})
+	}}
 }
 
-func (c *pinnedClient) get(kind string, floor *int64, request *pb.RangeRequest) {
-	c.call(kind, floor, func(ctx context.Context) (*pb.ResponseHeader, error) {
-		r, err := pb.NewKVClient(c.conn).Range(ctx, request)
-		return r.GetHeader(), err
-	})
+func (c *pinnedClient) linearizableGet(key []byte) request {
+	return request{"linearizable get", &c.revision, func(ctx context.Context) (response, error) {
+		return pb.NewKVClient(c.conn).Range(ctx, &pb.RangeRequest{Key: key})
+	}}
 }
 
-// call makes one attempt. The response's revision must be at least what floor was at the start.
-func (c *pinnedClient) call(kind string, floor *int64, do func(context.Context) (*pb.ResponseHeader, error)) {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+func (c *pinnedClient) serializableGet(key []byte) request {
+	return request{"serializable get", &c.seen, func(ctx context.Context) (response, error) {
+		return pb.NewKVClient(c.conn).Range(ctx, &pb.RangeRequest{Key: key, Serializable: true})
+	}}
+}
+
+// call makes one attempt.
+func (c *pinnedClient) call(r request, timeout time.Duration) sample {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	c.mu.Lock()
-	sent, least := time.Now(), *floor
+	sent, least := time.Now(), *r.floor
 	c.mu.Unlock()
-	header, err := do(ctx)
-	if err == nil && header.Revision < least {
-		c.fail(consistent, "a %s at %s returns revision %d after %d", kind, c.host, header.Revision, least)
+	got, err := r.do(ctx)
+	var revision int64
+	if err == nil {
+		revision = got.GetHeader().GetRevision()
 	}
-	c.record(sample{kind, sent, time.Since(sent), err}, header.GetRevision())
+	if err == nil && revision < least {
+		c.fail(consistent, "a %s at %s returns revision %d after %d", r.kind, c.host, revision, least)
+	}
+	s := sample{r.kind, sent, time.Since(sent), err}
+	c.record(s, revision)
+	return s
 }
 
 func (c *pinnedClient) record(s sample, revision int64) {
@@ -170,14 +191,11 @@ func (c *pinnedClient) keepOpen(ctx context.Context, retry time.Duration, stream
 
 // watch expects one event for each revision. It requires a leader, as the watches of Kubernetes do.
 func (c *pinnedClient) watch(ctx context.Context) error {
-	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
-	stream, err := pb.NewWatchClient(c.conn).Watch(ctx)
+	create := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: c.watched.Load() + 1}
+	stream, err := c.openWatch(requireLeader(ctx), create)
 	if err != nil {
 		return err
 	}
-	create := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: c.watched.Load() + 1}
-	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
-	_ = stream.Send(request) // Recv returns the error
 	for {
 		r, err := stream.Recv()
 		if err != nil {
@@ -197,6 +215,19 @@ func (c *pinnedClient) watch(ctx context.Context) error {
 
 const watchEvent = "watch event"
 
+func requireLeader(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
+}
+
+func (c *pinnedClient) openWatch(ctx context.Context, create *pb.WatchCreateRequest) (pb.Watch_WatchClient, error) {
+	stream, err := pb.NewWatchClient(c.conn).Watch(ctx)
+	if err == nil {
+		request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
+		_ = stream.Send(request) // Recv returns the error
+	}
+	return stream, err
+}
+
 func (c *pinnedClient) keepAlive(ctx context.Context, lease int64) error {
 	stream, err := pb.NewLeaseClient(c.conn).LeaseKeepAlive(ctx)
 	if err != nil {
@@ -215,7 +246,7 @@ func (c *pinnedClient) keepAlive(ctx context.Context, lease int64) error {
 			return err
 		}
 		if r.TTL <= 0 {
-			c.fail(leasesSurvive, "the lease of the client at %s has expired", c.host)
+			c.leaseLost("the lease has expired")
 		}
 		c.renewed.Store(new(time.Now()))
 	}
@@ -226,7 +257,7 @@ func (w *workload) checkLeases() {
 	for _, c := range w.clients {
 		last := *c.renewed.Load()
 		if time.Since(last) > leaseTTL {
-			w.fail(leasesSurvive, "%s has acknowledged no renewal since %s", c.host, clock(last))
+			c.leaseLost("no renewal was acknowledged since " + clock(last))
 		}
 	}
 }

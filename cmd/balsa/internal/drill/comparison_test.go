@@ -1,0 +1,102 @@
+package drill
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// reportPrefix starts the report in the output of a scenario's process.
+const reportPrefix = "REPORT: "
+
+// report is what the clients of one run have seen.
+type report struct {
+	Results map[string]result
+	Leaders []int // at each event, as in event.Member
+}
+
+func (r report) String() string {
+	failed := filter(slices.Collect(maps.Values(r.Results)), func(r result) bool { return r.Error != "" })
+	return fmt.Sprintf("%d of %d fail", len(failed), len(r.Results))
+}
+
+// result is that of a call, or the failure of a lease or a stream. Times are since the start of the scenario.
+type result struct {
+	Kind, Error string
+	Sent, Ended time.Duration
+	Deadline    time.Duration // after Sent; zero unless it is a call
+}
+
+const (
+	// serverTimeout ends a read or a write, whatever its deadline.
+	serverTimeout = 7 * time.Second
+	// jitter is by how much a call's latency differs between equal runs: heartbeats and retries have other phases.
+	jitter = 2 * tick
+)
+
+// hasTimedOut is false for a call that was interrupted, whatever its error says.
+func (r result) hasTimedOut() bool {
+	took := r.Ended - r.Sent
+	return r.Deadline > 0 && (took >= r.Deadline || took >= serverTimeout && took < serverTimeout+tick)
+}
+
+// comparison has the runs of a scenario with --auto-reroute off and on.
+type comparison struct {
+	scenario
+	off, on report
+}
+
+// regressions returns the names of what fails only with the setting on, the earliest first.
+func (c comparison) regressions() (names []string, allowed int) {
+	for name, on := range c.on.Results {
+		switch off := c.off.Results[name]; {
+		case on.Error == "" || off.Error != "":
+		case on.hasTimedOut() && (wasClose(off, on) || c.hadOtherLeader(on)):
+			allowed++
+		default:
+			names = append(names, name)
+		}
+	}
+	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(c.on.Results[a].Ended, c.on.Results[b].Ended) })
+	return names, allowed
+}
+
+// wasClose reports whether a call succeeded at about the time at which it timed out in the other run.
+func wasClose(off, on result) bool { return (on.Ended - off.Ended).Abs() <= jitter }
+
+// hadOtherLeader reports whether a call timed out while the cluster replaced a leader that, in the other run, was a
+// follower. Who leads after a transfer is chance, and any call waits for a slow leader until recoveryMax.
+func (c comparison) hadOtherLeader(on result) bool {
+	for i, e := range c.Events {
+		hitsOnlyThisLeader := e.affects(c.on.Leaders[i]) && c.on.Leaders[i] != c.off.Leaders[i]
+		if hitsOnlyThisLeader && e.At < on.Ended && on.Ended <= e.At+recoveryMax {
+			return true
+		}
+	}
+	return false
+}
+
+func (e event) affects(member int) bool {
+	return member == e.Member || e.Slow.Component == peerLink && member == (e.Member+1)%3
+}
+
+// describe lists the first failure of each kind and error. With -logs, it lists all.
+func (c comparison) describe(names []string) string {
+	var text strings.Builder
+	listed := map[string]bool{}
+	for _, name := range names {
+		on := c.on.Results[name]
+		if listed[on.Kind+on.Error] && !*showLogs {
+			continue
+		}
+		listed[on.Kind+on.Error] = true
+		fmt.Fprintf(&text, "\n%s: fails at %v: %s", name, on.Ended.Round(time.Millisecond), on.Error)
+		if off, has := c.off.Results[name]; has {
+			fmt.Fprintf(&text, " (off: succeeds at %v)", off.Ended.Round(time.Millisecond))
+		}
+	}
+	return text.String()
+}

@@ -1,0 +1,81 @@
+package drill
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/testkit/long"
+)
+
+var (
+	scenarios = flag.Uint64("scenarios", 4, "how many seeds the differential test plays, from -seed")
+	control   = flag.Bool("control", false, "turn --auto-reroute off in both runs, to find false alarms")
+)
+
+func TestDifferential(t *testing.T) {
+	pause := slowAt(firstEvent, 1, wholeDisk, infinite, 3*time.Second)
+	for name, s := range map[string]scenario{
+		"slow-wal":  {Events: []event{slowAt(firstEvent, 1, walDisk, 240, 5*time.Second)}, Passwords: true},
+		"wandering": {Events: wandering(pause, 5*tick, 3)},
+	} {
+		t.Run(name, func(t *testing.T) { checkScenario(t, *first, s, "'Differential$/"+name+"'") })
+	}
+}
+
+func TestDifferentialLongPause(t *testing.T) {
+	long.Test(t)
+	pause := slowAt(firstEvent, 1, wholeDisk, infinite, time.Minute)
+	checkScenario(t, *first, scenario{Events: []event{pause}}, t.Name())
+}
+
+func TestDifferentialSeeds(t *testing.T) {
+	long.Test(t)
+	for seed := *first; seed < *first+*scenarios; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			checkScenario(t, seed, newScenario(seed), "DifferentialSeeds -scenarios=1")
+		})
+	}
+}
+
+// checkScenario fails if anything works with --auto-reroute=false, but not with the default.
+func checkScenario(t *testing.T, seed uint64, s scenario, selection string) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the disks need symbolic links, and renames of open files")
+	}
+	t.Parallel()
+	defer func() {
+		if t.Failed() {
+			t.Logf("Repeat it, with -logs for more:\nLONG_TESTS=1 go test ./cmd/balsa/internal/drill -run %s -seed=%d",
+				selection, seed)
+		}
+	}()
+	t.Logf("passwords: %v; n1 leads at first; events: %q", s.Passwords, s.Events)
+	c := comparison{
+		scenario: s,
+		off:      playForReport(t, plan{Seed: seed, Members: 3, Scenario: &s, NoReroute: true}),
+		on:       playForReport(t, plan{Seed: seed, Members: 3, Scenario: &s, NoReroute: *control}),
+	}
+	worse, allowed := c.regressions()
+	t.Logf("off: %v; on: %v; %d failures are allowed", c.off, c.on, allowed)
+	if len(worse) > 0 {
+		t.Errorf("%d failures occur only with --auto-reroute:%s", len(worse), c.describe(worse))
+	}
+}
+
+func playForReport(t *testing.T, p plan) (r report) {
+	out, broken := play(p)
+	story, encoded, _ := strings.Cut(out, reportPrefix)
+	if broken != "" {
+		t.Fatalf("--auto-reroute=%v breaks the promise %q:\n%s", !p.NoReroute, broken, story)
+	}
+	if *showLogs {
+		t.Logf("--auto-reroute=%v:\n%s", !p.NoReroute, story)
+	}
+	must(json.NewDecoder(strings.NewReader(encoded)).Decode(&r))
+	return r
+}
