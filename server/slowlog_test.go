@@ -72,7 +72,7 @@ func testSlowRequests(t *testing.T) {
 	for line := range strings.Lines(log.String()) {
 		line = regexp.MustCompile(`client=127\.0\.0\.1:\d+`).ReplaceAllString(line, "client=C")
 		line = regexp.MustCompile(`took=\d+m?s`).ReplaceAllString(line, "took=T")
-		got = append(got, regexp.MustCompile(`waited_for="[a-z ]+"`).ReplaceAllString(line, "waited_for=W"))
+		got = append(got, regexp.MustCompile(`waited_for="[a-z' ]+"`).ReplaceAllString(line, "waited_for=W"))
 	}
 	want := ""
 	for _, line := range []string{
@@ -120,6 +120,8 @@ func testWhatIsSlow(t *testing.T) {
 		{"/etcdserverpb.KV/Range", &pb.RangeRequest{}, time.Second,
 			&member.CallContext{Term: term, ReadIndexTook: 900 * time.Millisecond}, "the cluster"},
 		{"/etcdserverpb.KV/Range", &pb.RangeRequest{}, time.Second, &member.CallContext{Term: term, ReadIndexTook: 1},
+			"this member"},
+		{"/etcdserverpb.KV/Range", &pb.RangeRequest{Serializable: true}, time.Second, &member.CallContext{Term: term},
 			"this member"},
 		{"/etcdserverpb.Watch/Watch", nil, time.Hour, nil, "fast"},
 		{"/etcdserverpb.Lease/LeaseKeepAlive", nil, time.Hour, nil, "fast"},

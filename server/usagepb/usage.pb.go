@@ -309,7 +309,7 @@ type SlowRequest struct {
 	Key           string                 `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"` // printable, and cut if it is long, as in the log
 	End           string                 `protobuf:"bytes,6,opt,name=end,proto3" json:"end,omitempty"`
 	Keys          int64                  `protobuf:"varint,7,opt,name=keys,proto3" json:"keys,omitempty"`                           // that were read or deleted
-	WaitedFor     string                 `protobuf:"bytes,8,opt,name=waited_for,json=waitedFor,proto3" json:"waited_for,omitempty"` // what most of the time went to, if that is known: a leader, the cluster, this member
+	WaitedFor     string                 `protobuf:"bytes,8,opt,name=waited_for,json=waitedFor,proto3" json:"waited_for,omitempty"` // what most of the time went to, if that is known: a leader, a disk, the cluster, this member
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -16,6 +16,8 @@ type leadership struct {
 	ctx  context.Context
 	end  context.CancelFunc
 
+	previous balsa.NodeID // the leader before this one
+
 	lostAt           atomic.Pointer[time.Time] // since when this member has had no leader
 	lacksUnconfirmed atomic.Bool               // the leader runs 0.4.0 or older: see LeasesService
 }
@@ -55,9 +57,20 @@ func (v *view) lastLeader() *leadership {
 	return v.leadership.Load()
 }
 
+// LeaderOf returns the last leader up to a recent term. Only the latest two are remembered.
+func (v *view) LeaderOf(term uint64) balsa.NodeID {
+	last := v.lastLeader()
+	if uint64(last.term) > term {
+		return last.previous
+	}
+	return last.id
+}
+
 func (v *view) observeLeader(id balsa.NodeID, term balsa.Term) {
 	for last := v.leadership.Load(); id != 0 && term > last.term; last = v.leadership.Load() {
-		if v.leadership.CompareAndSwap(last, newLeadership(id, term)) {
+		next := newLeadership(id, term)
+		next.previous = last.id
+		if v.leadership.CompareAndSwap(last, next) {
 			last.end()
 		}
 	}

@@ -1,22 +1,51 @@
 package rpc
 
 import (
+	"slices"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
-// WaitedFor names what a slow call spent most of its time on.
+// WaitedFor names what a slow call spent most of its time on. Disks come before an election, which a stalled disk
+// causes.
 func (s *Interceptor) WaitedFor(c *rpcinfo.Call) string {
 	ctx, ok := c.Ctx.(*member.CallContext)
 	if !ok {
 		return ""
 	}
-	s.View.Refresh()
+	v, leader := s.Metrics.Health.View(), s.View.LeaderOf(ctx.Term)
+	significant := min(c.Took/2, s.Config.ElectionTimeout)
+	sawElection := !s.View.HasLeader() || s.View.Term.Load() != ctx.Term
+	isLocal := ctx.ReadIndexTook > 0 && ctx.ReadIndexTook < c.Took/2 || isSerializableRange(c.Request) && !sawElection
+	isSlowLeader := func(m health.Member) bool { return m.ID == leader && diskDelay(m) >= significant }
+	// A call that starts well into a stall goes to the proxy, and never meets this member's disk.
+	wasForwarded := v.Proxy != 0 && diskDelay(v.Self) > c.Took+2*s.Config.ElectionTimeout
 	switch {
-	case s.View.Leader.Load() == 0 || s.View.Term.Load() != ctx.Term:
-		return "a leader"
-	case ctx.ReadIndexTook > 0 && ctx.ReadIndexTook < c.Took/2:
+	case isLocal && v.Self.Delays[health.StoreRead] < significant:
 		return "this member"
+	case diskDelay(v.Self) >= significant && !wasForwarded:
+		return "this member's disk"
+	case slices.ContainsFunc(v.Peers, isSlowLeader):
+		return "the leader's disk"
+	case sawElection:
+		return "a leader"
 	}
 	return "the cluster"
+}
+
+func isSerializableRange(request any) bool {
+	r, _ := request.(*pb.RangeRequest)
+	return r.GetSerializable()
+}
+
+// diskDelay returns how long a member's disks hold up a request. The store works mostly in the background, so it counts
+// only as far as it delays applying, or a read.
+func diskDelay(m health.Member) time.Duration {
+	d := &m.Delays
+	return max(d[health.WAL], d[health.StoreRead], min(d[health.StoreWrite], d[health.Apply]))
 }
