@@ -151,6 +151,8 @@ type endpointHealth struct {
 	Health   bool   `json:"health"`
 	Took     string `json:"took"`
 	Error    string `json:"error,omitempty"`
+
+	readFailed bool // on an established connection
 }
 
 // retryInterval is the pause between the attempts of a command that waits for the cluster.
@@ -162,6 +164,7 @@ func runEndpointHealth(ctx context.Context, a *cli.App, c *client.Client, all []
 	for unhealthy && time.Now().Before(deadline) && wakeup.Sleep(ctx, retryInterval) {
 		health, unhealthy = checkHealth(ctx, c, all)
 	}
+	addStatusErrors(ctx, c, all, health)
 	if err := printHealth(a, client.NewPrinter(a, c), health); err != nil || !unhealthy {
 		return err
 	}
@@ -173,7 +176,7 @@ func checkHealth(ctx context.Context, c *client.Client, all []target) (_ []endpo
 	errs := callEach(ctx, c, all, func(ctx context.Context, i int, conn *grpc.ClientConn) error {
 		start := time.Now()
 		_, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("health")})
-		health[i].Took = time.Since(start).String()
+		health[i].Took, health[i].readFailed = time.Since(start).String(), err != nil
 		if err != nil {
 			return err
 		}
@@ -195,6 +198,26 @@ func checkHealth(ctx context.Context, c *client.Client, all []target) (_ []endpo
 		unhealthy = unhealthy || !health[i].Health
 	}
 	return health, unhealthy
+}
+
+// addStatusErrors adds the cause to each failed read. At a member with a fault, the read only times out.
+func addStatusErrors(ctx context.Context, c *client.Client, all []target, health []endpointHealth) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	var wait sync.WaitGroup
+	for i, at := range all {
+		if !health[i].readFailed {
+			continue
+		}
+		wait.Go(func() {
+			m := &memberStatus{Endpoint: at.address, at: at}
+			fetchStatus(ctx, c, m)
+			if faults := m.Status.GetErrors(); len(faults) > 0 {
+				health[i].Error += " (" + strings.Join(faults, "; ") + ")"
+			}
+		})
+	}
+	wait.Wait()
 }
 
 func printHealth(a *cli.App, p *client.Printer, all []endpointHealth) error {
