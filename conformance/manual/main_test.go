@@ -31,6 +31,7 @@ var procedures = map[string]func(*cluster){
 	"auth":              enableAuth,
 	"add-member":        addAndRemoveMember,
 	"replace-member":    replaceAndMoveMember,
+	"replace-host":      replaceLostHost,
 	"restore-snapshot":  restoreSnapshot,
 	"restore-archive":   restoreArchive,
 	"disaster-recovery": recoverFromQuorumLoss,

@@ -46,6 +46,21 @@ func replaceAndMoveMember(c *cluster) {
 	c.n3.restart(strings.ReplaceAll(join, "10.0.0.3:2380", "10.0.0.9:2380"))
 }
 
+func replaceLostHost(c *cluster) {
+	c.bootstrapUnits("")
+	c.n3.loseDisk()
+	c.n4.serve(strings.Replace(c.block("membership", "Add a member", 0), "--name n4", "--name n3", 1))
+	c.n4.server.AwaitLog(c.t, "balsa members remove")
+	c.n4.rejects("curl -fsS http://10.0.0.4:2379/readyz", "503")
+
+	logged := regexp.MustCompile(`balsa members remove ([0-9a-f]+)`).FindStringSubmatch(c.n4.server.Log.String())
+	c.examples["3ffc10ea47b3dffa"] = logged[1]
+	c.n1.run(c.block("membership", "Replace a host under the same name", 0))
+	c.n4.awaitMembers("n1", "n2", "n3")
+	c.n4.await("curl -fsS http://10.0.0.4:2379/readyz", anyOutput)
+	c.n4.expect("first")
+}
+
 func recoverFromQuorumLoss(c *cluster) {
 	step := func(heading string, index int) string { return c.block("disaster-recovery", heading, index) }
 	c.bootstrapUnits("")
