@@ -45,6 +45,13 @@ func (s *silence) extend(member uint64) {
 	s.last = now
 }
 
+// noteSilence records that a member is silent now. It returns when the member counts as lost, and whether it does.
+func (s *starter) noteSilence(member uint64) (deadline time.Time, isLost bool) {
+	s.silence.extend(member)
+	deadline = s.silence.since.Add(s.lostAfter)
+	return deadline, !time.Now().Before(deadline)
+}
+
 // askAboutNamesakes lets a server join beside its namesakes only while they serve. One that is down would stay in the
 // quorum, and a rollout that goes on to the next host would lose that.
 func (s *starter) askAboutNamesakes(ctx context.Context, all Roster, endpoint string) response {
@@ -89,10 +96,9 @@ func (s *starter) askAboutAbsent(ctx context.Context, all Roster, m *pb.Member, 
 	}
 	state := "is down"
 	if isSuccessor && s.step.Settings.AutoReplace {
-		s.silence.extend(m.ID)
-		deadline := s.silence.since.Add(s.lostAfter)
+		deadline, isLost := s.noteSilence(m.ID)
 		//mutant:true namesake-evicts-a-rebooting-member
-		if !time.Now().Before(deadline) {
+		if isLost {
 			s.log.Warn("replacing the member with this server's name, which has stayed down", "member-id", hex(m.ID),
 				"down-for", time.Since(s.silence.since).Round(time.Second).String())
 			return s.inPlaceOf(all, m)

@@ -71,9 +71,8 @@ func (s *starter) checkOwnAddress(ctx context.Context, dir datadir.Kind) error {
 			"server. Give this one its own --name and --initial-advertise-peer-urls, or restart it if the other is "+
 			"permanently lost", s.Server.ID, s.firstURL())
 	}
-	s.silence.extend(s.Server.ID)
-	deadline := s.silence.since.Add(s.lostAfter)
-	if !time.Now().Before(deadline) {
+	deadline, isLost := s.noteSilence(s.Server.ID)
+	if isLost {
 		return nil
 	}
 	return fmt.Errorf("%s does not lead to this server, so member %x may only be rebooting there. Correct "+
