@@ -5,6 +5,7 @@ import (
 	"embed"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -45,20 +46,15 @@ func (r Release) buildKey(t testing.TB, pkg string) string {
 // callers, across processes, calls create with a path to write it to.
 func cached(t testing.TB, key, name string, create func(path string)) string {
 	t.Helper()
-	root, err := os.UserCacheDir()
-	dir := filepath.Join(root, "balsa", "released", key)
-	if err != nil || os.MkdirAll(dir, 0o755) != nil { // a home directory may be missing or read-only
+	dir, err := CacheDir(filepath.Join("released", key))
+	if err != nil { // a home directory may be missing or read-only
 		dir = t.TempDir()
 	}
 	path := filepath.Join(dir, name)
 	if exists(path) {
 		return path
 	}
-	lock, err := vfs.OS().Lock(filepath.Join(dir, "lock"))
-	for errors.Is(err, vfs.ErrLocked) {
-		time.Sleep(50 * time.Millisecond)
-		lock, err = vfs.OS().Lock(filepath.Join(dir, "lock"))
-	}
+	lock, err := LockDir(dir, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,6 +69,30 @@ func cached(t testing.TB, key, name string, create func(path string)) string {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// CacheDir creates a directory in the user's cache directory, and returns its path.
+func CacheDir(name string) (string, error) {
+	root, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(root, "balsa", name)
+	return dir, os.MkdirAll(dir, 0o755)
+}
+
+// LockDir locks a directory against other processes. If it has to wait, it writes a line to log.
+func LockDir(dir string, log io.Writer) (io.Closer, error) {
+	name := filepath.Join(dir, "lock")
+	lock, err := vfs.OS().Lock(name)
+	if errors.Is(err, vfs.ErrLocked) {
+		fmt.Fprintln(log, "waiting for another run in", dir)
+	}
+	for errors.Is(err, vfs.ErrLocked) {
+		time.Sleep(50 * time.Millisecond)
+		lock, err = vfs.OS().Lock(name)
+	}
+	return lock, err
 }
 
 func exists(path string) bool {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -20,7 +19,7 @@ func (r Release) source(t testing.TB) string {
 	archive, err := r.archive()
 	dir := t.TempDir()
 	if err == nil {
-		err = unpack(bytes.NewReader(archive), dir)
+		err = unpack(strings.NewReader(archive), dir)
 	}
 	switch {
 	case err == nil:
@@ -32,28 +31,12 @@ func (r Release) source(t testing.TB) string {
 	return dir
 }
 
-func (r Release) archive() ([]byte, error) {
-	top, err := repository()
+func (r Release) archive() (string, error) {
+	top, err := Repository()
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	return git(top, "archive", "--format=tar", r.Commit)
-}
-
-// repository returns the root directory of the current source.
-func repository() (string, error) {
-	top, err := git("", "rev-parse", "--show-toplevel")
-	return strings.TrimSpace(string(top)), err
-}
-
-func git(dir string, args ...string) ([]byte, error) {
-	var out, stderr bytes.Buffer
-	cmd := exec.Command("git", args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &stderr
-	if err := cmd.Run(); err != nil {
-		return nil, fmt.Errorf("git %s: %w: %s", args[0], err, bytes.TrimSpace(stderr.Bytes()))
-	}
-	return out.Bytes(), nil
+	return Output(top, "git", "archive", "--format=tar", r.Commit)
 }
 
 // Member is a program in the current source that can be built with the library of each release.
@@ -75,7 +58,7 @@ func (r Release) Build(t testing.TB, pkg string) string {
 func (r Release) compile(t testing.TB, pkg, program string) {
 	t.Helper()
 	source := r.source(t)
-	top, err := repository()
+	top, err := Repository()
 	if err != nil {
 		t.Fatal(err)
 	}

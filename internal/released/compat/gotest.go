@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
+
+	"github.com/balsa-raft/balsa/internal/released"
 )
 
 // test runs the selected tests of a part.
@@ -56,7 +58,7 @@ func (w *workspace) test(p part, s selection, excepted exceptions) error {
 func (w *workspace) testedPackages(s suite) ([]string, error) {
 	const format = "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}"
 	args := append([]string{"list", "-f", format}, s.packages...)
-	paths, err := output(filepath.Join(w.tree, s.module), "go", args...)
+	paths, err := released.Output(filepath.Join(w.tree, s.module), "go", args...)
 	var dirs []string
 	for path := range strings.FieldsSeq(paths) {
 		dirs = append(dirs, filepath.Clean("."+strings.TrimPrefix(path, "github.com/balsa-raft/balsa")))

@@ -1,18 +1,15 @@
 package main
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
 
-	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/internal/released"
 )
 
 // workspace is the directory in which the tests are compiled and run. Go's build cache identifies a package by its
@@ -25,29 +22,16 @@ type workspace struct {
 }
 
 func openWorkspace() (*workspace, error) {
-	top, err := output("", "git", "rev-parse", "--show-toplevel")
+	top, err := released.Repository()
 	if err != nil {
 		return nil, err
 	}
-	cache, err := os.UserCacheDir()
+	dir, err := released.CacheDir("compat")
 	if err != nil {
 		return nil, err
 	}
-	dir := filepath.Join(cache, "balsa", "compat")
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
-	}
-	w := &workspace{
-		checkout: strings.TrimSpace(top), tree: filepath.Join(dir, "source"), binary: filepath.Join(dir, "balsa"),
-	}
-	w.lock, err = vfs.OS().Lock(filepath.Join(dir, "lock"))
-	if errors.Is(err, vfs.ErrLocked) {
-		fmt.Println("waiting for another run in", dir)
-	}
-	for errors.Is(err, vfs.ErrLocked) {
-		time.Sleep(time.Second)
-		w.lock, err = vfs.OS().Lock(filepath.Join(dir, "lock"))
-	}
+	w := &workspace{checkout: top, tree: filepath.Join(dir, "source"), binary: filepath.Join(dir, "balsa")}
+	w.lock, err = released.LockDir(dir, os.Stdout)
 	return w, err
 }
 
@@ -82,10 +66,10 @@ func (w *workspace) cloneRelease(commit string) error {
 	if err := os.RemoveAll(w.tree); err != nil {
 		return err
 	}
-	if _, err := output("", "git", "clone", "--shared", "--no-checkout", w.checkout, w.tree); err != nil {
+	if _, err := released.Output("", "git", "clone", "--shared", "--no-checkout", w.checkout, w.tree); err != nil {
 		return err
 	}
-	_, err := output(w.tree, "git", "checkout", "--detach", commit)
+	_, err := released.Output(w.tree, "git", "checkout", "--detach", commit)
 	return err
 }
 
@@ -110,14 +94,14 @@ func (w *workspace) write(name string, content []byte) error {
 
 // buildBinary links the checkout's binary with the version of a release's source, which its tests expect in outputs.
 func (w *workspace) buildBinary(release string) error {
-	_, err := output(w.checkout, "go", "build", "-ldflags=-s -w -X main.version="+release+"-dev", "-o", w.binary,
-		"./cmd/balsa")
+	_, err := released.Output(w.checkout, "go", "build", "-ldflags=-s -w -X main.version="+release+"-dev",
+		"-o", w.binary, "./cmd/balsa")
 	return err
 }
 
 // eachFile calls f with the relative path of each file in a repository that Git does not ignore.
 func eachFile(repository string, f func(name string) error) error {
-	names, err := output(repository, "git", "ls-files", "-z", "--cached", "--others", "--exclude-standard")
+	names, err := released.Output(repository, "git", "ls-files", "-z", "--cached", "--others", "--exclude-standard")
 	if err != nil {
 		return err
 	}
@@ -127,16 +111,4 @@ func eachFile(repository string, f func(name string) error) error {
 		}
 	}
 	return nil
-}
-
-// output runs a program in dir, and returns its standard output.
-func output(dir, program string, args ...string) (string, error) {
-	var stderr bytes.Buffer
-	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Stderr = dir, &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return "", fmt.Errorf("%s %s: %w: %s", program, args[0], err, bytes.TrimSpace(stderr.Bytes()))
-	}
-	return string(out), nil
 }
