@@ -34,7 +34,7 @@ const (
 	ChangeInvalid = raft.ChangeInvalid
 	// ChangeStale means that the members have changed since Change.Base. Read them again before you retry.
 	ChangeStale = raft.ChangeStale
-	// ChangeUnreachable means that the leader cannot reach a quorum of the new voters. Start their servers, or use
+	// ChangeUnreachable means that too many new voters are unreachable or stalled. Start their servers, or use
 	// Change.Force.
 	ChangeUnreachable = raft.ChangeUnreachable
 	// ChangeNotReady means that a member to be promoted has not caught up. Retry later, or without Change.Ready.

@@ -245,7 +245,8 @@
 // A change waits in the pending configuration until all new voters have caught up: until their last round (§4.2.1), and
 // the current one, have taken less than an election timeout, and their state machines are ready (see "State machines").
 // It may wait forever, which is harmless, and another change can replace it. With Change.Apart no server waits for the
-// others: the joint configuration is entered with those that are ready, and again when more are.
+// others: the joint configuration is entered with those that are ready, and again when more are. Unless it is forced,
+// a change also waits until a quorum of the new voters has persisted the pending configuration.
 //
 // A change names the change that it is based on (Change.Base). So of two concurrent changes, one is rejected. A change
 // also has an ID, which makes it idempotent: it can be retried until there is a response.

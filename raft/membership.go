@@ -40,7 +40,7 @@ const (
 	ChangeStale
 	// ChangeBusy: another change, or a transfer, is in progress, or the leader has just been elected. Try again.
 	ChangeBusy
-	// ChangeUnreachable: the leader cannot reach a quorum of the new voters.
+	// ChangeUnreachable: the leader cannot reach a quorum of the new voters, not counting those that are stalled.
 	ChangeUnreachable
 	// ChangeNotLeader: the receiver is not the leader. Try again.
 	ChangeNotLeader
@@ -175,14 +175,8 @@ func (r *Raft) startChange(c Change) *ChangeError {
 		}
 	}
 	//mutant:false change-to-unreachable-voters
-	if silent := r.silentVoters(next); len(silent) > 0 && !c.Force {
-		if r.ticks-r.ledSince < uint64(r.config.ElectionTicks) {
-			return reject(ChangeBusy, "the leader has just been elected, and has not yet heard from %s", idList(silent))
-		}
-		e := reject(ChangeUnreachable,
-			"without %s, which the leader cannot reach, the new voters have no quorum", idList(silent))
-		e.Unreachable = silent
-		return e
+	if missing := r.missingVoters(next); len(missing) > 0 && !c.Force {
+		return r.rejectWithoutQuorum(c.ID, missing)
 	}
 	for _, m := range next.Members {
 		was, _ := now.Member(m.ID) // a learner whose promotion was already pending may keep catching up
@@ -268,24 +262,49 @@ func (c Configuration) afterJoint() Configuration {
 	return next
 }
 
-// silentVoters returns the new voters that have not responded recently, if the others are not a quorum. Voters that are
-// not yet promoted do not count as silent: the change waits for them as learners.
-func (r *Raft) silentVoters(c Configuration) []NodeID {
-	var silent []NodeID
-	voters := 0
-	for _, m := range c.Members {
-		if m.Target != Voter {
-			continue
-		}
-		voters++
-		if m.Suffrage == Voter && m.ID != r.config.ID && !r.isActive(r.peer(m.ID)) {
-			silent = append(silent, m.ID)
-		}
-	}
-	if voters-len(silent) > voters/2 {
+// missingVoters returns the new voters that are silent or stalled, if the others are not a quorum. Voters that are not
+// yet promoted do not count as missing: the change waits for them as learners.
+func (r *Raft) missingVoters(c Configuration) []NodeID {
+	voters := c.targetVoters()
+	changesQuorum := !slices.Equal(voters, c.Voters()) // a stall must not block a new address or priority
+	missing := c.ids(func(m Member) bool {
+		staysVoter := m.Suffrage == Voter && m.Target == Voter
+		return staysVoter && (r.isSilent(m.ID) || changesQuorum && r.isReportedStalled(m.ID))
+	})
+	if len(voters)-len(missing) >= majority(voters) {
 		return nil
 	}
-	return silent
+	return missing
+}
+
+// targetVoters returns the voters after the change.
+func (c Configuration) targetVoters() []NodeID {
+	return c.ids(func(m Member) bool { return m.Target == Voter })
+}
+
+func (r *Raft) rejectWithoutQuorum(change uint64, missing []NodeID) *ChangeError {
+	format := "without %s, which the leader cannot reach, the new voters have no quorum"
+	switch {
+	case slices.ContainsFunc(missing, r.isReportedStalled):
+		format = "without the stalled or unreachable %s, the new voters have no quorum"
+	case r.ticks-r.ledSince < uint64(r.config.ElectionTicks):
+		detail := "the leader has just been elected, and has not yet heard from " + idList(missing)
+		return &ChangeError{ID: change, Reason: ChangeBusy, Detail: detail}
+	}
+	detail := fmt.Sprintf(format, idList(missing))
+	return &ChangeError{ID: change, Reason: ChangeUnreachable, Detail: detail, Unreachable: missing}
+}
+
+func (r *Raft) isSilent(id NodeID) bool { return id != r.config.ID && !r.isActive(r.peer(id)) }
+
+// isReportedStalled reports whether a member's Health shows a stall that the others do not share. Such a member still
+// responds to heartbeats.
+func (r *Raft) isReportedStalled(id NodeID) bool {
+	h := r.placement.health
+	if id != r.config.ID {
+		h = r.peer(id).placement.health
+	}
+	return h.Stalled && h.Degraded
 }
 
 // isActive reports whether p has responded to this leader within an election timeout. It is false until p's first
@@ -369,8 +388,16 @@ func (c Configuration) retarget(ids []NodeID, target Suffrage) Configuration {
 	return c
 }
 
-// hasNewQuorum reports whether the leader can reach a quorum of the new voters, or the change is forced.
-func (r *Raft) hasNewQuorum(c Configuration) bool { return c.Forced || len(r.silentVoters(c)) == 0 }
+// hasNewQuorum reports whether a quorum of the new voters works, or the change is forced.
+//
+// That quorum must have persisted the pending configuration. No report shows a disk that has only just stalled, or had
+// nothing to write, and a joint configuration that depends on it would block all writes.
+func (r *Raft) hasNewQuorum(c Configuration) bool {
+	return c.Forced || len(r.missingVoters(c)) == 0 && hasMajority(c.targetVoters(), r.hasConfiguration)
+}
+
+// hasConfiguration reports whether a member has persisted the configuration in force.
+func (r *Raft) hasConfiguration(id NodeID) bool { return r.reached(id) >= r.members.inForce().Index }
 
 // lacks returns the reason why a learner cannot be promoted yet (§4.2.1). It returns "" if the member is ready, or is
 // not being promoted.
@@ -407,6 +434,8 @@ func (r *Raft) lagReason(m Member) string {
 		return r.versionProblem(m, p)
 	case !r.isActive(p):
 		return "is not responding"
+	case r.isReportedStalled(m.ID):
+		return "is stalled"
 	//mutant:false promotion-without-an-incarnation
 	case m.Incarnation == 0:
 		return "has not identified its data directory" // a lost disk would go undetected
@@ -488,8 +517,15 @@ func (r *Raft) ChangeWaits() string {
 			waits[len(waits)-1] += fmt.Sprintf(", at entry %d of %d", p.matchIndex, r.log.last)
 		}
 	}
-	if silent := r.silentVoters(c.Configuration); len(silent) > 0 && !c.Forced {
-		waits = append(waits, idList(silent)+" are not responding")
+	switch missing := r.missingVoters(c.Configuration); {
+	case c.Forced:
+	case slices.ContainsFunc(missing, r.isReportedStalled):
+		waits = append(waits, idList(missing)+" are stalled or not responding")
+	case len(missing) > 0:
+		waits = append(waits, idList(missing)+" are not responding")
+	case len(waits) == 0 && !r.hasNewQuorum(c.Configuration):
+		behind := slices.DeleteFunc(c.targetVoters(), r.hasConfiguration)
+		return "for a quorum of the new voters; it is not yet on " + idList(behind)
 	}
 	if len(waits) == 0 && r.dropsLastState(c.Configuration) {
 		return "for one of the new voters to have the state, which only members that are leaving have"

@@ -6,7 +6,8 @@ import "cmp"
 // leader then transfers leadership if another voter is known to do better. This file has the policy, which is a pure
 // function. placement_tick.go gathers its input, and carries out its decision. See ADR 35.
 
-// Health is how well a server works, as its host has measured. It only affects which voter leads, and never safety.
+// Health is how well a server works, as its host has measured. It affects which voter leads, and which members a
+// membership change may rely on, but never safety.
 type Health struct {
 	// ID is this server, or a peer.
 	ID NodeID

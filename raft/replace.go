@@ -25,7 +25,7 @@ func (r *Raft) Replace(id NodeID, incarnation uint64, lost bool) error {
 	reject := func(reason ChangeReason, format string, args ...any) error {
 		return &ChangeError{Reason: reason, Detail: fmt.Sprintf(format, args...)}
 	}
-	healthy := func(o NodeID) bool { return o == r.config.ID || o != id && r.isActive(r.peer(o)) }
+	healthy := func(o NodeID) bool { return o != id && !r.isSilent(o) && !r.isReportedStalled(o) }
 	c := r.members.inForce()
 	i, member := slices.BinarySearchFunc(c.Members, Member{ID: id}, byID)
 	switch {

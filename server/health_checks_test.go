@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -130,4 +131,31 @@ func testHealthReadPrecedesAuth(t *testing.T) {
 	if took := time.Since(started); took >= time.Second {
 		t.Errorf("a client that requires a leader has waited for %v", took)
 	}
+}
+
+func TestRemovalBesideStalledVoter(t *testing.T) { simulate(t, testRemovalBesideStalledVoter) }
+
+func testRemovalBesideStalledVoter(t *testing.T) {
+	all := clusterOnHosts(t)
+	c := caller{t, all[0].conn}
+	time.Sleep(3 * time.Second)
+	all[2].stallWALSyncs(t)
+	c.mustCall("Put", `key: "k"`)
+	time.Sleep(3 * time.Second)
+	expectText(t, c.call("MemberRemove", fmt.Sprint("ID: ", all[1].config.ID)), "unhealthy cluster")
+	c.mustCall("MemberRemove", fmt.Sprint("ID: ", all[2].config.ID))
+	c.mustCall("Put", `key: "k"`)
+}
+
+func TestRemovalBesideUnnoticedStall(t *testing.T) { simulate(t, testRemovalBesideUnnoticedStall) }
+
+func testRemovalBesideUnnoticedStall(t *testing.T) {
+	all := clusterOnHosts(t)
+	c := caller{t, all[0].conn}
+	time.Sleep(3 * time.Second)
+	resume := all[2].stallWALSyncs(t)
+	expectText(t, c.call("MemberRemove", fmt.Sprint("ID: ", all[1].config.ID)), "timed out")
+	c.mustCall("Put", `key: "k"`)
+	resume()
+	eventually(t, "the removal completes", func() bool { return len(all[0].Node.Status().Members) == 2 })
 }
