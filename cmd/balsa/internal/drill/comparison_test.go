@@ -16,6 +16,8 @@ const reportPrefix = "REPORT: "
 type report struct {
 	Results map[string]result
 	Leaders []int // at each event, as in event.Member
+	// HasRerouted means that a member has forwarded, or the leader has changed.
+	HasRerouted bool
 }
 
 func (r report) String() string {
@@ -54,7 +56,7 @@ func (c comparison) regressions() (names []string, allowed int) {
 	for name, on := range c.on.Results {
 		switch off := c.off.Results[name]; {
 		case on.Error == "" || off.Error != "":
-		case on.hasTimedOut() && (wasClose(off, on) || c.hadOtherLeader(on)):
+		case on.hasTimedOut() && (wasClose(off, on) || c.hadOtherLeader(on) || !c.on.HasRerouted):
 			allowed++
 		default:
 			names = append(names, name)

@@ -30,6 +30,7 @@ func (d *drill) playScenario(s scenario) {
 	d.prepareSlowdowns()
 	d.moveLeader(d.members[0])
 	r := d.newRun(s)
+	_, firstTerm := d.loggedLeader()
 	d.logf("Start the scenario")
 	for _, e := range s.Events {
 		d.runUntil(r, r.started.Add(e.At))
@@ -42,9 +43,12 @@ func (d *drill) playScenario(s scenario) {
 	for _, c := range r.callers {
 		c.checkWatchers()
 	}
-	if forwarders := filter(d.members, hasForwarded); d.NoReroute && len(forwarders) > 0 {
+	forwarders := filter(d.members, hasForwarded)
+	if d.NoReroute && len(forwarders) > 0 {
 		d.fail(staysLocal, "%s has forwarded requests", names(forwarders))
 	}
+	_, lastTerm := d.loggedLeader()
+	r.report.HasRerouted = len(forwarders) > 0 || lastTerm != firstTerm
 	r.printReport()
 }
 
@@ -85,7 +89,8 @@ func (d *drill) runUntil(r *scenarioRun, t time.Time) {
 func (d *drill) inject(r *scenarioRun, e event) {
 	d.logf("  %v", e)
 	h := d.members[e.Member]
-	r.report.Leaders = append(r.report.Leaders, d.loggedLeader())
+	leader, _ := d.loggedLeader()
+	r.report.Leaders = append(r.report.Leaders, leader)
 	switch {
 	case e.Restart:
 		h.timing.Store(nil) // a starting store holds a mutex during I/O, which would stop the clock
@@ -103,9 +108,8 @@ func (d *drill) inject(r *scenarioRun, e event) {
 
 var electionWon = regexp.MustCompile(`"leader of term (\d+)`)
 
-// loggedLeader returns the winner of the latest election. A call would take time, and might wait for a disk.
-func (d *drill) loggedLeader() (member int) {
-	latest := 0
+// loggedLeader returns the winner and the term of the latest election. A call might wait for a disk.
+func (d *drill) loggedLeader() (member, latest int) {
 	for i, h := range d.members {
 		for _, m := range electionWon.FindAllStringSubmatch(h.server.stderr.String(), -1) {
 			if term, _ := strconv.Atoi(m[1]); term > latest {
@@ -116,7 +120,7 @@ func (d *drill) loggedLeader() (member int) {
 	if latest == 0 {
 		d.fail(noCrash, "no log matches %q", electionWon)
 	}
-	return member
+	return member, latest
 }
 
 // at calls f at a time of the scenario.
