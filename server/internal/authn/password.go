@@ -65,6 +65,7 @@ func (p *Passwords) Hash(ctx context.Context, password string) (hash []byte, err
 func (p *Passwords) Check(ctx context.Context, user string, hash []byte, password string) error {
 	presented := p.present(hash, password)
 	origin, _ := rpcinfo.OriginOf(ctx)
+	//mutant:true 2 forwarded-login-with-an-old-password
 	isKnownAtOrigin := len(hash) > 0 && bytes.Equal(origin.PasswordHash, hash)
 	if isKnownAtOrigin || p.isCached(user, presented) {
 		return nil

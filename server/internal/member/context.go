@@ -22,7 +22,9 @@ type CallContext struct {
 	Memory   *grpcmem.Call
 	Rejected error        // why the request was not decoded
 	Shared   *SharedWrite // nil unless the call is a forwarded write
-	audit    auditing.Note
+	// WasForwarded means that the call went to a proxy at once, and has not waited for this member's disk.
+	WasForwarded bool
+	audit        auditing.Note
 }
 
 // Value implements context.Context. It provides the identity for UserOf.

@@ -153,6 +153,7 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 // Propose replicates a command and returns the store's response. It returns errors for the client.
 func (s *Member) Propose(ctx context.Context, request proto.Message, command kv.Command) (*kv.Response, error) {
 	shared := takeSharedWrite(ctx, request)
+	//mutant:false forwarded-write-proposed-twice
 	if shared.Result != nil {
 		return s.responseOf(ctx, shared.Result)
 	}

@@ -31,6 +31,7 @@ func (s *Interceptor) routeUnary(call *unaryCall, handle grpc.UnaryHandler) (any
 	}
 	if route := s.Routing.Route(); route != nil {
 		if response, err := s.serveDegraded(call, route, handle); err != forward.ErrUnserved {
+			call.WasForwarded = true
 			return response, err
 		}
 	}
@@ -73,6 +74,7 @@ func (s *Interceptor) presumedIdentity(ctx context.Context, m *rpcinfo.Method) *
 
 // relay makes a result of the proxy that of the client's call.
 func (s *Interceptor) relay(call *unaryCall, r *forward.Reply) (any, error) {
+	//mutant:skip read-older-than-a-forwarded-response
 	r.NoteRelayed(s.Member)
 	if reason := r.Trailer[etcdapi.MetadataReason]; reason != nil {
 		grpc.SetTrailer(call, metadata.MD{etcdapi.MetadataReason: reason})

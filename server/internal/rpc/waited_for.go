@@ -23,12 +23,10 @@ func (s *Interceptor) WaitedFor(c *rpcinfo.Call) string {
 	sawElection := !s.View.HasLeader() || s.View.Term.Load() != ctx.Term
 	isLocal := ctx.ReadIndexTook > 0 && ctx.ReadIndexTook < c.Took/2 || isSerializableRange(c.Request) && !sawElection
 	isSlowLeader := func(m health.Member) bool { return m.ID == leader && diskDelay(m) >= significant }
-	// A call that starts well into a stall goes to the proxy, and never meets this member's disk.
-	wasForwarded := v.Proxy != 0 && diskDelay(v.Self) > c.Took+2*s.Config.ElectionTimeout
 	switch {
 	case isLocal && v.Self.Delays[health.StoreRead] < significant:
 		return "this member"
-	case diskDelay(v.Self) >= significant && !wasForwarded:
+	case diskDelay(v.Self) >= significant && !ctx.WasForwarded:
 		return "this member's disk"
 	case slices.ContainsFunc(v.Peers, isSlowLeader):
 		return "the leader's disk"

@@ -242,6 +242,7 @@ func (t *table) refresh() {
 	defer t.mu.Unlock()
 	store := t.feeds[fromStore]
 	for _, w := range t.watchers {
+		//mutant:true watch-idle-before-its-subscription
 		if w.at[fromStore].id <= store.idleID {
 			store.advance(w, store.idleRevision)
 		}

@@ -217,6 +217,7 @@ func (t *table) sendMsg(m any, header *pb.ResponseHeader, revision int64) {
 	if c.ctx.Err() != nil {
 		return
 	}
+	//mutant:false read-older-than-a-forwarded-event
 	if revision > c.ServedRevision() {
 		c.NoteRelayed(member.Position{Revision: revision})
 	}
