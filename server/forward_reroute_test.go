@@ -127,6 +127,26 @@ func TestUnsentWriteUsesTheNextRoute(t *testing.T) {
 	})
 }
 
+// TestRejectionsAtStalledMember: they come at once, and the call has no effect.
+func TestRejectionsAtStalledMember(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := newProxyCluster(t, nil)
+		_, root, ann := c.origin.withUsers(t)
+		c.origin.stallWALSyncs(t)
+		c.origin.forwardTo(t, c.proxy)
+		stalled := health.Member{Stalled: health.WAL}
+		c.origin.Metrics.Health.Publish(health.View{Self: stalled, Proxy: c.proxy.Status().ID})
+		expectText(t, c.call("Lock", `name:"l"`, "token", ann), "permission denied")
+		c.proxy.Budget.Force(1 << 50)
+		put := fmt.Sprintf(`key:"a" value:%q`, strings.Repeat("v", 1<<20))
+		expectText(t, c.call("Put", put, "token", root), "memory limit")
+		got := caller{t, c.leader.conn}.call("LeaseLeases", "", "token", root)
+		if !strings.Contains(got, "revision:1") || strings.Contains(got, "leases:") {
+			t.Errorf("afterwards: %s", got)
+		}
+	})
+}
+
 // TestSerializableReadsStayLocal: once a member has applied what it has passed on, they need no proxy and no quorum.
 func TestSerializableReadsStayLocal(t *testing.T) {
 	simulate(t, func(t *testing.T) {
@@ -139,6 +159,7 @@ func TestSerializableReadsStayLocal(t *testing.T) {
 		time.Sleep(time.Second)
 		c.origin.stallWALSyncs(t)
 		caller{t, c.leader.conn}.mustCall("Put", `key:"a" value:"2"`)
+		expectText(t, c.call("Status", ""), "revision:2")
 		expectText(t, c.call("Range", `key:"a" serializable:true`), `value:"1"`)
 		c.leader.Close()
 		c.proxy.Close()

@@ -217,3 +217,19 @@ func TestFragmentsFromBothFeeds(t *testing.T) {
 		w.expect("0 @6 PUT a=1")
 	})
 }
+
+// TestWatcherResumesAtTheCompaction: the proxy still has the event of that revision.
+func TestWatcherResumesAtTheCompaction(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := newProxyCluster(t, nil)
+		c.mustCall("Put", `key:"a"`)
+		w := newWatcher(t, pb.NewWatchClient(c.conn))
+		w.create(&pb.WatchCreateRequest{Key: []byte("a")})
+		w.expect("0 @2 created")
+		c.origin.stallWALSyncs(t)
+		caller{t, c.leader.conn}.mustCall("DeleteRange", `key:"a"`)
+		caller{t, c.leader.conn}.mustCall("Compact", "revision:3 physical:true")
+		c.origin.forwardTo(t, c.leader)
+		w.expect("0 @3 DELETE a=")
+	})
+}

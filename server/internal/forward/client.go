@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa/internal/encoding/priority"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	"github.com/balsa-raft/balsa/server/internal/authn"
@@ -93,7 +94,18 @@ type Reply struct {
 	Raw             grpcmem.Raw
 	Header, Trailer metadata.MD
 	Err             error
+	status          error // before Classify
 }
+
+// KeepRejection makes a rejection for a limit the result, if this member is stalled. Here the call would hang, and a
+// write would be checked against stale state.
+func (r *Reply) KeepRejection(m *member.Member) {
+	if r.Err == ErrUnserved && status.Code(r.status) == codes.ResourceExhausted && isStalled(m) {
+		r.Err = r.status
+	}
+}
+
+func isStalled(m *member.Member) bool { return m.Metrics.Health.View().Self.Stalled != health.None }
 
 // Call makes a unary call. The response is reserved in the account of ctx.
 func (p Client) Call(ctx context.Context, method string, request any) *Reply {
@@ -115,7 +127,8 @@ func (p Client) Call(ctx context.Context, method string, request any) *Reply {
 		return &Reply{Err: p.dropped(ctx, method, request, err)}
 	}
 	defer done()
-	r.Err = Classify(upstream, upstream.RecvMsg(&r.Raw))
+	r.status = upstream.RecvMsg(&r.Raw)
+	r.Err = Classify(upstream, r.status)
 	r.Trailer = upstream.Trailer()
 	return r
 }

@@ -2,9 +2,11 @@ package forward
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa/server/internal/member"
@@ -76,6 +78,10 @@ func (s Step[T]) tryProxy(ctx context.Context, m *member.Member, route *member.R
 
 // DecodeReply returns the proxy's response to a step.
 func DecodeReply[M proto.Message](ctx context.Context, m *member.Member, r *Reply, response M) (M, error) {
+	ignoresOwnsExpiry := r.Trailer[metadataIndex] == nil // 0.5.0
+	if ignoresOwnsExpiry && errors.Is(r.Err, rpctypes.ErrGRPCInvalidAuthToken) {
+		r.Err = ErrUnserved
+	}
 	if IsResult(r.Err) {
 		r.NoteRelayed(m)
 	}

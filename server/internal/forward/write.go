@@ -8,7 +8,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/proposaltag"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
@@ -47,6 +46,7 @@ func (w *Write) Run(
 ) (any, error) {
 	for started := time.Now(); ; {
 		r, result := w.send(ctx)
+		r.KeepRejection(w.Member)
 		switch {
 		case result != nil && r.Err != nil:
 			return w.respondWith(ctx, result, handle)
@@ -54,7 +54,9 @@ func (w *Write) Run(
 			return nil, unknownOutcome(ctx)
 		case r.Err != ErrUnserved:
 			return relay(r)
-		case !w.awaitRetry(ctx, started):
+		case time.Since(started) >= w.Timeout:
+			return nil, unknownOutcome(ctx)
+		case !w.awaitRetry(ctx):
 			return nil, ErrUnserved
 		}
 	}
@@ -104,8 +106,8 @@ func (w *Write) respondWith(
 }
 
 // awaitRetry reports whether to try a proxy again. Clients do not retry a write, and at a stalled member it would hang.
-func (w *Write) awaitRetry(ctx context.Context, started time.Time) bool {
-	if w.Metrics.Health.View().Self.Stalled == health.None || time.Since(started) >= w.Timeout {
+func (w *Write) awaitRetry(ctx context.Context) bool {
+	if !isStalled(w.Member) {
 		return false
 	}
 	select {

@@ -31,9 +31,11 @@ func (q *queues) lease(ctx context.Context, id int64, key, end []byte) (int64, e
 	if id != 0 {
 		return id, nil
 	}
-	readWrite := &pb.DeleteRangeRequest{Key: key, RangeEnd: end, PrevKv: true} // it needs both permissions
+	if err := q.mayReadWrite(ctx, key, end); err != nil {
+		return 0, err
+	}
 	grant := &pb.LeaseGrantRequest{TTL: queueTTL}
-	r, err := writeStep(ctx, q, pb.Lease_LeaseGrant_FullMethodName, grant, q.leases.LeaseGrant, readWrite)
+	r, err := writeStep(ctx, q, pb.Lease_LeaseGrant_FullMethodName, grant, q.leases.LeaseGrant)
 	return r.GetID(), err
 }
 

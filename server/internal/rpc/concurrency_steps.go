@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/watch"
 )
 
@@ -135,27 +136,38 @@ func firstEventsAt(ctx context.Context, p forward.Client, r *pb.WatchCreateReque
 
 // Txn implements concurrency.Cluster.
 func (q *queues) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	return writeStep(ctx, q, pb.KV_Txn_FullMethodName, r, q.KVService.Txn, r)
+	return writeStep(ctx, q, pb.KV_Txn_FullMethodName, r, q.KVService.Txn)
 }
 
 // DeleteRange is KVService.DeleteRange for the user of the lock.
 func (q *queues) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
-	return writeStep(ctx, q, pb.KV_DeleteRange_FullMethodName, r, q.KVService.DeleteRange, r)
+	return writeStep(ctx, q, pb.KV_DeleteRange_FullMethodName, r, q.KVService.DeleteRange)
+}
+
+// mayReadWrite returns an error unless the user may read and write a key, or with end a range.
+func (q *queues) mayReadWrite(ctx context.Context, key, end []byte) error {
+	needsBoth := &pb.DeleteRangeRequest{Key: key, RangeEnd: end, PrevKv: true}
+	if forward.RouteOf(ctx, q.Member) == nil || !q.IsDeniedLocally(ctx, rpcinfo.PerMessage, needsBoth) {
+		return q.AuthorizeOperation(ctx, needsBoth)
+	}
+	// The proxy authorizes both branches. Without a comparison, this one never runs.
+	never := []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: needsBoth}}}
+	_, err := q.Txn(ctx, &pb.TxnRequest{Failure: never})
+	return err
 }
 
 // stepKeyBytesMax truncates the key for the proxy's audit log, which must fit in a header.
 const stepKeyBytesMax = 1 << 10
 
-// writeStep has the proxy propose a write. Without one, it checks that the user may make the request permission, and
-// calls handle.
+// writeStep has the proxy propose a write. Without one, it calls handle.
 func writeStep[Request, Response proto.Message](
 	ctx context.Context, q *queues, method string, r Request, handle func(context.Context, Request) (Response, error),
-	permission any,
 ) (none Response, _ error) {
+	hasKeys := method != pb.Lease_LeaseGrant_FullMethodName
 	if route := forward.RouteOf(ctx, q.Member); route != nil {
 		w := forward.NewWrite(forward.NewClient(ctx, q.Member, route), method, r)
 		note := auditing.NoteOf(ctx)
-		if method != pb.Lease_LeaseGrant_FullMethodName {
+		if hasKeys {
 			w.Origin.StepOf, _ = grpc.Method(ctx)
 			w.Origin.StepKey = note.Key[:min(len(note.Key), stepKeyBytesMax)]
 		}
@@ -171,8 +183,10 @@ func writeStep[Request, Response proto.Message](
 			return response, err
 		}
 	}
-	if err := q.AuthorizeOperation(ctx, permission); err != nil {
-		return none, err
+	if hasKeys {
+		if err := q.AuthorizeOperation(ctx, r); err != nil {
+			return none, err
+		}
 	}
 	return handle(ctx, r)
 }

@@ -74,8 +74,11 @@ func (s *Interceptor) presumedIdentity(ctx context.Context, m *rpcinfo.Method) *
 
 // relay makes a result of the proxy that of the client's call.
 func (s *Interceptor) relay(call *unaryCall, r *forward.Reply) (any, error) {
-	//mutant:skip read-older-than-a-forwarded-response
-	r.NoteRelayed(s.Member)
+	showsState := !showsOnlyRevision(call.request) || s.IsBehindClients()
+	//mutant:false read-older-than-a-forwarded-response
+	if showsState {
+		r.NoteRelayed(s.Member)
+	}
 	if reason := r.Trailer[etcdapi.MetadataReason]; reason != nil {
 		grpc.SetTrailer(call, metadata.MD{etcdapi.MetadataReason: reason})
 	}
@@ -90,7 +93,20 @@ func (s *Interceptor) relay(call *unaryCall, r *forward.Reply) (any, error) {
 	if err != nil && !call.counted.Method.IsReadOnly(call.request) {
 		return nil, s.ResponseDropped(call, err)
 	}
+	if h, ok := response.(headed[pb.ResponseHeader]); ok && !showsState && h.GetHeader() != nil {
+		h.GetHeader().Revision = s.ServedRevision()
+	}
 	return response, s.Budget.ClientError(err)
+}
+
+// showsOnlyRevision reports whether a response can have this member's revision instead. Otherwise monitoring and logins
+// would keep a stalled member from serving serializable reads.
+func showsOnlyRevision(request any) bool {
+	switch request.(type) {
+	case *pb.StatusRequest, *pb.AuthenticateRequest:
+		return true
+	}
+	return false
 }
 
 // completeResponse decodes the responses that this member adds to, or that its audit log describes.
@@ -99,6 +115,8 @@ func (s *Interceptor) completeResponse(call *unaryCall, raw *grpcmem.Raw) (any, 
 	case *pb.StatusRequest:
 		ofProxy, err := forward.Decode(call, raw, &pb.StatusResponse{})
 		return statusFromProxy(call, s.Member, ofProxy), err
+	case *pb.AuthenticateRequest:
+		return forward.Decode(call, raw, &pb.AuthenticateResponse{})
 	case *pb.MemberAddRequest:
 		return forward.Decode(call, raw, &pb.MemberAddResponse{})
 	case *pb.TxnRequest:

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/forward"
@@ -58,7 +59,7 @@ func (s *Interceptor) forwardRead(call *unaryCall, route *member.Route) (any, er
 	}()
 	select {
 	case r := <-replies:
-		if forward.IsResult(r.Err) {
+		if r.KeepRejection(s.Member); forward.IsResult(r.Err) {
 			return s.relay(call, r)
 		}
 	case <-route.Done():
@@ -77,9 +78,11 @@ func (c *unaryCall) Hedge(route *member.Route) {
 		return
 	}
 	go func() { // it ends with the call
-		defer c.hedgedOn.CompareAndSwap(route, nil)
 		twin := c.twin(s.presumedIdentity(c.Context, c.counted.Method))
 		twin.takeOver(twin.readAt(route))
+		if wakeup.Sleep(c.Context, s.Config.ElectionTimeout) {
+			c.hedgedOn.CompareAndSwap(route, nil)
+		}
 	}()
 }
 

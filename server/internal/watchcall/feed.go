@@ -166,7 +166,8 @@ func (f *feed) failed(id int64, reason string, compacted int64, isFinal bool) {
 		f.unsubscribe(w)
 	case w == t.creating, isFinal:
 		t.remove(w, reason, compacted)
-	case compacted > w.at[f.kind].start && w.resumeRevision() >= compacted: // the other feed has covered the gap
+	case compacted > w.at[f.kind].start && compacted <= w.next: // the client needs nothing that is compacted
+		w.floor = max(w.floor, compacted)
 		f.request(w)
 	case f.mayLeaveToOther(w, compacted):
 		f.unsubscribe(w) // until the next refresh
@@ -289,7 +290,7 @@ func (f *feed) subscribe(w *watcher) *pb.WatchCreateRequest {
 }
 
 // resumeRevision is one early, because a stream reports no progress while one of its watchers starts in the future.
-func (w *watcher) resumeRevision() int64 { return max(w.next-1, w.request.StartRevision) }
+func (w *watcher) resumeRevision() int64 { return max(w.next-1, w.request.StartRevision, w.floor) }
 
 func (f *feed) unsubscribe(w *watcher) {
 	delete(f.missing, w)

@@ -49,6 +49,7 @@ type watcher struct {
 	request *pb.WatchCreateRequest // constant
 	id      int64
 	next    int64 // the client has all events before this revision; 0 until a feed has chosen the start
+	floor   int64 // a source has compacted the revisions before it; at most next
 	at      [feedKinds]subscription
 
 	isFromProxy bool
@@ -127,12 +128,18 @@ func (t *table) cancel(id int64) {
 // progressRequestsMax bounds the pending progress requests. Further ones are merged into the last.
 const progressRequestsMax = 64
 
-// askProgress has no response without a watcher, as in etcd.
+// askProgress has no response without a watcher, or if one starts in the future, as in etcd.
 func (t *table) askProgress() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	revision := t.call.ServedRevision()
+	for _, w := range t.watchers {
+		if w.request.StartRevision > revision && t.feeds[fromProxy] == nil { // the proxy may have reached it
+			return
+		}
+	}
 	if len(t.watchers) > 0 {
-		t.progress = append(t.progress[:min(len(t.progress), progressRequestsMax-1)], t.call.ServedRevision())
+		t.progress = append(t.progress[:min(len(t.progress), progressRequestsMax-1)], revision)
 		t.primary().askProgress(1)
 	}
 }
