@@ -42,7 +42,7 @@ const (
 	// WatchStreamBytes is a stream's memory in package watch, including its uncharged events.
 	WatchStreamBytes = 7 << 10
 	// watcherBytes is a watcher's memory without its keys. WatcherSlotBytes is its memory in maps that never shrink.
-	watcherBytes, WatcherSlotBytes = 768, 176
+	watcherBytes, WatcherSlotBytes = 512, 128
 	// watchersBytesMin is the memory that watchers may always use, however small the budget is.
 	watchersBytesMin = 4 << 20
 	// largeWatcherBytes is the size from which a watcher may use only half of the limit, so that small ones still fit.

@@ -206,7 +206,7 @@ func (f *feed) requests() map[int64]*pb.WatchCreateRequest {
 	all := map[int64]*pb.WatchCreateRequest{}
 	for id, w := range f.watchers {
 		if w.at[f.kind].isActive {
-			all[id] = w.request
+			all[id] = toProto(w.request)
 		}
 	}
 	return all
@@ -286,11 +286,13 @@ func (f *feed) subscribe(w *watcher) *pb.WatchCreateRequest {
 	delete(f.missing, w)
 	f.lastID++
 	f.watchers[f.lastID], w.at[f.kind] = w, subscription{id: f.lastID, start: w.resumeRevision()}
-	return watchRequest(w.request, f.lastID, w.resumeRevision())
+	r := w.request
+	r.ID, r.Start = f.lastID, w.resumeRevision()
+	return toProto(r)
 }
 
 // resumeRevision is one early, because a stream reports no progress while one of its watchers starts in the future.
-func (w *watcher) resumeRevision() int64 { return max(w.next-1, w.request.StartRevision, w.floor) }
+func (w *watcher) resumeRevision() int64 { return max(w.next-1, w.request.Start, w.floor) }
 
 func (f *feed) unsubscribe(w *watcher) {
 	delete(f.missing, w)
@@ -317,6 +319,6 @@ func (f *feed) mayLeaveToOther(w *watcher, compacted int64) bool {
 	if f.kind == fromStore {
 		return f != f.table.primary() && w.refusedAt == nil
 	}
-	startsTooEarly := compacted != 0 && w.isFromProxy && w.next == w.request.StartRevision
+	startsTooEarly := compacted != 0 && w.isFromProxy && w.next == w.request.Start
 	return !startsTooEarly && (w.refusedAt == nil || time.Since(*w.refusedAt) < refusedMax)
 }

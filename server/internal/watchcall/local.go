@@ -2,7 +2,6 @@ package watchcall
 
 import (
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -154,12 +153,7 @@ func (l *localFeed) create(r *pb.WatchCreateRequest) (revision int64, err error)
 		return 0, err
 	}
 	l.isUsed = true
-	_, revision, err = l.events.Create(watch.Request{
-		Key: r.Key, RangeEnd: r.RangeEnd, Start: r.StartRevision, ID: r.WatchId,
-		Previous: r.PrevKv, Progress: r.ProgressNotify, Fragments: r.Fragment,
-		NoPuts:    slices.Contains(r.Filters, pb.WatchCreateRequest_NOPUT),
-		NoDeletes: slices.Contains(r.Filters, pb.WatchCreateRequest_NODELETE),
-	})
+	_, revision, err = l.events.Create(fromProto(r))
 	return revision, err
 }
 

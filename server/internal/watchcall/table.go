@@ -1,13 +1,11 @@
 package watchcall
 
 import (
-	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/server/internal/member"
-	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/watch"
 )
 
@@ -46,7 +44,7 @@ func (l sendLock) TryLock() bool {
 
 // watcher is a client's watcher.
 type watcher struct {
-	request *pb.WatchCreateRequest // constant
+	request watch.Request // constant
 	id      int64
 	next    int64 // the client has all events before this revision; 0 until a feed has chosen the start
 	floor   int64 // a source has compacted the revisions before it; at most next
@@ -68,7 +66,10 @@ func newTable(c *call, limits clientWatches) *table {
 func (t *table) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.limits.releaseAll()
+	for _, w := range t.watchers {
+		t.limits.release(w)
+	}
+	t.limits.close()
 	for _, f := range t.feeds {
 		if f != nil {
 			clear(f.watchers)
@@ -82,7 +83,7 @@ func (t *table) close() {
 func (t *table) create(r *pb.WatchCreateRequest) {
 	t.mu.Lock()
 	if t.call.ctx.Err() == nil {
-		t.creating = &watcher{request: watchRequest(r, r.WatchId, r.StartRevision), next: r.StartRevision}
+		t.creating = &watcher{request: fromProto(r), next: r.StartRevision}
 		t.primary().signal()
 	}
 	t.mu.Unlock()
@@ -90,20 +91,6 @@ func (t *table) create(r *pb.WatchCreateRequest) {
 	case <-t.decided:
 	case <-t.call.ctx.Done():
 	}
-}
-
-// watchRequest copies a request without repeated filters and unknown fields, whose memory is not charged.
-func watchRequest(r *pb.WatchCreateRequest, id, start int64) *pb.WatchCreateRequest {
-	c := &pb.WatchCreateRequest{
-		Key: r.Key, RangeEnd: r.RangeEnd, StartRevision: start, WatchId: id,
-		PrevKv: r.PrevKv, ProgressNotify: r.ProgressNotify, Fragment: r.Fragment,
-	}
-	for filter := pb.WatchCreateRequest_NOPUT; filter <= pb.WatchCreateRequest_NODELETE; filter++ {
-		if slices.Contains(r.Filters, filter) {
-			c.Filters = append(c.Filters, filter)
-		}
-	}
-	return c
 }
 
 // reject responds to a create request that no feed has seen.
@@ -134,7 +121,7 @@ func (t *table) askProgress() {
 	defer t.mu.Unlock()
 	revision := t.call.ServedRevision()
 	for _, w := range t.watchers {
-		if w.request.StartRevision > revision && t.feeds[fromProxy] == nil { // the proxy may have reached it
+		if w.request.Start > revision && t.feeds[fromProxy] == nil { // the proxy may have reached it
 			return
 		}
 	}
@@ -156,12 +143,11 @@ func (t *table) primary() *feed {
 
 // admit responds to the create request, which a feed has accepted at a revision.
 func (t *table) admit(w *watcher, revision int64) {
-	bytes := membudget.WatcherCost(w.request.Key, w.request.RangeEnd)
-	if w.id = w.request.WatchId; w.id != 0 && t.watchers[w.id] != nil {
+	if w.id = w.request.ID; w.id != 0 && t.watchers[w.id] != nil {
 		t.remove(w, watch.ErrDuplicateID.Error(), 0)
 		return
 	}
-	if err := t.limits.admit(bytes); err != nil {
+	if err := t.limits.admit(w); err != nil {
 		t.remove(w, err.Error(), 0)
 		return
 	}
@@ -178,7 +164,6 @@ func (t *table) admit(w *watcher, revision int64) {
 		revision = max(revision, t.call.ServedRevision()) // the proxy has not waited to catch up
 	}
 	t.watchers[w.id] = w
-	t.limits.created(w.id, bytes)
 	for _, f := range t.feeds {
 		if f != nil && w.at[f.kind].id == 0 {
 			f.request(w)
@@ -205,7 +190,7 @@ func (t *table) remove(w *watcher, reason string, compacted int64) {
 		return
 	}
 	delete(t.watchers, w.id)
-	t.limits.canceled(w.id)
+	t.limits.release(w)
 	if len(t.watchers) == 0 {
 		t.progress = nil
 	}
