@@ -2,15 +2,17 @@ package member
 
 import (
 	"context"
+	"slices"
 	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/metadata"
 )
 
 // A lagging member believes for a moment that authentication is still off, and would let any client renew leases. The
@@ -55,4 +57,21 @@ func (s *Member) permitsRenewal(a *auth.State, c *auth.Caller, id int64) error {
 		return check()
 	}
 	return store.CheckWriter(id, c.User, a.Revision(), check)
+}
+
+// IsKnownToRenew reports whether the client may renew the leases, as far as that is known without the disk.
+func (s *Member) IsKnownToRenew(ctx context.Context, ids []int64) bool {
+	a, who := s.Store.Auth(), authn.IdentityOf(ctx)
+	switch {
+	case !a.Enabled():
+		return true
+	case who == nil || a.Authenticated(who.Caller) != nil:
+		return false
+	case a.MayAdminister(who.Caller) == nil:
+		return true
+	}
+	store, uncached := private.Of[capability.LeaseStore](s.Store), func() error { return auth.ErrPermissionDenied }
+	return store != nil && !slices.ContainsFunc(ids, func(id int64) bool {
+		return store.CheckWriter(id, who.Caller.User, a.Revision(), uncached) != nil
+	})
 }

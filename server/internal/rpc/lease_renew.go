@@ -17,6 +17,14 @@ import (
 // renew is the renewFunc for clients. A renewal needs the link to the leader, and no disk. Only its authorization needs
 // a store that is current and readable.
 func (s *LeaseService) renew(ctx context.Context, ids []int64, wait time.Duration) ([]int64, error) {
+	// The goroutine of a step adds a quarter to the CPU time of a renewal. Only a read of the disk needs it.
+	if period := s.Routing.Current(); period.Proxy == 0 && s.IsKnownToRenew(ctx, ids) {
+		attempt, cancel := period.Bind(ctx)
+		defer cancel()
+		if ttls, err := s.renewLocally(attempt, ids, wait); err == nil || period.Err() == nil {
+			return ttls, err
+		}
+	}
 	needsProxy := s.Routing.Route() != nil &&
 		(s.Metrics.Health.View().Self.Degraded == health.Link || !s.View.HasLeader() || s.Store.Auth().Enabled())
 	return forward.Step[[]int64]{
