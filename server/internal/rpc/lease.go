@@ -55,7 +55,7 @@ func (s *LeaseService) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest
 
 // LeaseKeepAlive renews leases. A lease that no longer exists gets a TTL of 0.
 func (s *LeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
-	return serveKeepAlive(s.Member, stream, s.renew, false)
+	return serveKeepAlive(s.Member, stream, (&renewer{Member: s.Member}).renew, false)
 }
 
 // LeaseTimeToLive returns a lease's remaining TTL and its keys. The TTL is -1 if the lease no longer exists.

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -11,17 +12,39 @@ import (
 	"github.com/balsa-raft/balsa/internal/renewal"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/forward"
+	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
+// renewer serves one client's keepalive stream.
+type renewer struct {
+	*member.Member
+	bound atomic.Pointer[boundContext]
+}
+
+// boundContext ends with the stream or with a period of the route.
+type boundContext struct {
+	ctx    context.Context
+	period *member.Route
+}
+
+// bind is period.Bind, once for all batches of the stream.
+func (s *renewer) bind(stream context.Context, period *member.Route) context.Context {
+	if b := s.bound.Load(); b != nil && b.period == period {
+		return b.ctx
+	}
+	ctx, cancel := period.Bind(stream)
+	context.AfterFunc(ctx, cancel) // or the period would keep every stream that has ended
+	s.bound.Store(&boundContext{ctx, period})
+	return ctx
+}
+
 // renew is the renewFunc for clients. A renewal needs the link to the leader, and no disk. Only its authorization needs
 // a store that is current and readable.
-func (s *LeaseService) renew(ctx context.Context, ids []int64, wait time.Duration) ([]int64, error) {
+func (s *renewer) renew(ctx context.Context, ids []int64, wait time.Duration) ([]int64, error) {
 	// The goroutine of a step adds a quarter to the CPU time of a renewal. Only a read of the disk needs it.
 	if period := s.Routing.Current(); period.Proxy == 0 && s.IsKnownToRenew(ctx, ids) {
-		attempt, cancel := period.Bind(ctx)
-		defer cancel()
-		if ttls, err := s.renewLocally(attempt, ids, wait); err == nil || period.Err() == nil {
+		if ttls, err := s.renewLocally(s.bind(ctx, period), ids, wait); err == nil || period.Err() == nil {
 			return ttls, err
 		}
 	}
@@ -35,7 +58,7 @@ func (s *LeaseService) renew(ctx context.Context, ids []int64, wait time.Duratio
 }
 
 // renewLocally renews the leases up to the first that the client may not renew.
-func (s *LeaseService) renewLocally(ctx context.Context, ids []int64, wait time.Duration) (ttls []int64, denial error) {
+func (s *renewer) renewLocally(ctx context.Context, ids []int64, wait time.Duration) (ttls []int64, denial error) {
 	method, request := rpcinfo.Methods[pb.Lease_LeaseKeepAlive_FullMethodName], &pb.LeaseKeepAliveRequest{}
 	for i, id := range ids {
 		request.ID = id
