@@ -23,7 +23,7 @@ import (
 var proxyFaults = map[string]func(*testing.T, *proxyCluster){
 	"stalled":   func(t *testing.T, c *proxyCluster) { c.proxy.stallWALSyncs(t) },
 	"closed":    func(_ *testing.T, c *proxyCluster) { c.proxy.Close() },
-	"no leader": func(_ *testing.T, c *proxyCluster) { c.proxy.partition() },
+	"no leader": func(_ *testing.T, c *proxyCluster) { c.proxy.loseQuorum() },
 	"no memory": func(_ *testing.T, c *proxyCluster) { c.proxy.Budget.Force(1 << 50) },
 }
 

@@ -48,6 +48,11 @@ var validRequests = map[string]proto.Message{
 // partition leaves the server without a leader and a quorum.
 func (s *testServer) partition() {
 	s.Timeout = 100 * time.Millisecond
+	s.loseQuorum()
+}
+
+// loseQuorum is partition for a member with calls in flight, which read its timeout.
+func (s *testServer) loseQuorum() {
 	s.node.loseLeader()
 	s.node.failRead(balsa.ErrNoLeader)
 	s.node.failPropose(fmt.Errorf("%w: %w", balsa.ErrNotCommitted, balsa.ErrNoLeader))
