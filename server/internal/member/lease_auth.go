@@ -70,7 +70,7 @@ func (s *Member) IsKnownToRenew(ctx context.Context, ids []int64) bool {
 	case a.MayAdminister(who.Caller) == nil:
 		return true
 	}
-	store, uncached := private.Of[capability.LeaseStore](s.Store), func() error { return auth.ErrPermissionDenied }
+	store, uncached := private.Of[capability.Store](s.Store), func() error { return auth.ErrPermissionDenied }
 	return store != nil && !slices.ContainsFunc(ids, func(id int64) bool {
 		return store.CheckWriter(id, who.Caller.User, a.Revision(), uncached) != nil
 	})
