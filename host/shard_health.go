@@ -89,7 +89,7 @@ func (g *shardGroup) tickHealth() {
 	}
 }
 
-// forPlacement returns what the core is told about a member. Without reach and distance, health is no reason for a
+// forPlacement returns the health that is reported to the core. Without reach and distance, it is no reason for a
 // transfer. The rest still keeps a priority from moving leadership to a member that is slow or lacks space.
 func (c *healthCheck) forPlacement(id raft.NodeID) raft.Health {
 	h := c.Health(id)
