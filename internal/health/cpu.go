@@ -16,7 +16,7 @@ func (m *Monitor) pauseWeight() time.Duration { return m.timeout / 2 }
 func (m *Monitor) judgeCPU() {
 	c, late, threshold := &m.cpu, m.own.Delays[CPU], 3*m.pauseWeight()
 	c.lost = max(c.lost-m.interval()/4, 0)
-	if m.exceedsLimit(CPU, late-ordinaryDelay) {
+	if m.exceedsLimit(CPU, late-OrdinaryDelay) {
 		c.lost = min(c.lost+min(late, m.pauseWeight()), threshold+m.timeout/4)
 	}
 	if c.lost >= threshold {
@@ -29,7 +29,7 @@ func (m *Monitor) judgeCPU() {
 // isExplainedByCPU reports whether repeated pauses can have caused a component's delay. They build up backlogs of any
 // length, but do not stall a disk.
 func (m *Monitor) isExplainedByCPU(c Component) bool {
-	isPausedRepeatedly := m.cpu.lost > m.pauseWeight() && m.lateness() > ordinaryDelay
+	isPausedRepeatedly := m.cpu.lost > m.pauseWeight() && m.lateness() > OrdinaryDelay
 	isDiskStalled := c <= StoreRead && m.own.Delays[c] >= m.timeout+2*m.lateness()
 	return isPausedRepeatedly && !isDiskStalled
 }

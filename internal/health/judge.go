@@ -10,8 +10,8 @@ import (
 // slowFactor is how many times longer than on the other voters a delay must be.
 const slowFactor = 3
 
-// ordinaryDelay is what a healthy member can show merely because it is busy.
-const ordinaryDelay = 50 * time.Millisecond
+// OrdinaryDelay is what a healthy member can show merely because it is busy.
+const OrdinaryDelay = 50 * time.Millisecond
 
 // firstSlow returns the first component that is slow in this interval, other than the CPU.
 func (m *Monitor) firstSlow() Component {
@@ -48,7 +48,7 @@ func (m *Monitor) tolerance(c Component) time.Duration {
 	case c == WAL:
 		return 5 * time.Millisecond
 	}
-	return ordinaryDelay
+	return OrdinaryDelay
 }
 
 const (

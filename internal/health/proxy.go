@@ -22,7 +22,7 @@ func (w *waits) longest() time.Duration  { return slices.Max(w[:]) }
 func (r *report) localWait() time.Duration {
 	d := &r.Delays
 	// Serving requests raises these delays. If they counted in full, the member without clients would always be better.
-	serving := max(d[StoreRead], d[Apply], d[Replication], d[CPU]) - ordinaryDelay
+	serving := max(d[StoreRead], d[Apply], d[Replication], d[CPU]) - OrdinaryDelay
 	if r.LacksCPU {
 		serving = max(serving, r.Recent[CPU]) // it reports only between its pauses
 	}

@@ -27,7 +27,7 @@ func newDelays() *delays {
 // Delays implements health.Store.
 func (d *delays) Delays() (read, write time.Duration) {
 	read, write = d.reads.take(), d.writes.take()
-	if read > slowRead {
+	if read > health.OrdinaryDelay {
 		d.ProbeReads()
 	}
 	return read, write

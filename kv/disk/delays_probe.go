@@ -10,8 +10,6 @@ import (
 )
 
 const (
-	// slowRead is the health signal's tolerance for reads.
-	slowRead = 50 * time.Millisecond
 	// The probes after a slow read outlast the pauses between bursts.
 	readProbes, readProbeInterval = 15, 200 * time.Millisecond
 )

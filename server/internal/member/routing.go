@@ -51,14 +51,11 @@ func (r *routing) set(route *Route) {
 	}
 }
 
-// slowRead is the health signal's tolerance for the store's reads.
-const slowRead = 50 * time.Millisecond
-
 // HasSlowReads reports whether a read of the local store is likely to wait for the disk. The verdict alone names only
 // the first slow component.
 func (s *Member) HasSlowReads() bool {
 	self := &s.Metrics.Health.View().Self
-	return self.Degraded == health.StoreRead || self.Delays[health.StoreRead] > slowRead
+	return self.Degraded == health.StoreRead || self.Delays[health.StoreRead] > health.OrdinaryDelay
 }
 
 // followHealth sets the route according to the health signal, until ctx ends.
