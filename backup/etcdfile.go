@@ -8,7 +8,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/kv"
 )
 

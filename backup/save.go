@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/vfs"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"

@@ -9,12 +9,12 @@ import (
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/buildinfo"
 	"github.com/balsa-raft/balsa/internal/capability/private"
-	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
-	"github.com/balsa-raft/balsa/internal/lifecycle/supervisor"
-	"github.com/balsa-raft/balsa/internal/network/dial"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/serverlog"
-	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/server/dial"
+	"github.com/balsa-raft/balsa/internal/server/serverlog"
+	"github.com/balsa-raft/balsa/internal/server/settings"
+	"github.com/balsa-raft/balsa/internal/server/standby"
+	"github.com/balsa-raft/balsa/internal/server/supervisor"
 )
 
 // Config configures one member. The zero value is a one-member cluster with etcd's default ports on localhost, and the

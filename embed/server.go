@@ -10,7 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/lifecycle/supervisor"
+	"github.com/balsa-raft/balsa/internal/server/supervisor"
 )
 
 // Server is one member. It restarts by itself after a full disk, to repair corruption and, with auto-replace, to

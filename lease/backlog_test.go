@@ -1,5 +1,5 @@
 package lease
 
-import "github.com/balsa-raft/balsa/internal/renewal"
+import "github.com/balsa-raft/balsa/internal/server/renewal"
 
 var _ committedStore = renewal.Committed{}

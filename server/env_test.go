@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs/memfs"

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/network/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/grpcjson"
 )
 
 // TestDiagnosisOfAWrongMTU: the cluster is idle, so only the diagnosis itself sends a large packet.

@@ -15,7 +15,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/ranges"
 )

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/internal/renewal"
+	"github.com/balsa-raft/balsa/internal/server/renewal"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"

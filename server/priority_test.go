@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/balsa-raft/balsa/internal/encoding/priority"
+	"github.com/balsa-raft/balsa/internal/server/priority"
 )
 
 func TestLeaderPriority(t *testing.T) { simulate(t, testLeaderPriority) }

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/lifecycle/rehearsal"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/rehearsal"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 )
 

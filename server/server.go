@@ -15,7 +15,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/asynclog"
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
 	"github.com/balsa-raft/balsa/server/internal/history"

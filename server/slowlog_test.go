@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"

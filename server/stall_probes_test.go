@@ -10,9 +10,9 @@ import (
 
 	"google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/internal/network/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/grpcjson"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 )
 

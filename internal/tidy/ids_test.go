@@ -26,7 +26,7 @@ var (
 	// inTranscripts are the files that print the names of the simulator's and the core's transcripts, such as n2, and
 	// those that echo a decimal number that a user typed.
 	inTranscripts = []string{"raft/event.go", "raft/status.go", "cmd/balsa/internal/dev/dev.go",
-		"cmd/balsa/internal/clitest/deploy.go"}
+		"cmd/balsa/internal/clitest/deploy.go", "cmd/balsa/internal/incident/trace.go"}
 	// developerTrees are the packages whose output is for developers, who run members with small IDs.
 	developerTrees = []string{"sim/...", "internal/...", "balsatest", "vfs/..."}
 	logCalls       = []string{"Debug", "Info", "Warn", "Error", "Log", "warn", "tell", "With"}

@@ -88,7 +88,7 @@ func (v value) is(number string) bool {
 }
 
 // unbounded are the directories whose constants are left out of the inventory of bounds: they are not part of a member.
-var unbounded = []string{"balsatest", "cmd/...", "examples/...", "internal/incident", "internal/mutants",
+var unbounded = []string{"balsatest", "cmd/...", "examples/...", "internal/mutants",
 	"internal/testkit/randomcalls", "page/...", "sim/..."}
 
 // TestBounds: every constant that is named as a bound has a comment. With -v it prints them all, as an inventory.

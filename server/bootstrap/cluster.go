@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/network/dial"
+	"github.com/balsa-raft/balsa/internal/server/dial"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/internal/diagnostics"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"

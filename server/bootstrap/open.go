@@ -16,9 +16,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/standby"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server"
 )

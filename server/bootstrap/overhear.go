@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/standby"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/standby"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/wire"
 )

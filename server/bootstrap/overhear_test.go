@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/transport/memnet"

@@ -16,7 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs"

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 

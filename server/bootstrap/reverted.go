@@ -15,10 +15,10 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/server/recovery"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 func TestConfigCheck(t *testing.T) {

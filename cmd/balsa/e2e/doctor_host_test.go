@@ -16,7 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
-	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/testkit/testcerts"

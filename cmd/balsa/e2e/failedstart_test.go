@@ -22,7 +22,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
-	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"

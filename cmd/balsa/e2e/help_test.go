@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
-	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/spf13/cobra"
 )
 

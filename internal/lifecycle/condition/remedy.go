@@ -9,7 +9,7 @@ import (
 )
 
 // A server cannot tell whether it is its member or a copy beside it, nor whether the others have a quorum. So no remedy
-// has a command that changes the membership: it points to the doctor, which decides in internal/diagnosis/advice.go.
+// has a command that changes the membership: it points to the doctor, which decides in package diagnosis.
 // The exception is Namesake, for which the server has the doctor's verdict.
 
 const (

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 )
 
 // busiestMax is the number of clients that Load lists.

@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )

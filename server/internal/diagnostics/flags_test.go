@@ -3,7 +3,7 @@ package diagnostics
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 )
 
 func TestCommandsKeepTLSAndAuthentication(t *testing.T) {

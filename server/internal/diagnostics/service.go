@@ -1,4 +1,4 @@
-// Package diagnostics serves the cluster diagnosis and the data for bug reports: see internal/diagnosis.
+// Package diagnostics serves the cluster diagnosis and the data for bug reports: see internal/server/diagnosis.
 package diagnostics
 
 import (
@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"

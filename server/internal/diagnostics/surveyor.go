@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/network/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/grpcjson"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"

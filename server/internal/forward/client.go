@@ -16,10 +16,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/balsa-raft/balsa/internal/encoding/priority"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/memory"
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/priority"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa/internal/memory"
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/membudget"

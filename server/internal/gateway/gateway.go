@@ -10,9 +10,9 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/network/grpcjson"
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"

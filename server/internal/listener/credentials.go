@@ -3,7 +3,7 @@ package listener
 import (
 	"net"
 
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"

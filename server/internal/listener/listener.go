@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/transport"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/internal/ratelog"
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"

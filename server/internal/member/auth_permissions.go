@@ -6,7 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/internal/etcd/requests"
+	"github.com/balsa-raft/balsa/internal/server/requests"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"

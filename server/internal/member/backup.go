@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
-	"github.com/balsa-raft/balsa/internal/network/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/grpcjson"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 

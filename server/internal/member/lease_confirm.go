@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/renewal"
+	"github.com/balsa-raft/balsa/internal/server/renewal"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/roundtrip"
 )

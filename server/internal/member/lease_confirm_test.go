@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/renewal"
+	"github.com/balsa-raft/balsa/internal/server/renewal"
 )
 
 func TestUnconfirmedRenewalFormat(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa/internal/renewal"
+	"github.com/balsa-raft/balsa/internal/server/renewal"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/roundtrip"
 )

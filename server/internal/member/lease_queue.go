@@ -5,7 +5,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/balsa-raft/balsa/internal/renewal"
+	"github.com/balsa-raft/balsa/internal/server/renewal"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/renewal"
+	"github.com/balsa-raft/balsa/internal/server/renewal"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )

@@ -12,10 +12,10 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/rehearsal"
 	"github.com/balsa-raft/balsa/internal/ratelog"
-	"github.com/balsa-raft/balsa/internal/revtime"
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/rehearsal"
+	"github.com/balsa-raft/balsa/internal/server/revtime"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"

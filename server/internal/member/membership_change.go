@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/encoding/priority"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/priority"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/encoding/priority"
+	"github.com/balsa-raft/balsa/internal/server/priority"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/transport"

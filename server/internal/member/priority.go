@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/encoding/priority"
+	"github.com/balsa-raft/balsa/internal/server/priority"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 )
 
 // tlsPeers returns the addresses of the peers with an open TLS connection. The transport itself dials the others, and

@@ -12,11 +12,11 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/asynclog"
-	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 )
 
 // reportWait bounds the sum of a report's waits for the disk.

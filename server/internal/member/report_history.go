@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/server/internal/history"
 )
 

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/revtime"
+	"github.com/balsa-raft/balsa/internal/server/revtime"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"google.golang.org/grpc"

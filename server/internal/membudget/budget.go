@@ -19,8 +19,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/internal/memory"
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
 	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/resources"

@@ -17,7 +17,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/encoding/keyvalue"
 	"github.com/balsa-raft/balsa/internal/memory"
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/etcd/concurrency"
+	"github.com/balsa-raft/balsa/internal/server/concurrency"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/balsa-raft/balsa/internal/etcd/concurrency"
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/server/concurrency"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/member"

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/internal/etcd/concurrency"
+	"github.com/balsa-raft/balsa/internal/server/concurrency"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 )
 

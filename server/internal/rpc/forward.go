@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"

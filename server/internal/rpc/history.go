@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/network/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/grpcjson"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/history"
 	"github.com/balsa-raft/balsa/server/internal/member"

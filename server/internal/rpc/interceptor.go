@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/tap"
 
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/listener"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/etcd/requests"
+	"github.com/balsa-raft/balsa/internal/server/requests"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"

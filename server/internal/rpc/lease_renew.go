@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/internal/renewal"
+	"github.com/balsa-raft/balsa/internal/server/renewal"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/member"

@@ -7,7 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/internal/etcd/concurrency"
+	"github.com/balsa-raft/balsa/internal/server/concurrency"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 )
 

@@ -5,7 +5,7 @@ package rpcinfo
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa/internal/network/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 )
 
 // Method describes a gRPC method for clients: which members serve it, what it requires and changes, and who may call

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/buildinfo"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/suggest"
+	"github.com/balsa-raft/balsa/internal/server/suggest"
 )
 
 // The exit codes. Those below 20 are etcdctl's.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/network/dial"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/dial"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"

@@ -18,8 +18,8 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/network/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/grpcjson"
 )
 
 // examination is what "balsa doctor" and "balsa status" collect about a cluster.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 )
 
 const historyMethod = "/balsa.History/Get"

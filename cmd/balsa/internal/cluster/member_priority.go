@@ -14,7 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/encoding/priority"
+	"github.com/balsa-raft/balsa/internal/server/priority"
 )
 
 func memberPriorityCommand(a *cli.App) *cobra.Command {

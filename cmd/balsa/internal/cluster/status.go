@@ -23,9 +23,9 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/network/dial"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/dial"
 	"github.com/balsa-raft/balsa/server"
 )
 

@@ -19,8 +19,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/serverlog"
-	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/server/serverlog"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/server"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
+	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )

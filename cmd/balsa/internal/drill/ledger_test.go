@@ -16,8 +16,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
-	"github.com/balsa-raft/balsa/internal/network/dial"
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/dial"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 )
 
 // Each write creates a key of its own, and replaces the value of headKey with its number. The previous value names the

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 )
 
 // What platforms do with volumes and hosts. If nothing else is wrong, the manual promises a certain outcome.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 )
 
 var (

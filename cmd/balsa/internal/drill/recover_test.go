@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
+	"github.com/balsa-raft/balsa/internal/server/recovery"
 )
 
 // survivor is a host with a report.

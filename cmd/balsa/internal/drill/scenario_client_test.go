@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/internal/network/dial"
-	"github.com/balsa-raft/balsa/internal/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/dial"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 )
 
 // caller is a client in a scenario.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/asynclog"
-	"github.com/balsa-raft/balsa/internal/serverlog"
+	"github.com/balsa-raft/balsa/internal/server/serverlog"
 )
 
 // loggedError is an error that Fatal has logged.

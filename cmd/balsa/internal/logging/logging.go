@@ -9,7 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
-	"github.com/balsa-raft/balsa/internal/serverlog"
+	"github.com/balsa-raft/balsa/internal/server/serverlog"
 )
 
 // Open returns a logger that never waits for its outputs. closeLog writes the queued lines, and closes the files.

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/serverlog"
-	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/server/serverlog"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // TestLogKeys: programs that read etcd's log find the time, the level and the caller where etcd has them.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/internal/lifecycle/rehearsal"
+	"github.com/balsa-raft/balsa/internal/server/rehearsal"
 )
 
 // certFile is a file with at least one certificate.

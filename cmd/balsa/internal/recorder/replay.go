@@ -15,7 +15,7 @@ import (
 	"unicode"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/incident"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/incident"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/page"
 	"github.com/balsa-raft/balsa/raft"

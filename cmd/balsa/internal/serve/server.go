@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/embed"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/lifecycle/supervisor"
-	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/server/settings"
+	"github.com/balsa-raft/balsa/internal/server/supervisor"
 	"github.com/balsa-raft/balsa/server"
 )
 

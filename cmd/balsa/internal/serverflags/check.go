@@ -6,7 +6,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/must"
-	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // showGroups makes the help of a command show its flags in the groups of the table of settings.

@@ -17,8 +17,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
-	"github.com/balsa-raft/balsa/internal/archiveurl"
-	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/server/archiveurl"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // BackupCommand returns "balsa backup".

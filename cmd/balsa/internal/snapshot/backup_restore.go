@@ -12,10 +12,10 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/archiveurl"
-	"github.com/balsa-raft/balsa/internal/etcd/etcddata"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
+	"github.com/balsa-raft/balsa/internal/server/archiveurl"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/restore"
 )
 
 func backupRestoreCommand(a *cli.App) *cobra.Command {

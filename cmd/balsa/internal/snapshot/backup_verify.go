@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/archiveurl"
-	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
+	"github.com/balsa-raft/balsa/internal/server/archiveurl"
+	"github.com/balsa-raft/balsa/internal/server/restore"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 

@@ -18,8 +18,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
-	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
-	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
+	"github.com/balsa-raft/balsa/internal/server/offline"
+	"github.com/balsa-raft/balsa/internal/server/recovery"
 	"github.com/balsa-raft/balsa/transport"
 )
 

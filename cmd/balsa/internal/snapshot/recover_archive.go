@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/archiveurl"
-	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
+	"github.com/balsa-raft/balsa/internal/server/archiveurl"
+	"github.com/balsa-raft/balsa/internal/server/recovery"
 )
 
 // compareArchive raises the plan's revision above those in the archive, and says whether that has newer writes.

@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
-	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
+	"github.com/balsa-raft/balsa/internal/server/offline"
+	"github.com/balsa-raft/balsa/internal/server/recovery"
 )
 
 // printApplied prints no server command. A data directory does not record the settings for TLS, authentication and

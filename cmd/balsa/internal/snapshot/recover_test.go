@@ -12,7 +12,7 @@ import (
 	"testing/fstest"
 
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/lifecycle/recovery"
+	"github.com/balsa-raft/balsa/internal/server/recovery"
 )
 
 func TestArchiveAdvice(t *testing.T) {

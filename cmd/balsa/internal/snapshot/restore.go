@@ -18,13 +18,13 @@ import (
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
-	"github.com/balsa-raft/balsa/internal/archiveurl"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/offline"
-	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
-	"github.com/balsa-raft/balsa/internal/lifecycle/restore/detach"
-	"github.com/balsa-raft/balsa/internal/settings"
+	"github.com/balsa-raft/balsa/internal/server/archiveurl"
+	"github.com/balsa-raft/balsa/internal/server/offline"
+	"github.com/balsa-raft/balsa/internal/server/restore"
+	"github.com/balsa-raft/balsa/internal/server/restore/detach"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // restoreSettings are the server settings that identify the member and the new cluster.

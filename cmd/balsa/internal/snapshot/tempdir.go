@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/restore"
+	"github.com/balsa-raft/balsa/internal/server/restore"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/server"

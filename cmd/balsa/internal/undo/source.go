@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/revtime"
+	"github.com/balsa-raft/balsa/internal/server/revtime"
 )
 
 const backupAdvice = "add --from with an archive URL (the servers' --backup-url), a snapshot file or a data directory"

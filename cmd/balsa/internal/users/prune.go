@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/encoding/yamlfile"
+	"github.com/balsa-raft/balsa/internal/server/yamlfile"
 	"go.yaml.in/yaml/v3"
 )
 

@@ -1,0 +1,205 @@
+package autorestore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/server/restore"
+	"github.com/balsa-raft/balsa/internal/server/standby"
+	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+const (
+	pollInterval = 200 * time.Millisecond
+	// listenTime is longer than a peer's backoff between two dials, and than the interval between two uploads.
+	listenTime = 2500 * time.Millisecond
+	// recheckInterval is how often the archive is read again while it is empty, or members have prepared
+	// different states.
+	recheckInterval = 5 * time.Second
+)
+
+// restorer runs the protocol for one member.
+type restorer struct {
+	Config
+	log          *slog.Logger
+	self         balsa.Config    // this member's configuration in the restored cluster
+	members      []server.Member // including this one
+	staging      staging
+	standby      *standby.Standby
+	prepared     atomic.Uint64 // the cluster ID to report
+	archiveState atomic.Uint64
+
+	archiveReadAt time.Time
+}
+
+func newRestorer(ctx context.Context, c Config) (*restorer, error) {
+	fresh := c.Start
+	fresh.Join, fresh.Existing = nil, false
+	self, err := fresh.Founder()
+	members, _ := fresh.Members()
+	return &restorer{
+		Config: c, log: c.Start.Server.Logger, self: self, members: members, staging: staging(self.Dir),
+		standby: standby.New(ctx, c.Start.Server),
+	}, err
+}
+
+// run returns a member of a surviving cluster, or nil if the archive is empty or has been restored.
+func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
+	if err := r.standby.ServePeers(r.serve); err != nil {
+		return nil, err
+	}
+	defer r.standby.Close()
+	for {
+		peers := r.queryAll(ctx)
+		staged := r.staging.cluster()
+		// A volume may have been mounted. Peers must then no longer consider this member empty.
+		if err := r.checkEmpty(); err != nil {
+			return nil, err
+		}
+		if err := restore.CheckNoManual(r.self.Dir); err != nil {
+			return nil, err
+		}
+		if i := slices.IndexFunc(peers, func(p peer) bool { return p.hasLog() && p.Cluster != staged }); i >= 0 {
+			r.log.Info("skipped the automatic restore: another member has data", "peer", peers[i].address)
+			return &peers[i], r.staging.discard()
+		}
+		if r.mayCommit(peers, staged) {
+			return nil, r.commit(staged)
+		}
+		err := r.step(ctx, peers)
+		switch {
+		case errors.Is(err, balsa.ErrArchiveEmpty) && staged == 0:
+			if r.isEmptyForAll(peers) {
+				r.log.Info("skipped the automatic restore: the archive is empty")
+				return nil, r.staging.discard()
+			}
+		// A cluster that has just bootstrapped is in the middle of its first backup.
+		case err != nil && ctx.Err() == nil && !slices.ContainsFunc(peers, peer.hasLog) &&
+			slices.ContainsFunc(r.queryAll(ctx), peer.hasLog):
+		case err != nil && r.checkEmpty() != nil: // the error would advise emptying a volume that was just mounted
+		case err != nil:
+			return nil, fmt.Errorf("automatic restore failed: %w. Fix the cause and start again; for a new, empty "+
+				"cluster, start without --backup-auto-restore", err)
+		}
+		if !wakeup.Sleep(ctx, pollInterval) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (r *restorer) checkEmpty() error {
+	if s, err := datadir.Inspect(vfs.OS(), r.self.Dir); s.Kind != datadir.Empty && s.Kind != datadir.Restoring {
+		return cmp.Or(err, startup.ErrRetry)
+	}
+	return nil
+}
+
+// whileLocked changes the data directory, unless another process uses it or has filled it.
+func (r *restorer) whileLocked(change func() error) error {
+	dir, err := datadir.Acquire(vfs.OS(), r.self.Dir)
+	if err != nil {
+		return err
+	}
+	defer dir.Release()
+	if err := r.checkEmpty(); err != nil {
+		return err
+	}
+	err = change()
+	if dir.IsExchanged() {
+		return startup.ErrRetry
+	}
+	return err
+}
+
+// isEmptyForAll reports whether every member sees an empty archive, and otherwise publishes what it waits for. Members
+// whose archive directory is not mounted see an empty archive, and a quorum of them would start an empty cluster.
+func (r *restorer) isEmptyForAll(peers []peer) bool {
+	switch p := findBlocker(peers, peer.mayHaveBackup); {
+	case p == nil:
+		return true
+	case p.isWaiting(): // without --backup-auto-restore, the empty members would bootstrap beside its data
+		r.wait(p.blocker(), p.err)
+	case p.state == empty && p.Version == archiveHasBackup:
+		r.wait(p.otherArchive(), nil)
+	default:
+		r.wait("the archive is empty, and "+p.address+" has yet to confirm that: start all members or, if none has "+
+			"data, start without --backup-auto-restore", p.err)
+	}
+	return false
+}
+
+// mayCommit reports whether all members have prepared the staged cluster. A member that already runs in it proves that
+// they have.
+func (r *restorer) mayCommit(peers []peer, staged uint64) bool {
+	committed := func(p peer) bool { return p.state == running && p.Cluster == staged }
+	unprepared := func(p peer) bool { return p.state != empty || p.Cluster != staged }
+	return staged != 0 && (slices.ContainsFunc(peers, committed) ||
+		r.prepared.Load() == staged && !slices.ContainsFunc(peers, unprepared))
+}
+
+func (r *restorer) commit(cluster uint64) error {
+	if err := r.whileLocked(r.staging.commit); err != nil {
+		return err
+	}
+	r.log.Warn("restored the data directory from the backup archive; writes that were not archived are lost",
+		"cluster-id", fmt.Sprintf("%x", cluster))
+	return nil
+}
+
+// step prepares the restore if all peers are empty, and otherwise reports what it waits for.
+func (r *restorer) step(ctx context.Context, peers []peer) error {
+	prepared, state := r.prepared.Load(), balsa.Index(r.archiveState.Load())
+	if state == archiveEmpty && time.Since(r.archiveReadAt) < recheckInterval {
+		return balsa.ErrArchiveEmpty
+	}
+	if state != archiveHasBackup { // report an unusable archive without waiting for the peers
+		if _, err := r.newest(ctx); err != nil {
+			return err
+		}
+	}
+	if p := findBlocker(peers, peer.mayHaveData); p != nil {
+		r.wait(p.blocker(), p.err)
+		return nil
+	}
+	if i := slices.IndexFunc(peers, func(p peer) bool { return p.Version == archiveEmpty }); i >= 0 {
+		r.wait(peers[i].otherArchive(), nil)
+		return nil
+	}
+	if prepared == 0 {
+		return r.whileLocked(func() error { return r.prepare(ctx) })
+	}
+	i := slices.IndexFunc(peers, func(p peer) bool { return p.Cluster != 0 && p.Cluster != prepared })
+	if i < 0 {
+		r.wait("other members are still restoring", nil)
+		return nil
+	}
+	r.wait(peers[i].address+" has restored a different cluster: give all members the same version, "+
+		"--initial-cluster, --initial-cluster-token and backup settings", nil)
+	if time.Since(r.archiveReadAt) < recheckInterval {
+		return nil
+	}
+	return r.whileLocked(func() error { return r.prepare(ctx) })
+}
+
+func (r *restorer) wait(cause string, err error) {
+	if !r.standby.Wait(condition.Restoring, "waiting to restore: "+cause) {
+		return
+	}
+	log := r.log
+	if err != nil {
+		log = log.With("error", err)
+	}
+	log.Warn("waiting to restore from the backup archive", "cause", cause)
+}

@@ -1,0 +1,123 @@
+package migration
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// layout has the paths of a data directory during a migration. Each of its steps can be repeated after a crash.
+type layout struct {
+	dir    string
+	walDir string // etcd's --wal-dir, if it has one
+}
+
+// KeptName is the directory to which etcd's files are moved.
+const KeptName = datadir.EtcdFilesDir
+
+func (l layout) work(name string) string { return filepath.Join(l.dir, datadir.Migration.Work, name) }
+func (l layout) wal() string             { return etcddata.WALDir(l.dir, l.walDir) }
+func (l layout) keptSnap() string        { return filepath.Join(l.dir, KeptName, "snap") }
+
+// keptWAL is on the WAL's file system, because a rename cannot cross file systems.
+func (l layout) keptWAL() string {
+	if l.walDir != "" {
+		return filepath.Join(l.walDir, KeptName)
+	}
+	return filepath.Join(l.dir, KeptName, filepath.Base(l.wal()))
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// fence keeps etcd from ever starting on this directory again, in one atomic step. Renaming etcd's files would not do
+// that: without them, etcd bootstraps an empty cluster.
+func (l layout) fence() error {
+	err := os.MkdirAll(filepath.Join(l.wal(), etcddata.FenceName), 0o700)
+	return errors.Join(err, vfs.OS().SyncDir(l.wal()))
+}
+
+func (l layout) isFenced() bool { return exists(filepath.Join(l.wal(), etcddata.FenceName)) }
+
+// isCommitted reports whether this member has become the initial member or joined it, and only finish is left to do.
+func (l layout) isCommitted() bool { return exists(l.work("committed")) && l.isFenced() }
+
+// readVote returns the stored vote. Without a fence it is from an attempt that was rolled back, and does not count.
+func (l layout) readVote() (v vote, err error) {
+	if !l.isFenced() {
+		return v, errors.Join(os.RemoveAll(l.work("vote")), os.RemoveAll(l.work("committed")))
+	}
+	b, err := os.ReadFile(l.work("vote"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return v, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(b, &v)
+	}
+	return v, err
+}
+
+func (l layout) writeVote(v vote) error {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return datadir.WriteFile(vfs.OS(), l.work("vote"), bytes.NewReader(b))
+}
+
+// commit makes work("new") the future content of the data directory.
+func (l layout) commit() error { return l.install(datadir.Migration).Commit(l.work("new")) }
+
+func (l layout) install(as datadir.Layout) datadir.Install {
+	return datadir.Install{FS: vfs.OS(), Dir: l.dir, Layout: as}
+}
+
+// finish moves etcd's files aside, and Balsa's into place.
+func (l layout) finish() error {
+	snap := etcddata.SnapDir(l.dir)
+	if err := errors.Join(vfs.OS().MkdirAll(filepath.Dir(l.keptSnap())), vfs.OS().MkdirAll(l.keptWAL())); err != nil {
+		return err
+	}
+	if !exists(l.keptSnap()) {
+		if err := datadir.Rename(vfs.OS(), snap, l.keptSnap()); err != nil {
+			return err
+		}
+	}
+	// After a crash here, an etcd that failed to start may have created an empty db.
+	if err := os.RemoveAll(snap); err != nil {
+		return err
+	}
+	if err := datadir.BlockEtcd(vfs.OS(), l.dir); err != nil {
+		return err
+	}
+	if err := moveWAL(l.wal(), l.keptWAL()); err != nil {
+		return err
+	}
+	return l.install(datadir.Migration).Finish()
+}
+
+// moveWAL moves etcd's segments, but not the fence, whose name starts with a letter.
+func moveWAL(from, to string) error { return datadir.MoveFiles(vfs.OS(), from, to, "[0-9]*.wal") }
+
+// lock excludes another migration or rollback.
+func (l layout) lock() (io.Closer, error) {
+	if err := vfs.OS().MkdirAll(l.work("")); err != nil {
+		return nil, err
+	}
+	lock, err := vfs.OS().Lock(l.work(datadir.LockName))
+	if err != nil {
+		return nil, fmt.Errorf("another process is converting %s; stop it first: %w", l.dir, err)
+	}
+	return lock, nil
+}

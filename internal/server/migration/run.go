@@ -1,0 +1,164 @@
+package migration
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/standby"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// Config describes the server that is started on etcd's data directory.
+type Config struct {
+	server.Config
+	WALDir string // etcd's --wal-dir
+	// Alone makes this member the only one, as --force-new-cluster does.
+	Alone bool
+	// OpenStore opens an empty store in a directory, which the initial member then moves into Dir.
+	OpenStore func(dir string) (kv.Disk, error)
+}
+
+// fatal returns an error that a restart does not fix. Its text says what does.
+func fatal(format string, args ...any) error {
+	return condition.New(condition.Invalid, fmt.Errorf(format, args...), "")
+}
+
+// report publishes which members this member waits for.
+func (m *member) report(message, members string) {
+	text, attributes := message, []any(nil)
+	if members != "" {
+		text, attributes = message+": "+members, []any{"waiting-for", members}
+	}
+	if m.standby.Wait(condition.Migrating, text) {
+		m.Logger.Info(message, attributes...)
+	}
+}
+
+// Inspect is datadir.InspectWithEtcd, except that files which etcdutl has restored beside Balsa's count as Etcd. Any
+// others stay Mixed: an etcd that was started there by mistake must not replace Balsa's data.
+func Inspect(dir, walDir string) (datadir.State, error) {
+	s, err := datadir.InspectWithEtcd(vfs.OS(), dir)
+	if s.Kind == datadir.Mixed && (layout{dir, walDir}).isRestored() {
+		s.Kind = datadir.Etcd
+	}
+	return s, err
+}
+
+// Run makes c.Dir a Balsa data directory. It waits for the other members as long as it takes. Until a majority of them
+// is swapped, it modifies none of etcd's files. The caller holds the directory's lock.
+func Run(ctx context.Context, c Config) error {
+	files := layout{c.Dir, c.WALDir}
+	lock, err := files.lock()
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if !files.isCommitted() {
+		if name, err := files.setAside(); err != nil {
+			return err
+		} else if name != "" {
+			c.Logger.Warn("found a restored snapshot in member/; moved the previous data aside", "directory", name)
+		}
+		if err := convert(ctx, c, files); err != nil {
+			return files.adviseRollback(err)
+		}
+	}
+	if err := files.finish(); err != nil {
+		return err
+	}
+	c.Logger.Info("converted etcd's data directory", "data-dir", c.Dir, "etcd-files", KeptName)
+	return nil
+}
+
+func convert(ctx context.Context, c Config, files layout) (err error) {
+	m := &member{Config: c, files: files, peers: peers{changed: make(chan struct{}, 1), all: map[uint64]peer{}}}
+	if m.etcd, err = openEtcd(ctx, c); err != nil {
+		return err
+	}
+	defer m.etcd.Close() // after the fence
+	if err := errors.Join(m.read(), standby.CanListen(ctx, c.Config)); err != nil {
+		return err
+	}
+	ctx, m.fail = context.WithCancelCause(ctx)
+	m.standby = standby.New(ctx, c.Config)
+	defer func() { m.fail(nil); m.standby.Close(); m.tasks.Wait() }()
+	m.standby.Wait(condition.Migrating, "converting etcd's data directory")
+	if !c.Alone {
+		// The caller reports an error, and retries.
+		if err := m.standby.ServePeers(func(conn net.Conn) { _ = m.serve(ctx, conn) }); err != nil {
+			return err
+		}
+	}
+	m.watch(ctx, m.log.Members)
+	if err := m.await(ctx); err != nil {
+		return err
+	}
+	return files.commit()
+}
+
+// openEtcd opens etcd's files once etcd has exited.
+func openEtcd(ctx context.Context, c Config) (*etcddata.Dir, error) {
+	for attempt := 0; ctx.Err() == nil; attempt++ {
+		d, err := etcddata.OpenDir(c.Dir, c.WALDir)
+		switch {
+		case err == nil:
+			return d, nil
+		case !errors.Is(err, etcddata.ErrInUse):
+			return nil, unreadable(c.Dir, err)
+		case attempt%30 == 0:
+			c.Logger.Warn("waiting for etcd to exit; it still uses the data directory", "data-dir", c.Dir)
+		}
+	}
+	return nil, ctx.Err()
+}
+
+func unreadable(dir string, err error) error {
+	if errors.Is(err, fs.ErrPermission) {
+		return fatal("cannot convert etcd's data directory %s: %v", dir, err)
+	}
+	return fatal("cannot convert etcd's data directory %s: %v. If the other members already serve as Balsa, move "+
+		"%[1]s aside instead, and start this server with --join", dir, err)
+}
+
+// read reads this member's state, and rejects one that cannot be converted.
+func (m *member) read() (err error) {
+	if m.log, err = m.etcd.Log(); err != nil {
+		return unreadable(m.Dir, err)
+	}
+	self := slices.IndexFunc(m.log.Members, func(o etcddata.Member) bool { return o.ID == m.log.Member })
+	if m.Alone && self >= 0 {
+		m.log.Members, m.log.Voters = m.log.Members[self:self+1], [][]uint64{{m.log.Member}}
+		m.log.Members[0].IsLearner = false
+	}
+	switch kept, _ := os.ReadDir(m.files.keptWAL()); {
+	case m.etcd.Corrupt():
+		return errCorruptAlarm
+	case exists(m.files.keptSnap()) || len(kept) > 0:
+		return fatal("%s has etcd's files from an earlier migration: move every %s away",
+			m.Dir, KeptName)
+	case len(m.log.Members) == 0 || m.log.Cluster == 0:
+		return fatal("etcd has not stored any members in %s: empty that directory, and start "+
+			"again", m.Dir)
+	}
+	if m.log.V2Keys {
+		m.Logger.Warn("etcd has keys of the v2 API, which Balsa does not convert")
+	}
+	m.Logger.Info("found etcd's data directory", "data-dir", m.Dir, "etcd-version", m.etcd.Version,
+		"cluster-id", fmt.Sprintf("%x", m.log.Cluster), "member-id", fmt.Sprintf("%x", m.log.Member),
+		"members", len(m.log.Members), "last-index", m.log.LastIndex)
+	if m.vote, err = m.files.readVote(); m.Alone {
+		// Otherwise this member could wait for an initial member among the members that it has given up.
+		m.vote = vote{}
+	}
+	return err
+}

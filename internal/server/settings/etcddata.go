@@ -1,0 +1,123 @@
+package settings
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/migration"
+)
+
+// etcdDirs are the directories that may hold a member's data, other than the one that Balsa opens.
+type etcdDirs struct {
+	data []string
+	wal  string
+}
+
+// findEtcdDirs returns the directories that etcd would open with these settings. With a configuration file, etcd
+// ignores flags and variables, and it never reads BALSA_ variables.
+func findEtcdDirs(values, file map[string]sourcedValue, getenv func(string) string, hasFile bool) (d etcdDirs) {
+	setting := func(name, variable string) string {
+		switch {
+		case hasFile:
+			return file[name].value
+		case values[name].origin == fromFlag:
+			return values[name].value
+		}
+		return getenv(variable)
+	}
+	name := cmp.Or(setting("name", "ETCD_NAME"), "default")
+	d.data = []string{cmp.Or(setting("data-dir", "ETCD_DATA_DIR"), name+".etcd")}
+	d.wal = setting("wal-dir", "ETCD_WAL_DIR")
+	if values["data-dir"].value == "" {
+		d.data = slices.Insert(d.data, 0, values["name"].value+".etcd")
+	}
+	return d
+}
+
+// hasData reports whether a directory is the data directory of Balsa or of etcd.
+func hasData(dir, walDir string) bool {
+	s, _ := migration.Inspect(dir, walDir)
+	return s.Member != 0 || s.Kind == datadir.Etcd || s.Kind == datadir.RollingBack
+}
+
+// EtcdWALDir returns etcd's --wal-dir, or "".
+func (c *Server) EtcdWALDir() string { return c.etcdDirs.wal }
+
+// Migration returns how to convert the data directory. Call ConfigureStore and ConfigureTLS first.
+func (c *Server) Migration() migration.Config {
+	return migration.Config{Config: c.Config, WALDir: c.etcdDirs.wal, Alone: c.ForceNew, OpenStore: c.openStoreAt}
+}
+
+// InspectDataDir is the inspection of a start. It also finds a directory in which the server would start empty,
+// although etcd with the same settings would start with data.
+func (c *Server) InspectDataDir() (datadir.State, error) {
+	state, err := migration.Inspect(c.Config.Dir, c.etcdDirs.wal)
+	if err != nil {
+		return state, err
+	}
+	if cause := c.checkStrayEtcd(state.Kind); cause != nil {
+		state.Kind, state.Err = datadir.StrayEtcd, cause
+	}
+	return state, nil
+}
+
+func (c *Server) checkStrayEtcd(kind datadir.Kind) error {
+	dir := c.Config.Dir
+	if kind == datadir.Etcd && c.InMemory() {
+		return Invalid("--store memory cannot convert etcd's data directory %s: use --store disk, or "+
+			"\"balsa snapshot restore %[1]s --data-dir NEW-DIR\"", shell.Path(dir))
+	}
+	if kind != datadir.Empty {
+		return nil
+	}
+	_, member := os.Stat(filepath.Join(dir, datadir.EtcdDir))
+	if _, snap := os.Stat(etcddata.SnapDir(dir)); member == nil && snap != nil {
+		return Invalid("%s is etcd's data directory, but its db cannot be read: %v; put it back, or empty "+
+			"the directory", dir, snap)
+	}
+	if found, remedy := c.etcdDirs.find(); found != "" && !c.joins() {
+		return Invalid("%s, and this member would start empty in %s: %s, or move that directory away", found, dir,
+			remedy)
+	}
+	return nil
+}
+
+func (c *Server) joins() bool { return c.join != nil || c.state == "existing" }
+
+// UnusedEtcdData returns a warning if a new member ignores etcd's data, because it gets its own from the cluster.
+func (c *Server) UnusedEtcdData() (warnings []string) {
+	if found, _ := c.etcdDirs.find(); found != "" && c.joins() && !c.HasDataDir() {
+		return []string{found + ": not used, because this member joins a cluster"}
+	}
+	return nil
+}
+
+// etcdSegment matches the files of etcd's WAL.
+var etcdSegment = regexp.MustCompile(`^[0-9a-f]{16}-[0-9a-f]{16}\.wal$`)
+
+// find describes the first directory that has data, and what to do with it.
+func (d etcdDirs) find() (found, remedy string) {
+	for _, dir := range d.data {
+		_, err := os.Stat(filepath.Join(dir, datadir.EtcdDir))
+		if etcddata.IsDir(dir) {
+			return dir + " is etcd's data directory", "convert it with --data-dir " + dir
+		}
+		// etcd makes its directory unreadable to other users.
+		if _, exists := os.Stat(dir); exists == nil && errors.Is(err, fs.ErrPermission) {
+			return dir + " may be etcd's data directory (permission denied)", "run as its owner"
+		}
+	}
+	files, _ := os.ReadDir(d.wal) // none if there is no such setting
+	if slices.ContainsFunc(files, func(f fs.DirEntry) bool { return etcdSegment.MatchString(f.Name()) }) {
+		return d.wal + " contains etcd's WAL", "set --data-dir to the data directory that belongs to it"
+	}
+	return "", ""
+}

@@ -1,0 +1,82 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/server/autorestore"
+	"github.com/balsa-raft/balsa/internal/server/migration"
+	"github.com/balsa-raft/balsa/internal/server/restore"
+	"github.com/balsa-raft/balsa/internal/server/settings"
+	"github.com/balsa-raft/balsa/server/bootstrap"
+)
+
+// starter has the actions of package startup that need a store on disk. Package bootstrap has the rest.
+type starter struct {
+	*settings.Server
+	notifier Notifier
+	force    bool // --force-new-cluster has not been applied yet
+	hasRun   bool
+}
+
+// New returns the supervisor of the member with these settings. Its logger, store, TLS and backup must be configured.
+func New(c *settings.Server, notifier Notifier) *Supervisor {
+	for _, w := range c.UnusedEtcdData() {
+		c.Config.Logger.Warn(w)
+	}
+	private.OptionOf[startup.Options](&c.Config).Waiting = notifier.Waiting
+	start := &starter{Server: c, notifier: notifier, force: c.ForceNew}
+	return &Supervisor{Config: c.Config, Notifier: notifier, Start: start.start}
+}
+
+func (s *starter) start(ctx context.Context) (Member, error) {
+	c := s.Bootstrap()
+	onlyJoins := len(c.InitialCluster) == 0 && (len(c.Join) > 0 || c.Existing)
+	o := private.OptionOf[startup.Options](&c.Server)
+	o.Settings = startup.Settings{Force: s.force, AutoRestore: s.Backup.AutoRestore && !onlyJoins, WasMember: s.hasRun}
+	o.Actions = startup.Actions{
+		Inspect: s.InspectDataDir, Migrate: s.migrate, Force: s.forceOnce, Restore: s.restore, Prepare: s.prepare,
+	}
+	member, err := bootstrap.Open(ctx, c)
+	if err != nil {
+		return nil, s.ExplainStore(err)
+	}
+	s.hasRun = true
+	return member, nil
+}
+
+func (s *starter) forceOnce(ctx context.Context, step startup.Step) error {
+	err := forceNewCluster(ctx, s.Server, step.Locked)
+	s.force = err != nil
+	return err
+}
+
+func (s *starter) restore(ctx context.Context, _ startup.Step) (*startup.Survivor, error) {
+	return autorestore.Run(ctx, autorestore.Config{Start: s.Bootstrap(), History: s.Backup.History})
+}
+
+// prepare brings a member's directory in line with the flags.
+func (s *starter) prepare(ctx context.Context, step startup.Step) error {
+	if step.State.Forced && !s.ForceNew { // the flag works again after a start without it
+		if err := forceNewCluster(ctx, s.Server, step.Locked); err != nil {
+			return err
+		}
+	}
+	if s.InMemory() {
+		return restore.ForMemory(ctx, step.Locked, s.Config.Dir)
+	}
+	return nil
+}
+
+func (s *starter) migrate(ctx context.Context, _ startup.Step) error {
+	s.notifier.Waiting(errors.New("converting etcd's data directory"))
+	err := migration.Run(ctx, s.Migration())
+	if err != nil && condition.Of(err) == "" {
+		return fmt.Errorf("migrate from etcd: %w; fix the cause and start again, which resumes the migration", err)
+	}
+	return err
+}

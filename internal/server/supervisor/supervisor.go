@@ -1,0 +1,116 @@
+// Package supervisor runs one member for package embed and "balsa dev". It restarts the member after each failure that
+// a restart can fix, and serves its ports in the meantime.
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/server/standby"
+	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// Member is a running member.
+type Member interface {
+	Monitored
+	// Wait returns nil when ctx is done, or the error with which the member stopped.
+	Wait(ctx context.Context) error
+	Close() error
+}
+
+// Supervisor restarts one member. Call Run only once.
+type Supervisor struct {
+	Config   server.Config // for the ports, the data directory, the logger and AutoReplace
+	Notifier Notifier
+	Start    func(context.Context) (Member, error)
+
+	pause       time.Duration // the last backoff delay
+	restartedAt time.Time
+}
+
+// Run runs the member until ctx is done, or until it needs an operator.
+func (s *Supervisor) Run(ctx context.Context) error {
+	private.OptionOf[startup.Options](&s.Config).Waiting = s.Notifier.Waiting
+	for {
+		restarts, err := s.runOnce(ctx)
+		if !restarts {
+			return err
+		}
+		if s.await(ctx, err) != nil {
+			return nil
+		}
+		s.Notifier.Reopening()
+	}
+}
+
+func (s *Supervisor) runOnce(ctx context.Context) (restarts bool, _ error) {
+	m, err := s.Start(ctx)
+	if err != nil {
+		restarts = ctx.Err() == nil && server.IsDiskFull(err)
+		if s.Notifier.Stopping(err, restarts); ctx.Err() != nil {
+			err = nil // stopped before it was open
+		}
+		return restarts, err
+	}
+	s.Notifier.Follow(m)
+	err = m.Wait(ctx)
+	restarts = s.mayRestart(err)
+	if s.Notifier.Stopping(err, restarts); err != nil {
+		return restarts, errors.Join(err, m.Close())
+	}
+	s.Config.Logger.Info("stopping")
+	defer s.Config.Logger.Info("stopped")
+	return false, m.Close()
+}
+
+// mayRestart reports whether a start can deal with the error that has stopped the member. A start repairs corruption
+// and replaces an unusable directory, and reports what it cannot fix.
+func (s *Supervisor) mayRestart(err error) bool {
+	switch kind := condition.Of(err); {
+	case kind == condition.Reverted || kind == condition.Superseded:
+		// If the mark could not be written, the member would run, and vote.
+		state, _ := datadir.Inspect(vfs.OS(), s.Config.Dir)
+		return len(state.Reverts) > 0 && (kind == condition.Reverted || s.Config.AutoReplace)
+	case server.IsDiskFull(err), kind == condition.Corrupt, kind == condition.Unusable:
+		return true
+	default:
+		return kind.Replaceable() && s.Config.AutoReplace
+	}
+}
+
+// await returns when the member can restart. After a full disk, only startup recovery can determine what was written.
+func (s *Supervisor) await(ctx context.Context, cause error) error {
+	ports, log := standby.New(ctx, s.Config), s.Config.Logger
+	defer ports.Close()
+	_ = ports.ServePeers(ports.Reject) // the start reports a port that is in use
+	if server.IsDiskFull(cause) {
+		log.Error("member stopped: the disk is full", "cause", cause.Error())
+		ports.Wait(condition.DiskFull, "disk full, waiting for free space")
+		// There may be free bytes, but no inodes or no quota for this user.
+		return server.AwaitRoom(ctx, s.Config, cause, s.backoff(time.Second, time.Minute))
+	}
+	pause := s.backoff(20*time.Millisecond, 5*time.Second)
+	log.Warn("restarting this member to repair its data directory", "pause", pause.String())
+	ports.Wait(condition.Restarting, "restarting to repair the data directory")
+	wakeup.Sleep(ctx, pause)
+	return ctx.Err()
+}
+
+// backoffReset is how long a member must run for the backoff to be reset.
+const backoffReset = 2 * time.Minute
+
+func (s *Supervisor) backoff(minPause, maxPause time.Duration) time.Duration {
+	if time.Since(s.restartedAt) > backoffReset {
+		s.pause = 0
+	}
+	s.pause = min(max(2*s.pause, minPause), maxPause)
+	s.restartedAt = time.Now().Add(s.pause)
+	return s.pause
+}
