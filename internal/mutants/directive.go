@@ -18,13 +18,13 @@ import (
 
 const directivePrefix = "//mutant:"
 
-var directiveSyntax = regexp.MustCompile(`^` + directivePrefix + `(\w+)(?: ([1-9]))? ([a-z][a-z0-9-]*)$`)
+var directiveSyntax = regexp.MustCompile(`^` + directivePrefix + `(\w+)(?: ([1-9]))?((?: \S+)*) ([a-z][a-z0-9-]*)$`)
 
 // mutant is a directive, and the edit that puts its bug behind a switch.
 type mutant struct {
-	name string
-	file *source
-	line int
+	name, operator string
+	file           *source
+	line           int
 	edit
 }
 
@@ -99,13 +99,13 @@ func (m *mutant) parse(directive string, t target) (err error) {
 	parts := directiveSyntax.FindStringSubmatch(directive)
 	switch {
 	case parts == nil:
-		return errors.New("want an operator, an optional number and a name; see go doc ./internal/mutants")
+		return errors.New("want an operator, its arguments and a name; see go doc ./internal/mutants")
 	case t.stmt == nil:
 		return errors.New("no statement starts on the next line; move the directive")
 	}
 	n, _ := strconv.Atoi(parts[2]) // 0 if there is none
-	m.name = parts[3]
-	m.edit, err = t.mutate(parts[1], n, switchName(m.name))
+	m.operator, m.name = parts[1], parts[4]
+	m.edit, err = t.mutate(m.operator, n, strings.Fields(parts[3]), switchName(m.name))
 	return err
 }
 
@@ -113,6 +113,7 @@ func (m *mutant) parse(directive string, t target) (err error) {
 type target struct {
 	file    *source
 	stmt    ast.Stmt
+	block   block
 	returns string // the type of the enclosing function's result, if it has exactly one
 	tagged  bool   // it is a case that is compared with a value
 }
@@ -125,10 +126,9 @@ func (s *source) targets() map[int]target {
 		if !ok || byLine[s.lines.Line(n.Pos())].stmt != nil {
 			return true
 		}
-		switch stack[len(stack)-1].(type) {
-		case *ast.BlockStmt, *ast.CaseClause, *ast.CommClause:
+		if b, ok := blockOf(stack); ok {
 			sw, ok := stack[len(stack)-2].(*ast.SwitchStmt)
-			byLine[s.lines.Line(n.Pos())] = target{s, stmt, s.resultType(stack), !ok || sw.Tag != nil}
+			byLine[s.lines.Line(n.Pos())] = target{s, stmt, b, s.resultType(stack), !ok || sw.Tag != nil}
 		}
 		return true
 	})
@@ -138,15 +138,23 @@ func (s *source) targets() map[int]target {
 func (s *source) resultType(stack []ast.Node) string {
 	var results *ast.FieldList
 	for _, n := range stack {
-		switch f := n.(type) {
-		case *ast.FuncDecl:
-			results = f.Type.Results
-		case *ast.FuncLit:
-			results = f.Type.Results
+		if f := signature(n); f != nil {
+			results = f.Results
 		}
 	}
 	if results.NumFields() != 1 {
 		return ""
 	}
 	return s.textOf(results.List[0].Type)
+}
+
+// signature returns nil unless n is a function.
+func signature(n ast.Node) *ast.FuncType {
+	switch f := n.(type) {
+	case *ast.FuncDecl:
+		return f.Type
+	case *ast.FuncLit:
+		return f.Type
+	}
+	return nil
 }

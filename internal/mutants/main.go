@@ -6,8 +6,7 @@
 //	go run ./internal/mutants -only raft -seeds 500  # with simulator seeds instead of tests
 //	go run ./internal/mutants -only NAME -drills 500 # with drills instead of tests
 //
-// A mutant is a directive on the line above the statement that it breaks. It names no identifier, so it survives
-// renames and moves:
+// A mutant is a directive on the line above the statement that it breaks:
 //
 //	//mutant:skip NAME          do not execute the statement
 //	//mutant:nil NAME           return a nil error without evaluating the result
@@ -15,9 +14,16 @@
 //	//mutant:false [N] NAME     make it false
 //	//mutant:boundary [N] NAME  swap < with <=, or > with >=
 //	//mutant:min N NAME         replace the statement's first call of min with its Nth argument
+//	//mutant:later [N] NAME     move the statement down by N statements; by default, swap it with the next
+//	//mutant:earlier [N] NAME   move it up
+//	//mutant:stale [N] X NAME   use the value that expression X had N statements earlier
+//	//mutant:replace X Y NAME   use expression Y instead of X
 //
 // The condition is that of an if, a for or a case, or a boolean that is returned or assigned. Its operands are what &&
 // and || join, counted from 1. A forced condition is still evaluated.
+//
+// Statements are counted within their block. Write expressions without spaces. Y must have the type of X, which must be
+// comparable. It is evaluated without the mutant too, so it must have no side effects.
 //
 // All mutants of a package are compiled into the same test binary through an overlay, and the environment selects one.
 // killers.txt names the test to try first. If that does not kill the mutant, the tests of its package and of the

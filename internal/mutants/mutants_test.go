@@ -62,6 +62,14 @@ func TestInvalidDirectives(t *testing.T) {
 		{"false 3 a", "if x && (y) {}", "only 2 operands"},
 		{"boundary a", "if x == y {}", "not a comparison"},
 		{"min 3 a", "x = min(x, y)", "no call of min"},
+		{"skip x a", "f()", "want 0 expressions"},
+		{"replace x a", "f(x)", "want 2 expressions"},
+		{"replace x y a", "x = z.x", "does not read x"},
+		{"later 2 a", "f(); g()", "too few statements"},
+		{"earlier a", "f(); g()", "too few statements"},
+		{"stale x a", "f(x)", "too few statements"},
+		{"later a", "f(); return 1", "use skip"},
+		{"later a", "f(); l: g()", "with a label"},
 	} {
 		text := fmt.Sprintf("package p\nfunc f() int {\n//mutant:%s\n%s\n}\n", c.directive, c.statement)
 		_, err := parseMutants("p.go", []byte(text))
@@ -86,6 +94,7 @@ func TestVerdicts(t *testing.T) {
 	want := map[string]string{
 		"skipped": "TestSkip", "no-error": "TestNil", "forced-true": "TestTrue", "forced-false": "TestFalse",
 		"off-by-one": "TestBoundary", "unclamped": "TestMin", "untested": "",
+		"moved-down": "TestLater", "moved-up": "TestEarlier", "read-early": "TestStale", "similar": "TestReplace",
 	}
 	for _, m := range all {
 		if m.name == "hangs" {

@@ -6,6 +6,7 @@ import (
 	"go/ast"
 	"go/token"
 	"slices"
+	"strings"
 )
 
 // edit wraps a node in text. Edits only insert, so several can apply to one statement.
@@ -14,11 +15,16 @@ type edit struct {
 	before, after string
 }
 
+// expressionCounts has the operators that take expressions.
+var expressionCounts = map[string]int{"stale": 1, "replace": 2}
+
 // mutate returns the edit for an operator. Where it can, the edit consults the switch only if the bug would change the
 // result, so that tests which cannot kill the mutant do not count as reaching it.
-func (t target) mutate(operator string, n int, switchName string) (edit, error) {
+func (t target) mutate(operator string, n int, expressions []string, switchName string) (edit, error) {
 	on := switchName + ".on()"
 	switch {
+	case len(expressions) != expressionCounts[operator]:
+		return edit{}, fmt.Errorf("want %d expressions, each without spaces", expressionCounts[operator])
 	case operator == "skip" && n == 0:
 		if !skippable(t.stmt) {
 			return edit{}, errors.New("cannot skip a declaration, a return or a case; use another operator")
@@ -39,6 +45,15 @@ func (t target) mutate(operator string, n int, switchName string) (edit, error) 
 		return t.boundary(n, on)
 	case operator == "min" && n > 0:
 		return t.minArgument(n, switchName)
+	case operator == "later":
+		return t.move(max(n, 1), on)
+	case operator == "earlier":
+		return t.move(-max(n, 1), on)
+	case operator == "stale":
+		return t.readEarlier(expressions[0], max(n, 1), on)
+	case operator == "replace" && n == 0:
+		e, err := t.expression(expressions[0])
+		return replaceValue(e, expressions[1], switchName), err
 	}
 	return edit{}, errors.New("no such operator; see go doc ./internal/mutants")
 }
@@ -68,10 +83,34 @@ func (t target) boundary(n int, on string) (edit, error) {
 func (t target) minArgument(n int, switchName string) (edit, error) {
 	for node := range ast.Preorder(t.stmt) {
 		if call, ok := node.(*ast.CallExpr); ok && t.file.textOf(call.Fun) == "min" && n <= len(call.Args) {
-			return edit{call, "mutantValue(&" + switchName + ", ", ", " + t.file.textOf(call.Args[n-1]) + ")"}, nil
+			return replaceValue(call, t.file.textOf(call.Args[n-1]), switchName), nil
 		}
 	}
 	return edit{}, fmt.Errorf("the statement has no call of min with %d arguments", n)
+}
+
+func replaceValue(e ast.Expr, wrong, switchName string) edit {
+	return edit{e, "mutantValue(&" + switchName + ", ", ", " + wrong + ")"}
+}
+
+// expression returns the first expression that the statement reads and that has this text, apart from spaces.
+func (t target) expression(text string) (ast.Expr, error) {
+	var notRead []ast.Expr
+	for node := range ast.Preorder(t.stmt) {
+		switch n := node.(type) {
+		case *ast.AssignStmt:
+			notRead = append(notRead, n.Lhs...)
+		case *ast.SelectorExpr:
+			notRead = append(notRead, n.Sel)
+		case *ast.KeyValueExpr:
+			notRead = append(notRead, n.Key)
+		}
+		e, ok := node.(ast.Expr)
+		if ok && !slices.Contains(notRead, e) && strings.ReplaceAll(t.file.textOf(e), " ", "") == text {
+			return e, nil
+		}
+	}
+	return nil, fmt.Errorf("the statement does not read %s; update the directive", text)
 }
 
 // operand returns the nth operand of the condition, or all of it if n is 0.

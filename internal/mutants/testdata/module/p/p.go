@@ -41,3 +41,26 @@ func untested(n int) int {
 	}
 	return n
 }
+
+func spell() (s string) {
+	func() {
+		//mutant:later 2 moved-down
+		s += "a"
+		s += "b"
+		s += "c"
+	}()
+	if s != "" {
+		s += "d"
+		//mutant:earlier moved-up
+		last := s[len(s)-1:]
+		s += last
+	}
+	return s
+}
+
+func double(n, other int) int {
+	n *= 2
+	//mutant:stale n+1 read-early
+	//mutant:replace n other similar
+	return n + 1
+}
