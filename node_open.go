@@ -16,7 +16,7 @@ const soleGroup = 1
 // returned, the member runs until Close, regardless of ctx.
 //
 // If Open is interrupted, or rejects the directory, the state machine or the configuration, it has changed no file in
-// config.Dir, except to create its lock. docs/operate/startup.md has the rules for every kind of directory.
+// config.Dir, except to create its lock. docs/reference/startup.md has the rules for every kind of directory.
 //
 // The member has exclusive use of config.Dir and its address. For many groups in one process use OpenHost: Open rejects
 // a host's data directory.

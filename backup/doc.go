@@ -18,6 +18,6 @@
 //
 // WriteEtcd writes a db file in the format of etcd 3.6 and 3.7. `etcdutl snapshot restore` creates a member from it.
 //
-// Restore writes a loaded store into the data directory of a member of a new cluster. `balsa snapshot restore` is a
-// command-line wrapper for this package.
+// Restore writes a loaded store into the data directory of a member of a new cluster. `balsa snapshot restore` does not
+// call it: that command uses Read, and writes the directory with package internal/server/restore.
 package backup

@@ -13,7 +13,7 @@
 //	err = member.Wait(ctx)
 //
 // An existing data directory takes precedence: the server is the member that owns it, and the cluster and addresses in
-// Config are used only to find the other members. docs/operate/startup.md has the rules for every kind of directory.
+// Config are used only to find the other members. docs/reference/startup.md has the rules for every kind of directory.
 //
 // With Server.AutoReplace, Open waits until the cluster has replaced a directory that is lost or unusable (see
 // balsa.Replace). If the error of Wait wraps balsa.ErrDataDirLost, call Open again.

@@ -31,6 +31,25 @@ const runTimeout = 4 * time.Minute
 // tutorial is the page whose state machine the other pages use. They say so by linking to it.
 const tutorial = "docs/start/library.md"
 
+// readme is the only page that shows statements instead of a file. readmeProgram completes them.
+const (
+	readme        = "README.md"
+	readmeProgram = `package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+
+	"github.com/balsa-raft/balsa"
+)
+
+func main() {
+	ctx := context.Background()
+%s}
+`
+)
+
 // program is what a reader copies into one directory: a file with main or with tests, and the files that it needs.
 type program struct {
 	file   Block
@@ -50,6 +69,9 @@ func programs(t *testing.T) (all []program) {
 	for _, b := range blocks {
 		switch {
 		case b.Language != "go":
+		case b.Page == readme:
+			b.Text = fmt.Sprintf(readmeProgram, b.Text)
+			all = append(all, program{file: b})
 		case !strings.HasPrefix(b.Text, "package main\n"):
 			t.Errorf("%s: not a complete file: it must begin with \"package main\"", b.At())
 		case strings.Contains(b.Text, "\nfunc main() {"):
@@ -64,7 +86,7 @@ func programs(t *testing.T) (all []program) {
 	for i, p := range all {
 		delete(unused, p.file.Page)
 		all[i].shared = shared[p.file.Page]
-		if usesTutorial(t, p.file.Page) {
+		if p.file.Page == readme || usesTutorial(t, p.file.Page) {
 			all[i].shared = slices.Concat(shared[tutorial], all[i].shared)
 		}
 	}
