@@ -171,7 +171,6 @@ type Config struct {
 	// FS is the file system that contains Dir. The default is the operating system's.
 	FS vfs.FS
 
-	startOptions
 	manyGroups bool   // set by OpenHost
 	flushLog   func() // set by Open and OpenHost
 }

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/capability/private"
-	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
 	"github.com/balsa-raft/balsa/transport"
@@ -71,7 +69,6 @@ func (c Config) host() host.Config {
 			Entries: c.SnapshotEntries, Interval: c.SnapshotInterval, Compress: c.CompressSnapshots,
 		},
 	}
-	*private.OptionOf[resume.Options](&h) = c.start().Resume
 	if c.manyGroups {
 		h.SharedBytesMax, h.Sleep = c.PendingBytesMax, c.ElectionTimeout
 		h.KeepFounders = true

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -57,7 +58,7 @@ const hostsGroup raft.GroupID = 1<<64 - 1
 // found, also later: see EventNotStarted.
 func OpenHost(ctx context.Context, config Config) (*Host, error) {
 	config.manyGroups = true
-	hosts, err := startProcess(ctx, config, hostsGroup, nothing{})
+	hosts, err := startProcess(ctx, config, hostsGroup, nothing{}, startup.Options{})
 	if err != nil {
 		return nil, err
 	}

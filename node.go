@@ -13,6 +13,7 @@ import (
 
 // Node is the application's handle on one member of a Raft group. It is safe for concurrent use.
 type Node[C, R any] struct {
+	offersFuncs[internalFuncs[C, R]]
 	*process
 	replica
 	machine *machine[C, R]

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -21,7 +22,13 @@ const soleGroup = 1
 // The member has exclusive use of config.Dir and its address. For many groups in one process use OpenHost: Open rejects
 // a host's data directory.
 func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R]) (*Node[C, R], error) {
-	n, err := startProcess(ctx, config, soleGroup, user)
+	return openNode(ctx, config, user, startup.Options{})
+}
+
+func openNode[C, R any](
+	ctx context.Context, config Config, user StateMachine[C, R], options startup.Options,
+) (*Node[C, R], error) {
+	n, err := startProcess(ctx, config, soleGroup, user, options)
 	if err == nil {
 		n.running.Go(func() { n.replaceSelf(func() error { return nil }) })
 	}
@@ -30,7 +37,7 @@ func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R])
 
 // open starts a process and its first group, whose configuration is the cluster's membership.
 func open[C, R any](
-	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
+	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R], options startup.Options,
 ) (*Node[C, R], error) {
 	m, err := newMachine(user)
 	if err != nil {
@@ -39,7 +46,7 @@ func open[C, R any](
 	if err := m.checkTypes(config); err != nil {
 		return nil, err
 	}
-	p, err := openProcess(ctx, config)
+	p, err := openProcess(ctx, config, options)
 	if err != nil {
 		return nil, err
 	}

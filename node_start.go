@@ -8,38 +8,43 @@ import (
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/vfs"
 )
 
-// startOptions is the part of a Config that only package server sets.
-type startOptions = private.Option[startup.Options]
+type offersFuncs[T any] = private.Funcs[T]
 
-func (c *Config) start() *startup.Options { return private.OptionOf[startup.Options](&c.startOptions) }
+// internalFuncs are for packages server and bootstrap, which call them with the data directory locked.
+type internalFuncs[C, R any] struct{}
 
-// lockingFS returns the file system through which to lock the data directory.
-func (c *Config) lockingFS() vfs.FS {
-	if locked := c.start().Locked; locked != nil {
-		return locked
-	}
-	return c.FS
+// Open is the package's Open, with options.
+func (internalFuncs[C, R]) Open(
+	ctx context.Context, config Config, user StateMachine[C, R], options startup.Options,
+) (*Node[C, R], error) {
+	return openNode(ctx, config, user, options)
+}
+
+// Replace is the package's Replace for a server. It keeps the operator's files, such as certificates.
+func (internalFuncs[C, R]) Replace(ctx context.Context, config Config, dir *datadir.Locked) error {
+	return replace(ctx, config.withDefaults(), dir, datadir.OfOperator)
 }
 
 // starter has the actions with which package startup starts a process and its first group.
 type starter[C, R any] struct {
-	config Config
-	id     raft.GroupID
-	user   StateMachine[C, R]
-	node   *Node[C, R]
+	config  Config
+	options startup.Options
+	id      raft.GroupID
+	user    StateMachine[C, R]
+	node    *Node[C, R]
 }
 
 // startProcess puts a queue in front of config.Logger, which could otherwise block Raft, and starts the member.
 func startProcess[C, R any](
-	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
+	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R], options startup.Options,
 ) (*Node[C, R], error) {
 	config.Logger, config.flushLog = asynclog.Wrap(config.Logger)
-	s := &starter[C, R]{config: config.withDefaults(), id: id, user: user}
+	s := &starter[C, R]{config: config.withDefaults(), options: options, id: id, user: user}
 	if err := s.execute(ctx); err != nil {
 		config.flushLog()
 		return nil, err
@@ -52,7 +57,7 @@ func (s *starter[C, R]) execute(ctx context.Context) error {
 	if err := s.validate(ctx); err != nil {
 		return err
 	}
-	if locked := c.start().Locked; locked != nil {
+	if locked := s.options.Locked; locked != nil {
 		return s.open(ctx, startup.Step{Locked: locked})
 	}
 	settings := startup.Settings{Mode: startup.ModeNew, AutoReplace: c.AutoReplace, ManyGroups: c.manyGroups}
@@ -78,8 +83,8 @@ func (s *starter[C, R]) validate(ctx context.Context) error {
 }
 
 func (s *starter[C, R]) open(ctx context.Context, step startup.Step) (err error) {
-	s.config.start().Locked = step.Locked
-	s.node, err = open(ctx, s.config, s.id, s.user)
+	s.options.Locked = step.Locked
+	s.node, err = open(ctx, s.config, s.id, s.user, s.options)
 	return err
 }
 
@@ -90,8 +95,7 @@ func (s *starter[C, R]) replace(ctx context.Context, step startup.Step) error {
 			"Close the state machine, call balsa.Replace, and open the member with an empty state machine")
 	}
 	s.config.Logger.Error("the data directory is unusable; replacing it", "error", cause)
-	s.config.start().Locked = step.Locked
-	if err := Replace(ctx, s.config); err != nil {
+	if err := replace(ctx, s.config, step.Locked, datadir.OfStateMachine); err != nil {
 		return errors.Join(cause, err)
 	}
 	return nil

@@ -12,6 +12,9 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/raft"
@@ -56,15 +59,16 @@ type process struct {
 }
 
 // openProcess reads the log of a locked data directory. Either connect or abandon must follow.
-func openProcess(ctx context.Context, config Config) (*process, error) {
+func openProcess(ctx context.Context, config Config, options startup.Options) (*process, error) {
 	bound, err := config.bind()
 	if err != nil {
 		return nil, err
 	}
-	files := cancelfs.New(ctx, config.lockingFS())
+	files := cancelfs.New(ctx, options.Locked)
 	p := &process{config: config, feed: newFeed(), stage: stagefs.New(files), bound: bound}
 	p.fullBackups = make(chan struct{}, fullBackupsMax)
 	hostConfig := config.host()
+	*private.OptionOf[resume.Options](&hostConfig) = options.Resume
 	hostConfig.FS, hostConfig.Progress = p.stage, newStartLog(config, time.Now).report
 	p.solo.changed = make(chan struct{}, 1)
 	hostConfig.Notify = func(group raft.GroupID, n host.Notice) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -22,6 +23,11 @@ import (
 // connects.
 func Replace(ctx context.Context, config Config) error {
 	config = config.withDefaults()
+	return replace(ctx, config, config.FS, datadir.OfStateMachine)
+}
+
+// replace locks the data directory through locking. config has its defaults filled in.
+func replace(ctx context.Context, config Config, locking vfs.FS, others datadir.Owner) error {
 	if err := errors.Join(ctx.Err(), config.validate()); err != nil {
 		return err
 	}
@@ -39,7 +45,7 @@ func Replace(ctx context.Context, config Config) error {
 			"set Config.Join instead of Config.Members", config.Dir)
 	}
 	r := newReplacer(config, id)
-	err := datadir.Replace(config.lockingFS(), config.Dir, datadir.Identity(id), config.start().Others,
+	err := datadir.Replace(locking, config.Dir, datadir.Identity(id), others,
 		func() error { return r.awaitQuorum(ctx) })
 	if err == nil {
 		config.Logger.Warn("replaced the data directory; any former contents are in its subdirectory corrupt/replaced",

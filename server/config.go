@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/server/rehearsal"
@@ -238,7 +239,6 @@ type Config struct {
 	// Progress receives the progress of long operations: see balsa.Config.Progress.
 	Progress func(balsa.Progress)
 
-	startOptions
 	rehearsalOption
 	env serverenv.Env // set by Open and AwaitRoom, from their context
 
@@ -446,7 +446,7 @@ func (c Config) memberConfig() member.Config {
 		PeerTLS:                  c.PeerTLS,
 		PlainPeerURLs:            c.PlainPeerURLs,
 		Certificates:             c.Certificates,
-		LoadRestart:              *rehearsal.LoaderOf(&c.rehearsalOption),
+		LoadRestart:              *private.OptionOf[rehearsal.Loader](&c.rehearsalOption),
 		HeartbeatInterval:        c.HeartbeatInterval,
 		ElectionTimeout:          c.ElectionTimeout,
 		ClockDrift:               c.ClockDrift,

@@ -13,6 +13,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
@@ -37,7 +38,7 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, st, err := openNode(t.Context(), config)
+	n, st, err := openNode(t.Context(), config, startup.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package server
 import (
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 )
 
@@ -19,7 +20,7 @@ func TestRoutesByListener(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, st, err := openNode(t.Context(), config)
+	n, st, err := openNode(t.Context(), config, startup.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

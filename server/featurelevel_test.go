@@ -11,9 +11,15 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
@@ -21,10 +27,6 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/emptypb"
 )
 
 // grant proposes a lease, which is of level 2.
@@ -115,7 +117,7 @@ func crashBeforePublish(t *testing.T, configs []Config) []Config {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n, _, err := openNode(t.Context(), c)
+		n, _, err := openNode(t.Context(), c, startup.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

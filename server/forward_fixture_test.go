@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -62,7 +63,7 @@ func openUnmonitored(t *testing.T, c Config) *testServer {
 	}
 	metrics := c.metrics
 	c.metrics = ofNode.metrics
-	inner, st, err := openNode(t.Context(), c)
+	inner, st, err := openNode(t.Context(), c, startup.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

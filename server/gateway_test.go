@@ -9,11 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/gorilla/websocket"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/listener"
 )
 
 // post makes a call over HTTP.
@@ -168,7 +170,7 @@ func testHTTPAddresses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, st, err := openNode(t.Context(), config)
+	n, st, err := openNode(t.Context(), config, startup.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

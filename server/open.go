@@ -11,7 +11,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/server/renewal"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
@@ -65,7 +64,7 @@ func (c Config) CanListen() error {
 }
 
 // openNode starts the replicated store that config describes.
-func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store, error) {
+func openNode(ctx context.Context, config Config, options startup.Options) (raftnode.Node, raftnode.Store, error) {
 	st, sm, err := openStore(config)
 	if err != nil {
 		return nil, nil, err
@@ -81,7 +80,7 @@ func openNode(ctx context.Context, config Config) (raftnode.Node, raftnode.Store
 		config.disk.MergeBytes = func() int64 { return min(st.Size(), resources.MergeBytesMax) }
 		config.disk.FullSnapshotBytes = st.Size
 	}
-	n, err := balsa.Open(ctx, config.nodeConfig(st), sm)
+	n, err := library.Open(ctx, config.nodeConfig(st), sm, options)
 	err = config.explainLostState(n, err)
 	if err != nil {
 		return nil, nil, errors.Join(err, closeStore(sm))
@@ -99,7 +98,7 @@ func (c Config) nodeConfig(st raftnode.Store) balsa.Config {
 		}
 	}
 	files, dir := c.files()
-	node := balsa.Config{
+	return balsa.Config{
 		FS: files, Dir: dir, ID: balsa.NodeID(c.ID), ClusterID: c.ClusterID,
 		Members: c.peers(), Join: c.Join, Addresses: moved, Seek: c.seek(c.env, st),
 		Listen: c.ListenPeer, ListenAlso: c.ListenPeerAlso, Advertise: c.AdvertisePeer,
@@ -113,10 +112,6 @@ func (c Config) nodeConfig(st raftnode.Store) balsa.Config {
 		MaySnapshot: c.disk.MaySnapshot, ScrubInterval: c.ScrubInterval,
 		SnapshotLogBytes: c.env.LogBytes, LogTailBytes: c.env.LogBytes,
 	}
-	*private.OptionOf[startup.Options](&node) = startup.Options{
-		Locked: c.start().Locked, Others: datadir.OfOperator, Resume: c.start().Resume,
-	}
-	return node
 }
 
 // files returns the file system and the directory of the WAL and the snapshots.

@@ -8,12 +8,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/server/rehearsal"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 )
 
-type rehearsalOption = rehearsal.Option
+type rehearsalOption = private.Option[rehearsal.Loader]
 
 // sharedSettings returns the settings that should be equal on all members, by flag name. None is a secret.
 func (c Config) sharedSettings() map[string]string {

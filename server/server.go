@@ -15,7 +15,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/asynclog"
-	"github.com/balsa-raft/balsa/internal/server/serverenv"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
 	"github.com/balsa-raft/balsa/server/internal/history"
@@ -33,6 +33,7 @@ const closeGrace = time.Second
 
 // Server is one running member. It is safe for concurrent use.
 type Server struct {
+	offersFuncs
 	offersDialer
 
 	config        Config
@@ -59,16 +60,10 @@ type Server struct {
 // Open starts a member and serves clients at once. Calls that need a leader fail until there is one: see Server.Ready.
 // An error from Open says what to fix, such as an address in use or an unusable data directory.
 func Open(ctx context.Context, config Config) (*Server, error) {
-	config.Logger, config.flushLog = asynclog.Wrap(config.Logger)
-	config.env = serverenv.From(ctx)
-	s, err := startServer(ctx, config)
-	if err != nil {
-		config.flushLog()
-	}
-	return s, err
+	return internalFuncs{}.Open(ctx, config, startup.Options{})
 }
 
-func openServer(ctx context.Context, config Config) (*Server, error) {
+func openServer(ctx context.Context, config Config, options startup.Options) (*Server, error) {
 	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err
@@ -95,9 +90,9 @@ func openServer(ctx context.Context, config Config) (*Server, error) {
 		ds.Close()
 		return nil, err
 	}
-	n, st, err := openNode(ctx, config)
+	n, st, err := openNode(ctx, config, options)
 	if err != nil && config.repair.foundSinceOpen() { // the store is marked as corrupt now, and gets replaced
-		n, st, err = openNode(ctx, config)
+		n, st, err = openNode(ctx, config, options)
 	}
 	if err != nil {
 		ds.Close()
@@ -108,6 +103,9 @@ func openServer(ctx context.Context, config Config) (*Server, error) {
 		return nil, errors.Join(err, n.Close())
 	}
 	s := newServer(config, n, st)
+	if options.Resume.Floor != nil {
+		s.member.History.Record(history.Event{Kind: history.Resumed})
+	}
 	if config.InitialCorruptCheck {
 		if err := s.member.CompareAtStart(ctx); err != nil {
 			ds.Close()
@@ -136,9 +134,6 @@ func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 	}
 	s.close = once(s.stopAll)
 	s.member = member.New(config.memberConfig(), n, st, s.peerTransport, s.start)
-	if config.start().Resume.Floor != nil {
-		s.member.History.Record(history.Event{Kind: history.Resumed})
-	}
 	s.gateway = gateway.New(s.member.Budget, s.member.Clients, config.MaxRequestBytes)
 	rpc.RegisterPeerServices(s.peerTransport, s.member)
 	s.peerTransport.RegisterService(s.repairServiceDesc(), nil)

@@ -11,16 +11,18 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/emptypb"
 )
 
 // TestUnimplemented: a call of a method that no service has fails with an error that names the method and
@@ -198,7 +200,7 @@ func openOver(t testing.TB, config Config, over func(raftnode.Store) raftnode.St
 	if err != nil {
 		t.Fatal(err)
 	}
-	inner, st, err := openNode(context.Background(), config)
+	inner, st, err := openNode(context.Background(), config, startup.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,22 +8,38 @@ import (
 	"path"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// startOptions is the part of a Config that only Balsa's own packages set.
-type startOptions = private.Option[startup.Options]
+// library has the internal functions of package balsa.
+var library = private.FuncsOf[*balsa.Node[kv.Command, kv.Response]]()
 
-func (c *Config) start() *startup.Options { return private.OptionOf[startup.Options](&c.startOptions) }
+type offersFuncs = private.Funcs[internalFuncs]
+
+// internalFuncs are for packages bootstrap and supervisor, which call them with the data directory locked.
+type internalFuncs struct{}
+
+// Open is the package's Open, with options.
+func (internalFuncs) Open(ctx context.Context, config Config, options startup.Options) (*Server, error) {
+	config.Logger, config.flushLog = asynclog.Wrap(config.Logger)
+	config.env = serverenv.From(ctx)
+	s, err := startServer(ctx, config, options)
+	if err != nil {
+		config.flushLog()
+	}
+	return s, err
+}
 
 // startServer has package startup open the server, unless this call is one of its actions already.
-func startServer(ctx context.Context, config Config) (s *Server, err error) {
-	if config.start().Locked != nil || config.InMemory { // the node creates a directory in memory
-		return openServer(ctx, config)
+func startServer(ctx context.Context, config Config, options startup.Options) (s *Server, err error) {
+	if options.Locked != nil || config.InMemory { // the node creates a directory in memory
+		return openServer(ctx, config, options)
 	}
 	checked, err := config.withDefaults()
 	if err != nil {
@@ -35,8 +51,8 @@ func startServer(ctx context.Context, config Config) (s *Server, err error) {
 		settings.Mode = startup.ModeExisting
 	}
 	open := func(ctx context.Context, step startup.Step) (err error) {
-		config.start().Locked = step.Locked
-		s, err = openServer(ctx, config)
+		options.Locked = step.Locked
+		s, err = openServer(ctx, config, options)
 		return err
 	}
 	files, dir := config.files()
@@ -52,8 +68,7 @@ func (c Config) replace(ctx context.Context, step startup.Step) error {
 	}
 	cause := step.State.StartError()
 	c.Logger.Error("the data directory is unusable; replacing it", "error", cause)
-	c.start().Locked = step.Locked
-	if err := balsa.Replace(ctx, c.nodeConfig(kv.New())); err != nil {
+	if err := library.Replace(ctx, c.nodeConfig(kv.New()), step.Locked); err != nil {
 		return errors.Join(cause, err)
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 
 // Member is a server that runs as a member of its cluster.
 type Member struct {
+	offersFuncs
 	*server.Server
 	start    *starter
 	flushLog func()

@@ -49,16 +49,26 @@ type starter struct {
 //
 // While it waits for the other members, it serves the probes: see server.Standby.
 func Open(ctx context.Context, c Config) (*Member, error) {
+	return internalFuncs{}.Open(ctx, c, startup.Supervision{})
+}
+
+type offersFuncs = private.Funcs[internalFuncs]
+
+// internalFuncs are for package supervisor.
+type internalFuncs struct{}
+
+// Open is the package's Open, with the caller's settings and actions.
+func (internalFuncs) Open(ctx context.Context, c Config, caller startup.Supervision) (*Member, error) {
 	c, err := c.normalize()
 	if err != nil {
 		return nil, err
 	}
 	log, flushLog := asynclog.Wrap(c.Server.Logger)
 	c.Server.Logger = log
-	s := &starter{Config: c, log: log, standby: standby.New(ctx, c.Server)}
+	s := &starter{Config: c, log: log, standby: standby.New(ctx, c.Server, caller.Waiting)}
 	s.Server.PeerURLs = c.PeerURLs
 	s.Server.Seek = func(ctx context.Context) []string { return append(s.seek(ctx), s.last.responded...) }
-	if err := s.execute(ctx); err != nil {
+	if err := s.execute(ctx, caller); err != nil {
 		flushLog()
 		return nil, err
 	}
@@ -66,10 +76,9 @@ func Open(ctx context.Context, c Config) (*Member, error) {
 }
 
 // execute adds this package's settings and actions to those of the caller.
-func (s *starter) execute(ctx context.Context) error {
+func (s *starter) execute(ctx context.Context, caller startup.Supervision) error {
 	defer s.standby.Close()
 	files := serverenv.From(ctx).DataFiles(s.Server.UnsafeNoFsync)
-	caller := private.OptionOf[startup.Options](&s.Server)
 	settings, actions := caller.Settings, caller.Actions
 	settings.Mode, settings.AutoReplace = s.mode(), s.Server.AutoReplace
 	actions.Logger, actions.Begin = s.log, s.begin
@@ -163,16 +172,15 @@ func (s *starter) open(ctx context.Context, step startup.Step) (err error) {
 	default:
 		s.configureRestart(step.State)
 	}
-	config := s.Server
-	options := private.OptionOf[startup.Options](&config)
-	options.Locked, options.Resume.AwaitVoters = step.Locked, true
+	options := startup.Options{Locked: step.Locked}
+	options.Resume.AwaitVoters = true
 	if step.Action == startup.Resume {
 		floor := s.reverted.Swap(nil).floor
 		options.Resume.Floor = floor
 		s.log.Warn("resuming with a reverted data directory: the cluster continues from its newest log, and any later "+
 			"writes are lost", "own-index", uint64(floor.Own.Index), "newest-index", uint64(floor.Log.LastIndex))
 	}
-	s.running, err = server.Open(ctx, config)
+	s.running, err = private.FuncsOf[*server.Server]().Open(ctx, s.Server, options)
 	if err == nil && step.Action == startup.Run && !step.State.Replacing {
 		s.warnIfAlone(s.running.Status())
 	}

@@ -53,7 +53,7 @@ func (s *starter) listenForPeers(ctx context.Context) response {
 		config.PeerTLS = new(*config.PeerTLS)
 		config.PeerTLS.OrClear = true // a member that has no TLS yet is a member, too
 	}
-	port := standby.New(ctx, config)
+	port := standby.New(ctx, config, nil)
 	if s.step.Settings.WasMember { // it does not bootstrap, and listens while it waits
 		port, wait = s.standby, 0
 	} else if wait == 0 || port.ServePeers(port.Reject) != nil { // server.Open reports the error

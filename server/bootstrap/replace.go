@@ -10,10 +10,10 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/kv"
 )
 
 const (
@@ -45,7 +45,8 @@ func (s *starter) replace(ctx context.Context, step startup.Step) error {
 		defer cancel()
 		awaitObsolete(attempt, step)
 	})
-	switch err := balsa.Replace(attempt, s.replaceConfig(ctx, step.Locked)); {
+	library := private.FuncsOf[*balsa.Node[kv.Command, kv.Response]]()
+	switch err := library.Replace(attempt, s.replaceConfig(ctx), step.Locked); {
 	case errors.Is(err, balsa.ErrNoLeader): // it has no peers
 		return cmp.Or(cause, s.last.cause, err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
@@ -65,7 +66,7 @@ func awaitObsolete(ctx context.Context, step startup.Step) {
 	}
 }
 
-func (s *starter) replaceConfig(ctx context.Context, dir *datadir.Locked) balsa.Config {
+func (s *starter) replaceConfig(ctx context.Context) balsa.Config {
 	c := s.Server
 	config := balsa.Config{
 		Dir: c.Dir, ID: balsa.NodeID(c.ID), Join: c.Join, TLS: c.PeerTLS, Logger: s.log,
@@ -76,6 +77,5 @@ func (s *starter) replaceConfig(ctx context.Context, dir *datadir.Locked) balsa.
 	if len(s.PeerURLs) > 0 && s.undialable() == "" {
 		config.Advertise = addressOf(s.PeerURLs[0])
 	}
-	*private.OptionOf[startup.Options](&config) = startup.Options{Locked: dir, Others: datadir.OfOperator}
 	return config
 }

@@ -78,15 +78,16 @@ type Survivor struct {
 	IsRunning       func(context.Context) bool
 }
 
-// Options are what Balsa's own packages add to a balsa.Config or a server.Config: see private.Option.
+// Options are the additional argument of the internal Open functions of packages balsa and server.
 type Options struct {
 	// Locked is set if the call is an action of Execute. It then decides nothing.
 	Locked *datadir.Locked
-	// Others is for datadir.Replace.
-	Others datadir.Owner
 	// Resume has a Floor only for the action Resume.
 	Resume resume.Options
+}
 
+// Supervision is the additional argument of the internal Open function of package bootstrap.
+type Supervision struct {
 	// Settings and Actions are those that need a store on disk, which package bootstrap must not link. It adds its own.
 	Settings Settings
 	Actions  Actions

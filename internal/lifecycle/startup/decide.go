@@ -104,8 +104,7 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return exit("")
 	case dir == datadir.Recovering:
 		return exit(condition.Fenced)
-	case dir == datadir.Mixed, dir == datadir.StrayEtcd, dir == datadir.RollingBack,
-		dir == datadir.Restoring && !s.AutoRestore:
+	case conflictsWithEtcd(dir), dir == datadir.Restoring && !s.AutoRestore:
 		return exit(condition.Invalid)
 	case s.Force:
 		return Decision{Action: Force}
@@ -136,6 +135,11 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return exit(condition.Removed)
 	}
 	return Decision{Action: Run}
+}
+
+// conflictsWithEtcd reports whether only an operator can say if etcd's files or Balsa's have the member's data.
+func conflictsWithEtcd(dir datadir.Kind) bool {
+	return dir == datadir.Mixed || dir == datadir.StrayEtcd || dir == datadir.RollingBack
 }
 
 // decideReverted always asks: the directory may be a copy beside its original, or one of a set of volume snapshots.
@@ -172,6 +176,7 @@ func decideReplace(cause condition.Kind, peers Peers) Decision {
 
 // decideEmpty decides what to do with an empty directory.
 func decideEmpty(s Settings, peers Peers) Decision {
+	hasNobodyToJoin := peers == None && s.Mode != ModeNew
 	switch {
 	case peers == Known && s.AutoReplace:
 		return Decision{Action: Replace}
@@ -179,7 +184,7 @@ func decideEmpty(s Settings, peers Peers) Decision {
 		return exit(condition.Lost)
 	case peers == Namesake: // it returns, is removed, or counts as lost
 		return Decision{Wait, condition.Joining, 0}
-	case peers == OtherCluster, peers == Successor, peers == None && s.Mode != ModeNew:
+	case peers == OtherCluster, peers == Successor, hasNobodyToJoin:
 		return exit(condition.Invalid)
 	case peers == Unlisted && s.Mode == ModeNew:
 		return exit(condition.Removed)

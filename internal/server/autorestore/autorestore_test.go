@@ -55,11 +55,11 @@ func TestWaitingPeer(t *testing.T) {
 	defer socket.Close()
 	go func() {
 		if conn, err := socket.Accept(); err == nil {
-			standby.New(t.Context(), server.Config{}).Reject(conn)
+			standby.New(t.Context(), server.Config{}, nil).Reject(conn)
 			conn.Close()
 		}
 	}()
-	asker := &restorer{standby: standby.New(t.Context(), server.Config{})}
+	asker := &restorer{standby: standby.New(t.Context(), server.Config{}, nil)}
 	waiting := asker.query(t.Context(), socket.Addr().String())
 	down := peer{address: "a:1", state: unreachable, err: errors.New("connection refused")}
 
@@ -81,7 +81,7 @@ func TestWaitingPeer(t *testing.T) {
 		{withoutBackup, []peer{down, waiting}, "its log", "start without"},
 	} {
 		var log strings.Builder
-		r := &restorer{standby: standby.New(t.Context(), server.Config{})}
+		r := &restorer{standby: standby.New(t.Context(), server.Config{}, nil)}
 		r.log = slog.New(slog.NewTextHandler(&log, nil))
 		test.wait(r, test.peers)
 		r.standby.Close()

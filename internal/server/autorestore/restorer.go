@@ -51,7 +51,7 @@ func newRestorer(ctx context.Context, c Config) (*restorer, error) {
 	members, _ := fresh.Members()
 	return &restorer{
 		Config: c, log: c.Start.Server.Logger, self: self, members: members, staging: staging(self.Dir),
-		standby: standby.New(ctx, c.Start.Server),
+		standby: standby.New(ctx, c.Start.Server, c.Waiting),
 	}, err
 }
 

@@ -13,6 +13,8 @@ type Config struct {
 	Start bootstrap.Config
 	// History is the one to restore: see archive.Restorer.
 	History string
+	// Waiting, if set, gets each new reason for which Run waits.
+	Waiting func(reason error)
 }
 
 // Run restores an empty data directory from the archive, if the cluster has lost all of its data directories. If it has

@@ -26,6 +26,8 @@ type Config struct {
 	Alone bool
 	// OpenStore opens an empty store in a directory, which the initial member then moves into Dir.
 	OpenStore func(dir string) (kv.Disk, error)
+	// Waiting, if set, gets each new reason for which Run waits.
+	Waiting func(reason error)
 }
 
 // fatal returns an error that a restart does not fix. Its text says what does.
@@ -90,7 +92,7 @@ func convert(ctx context.Context, c Config, files layout) (err error) {
 		return err
 	}
 	ctx, m.fail = context.WithCancelCause(ctx)
-	m.standby = standby.New(ctx, c.Config)
+	m.standby = standby.New(ctx, c.Config, c.Waiting)
 	defer func() { m.fail(nil); m.standby.Close(); m.tasks.Wait() }()
 	m.standby.Wait(condition.Migrating, "converting etcd's data directory")
 	if !c.Alone {

@@ -35,14 +35,6 @@ type Loaded struct {
 // Loader reads a member's files again. It changes nothing.
 type Loader func() Loaded
 
-// Option is private.Option for a Loader. A configuration can embed only one of those.
-type Option struct{ load Loader }
-
-func (o *Option) loader() *Loader { return &o.load }
-
-// LoaderOf returns the Loader in a configuration that embeds an Option.
-func LoaderOf(config interface{ loader() *Loader }) *Loader { return config.loader() }
-
 // Monitor rehearses periodically and on request, and logs each new problem. A nil Monitor does nothing.
 type Monitor struct {
 	load     Loader

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/rehearsal"
@@ -46,7 +47,7 @@ func Load(in Input) (_ *Server, warnings []string, _ error) {
 	if len(r.errs) > 0 {
 		return nil, nil, r.errs[0]
 	}
-	*rehearsal.LoaderOf(&r.settings.Config) = r.settings.restartLoader(in)
+	*private.OptionOf[rehearsal.Loader](&r.settings.Config) = r.settings.restartLoader(in)
 	return r.settings, r.warnings, nil
 }
 

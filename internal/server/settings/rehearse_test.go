@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/server/rehearsal"
 	"github.com/balsa-raft/balsa/transport"
@@ -164,7 +165,8 @@ func TestRehearsalComparesWithRunningSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		write(next)
-		if got := (*rehearsal.LoaderOf(&s.Config))().Error; !strings.Contains(got, want) || want == "" && got != "" {
+		got := (*private.OptionOf[rehearsal.Loader](&s.Config))().Error
+		if !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("with the file %q, got the error %q, want %q", next, got, want)
 		}
 	}
@@ -188,7 +190,7 @@ func TestRehearsalSkipsPipes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if l := (*rehearsal.LoaderOf(&s.Config))(); l.Error != "" {
+		if l := (*private.OptionOf[rehearsal.Loader](&s.Config))(); l.Error != "" {
 			t.Error(l.Error)
 		}
 	}
@@ -219,7 +221,8 @@ func listenAsPeer(t *testing.T) (address string) {
 func rehearse(t *testing.T, s *Server, peer string) (result *diagnosis.Restart, log string) {
 	var out bytes.Buffer
 	peers := func() map[diagnosis.ID]string { return map[diagnosis.ID]string{2: peer} }
-	m := rehearsal.NewMonitor(*rehearsal.LoaderOf(&s.Config), peers, slog.New(slog.NewTextHandler(&out, nil)))
+	load := *private.OptionOf[rehearsal.Loader](&s.Config)
+	m := rehearsal.NewMonitor(load, peers, slog.New(slog.NewTextHandler(&out, nil)))
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
 		defer cancel()

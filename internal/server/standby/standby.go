@@ -13,9 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/server"
@@ -36,8 +34,9 @@ const (
 
 // Standby is safe for concurrent use, except for the methods that open and close ports.
 type Standby struct {
-	ctx    context.Context
-	config server.Config
+	ctx     context.Context
+	config  server.Config
+	observe func(reason error)
 
 	sockets []net.Listener
 	serving sync.WaitGroup
@@ -50,9 +49,10 @@ type Standby struct {
 	callers     map[wire.Hello]time.Time
 }
 
-// New returns a Standby for the addresses in config. It opens no port yet.
-func New(ctx context.Context, config server.Config) *Standby {
-	return &Standby{ctx: ctx, config: config, callers: map[wire.Hello]time.Time{}}
+// New returns a Standby for the addresses in config. It opens no port yet. observe, if not nil, gets each new
+// reason for the wait.
+func New(ctx context.Context, config server.Config, observe func(reason error)) *Standby {
+	return &Standby{ctx: ctx, config: config, observe: observe, callers: map[wire.Hello]time.Time{}}
 }
 
 // Wait publishes why the member is not running, and opens the probes. It reports whether that is worth logging.
@@ -70,8 +70,8 @@ func (s *Standby) Wait(kind condition.Kind, text string) (shouldLog bool) {
 		return false
 	}
 	s.reason, s.loggedAt = condition.Sentinel(kind, text), time.Now()
-	if observe := private.OptionOf[startup.Options](&s.config).Waiting; observe != nil {
-		observe(s.reason)
+	if s.observe != nil {
+		s.observe(s.reason)
 	}
 	return true
 }

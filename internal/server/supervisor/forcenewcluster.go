@@ -106,10 +106,10 @@ func dryRunRecovery(c *settings.Server, stage vfs.FS) error {
 func dryRunListeners(ctx context.Context, c *settings.Server, dir *datadir.Locked) error {
 	passed := errors.New("passed")
 	start := c.Config
-	private.OptionOf[startup.Options](&start).Locked = dir
 	start.Join, start.ID, start.PeerURLs, start.Logger = 1, 1, c.PeerURLs, slog.New(slog.DiscardHandler)
 	start.OpenStore = func() (kv.Disk, error) { return nil, passed }
-	if _, err := server.Open(ctx, start); !errors.Is(err, passed) && !server.IsDiskFull(err) {
+	_, err := private.FuncsOf[*server.Server]().Open(ctx, start, startup.Options{Locked: dir})
+	if !errors.Is(err, passed) && !server.IsDiskFull(err) {
 		return err
 	}
 	return standby.CanListen(ctx, c.Config)

@@ -28,7 +28,6 @@ func New(c *settings.Server, notifier Notifier) *Supervisor {
 	for _, w := range c.UnusedEtcdData() {
 		c.Config.Logger.Warn(w)
 	}
-	private.OptionOf[startup.Options](&c.Config).Waiting = notifier.Waiting
 	start := &starter{Server: c, notifier: notifier, force: c.ForceNew}
 	return &Supervisor{Config: c.Config, Notifier: notifier, Start: start.start}
 }
@@ -36,12 +35,12 @@ func New(c *settings.Server, notifier Notifier) *Supervisor {
 func (s *starter) start(ctx context.Context) (Member, error) {
 	c := s.Bootstrap()
 	onlyJoins := len(c.InitialCluster) == 0 && (len(c.Join) > 0 || c.Existing)
-	o := private.OptionOf[startup.Options](&c.Server)
+	o := startup.Supervision{Waiting: s.notifier.Waiting}
 	o.Settings = startup.Settings{Force: s.force, AutoRestore: s.Backup.AutoRestore && !onlyJoins, WasMember: s.hasRun}
 	o.Actions = startup.Actions{
 		Inspect: s.InspectDataDir, Migrate: s.migrate, Force: s.forceOnce, Restore: s.restore, Prepare: s.prepare,
 	}
-	member, err := bootstrap.Open(ctx, c)
+	member, err := private.FuncsOf[*bootstrap.Member]().Open(ctx, c, o)
 	if err != nil {
 		return nil, s.ExplainStore(err)
 	}
@@ -56,7 +55,9 @@ func (s *starter) forceOnce(ctx context.Context, step startup.Step) error {
 }
 
 func (s *starter) restore(ctx context.Context, _ startup.Step) (*startup.Survivor, error) {
-	return autorestore.Run(ctx, autorestore.Config{Start: s.Bootstrap(), History: s.Backup.History})
+	return autorestore.Run(ctx, autorestore.Config{
+		Start: s.Bootstrap(), History: s.Backup.History, Waiting: s.notifier.Waiting,
+	})
 }
 
 // prepare brings a member's directory in line with the flags.
@@ -74,7 +75,9 @@ func (s *starter) prepare(ctx context.Context, step startup.Step) error {
 
 func (s *starter) migrate(ctx context.Context, _ startup.Step) error {
 	s.notifier.Waiting(errors.New("converting etcd's data directory"))
-	err := migration.Run(ctx, s.Migration())
+	config := s.Migration()
+	config.Waiting = s.notifier.Waiting
+	err := migration.Run(ctx, config)
 	if err != nil && condition.Of(err) == "" {
 		return fmt.Errorf("migrate from etcd: %w; fix the cause and start again, which resumes the migration", err)
 	}

@@ -7,10 +7,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/server/standby"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server"
@@ -37,7 +35,6 @@ type Supervisor struct {
 
 // Run runs the member until ctx is done, or until it needs an operator.
 func (s *Supervisor) Run(ctx context.Context) error {
-	private.OptionOf[startup.Options](&s.Config).Waiting = s.Notifier.Waiting
 	for {
 		restarts, err := s.runOnce(ctx)
 		if !restarts {
@@ -87,7 +84,7 @@ func (s *Supervisor) mayRestart(err error) bool {
 
 // await returns when the member can restart. After a full disk, only startup recovery can determine what was written.
 func (s *Supervisor) await(ctx context.Context, cause error) error {
-	ports, log := standby.New(ctx, s.Config), s.Config.Logger
+	ports, log := standby.New(ctx, s.Config, s.Notifier.Waiting), s.Config.Logger
 	defer ports.Close()
 	_ = ports.ServePeers(ports.Reject) // the start reports a port that is in use
 	if server.IsDiskFull(cause) {
