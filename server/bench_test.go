@@ -5,11 +5,12 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // These benchmarks measure only this package: the node responds immediately. The Handler benchmarks bypass gRPC, and
@@ -30,7 +31,7 @@ func benchPut() *pb.PutRequest {
 
 func BenchmarkPutHandler(b *testing.B) {
 	s := benchServer(b)
-	service := &rpc.KVService{Member: s.Member}
+	service := rpc.NewKVService(s.Member)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	b.ReportAllocs()
@@ -77,7 +78,7 @@ func BenchmarkEnded(b *testing.B) {
 	b.ReportAllocs()
 	b.RunParallel(func(p *testing.PB) {
 		for p.Next() {
-			(&rpc.Interceptor{Member: s.Member}).Ended(&rpcinfo.Call{Ctx: context.Background(),
+			rpc.NewInterceptor(s.Member).Ended(&rpcinfo.Call{Ctx: context.Background(),
 				Method:  "/etcdserverpb.KV/Put",
 				Request: request, Response: response, Took: time.Millisecond, Err: nil},
 				s.Metrics.Calls.CallStarted("/etcdserverpb.KV/Put"))

@@ -28,10 +28,10 @@ func testMemberCompacts(t *testing.T) {
 		_, compacted := s.Store.Revision()
 		return compacted == last
 	})
-	if !s.Compact(t.Context(), 2) {
+	if !s.Compaction.Compact(t.Context(), 2) {
 		t.Error("a revision that a client has compacted is reported as a failure")
 	}
-	if s.Compact(t.Context(), last+1) {
+	if s.Compaction.Compact(t.Context(), last+1) {
 		t.Error("a future revision is reported as compacted")
 	}
 	if r, err := client.Range(t.Context(), &pb.RangeRequest{Key: []byte("a")}); err != nil || len(r.Kvs) != 1 {

@@ -449,6 +449,7 @@ func (c Config) memberConfig() member.Config {
 		LoadRestart:              *private.OptionOf[rehearsal.Loader](&c.rehearsalOption),
 		HeartbeatInterval:        c.HeartbeatInterval,
 		ElectionTimeout:          c.ElectionTimeout,
+		Timeout:                  5*time.Second + 2*c.ElectionTimeout, // as in etcd
 		ClockDrift:               c.ClockDrift,
 		LeaseBacklog:             c.leaseBacklog,
 		MaxTxnOps:                c.MaxTxnOps,

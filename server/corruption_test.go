@@ -7,10 +7,11 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/member"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"github.com/balsa-raft/balsa/server/internal/member/corruption"
 )
 
 // startThree starts a cluster of three, the leader first, and writes a key.
@@ -84,7 +85,7 @@ func TestCorruptMemberIsFound(t *testing.T) { simulate(t, testCorruptMemberIsFou
 func testCorruptMemberIsFound(t *testing.T) {
 	all := startCorruptible(t, func(c *Config) { c.CorruptCheckInterval = 50 * time.Millisecond })
 	for range 3 {
-		all[0].CheckMembers(t.Context(), 0)
+		all[0].Corruption.CheckMembers(t.Context(), 0)
 	}
 	for _, s := range all {
 		if got := s.corruptAlarms(); len(got) > 0 {
@@ -107,18 +108,18 @@ func testUnknownIsNotTheSame(t *testing.T) {
 	if err := leader.grant(t, 1); err != nil { // from now on alarms can be raised even with a member down
 		t.Fatal(err)
 	}
-	if !leader.CheckMembers(t.Context(), 0) {
+	if !leader.Corruption.CheckMembers(t.Context(), 0) {
 		t.Error("not all members were compared, although all respond")
 	}
 	if err := all[1].Server.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if leader.CheckMembers(t.Context(), 0) || len(leader.corruptAlarms()) > 0 {
+	if leader.Corruption.CheckMembers(t.Context(), 0) || len(leader.corruptAlarms()) > 0 {
 		t.Errorf("a member that is down counts as compared, or as corrupt: %x", leader.corruptAlarms())
 	}
 	all[2].corrupt(t)
 	leader.put(t)
-	leader.CheckMembers(t.Context(), 0)
+	leader.Corruption.CheckMembers(t.Context(), 0)
 	if got := leader.corruptAlarms(); !slices.Equal(got, []uint64{0}) {
 		t.Errorf("two members differ and the third is down: alarms for %x, want one for member 0", got)
 	}
@@ -167,7 +168,7 @@ func testComparedAtStart(t *testing.T) {
 		other.Close()
 		t.Fatal("a member serves data that differs from the others'")
 	}
-	if !errors.Is(err, member.ErrCorrupt) || !strings.Contains(err.Error(), all[0].config.Name) ||
+	if !errors.Is(err, corruption.ErrCorrupt) || !strings.Contains(err.Error(), all[0].config.Name) ||
 		!strings.Contains(err.Error(), all[1].config.Name) {
 		t.Errorf("%v", err)
 	}
@@ -200,7 +201,7 @@ func testSlowHashesAreCompared(t *testing.T) {
 		}
 		time.AfterFunc(time.Second+time.Duration(i)*100*time.Millisecond, s.Hashes.Release)
 	}
-	if c, err := all[0].Compare(t.Context(), 0, time.Millisecond); err != nil || len(c.Same) != 3 {
+	if c, err := all[0].Corruption.Compare(t.Context(), 0, time.Millisecond); err != nil || len(c.Same) != 3 {
 		t.Errorf("%+v, %v", c, err)
 	}
 }

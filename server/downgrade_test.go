@@ -6,14 +6,15 @@ import (
 	"sync"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/member"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	"github.com/balsa-raft/balsa/server/internal/member/levels"
 )
 
 func (s *testServer) downgrade(t *testing.T, action pb.DowngradeRequest_DowngradeAction) error {
@@ -94,21 +95,21 @@ func TestDowngradeOutlivesRestarts(t *testing.T) { simulate(t, testDowngradeOutl
 func testDowngradeOutlivesRestarts(t *testing.T) {
 	all := startThree(t, atLevel1(t))
 	all[2].shutDown(t)
-	if err := errors.Join(member.RemoveDowngradeFile(all[2].config.env.FS, all[2].config.Dir),
+	if err := errors.Join(levels.RemoveDowngradeFile(all[2].config.env.FS, all[2].config.Dir),
 		all[0].downgrade(t, pb.DowngradeRequest_CANCEL),
 		all[1].downgrade(t, pb.DowngradeRequest_ENABLE)); err != nil {
 		t.Fatal(err)
 	}
 	all[2] = openReady(t, all[2].config)[0]
 	for _, s := range all {
-		eventually(t, "the downgrade to reach "+s.config.Name, s.DowngradeEnabled)
+		eventually(t, "the downgrade to reach "+s.config.Name, s.Levels.DowngradeEnabled)
 	}
 	for _, s := range all {
 		s.shutDown(t)
 	}
 	for _, s := range all[:2] { // the member that adopted the downgrade is enough
-		if !member.HasDowngradeFile(s.config.env.FS, s.config.Dir, s.config.Cluster()) ||
-			member.RemoveDowngradeFile(s.config.env.FS, s.config.Dir) != nil {
+		if !levels.HasDowngradeFile(s.config.env.FS, s.config.Dir, s.config.Cluster()) ||
+			levels.RemoveDowngradeFile(s.config.env.FS, s.config.Dir) != nil {
 			t.Fatalf("%s has not stored the downgrade", s.config.Name)
 		}
 	}
@@ -129,11 +130,11 @@ func TestCancelIsNotUndone(t *testing.T) { simulate(t, testCancelIsNotUndone) }
 
 func testCancelIsNotUndone(t *testing.T) {
 	all := startThree(t, atLevel1(t))
-	if err := all[0].SetDowngrade(t.Context(), false); err != nil {
+	if err := all[0].Levels.SetDowngrade(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
 	all[0].mustAllowRollback(t)
-	if all[0].DowngradeEnabled() {
+	if all[0].Levels.DowngradeEnabled() {
 		t.Error("the member has enabled the downgrade again")
 	}
 }
@@ -144,7 +145,7 @@ func TestForcedClusterHasAllFeatures(t *testing.T) { simulate(t, testForcedClust
 
 func testForcedClusterHasAllFeatures(t *testing.T) {
 	all := startThree(t, atLevel1(t))
-	if err := all[0].SetDowngrade(t.Context(), true); err != nil {
+	if err := all[0].Levels.SetDowngrade(t.Context(), true); err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range all {
@@ -181,7 +182,7 @@ func testDowngradeMeetsTheRaise(t *testing.T) {
 		if downgraded == nil {
 			enabled++
 		}
-		raised := s.RaiseLevel(t.Context())
+		raised := s.Levels.Raise(t.Context())
 		if (raised == nil) == (downgraded == nil) || s.Store.Level() == 1 != (downgraded == nil) {
 			t.Fatalf("the raise: %v; the downgrade: %v; the store has level %d", raised, downgraded, s.Store.Level())
 		}

@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
 )
 
 // TestProposeErrors: clients retry a write after some of these errors and not after others, so each must be accurate.
@@ -110,7 +111,7 @@ func testRequireLeader(t *testing.T) {
 		}
 	}
 	s.node.loseLeader()
-	time.Sleep(2 * member.ViewAgeMax)
+	time.Sleep(2 * view.AgeMax)
 	for _, call := range calls {
 		got, want := c.call(call[0], call[1], "hasleader", "true"), "Unavailable: etcdserver: no leader"
 		if got != want {
@@ -131,7 +132,7 @@ func TestTimeouts(t *testing.T) { simulate(t, testTimeouts) }
 
 func testTimeouts(t *testing.T) {
 	s := start(t, nil)
-	s.Timeout = 30 * time.Millisecond
+	s.setTimeout(30 * time.Millisecond)
 	wait := func(ctx context.Context, _ kv.Command) (balsa.Result[kv.Response], error) {
 		<-ctx.Done()
 		return balsa.Result[kv.Response]{}, fmt.Errorf("%w: %w", balsa.ErrUnknownOutcome, ctx.Err())

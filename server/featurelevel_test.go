@@ -25,7 +25,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/levels"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
@@ -60,7 +60,7 @@ func (s *testServer) mustReject(t *testing.T, want string) {
 // atLevel1 starts a new member with a downgrade enabled, so that its cluster is like one of 0.1.0.
 func atLevel1(t testing.TB) func(*Config) {
 	return func(c *Config) {
-		f, err := c.env.Files().Create(filepath.Join(c.Dir, member.DowngradeFile))
+		f, err := c.env.Files().Create(filepath.Join(c.Dir, levels.DowngradeFile))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -102,7 +102,8 @@ func (s *testServer) mustHaveAllFeatures(t *testing.T) {
 		{Alarm: &kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace, Member: 1}, Off: true}},
 		{Auth: &auth.Change{Op: auth.RoleAdd, Role: s.config.Name}},
 	} {
-		if _, err := s.Propose(t.Context(), &emptypb.Empty{}, command); status.Code(err) == codes.FailedPrecondition {
+		_, err := s.Writes.Propose(t.Context(), &emptypb.Empty{}, command)
+		if status.Code(err) == codes.FailedPrecondition {
 			t.Errorf("%s: %+v: %v", s.config.Name, command, err)
 		}
 	}
@@ -178,7 +179,7 @@ func testUpgradedClusterWaitsForAllMembers(t *testing.T) {
 	})
 	down := one.join(t, true)
 	down.shutDown(t)
-	err := errors.Join(member.RemoveDowngradeFile(down.config.env.FS, down.config.Dir),
+	err := errors.Join(levels.RemoveDowngradeFile(down.config.env.FS, down.config.Dir),
 		one.downgrade(t, pb.DowngradeRequest_CANCEL))
 	if err != nil {
 		t.Fatal(err)
@@ -194,7 +195,7 @@ func testUpgradedClusterWaitsForAllMembers(t *testing.T) {
 	eventually(t, "the level to be raised", func() bool { return one.Store.Level() == kv.LevelMax })
 	down.shutDown(t)
 	one.mustHaveAllFeatures(t)
-	if m := one.Roster().Find(unstarted.ID); m == nil {
+	if m := one.Membership.Roster().Find(unstarted.ID); m == nil {
 		t.Error("the unstarted member is not in the roster, so the test proves nothing")
 	}
 }
@@ -219,7 +220,7 @@ func testRaisedLevelIsInvisible(t *testing.T) {
 	before := visible()
 	eventually(t, "the level to be raised", func() bool { return s.Store.Level() == kv.LevelMax })
 	eventually(t, "the file to be removed", func() bool {
-		return !member.HasDowngradeFile(s.config.env.FS, s.config.Dir, 0)
+		return !levels.HasDowngradeFile(s.config.env.FS, s.config.Dir, 0)
 	})
 	s.shutDown(t)
 	s = openReady(t, s.config)[0]

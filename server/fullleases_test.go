@@ -18,7 +18,7 @@ func testFullLeaseIsRejected(t *testing.T) {
 	if err := s.grant(t, 7); err != nil {
 		t.Fatal(err)
 	}
-	s.FullLeases.Note(7, 1e6, time.Now().Add(time.Hour))
+	s.Writes.FullLeases.Note(7, 1e6, time.Now().Add(time.Hour))
 	_, err := pb.NewKVClient(s.conn).Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Lease: 7})
 	if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "use another lease") {
 		t.Errorf("a put: %v", err)

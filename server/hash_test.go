@@ -4,27 +4,29 @@ import (
 	"context"
 	"testing"
 
-	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 )
 
 // TestHashesWait: a hash call waits for the hash in progress, and gives up when its client cancels.
 func TestHashesWait(t *testing.T) { simulate(t, testHashesWait) }
 
 func testHashesWait(t *testing.T) {
-	service := &rpc.MaintenanceService{Member: start(t, nil).Member}
+	s := start(t, nil)
+	service := rpc.NewMaintenanceService(s.Member, s.start)
 	if _, err := service.HashKV(t.Context(), &pb.HashKVRequest{}); err != nil {
 		t.Fatal(err)
 	}
-	service.Hashes <- struct{}{}
+	s.Hashes <- struct{}{}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := service.HashKV(ctx, &pb.HashKVRequest{}); status.Code(err) != codes.Canceled {
 		t.Errorf("beside another one: %v", err)
 	}
-	<-service.Hashes
+	<-s.Hashes
 	if _, err := service.HashKV(t.Context(), &pb.HashKVRequest{}); err != nil {
 		t.Errorf("after it: %v", err)
 	}

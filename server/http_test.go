@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/listener"
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
@@ -162,7 +162,7 @@ func testUnhealthy(t *testing.T) {
 		t.Errorf("livez: %d", code)
 	}
 	s.node.loseLeader()
-	time.Sleep(2 * member.ViewAgeMax)
+	time.Sleep(2 * view.AgeMax)
 	if code, body := httpGet(t, s, "/health"); code != 503 || body != `{"health":"false","reason":"RAFT NO LEADER"}` {
 		t.Errorf("no leader: %d %s", code, body)
 	}

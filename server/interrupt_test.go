@@ -33,8 +33,8 @@ import (
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
-	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/server/internal/usage"
@@ -177,7 +177,7 @@ func newInterruptTest(t *testing.T, method string, c interruptCase) *interruptTe
 	fill(t, x.s, 100, 4000)
 	x.s.withUsers(t)
 	withToken := metadata.NewIncomingContext(t.Context(), metadata.Pairs("token", x.login()))
-	x.root = x.s.IdentifyFor(withToken, x.s.Store.Auth(), rpcinfo.Methods[pb.KV_Put_FullMethodName])
+	x.root = x.s.Access.IdentifyFor(withToken, x.s.Store.Auth(), rpcinfo.Methods[pb.KV_Put_FullMethodName])
 	x.s.node.read.Store(new(func(context.Context) error {
 		x.hook()
 		return nil
@@ -290,7 +290,7 @@ func (x *interruptTest) prepare(text string) proto.Message {
 	x.login()
 	synctest.Wait()
 	// Every request is slow. The log is new, or its rate limit would skip most calls.
-	x.s.SlowLog = usage.NewSlowLog(slog.New(slog.NewTextHandler(hookedLog(x.hook), nil)), -1)
+	*x.s.SlowLog = *usage.NewSlowLog(slog.New(slog.NewTextHandler(hookedLog(x.hook), nil)), -1)
 	var request proto.Message = &emptypb.Empty{}
 	if x.method == pb.Watch_Watch_FullMethodName { // the health service has a Watch too
 		request = &pb.WatchRequest{}
@@ -397,7 +397,7 @@ func (x *interruptTest) expectReleased(a attempt) {
 // heldByClient returns the sum of what counts against the client's limits, except connections.
 func (x *interruptTest) heldByClient() (n int64) {
 	anonymous := peer.NewContext(x.Context(), &peer.Peer{Addr: x.s.Addrs()[0]})
-	root := &member.CallContext{Context: anonymous, Identity: x.root}
+	root := &callctx.Unary{Context: anonymous, Identity: x.root}
 	for _, ctx := range []context.Context{anonymous, root} {
 		held := &x.s.Clients.Of(ctx).Held
 		n += held[clientlimit.Streams].Load() + held[clientlimit.Watches].Load()

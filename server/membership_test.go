@@ -11,10 +11,11 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/member"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
 )
 
 // joinedElectionTimeout is the election timeout in clusters of several members. It is long, so that those on the real
@@ -159,7 +160,7 @@ func TestLearner(t *testing.T) { simulate(t, testLearner) }
 func testLearner(t *testing.T) {
 	one := startInitialMember(t, nil)
 	learner := one.join(t, true)
-	time.Sleep(2 * member.ViewAgeMax)
+	time.Sleep(2 * view.AgeMax)
 	c := caller{t, learner.conn}
 	const rejected = "FailedPrecondition: etcdserver: rpc not supported for learner"
 	for _, call := range []struct{ method, request string }{
@@ -213,7 +214,7 @@ func testConcurrentAdds(t *testing.T) {
 	if f := failed.Load(); f != nil {
 		t.Error(*f)
 	}
-	if r := one.Member.Roster(); r.Learners() != adds || len(r.Members) != adds+2 {
+	if r := one.Membership.Roster(); r.Learners() != adds || len(r.Members) != adds+2 {
 		t.Errorf("%d learners of %d members", r.Learners(), len(r.Members))
 	}
 	eventually(t, "the second to be a voter", func() bool { return one.voters() == 2 })
@@ -256,7 +257,7 @@ func testChangeErrors(t *testing.T) {
 			t.Errorf("%v: %s", test.errs, got)
 		}
 		s.node.change.Store(nil)
-		for _, m := range s.Roster().Members { // free a slot for the next
+		for _, m := range s.Membership.Roster().Members { // free a slot for the next
 			if m.ID != s.config.ID {
 				c.call("MemberRemove", fmt.Sprintf("ID: %d", m.ID))
 			}
@@ -281,9 +282,9 @@ func testChangeDoneAlready(t *testing.T) {
 	if !strings.HasPrefix(got, "header") || strings.Count(got, "members:") != 2 {
 		t.Fatalf("added: %s", got)
 	}
-	id := s.Roster().Members[0].ID
+	id := s.Membership.Roster().Members[0].ID
 	if id == s.config.ID {
-		id = s.Roster().Members[1].ID
+		id = s.Membership.Roster().Members[1].ID
 	}
 	got = c.call("MemberRemove", fmt.Sprintf("ID: %d", id))
 	if !strings.HasPrefix(got, "header") || strings.Count(got, "members:") != 1 {
@@ -361,18 +362,18 @@ func testPeerURLsOfFirstMembers(t *testing.T) {
 	one := startInitialMember(t,
 		func(c *Config) { c.Members[0].PeerURLs = append(c.Members[0].PeerURLs, "http://elsewhere:1") })
 	two := one.join(t, true)
-	if m := two.Member.Roster().Find(one.config.ID); len(m.PeerURLs) != 2 || m.PeerURLs[1] != "http://elsewhere:1" {
+	if m := two.Membership.Roster().Find(one.config.ID); len(m.PeerURLs) != 2 || m.PeerURLs[1] != "http://elsewhere:1" {
 		t.Errorf("it knows %v", m)
 	}
 	// Here the address changes without its record. The learner can no longer reach the member at it, which does
 	// not matter.
 	if err := one.node.ChangeMembers(t.Context(),
 		balsa.Change{
-			Members: one.Member.Roster().With(one.config.ID, func(m *balsa.Member) { m.Address = "moved:1" }),
+			Members: one.Membership.Roster().With(one.config.ID, func(m *balsa.Member) { m.Address = "moved:1" }),
 			Begin:   true}); err != nil {
 		t.Fatal(err)
 	}
-	if m := one.Member.Roster().Find(one.config.ID); !slices.Equal(m.PeerURLs, []string{"http://moved:1"}) {
+	if m := one.Membership.Roster().Find(one.config.ID); !slices.Equal(m.PeerURLs, []string{"http://moved:1"}) {
 		t.Errorf("after the move, the member's peer URLs are %v", m.PeerURLs)
 	}
 }
@@ -388,7 +389,7 @@ func testDeleteRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := s.PublishOnce(t.Context(),
+	if err := s.Membership.PublishOnce(t.Context(),
 		&kv.MemberAttributes{ID: s.config.ID, Name: s.config.Name,
 			ClientURLs: s.config.AdvertiseClientURLs}); err != nil {
 		t.Fatal(err)

@@ -11,10 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/server/concurrencypb"
-	"github.com/balsa-raft/balsa/server/internal/member"
-	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -22,6 +18,11 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/concurrencypb"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
 // validRequests are for the methods that reject an empty request whatever state the member is in.
@@ -47,7 +48,7 @@ var validRequests = map[string]proto.Message{
 
 // partition leaves the server without a leader and a quorum.
 func (s *testServer) partition() {
-	s.Timeout = 100 * time.Millisecond
+	s.setTimeout(100 * time.Millisecond)
 	s.loseQuorum()
 }
 
@@ -122,7 +123,7 @@ func TestMethods(t *testing.T) {
 			simulate(t, func(t *testing.T) {
 				s := start(t, nil)
 				test.enter(s)
-				time.Sleep(2 * member.ViewAgeMax)
+				time.Sleep(2 * view.AgeMax)
 				rejection := regexp.MustCompile(test.rejection)
 				for name, m := range rpcinfo.Methods {
 					want := test.rejects(m)

@@ -9,13 +9,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/server/internal/metrics"
-	"github.com/balsa-raft/balsa/server/internal/rpc"
-	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/tap"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
 // values are the samples of /metrics, by name and labels.
@@ -228,7 +229,7 @@ func BenchmarkCounted(b *testing.B) {
 	for b.Loop() {
 		s.Metrics.Calls.Tap(ctx, info)
 		counted := s.Metrics.Calls.CallStarted(pb.KV_Put_FullMethodName)
-		(&rpc.Interceptor{Member: s.Member}).Ended(&rpcinfo.Call{
+		rpc.NewInterceptor(s.Member).Ended(&rpcinfo.Call{
 			Ctx: ctx, Method: pb.KV_Put_FullMethodName, Request: request, Took: time.Millisecond,
 		}, counted)
 	}

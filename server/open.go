@@ -19,7 +19,6 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
-	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 	"github.com/balsa-raft/balsa/vfs"
@@ -239,7 +238,7 @@ type storedNode struct {
 	repair *storeRepair
 }
 
-var _ member.EventSource = storedNode{}
+var _ raftnode.EventSource = storedNode{}
 
 func (n storedNode) Close() error { return errors.Join(n.Node.Close(), closeStore(n.sm)) }
 

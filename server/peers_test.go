@@ -6,13 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/member"
-	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member/membership"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
 // TestServersCallEachOther: members call each other over a connection that all callers share. It reconnects to a member
@@ -62,7 +63,7 @@ func testServersCallEachOther(t *testing.T) {
 	}
 
 	<-two.Ready()
-	if err := one.ChangeMembers(t.Context(), func(r member.Roster, _ bool) (balsa.Change, error) {
+	if err := one.Membership.ChangeMembers(t.Context(), func(r membership.Roster, _ bool) (balsa.Change, error) {
 		return balsa.Change{Members: r.Without(two.config.ID)}, nil
 	}); err != nil {
 		t.Fatal(err)

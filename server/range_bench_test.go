@@ -5,10 +5,11 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/member"
-	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 )
 
 // fill puts n keys with values of the given size below "/k/".
@@ -32,13 +33,13 @@ func BenchmarkLargeRange(b *testing.B) {
 		b.Run(fmt.Sprintf("value=%d", valueBytes), func(b *testing.B) {
 			s := start(b, nil)
 			fill(b, s, 100_000, valueBytes)
-			service := &rpc.KVService{Member: s.Member}
+			service := rpc.NewKVService(s.Member)
 			request := &pb.RangeRequest{Key: []byte("/"), RangeEnd: []byte("0"), Serializable: true}
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
 			responseBytes, calls := 0, 0
 			for b.Loop() {
-				c := &member.CallContext{Context: b.Context()}
+				c := &callctx.Unary{Context: b.Context()}
 				if _, err := service.Range(c, request); err != nil {
 					b.Fatal(err)
 				}

@@ -11,17 +11,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/server/grpcmem"
-	"github.com/balsa-raft/balsa/internal/testkit/long"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/member"
-	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member/writes"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 )
 
 // everything returns a request for all keys.
@@ -53,7 +54,7 @@ func compareLargeRanges(t *testing.T, requests int) {
 		}
 	}
 	revision, _ := s.Store.Revision()
-	service := &rpc.KVService{Member: s.Member}
+	service := rpc.NewKVService(s.Member)
 	client := pb.NewKVClient(s.conn)
 	// proto.Equal uses reflection, and takes many times as long for thousands of keys.
 	encode := func(r *pb.RangeResponse) []byte {
@@ -196,7 +197,7 @@ func TestManyDeletesAreRejectedEarly(t *testing.T) { simulate(t, testManyDeletes
 
 func testManyDeletesAreRejectedEarly(t *testing.T) {
 	s := start(t, keysInMemory) // a store on disk deletes any number of keys
-	fill(t, s, member.ManyKeys+1, 1)
+	fill(t, s, writes.ManyKeys+1, 1)
 	client, ctx := pb.NewKVClient(s.conn), t.Context()
 	all := &pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
 	inTxn := &pb.TxnRequest{Success: []*pb.RequestOp{
@@ -214,7 +215,7 @@ func testManyDeletesAreRejectedEarly(t *testing.T) {
 	}
 	s.Budget.Give(1 << 50)
 	if got, err := client.Txn(ctx, inTxn); err != nil ||
-		got.Responses[0].GetResponseDeleteRange().Deleted != member.ManyKeys+1 {
+		got.Responses[0].GetResponseDeleteRange().Deleted != writes.ManyKeys+1 {
 		t.Errorf("with enough memory: %v, %v", got, err)
 	}
 	s.expectNothingHeld(t)

@@ -9,10 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
 )
 
 // pairOf returns the configurations of a cluster of two.
@@ -86,21 +87,21 @@ func testNothingOlderAfterAStart(t *testing.T) {
 	const why = "balsa: no leader: this member has not learned the commit index since its start, and " +
 		"could serve stale reads"
 	s := open(t, configs[0])
-	short, cancel := context.WithTimeout(t.Context(), member.StatusWait/20)
+	short, cancel := context.WithTimeout(t.Context(), reads.StatusWait/20)
 	defer cancel()
 	got, err := pb.NewMaintenanceClient(s.conn).Status(short, &pb.StatusRequest{})
 	if status.Code(err) != codes.DeadlineExceeded {
 		t.Errorf("Status, at once: %v, %v", got, err)
 	}
-	reads := localReads(s)
+	requests := localReads(s)
 	var all sync.WaitGroup
-	for name, read := range reads {
+	for name, read := range requests {
 		for _, test := range []struct {
 			time time.Duration
 			want codes.Code
 		}{
-			{member.LastWait - time.Millisecond, codes.FailedPrecondition}, // makes clients report the error
-			{member.LastWait * 3 / 2, codes.Unavailable},                   // makes them try another member
+			{reads.LastWait - time.Millisecond, codes.FailedPrecondition}, // makes clients report the error
+			{reads.LastWait * 3 / 2, codes.Unavailable},                   // makes them try another member
 		} {
 			all.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), test.time)
@@ -122,7 +123,7 @@ func testNothingOlderAfterAStart(t *testing.T) {
 		}
 	}
 
-	for name, read := range reads {
+	for name, read := range requests {
 		all.Go(func() {
 			ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 			defer cancel()

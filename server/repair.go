@@ -174,7 +174,8 @@ func (s *Server) rebuildSources(ctx context.Context) (peers []func([]byte) ([]by
 			return conn.Invoke(ctx, "/"+repairService+"/"+method, in, out, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 		}
 		var has wrapperspb.BoolValue
-		if m.ID == st.ID || call("HasState", s.member.Timeout, wrapperspb.UInt64(uint64(st.FirstIndex)), &has) != nil {
+		first := wrapperspb.UInt64(uint64(st.FirstIndex))
+		if m.ID == st.ID || call("HasState", s.member.Config.Timeout, first, &has) != nil {
 			continue
 		}
 		if has.Value {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member/responses"
+	"github.com/balsa-raft/balsa/server/internal/member/writes"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
@@ -35,11 +37,21 @@ func nestedOps(n int, op *pb.RequestOp) []*pb.RequestOp {
 
 // withCapacity returns the server's KV service with a budget of its own, and the context of a call with that budget.
 func (s *testServer) withCapacity(t *testing.T, capacity int64) (*rpc.KVService, context.Context) {
+	return s.withCapacityOver(t, capacity, s.Store)
+}
+
+// withCapacityOver is withCapacity with the store that measures the responses.
+func (s *testServer) withCapacityOver(
+	t *testing.T, capacity int64, st responses.Store,
+) (*rpc.KVService, context.Context) {
 	m, account := *s.Member, &memory.Account{}
 	m.Budget = &membudget.Budget{}
+	m.Responses, m.Writes = responses.New(m.Responses.Config), writes.New(m.Writes.Config)
+	m.Responses.Budget, m.Responses.Store = m.Budget, st
+	m.Writes.Budget, m.Writes.Responses = m.Budget, m.Responses
 	m.Budget.SetRoom(capacity)
 	account.Open(&m.Budget.Budget)
-	return &rpc.KVService{Member: &m}, memory.With(t.Context(), account)
+	return rpc.NewKVService(&m), memory.With(t.Context(), account)
 }
 
 // TestLargeResponseOfASmallWrite: it is rejected before it has any effect, whether the value is stored or in the
@@ -78,8 +90,7 @@ func TestDroppedResponse(t *testing.T) { simulate(t, testDroppedResponse) }
 func testDroppedResponse(t *testing.T) {
 	s := start(t, nil)
 	fill(t, s, 2000, 1)
-	service, ctx := s.withCapacity(t, 200<<10)
-	service.Store = unmeasured{s.Store}
+	service, ctx := s.withCapacityOver(t, 200<<10, unmeasured{s.Store})
 	_, err := service.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, PrevKv: true})
 	if keys := s.Store.Counts().Keys; err != rpctypes.ErrGRPCTimeout || keys != 0 {
 		t.Errorf("%d keys are left: %v", keys, err)

@@ -16,7 +16,6 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
 	"github.com/balsa-raft/balsa/server/internal/history"
 	"github.com/balsa-raft/balsa/server/internal/httpapi"
@@ -38,7 +37,7 @@ type Server struct {
 
 	config        Config
 	member        *member.Member
-	events        member.EventSource // nil if a test has replaced the node
+	events        raftnode.EventSource // nil if a test has replaced the node
 	grpc          *grpc.Server
 	proxy         *grpc.Server // for the calls that other members forward
 	peerTransport *raftnode.PeerTransport
@@ -107,7 +106,7 @@ func openServer(ctx context.Context, config Config, options startup.Options) (*S
 		s.member.History.Record(history.Event{Kind: history.Resumed})
 	}
 	if config.InitialCorruptCheck {
-		if err := s.member.CompareAtStart(ctx); err != nil {
+		if err := s.member.Corruption.CompareAtStart(ctx); err != nil {
 			ds.Close()
 			s.member.Node.Close()
 			s.peerTransport.Close()
@@ -125,7 +124,7 @@ func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 	if err := rpc.RemoveTempSnapshot(config.env.Files(), config.Dir); err != nil {
 		config.Logger.Warn("failed to remove temporary snapshot file", "error", err)
 	}
-	events, _ := n.(member.EventSource)
+	events, _ := n.(raftnode.EventSource)
 	n = closedOnce{n, once(n.Close)}
 	s := &Server{
 		config: config, peerTransport: raftnode.NewPeerTransport(n), health: health.NewServer(), events: events,
@@ -169,10 +168,10 @@ func (s *Server) serve(ds listener.Set) *Server {
 	s.stop = stop
 	s.member.StartLoops(ctx, s.start, s.ready)
 	s.start(func() { s.watchNode(ctx) })
-	s.start(func() { forward.HedgeWhileDegraded(ctx, s.member) })
+	s.start(func() { s.member.Forwarder.HedgeWhileDegraded(ctx) })
 	if s.events != nil {
-		s.start(func() { s.member.WatchLeader(ctx, s.events) })
-		s.history.Go(func() { s.member.RecordHistory(ctx, s.events, s.start, s.ready) })
+		s.start(func() { s.member.View.WatchLeader(ctx, s.events) })
+		s.history.Go(func() { s.member.Reports.RecordHistory(ctx, s.events, s.start, s.ready) })
 	}
 	s.startRepair(ctx)
 	return s
@@ -258,7 +257,7 @@ func (s *Server) Done() <-chan struct{} { return s.done }
 
 // Err returns why the member stopped: balsa.ErrClosed, or an error that wraps balsa.ErrFailed or ErrDiskFull. It
 // returns nil while the member runs. If it wraps balsa.ErrCorrupt, Close and Open start the repair.
-func (s *Server) Err() error { return s.member.StopReason() }
+func (s *Server) Err() error { return s.member.Quota.StopReason() }
 
 // Close shuts the member down gracefully. A leader first transfers leadership, and serves clients meanwhile. Then Close
 // rejects new calls, gives calls in flight one second to finish, and stops the member. Acknowledged writes are durable

@@ -167,6 +167,11 @@ type testServer struct {
 // address is the server's client address.
 func (s *testServer) address() string { return s.Addrs()[0].String() }
 
+// setTimeout changes how long the requests of clients wait for the cluster. No call may be in flight.
+func (s *testServer) setTimeout(d time.Duration) {
+	s.Config.Timeout, s.Reads.Timeout, s.Writes.Timeout, s.Leases.Timeout, s.Forwarder.Timeout = d, d, d, d, d
+}
+
 // start starts a member and waits until it is ready.
 func start(t testing.TB, change func(*Config)) *testServer {
 	t.Helper()

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/rpc"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
@@ -53,10 +53,10 @@ func testSlowRequestAfterTransfer(t *testing.T) {
 	all := clusterOnHosts(t)
 	time.Sleep(5 * time.Second)
 	s := all[1]
-	ctx := &member.CallContext{Began: time.Now(), Term: s.View.Term.Load()}
+	ctx := &callctx.Unary{Began: time.Now(), Term: s.View.Term.Load()}
 	all[0].stallWALSyncs(t)
 	caller{t, s.conn}.callAsync("Put", `key: "k"`)
 	eventually(t, "leadership has moved", func() bool { return s.View.HasLeader() && s.View.Term.Load() > ctx.Term })
 	call := &rpcinfo.Call{Ctx: ctx, Took: time.Since(ctx.Began)}
-	expectText(t, (&rpc.Interceptor{Member: s.Member}).WaitedFor(call), "the leader's disk")
+	expectText(t, rpc.NewInterceptor(s.Member).WaitedFor(call), "the leader's disk")
 }

@@ -14,15 +14,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/serverenv"
-	"github.com/balsa-raft/balsa/server/internal/member"
-	"github.com/balsa-raft/balsa/server/internal/rpc"
-	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
-	"github.com/balsa-raft/balsa/server/internal/usage"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
+	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"github.com/balsa-raft/balsa/server/internal/usage"
 )
 
 // lockedBuffer is written by a server and read by its test.
@@ -111,17 +112,17 @@ func testWhatIsSlow(t *testing.T) {
 		method  string
 		request any
 		took    time.Duration
-		context *member.CallContext
+		context *callctx.Unary
 		want    string
 	}{
 		{"/etcdserverpb.KV/Put", &pb.PutRequest{}, slowRequestDefault, nil, "fast"},
-		{"/etcdserverpb.KV/Put", &pb.PutRequest{}, time.Second, &member.CallContext{Term: term}, "the cluster"},
-		{"/etcdserverpb.KV/Put", &pb.PutRequest{}, time.Second, &member.CallContext{Term: term - 1}, "a leader"},
+		{"/etcdserverpb.KV/Put", &pb.PutRequest{}, time.Second, &callctx.Unary{Term: term}, "the cluster"},
+		{"/etcdserverpb.KV/Put", &pb.PutRequest{}, time.Second, &callctx.Unary{Term: term - 1}, "a leader"},
 		{"/etcdserverpb.KV/Range", &pb.RangeRequest{}, time.Second,
-			&member.CallContext{Term: term, ReadIndexTook: 900 * time.Millisecond}, "the cluster"},
-		{"/etcdserverpb.KV/Range", &pb.RangeRequest{}, time.Second, &member.CallContext{Term: term, ReadIndexTook: 1},
+			&callctx.Unary{Term: term, ReadIndexTook: 900 * time.Millisecond}, "the cluster"},
+		{"/etcdserverpb.KV/Range", &pb.RangeRequest{}, time.Second, &callctx.Unary{Term: term, ReadIndexTook: 1},
 			"this member"},
-		{"/etcdserverpb.KV/Range", &pb.RangeRequest{Serializable: true}, time.Second, &member.CallContext{Term: term},
+		{"/etcdserverpb.KV/Range", &pb.RangeRequest{Serializable: true}, time.Second, &callctx.Unary{Term: term},
 			"this member"},
 		{"/etcdserverpb.Watch/Watch", nil, time.Hour, nil, "fast"},
 		{"/etcdserverpb.Lease/LeaseKeepAlive", nil, time.Hour, nil, "fast"},
@@ -134,7 +135,7 @@ func testWhatIsSlow(t *testing.T) {
 		}
 		got := "fast"
 		if s.SlowLog.IsSlow(c) {
-			got = (&rpc.Interceptor{Member: s.Member}).WaitedFor(c)
+			got = rpc.NewInterceptor(s.Member).WaitedFor(c)
 		}
 		if got != test.want {
 			t.Errorf("%s of %v: %s, want %s", test.method, test.took, got, test.want)
@@ -232,7 +233,7 @@ func testBlockedLogDelaysNoRequest(t *testing.T) {
 		t.Errorf("%v; the log for bug reports has\n%s", err, tail)
 	}
 	time.Sleep(time.Second)
-	if blocked := s.member.Report(t.Context()).LogBlocked; blocked == 0 {
+	if blocked := s.member.Reports.Report(t.Context()).LogBlocked; blocked == 0 {
 		t.Error("the report does not show the blocked log")
 	}
 }

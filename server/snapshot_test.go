@@ -8,13 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/backup"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
 )
 
 // TestSnapshot: the saved file matches the member's data.
@@ -95,7 +96,7 @@ func testSnapshotIsPinned(t *testing.T) {
 		}
 	}
 	alarm := kv.Alarm{Type: kv.AlarmNoSpace, Member: s.config.ID}
-	if err := s.SetAlarm(t.Context(), kv.AlarmRequest{Alarm: alarm}); err != nil {
+	if err := s.Alarms.Set(t.Context(), kv.AlarmRequest{Alarm: alarm}); err != nil {
 		t.Fatal(err)
 	}
 	want, _ := s.Store.HashKV(0)

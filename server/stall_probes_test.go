@@ -96,7 +96,8 @@ func TestProbesWaitForSlowRead(t *testing.T) {
 					s := start(t, nil)
 					s.delayReads(delay)
 					started := time.Now()
-					if code, body := httpGet(t, s, path); code != want || time.Since(started) > s.Timeout+time.Second {
+					code, body := httpGet(t, s, path)
+					if code != want || time.Since(started) > s.Config.Timeout+time.Second {
 						t.Errorf("after %v: %d %s", time.Since(started), code, body)
 					}
 				})

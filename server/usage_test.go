@@ -7,12 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/server/internal/member"
-	"github.com/balsa-raft/balsa/server/internal/rpc"
-	"github.com/balsa-raft/balsa/server/usagepb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/server/internal/member/reports"
+	"github.com/balsa-raft/balsa/server/internal/rpc"
+	"github.com/balsa-raft/balsa/server/usagepb"
 )
 
 // askSpace calls Space as a client does.
@@ -31,7 +32,7 @@ func TestUsage(t *testing.T) { simulate(t, testUsage) }
 func testUsage(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
-	const keys = 3*member.ScanStep/2 + 7 // enough that the scan sleeps
+	const keys = 3*reports.ScanStep/2 + 7 // enough that the scan sleeps
 	for i := 0; i < keys; {
 		var ops strings.Builder
 		for range 128 {

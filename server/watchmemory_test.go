@@ -89,7 +89,7 @@ func TestListsAreCharged(t *testing.T) { simulate(t, testListsAreCharged) }
 
 func testListsAreCharged(t *testing.T) {
 	s := start(t, nil)
-	leases, users := &rpc.LeaseService{Member: s.Member}, &rpc.AuthService{Member: s.Member}
+	leases, users := rpc.NewLeaseService(s.Member), rpc.NewAuthService(s.Member)
 	id := newHolder(t, s).grant(600)
 	writeMany(t, s, id, 10, 2<<10)
 	client, ctx := pb.NewAuthClient(s.conn), t.Context()

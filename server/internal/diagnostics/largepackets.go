@@ -8,13 +8,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 )
 
 // A path with a wrong MTU passes handshakes and heartbeats, so an idle cluster looks healthy. Only a large packet shows
@@ -49,7 +50,7 @@ func (s *surveyor) testPaths(ctx context.Context, peers []balsa.NodeID) []bool {
 // dropsLargePackets reports whether a large message gets no response, while small ones before and after it do. It uses
 // new connections, because the lost packet blocks its connection permanently.
 func (s *surveyor) dropsLargePackets(ctx context.Context, id balsa.NodeID) bool {
-	dial := func(ctx context.Context, _ string) (net.Conn, error) { return s.Node.Dial(ctx, id) }
+	dial := func(ctx context.Context, _ string) (net.Conn, error) { return s.node.Dial(ctx, id) }
 	var conns [2]*grpc.ClientConn
 	for i := range conns {
 		c, err := grpc.NewClient("passthrough:///peer", grpc.WithContextDialer(dial),

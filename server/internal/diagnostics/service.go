@@ -17,6 +17,11 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/access"
+	"github.com/balsa-raft/balsa/server/internal/member/backups"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
@@ -25,14 +30,28 @@ type empty struct{}
 
 // service implements diagnosis.Service.
 type service struct {
-	*member.Member
+	config  *member.Config
+	node    raftnode.Node
+	store   raftnode.Store
+	view    *view.View
+	metrics *metrics.Metrics
+	access  *access.Checker
+	backups *backups.Manager
+
 	surveyor *surveyor
+}
+
+func newService(m *member.Member) *service {
+	return &service{
+		config: &m.Config, node: m.Node, store: m.Store, view: m.View, metrics: m.Metrics, access: m.Access,
+		backups: m.Backups, surveyor: newSurveyor(m),
+	}
 }
 
 // Service returns the service for clients.
 func Service(m *member.Member) *grpc.ServiceDesc {
 	const name = diagnosis.Service
-	s := &service{m, newSurveyor(m)}
+	s := newService(m)
 	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
 		etcdapi.JSONMethod(name, "Diagnose", s.diagnose), etcdapi.JSONMethod(name, "Survey", s.survey),
 		etcdapi.JSONMethod(name, "Quorum", s.quorum), etcdapi.JSONMethod(name, "Debug", s.debug),
@@ -46,12 +65,12 @@ func (s *service) diagnose(ctx context.Context, _ *empty) (*diagnosis.Diagnosis,
 		return nil, err
 	}
 	var options diagnosis.Options
-	if urls := s.Config.AdvertiseClientURLs; len(urls) > 0 {
-		options.Flags = connectionFlags(urls[0], s.Config.Listeners, s.Store.Auth().Enabled())
+	if urls := s.config.AdvertiseClientURLs; len(urls) > 0 {
+		options.Flags = connectionFlags(urls[0], s.config.Listeners, s.store.Auth().Enabled())
 	}
 	d := diagnosis.Diagnose(*survey, options)
 	if d.Backup != nil {
-		d.Backup.Oldest = s.OldestRestorable(d.Backup)
+		d.Backup.Oldest = s.backups.OldestRestorable(d.Backup)
 	}
 	return &d, nil
 }
@@ -81,15 +100,15 @@ func (s *service) survey(ctx context.Context, _ *empty) (*diagnosis.Survey, erro
 
 // isAdmin is false until this member has caught up: it may not know yet that authentication is on.
 func (s *service) isAdmin(ctx context.Context) bool {
-	if s.Node.CheckCaughtUp() != nil {
+	if s.node.CheckCaughtUp() != nil {
 		return false
 	}
-	a, who := s.Store.Auth(), authn.IdentityOf(ctx)
-	return !a.Enabled() || who != nil && s.Permits(a, who, rpcinfo.Admin, nil) == nil
+	a, who := s.store.Auth(), authn.IdentityOf(ctx)
+	return !a.Enabled() || who != nil && s.access.Permits(a, who, rpcinfo.Admin, nil) == nil
 }
 
 func (s *service) quorum(ctx context.Context, _ *empty) (*diagnosis.Survey, error) {
-	grantsLogins := s.View.HasLeader() && !s.Metrics.Health.View().WritesStalled && !s.hasCorruptStore()
+	grantsLogins := s.view.HasLeader() && !s.metrics.Health.View().WritesStalled && !s.hasCorruptStore()
 	if grantsLogins {
 		return nil, status.Error(codes.FailedPrecondition, "balsa: this member has a leader: log in for a diagnosis")
 	}
@@ -98,10 +117,10 @@ func (s *service) quorum(ctx context.Context, _ *empty) (*diagnosis.Survey, erro
 }
 
 func (s *service) hasCorruptStore() bool {
-	if s.Config.StoreDisk == nil {
+	if s.config.StoreDisk == nil {
 		return false
 	}
-	_, err := s.Config.StoreDisk.Corruption()
+	_, err := s.config.StoreDisk.Corruption()
 	return err != nil
 }
 
@@ -127,6 +146,6 @@ func (s *service) debug(context.Context, *empty) (*diagnosis.Debug, error) {
 		return nil, err
 	}
 	return &diagnosis.Debug{
-		Metrics: s.Metrics.Text(), Goroutines: stacks.String(), Log: s.Config.RecentLog.String(),
+		Metrics: s.metrics.Text(), Goroutines: stacks.String(), Log: s.config.RecentLog.String(),
 	}, nil
 }

@@ -5,17 +5,19 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/server/grpcjson"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/reports"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/usagepb"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/emptypb"
 )
 
 const (
@@ -26,7 +28,7 @@ const (
 
 // PeerService returns the service with which other members fetch this one's report.
 func PeerService(m *member.Member) *grpc.ServiceDesc {
-	own := func(ctx context.Context, _ *empty) (*diagnosis.Report, error) { return m.Report(ctx), nil }
+	own := func(ctx context.Context, _ *empty) (*diagnosis.Report, error) { return m.Reports.Report(ctx), nil }
 	return &grpc.ServiceDesc{ServiceName: reportService, Methods: []grpc.MethodDesc{
 		etcdapi.JSONMethod(reportService, "Own", own),
 	}}
@@ -34,7 +36,11 @@ func PeerService(m *member.Member) *grpc.ServiceDesc {
 
 // surveyor collects the reports of all members. Concurrent callers share one survey.
 type surveyor struct {
-	*member.Member
+	config  *member.Config
+	node    raftnode.Node
+	peers   raftnode.Peers
+	reports *reports.Reporter
+
 	semaphore chan struct{} // one call queries the members, and the others wait for its result
 
 	// Guarded by semaphore.
@@ -44,7 +50,9 @@ type surveyor struct {
 }
 
 func newSurveyor(m *member.Member) *surveyor {
-	return &surveyor{Member: m, semaphore: make(chan struct{}, 1)}
+	return &surveyor{
+		config: &m.Config, node: m.Node, peers: m.Peers, reports: m.Reports, semaphore: make(chan struct{}, 1),
+	}
 }
 
 // get returns a survey whose first observation is of this member. The caller must not change it.
@@ -64,8 +72,8 @@ func (s *surveyor) get(ctx context.Context) (diagnosis.Survey, error) {
 }
 
 func (s *surveyor) survey(ctx context.Context) diagnosis.Survey {
-	ids := []balsa.NodeID{balsa.NodeID(s.Config.ID)}
-	for _, m := range s.Node.Status().Members {
+	ids := []balsa.NodeID{balsa.NodeID(s.config.ID)}
+	for _, m := range s.node.Status().Members {
 		if m.ID != ids[0] {
 			ids = append(ids, m.ID)
 		}
@@ -79,7 +87,7 @@ func (s *surveyor) survey(ctx context.Context) diagnosis.Survey {
 	for i, id := range ids[1:] {
 		asked.Go(func() { all[i+1] = s.observe(reporting, id) })
 	}
-	all[0] = diagnosis.Observation{ID: diagnosis.ID(ids[0]), Report: s.Report(reporting)}
+	all[0] = diagnosis.Observation{ID: diagnosis.ID(ids[0]), Report: s.reports.Report(reporting)}
 	asked.Wait()
 	for i := range drops {
 		if drops[i] {
@@ -90,7 +98,7 @@ func (s *surveyor) survey(ctx context.Context) diagnosis.Survey {
 }
 
 func (s *surveyor) observe(ctx context.Context, id balsa.NodeID) diagnosis.Observation {
-	conn, err := s.Peers.Conn(id)
+	conn, err := s.peers.Conn(id)
 	if err == nil {
 		sent, r := diagnosis.Now(), &diagnosis.Report{}
 		err = grpcjson.Call(ctx, conn, "/"+reportService+"/Own", empty{}, r)

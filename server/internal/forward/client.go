@@ -22,7 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/priority"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/routing"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
@@ -42,8 +42,8 @@ var clientMetadata = []string{
 }
 
 // RouteOf returns the route that a call may use, or nil. Two members could pass a forwarded call back and forth.
-func RouteOf(ctx context.Context, m *member.Member) *member.Route {
-	if route := m.Routing.Route(); route != nil && !rpcinfo.IsForwarded(ctx) {
+func (f *Forwarder) RouteOf(ctx context.Context) *routing.Route {
+	if route := f.Routing.Route(); route != nil && !rpcinfo.IsForwarded(ctx) {
 		return route
 	}
 	return nil
@@ -51,17 +51,17 @@ func RouteOf(ctx context.Context, m *member.Member) *member.Route {
 
 // Client calls a proxy on behalf of one client.
 type Client struct {
-	*member.Member
-	route  *member.Route
+	*Forwarder
+	route  *routing.Route
 	Origin rpcinfo.Origin
 }
 
 // NewClient returns a client for the call of ctx, whose identity must be in ctx.
-func NewClient(ctx context.Context, m *member.Member, route *member.Route) Client {
+func (f *Forwarder) NewClient(ctx context.Context, route *routing.Route) Client {
 	who := authn.IdentityOf(ctx)
-	return Client{m, route, rpcinfo.Origin{
-		Member: m.View.SelfID, Address: rpcinfo.ClientAddress(ctx), CertificateUser: m.CertificateUser(ctx),
-		WantsNote: WantsNote(ctx, m.Config.Audit), OwnsExpiry: who != nil && who.Token != nil,
+	return Client{f, route, rpcinfo.Origin{
+		Member: f.View.SelfID, Address: rpcinfo.ClientAddress(ctx), CertificateUser: f.Access.CertificateUser(ctx),
+		WantsNote: WantsNote(ctx, f.Audit), OwnsExpiry: who != nil && who.Token != nil,
 	}}
 }
 
@@ -99,13 +99,13 @@ type Reply struct {
 
 // KeepRejection makes a rejection for a limit the result, if this member is stalled. Here the call would hang, and a
 // write would be checked against stale state.
-func (r *Reply) KeepRejection(m *member.Member) {
-	if r.Err == ErrUnserved && status.Code(r.status) == codes.ResourceExhausted && isStalled(m) {
+func (r *Reply) KeepRejection(f *Forwarder) {
+	if r.Err == ErrUnserved && status.Code(r.status) == codes.ResourceExhausted && f.isStalled() {
 		r.Err = r.status
 	}
 }
 
-func isStalled(m *member.Member) bool { return m.Metrics.Health.View().Self.Stalled != health.None }
+func (f *Forwarder) isStalled() bool { return f.Metrics.Health.View().Self.Stalled != health.None }
 
 // Call makes a unary call. The response is reserved in the account of ctx.
 func (p Client) Call(ctx context.Context, method string, request any) *Reply {
@@ -122,7 +122,7 @@ func (p Client) Call(ctx context.Context, method string, request any) *Reply {
 	if bytes > 0 {
 		grpcmem.Of(ctx).Release()
 	}
-	done, err := p.ReserveResponse(ctx, 0, bytes) // until RecvMsg, flow control keeps the response at the proxy
+	done, err := p.Responses.ReserveBytes(ctx, 0, bytes) // until RecvMsg, flow control keeps the response at the proxy
 	if err != nil {
 		return &Reply{Err: p.dropped(ctx, method, request, err)}
 	}
@@ -141,7 +141,7 @@ func (p Client) dropped(ctx context.Context, method string, request any, err err
 	case rpcinfo.Methods[method].IsReadOnly(request):
 		return p.Budget.ClientError(err)
 	}
-	return p.ResponseDropped(ctx, err)
+	return p.Responses.Dropped(ctx, err)
 }
 
 // Classify replaces the errors that describe the proxy, and not the request.

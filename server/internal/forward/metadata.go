@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/authn"
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
@@ -26,12 +26,12 @@ const (
 	metadataUser = "balsa-proxy-user-bin"
 	// metadataNote in the trailer is the auditing.Note as JSON. A status without it does not come from a handler.
 	metadataNote = "balsa-proxy-note-bin"
-	// metadataIndex and metadataRevision in the trailer are a member.Position. 0.5.0 does not send them.
+	// metadataIndex and metadataRevision in the trailer are a reads.Position. 0.5.0 does not send them.
 	metadataIndex, metadataRevision = "balsa-proxy-index", "balsa-proxy-revision"
 )
 
 // ReportToOrigin sends what the origin of a call needs for its memory budget, its audit log and its monotonic reads.
-func ReportToOrigin(c *rpcinfo.Call, at member.Position) {
+func ReportToOrigin(c *rpcinfo.Call, at reads.Position) {
 	if c.ResponseBytes > 0 {
 		grpc.SetHeader(c.Ctx, metadata.Pairs(metadataResponseBytes, strconv.Itoa(c.ResponseBytes)))
 	}
@@ -56,8 +56,8 @@ func (r *Reply) ReadNote(note *auditing.Note) bool {
 }
 
 // NoteRelayed is called before a client learns anything of the reply.
-func (r *Reply) NoteRelayed(m *member.Member) {
-	m.NoteRelayed(member.Position{
+func (r *Reply) NoteRelayed(f *Forwarder) {
+	f.Reads.NoteRelayed(reads.Position{
 		Index: numberOf(r.Trailer, metadataIndex), Revision: numberOf(r.Trailer, metadataRevision),
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/routing"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
@@ -27,7 +27,7 @@ type stepResult[T any] struct {
 }
 
 // Run makes one local attempt, and one on each route, until the first has a result. The local one may outlive it.
-func (s Step[T]) Run(call context.Context, m *member.Member) (none T, _ error) {
+func (s Step[T]) Run(call context.Context, f *Forwarder) (none T, _ error) {
 	if rpcinfo.IsForwarded(call) {
 		return s.Local(call)
 	}
@@ -43,15 +43,15 @@ func (s Step[T]) Run(call context.Context, m *member.Member) (none T, _ error) {
 		}()
 	})
 	for usesProxy := !s.PrefersLocal; ; usesProxy = true {
-		route := m.Routing.Current()
+		route := f.Routing.Current()
 		var retry <-chan time.Time
 		if route.Proxy != 0 && usesProxy {
-			if value, err := s.tryProxy(ctx, m, route, startLocal); IsResult(err) {
+			if value, err := s.tryProxy(ctx, f, route, startLocal); IsResult(err) {
 				return value, err
 			}
 		}
 		if route.Proxy != 0 {
-			retry = time.After(m.Config.HeartbeatInterval)
+			retry = time.After(f.HeartbeatInterval)
 		}
 		startLocal()
 		select {
@@ -65,25 +65,25 @@ func (s Step[T]) Run(call context.Context, m *member.Member) (none T, _ error) {
 	}
 }
 
-func (s Step[T]) tryProxy(ctx context.Context, m *member.Member, route *member.Route, startLocal func()) (T, error) {
-	if !m.HasSlowReads() { // otherwise each step would leave a blocked goroutine behind
-		defer time.AfterFunc(m.Config.HeartbeatInterval, startLocal).Stop()
+func (s Step[T]) tryProxy(ctx context.Context, f *Forwarder, route *routing.Route, startLocal func()) (T, error) {
+	if !f.Routing.HasSlowReads() { // otherwise each step would leave a blocked goroutine behind
+		defer time.AfterFunc(f.HeartbeatInterval, startLocal).Stop()
 	}
 	ctx, cancel := route.Bind(ctx)
 	defer cancel()
-	ctx, done := m.WithOwnAccount(ctx)
+	ctx, done := f.Budget.WithOwnAccount(ctx)
 	defer done()
-	return s.AtProxy(ctx, NewClient(ctx, m, route))
+	return s.AtProxy(ctx, f.NewClient(ctx, route))
 }
 
 // DecodeReply returns the proxy's response to a step.
-func DecodeReply[M proto.Message](ctx context.Context, m *member.Member, r *Reply, response M) (M, error) {
+func DecodeReply[M proto.Message](ctx context.Context, f *Forwarder, r *Reply, response M) (M, error) {
 	ignoresOwnsExpiry := r.Trailer[metadataIndex] == nil // 0.5.0
 	if ignoresOwnsExpiry && errors.Is(r.Err, rpctypes.ErrGRPCInvalidAuthToken) {
 		r.Err = ErrUnserved
 	}
 	if IsResult(r.Err) {
-		r.NoteRelayed(m)
+		r.NoteRelayed(f)
 	}
 	if r.Err != nil {
 		return response, r.Err

@@ -10,8 +10,9 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/proposaltag"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/leases"
 )
 
 // Write is a write that a proxy proposes. It is sent again only if it has certainly had no effect.
@@ -24,7 +25,7 @@ type Write struct {
 // NewWrite prepares a write.
 func NewWrite(proxy Client, method string, request any) *Write {
 	if r, ok := request.(*pb.LeaseGrantRequest); ok { // the store's result has neither field
-		request = &pb.LeaseGrantRequest{ID: cmp.Or(r.ID, member.RandomLeaseID()), TTL: max(r.TTL, proxy.TTLMin())}
+		request = &pb.LeaseGrantRequest{ID: cmp.Or(r.ID, leases.RandomID()), TTL: max(r.TTL, proxy.Leases.TTLMin())}
 	}
 	return &Write{proxy, method, request}
 }
@@ -46,7 +47,7 @@ func (w *Write) Run(
 ) (any, error) {
 	for started := time.Now(); ; {
 		r, result := w.send(ctx)
-		r.KeepRejection(w.Member)
+		r.KeepRejection(w.Forwarder)
 		switch {
 		case result != nil && r.Err != nil:
 			return w.respondWith(ctx, result, handle)
@@ -79,7 +80,7 @@ func (w *Write) send(ctx context.Context) (*Reply, *kv.Response) {
 	defer stopAwaiting()
 	w.Origin.Tag = proposaltag.New()
 	replies := make(chan *Reply, 1)
-	result := w.AwaitShared(awaiting, w.Origin.Tag, func() {
+	result := w.Writes.AwaitShared(awaiting, w.Origin.Tag, func() {
 		go func() {
 			r := w.Call(ctx, w.method, w.request)
 			if replies <- r; r.Err != ErrInterrupted {
@@ -88,7 +89,7 @@ func (w *Write) send(ctx context.Context) (*Reply, *kv.Response) {
 		}()
 	})
 	if result != nil { // a canceled call is a failure in the proxy's metrics and audit log
-		defer time.AfterFunc(w.Config.HeartbeatInterval/5, cancel).Stop()
+		defer time.AfterFunc(w.HeartbeatInterval/5, cancel).Stop()
 	}
 	defer context.AfterFunc(w.route, func() { <-awaiting.Done(); cancel() })()
 	return <-replies, result
@@ -97,8 +98,8 @@ func (w *Write) send(ctx context.Context) (*Reply, *kv.Response) {
 func (w *Write) respondWith(
 	ctx context.Context, result *kv.Response, handle func(context.Context, any) (any, error),
 ) (any, error) {
-	shared := &member.SharedWrite{Request: w.request, Result: result}
-	response, err := handle(&member.CallContext{Context: ctx, Shared: shared}, w.request)
+	shared := &callctx.SharedWrite{Request: w.request, Result: result}
+	response, err := handle(&callctx.Unary{Context: ctx, Shared: shared}, w.request)
 	if err != nil && result.Err == nil {
 		return nil, unknownOutcome(ctx)
 	}
@@ -107,11 +108,11 @@ func (w *Write) respondWith(
 
 // awaitRetry reports whether to try a proxy again. Clients do not retry a write, and at a stalled member it would hang.
 func (w *Write) awaitRetry(ctx context.Context) bool {
-	if !isStalled(w.Member) {
+	if !w.isStalled() {
 		return false
 	}
 	select {
-	case <-time.After(w.Config.HeartbeatInterval):
+	case <-time.After(w.HeartbeatInterval):
 	case <-w.route.Done():
 	case <-ctx.Done():
 		return false

@@ -268,7 +268,7 @@ func (c *httpCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	c.account.Force(arrived)
 	err := membudget.AwaitResponse(c.ctx, c.streams, func() error { return c.account.Await(c.ctx, bytes-arrived) })
 	if err != nil {
-		if err = c.gateway.budget.ClientError(err); c.writes { // see ResponseDropped
+		if err = c.gateway.budget.ClientError(err); c.writes { // see responses.Reserver.Dropped
 			err = status.Errorf(codes.Unavailable, "%s: the write was applied, but its response was dropped: %s",
 				rpctypes.ErrorDesc(rpctypes.ErrGRPCTimeout), status.Convert(err).Message())
 		}

@@ -4,8 +4,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/member"
-	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/balsa-raft/balsa/server/internal/nodetest"
 )
@@ -16,12 +16,11 @@ func (*lagging) CheckCaughtUp() error { return nil }
 
 // member returns a member that runs on l.
 func (l *lagging) member() *member.Member {
-	config := member.Config{ID: 1, Name: "one", MaxLearners: 1, MaxTxnOps: 128, Logger: slog.New(slog.DiscardHandler)}
-	return &member.Member{
-		Config: config, Node: l, Store: l, View: member.NewView(l), Metrics: &metrics.Metrics{},
-		Budget:  &membudget.Budget{},
-		Timeout: testTimeout,
-	}
+	l.Store = kv.New()
+	return member.New(member.Config{
+		ID: 1, Name: "one", MaxLearners: 1, MaxTxnOps: 128, MemoryBytes: 1 << 30, Timeout: testTimeout,
+		Logger: slog.New(slog.DiscardHandler), Metrics: metrics.New(false),
+	}, l, l, nil, nil)
 }
 
 // testTimeout is how long a test waits for something that takes milliseconds on an idle host.

@@ -10,6 +10,10 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/gateway"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/faults"
+	"github.com/balsa-raft/balsa/server/internal/member/membership"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
 // Options configure the HTTP endpoints. server.Config documents them.
@@ -21,9 +25,22 @@ type Options struct {
 
 // endpoints serves the HTTP endpoints of a member.
 type endpoints struct {
-	*member.Member
+	config     *member.Config
+	node       raftnode.Node
+	store      raftnode.Store
+	metrics    *metrics.Metrics
+	faults     *faults.Detector
+	membership *membership.Manager
+
 	gateway *gateway.Gateway
 	options Options
+}
+
+func newEndpoints(m *member.Member, g *gateway.Gateway, o Options) *endpoints {
+	return &endpoints{
+		config: &m.Config, node: m.Node, store: m.Store, metrics: m.Metrics, faults: m.Faults,
+		membership: m.Membership, gateway: g, options: o,
+	}
 }
 
 // Handlers returns the handlers of the client listeners and of the metrics listeners. If there are httpOnly
@@ -31,7 +48,7 @@ type endpoints struct {
 func Handlers(
 	m *member.Member, g *gateway.Gateway, o Options, httpOnly []listener.Listener,
 ) (clients, probes http.Handler) {
-	s := &endpoints{m, g, o}
+	s := newEndpoints(m, g, o)
 	return s.clientHandler(newMux(s.routes(httpOnly))), newMux(s.probeRoutes())
 }
 
@@ -92,7 +109,7 @@ func get(h http.HandlerFunc) http.HandlerFunc {
 }
 
 func (s *endpoints) serveVersion(w http.ResponseWriter, _ *http.Request) {
-	listener.WriteJSON(w, http.StatusOK, versionOf(s.Member))
+	listener.WriteJSON(w, http.StatusOK, versionOf(s.config))
 }
 
 // version is the document at /version.
@@ -103,6 +120,6 @@ type version struct {
 	Balsa   string `json:"balsa,omitempty"`
 }
 
-func versionOf(m *member.Member) version {
-	return version{etcdapi.EtcdVersion, etcdapi.ClusterVersion, etcdapi.ClusterVersion, m.Config.Version}
+func versionOf(c *member.Config) version {
+	return version{etcdapi.EtcdVersion, etcdapi.ClusterVersion, etcdapi.ClusterVersion, c.Version}
 }

@@ -10,14 +10,16 @@ import (
 	"strings"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
-	"github.com/balsa-raft/balsa/server/internal/member"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"github.com/balsa-raft/balsa/server/internal/member/alarms"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
 )
 
 // healthCheck is one check of /livez or /readyz, and also has its own subpath. Names and texts are etcd's.
@@ -35,14 +37,14 @@ type healthChecks []healthCheck
 //
 // So is a member with a stalled disk. It forwards requests or renews leases, and could not start again on that disk.
 func (s *endpoints) livez() healthChecks {
-	return healthChecks{{"serializable_read", func(context.Context) error { return s.Node.Err() }}}
+	return healthChecks{{"serializable_read", func(context.Context) error { return s.node.Err() }}}
 }
 
 // readyz returns the readiness checks.
 func (s *endpoints) readyz() healthChecks {
 	return healthChecks{
 		{"data_corruption", s.checkCorrupt},
-		{"serializable_read", func(context.Context) error { return cmp.Or(s.Node.Err(), s.Node.CheckCaughtUp()) }},
+		{"serializable_read", func(context.Context) error { return cmp.Or(s.node.Err(), s.node.CheckCaughtUp()) }},
 		{"linearizable_read", s.checkRead},
 		{"non_learner", s.checkVoter},
 	}
@@ -53,8 +55,8 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 	if err := s.knownFault(); err != nil {
 		return err
 	}
-	if s.Node.Status().Repair != "" {
-		if err := s.Node.CheckCaughtUp(); err != nil { // the read would wait for the repair
+	if s.node.Status().Repair != "" {
+		if err := s.node.CheckCaughtUp(); err != nil { // the read would wait for the repair
 			return err
 		}
 	}
@@ -67,7 +69,7 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 
 // knownFault returns a reason why this member is not ready that needs no read to find.
 func (s *endpoints) knownFault() error {
-	f := s.Faults(s.Node.Status())
+	f := s.faults.Detect(s.node.Status())
 	if f.NoLeader != nil {
 		return rpctypes.ErrGRPCNoLeader
 	}
@@ -79,8 +81,8 @@ func (s *endpoints) knownFault() error {
 
 // awaitPublished keeps a new member from being ready before clients and the doctor can find it in the member list.
 func (s *endpoints) awaitPublished(ctx context.Context) error {
-	for s.IsUnpublished() {
-		if !wakeup.Sleep(ctx, member.ViewAgeMax) {
+	for s.membership.IsUnpublished() {
+		if !wakeup.Sleep(ctx, view.AgeMax) {
 			return errors.New(`this member has not published its client URLs yet: if this lasts, run "balsa doctor"`)
 		}
 	}
@@ -89,18 +91,18 @@ func (s *endpoints) awaitPublished(ctx context.Context) error {
 
 // read does a linearizable read, unless a healthy peer serves those of this member's clients.
 func (s *endpoints) read(ctx context.Context) error {
-	if s.Metrics.Health.View().Proxy != 0 && s.Node.CheckCaughtUp() == nil {
+	if s.metrics.Health.View().Proxy != 0 && s.node.CheckCaughtUp() == nil {
 		return nil
 	}
-	_, err := s.Node.Read(ctx, balsa.Linearizable)
+	_, err := s.node.Read(ctx, balsa.Linearizable)
 	return err
 }
 
 func (s *endpoints) checkCorrupt(context.Context) error {
-	if len(member.AlarmsOf(s.Store, pb.AlarmType_CORRUPT)) > 0 {
+	if len(alarms.Active(s.store, pb.AlarmType_CORRUPT)) > 0 {
 		return errors.New("alarm activated: CORRUPT")
 	}
-	if repair := s.Node.Status().Repair; repair != "" {
+	if repair := s.node.Status().Repair; repair != "" {
 		return errors.New(repair)
 	}
 	return nil
@@ -109,8 +111,8 @@ func (s *endpoints) checkCorrupt(context.Context) error {
 // checkVoter fails until this member's promotion is complete. If it passed earlier, a rolling update would stop the
 // next member while the quorum still depends on that one.
 func (s *endpoints) checkVoter(ctx context.Context) error {
-	for ; ; time.Sleep(member.ViewAgeMax) {
-		st := s.Node.Status()
+	for ; ; time.Sleep(view.AgeMax) {
+		st := s.node.Status()
 		// Any other change in progress is a joint configuration, in which the old voters still need their own quorum.
 		waits := slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.Promoting || m.Leaving })
 		switch {
@@ -132,7 +134,7 @@ const probeGrace = 800 * time.Millisecond
 // when the client half-closes the connection, as netcat does, and a healthy member would fail.
 func (s *endpoints) probe(serve http.HandlerFunc) http.HandlerFunc {
 	return get(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), s.Timeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), s.config.Timeout)
 		defer cancel()
 		go func() {
 			defer cancel()
@@ -145,7 +147,7 @@ func (s *endpoints) probe(serve http.HandlerFunc) http.HandlerFunc {
 // awaitFault returns when a probe should stop waiting. A read that is merely slow, as on a distant link, must pass.
 func (s *endpoints) awaitFault(ctx context.Context) {
 	for wait := probeGrace; wakeup.Sleep(ctx, wait) && s.knownFault() == nil; {
-		wait = s.Config.HeartbeatInterval
+		wait = s.config.HeartbeatInterval
 	}
 }
 
@@ -188,9 +190,9 @@ func (s *endpoints) serveHealth(w http.ResponseWriter, r *http.Request) {
 	if reason == "" {
 		reason = s.unhealthy(r.Context(), query.Get("serializable") == "true")
 	}
-	healthy, code, count := "true", http.StatusOK, s.Metrics.Healthy
+	healthy, code, count := "true", http.StatusOK, s.metrics.Healthy
 	if reason != "" {
-		healthy, code, count = "false", http.StatusServiceUnavailable, s.Metrics.Unhealthy
+		healthy, code, count = "false", http.StatusServiceUnavailable, s.metrics.Unhealthy
 	}
 	count.Inc()
 	listener.WriteJSON(w, code, struct {
@@ -201,7 +203,7 @@ func (s *endpoints) serveHealth(w http.ResponseWriter, r *http.Request) {
 
 // activeAlarm returns etcd's text for an active alarm that is not excluded, or "".
 func (s *endpoints) activeAlarm(excluded []string) string {
-	for _, a := range member.AlarmsOf(s.Store, pb.AlarmType_NONE) {
+	for _, a := range alarms.Active(s.store, pb.AlarmType_NONE) {
 		if name := a.Alarm.String(); !slices.Contains(excluded, name) {
 			return "ALARM " + name
 		}
@@ -213,15 +215,15 @@ func (s *endpoints) activeAlarm(excluded []string) string {
 // because old versions of kubeadm restart members that fail this check: see livez.
 func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
 	select {
-	case <-s.Node.Done():
-		return "SERVER STOPPED: " + s.Node.Err().Error()
+	case <-s.node.Done():
+		return "SERVER STOPPED: " + s.node.Err().Error()
 	default:
 	}
 	if serializable {
 		return ""
 	}
-	st := s.Node.Status()
-	switch f := s.Faults(st); {
+	st := s.node.Status()
+	switch f := s.faults.Detect(st); {
 	case f.Repair != nil:
 		return "CORRUPT: " + st.Repair
 	case f.NoLeader != nil:
@@ -233,7 +235,7 @@ func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
 	}
 	err := s.read(ctx)
 	if err == nil {
-		err = s.AwaitHealthy(ctx)
+		err = s.faults.AwaitHealthy(ctx)
 	}
 	if err != nil {
 		return "RANGE ERROR:" + cmp.Or(s.knownFault(), err).Error()

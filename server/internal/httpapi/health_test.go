@@ -23,11 +23,11 @@ func TestNotReadyWithoutAMajority(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
 	l.Before, l.Now = nodetest.Three(balsa.Member{ID: 3})
-	s := &endpoints{Member: l.member()}
+	s := newEndpoints(l.member(), nil, Options{})
 	if err := s.checkRead(t.Context()); err != nil {
 		t.Errorf("with a majority: %v", err)
 	}
-	s.Node = partitioned{l}
+	s.node = partitioned{l}
 	if err := s.checkRead(t.Context()); err == nil {
 		t.Error("a partitioned member reports that it is ready")
 	}

@@ -29,10 +29,10 @@ func ServePeerPort(m *member.Member) {
 		var document any
 		switch path {
 		case "/version":
-			document = versionOf(m)
+			document = versionOf(&m.Config)
 		case "/members":
 			all := []peerMember{}
-			for _, o := range m.Roster().Members {
+			for _, o := range m.Membership.Roster().Members {
 				all = append(all, peerMember{o.ID, o.PeerURLs, o.IsLearner, o.Name, o.ClientURLs})
 			}
 			document = all

@@ -18,7 +18,7 @@ func (s *endpoints) probeRoutes() map[string]http.HandlerFunc {
 		"/livez":   s.probe(s.livez().serveAll), // each check has a path, too: see below
 		"/readyz":  s.probe(s.readyz().serveAll),
 		"/version": get(s.serveVersion), // 0.2.0 documents it here, and /metrics has the same information
-		"/metrics": get(s.Metrics.Handler().ServeHTTP),
+		"/metrics": get(s.metrics.Handler().ServeHTTP),
 	}
 	for path, checks := range map[string]healthChecks{"/livez/": s.livez(), "/readyz/": s.readyz()} {
 		for _, c := range checks {

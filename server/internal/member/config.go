@@ -37,6 +37,7 @@ type Config struct {
 	LoadRestart                   rehearsal.Loader // nil if the settings do not come from package settings
 
 	HeartbeatInterval, ElectionTimeout time.Duration
+	Timeout                            time.Duration // how long a request may wait for the cluster
 	LeaderPriority                     uint8
 	ClockDrift                         float64
 
@@ -79,6 +80,3 @@ type Config struct {
 	// LeaseBacklog is filled by the node. If it is nil, renewals wait for the applier.
 	LeaseBacklog *renewal.Backlog
 }
-
-// hasRealDir reports whether Dir is a directory of the operating system.
-func (c *Config) hasRealDir() bool { return c.Dir != "" && c.Env.FS == nil }

@@ -1,8 +1,6 @@
 package member
 
 import (
-	"context"
-
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/memory"
@@ -36,11 +34,4 @@ func (s *Member) estimateMemory() int64 {
 	}
 	conns, httpStreams, _ := s.Conns.Usage()
 	return store + conns + httpStreams + s.WatchMemory.Watchers.Load()
-}
-
-// WithOwnAccount returns a context whose charges end with done, and not with the call.
-func (s *Member) WithOwnAccount(ctx context.Context) (_ context.Context, done func()) {
-	account := &memory.Account{}
-	account.Open(&s.Budget.Budget)
-	return memory.With(ctx, account), account.Close
 }

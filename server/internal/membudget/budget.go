@@ -233,3 +233,10 @@ func (b *Budget) rejectedTotal() (n int64) {
 	}
 	return n
 }
+
+// WithOwnAccount returns a context whose charges end with done, and not with the call.
+func (b *Budget) WithOwnAccount(ctx context.Context) (_ context.Context, done func()) {
+	account := &memory.Account{}
+	account.Open(&b.Budget)
+	return memory.With(ctx, account), account.Close
+}

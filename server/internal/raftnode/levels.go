@@ -3,14 +3,16 @@ package raftnode
 import (
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"time"
+
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/kv"
-	"google.golang.org/protobuf/types/known/emptypb"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
 // LevelTimeout is how long a member may take to report its level.
@@ -52,7 +54,7 @@ func (r LevelReporter) FeatureLevelOf(
 }
 
 // LevelOf queries a member for the highest feature level that it supports.
-func LevelOf(ctx context.Context, n Node, id balsa.NodeID) (int, error) {
+func LevelOf(ctx context.Context, n Dialer, id balsa.NodeID) (int, error) {
 	var level wrapperspb.UInt32Value
 	err := CallLevels(ctx, n, id, "Understood", &emptypb.Empty{}, &level)
 	return int(level.Value), err
@@ -60,7 +62,7 @@ func LevelOf(ctx context.Context, n Node, id balsa.NodeID) (int, error) {
 
 // CallLevels calls a method of a member's LevelsService on a new connection. The shared one may be backing off after a
 // failure, and would then report on a process that has since been replaced.
-func CallLevels(ctx context.Context, n Node, id balsa.NodeID, method string, request, response any) error {
+func CallLevels(ctx context.Context, n Dialer, id balsa.NodeID, method string, request, response any) error {
 	c, err := newPeerConn(n, id, serviceConn)
 	if err != nil {
 		return err
@@ -70,4 +72,9 @@ func CallLevels(ctx context.Context, n Node, id balsa.NodeID, method string, req
 		return c.Explain(err)
 	}
 	return nil
+}
+
+// Dialer is the part of a Node that connects to other members.
+type Dialer interface {
+	Dial(ctx context.Context, to balsa.NodeID) (net.Conn, error)
 }

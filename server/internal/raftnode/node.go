@@ -5,6 +5,7 @@ package raftnode
 import (
 	"context"
 	"io"
+	"iter"
 	"net"
 
 	"github.com/balsa-raft/balsa"
@@ -78,4 +79,13 @@ type Store interface {
 	// TrimTo is Trim for a physical compaction, and reports whether that is complete.
 	TrimTo(revision int64) (done bool)
 	Counts() kv.Counts
+}
+
+// LeasesPerRead is how many leases are read from the store at once. Commands wait meanwhile.
+const LeasesPerRead = 512
+
+// EventSource is a node that reports its events. Store has a method of the same name, so Node omits it: one test
+// double can then be both.
+type EventSource interface {
+	Events(ctx context.Context) iter.Seq2[balsa.Event, balsa.Status]
 }

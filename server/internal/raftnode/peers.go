@@ -12,15 +12,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	"github.com/balsa-raft/balsa/server/internal/listener"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/listener"
 )
 
 // PeerTransport carries gRPC calls between members outside the Raft log. It uses balsa.Node.Dial, and so the peer port.
@@ -75,7 +76,7 @@ func (b *PeerTransport) Serve() { b.grpc.Serve(b.node.Listener()) }
 type PeerConn struct {
 	*grpc.ClientConn
 	connKind
-	node    Node
+	node    Dialer
 	to      balsa.NodeID
 	failure atomic.Pointer[error] // the error of the last dial, or nil if it succeeded
 	closed  chan struct{}
@@ -128,7 +129,7 @@ func (b *PeerTransport) connIn(conns map[balsa.NodeID]*PeerConn, to balsa.NodeID
 	return c, nil
 }
 
-func newPeerConn(n Node, to balsa.NodeID, kind connKind) (*PeerConn, error) {
+func newPeerConn(n Dialer, to balsa.NodeID, kind connKind) (*PeerConn, error) {
 	c := &PeerConn{
 		node: n, to: to, closed: make(chan struct{}), connKind: kind,
 		requested: make(chan struct{}, 1), replacement: make(chan *peerStream),

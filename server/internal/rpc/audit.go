@@ -9,8 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/forward"
-	"github.com/balsa-raft/balsa/server/internal/member"
 )
 
 // noteQueueKey notes the key that a lock or election call writes. The client chooses name, key and lease ID freely, so
@@ -18,7 +18,7 @@ import (
 func (s *queues) noteQueueKey(ctx context.Context, request any) {
 	note, key := auditing.NoteOf(ctx), auditing.QueueKeyOf(request)
 	note.Key = auditing.KeyOf(request) // a proxy may have an audit log, even if this member has none
-	if key == nil || !forward.WantsNote(ctx, s.Config.Audit) {
+	if key == nil || !forward.WantsNote(ctx, s.config.Audit) {
 		return
 	}
 	note.Key = key
@@ -29,7 +29,7 @@ func (s *queues) noteQueueKey(ctx context.Context, request any) {
 	isLock, _ := forward.Step[bool]{
 		Local:   func(ctx context.Context) (bool, error) { return s.isLockKey(ctx, key, id) },
 		AtProxy: func(ctx context.Context, p forward.Client) (bool, error) { return isLockKeyAt(ctx, p, key, id) },
-	}.Run(ctx, s.Member)
+	}.Run(ctx, s.forwarder)
 	if isLock || ctx.Err() != nil {
 		note.Key = name
 	}
@@ -37,25 +37,26 @@ func (s *queues) noteQueueKey(ctx context.Context, request any) {
 
 // isLockKey reports whether a lease exists, and the key is new or attached to it.
 func (s *queues) isLockKey(ctx context.Context, key []byte, id int64) (bool, error) {
-	if _, exists := s.Store.Lease(id); !exists { // it may have been granted just now
-		if err := s.AwaitReadable(ctx, false); err != nil {
+	if _, exists := s.store.Lease(id); !exists { // it may have been granted just now
+		if err := s.reads.AwaitReadable(ctx, false); err != nil {
 			return false, err
 		}
 	}
-	if _, exists := s.Store.Lease(id); !exists {
+	if _, exists := s.store.Lease(id); !exists {
 		return false, nil
 	}
-	got, err := s.Store.Range(kv.RangeRequest{Key: key})
+	got, err := s.store.Range(kv.RangeRequest{Key: key})
 	return err == nil && (len(got.KVs) == 0 || got.KVs[0].Lease == id), err
 }
 
 func isLockKeyAt(ctx context.Context, p forward.Client, key []byte, id int64) (bool, error) {
 	r := p.Call(ctx, pb.Lease_LeaseTimeToLive_FullMethodName, &pb.LeaseTimeToLiveRequest{ID: id})
-	if lease, err := forward.DecodeReply(ctx, p.Member, r, &pb.LeaseTimeToLiveResponse{}); err != nil || lease.TTL < 0 {
+	lease, err := forward.DecodeReply(ctx, p.Forwarder, r, &pb.LeaseTimeToLiveResponse{})
+	if err != nil || lease.TTL < 0 {
 		return err != nil, err // in doubt, the lease stays secret
 	}
 	r = p.Call(ctx, pb.KV_Range_FullMethodName, &pb.RangeRequest{Key: key})
-	got, err := forward.DecodeReply(ctx, p.Member, r, &pb.RangeResponse{})
+	got, err := forward.DecodeReply(ctx, p.Forwarder, r, &pb.RangeResponse{})
 	return len(got.Kvs) == 0 || got.Kvs[0].Lease == id, err
 }
 
@@ -64,15 +65,15 @@ const auditKeyBytes = 160
 
 // noteLeaseKeys notes the keys that revoking a lease deletes.
 func (s *LeaseService) noteLeaseKeys(ctx context.Context, id int64) error {
-	if !forward.WantsNote(ctx, s.Config.Audit) || member.IsApplied(ctx) {
+	if !forward.WantsNote(ctx, s.config.Audit) || callctx.IsApplied(ctx) {
 		return nil
 	}
-	if err := s.AwaitReadable(ctx, false); err != nil { // a member that lags would miss keys
+	if err := s.reads.AwaitReadable(ctx, false); err != nil { // a member that lags would miss keys
 		return err
 	}
 	note := auditing.NoteOf(ctx)
 	var err error
-	s.Store.VisitLeaseKeys(id, func(text string) bool {
+	s.store.VisitLeaseKeys(id, func(text string) bool {
 		if err = memory.Of(ctx).Take(int64(auditKeyBytes + len(text))); err != nil {
 			return false
 		}

@@ -20,26 +20,44 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
+	"github.com/balsa-raft/balsa/server/internal/member/writes"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
 // AuthService is etcdserverpb.Auth: users, roles and logins. rpcinfo.Methods has the permissions of its methods.
 type AuthService struct {
 	pb.UnimplementedAuthServer
-	*member.Member
+	config    *member.Config
+	store     raftnode.Store
+	view      *view.View
+	tokens    *authn.Tokens
+	passwords *authn.Passwords
+	reads     *reads.Barrier
+	writes    *writes.Proposer
+}
+
+// NewAuthService returns the service of a member.
+func NewAuthService(m *member.Member) *AuthService {
+	return &AuthService{
+		config: &m.Config, store: m.Store, view: m.View, tokens: m.Tokens, passwords: m.Passwords, reads: m.Reads,
+		writes: m.Writes,
+	}
 }
 
 func (s *AuthService) header() *pb.ResponseHeader {
-	revision, _ := s.Store.Revision()
-	return s.View.FillHeader(&pb.ResponseHeader{}, revision)
+	revision, _ := s.store.Revision()
+	return s.view.FillHeader(&pb.ResponseHeader{}, revision)
 }
 
 // latestState returns the users and roles, including all changes that were acknowledged before the call.
 func (s *AuthService) latestState(ctx context.Context) (*auth.State, error) {
-	if err := s.AwaitReadable(ctx, false); err != nil {
+	if err := s.reads.AwaitReadable(ctx, false); err != nil {
 		return nil, err
 	}
-	return s.Store.Auth(), nil
+	return s.store.Auth(), nil
 }
 
 func (s *AuthService) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (*pb.AuthStatusResponse, error) {
@@ -72,7 +90,7 @@ func (s *AuthService) change(ctx context.Context, r proto.Message, c auth.Change
 	if changes, err := s.wouldChange(ctx, &c); err != nil || !changes {
 		return s.header(), err
 	}
-	if _, err := s.Propose(ctx, r, kv.Command{Auth: &c}); err != nil {
+	if _, err := s.writes.Propose(ctx, r, kv.Command{Auth: &c}); err != nil {
 		return nil, err
 	}
 	return s.header(), nil
@@ -91,7 +109,7 @@ func (s *AuthService) wouldChange(ctx context.Context, c *auth.Change) (bool, er
 
 // ensureTokenKey creates the cluster's token signing key, unless it exists.
 func (s *AuthService) ensureTokenKey(ctx context.Context) error {
-	if a := s.Store.Auth(); len(a.TokenKey()) > 0 || !s.Tokens.Signer.UsesClusterKey() {
+	if a := s.store.Auth(); len(a.TokenKey()) > 0 || !s.tokens.Signer.UsesClusterKey() {
 		return nil
 	}
 	key := make([]byte, tokenKeyBytes)
@@ -117,17 +135,17 @@ func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 		if user.NoPassword {
 			return nil, etcdapi.ErrPasswordForNone
 		}
-		if err := s.Passwords.Check(ctx, r.Name, user.Hash, r.Password); err != nil {
+		if err := s.passwords.Check(ctx, r.Name, user.Hash, r.Password); err != nil {
 			if errors.Is(err, auth.ErrAuthFailed) {
-				s.Passwords.Failed.Log(s.Config.Logger, rpcinfo.ClientAddress(ctx), r.Name)
+				s.passwords.Failed.Log(s.config.Logger, rpcinfo.ClientAddress(ctx), r.Name)
 			}
 			return nil, etcdapi.ClientError(err)
 		}
 		if r.Password == "" {
-			s.Passwords.EmptyLog.Log(s.Config.Logger.Warn, "user logged in with an empty password",
+			s.passwords.EmptyLog.Log(s.config.Logger.Warn, "user logged in with an empty password",
 				"remote-addr", rpcinfo.ClientAddress(ctx), "user", r.Name, "advice", "set one with balsa user passwd")
 		}
-		if s.Tokens.Signer.UsesClusterKey() && len(a.TokenKey()) == 0 { // the users were restored from an etcd backup
+		if s.tokens.Signer.UsesClusterKey() && len(a.TokenKey()) == 0 { // the users were restored from an etcd backup
 			root := &authn.Identity{Caller: auth.Caller{User: auth.Root, Revision: a.Revision()}}
 			if err := s.ensureTokenKey(context.WithValue(ctx, authn.IdentityKey{}, root)); err != nil {
 				return nil, err
@@ -135,7 +153,7 @@ func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 			continue
 		}
 		// If the password was changed while it was checked, the token is invalid.
-		token, err := s.Tokens.Issue(a, r.Name)
+		token, err := s.tokens.Issue(a, r.Name)
 		if err != nil {
 			return nil, status.Error(codes.FailedPrecondition, err.Error())
 		}
@@ -167,7 +185,7 @@ func (s *AuthService) hash(ctx context.Context, password, hashed string) ([]byte
 		}
 		return hash, nil
 	}
-	hash, err := s.Passwords.Hash(ctx, password)
+	hash, err := s.passwords.Hash(ctx, password)
 	if err == bcrypt.ErrPasswordTooLong {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}

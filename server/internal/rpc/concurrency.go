@@ -13,14 +13,44 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/concurrency"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/forward"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/access"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
+	"github.com/balsa-raft/balsa/server/internal/member/responses"
+	"github.com/balsa-raft/balsa/server/internal/member/streams"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"github.com/balsa-raft/balsa/watch"
 )
 
 // queues is the state that the Lock and Election services share. It gives etcd's recipe (package concurrency)
 // in-process access to the cluster.
 type queues struct {
-	*KVService
+	config      *member.Config
+	store       raftnode.Store
+	view        *view.View
+	watches     *watch.Hub
+	budget      *membudget.Budget
+	watchMemory *membudget.WatchMemory
+	reads       *reads.Barrier
+	streams     *streams.Registry
+	access      *access.Checker
+	responses   *responses.Reserver
+	forwarder   *forward.Forwarder
+
+	keys   *KVService
 	leases *LeaseService
+}
+
+func newQueues(m *member.Member) *queues {
+	return &queues{
+		config: &m.Config, store: m.Store, view: m.View, watches: m.Watches, budget: m.Budget,
+		watchMemory: m.WatchMemory, reads: m.Reads, streams: m.Streams, access: m.Access, responses: m.Responses,
+		forwarder: m.Forwarder, keys: NewKVService(m), leases: NewLeaseService(m),
+	}
 }
 
 // queueTTL is the TTL, in seconds, of the lease that is granted if a request has none. It is etcd's.
@@ -142,10 +172,10 @@ func queueKeyValue(kv *mvccpb.KeyValue) *concurrencypb.KeyValue {
 	}
 }
 
-// startWait is BeginStream for a call that alternates between reading and watching, as locks and elections do. Its
+// startWait begins a stream for a call that alternates between reading and watching, as locks and elections do. Its
 // context has a separate account, which queues.Watch empties, while the request stays charged to the call's.
 func (s *queues) startWait(ctx context.Context) (_ context.Context, done func(), err error) {
-	ctx, release := s.WithOwnAccount(ctx)
-	ctx, end, err := s.BeginStream(ctx)
+	ctx, release := s.budget.WithOwnAccount(ctx)
+	ctx, end, err := s.streams.Begin(ctx)
 	return ctx, func() { end(); release() }, err
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/concurrency"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/forward"
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/watch"
@@ -28,21 +28,22 @@ func (q *queues) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespon
 	return forward.Step[*pb.RangeResponse]{
 		Local: func(ctx context.Context) (*pb.RangeResponse, error) { return q.rangeLocally(ctx, r) },
 		AtProxy: func(ctx context.Context, p forward.Client) (*pb.RangeResponse, error) {
-			return forward.DecodeReply(ctx, q.Member, p.Call(ctx, pb.KV_Range_FullMethodName, r), &pb.RangeResponse{})
+			reply := p.Call(ctx, pb.KV_Range_FullMethodName, r)
+			return forward.DecodeReply(ctx, q.forwarder, reply, &pb.RangeResponse{})
 		},
-	}.Run(ctx, q.Member)
+	}.Run(ctx, q.forwarder)
 }
 
 func (q *queues) rangeLocally(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
-	ctx, done := q.WithOwnAccount(ctx) // an observer reads for as long as it is connected
+	ctx, done := q.budget.WithOwnAccount(ctx) // an observer reads for as long as it is connected
 	defer done()
-	before := q.Store.Auth()
-	if err := q.AuthorizeOperation(ctx, r); err != nil {
+	before := q.store.Auth()
+	if err := q.access.AuthorizeOperation(ctx, r); err != nil {
 		return nil, err
 	}
-	response, err := q.KVService.Range(ctx, r)
-	if err == nil && q.Store.Auth() != before {
-		err = q.AuthorizeOperation(ctx, r)
+	response, err := q.keys.Range(ctx, r)
+	if err == nil && q.store.Auth() != before {
+		err = q.access.AuthorizeOperation(ctx, r)
 	}
 	if err != nil {
 		return nil, err
@@ -54,10 +55,10 @@ func (q *queues) rangeLocally(ctx context.Context, r *pb.RangeRequest) (*pb.Rang
 func (q *queues) Watch(ctx context.Context, r *pb.WatchCreateRequest, visit func(*pb.WatchResponse) bool) error {
 	memory.Of(ctx).Keep(0) // the call's earlier responses are garbage, and the wait may last for hours
 	bytes := membudget.WatchStreamBytes + membudget.WatcherCost(r.Key, r.RangeEnd)
-	if err := q.WatchMemory.AddWatcher(bytes); err != nil {
+	if err := q.watchMemory.AddWatcher(bytes); err != nil {
 		return err
 	}
-	defer q.WatchMemory.RemoveWatcher(bytes)
+	defer q.watchMemory.RemoveWatcher(bytes)
 	for start := r.StartRevision; ; {
 		r := &pb.WatchCreateRequest{Key: r.Key, RangeEnd: r.RangeEnd, StartRevision: start}
 		response, err := forward.Step[*pb.WatchResponse]{
@@ -65,7 +66,7 @@ func (q *queues) Watch(ctx context.Context, r *pb.WatchCreateRequest, visit func
 			AtProxy: func(ctx context.Context, p forward.Client) (*pb.WatchResponse, error) {
 				return firstEventsAt(ctx, p, r)
 			},
-		}.Run(ctx, q.Member)
+		}.Run(ctx, q.forwarder)
 		if err != nil || !visit(response) {
 			return err
 		}
@@ -75,12 +76,12 @@ func (q *queues) Watch(ctx context.Context, r *pb.WatchCreateRequest, visit func
 
 // firstEvents returns a watcher's first response with events.
 func (q *queues) firstEvents(ctx context.Context, r *pb.WatchCreateRequest) (*pb.WatchResponse, error) {
-	stream := q.Watches.NewStream(q.Config.MaxRequestBytes)
+	stream := q.watches.NewStream(q.config.MaxRequestBytes)
 	defer stream.Close()
 	if _, _, err := stream.Create(watch.Request{Key: r.Key, RangeEnd: r.RangeEnd, Start: r.StartRevision}); err != nil {
 		return nil, err
 	}
-	for waits := (membudget.Stall{WatchMemory: q.WatchMemory}); ; {
+	for waits := (membudget.Stall{WatchMemory: q.watchMemory}); ; {
 		next, ok, again, err := waits.Next(stream)
 		switch {
 		case err != nil:
@@ -88,7 +89,7 @@ func (q *queues) firstEvents(ctx context.Context, r *pb.WatchCreateRequest) (*pb
 		case ok && next.Compacted != 0:
 			return nil, concurrency.ErrCompacted
 		case ok:
-			if err := q.AuthorizeOperation(ctx, r); err != nil { // after the read: see kv.Store.Auth
+			if err := q.access.AuthorizeOperation(ctx, r); err != nil { // after the read: see kv.Store.Auth
 				return nil, err
 			}
 			return q.watchResponse(&next)
@@ -111,7 +112,7 @@ func (q *queues) watchResponse(r *watch.Response) (*pb.WatchResponse, error) {
 	if err := proto.Unmarshal(events, response); err != nil {
 		return nil, err
 	}
-	response.Header = q.View.FillHeader(&pb.ResponseHeader{}, r.Revision)
+	response.Header = q.view.FillHeader(&pb.ResponseHeader{}, r.Revision)
 	return response, nil
 }
 
@@ -128,7 +129,7 @@ func firstEventsAt(ctx context.Context, p forward.Client, r *pb.WatchCreateReque
 		case err != nil, response.Canceled:
 			return nil, forward.ErrUnserved
 		case len(response.Events) > 0:
-			p.NoteRelayed(member.Position{Revision: response.Header.GetRevision()})
+			p.Reads.NoteRelayed(reads.Position{Revision: response.Header.GetRevision()})
 			return response, nil
 		}
 	}
@@ -136,19 +137,19 @@ func firstEventsAt(ctx context.Context, p forward.Client, r *pb.WatchCreateReque
 
 // Txn implements concurrency.Cluster.
 func (q *queues) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
-	return writeStep(ctx, q, pb.KV_Txn_FullMethodName, r, q.KVService.Txn)
+	return writeStep(ctx, q, pb.KV_Txn_FullMethodName, r, q.keys.Txn)
 }
 
 // DeleteRange is KVService.DeleteRange for the user of the lock.
 func (q *queues) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
-	return writeStep(ctx, q, pb.KV_DeleteRange_FullMethodName, r, q.KVService.DeleteRange)
+	return writeStep(ctx, q, pb.KV_DeleteRange_FullMethodName, r, q.keys.DeleteRange)
 }
 
 // mayReadWrite returns an error unless the user may read and write a key, or with end a range.
 func (q *queues) mayReadWrite(ctx context.Context, key, end []byte) error {
 	needsBoth := &pb.DeleteRangeRequest{Key: key, RangeEnd: end, PrevKv: true}
-	if forward.RouteOf(ctx, q.Member) == nil || !q.IsDeniedLocally(ctx, rpcinfo.PerMessage, needsBoth) {
-		return q.AuthorizeOperation(ctx, needsBoth)
+	if q.forwarder.RouteOf(ctx) == nil || !q.access.IsDeniedLocally(ctx, rpcinfo.PerMessage, needsBoth) {
+		return q.access.AuthorizeOperation(ctx, needsBoth)
 	}
 	// The proxy authorizes both branches. Without a comparison, this one never runs.
 	never := []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: needsBoth}}}
@@ -164,8 +165,8 @@ func writeStep[Request, Response proto.Message](
 	ctx context.Context, q *queues, method string, r Request, handle func(context.Context, Request) (Response, error),
 ) (none Response, _ error) {
 	hasKeys := method != pb.Lease_LeaseGrant_FullMethodName
-	if route := forward.RouteOf(ctx, q.Member); route != nil {
-		w := forward.NewWrite(forward.NewClient(ctx, q.Member, route), method, r)
+	if route := q.forwarder.RouteOf(ctx); route != nil {
+		w := forward.NewWrite(q.forwarder.NewClient(ctx, route), method, r)
 		note := auditing.NoteOf(ctx)
 		if hasKeys {
 			w.Origin.StepOf, _ = grpc.Method(ctx)
@@ -173,9 +174,9 @@ func writeStep[Request, Response proto.Message](
 		}
 		got, err := w.Run(ctx, func(r *forward.Reply) (any, error) {
 			note.User = forward.UserOf(r.Trailer)
-			response, err := forward.DecodeReply(ctx, q.Member, r, none.ProtoReflect().New().Interface())
+			response, err := forward.DecodeReply(ctx, q.forwarder, r, none.ProtoReflect().New().Interface())
 			if err != r.Err {
-				return nil, q.ResponseDropped(ctx, err)
+				return nil, q.responses.Dropped(ctx, err)
 			}
 			return response, err
 		}, func(ctx context.Context, r any) (any, error) { return handle(ctx, r.(Request)) })
@@ -184,7 +185,7 @@ func writeStep[Request, Response proto.Message](
 		}
 	}
 	if hasKeys {
-		if err := q.AuthorizeOperation(ctx, r); err != nil {
+		if err := q.access.AuthorizeOperation(ctx, r); err != nil {
 			return none, err
 		}
 	}

@@ -15,9 +15,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/forward"
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/routing"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
@@ -26,10 +27,10 @@ func (s *Interceptor) routeUnary(call *unaryCall, handle grpc.UnaryHandler) (any
 	m := call.counted.Method
 	if s.isProxy {
 		origin, _ := rpcinfo.OriginOf(call)
-		call.Shared = &member.SharedWrite{Request: call.request, Tag: origin.Tag}
+		call.Shared = &callctx.SharedWrite{Request: call.request, Tag: origin.Tag}
 		return s.serveUnary(call, call.request, handle)
 	}
-	if route := s.Routing.Route(); route != nil {
+	if route := s.routing.Route(); route != nil {
 		if response, err := s.serveDegraded(call, route, handle); err != forward.ErrUnserved {
 			call.WasForwarded = true
 			return response, err
@@ -43,7 +44,7 @@ func (s *Interceptor) routeUnary(call *unaryCall, handle grpc.UnaryHandler) (any
 
 // serveDegraded applies the client's limits, and leaves the other checks to the proxy. It returns ErrUnserved if the
 // call is to be served as on a healthy member.
-func (s *Interceptor) serveDegraded(call *unaryCall, route *member.Route, handle grpc.UnaryHandler) (any, error) {
+func (s *Interceptor) serveDegraded(call *unaryCall, route *routing.Route, handle grpc.UnaryHandler) (any, error) {
 	m := call.counted.Method
 	call.Identity = s.presumedIdentity(call.Context, m)
 	if err := s.admitUnary(call); err != nil {
@@ -53,19 +54,19 @@ func (s *Interceptor) serveDegraded(call *unaryCall, route *member.Route, handle
 	case m.WhenDegraded == rpcinfo.Local:
 		return nil, cmp.Or(s.confirmPermission(call, m, route), forward.ErrUnserved)
 	case m.WhenDegraded == rpcinfo.InSteps:
-		response, err := handle(&call.CallContext, call.request)
-		return response, s.Budget.ClientError(err)
+		response, err := handle(&call.Unary, call.request)
+		return response, s.budget.ClientError(err)
 	case m.IsReadOnly(call.request):
 		return s.forwardRead(call, route)
 	}
-	write := forward.NewWrite(forward.NewClient(call, s.Member, route), call.method, call.request)
+	write := forward.NewWrite(s.forwarder.NewClient(call, route), call.method, call.request)
 	return write.Run(call, func(r *forward.Reply) (any, error) { return s.relay(call, r) }, handle)
 }
 
 // presumedIdentity authenticates a client against the local state, which may be stale. It returns nil if that fails.
 func (s *Interceptor) presumedIdentity(ctx context.Context, m *rpcinfo.Method) *authn.Identity {
-	if a := s.Store.Auth(); a.Enabled() {
-		if who := s.IdentifyFor(ctx, a, m); who.Err == nil {
+	if a := s.store.Auth(); a.Enabled() {
+		if who := s.access.IdentifyFor(ctx, a, m); who.Err == nil {
 			return who
 		}
 	}
@@ -74,10 +75,10 @@ func (s *Interceptor) presumedIdentity(ctx context.Context, m *rpcinfo.Method) *
 
 // relay makes a result of the proxy that of the client's call.
 func (s *Interceptor) relay(call *unaryCall, r *forward.Reply) (any, error) {
-	showsState := !showsOnlyRevision(call.request) || s.IsBehindClients()
+	showsState := !showsOnlyRevision(call.request) || s.reads.IsBehindClients()
 	//mutant:false read-older-than-a-forwarded-response
 	if showsState {
-		r.NoteRelayed(s.Member)
+		r.NoteRelayed(s.forwarder)
 	}
 	if reason := r.Trailer[etcdapi.MetadataReason]; reason != nil {
 		grpc.SetTrailer(call, metadata.MD{etcdapi.MetadataReason: reason})
@@ -88,15 +89,15 @@ func (s *Interceptor) relay(call *unaryCall, r *forward.Reply) (any, error) {
 	if r.Err != nil {
 		return nil, r.Err
 	}
-	s.RelayHeader(call, r.Header)
+	s.membership.RelayHeader(call, r.Header)
 	response, err := s.completeResponse(call, &r.Raw)
 	if err != nil && !call.counted.Method.IsReadOnly(call.request) {
-		return nil, s.ResponseDropped(call, err)
+		return nil, s.responses.Dropped(call, err)
 	}
 	if h, ok := response.(headed[pb.ResponseHeader]); ok && !showsState && h.GetHeader() != nil {
-		h.GetHeader().Revision = s.ServedRevision()
+		h.GetHeader().Revision = s.reads.ServedRevision()
 	}
-	return response, s.Budget.ClientError(err)
+	return response, s.budget.ClientError(err)
 }
 
 // showsOnlyRevision reports whether a response can have this member's revision instead. Otherwise monitoring and logins
@@ -114,13 +115,13 @@ func (s *Interceptor) completeResponse(call *unaryCall, raw *grpcmem.Raw) (any, 
 	switch call.request.(type) {
 	case *pb.StatusRequest:
 		ofProxy, err := forward.Decode(call, raw, &pb.StatusResponse{})
-		return statusFromProxy(call, s.Member, ofProxy), err
+		return s.status.fromProxy(call, ofProxy), err
 	case *pb.AuthenticateRequest:
 		return forward.Decode(call, raw, &pb.AuthenticateResponse{})
 	case *pb.MemberAddRequest:
 		return forward.Decode(call, raw, &pb.MemberAddResponse{})
 	case *pb.TxnRequest:
-		if s.Config.Audit != nil {
+		if s.config.Audit != nil {
 			return forward.Decode(call, raw, &pb.TxnResponse{})
 		}
 	}
@@ -129,7 +130,7 @@ func (s *Interceptor) completeResponse(call *unaryCall, raw *grpcmem.Raw) (any, 
 
 // confirmPermission rejects a client of an rpcinfo.Local method whom the proxy would reject. This member may not know
 // that authentication is on. If the proxy does not respond, the local state decides alone.
-func (s *Interceptor) confirmPermission(ctx context.Context, m *rpcinfo.Method, route *member.Route) error {
+func (s *Interceptor) confirmPermission(ctx context.Context, m *rpcinfo.Method, route *routing.Route) error {
 	method, request := pb.Cluster_MemberList_FullMethodName, any(&pb.MemberListRequest{})
 	switch m.Permission {
 	case rpcinfo.Anyone:
@@ -139,8 +140,8 @@ func (s *Interceptor) confirmPermission(ctx context.Context, m *rpcinfo.Method, 
 	}
 	ctx, cancel := route.Bind(ctx)
 	defer cancel()
-	defer time.AfterFunc(s.Config.ElectionTimeout, cancel).Stop()
-	r := forward.NewClient(ctx, s.Member, route).Call(ctx, method, request)
+	defer time.AfterFunc(s.config.ElectionTimeout, cancel).Stop()
+	r := s.forwarder.NewClient(ctx, route).Call(ctx, method, request)
 	r.Raw.Free()
 	for _, denial := range []error{
 		rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound, rpctypes.ErrGRPCPermissionDenied,

@@ -22,7 +22,9 @@ var errNotForwardable = status.Error(codes.Unimplemented, "balsa: this method is
 // NewProxyServer returns the gRPC server for the calls that degraded members forward. It has the handlers and the
 // interceptors of NewServer, but not its Options: one connection carries the calls of many clients.
 func NewProxyServer(m *member.Member, h *health.Server, start func(func())) *grpc.Server {
-	return newServer(&Interceptor{Member: m, isProxy: true}, raftnode.ForwardedKeepalive(), h, start)
+	s := NewInterceptor(m)
+	s.isProxy = true
+	return newServer(m, s, raftnode.ForwardedKeepalive(), h, start)
 }
 
 // setOriginID names the member that the client has called in a response's header. That member can then pass the

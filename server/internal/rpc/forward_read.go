@@ -12,9 +12,11 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/forward"
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
+	"github.com/balsa-raft/balsa/server/internal/member/routing"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
@@ -22,11 +24,11 @@ import (
 
 // readWouldWait reports whether a degraded member is unlikely to serve a read at once.
 func (s *Interceptor) readWouldWait(ctx context.Context, request any) bool {
-	revision, _ := s.Store.Revision()
-	if !isSerializable(request, revision) || s.HasSlowReads() {
+	revision, _ := s.store.Revision()
+	if !isSerializable(request, revision) || s.routing.HasSlowReads() {
 		return true
 	}
-	return s.IsBehindClients() || s.Node.CheckCaughtUp() != nil || s.RequireLeader(ctx) != nil
+	return s.reads.IsBehindClients() || s.node.CheckCaughtUp() != nil || s.reads.RequireLeader(ctx) != nil
 }
 
 // isSerializable reports whether the store at a revision is all that a read needs.
@@ -43,9 +45,9 @@ func isSerializable(request any, revision int64) bool {
 }
 
 // forwardRead returns ErrUnserved if the read is to be served here. The proxy's result may then still come first.
-func (s *Interceptor) forwardRead(call *unaryCall, route *member.Route) (any, error) {
+func (s *Interceptor) forwardRead(call *unaryCall, route *routing.Route) (any, error) {
 	needed := call.counted.Method.Permission
-	if !s.readWouldWait(call, call.request) && !s.IsDeniedLocally(call, needed, call.request) {
+	if !s.readWouldWait(call, call.request) && !s.access.IsDeniedLocally(call, needed, call.request) {
 		return nil, forward.ErrUnserved
 	}
 	replies, twin := make(chan *forward.Reply), call.twin(call.Identity)
@@ -59,11 +61,11 @@ func (s *Interceptor) forwardRead(call *unaryCall, route *member.Route) (any, er
 	}()
 	select {
 	case r := <-replies:
-		if r.KeepRejection(s.Member); forward.IsResult(r.Err) {
+		if r.KeepRejection(s.forwarder); forward.IsResult(r.Err) {
 			return s.relay(call, r)
 		}
 	case <-route.Done():
-		if next := s.Routing.Route(); next != nil {
+		if next := s.routing.Route(); next != nil {
 			return s.forwardRead(call, next)
 		}
 	}
@@ -71,16 +73,16 @@ func (s *Interceptor) forwardRead(call *unaryCall, route *member.Route) (any, er
 }
 
 // Hedge implements forward.Hedger.
-func (c *unaryCall) Hedge(route *member.Route) {
+func (c *unaryCall) Hedge(route *routing.Route) {
 	s := c.interceptor
-	isOverdue := time.Since(c.Began) >= s.Config.ElectionTimeout/2
+	isOverdue := time.Since(c.Began) >= s.config.ElectionTimeout/2
 	if !isOverdue && !s.readWouldWait(c.Context, c.request) || c.hedgedOn.Swap(route) == route {
 		return
 	}
 	go func() { // it ends with the call
 		twin := c.twin(s.presumedIdentity(c.Context, c.counted.Method))
 		twin.takeOver(twin.readAt(route))
-		if wakeup.Sleep(c.Context, s.Config.ElectionTimeout) {
+		if wakeup.Sleep(c.Context, s.config.ElectionTimeout) {
 			c.hedgedOn.CompareAndSwap(route, nil)
 		}
 	}()
@@ -88,16 +90,17 @@ func (c *unaryCall) Hedge(route *member.Route) {
 
 // twin returns a copy of the call for another goroutine. The handler still writes to c.
 func (c *unaryCall) twin(who *authn.Identity) *unaryCall {
-	return &unaryCall{unaryRequest: c.unaryRequest, CallContext: member.CallContext{
+	return &unaryCall{unaryRequest: c.unaryRequest, Unary: callctx.Unary{
 		Context: c.Context, Memory: c.Memory, Began: c.Began, Term: c.Term, Identity: who,
 	}}
 }
 
-func (c *unaryCall) readAt(route *member.Route) *forward.Reply {
-	proxy := forward.NewClient(c, c.interceptor.Member, route)
+func (c *unaryCall) readAt(route *routing.Route) *forward.Reply {
+	s := c.interceptor
+	proxy := s.forwarder.NewClient(c, route)
 	if login, ok := c.request.(*pb.AuthenticateRequest); ok { // or the proxy would hash the passwords of all clients
-		user, _ := proxy.Store.Auth().User(login.Name)
-		if proxy.Passwords.IsKnown(login.Name, user.Hash, login.Password) {
+		user, _ := s.store.Auth().User(login.Name)
+		if s.passwords.IsKnown(login.Name, user.Hash, login.Password) {
 			proxy.Origin.PasswordHash = user.Hash
 		}
 	}
@@ -127,8 +130,8 @@ func (s *Interceptor) routeRangeStream(kv pb.KVServer, stream grpc.ServerStream,
 	if err := stream.RecvMsg(r); err != nil {
 		return err
 	}
-	wouldWait := s.readWouldWait(ctx, r) || s.IsDeniedLocally(ctx, rpcinfo.PerMessage, r)
-	for route := s.Routing.Route(); wouldWait && route != nil; route = s.Routing.Route() {
+	wouldWait := s.readWouldWait(ctx, r) || s.access.IsDeniedLocally(ctx, rpcinfo.PerMessage, r)
+	for route := s.routing.Route(); wouldWait && route != nil; route = s.routing.Route() {
 		if err := s.relayParts(stream, route, r); forward.IsResult(err) {
 			return err
 		}
@@ -141,12 +144,12 @@ func (s *Interceptor) routeRangeStream(kv pb.KVServer, stream grpc.ServerStream,
 }
 
 // relayParts gives up with the route only before the first part, because no other member knows the revision.
-func (s *Interceptor) relayParts(stream grpc.ServerStream, route *member.Route, r *pb.RangeRequest) error {
+func (s *Interceptor) relayParts(stream grpc.ServerStream, route *routing.Route, r *pb.RangeRequest) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	outliveRoute := context.AfterFunc(route, cancel)
 	defer outliveRoute()
-	upstream, err := forward.NewClient(ctx, s.Member, route).Open(ctx, pb.KV_RangeStream_FullMethodName)
+	upstream, err := s.forwarder.NewClient(ctx, route).Open(ctx, pb.KV_RangeStream_FullMethodName)
 	if err != nil {
 		return err
 	}
@@ -157,11 +160,11 @@ func (s *Interceptor) relayParts(stream grpc.ServerStream, route *member.Route, 
 	if !forward.IsResult(err) || !outliveRoute() {
 		return forward.ErrInterrupted
 	}
-	for s.NoteRelayed(member.Position{}); err == nil; {
+	for s.reads.NoteRelayed(reads.Position{}); err == nil; {
 		if err := stream.SendMsg(&part); err != nil {
 			return err
 		}
-		stalled := time.AfterFunc(s.Timeout, cancel)
+		stalled := time.AfterFunc(s.config.Timeout, cancel)
 		err = forward.Classify(upstream, upstream.RecvMsg(&part))
 		stalled.Stop()
 	}

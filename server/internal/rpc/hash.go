@@ -5,49 +5,53 @@ import (
 	"errors"
 	"slices"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"github.com/balsa-raft/balsa/server/internal/member/corruption"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
 // Hash hashes this member's applied state. Members that have applied the same entries have the same hash.
 func (s *MaintenanceService) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse, error) {
-	if err := s.Hashes.Acquire(ctx); err != nil {
+	if err := s.hashes.Acquire(ctx); err != nil {
 		return nil, etcdapi.ContextError(ctx)
 	}
-	defer s.Hashes.Release()
-	revision, _ := s.Store.Revision()
-	hash := s.Store.Hash()
-	if hash == 0 && s.Node.Err() != nil { // the store was closed meanwhile, or its disk has failed
+	defer s.hashes.Release()
+	revision, _ := s.store.Revision()
+	hash := s.store.Hash()
+	if hash == 0 && s.node.Err() != nil { // the store was closed meanwhile, or its disk has failed
 		return nil, rpctypes.ErrGRPCStopped
 	}
-	return &pb.HashResponse{Hash: hash, Header: s.View.FillHeader(&pb.ResponseHeader{}, revision)}, nil
+	return &pb.HashResponse{Hash: hash, Header: s.view.FillHeader(&pb.ResponseHeader{}, revision)}, nil
 }
 
 // HashKV hashes the keys' history up to a revision, so that members can be compared.
 func (s *MaintenanceService) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
-	if err := s.Hashes.Acquire(ctx); err != nil {
+	if err := s.hashes.Acquire(ctx); err != nil {
 		return nil, etcdapi.ContextError(ctx)
 	}
-	defer s.Hashes.Release()
-	current, compacted := s.Store.Revision()
-	if got, ok := s.hashes.beforeCompaction(r.Revision, compacted); ok {
+	defer s.hashes.Release()
+	current, compacted := s.store.Revision()
+	if got, ok := s.recent.beforeCompaction(r.Revision, compacted); ok {
 		got.Revision = current
-		return s.HashKVResponse(got), nil
+		return hashKVResponse(s.view, got), nil
 	}
-	got, err := s.Store.HashKV(r.Revision)
+	got, err := s.store.HashKV(r.Revision)
 	if err != nil {
 		return nil, etcdapi.StoreError(err)
 	}
 	// Not the latest revision, which monitoring hashes at one member and not at another: after a compaction at it, the
 	// members would seem to differ.
 	if r.Revision > 0 && r.Revision > got.CompactRevision {
-		s.hashes.add(got)
+		s.recent.add(got)
 	}
-	return s.HashKVResponse(got), nil
+	return hashKVResponse(s.view, got), nil
 }
 
 // recentHashesMax is how many hashes are remembered, as in etcd. The oldest is dropped.
@@ -82,22 +86,36 @@ func (h recentHashes) beforeCompaction(revision, compacted int64) (got kv.HashKV
 // peerHashService serves HashKV to other members, also on a learner.
 type peerHashService struct {
 	pb.UnimplementedMaintenanceServer
-	*member.Member
+	node       raftnode.Node
+	store      raftnode.Store
+	view       *view.View
+	corruption *corruption.Checker
+}
+
+func newPeerHashService(m *member.Member) *peerHashService {
+	return &peerHashService{node: m.Node, store: m.Store, view: m.View, corruption: m.Corruption}
 }
 
 // HashKV waits for a revision that this member does not have yet. The caller has it, so it is committed.
 func (s *peerHashService) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
-	if current, _ := s.Store.Revision(); r.Revision > current {
-		if _, err := s.Node.Read(ctx, balsa.Linearizable); err != nil {
+	if current, _ := s.store.Revision(); r.Revision > current {
+		if _, err := s.node.Read(ctx, balsa.Linearizable); err != nil {
 			return nil, etcdapi.ReadError(ctx, err)
 		}
 	}
-	got, err := s.LocalHashKV(ctx, r.Revision)
+	got, err := s.corruption.LocalHashKV(ctx, r.Revision)
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return nil, etcdapi.ContextError(ctx)
 	}
 	if err != nil {
 		return nil, etcdapi.StoreError(err)
 	}
-	return s.HashKVResponse(got), nil
+	return hashKVResponse(s.view, got), nil
+}
+
+func hashKVResponse(v *view.View, got kv.HashKVResponse) *pb.HashKVResponse {
+	return &pb.HashKVResponse{
+		Header: v.FillHeader(&pb.ResponseHeader{}, got.Revision),
+		Hash:   got.Hash, CompactRevision: got.CompactRevision, HashRevision: got.HashRevision,
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 
@@ -29,12 +30,12 @@ func (s *Interceptor) holdHealthRead(ctx context.Context, request any) error {
 	if s.isProxy || !isHealthRead(request) {
 		return nil
 	}
-	if err := s.RequireLeader(ctx); err != nil {
+	if err := s.reads.RequireLeader(ctx); err != nil {
 		return err
 	}
-	waiting, cancel := s.Deadline(ctx)
+	waiting, cancel := callctx.Deadline(ctx, s.config.Timeout)
 	defer cancel()
-	switch fault := s.AwaitHealthy(waiting); {
+	switch fault := s.faults.AwaitHealthy(waiting); {
 	case fault == nil:
 		return nil
 	case errors.Is(fault, rpctypes.ErrNoLeader):

@@ -6,14 +6,17 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/grpcjson"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/history"
 	"github.com/balsa-raft/balsa/server/internal/member"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	"github.com/balsa-raft/balsa/server/internal/member/reports"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
 const (
@@ -28,9 +31,21 @@ const (
 
 // histories serves the merged history of all members.
 type histories struct {
-	*member.Member
+	config  *member.Config
+	node    raftnode.Node
+	peers   raftnode.Peers
+	history *history.Recorder
+	reports *reports.Reporter
+
 	semaphore chan struct{}   // one call queries the members at a time
 	cached    []cachedHistory // guarded by semaphore
+}
+
+func newHistories(m *member.Member) *histories {
+	return &histories{
+		config: &m.Config, node: m.Node, peers: m.Peers, history: m.History, reports: m.Reports,
+		semaphore: make(chan struct{}, 1),
+	}
 }
 
 type cachedHistory struct {
@@ -40,7 +55,7 @@ type cachedHistory struct {
 }
 
 func clientHistoryService(m *member.Member) *grpc.ServiceDesc {
-	h := &histories{Member: m, semaphore: make(chan struct{}, 1)}
+	h := newHistories(m)
 	return &grpc.ServiceDesc{ServiceName: historyService, Methods: []grpc.MethodDesc{
 		etcdapi.JSONMethod(historyService, "Get", h.get),
 	}}
@@ -86,7 +101,7 @@ func (h *histories) get(ctx context.Context, r *history.Request) (*history.Repor
 func (h *histories) fetchAll(ctx context.Context, grid history.Grid) []history.Source {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
-	members := h.ReportedMembers(h.Node.Status())
+	members := h.reports.ReportedMembers(h.node.Status())
 	sources := make([]history.Source, len(members))
 	var calls sync.WaitGroup
 	for i, m := range members {
@@ -100,14 +115,14 @@ func (h *histories) fetchAll(ctx context.Context, grid history.Grid) []history.S
 
 // fetch returns a member's history, or why it is unavailable.
 func (h *histories) fetch(ctx context.Context, id balsa.NodeID, grid history.Grid) (l history.Local, reason string) {
-	if uint64(id) == h.Config.ID {
-		return h.History.Local(grid), ""
+	if uint64(id) == h.config.ID {
+		return h.history.Local(grid), ""
 	}
 	// A paused member would delay each call by the whole timeout.
-	if slices.ContainsFunc(h.Node.Connections(), func(c balsa.Connection) bool { return c.ID == id && c.Down }) {
+	if slices.ContainsFunc(h.node.Connections(), func(c balsa.Connection) bool { return c.ID == id && c.Down }) {
 		return l, "it is unreachable"
 	}
-	conn, err := h.Peers.Conn(id)
+	conn, err := h.peers.Conn(id)
 	if err == nil {
 		err = grpcjson.Call(ctx, conn, "/"+historyService+"/Local", grid, &l)
 	}

@@ -14,35 +14,46 @@ import (
 	"google.golang.org/grpc/tap"
 
 	"github.com/balsa-raft/balsa/internal/server/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/access"
+	"github.com/balsa-raft/balsa/server/internal/member/faults"
+	"github.com/balsa-raft/balsa/server/internal/member/membership"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
+	"github.com/balsa-raft/balsa/server/internal/member/responses"
+	"github.com/balsa-raft/balsa/server/internal/member/routing"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"github.com/balsa-raft/balsa/server/internal/usage"
 )
 
 // admit returns an error if this member lacks what the method needs. It runs before each handler.
 func (s *Interceptor) admit(ctx context.Context, m *rpcinfo.Method) error {
 	switch m.Needs {
 	case rpcinfo.NeedsLocalView, rpcinfo.NeedsQuorum:
-		return s.RequireLeader(ctx)
+		return s.reads.RequireLeader(ctx)
 	case rpcinfo.NeedsLeadership:
-		if err := s.RequireLeader(ctx); err != nil {
+		if err := s.reads.RequireLeader(ctx); err != nil {
 			return err
 		}
-		if st := s.Node.Status(); st.Leader != st.ID {
+		if st := s.node.Status(); st.Leader != st.ID {
 			return rpctypes.ErrGRPCNotLeader
 		}
 	case rpcinfo.NeedsCatchUp:
-		return s.AwaitReadable(ctx, true)
+		return s.reads.AwaitReadable(ctx, true)
 	}
 	return nil // nothing is required, or the handler checks it
 }
 
 func (s *Interceptor) checkLearner(m *rpcinfo.Method, request any) error {
-	if !m.ServedByLearner(request) && s.View.Learner() {
+	if !m.ServedByLearner(request) && s.view.Learner() {
 		return rpctypes.ErrGRPCNotSupportedForLearner
 	}
 	return nil
@@ -51,11 +62,11 @@ func (s *Interceptor) checkLearner(m *rpcinfo.Method, request any) error {
 // checkUnreadBytes rejects a read from a client that already has too many unread response bytes.
 func (s *Interceptor) checkUnreadBytes(ctx context.Context, c *clientlimit.Client, request any) error {
 	if rpcinfo.OverHTTP(ctx) {
-		c = s.Clients.ResponseOwner(ctx)
+		c = s.clients.ResponseOwner(ctx)
 	}
-	limit := s.ResponseBytesMax()
+	limit := s.responses.UnreadBytesMax()
 	if limit >= 0 && c.Held[clientlimit.ResponseBytes].Load()-s.extraUnreadBytes(request) > limit {
-		return s.Clients.Reject(c.Name, clientlimit.ResponseBytes, limit)
+		return s.clients.Reject(c.Name, clientlimit.ResponseBytes, limit)
 	}
 	return nil
 }
@@ -71,7 +82,7 @@ func (s *Interceptor) extraUnreadBytes(request any) int64 {
 	case r.CountOnly:
 		return math.MaxInt64
 	case len(r.RangeEnd) == 0:
-		return s.Budget.Room()
+		return s.budget.Room()
 	}
 	return 0
 }
@@ -87,8 +98,8 @@ func (s *Interceptor) admitCall(
 	if err := listener.ConnOf(ctx).Rejection(); err != nil {
 		return nil, err
 	}
-	c := s.Clients.Enter(ctx)
-	if err = s.Clients.CheckCall(c); err == nil && rpcinfo.LargeReads[method] {
+	c := s.clients.Enter(ctx)
+	if err = s.clients.CheckCall(c); err == nil && rpcinfo.LargeReads[method] {
 		err = s.checkUnreadBytes(ctx, c, request)
 	}
 	if err != nil {
@@ -100,16 +111,45 @@ func (s *Interceptor) admitCall(
 
 // Interceptor runs around every handler: admission, authorization, client limits, metrics and the audit log.
 type Interceptor struct {
-	*member.Member
+	config     *member.Config
+	node       raftnode.Node
+	store      raftnode.Store
+	view       *view.View
+	metrics    *metrics.Metrics
+	budget     *membudget.Budget
+	clients    *clientlimit.Tracker
+	tokens     *authn.Tokens
+	passwords  *authn.Passwords
+	recentKeys *usage.RecentKeys
+	slowLog    *usage.SlowLog
+	reads      *reads.Barrier
+	routing    *routing.Router
+	faults     *faults.Detector
+	access     *access.Checker
+	responses  *responses.Reserver
+	membership *membership.Manager
+	forwarder  *forward.Forwarder
+
+	status  *statusBuilder
 	isProxy bool // it serves the calls that other members forward
+}
+
+// NewInterceptor returns the interceptor of a member.
+func NewInterceptor(m *member.Member) *Interceptor {
+	return &Interceptor{
+		config: &m.Config, node: m.Node, store: m.Store, view: m.View, metrics: m.Metrics, budget: m.Budget,
+		clients: m.Clients, tokens: m.Tokens, passwords: m.Passwords, recentKeys: m.RecentKeys, slowLog: m.SlowLog,
+		reads: m.Reads, routing: m.Routing, faults: m.Faults, access: m.Access, responses: m.Responses,
+		membership: m.Membership, forwarder: m.Forwarder, status: newStatusBuilder(m),
+	}
 }
 
 // unaryCall is a unary call in flight.
 type unaryCall struct {
-	member.CallContext
+	callctx.Unary
 	unaryRequest
-	client   *clientlimit.Client          // nil until the call is admitted
-	hedgedOn atomic.Pointer[member.Route] // the latest route on which a hedge is in flight
+	client   *clientlimit.Client           // nil until the call is admitted
+	hedgedOn atomic.Pointer[routing.Route] // the latest route on which a hedge is in flight
 }
 
 // unaryRequest is constant once the call can be taken over. So no handler may modify its request.
@@ -127,9 +167,9 @@ func (s *Interceptor) interceptUnary(
 ) (response any, err error) {
 	defer listener.ConnOf(ctx).Use().Unuse()
 	call := ctx.(*unaryCall)
-	call.Began, call.Term = time.Now(), s.View.Term.Load()
+	call.Began, call.Term = time.Now(), s.view.Term.Load()
 	call.method, call.request = info.FullMethod, request
-	call.counted = s.Metrics.Calls.CallStarted(call.method)
+	call.counted = s.metrics.Calls.CallStarted(call.method)
 	if err := cmp.Or(call.Rejected, s.checkLearner(call.counted.Method, request)); err != nil {
 		return s.endUnary(call, nil, err)
 	}
@@ -148,9 +188,9 @@ func (s *Interceptor) interceptUnary(
 func (s *Interceptor) serveUnary(call *unaryCall, request any, handle grpc.UnaryHandler) (any, error) {
 	m := call.counted.Method
 	err := s.admit(call, m)
-	authState := s.Store.Auth()
+	authState := s.store.Auth()
 	if err == nil {
-		call.Identity, err = s.Authorize(call.Context, m, request, nil)
+		call.Identity, err = s.access.Authorize(call.Context, m, request, nil)
 	}
 	if err == nil && call.client == nil {
 		err = s.admitUnary(call)
@@ -158,11 +198,11 @@ func (s *Interceptor) serveUnary(call *unaryCall, request any, handle grpc.Unary
 	if err != nil {
 		return nil, err
 	}
-	response, err := handle(&call.CallContext, request)
+	response, err := handle(&call.Unary, request)
 	if err != nil {
-		return response, s.Budget.ClientError(err)
+		return response, s.budget.ClientError(err)
 	}
-	if err := s.Reauthorize(call.Context, m, request, authState, nil); err != nil {
+	if err := s.access.Reauthorize(call.Context, m, request, authState, nil); err != nil {
 		return nil, err
 	}
 	return response, nil
@@ -178,14 +218,14 @@ func (s *Interceptor) admitUnary(call *unaryCall) (err error) {
 func (s *Interceptor) endUnary(call *unaryCall, response any, err error) (*grpcmem.Encoded, error) {
 	m := call.counted.Method
 	ended := &rpcinfo.Call{
-		Ctx: &call.CallContext, Method: call.method, Request: withoutPassword(call.request), Response: response,
+		Ctx: &call.Unary, Method: call.method, Request: withoutPassword(call.request), Response: response,
 	}
 	if err == nil && call.Encoded != nil {
 		response, ended.ListedKeys = call.Encoded, call.Encoded.Keys
 	}
 	var encoded *grpcmem.Encoded
 	if err == nil {
-		encoded, err = s.encodeResponse(&call.CallContext, m, call.request, response)
+		encoded, err = s.encodeResponse(&call.Unary, m, call.request, response)
 	}
 	if m.Label != "" { // keys and leases only: status calls from monitoring do not count as load
 		call.client.Served(putBytes(call.request) + encoded.Len())
@@ -222,23 +262,23 @@ func (s *Interceptor) interceptStream(
 	stream = &meteredStream{stream, s, metered}
 	var user *userStream
 	var err error
-	counted := s.Metrics.Calls.CallStarted(method)
+	counted := s.metrics.Calls.CallStarted(method)
 	if counted != nil {
-		user = s.newUserStream(s.Metrics.Calls.CountStream(stream, counted), counted.Method)
+		user = s.newUserStream(s.metrics.Calls.CountStream(stream, counted), counted.Method)
 		stream, err = user, s.admitStream(user.Context(), counted.Method)
 	}
 	if s.isProxy { // the other member audits the stream, and waits for its user
 		forward.ReportUser(stream)
 	} else {
-		stream = s.Config.Audit.WrapStream(stream, method)
+		stream = s.config.Audit.WrapStream(stream, method)
 	}
-	if method == pb.KV_RangeStream_FullMethodName && forward.RouteOf(stream.Context(), s.Member) != nil {
+	if method == pb.KV_RangeStream_FullMethodName && s.forwarder.RouteOf(stream.Context()) != nil {
 		handle = func(any, grpc.ServerStream) error { return s.routeRangeStream(srv.(pb.KVServer), stream, user) }
 	}
 	client, err := s.admitCall(stream.Context(), method, nil, err)
 	if err == nil {
 		client.CountUnsent(metered)
-		err = s.Budget.ClientError(handle(srv, stream))
+		err = s.budget.ClientError(handle(srv, stream))
 	}
 	clientlimit.EndCall(client)
 	s.Ended(&rpcinfo.Call{Ctx: stream.Context(), Method: method, Took: time.Since(began), Err: err}, counted)
@@ -247,7 +287,7 @@ func (s *Interceptor) interceptStream(
 
 // admitStream is admit for a streaming RPC. One that can use the proxy needs no leader here.
 func (s *Interceptor) admitStream(ctx context.Context, m *rpcinfo.Method) error {
-	err, route := s.checkLearner(m, nil), forward.RouteOf(ctx, s.Member)
+	err, route := s.checkLearner(m, nil), s.forwarder.RouteOf(ctx)
 	if err != nil || route != nil && m.WhenDegraded != rpcinfo.Local {
 		return err
 	}
@@ -262,19 +302,19 @@ func (s *Interceptor) admitStream(ctx context.Context, m *rpcinfo.Method) error 
 
 // Ended runs at the end of each call, in the call's goroutine, before the response is sent.
 func (s *Interceptor) Ended(c *rpcinfo.Call, counted *metrics.MethodMetrics) {
-	s.Metrics.Calls.CallEnded(c, counted)
+	s.metrics.Calls.CallEnded(c, counted)
 	if c.Err != nil {
-		s.Metrics.CallFailed(c, s.View.HasLeader())
+		s.metrics.CallFailed(c, s.view.HasLeader())
 	}
-	s.RecentKeys.Count(c)
+	s.recentKeys.Count(c)
 	if s.isProxy {
-		forward.ReportToOrigin(c, s.Position())
-		s.Config.Audit.ForwardedCallEnded(*c)
+		forward.ReportToOrigin(c, s.reads.Position())
+		s.config.Audit.ForwardedCallEnded(*c)
 	} else {
-		s.Config.Audit.CallEnded(c)
+		s.config.Audit.CallEnded(c)
 	}
-	if s.SlowLog.IsSlow(c) {
-		s.SlowLog.Record(c, s.WaitedFor(c))
+	if s.slowLog.IsSlow(c) {
+		s.slowLog.Record(c, s.WaitedFor(c))
 	}
 }
 
@@ -283,12 +323,12 @@ func (s *Interceptor) tap(ctx context.Context, call *tap.Info) (context.Context,
 	if s.isProxy && !rpcinfo.IsForwardable(call.FullMethodName) {
 		return ctx, errNotForwardable
 	}
-	if err := s.Budget.Admit(call.FullMethodName); err != nil {
+	if err := s.budget.Admit(call.FullMethodName); err != nil {
 		return ctx, err
 	}
 	metered, err := grpcmem.ConnOf(ctx).Begin(ctx, call, rpcinfo.Classes[call.FullMethodName])
 	if err != nil {
-		return ctx, s.Budget.ClientErrorAs(membudget.RejectedRequest, err)
+		return ctx, s.budget.ClientErrorAs(membudget.RejectedRequest, err)
 	}
-	return s.Metrics.Calls.Tap(metered, call)
+	return s.metrics.Calls.Tap(metered, call)
 }

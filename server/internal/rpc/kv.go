@@ -4,18 +4,49 @@ import (
 	"context"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa/internal/server/requests"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/compaction"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
+	"github.com/balsa-raft/balsa/server/internal/member/responses"
+	"github.com/balsa-raft/balsa/server/internal/member/streams"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
+	"github.com/balsa-raft/balsa/server/internal/member/writes"
+	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/ranges"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"github.com/balsa-raft/balsa/server/internal/usage"
 )
 
 // KVService is etcdserverpb.KV. Its methods are on the hot path, so they allocate each response as one block.
 type KVService struct {
 	pb.UnimplementedKVServer
-	*member.Member
+	store          raftnode.Store
+	view           *view.View
+	metrics        *metrics.Metrics
+	budget         *membudget.Budget
+	rangeScheduler *ranges.Scheduler
+	recentKeys     *usage.RecentKeys
+	reads          *reads.Barrier
+	streams        *streams.Registry
+	responses      *responses.Reserver
+	writes         *writes.Proposer
+	compaction     *compaction.Manager
+}
+
+// NewKVService returns the service of a member.
+func NewKVService(m *member.Member) *KVService {
+	return &KVService{
+		store: m.Store, view: m.View, metrics: m.Metrics, budget: m.Budget, rangeScheduler: m.RangeScheduler,
+		recentKeys: m.RecentKeys, reads: m.Reads, streams: m.Streams, responses: m.Responses, writes: m.Writes,
+		compaction: m.Compaction,
+	}
 }
 
 func (s *KVService) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
@@ -23,17 +54,17 @@ func (s *KVService) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRes
 	if err := request.Check(); err != nil {
 		return nil, etcdapi.StoreError(err)
 	}
-	if err := s.AwaitReadable(ctx, r.Serializable); err != nil {
+	if err := s.reads.AwaitReadable(ctx, r.Serializable); err != nil {
 		return nil, err
 	}
 	started := time.Now()
-	if c, ok := ctx.(*member.CallContext); ok && ranges.InKeyOrder(&request) {
+	if c, ok := ctx.(*callctx.Unary); ok && ranges.InKeyOrder(&request) {
 		response, err := s.rangeInOrder(c, request)
-		s.Metrics.ObserveRange(started, err)
+		s.metrics.ObserveRange(started, err)
 		return response, err
 	}
 	got, done, err := s.rangeWhole(ctx, request)
-	s.Metrics.ObserveRange(started, err)
+	s.metrics.ObserveRange(started, err)
 	if err != nil {
 		return nil, err
 	}
@@ -43,12 +74,12 @@ func (s *KVService) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRes
 		header   pb.ResponseHeader
 	}{}
 	etcdapi.FillRange(&block.response, &got)
-	block.response.Header = s.View.FillHeader(&block.header, got.Revision)
+	block.response.Header = s.view.FillHeader(&block.header, got.Revision)
 	return &block.response, nil
 }
 
 func (s *KVService) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
-	got, err := s.Propose(ctx, r, kv.Command{Put: requests.Put(r)})
+	got, err := s.writes.Propose(ctx, r, kv.Command{Put: requests.Put(r)})
 	if err != nil {
 		return nil, err
 	}
@@ -57,18 +88,18 @@ func (s *KVService) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse,
 		header   pb.ResponseHeader
 	}{}
 	block.response.PrevKv = etcdapi.KeyValue(got.Put.PrevKV)
-	block.response.Header = s.View.FillHeader(&block.header, got.Put.Revision)
+	block.response.Header = s.view.FillHeader(&block.header, got.Put.Revision)
 	return &block.response, nil
 }
 
 func (s *KVService) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
-	got, err := s.Propose(ctx, r, kv.Command{DeleteRange: requests.DeleteRange(r)})
+	got, err := s.writes.Propose(ctx, r, kv.Command{DeleteRange: requests.DeleteRange(r)})
 	if err != nil {
 		return nil, err
 	}
 	d := got.DeleteRange
 	return &pb.DeleteRangeResponse{
-		Header:  s.View.FillHeader(&pb.ResponseHeader{}, d.Revision),
+		Header:  s.view.FillHeader(&pb.ResponseHeader{}, d.Revision),
 		Deleted: d.Deleted, PrevKvs: etcdapi.KeyValues(d.PrevKVs),
 	}, nil
 }
@@ -83,7 +114,7 @@ func (s *KVService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 		header   pb.ResponseHeader
 	}{}
 	etcdapi.FillTxn(&block.response, got)
-	block.response.Header = s.View.FillHeader(&block.header, got.Revision)
+	block.response.Header = s.view.FillHeader(&block.header, got.Revision)
 	return &block.response, nil
 }
 
@@ -91,24 +122,24 @@ func (s *KVService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse,
 func (s *KVService) runTxn(ctx context.Context, r *pb.TxnRequest) (*kv.TxnResponse, error) {
 	request := requests.Txn(r)
 	if !request.ReadOnly() {
-		got, err := s.Propose(ctx, r, kv.Command{Txn: request})
+		got, err := s.writes.Propose(ctx, r, kv.Command{Txn: request})
 		if err != nil {
 			return nil, err
 		}
 		return got.Txn, nil
 	}
-	if err := request.Check(s.TxnLimits()); err != nil {
+	if err := request.Check(s.writes.TxnLimits()); err != nil {
 		return nil, etcdapi.StoreError(err)
 	}
-	if err := s.AwaitReadable(ctx, serializable(r)); err != nil {
+	if err := s.reads.AwaitReadable(ctx, serializable(r)); err != nil {
 		return nil, err
 	}
-	done, err := s.Reserve(ctx, kv.Op{Txn: request})
+	done, err := s.responses.Reserve(ctx, kv.Op{Txn: request})
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	got, err := s.Store.ReadTxnContext(ctx, *request)
+	got, err := s.store.ReadTxnContext(ctx, *request)
 	if err != nil {
 		return nil, etcdapi.ClientError(err)
 	}
@@ -132,12 +163,12 @@ func serializable(r *pb.TxnRequest) bool {
 
 // Compact compacts the history. The space is freed in any case; with Physical, the response waits for that.
 func (s *KVService) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
-	got, err := s.Propose(ctx, r, kv.Command{Compact: &kv.CompactRequest{Revision: r.Revision}})
+	got, err := s.writes.Propose(ctx, r, kv.Command{Compact: &kv.CompactRequest{Revision: r.Revision}})
 	if err == nil && r.Physical {
-		err = s.AwaitTrimmed(ctx, r.Revision)
+		err = s.compaction.AwaitTrimmed(ctx, r.Revision)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &pb.CompactionResponse{Header: s.View.FillHeader(&pb.ResponseHeader{}, got.Compact.Revision)}, nil
+	return &pb.CompactionResponse{Header: s.view.FillHeader(&pb.ResponseHeader{}, got.Compact.Revision)}, nil
 }

@@ -14,12 +14,32 @@ import (
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/renewal"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/leases"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
+	"github.com/balsa-raft/balsa/server/internal/member/streams"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
+	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/balsa-raft/balsa/server/internal/roundtrip"
 )
 
+// keepAliveServer is what the streams of renewals share.
+type keepAliveServer struct {
+	config  *member.Config
+	view    *view.View
+	metrics *metrics.Metrics
+	reads   *reads.Barrier
+	streams *streams.Registry
+}
+
+func newKeepAliveServer(m *member.Member) *keepAliveServer {
+	return &keepAliveServer{
+		config: &m.Config, view: m.View, metrics: m.Metrics, reads: m.Reads, streams: m.Streams,
+	}
+}
+
 // keepAlive serves a stream of renewals from a client or another member.
 type keepAlive struct {
-	*member.Member
+	*keepAliveServer
 	stream  pb.Lease_LeaseKeepAliveServer
 	ctx     context.Context // its cause is the error with which the stream ends
 	renew   renewFunc
@@ -33,7 +53,7 @@ type keepAlive struct {
 	undecided undecided
 }
 
-// renewFunc has the contract of member.Member.RenewFor. With an error, it may still return the first TTLs.
+// renewFunc has the contract of renewer.renewFor. With an error, it may still return the first TTLs.
 type renewFunc func(ctx context.Context, ids []int64, wait time.Duration) ([]int64, error)
 
 // keepAliveBatch is the renewals of a stream that are served together.
@@ -43,7 +63,7 @@ type keepAliveBatch struct {
 	revision int64
 	wait     time.Duration                // see renewFunc
 	charged  int64                        // bytes
-	gone     [member.RenewalBatchMax]bool // for each ID, whether an earlier batch has since reported it as gone
+	gone     [leases.RenewalBatchMax]bool // for each ID, whether an earlier batch has since reported it as gone
 
 	done chan struct{} // closed when the fields below are set
 	ttls []int64
@@ -54,16 +74,16 @@ type keepAliveBatch struct {
 // it. Each further renewal is charged renewalBytes, and each further batch in flight batchBytes, or it waits.
 const renewalsUncharged, renewalBytes, batchBytes = 16, 160, 12 << 10
 
-// serveKeepAlive responds in request order, except to undecided renewals. Renewals that arrive while the window is
+// serveStream responds in request order, except to undecided renewals. Renewals that arrive while the window is
 // closed form the next batch, so one stream can renew thousands of leases per second.
-func serveKeepAlive(s *member.Member, stream pb.Lease_LeaseKeepAliveServer, renew renewFunc, isPeer bool) error {
-	ctx, done, err := s.BeginStream(stream.Context())
+func (s *keepAliveServer) serveStream(stream pb.Lease_LeaseKeepAliveServer, renew renewFunc, isPeer bool) error {
+	ctx, done, err := s.streams.Begin(stream.Context())
 	if err != nil {
 		return err
 	}
 	k := &keepAlive{
-		Member: s, stream: stream, ctx: ctx, renew: renew, pending: make(chan int64, member.RenewalBatchMax),
-		window: roundtrip.NewWindow(&s.Metrics.RoundTrips), isPeer: isPeer,
+		keepAliveServer: s, stream: stream, ctx: ctx, renew: renew, pending: make(chan int64, leases.RenewalBatchMax),
+		window: roundtrip.NewWindow(&s.metrics.RoundTrips), isPeer: isPeer,
 	}
 	defer k.renewing.Wait()
 	defer done()
@@ -138,7 +158,7 @@ func (k *keepAlive) startBatch(first int64) error {
 			return err
 		}
 	}
-	more := min(len(k.pending), member.RenewalBatchMax-1)
+	more := min(len(k.pending), leases.RenewalBatchMax-1)
 	if more >= renewalsUncharged && !k.charge(b, int64(more)*renewalBytes) {
 		more = renewalsUncharged - 1
 	}
@@ -157,7 +177,7 @@ func (k *keepAlive) retryUndecided() error {
 		return err
 	}
 	err := k.drain()
-	if err == nil && k.undecided.hasTimedOut(k.Timeout) { // only now, or decided responses would be lost
+	if err == nil && k.undecided.hasTimedOut(k.config.Timeout) { // only now, or decided responses would be lost
 		return rpctypes.ErrGRPCTimeout
 	}
 	return err
@@ -168,7 +188,7 @@ func (k *keepAlive) launch(b *keepAliveBatch) error {
 	b.wait = k.undecided.wait()
 	// Read the revision before the renewal. A client must not see a lease renewed at a revision at which it had already
 	// expired.
-	b.revision = k.ServedRevision()
+	b.revision = k.reads.ServedRevision()
 	k.inFlight = append(k.inFlight, b)
 	k.window.Start()
 	if k.window.IsPipelined() {
@@ -216,7 +236,7 @@ func (k *keepAlive) finishOldest() error {
 	}
 	b.ids = b.ids[:len(b.ttls)]
 	k.noteGone(b)
-	header := k.View.FillHeader(&pb.ResponseHeader{}, b.revision)
+	header := k.view.FillHeader(&pb.ResponseHeader{}, b.revision)
 	for i, id := range b.ids {
 		if err := k.sendOrQueue(b, &pb.LeaseKeepAliveResponse{Header: header, ID: id, TTL: b.ttls[i]}); err != nil {
 			return err

@@ -12,24 +12,24 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/renewal"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/forward"
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/routing"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
 // renewer serves one client's keepalive stream.
 type renewer struct {
-	*member.Member
+	*LeaseService
 	bound atomic.Pointer[boundContext]
 }
 
 // boundContext ends with the stream or with a period of the route.
 type boundContext struct {
 	ctx    context.Context
-	period *member.Route
+	period *routing.Route
 }
 
 // bind is period.Bind, once for all batches of the stream.
-func (s *renewer) bind(stream context.Context, period *member.Route) context.Context {
+func (s *renewer) bind(stream context.Context, period *routing.Route) context.Context {
 	if b := s.bound.Load(); b != nil && b.period == period {
 		return b.ctx
 	}
@@ -43,18 +43,18 @@ func (s *renewer) bind(stream context.Context, period *member.Route) context.Con
 // a store that is current and readable.
 func (s *renewer) renew(ctx context.Context, ids []int64, wait time.Duration) ([]int64, error) {
 	// The goroutine of a step adds a quarter to the CPU time of a renewal. Only a read of the disk needs it.
-	if period := s.Routing.Current(); period.Proxy == 0 && s.IsKnownToRenew(ctx, ids) {
+	if period := s.routing.Current(); period.Proxy == 0 && s.access.IsKnownToRenew(ctx, ids) {
 		if ttls, err := s.renewLocally(s.bind(ctx, period), ids, wait); err == nil || period.Err() == nil {
 			return ttls, err
 		}
 	}
-	needsProxy := s.Routing.Route() != nil &&
-		(s.Metrics.Health.View().Self.Degraded == health.Link || !s.View.HasLeader() || s.Store.Auth().Enabled())
+	needsProxy := s.routing.Route() != nil &&
+		(s.metrics.Health.View().Self.Degraded == health.Link || !s.view.HasLeader() || s.store.Auth().Enabled())
 	return forward.Step[[]int64]{
 		Local:        func(ctx context.Context) ([]int64, error) { return s.renewLocally(ctx, ids, wait) },
 		AtProxy:      func(ctx context.Context, p forward.Client) ([]int64, error) { return renewAt(ctx, p, ids) },
 		PrefersLocal: !needsProxy,
-	}.Run(ctx, s.Member)
+	}.Run(ctx, s.forwarder)
 }
 
 // renewLocally renews the leases up to the first that the client may not renew.
@@ -62,7 +62,7 @@ func (s *renewer) renewLocally(ctx context.Context, ids []int64, wait time.Durat
 	method, request := rpcinfo.Methods[pb.Lease_LeaseKeepAlive_FullMethodName], &pb.LeaseKeepAliveRequest{}
 	for i, id := range ids {
 		request.ID = id
-		if _, denial = s.Authorize(ctx, method, request, authn.IdentityOf(ctx)); denial != nil {
+		if _, denial = s.access.Authorize(ctx, method, request, authn.IdentityOf(ctx)); denial != nil {
 			ids = ids[:i]
 			break
 		}
@@ -70,7 +70,7 @@ func (s *renewer) renewLocally(ctx context.Context, ids []int64, wait time.Durat
 	if len(ids) == 0 {
 		return nil, denial
 	}
-	ttls, err := s.RenewFor(ctx, ids, wait)
+	ttls, err := s.renewFor(ctx, ids, wait)
 	if err != nil {
 		return nil, err
 	}
@@ -105,6 +105,23 @@ func renewAt(ctx context.Context, p forward.Client, ids []int64) ([]int64, error
 			if id == r.ID {
 				ttls[i] = r.TTL
 			}
+		}
+	}
+	return ttls, nil
+}
+
+// renewFor renews leases for a client. If authentication was enabled after the call started, it authorizes the client
+// afterwards. A TTL is renewal.TTLNotYet if the lessor has been unable to decide for as long as wait.
+func (s *renewer) renewFor(ctx context.Context, ids []int64, wait time.Duration) ([]int64, error) {
+	ttls, err := s.leases.Renew(ctx, ids, wait)
+	if err != nil || authn.IdentityOf(ctx) != nil {
+		return ttls, err
+	}
+	for _, id := range ids {
+		request := &pb.LeaseKeepAliveRequest{ID: id}
+		if err := s.access.Reauthorize(ctx, rpcinfo.Methods[pb.Lease_LeaseKeepAlive_FullMethodName], request, nil,
+			nil); err != nil {
+			return nil, err
 		}
 	}
 	return ttls, nil

@@ -3,7 +3,7 @@ package rpc
 import (
 	"time"
 
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/leases"
 )
 
 const (
@@ -74,11 +74,11 @@ func (u *undecided) hasTimedOut(timeout time.Duration) bool {
 }
 
 // isFull reports whether the stream must stop receiving. The batches in flight may still add to the queue.
-func (u *undecided) isFull() bool { return len(u.ids) >= member.RenewalBatchMax }
+func (u *undecided) isFull() bool { return len(u.ids) >= leases.RenewalBatchMax }
 
 // take returns the next batch of retries.
 func (u *undecided) take() *keepAliveBatch {
-	n := min(len(u.ids), member.RenewalBatchMax)
+	n := min(len(u.ids), leases.RenewalBatchMax)
 	b := &keepAliveBatch{ids: u.ids[:n:n], isRetry: true, done: make(chan struct{})}
 	u.ids, u.due = u.ids[n:], nil
 	if len(u.ids) > 0 {

@@ -4,106 +4,94 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	"github.com/balsa-raft/balsa/server/internal/member"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/alarms"
+	"github.com/balsa-raft/balsa/server/internal/member/corruption"
+	"github.com/balsa-raft/balsa/server/internal/member/levels"
+	"github.com/balsa-raft/balsa/server/internal/member/membership"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
 // Alarm lists, raises or disarms alarms. As in etcd, disarming an inactive alarm is not an error.
 func (s *MaintenanceService) Alarm(ctx context.Context, r *pb.AlarmRequest) (*pb.AlarmResponse, error) {
-	if err := s.AwaitReadable(ctx, false); err != nil {
+	if err := s.reads.AwaitReadable(ctx, false); err != nil {
 		return nil, err
 	}
 	response := &pb.AlarmResponse{}
 	requested := kv.Alarm{Type: kv.AlarmType(r.Alarm), Member: r.MemberID}
-	was := slices.Contains(s.Store.Alarms(), requested)
+	was := slices.Contains(s.store.Alarms(), requested)
 	switch {
 	case r.Action == pb.AlarmRequest_GET:
-		response.Alarms = member.AlarmsOf(s.Store, r.Alarm)
+		response.Alarms = alarms.Active(s.store, r.Alarm)
 	case r.Action != pb.AlarmRequest_ACTIVATE && r.Action != pb.AlarmRequest_DEACTIVATE:
 		return nil, status.Errorf(codes.InvalidArgument, "balsa: unknown alarm action %d", r.Action)
 	case r.Alarm == pb.AlarmType_NONE: // a no-op, as in etcd
 	default:
 		off := r.Action == pb.AlarmRequest_DEACTIVATE
-		if err := s.SetAlarm(ctx, kv.AlarmRequest{Alarm: requested, Off: off}); err != nil {
+		if err := s.alarms.Set(ctx, kv.AlarmRequest{Alarm: requested, Off: off}); err != nil {
 			return nil, err
 		}
 		if was || !off {
 			response.Alarms = []*pb.AlarmMember{{MemberID: r.MemberID, Alarm: r.Alarm}}
 		}
 	}
-	revision, _ := s.Store.Revision()
-	response.Header = s.View.FillHeader(&pb.ResponseHeader{}, revision)
+	revision, _ := s.store.Revision()
+	response.Header = s.view.FillHeader(&pb.ResponseHeader{}, revision)
 	return response, nil
 }
 
 // MaintenanceService is etcdserverpb.Maintenance.
 type MaintenanceService struct {
 	pb.UnimplementedMaintenanceServer
-	*member.Member
+	config     *member.Config
+	node       raftnode.Node
+	store      raftnode.Store
+	view       *view.View
+	hashes     corruption.HashSemaphore
+	reads      *reads.Barrier
+	levels     *levels.Gate
+	alarms     *alarms.Setter
+	membership *membership.Manager
+
+	status    *statusBuilder
 	snapshots *snapshotter
-	hashes    recentHashes // guarded by Member.Hashes
+	recent    recentHashes // guarded by hashes
+}
+
+// NewMaintenanceService returns the service of a member.
+func NewMaintenanceService(m *member.Member, start func(func())) *MaintenanceService {
+	return &MaintenanceService{
+		config: &m.Config, node: m.Node, store: m.Store, view: m.View, hashes: m.Hashes, reads: m.Reads,
+		levels: m.Levels, alarms: m.Alarms, membership: m.Membership, status: newStatusBuilder(m),
+		snapshots: NewSnapshotter(m, start),
+	}
 }
 
 // Status responds from local state, with or without a leader.
 func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
-	if err := s.AwaitStart(ctx); err != nil {
+	if err := s.reads.AwaitStart(ctx); err != nil {
 		return nil, err
 	}
-	s.SetMembershipHeader(ctx)
-	s.SetLevelHeader(ctx)
-	var alarms []string
-	for _, a := range member.AlarmsOf(s.Store, pb.AlarmType_NONE) {
-		alarms = append(alarms, fmt.Sprintf("%s%d alarm:%s", alarmPrefix, a.MemberID, a.Alarm))
+	s.membership.SetHeader(ctx)
+	s.levels.SetHeader(ctx)
+	var active []string
+	for _, a := range alarms.Active(s.store, pb.AlarmType_NONE) {
+		active = append(active, fmt.Sprintf("%s%d alarm:%s", alarmPrefix, a.MemberID, a.Alarm))
 	}
-	revision, _ := s.Store.Revision()
-	return statusOf(ctx, s.Member, revision, alarms, s.DowngradeInfo()), nil
-}
-
-// alarmPrefix starts an alarm among the errors of a status.
-const alarmPrefix = "memberID:"
-
-// statusFromProxy returns this member's status, with the revision and the alarms that its clients see at the proxy.
-func statusFromProxy(ctx context.Context, s *member.Member, ofProxy *pb.StatusResponse) *pb.StatusResponse {
-	alarms := slices.DeleteFunc(ofProxy.Errors, func(e string) bool { return !strings.HasPrefix(e, alarmPrefix) })
-	return statusOf(ctx, s, ofProxy.Header.GetRevision(), alarms, ofProxy.DowngradeInfo)
-}
-
-// statusOf must not take the store's lock, or the status of a degraded member would hang.
-func statusOf(
-	ctx context.Context, s *member.Member, revision int64, alarms []string, downgrade *pb.DowngradeInfo,
-) *pb.StatusResponse {
-	st := s.Node.Status()
-	size := max(1, s.Store.Size()) // etcdctl divides by it
-	isThisLearner := func(m balsa.Member) bool { return m.ID == st.ID && member.IsLearner(m) }
-	response := &pb.StatusResponse{
-		Header:  s.View.FillHeader(&pb.ResponseHeader{}, revision),
-		Version: etcdapi.EtcdVersion, StorageVersion: etcdapi.ClusterVersion,
-		DbSize: size, DbSizeInUse: size, DbSizeQuota: s.Quota.Effective(size),
-		Leader: uint64(st.Leader), RaftTerm: uint64(st.Term),
-		RaftIndex: uint64(st.CommitIndex), RaftAppliedIndex: uint64(st.AppliedIndex),
-		DowngradeInfo: downgrade, IsLearner: slices.ContainsFunc(st.Members, isThisLearner),
-	}
-	member.SetBackupHeader(ctx, st.Archive)
-	response.Header.RaftTerm = response.RaftTerm // the header's may be older by ViewAgeMax
-	for _, fault := range s.Faults(st).All() {
-		response.Errors = append(response.Errors, fault.Error())
-	}
-	response.Errors = append(response.Errors, alarms...)
-	if r := s.Quota.Disk.Status(); r.IsInsufficient() {
-		response.Errors = append(response.Errors, "balsa: "+r.String())
-	}
-	if unsafe := s.Unsafe(st); unsafe != "" {
-		response.Errors = append(response.Errors, "balsa: unsafe: "+unsafe)
-	}
-	return response
+	revision, _ := s.store.Revision()
+	return s.status.build(ctx, revision, active, s.levels.DowngradeInfo()), nil
 }
 
 // MoveLeader transfers leadership to a voter. As in etcd, only the leader serves it, and the response has no header.
@@ -115,7 +103,7 @@ func (s *MaintenanceService) MoveLeader(ctx context.Context, r *pb.MoveLeaderReq
 }
 
 func (s *MaintenanceService) moveLeader(ctx context.Context, to balsa.NodeID) error {
-	st := s.Node.Status()
+	st := s.node.Status()
 	switch {
 	case st.Leader != st.ID:
 		return rpctypes.ErrGRPCNotLeader
@@ -124,12 +112,12 @@ func (s *MaintenanceService) moveLeader(ctx context.Context, to balsa.NodeID) er
 	case to == st.ID:
 		return nil
 	}
-	waiting, cancel := s.Deadline(ctx)
+	waiting, cancel := callctx.Deadline(ctx, s.config.Timeout)
 	defer cancel()
-	if err := s.Node.TransferLeadership(waiting, to); err != nil {
+	if err := s.node.TransferLeadership(waiting, to); err != nil {
 		return etcdapi.TransferError(ctx, err)
 	}
-	if leader := s.Node.Status().Leader; leader != to {
+	if leader := s.node.Status().Leader; leader != to {
 		return status.Errorf(codes.Aborted, "balsa: member %s became leader instead of the requested one",
 			etcdapi.HexID(uint64(leader)))
 	}
@@ -143,10 +131,10 @@ func (s *MaintenanceService) Defragment(context.Context, *pb.DefragmentRequest) 
 
 // Downgrade responds as etcd does. It has its own error texts only where Balsa's store prevents a downgrade.
 func (s *MaintenanceService) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
-	if err := s.HandleDowngrade(ctx, r); err != nil {
+	if err := s.levels.HandleDowngrade(ctx, r); err != nil {
 		return nil, err
 	}
-	revision, _ := s.Store.Revision()
-	return &pb.DowngradeResponse{Header: s.View.FillHeader(&pb.ResponseHeader{}, revision),
+	revision, _ := s.store.Revision()
+	return &pb.DowngradeResponse{Header: s.view.FillHeader(&pb.ResponseHeader{}, revision),
 		Version: etcdapi.ShortClusterVersion}, nil
 }

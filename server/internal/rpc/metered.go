@@ -11,9 +11,9 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
-	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/server/internal/ranges"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
@@ -25,8 +25,8 @@ import (
 // meteredRegistrar registers each unary method as a stream with one message in each direction, which is identical on
 // the wire. The handler then controls when grpc-go reads the request, and is still running when it sends the response.
 type meteredRegistrar struct {
-	server *grpc.Server
-	member *Interceptor
+	server      *grpc.Server
+	interceptor *Interceptor
 }
 
 // RegisterService implements grpc.ServiceRegistrar.
@@ -34,10 +34,11 @@ func (r meteredRegistrar) RegisterService(service *grpc.ServiceDesc, implementat
 	d := *service
 	d.Methods, d.Streams = nil, append([]grpc.StreamDesc(nil), d.Streams...)
 	for _, m := range service.Streams {
-		r.member.Budget.Meter.ClientStreams["/"+service.ServiceName+"/"+m.StreamName] = m.ClientStreams
+		r.interceptor.budget.Meter.ClientStreams["/"+service.ServiceName+"/"+m.StreamName] = m.ClientStreams
 	}
 	for _, m := range service.Methods {
-		d.Streams = append(d.Streams, grpc.StreamDesc{StreamName: m.MethodName, Handler: r.member.unary(m.Handler)})
+		handler := r.interceptor.unary(m.Handler)
+		d.Streams = append(d.Streams, grpc.StreamDesc{StreamName: m.MethodName, Handler: handler})
 	}
 	r.server.RegisterService(&d, implementation)
 }
@@ -56,9 +57,9 @@ func (s *Interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 			err := call.Memory.Receive(stream, request.(proto.Message))
 			if etcdapi.IsShortOfMemory(err) {
 				// interceptUnary counts and audits it
-				call.Rejected, err = s.Budget.ClientErrorAs(membudget.RejectedRequest, err), nil
+				call.Rejected, err = s.budget.ClientErrorAs(membudget.RejectedRequest, err), nil
 			}
-			return s.Budget.ClientError(err)
+			return s.budget.ClientError(err)
 		}, intercept)
 		if err != nil {
 			return err
@@ -69,13 +70,13 @@ func (s *Interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 
 // encodeResponse charges and encodes the response to a unary call, or returns the client's error.
 func (s *Interceptor) encodeResponse(
-	call *member.CallContext, m *rpcinfo.Method, request, response any,
+	call *callctx.Unary, m *rpcinfo.Method, request, response any,
 ) (*grpcmem.Encoded, error) {
 	encoded, err := s.encodeMessage(call, call.Memory, response)
 	if etcdapi.IsShortOfMemory(err) && !m.IsReadOnly(request) {
-		return nil, s.ResponseDropped(call, err)
+		return nil, s.responses.Dropped(call, err)
 	}
-	return encoded, s.Budget.ClientError(err)
+	return encoded, s.budget.ClientError(err)
 }
 
 func (s *Interceptor) encodeMessage(ctx context.Context, call *grpcmem.Call, response any) (*grpcmem.Encoded, error) {
@@ -114,27 +115,28 @@ func adoptRaw(ctx context.Context, call *grpcmem.Call, r *grpcmem.Raw) (*grpcmem
 // meteredStream is the innermost wrapper of a streaming call.
 type meteredStream struct {
 	grpc.ServerStream
-	member *Interceptor
-	memory *grpcmem.Call
+	interceptor *Interceptor
+	memory      *grpcmem.Call
 }
 
 // RecvMsg implements grpc.ServerStream.
 func (s *meteredStream) RecvMsg(m any) error {
-	return s.member.Budget.ClientErrorAs(membudget.RejectedRequest, s.memory.Receive(s.ServerStream, m.(proto.Message)))
+	err := s.memory.Receive(s.ServerStream, m.(proto.Message))
+	return s.interceptor.budget.ClientErrorAs(membudget.RejectedRequest, err)
 }
 
 // SendMsg implements grpc.ServerStream.
 func (s *meteredStream) SendMsg(m any) error {
 	var encoded *grpcmem.Encoded
 	err := membudget.AwaitResponse(s.Context(), true, func() (err error) {
-		encoded, err = s.member.encodeMessage(s.Context(), s.memory, m)
+		encoded, err = s.interceptor.encodeMessage(s.Context(), s.memory, m)
 		return err
 	})
 	if memory.Temporary(err) { // after Unavailable, etcd's clients resume their watches where they were
-		return status.Error(codes.Unavailable, status.Convert(s.member.Budget.ClientError(err)).Message())
+		return status.Error(codes.Unavailable, status.Convert(s.interceptor.budget.ClientError(err)).Message())
 	}
 	if err != nil {
-		return s.member.Budget.ClientError(err)
+		return s.interceptor.budget.ClientError(err)
 	}
 	return s.memory.Send(s.ServerStream, encoded)
 }

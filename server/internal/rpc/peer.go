@@ -12,16 +12,16 @@ import (
 
 // RegisterPeerServices registers the services that other members call. They are served in any state, also by a learner.
 func RegisterPeerServices(g grpc.ServiceRegistrar, m *member.Member) {
-	g.RegisterService(member.LevelsService(m), nil)
-	g.RegisterService(member.LeasesService(m), nil)
-	g.RegisterService(member.TokensService(m), nil)
-	g.RegisterService(member.StateService(m), nil)
-	g.RegisterService(member.BackupService(m, false), nil)
+	g.RegisterService(m.Levels.PeerService(), nil)
+	g.RegisterService(m.Leases.PeerService(), nil)
+	g.RegisterService(m.Access.PeerService(), nil)
+	g.RegisterService(m.Reports.PeerService(), nil)
+	g.RegisterService(m.Backups.Service(false), nil)
 	g.RegisterService(diagnostics.PeerService(m), nil)
 	g.RegisterService(peerHistoryService(m), nil)
 	g.RegisterService(withMethods(pb.Lease_ServiceDesc, "LeaseKeepAlive", "LeaseTimeToLive"),
-		&peerLeaseService{Member: m})
-	g.RegisterService(withMethods(pb.Maintenance_ServiceDesc, "HashKV"), &peerHashService{Member: m})
+		newPeerLeaseService(m))
+	g.RegisterService(withMethods(pb.Maintenance_ServiceDesc, "HashKV"), newPeerHashService(m))
 }
 
 // withMethods returns the service with only the named methods.

@@ -6,8 +6,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/responses"
 	"github.com/balsa-raft/balsa/server/internal/ranges"
 )
 
@@ -16,8 +17,8 @@ import (
 const unreservedShare = 8
 
 // rangeInOrder serves a list: a range of several keys in key order. The keys are in c.Encoded instead of the response.
-func (s *KVService) rangeInOrder(c *member.CallContext, r kv.RangeRequest) (*pb.RangeResponse, error) {
-	pages, err := ranges.NewPager(c, s.Store, s.RangeScheduler, r)
+func (s *KVService) rangeInOrder(c *callctx.Unary, r kv.RangeRequest) (*pb.RangeResponse, error) {
+	pages, err := ranges.NewPager(c, s.store, s.rangeScheduler, r)
 	if err != nil {
 		return nil, etcdapi.ClientError(err)
 	}
@@ -31,16 +32,16 @@ func (s *KVService) rangeInOrder(c *member.CallContext, r kv.RangeRequest) (*pb.
 
 func (s *KVService) readList(ctx context.Context, pages *ranges.Pager, out *ranges.Response) error {
 	needsNoReservation := func(bytes int64) bool {
-		return out.Bytes()+bytes <= ranges.PageBytes || s.Budget.Held()+bytes <= s.Budget.Room()/unreservedShare
+		return out.Bytes()+bytes <= ranges.PageBytes || s.budget.Held()+bytes <= s.budget.Room()/unreservedShare
 	}
 	if err := pages.Read(out, needsNoReservation); err != nil && !etcdapi.IsShortOfMemory(err) {
 		return err
 	}
-	total, err := pages.Measure(out, s.Budget.Room())
+	total, err := pages.Measure(out, s.budget.Room())
 	if err != nil {
 		return err
 	}
-	done, err := s.ReserveList(ctx, out.Bytes(), total)
+	done, err := s.responses.ReserveList(ctx, out.Bytes(), total)
 	if err != nil {
 		return err
 	}
@@ -53,8 +54,8 @@ func (s *KVService) readList(ctx context.Context, pages *ranges.Pager, out *rang
 
 // completeList sets the fields other than the keys, once the pager has ended.
 func (s *KVService) completeList(pages *ranges.Pager, r *pb.RangeResponse) (err error) {
-	s.Metrics.PagedRanges.Add(1)
-	r.Header, r.More = s.View.FillHeader(&pb.ResponseHeader{}, pages.Revision), pages.More
+	s.metrics.PagedRanges.Add(1)
+	r.Header, r.More = s.view.FillHeader(&pb.ResponseHeader{}, pages.Revision), pages.More
 	r.Count, err = pages.Count()
 	return err
 }
@@ -62,15 +63,15 @@ func (s *KVService) completeList(pages *ranges.Pager, r *pb.RangeResponse) (err 
 // rangeWhole reads a range that cannot be paged. The caller calls done once it has built its response.
 func (s *KVService) rangeWhole(ctx context.Context, r kv.RangeRequest) (got kv.RangeResponse, done func(), err error) {
 	if len(r.RangeEnd) == 0 || r.CountOnly { // one key nearly always fits, and a dry run would look it up twice
-		if got, err = s.Store.RangeContext(ctx, r); !etcdapi.IsShortOfMemory(err) {
-			return got, member.NothingHeld, etcdapi.ClientError(err)
+		if got, err = s.store.RangeContext(ctx, r); !etcdapi.IsShortOfMemory(err) {
+			return got, responses.NothingHeld, etcdapi.ClientError(err)
 		}
 	}
 	measured := r // a copy, so that r stays on the stack
-	if done, err = s.Reserve(ctx, kv.Op{Range: &measured}); err != nil {
+	if done, err = s.responses.Reserve(ctx, kv.Op{Range: &measured}); err != nil {
 		return kv.RangeResponse{}, nil, err
 	}
-	if got, err = s.Store.RangeContext(ctx, r); err != nil {
+	if got, err = s.store.RangeContext(ctx, r); err != nil {
 		done()
 		return kv.RangeResponse{}, nil, etcdapi.ClientError(err)
 	}

@@ -22,7 +22,7 @@ import (
 // revision, which stays pinned while the client keeps up.
 func (s *KVService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingServer[pb.RangeStreamResponse]) error {
 	ctx := stream.Context()
-	s.RecentKeys.Add(r.Key, false) // the interceptor does not see the requests of streams
+	s.recentKeys.Add(r.Key, false) // the interceptor does not see the requests of streams
 	request := requests.Range(r)
 	if err := request.Check(); err != nil {
 		return etcdapi.StoreError(err)
@@ -30,7 +30,7 @@ func (s *KVService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingS
 	if err := checkStreamable(&request); err != nil {
 		return err
 	}
-	if err := s.AwaitReadable(ctx, r.Serializable); err != nil {
+	if err := s.reads.AwaitReadable(ctx, r.Serializable); err != nil {
 		return err
 	}
 	// A range with a sort target other than the key is sorted even without a sort order, so it must be read whole.
@@ -41,7 +41,7 @@ func (s *KVService) RangeStream(r *pb.RangeRequest, stream grpc.ServerStreamingS
 		}
 		defer done()
 		whole := &pb.RangeResponse{Kvs: etcdapi.KeyValues(got.KVs), More: got.More, Count: got.Count}
-		whole.Header = s.View.FillHeader(&pb.ResponseHeader{}, got.Revision)
+		whole.Header = s.view.FillHeader(&pb.ResponseHeader{}, got.Revision)
 		return stream.Send(&pb.RangeStreamResponse{RangeResponse: whole})
 	}
 	return etcdapi.ClientError(s.sendParts(request, stream))
@@ -77,17 +77,17 @@ type rangeStream struct {
 }
 
 func (s *KVService) sendParts(request kv.RangeRequest, stream grpc.ServerStream) error {
-	serving, end, err := s.BeginStream(stream.Context())
+	serving, end, err := s.streams.Begin(stream.Context())
 	if err != nil {
 		return err
 	}
 	defer end()
-	pages, err := ranges.NewPager(stream.Context(), s.Store, s.RangeScheduler, request)
+	pages, err := ranges.NewPager(stream.Context(), s.store, s.rangeScheduler, request)
 	if err != nil {
 		return err
 	}
 	defer pages.Unpin()
-	done, err := s.ReserveResponse(stream.Context(), 0, StreamBytes)
+	done, err := s.responses.ReserveBytes(stream.Context(), 0, StreamBytes)
 	if err != nil {
 		return err
 	}

@@ -39,37 +39,38 @@ func NewServer(m *member.Member, c Options, h *health.Server, start func(func())
 	if c.MaxConcurrentStreams > 0 {
 		options = append(options, grpc.MaxConcurrentStreams(c.MaxConcurrentStreams))
 	}
-	g := newServer(&Interceptor{Member: m}, options, h, start)
+	g := newServer(m, NewInterceptor(m), options, h, start)
 	m.Metrics.Calls.Register(g)
 	return g
 }
 
-func newServer(s *Interceptor, options []grpc.ServerOption, h *health.Server, start func(func())) *grpc.Server {
+func newServer(
+	m *member.Member, s *Interceptor, options []grpc.ServerOption, h *health.Server, start func(func()),
+) *grpc.Server {
 	options = append(options,
 		grpc.UnknownServiceHandler(unimplemented),
 		grpc.StreamInterceptor(s.interceptStream), grpc.InTapHandle(s.tap),
-		grpc.ConnectionTimeout(listener.HandshakeTimeout), grpc.Creds(listener.NewCredentials(&s.Budget.Meter)),
+		grpc.ConnectionTimeout(listener.HandshakeTimeout), grpc.Creds(listener.NewCredentials(&m.Budget.Meter)),
 	)
-	g := grpc.NewServer(append(options, s.Budget.Meter.Options()...)...)
-	registerServices(meteredRegistrar{g, s}, s.Member, h, start)
+	g := grpc.NewServer(append(options, m.Budget.Meter.Options()...)...)
+	registerServices(meteredRegistrar{g, s}, m, h, start)
 	return g
 }
 
 func registerServices(g grpc.ServiceRegistrar, m *member.Member, h *health.Server, start func(func())) {
-	g.RegisterService(&pb.KV_ServiceDesc, &KVService{Member: m})
-	g.RegisterService(&pb.Watch_ServiceDesc, &watchcall.Service{Member: m})
-	g.RegisterService(&pb.Lease_ServiceDesc, &LeaseService{Member: m})
-	g.RegisterService(&pb.Cluster_ServiceDesc, &clusterService{Member: m})
-	snapshots := NewSnapshotter(m, start)
-	g.RegisterService(&pb.Maintenance_ServiceDesc, &MaintenanceService{Member: m, snapshots: snapshots})
-	g.RegisterService(&pb.Auth_ServiceDesc, &AuthService{Member: m})
-	queues := &queues{KVService: &KVService{Member: m}, leases: &LeaseService{Member: m}}
+	g.RegisterService(&pb.KV_ServiceDesc, NewKVService(m))
+	g.RegisterService(&pb.Watch_ServiceDesc, watchcall.NewService(m))
+	g.RegisterService(&pb.Lease_ServiceDesc, NewLeaseService(m))
+	g.RegisterService(&pb.Cluster_ServiceDesc, newClusterService(m))
+	g.RegisterService(&pb.Maintenance_ServiceDesc, NewMaintenanceService(m, start))
+	g.RegisterService(&pb.Auth_ServiceDesc, NewAuthService(m))
+	queues := newQueues(m)
 	g.RegisterService((&lockService{queues}).description(), nil)
 	g.RegisterService((&electionService{queues}).description(), nil)
 	g.RegisterService(NewUsage(m).description(), nil)
-	g.RegisterService(recorderService{m}.description(), nil)
-	g.RegisterService(member.RevisionsService(m), nil)
-	g.RegisterService(member.BackupService(m, true), nil)
+	g.RegisterService(newRecorderService(m).description(), nil)
+	g.RegisterService(m.Revisions.Service(), nil)
+	g.RegisterService(m.Backups.Service(true), nil)
 	g.RegisterService(diagnostics.Service(m), nil)
 	g.RegisterService(clientHistoryService(m), nil)
 	grpc_health_v1.RegisterHealthServer(g, h)

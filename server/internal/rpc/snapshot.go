@@ -21,6 +21,10 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/history"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
+	"github.com/balsa-raft/balsa/server/internal/member/routing"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -30,13 +34,24 @@ const SnapshotFile = datadir.ClientSnapshotName
 
 // snapshotter sends snapshots of this member's store to clients.
 type snapshotter struct {
-	*member.Member
+	config  *member.Config
+	node    raftnode.Node
+	store   raftnode.Store
+	view    *view.View
+	history *history.Recorder
+	reads   *reads.Barrier
+	routing *routing.Router
+
 	Sending chan struct{} // a semaphore: one snapshot is sent at a time
 	start   func(func())  // starts a goroutine for which Close waits
 }
 
+// NewSnapshotter returns the snapshotter of a member.
 func NewSnapshotter(m *member.Member, start func(func())) *snapshotter {
-	return &snapshotter{Member: m, Sending: make(chan struct{}, 1), start: start}
+	return &snapshotter{
+		config: &m.Config, node: m.Node, store: m.Store, view: m.View, history: m.History, reads: m.Reads,
+		routing: m.Routing, Sending: make(chan struct{}, 1), start: start,
+	}
 }
 
 // Snapshot sends all keys with their history, the leases and the users, as a file that etcdutl restores. It streams
@@ -58,14 +73,14 @@ func (s *snapshotter) Send(stream grpc.ServerStreamingServer[pb.SnapshotResponse
 	case <-ctx.Done():
 		return etcdapi.ContextError(ctx)
 	}
-	started, r := time.Now(), s.Store.Revisions()
+	started, r := time.Now(), s.store.Revisions()
 	defer r.Close()
 	size, err := s.sendHistory(stream, r)
-	log := s.Config.Logger.With("client", rpcinfo.ClientAddress(ctx), "revision", r.Current,
+	log := s.config.Logger.With("client", rpcinfo.ClientAddress(ctx), "revision", r.Current,
 		"took", time.Since(started).Round(time.Millisecond).String())
 	if err == nil {
 		log.Info("sent snapshot to client", "size-bytes", size)
-		s.History.Record(history.Event{Kind: history.SnapshotSaved, Duration: time.Since(started)})
+		s.history.Record(history.Event{Kind: history.SnapshotSaved, Duration: time.Since(started)})
 		return nil
 	}
 	log.Warn("failed to send snapshot to client", "error", err)
@@ -85,13 +100,13 @@ func (s *snapshotter) sendHistory(
 	if err != nil {
 		return 0, err
 	}
-	isFull := func() bool { return slices.Contains(s.Store.QuotaAlarms(), s.Config.ID) }
+	isFull := func() bool { return slices.Contains(s.store.QuotaAlarms(), s.config.ID) }
 	wasFull := isFull()
 	w := &blobWriter{
-		ctx: stream.Context(), send: stream.Send, start: s.start, stopped: s.Node.Done(),
+		ctx: stream.Context(), send: stream.Send, start: s.start, stopped: s.node.Done(),
 		remaining: file.Size, sum: sha256.New(),
 		urgent: func() bool {
-			_, compacted := s.Store.Revision()
+			_, compacted := s.store.Revision()
 			// An open iterator also keeps the files that the store has rewritten, which may have raised the alarm.
 			return isFull() && (compacted > r.Compacted || !wasFull)
 		},
@@ -105,24 +120,24 @@ func (s *snapshotter) sendHistory(
 // tryLinearizableRead does a linearizable read if the cluster has a quorum. Without a quorum a snapshot of the local
 // state is even more valuable, so the call continues.
 func (s *snapshotter) tryLinearizableRead(ctx context.Context) error {
-	err := s.RequireLeader(ctx)
+	err := s.reads.RequireLeader(ctx)
 	if err != nil {
 		return err
 	}
-	if s.View.HasLeader() {
-		err = s.AwaitReadable(ctx, false)
+	if s.view.HasLeader() {
+		err = s.reads.AwaitReadable(ctx, false)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
 	}
-	if s.Routing.Route() != nil { // the cluster works, and only this member is behind
+	if s.routing.Route() != nil { // the cluster works, and only this member is behind
 		return status.Error(codes.FailedPrecondition,
 			"balsa: this member is degraded, and lacks the latest writes: take the snapshot at another member")
 	}
 	if err != nil {
-		s.Config.Logger.Warn("linearizable read failed; the snapshot may be missing the latest writes", "error", err)
+		s.config.Logger.Warn("linearizable read failed; the snapshot may be missing the latest writes", "error", err)
 	}
-	return s.AwaitReadable(ctx, true)
+	return s.reads.AwaitReadable(ctx, true)
 }
 
 // RemoveTempSnapshot removes the file that 0.2.0 leaves behind if it crashes during a snapshot.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/server/internal/authn"
-	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
@@ -19,9 +18,9 @@ import (
 // have changed.
 type userStream struct {
 	grpc.ServerStream
-	member *member.Member
-	method *rpcinfo.Method
-	ctx    context.Context // has the identity, if there is one
+	interceptor *Interceptor
+	method      *rpcinfo.Method
+	ctx         context.Context // has the identity, if there is one
 	// defersAuthorization leaves the messages to the handler, which may ask a proxy instead of the local state.
 	defersAuthorization bool
 
@@ -33,10 +32,10 @@ type userStream struct {
 }
 
 func (s *Interceptor) newUserStream(stream grpc.ServerStream, m *rpcinfo.Method) *userStream {
-	u := &userStream{ServerStream: stream, member: s.Member, method: m, ctx: stream.Context()}
+	u := &userStream{ServerStream: stream, interceptor: s, method: m, ctx: stream.Context()}
 	u.defersAuthorization = m.WhenDegraded == rpcinfo.InSteps
-	if a := s.Store.Auth(); a.Enabled() {
-		u.ctx = context.WithValue(u.ctx, authn.IdentityKey{}, s.IdentifyFor(u.ctx, a, m))
+	if a := s.store.Auth(); a.Enabled() {
+		u.ctx = context.WithValue(u.ctx, authn.IdentityKey{}, s.access.IdentifyFor(u.ctx, a, m))
 	}
 	return u
 }
@@ -56,8 +55,8 @@ func (u *userStream) RecvMsg(m any) error {
 }
 
 func (u *userStream) authorize(m any) error {
-	authState := u.member.Store.Auth()
-	who, err := u.member.Authorize(u.ctx, u.method, m, authn.IdentityOf(u.ctx))
+	authState := u.interceptor.store.Auth()
+	who, err := u.interceptor.access.Authorize(u.ctx, u.method, m, authn.IdentityOf(u.ctx))
 	switch m.(type) {
 	case *pb.RangeRequest, *pb.SnapshotRequest:
 		u.request, u.authState, u.who = m, authState, who
@@ -73,10 +72,11 @@ func (u *userStream) checkToken(request any) error {
 	if r, ok := request.(*pb.WatchRequest); ok {
 		// A simple token comes from a login, which etcd's client repeats for a new stream. A JWT may be the only one
 		// that the client has: its watchers stay, and the handler rejects new ones.
-		if r.GetCreateRequest() != nil && u.member.Tokens.Signer.UsesClusterKey() && u.member.TokenExpired(u.ctx) {
+		isSimple := u.interceptor.tokens.Signer.UsesClusterKey()
+		if r.GetCreateRequest() != nil && isSimple && u.interceptor.access.TokenExpired(u.ctx) {
 			return errWatchExpired
 		}
-	} else if u.method.Permission != rpcinfo.Anyone && u.member.TokenExpired(u.ctx) {
+	} else if u.method.Permission != rpcinfo.Anyone && u.interceptor.access.TokenExpired(u.ctx) {
 		return rpctypes.ErrGRPCInvalidAuthToken
 	}
 	return nil
@@ -85,7 +85,7 @@ func (u *userStream) checkToken(request any) error {
 // SendMsg implements grpc.ServerStream.
 func (u *userStream) SendMsg(m any) error {
 	if u.request != nil {
-		if err := u.member.Reauthorize(u.ctx, u.method, u.request, u.authState, u.who); err != nil {
+		if err := u.interceptor.access.Reauthorize(u.ctx, u.method, u.request, u.authState, u.who); err != nil {
 			return err
 		}
 	}

@@ -16,16 +16,33 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
+	"github.com/balsa-raft/balsa/server/internal/member/reports"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/usage"
 	"github.com/balsa-raft/balsa/server/usagepb"
 )
 
 // usageService is Balsa's own service for usage statistics: see usagepb.
 type usageService struct {
-	*member.Member
-	Turn chan struct{} // holds a token while a call scans the keys, one at a time
+	config     *member.Config
+	store      raftnode.Store
+	recentKeys *usage.RecentKeys
+	slowLog    *usage.SlowLog
+	reads      *reads.Barrier
+
+	states *states
+	Turn   chan struct{} // holds a token while a call scans the keys, one at a time
 
 	Spaces []*space // cached results, oldest first; guarded by Turn
+}
+
+// NewUsage returns the service of a member.
+func NewUsage(m *member.Member) *usageService {
+	return &usageService{
+		config: &m.Config, store: m.Store, recentKeys: m.RecentKeys, slowLog: m.SlowLog, reads: m.Reads,
+		states: newStates(m), Turn: make(chan struct{}, 1),
+	}
 }
 
 // space is a cached result of Space.
@@ -52,15 +69,11 @@ const (
 	usageEntryBytes = 2 * usage.RequestKeyMax
 )
 
-func NewUsage(m *member.Member) *usageService {
-	return &usageService{Member: m, Turn: make(chan struct{}, 1)}
-}
-
 func (s *usageService) description() *grpc.ServiceDesc {
 	const name = "balsa.usage.Usage"
 	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
 		etcdapi.UnaryMethod(name, "Space", s.Space), etcdapi.UnaryMethod(name, "Requests", s.recentRequests),
-		newStates(s.Member).method(name),
+		s.states.method(name),
 	}}
 }
 
@@ -84,7 +97,7 @@ func (s *usageService) Space(ctx context.Context, r *usagepb.Question) (*usagepb
 	if err != nil {
 		return nil, err
 	}
-	if err := s.AwaitReadable(ctx, true); err != nil {
+	if err := s.reads.AwaitReadable(ctx, true); err != nil {
 		return nil, err
 	}
 	select {
@@ -124,7 +137,7 @@ func (s *usageService) scan(ctx context.Context, q usage.Query) (*space, error) 
 		}
 		all.Add(w.Key, &u)
 	}
-	if !member.WeighKeys(ctx, s.Store, q.Prefix, prefixEnd(q.Prefix), count) {
+	if !reports.WeighKeys(ctx, s.store, q.Prefix, prefixEnd(q.Prefix), count) {
 		return nil, etcdapi.ContextError(ctx)
 	}
 	now := time.Now()
@@ -147,7 +160,7 @@ func (s *usageService) recentRequests(ctx context.Context, r *usagepb.Question) 
 	if err != nil {
 		return nil, err
 	}
-	keys := s.RecentKeys.Recent(q.Prefix)
+	keys := s.recentKeys.Recent(q.Prefix)
 	if err := memory.Of(ctx).Take(int64(len(keys)) * usageEntryBytes); err != nil {
 		return nil, err
 	}
@@ -156,7 +169,7 @@ func (s *usageService) recentRequests(ctx context.Context, r *usagepb.Question) 
 		all.Add(key, keys[key])
 	}
 	return &usagepb.RequestsAnswer{
-		Prefixes: all.Result(usage.RequestSeconds), MemberId: s.Config.ID,
-		WindowMs: usage.RequestSeconds * 1000, Slow: s.SlowLog.Slowest(),
+		Prefixes: all.Result(usage.RequestSeconds), MemberId: s.config.ID,
+		WindowMs: usage.RequestSeconds * 1000, Slow: s.slowLog.Slowest(),
 	}, nil
 }

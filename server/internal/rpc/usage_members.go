@@ -5,26 +5,42 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/server/internal/etcdapi"
-	"github.com/balsa-raft/balsa/server/internal/member"
-	"github.com/balsa-raft/balsa/server/internal/raftnode"
-	"github.com/balsa-raft/balsa/server/usagepb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/alarms"
+	"github.com/balsa-raft/balsa/server/internal/member/reports"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+	"github.com/balsa-raft/balsa/server/usagepb"
 )
 
 // states reports the state of all members. Concurrent callers share one query.
 type states struct {
-	*member.Member
+	config  *member.Config
+	node    raftnode.Node
+	store   raftnode.Store
+	peers   raftnode.Peers
+	reports *reports.Reporter
+
 	semaphore chan struct{} // one call queries the members, and the others wait for its result
 
 	// Guarded by semaphore.
 	last *usagepb.MembersAnswer
 	at   time.Time
+}
+
+func newStates(m *member.Member) *states {
+	return &states{
+		config: &m.Config, node: m.Node, store: m.Store, peers: m.Peers, reports: m.Reports,
+		semaphore: make(chan struct{}, 1),
+	}
 }
 
 const (
@@ -33,10 +49,6 @@ const (
 	// stateTimeout is how long a member may take to report its state.
 	stateTimeout = 800 * time.Millisecond
 )
-
-func newStates(m *member.Member) *states {
-	return &states{Member: m, semaphore: make(chan struct{}, 1)}
-}
 
 func (s *states) method(service string) grpc.MethodDesc {
 	return etcdapi.UnaryMethod(service, "Members", s.all)
@@ -60,23 +72,23 @@ func (s *states) all(ctx context.Context, _ *usagepb.MembersQuestion) (*usagepb.
 func (s *states) fetchAll(ctx context.Context) *usagepb.MembersAnswer {
 	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
 	defer cancel()
-	members := s.Node.Status().Members
-	resp := &usagepb.MembersAnswer{Asked: s.Config.ID, Members: make([]*usagepb.MemberState, len(members))}
+	members := s.node.Status().Members
+	resp := &usagepb.MembersAnswer{Asked: s.config.ID, Members: make([]*usagepb.MemberState, len(members))}
 	var asked sync.WaitGroup
 	for i, m := range members {
 		asked.Go(func() { resp.Members[i] = s.stateOf(ctx, m) })
 	}
 	asked.Wait()
-	published := s.Store.Members()
+	published := s.store.Members()
 	for i, m := range resp.Members {
-		m.Id, m.Learner = uint64(members[i].ID), member.IsLearner(members[i])
+		m.Id, m.Learner = uint64(members[i].ID), view.IsLearner(members[i])
 		for _, a := range published {
 			if a.ID == m.Id {
 				m.Name, m.ClientUrls = a.Name, a.ClientURLs
 			}
 		}
 	}
-	for _, a := range member.AlarmsOf(s.Store, pb.AlarmType_NONE) {
+	for _, a := range alarms.Active(s.store, pb.AlarmType_NONE) {
 		resp.Alarms = append(resp.Alarms, &usagepb.Alarm{MemberId: a.MemberID, Type: a.Alarm.String()})
 	}
 	return resp
@@ -84,10 +96,10 @@ func (s *states) fetchAll(ctx context.Context) *usagepb.MembersAnswer {
 
 // stateOf returns a member's state, or why it is unavailable.
 func (s *states) stateOf(ctx context.Context, m balsa.Member) *usagepb.MemberState {
-	if uint64(m.ID) == s.Config.ID {
-		return s.LocalState()
+	if uint64(m.ID) == s.config.ID {
+		return s.reports.LocalState()
 	}
-	conn, err := s.Peers.Conn(m.ID)
+	conn, err := s.peers.Conn(m.ID)
 	if err == nil {
 		state := &usagepb.MemberState{}
 		if err = conn.Invoke(ctx, "/balsa.State/Own", &emptypb.Empty{}, state); err == nil {

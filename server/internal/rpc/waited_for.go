@@ -7,20 +7,20 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
 // WaitedFor names what a slow call spent most of its time on. Disks come before an election, which a stalled disk
 // causes.
 func (s *Interceptor) WaitedFor(c *rpcinfo.Call) string {
-	ctx, ok := c.Ctx.(*member.CallContext)
+	ctx, ok := c.Ctx.(*callctx.Unary)
 	if !ok {
 		return ""
 	}
-	v, leader := s.Metrics.Health.View(), s.View.LeaderOf(ctx.Term)
-	significant := min(c.Took/2, s.Config.ElectionTimeout)
-	sawElection := !s.View.HasLeader() || s.View.Term.Load() != ctx.Term
+	v, leader := s.metrics.Health.View(), s.view.LeaderOf(ctx.Term)
+	significant := min(c.Took/2, s.config.ElectionTimeout)
+	sawElection := !s.view.HasLeader() || s.view.Term.Load() != ctx.Term
 	isLocal := ctx.ReadIndexTook > 0 && ctx.ReadIndexTook < c.Took/2 || isSerializableRange(c.Request) && !sawElection
 	isSlowLeader := func(m health.Member) bool { return m.ID == leader && diskDelay(m) >= significant }
 	switch {

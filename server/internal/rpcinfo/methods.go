@@ -80,7 +80,7 @@ const (
 	AnyUser
 	// Admin: users with the role root.
 	Admin
-	// PerMessage: it depends on the request, and for a stream on each message: see Member.Permits.
+	// PerMessage: it depends on the request, and for a stream on each message: see access.Checker.Permits.
 	PerMessage
 	// PerOperation: the handler does several operations on behalf of the user, and authorizes each.
 	PerOperation

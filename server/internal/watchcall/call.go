@@ -10,22 +10,50 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa/internal/server/grpcmem"
+	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/access"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
+	"github.com/balsa-raft/balsa/server/internal/member/routing"
+	"github.com/balsa-raft/balsa/server/internal/member/streams"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
+	"github.com/balsa-raft/balsa/watch"
 )
 
 // Service is etcdserverpb.Watch.
 type Service struct {
 	pb.UnimplementedWatchServer
-	*member.Member
+	config      *member.Config
+	store       raftnode.Store
+	view        *view.View
+	watches     *watch.Hub
+	budget      *membudget.Budget
+	clients     *clientlimit.Tracker
+	watchMemory *membudget.WatchMemory
+	reads       *reads.Barrier
+	routing     *routing.Router
+	streams     *streams.Registry
+	access      *access.Checker
+	forwarder   *forward.Forwarder
+}
+
+// NewService returns the service of a member.
+func NewService(m *member.Member) *Service {
+	return &Service{
+		config: &m.Config, store: m.Store, view: m.View, watches: m.Watches, budget: m.Budget, clients: m.Clients,
+		watchMemory: m.WatchMemory, reads: m.Reads, routing: m.Routing, streams: m.Streams, access: m.Access,
+		forwarder: m.Forwarder,
+	}
 }
 
 // call is one Watch call. Its events come from the local store and, while this member is degraded, from a proxy
 // too. The table merges both feeds, so a change of route never interrupts the client.
 type call struct {
-	*member.Member
+	*Service
 	stream pb.Watch_WatchServer
 	ctx    context.Context // its cause is the error with which the call ends
 	cancel context.CancelCauseFunc
@@ -35,16 +63,16 @@ type call struct {
 // Watch serves one client's watchers. One goroutine receives requests, and this one is the local feed, so a client that
 // does not read blocks only itself.
 func (s *Service) Watch(stream pb.Watch_WatchServer) error {
-	ctx, done, err := s.BeginStream(stream.Context())
+	ctx, done, err := s.streams.Begin(stream.Context())
 	if err != nil {
 		return err
 	}
 	defer done()
-	if err := s.WatchMemory.AddWatcher(membudget.WatchStreamBytes); err != nil {
+	if err := s.watchMemory.AddWatcher(membudget.WatchStreamBytes); err != nil {
 		return err
 	}
-	defer s.WatchMemory.RemoveWatcher(membudget.WatchStreamBytes)
-	c := &call{Member: s.Member, stream: stream}
+	defer s.watchMemory.RemoveWatcher(membudget.WatchStreamBytes)
+	c := &call{Service: s, stream: stream}
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	c.table = newTable(c, s.watching(ctx))
 	defer c.table.close()
@@ -52,7 +80,7 @@ func (s *Service) Watch(stream pb.Watch_WatchServer) error {
 		grpcmem.Of(ctx).AllowTakeover(c)
 		defer grpcmem.Of(ctx).Claim()
 	}
-	if route := forward.RouteOf(ctx, s.Member); route != nil {
+	if route := s.forwarder.RouteOf(ctx); route != nil {
 		c.Hedge(route)
 	}
 	go c.receive() // it ends with the call, because Recv fails then
@@ -70,7 +98,7 @@ func (c *call) clientError() error {
 
 // fail ends the call, even if its handler is blocked on the disk.
 func (c *call) fail(err error) {
-	if c.cancel(err); c.Routing.Route() != nil {
+	if c.cancel(err); c.routing.Route() != nil {
 		grpcmem.Of(c.ctx).TakeOver(c.stream, c.clientError)
 	}
 }
@@ -82,8 +110,8 @@ func (c *call) receive() {
 		if errors.Is(err, io.EOF) {
 			return
 		}
-		if err == nil && forward.RouteOf(c.ctx, c.Member) == nil {
-			err = c.AwaitCaughtUp(c.ctx)
+		if err == nil && c.forwarder.RouteOf(c.ctx) == nil {
+			err = c.reads.AwaitCaughtUp(c.ctx)
 		}
 		if err != nil {
 			c.fail(err)
@@ -103,7 +131,7 @@ func (c *call) handle(r *pb.WatchRequest) {
 	case create == nil:
 	case create.StartRevision < 0:
 		c.table.reject(rpctypes.ErrCompacted)
-	case c.TokenExpired(c.ctx):
+	case c.access.TokenExpired(c.ctx):
 		c.table.reject(rpctypes.ErrGRPCInvalidAuthToken)
 	default:
 		c.table.create(create)

@@ -19,7 +19,7 @@ type clientWatches struct {
 }
 
 func (s *Service) watching(ctx context.Context) clientWatches {
-	return clientWatches{clients: s.Clients, client: s.Clients.Of(ctx), memory: s.WatchMemory}
+	return clientWatches{clients: s.clients, client: s.clients.Of(ctx), memory: s.watchMemory}
 }
 
 func (w *watcher) bytes() int64 { return membudget.WatcherCost(w.request.Key, w.request.RangeEnd) }

@@ -31,12 +31,12 @@ type localFeed struct {
 // serveLocalFeed returns why the call ends.
 func serveLocalFeed(c *call) (err error) {
 	l := &localFeed{
-		call: c, feed: c.table.feeds[fromStore], stall: membudget.Stall{WatchMemory: c.WatchMemory},
-		events:   c.Watches.NewStream(c.Config.MaxRequestBytes + etcdapi.GRPCOverheadBytes),
-		notified: private.Of[capability.NotifiedRevision](c.Watches),
+		call: c, feed: c.table.feeds[fromStore], stall: membudget.Stall{WatchMemory: c.watchMemory},
+		events:   c.watches.NewStream(c.config.MaxRequestBytes + etcdapi.GRPCOverheadBytes),
+		notified: private.Of[capability.NotifiedRevision](c.watches),
 	}
 	defer l.events.Close()
-	interval := c.Config.WatchProgressInterval
+	interval := c.config.WatchProgressInterval
 	// Jitter keeps clients that reconnected together from all getting progress notifications at the same moment.
 	progress := time.NewTicker(interval + rand.N(interval/10))
 	defer progress.Stop()
@@ -112,19 +112,19 @@ func (l *localFeed) doWork() error {
 // awaitMonotonic reports whether this member has caught up with its clients. If not, the request is tried again: an
 // error would end the other watchers too.
 func (l *localFeed) awaitMonotonic() bool {
-	err := l.AwaitMonotonic(l.ctx)
+	err := l.reads.AwaitMonotonic(l.ctx)
 	if err != nil && rpcinfo.IsForwarded(l.ctx) {
 		l.cancel(err) // the origin has its own feed
 	}
 	if err != nil {
-		wakeup.Sleep(l.ctx, l.Config.HeartbeatInterval)
+		wakeup.Sleep(l.ctx, l.config.HeartbeatInterval)
 	}
 	return err == nil
 }
 
 func (l *localFeed) subscribe(w work) error {
 	r := w.create
-	wouldWait := !w.isPrimary && (l.HasSlowReads() || l.IsDeniedLocally(l.ctx, rpcinfo.PerMessage, r))
+	wouldWait := !w.isPrimary && (l.routing.HasSlowReads() || l.access.IsDeniedLocally(l.ctx, rpcinfo.PerMessage, r))
 	// A member that is behind would report old events as new, although clients saw them long ago.
 	isNew := !w.isResumed && !l.isResumedByOrigin(r)
 	if wouldWait || isNew && !l.awaitMonotonic() {
@@ -149,7 +149,7 @@ func (l *localFeed) isResumedByOrigin(r *pb.WatchCreateRequest) bool {
 }
 
 func (l *localFeed) create(r *pb.WatchCreateRequest) (revision int64, err error) {
-	if err := l.AuthorizeOperation(l.ctx, r); err != nil {
+	if err := l.access.AuthorizeOperation(l.ctx, r); err != nil {
 		return 0, err
 	}
 	l.isUsed = true
@@ -160,7 +160,7 @@ func (l *localFeed) create(r *pb.WatchCreateRequest) (revision int64, err error)
 // cancelForbidden cancels the watchers whose user has lost the permission to read their keys. It runs after the events
 // were read: see kv.Store.Auth.
 func (l *localFeed) cancelForbidden() error {
-	a := l.Store.Auth()
+	a := l.store.Auth()
 	if a == l.checked {
 		return nil
 	}
@@ -172,7 +172,7 @@ func (l *localFeed) cancelForbidden() error {
 		return etcdapi.ErrWatchReauth
 	}
 	for id, r := range l.feed.requests() {
-		switch err := l.Permits(a, who, rpcinfo.PerMessage, r); err {
+		switch err := l.access.Permits(a, who, rpcinfo.PerMessage, r); err {
 		case nil:
 		case auth.ErrPermissionDenied:
 			l.feed.failed(id, etcdapi.ClientError(err).Error(), 0, false)
@@ -191,13 +191,13 @@ func (l *localFeed) report(r watch.Response) error {
 	if err := l.cancelForbidden(); err != nil {
 		return err
 	}
-	switch _, compacted := l.Store.Revision(); {
+	switch _, compacted := l.store.Revision(); {
 	case len(r.Events) > 0:
 		l.feed.deliver(r.ID, r.Revision, func(id, next int64) { l.sendWhole(r, id, next) })
 	case r.Compacted == 0:
 		l.feed.progressed(r.ID, r.Revision)
 	case r.Compacted > compacted:
-		l.Budget.Rejected[membudget.RejectedResponse].Add(1)
+		l.budget.Rejected[membudget.RejectedResponse].Add(1)
 		l.feed.failed(r.ID, revisionTooLarge, r.Compacted, false)
 	default:
 		l.feed.failed(r.ID, "", r.Compacted, false)

@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/forward"
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/routing"
 )
 
 // proxyFeed serves a call's watchers from one stream to a proxy.
@@ -31,7 +31,7 @@ type proxyFeed struct {
 }
 
 // Hedge implements forward.Hedger.
-func (c *call) Hedge(route *member.Route) {
+func (c *call) Hedge(route *routing.Route) {
 	f := c.table.attachProxy()
 	if f == nil {
 		return
@@ -45,14 +45,14 @@ func (c *call) Hedge(route *member.Route) {
 	}()
 }
 
-func (p *proxyFeed) run(route *member.Route) (err error) {
+func (p *proxyFeed) run(route *routing.Route) (err error) {
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	ctx, cancel := route.Bind(p.ctx)
 	defer cancel()
-	ctx, done := p.WithOwnAccount(ctx)
+	ctx, done := p.budget.WithOwnAccount(ctx)
 	defer done()
-	p.upstream, err = forward.NewClient(ctx, p.Member, route).Open(ctx, pb.Watch_Watch_FullMethodName)
+	p.upstream, err = p.forwarder.NewClient(ctx, route).Open(ctx, pb.Watch_Watch_FullMethodName)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func (p *proxyFeed) run(route *member.Route) (err error) {
 }
 
 func (p *proxyFeed) sendRequests(ctx context.Context) {
-	refresh := time.NewTicker(p.Config.ElectionTimeout)
+	refresh := time.NewTicker(p.config.ElectionTimeout)
 	defer refresh.Stop()
 	for p.table.refresh(); ; {
 		for w, ok := p.feed.nextWork(); ok; w, ok = p.feed.nextWork() {

@@ -5,7 +5,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
 	"github.com/balsa-raft/balsa/watch"
 )
 
@@ -97,7 +97,7 @@ func (t *table) create(r *pb.WatchCreateRequest) {
 func (t *table) reject(reason error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.send(rejection(reason.Error()), t.call.ServedRevision())
+	t.send(rejection(reason.Error()), t.call.reads.ServedRevision())
 }
 
 func rejection(reason string) *pb.WatchResponse {
@@ -119,7 +119,7 @@ const progressRequestsMax = 64
 func (t *table) askProgress() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	revision := t.call.ServedRevision()
+	revision := t.call.reads.ServedRevision()
 	for _, w := range t.watchers {
 		if w.request.Start > revision && t.feeds[fromProxy] == nil { // the proxy may have reached it
 			return
@@ -161,7 +161,7 @@ func (t *table) admit(w *watcher, revision int64) {
 	if revision = max(revision, t.sent); w.next == 0 {
 		w.next = revision + 1
 	} else {
-		revision = max(revision, t.call.ServedRevision()) // the proxy has not waited to catch up
+		revision = max(revision, t.call.reads.ServedRevision()) // the proxy has not waited to catch up
 	}
 	t.watchers[w.id] = w
 	for _, f := range t.feeds {
@@ -186,7 +186,7 @@ func (t *table) remove(w *watcher, reason string, compacted int64) {
 		}
 	}
 	if w == t.creating {
-		t.decide(rejection(reason), t.call.ServedRevision())
+		t.decide(rejection(reason), t.call.reads.ServedRevision())
 		return
 	}
 	delete(t.watchers, w.id)
@@ -195,7 +195,7 @@ func (t *table) remove(w *watcher, reason string, compacted int64) {
 		t.progress = nil
 	}
 	r := &pb.WatchResponse{WatchId: w.id, Canceled: true, CancelReason: reason, CompactRevision: compacted}
-	t.send(r, t.call.ServedRevision())
+	t.send(r, t.call.reads.ServedRevision())
 }
 
 func (t *table) send(r *pb.WatchResponse, revision int64) {
@@ -210,11 +210,11 @@ func (t *table) sendMsg(m any, header *pb.ResponseHeader, revision int64) {
 		return
 	}
 	//mutant:false read-older-than-a-forwarded-event
-	if revision > c.ServedRevision() {
-		c.NoteRelayed(member.Position{Revision: revision})
+	if revision > c.reads.ServedRevision() {
+		c.reads.NoteRelayed(reads.Position{Revision: revision})
 	}
 	t.sent = max(t.sent, revision)
-	c.View.FillHeader(header, revision)
+	c.view.FillHeader(header, revision)
 	if err := c.stream.SendMsg(m); err != nil {
 		c.cancel(err)
 	}

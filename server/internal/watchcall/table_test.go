@@ -38,9 +38,9 @@ func withTable(t *testing.T, test func(f *fixture)) {
 			config.ClientLimits[i] = -1
 		}
 		f := &fixture{t: t}
-		c := &call{Member: member.New(config, node, kv.New(), nil, nil), stream: f}
+		c := &call{Service: NewService(member.New(config, node, kv.New(), nil, nil)), stream: f}
 		c.ctx, c.cancel = context.WithCancelCause(t.Context())
-		c.table = newTable(c, (&Service{Member: c.Member}).watching(c.ctx))
+		c.table = newTable(c, c.watching(c.ctx))
 		f.table, f.store = c.table, c.table.feeds[fromStore]
 		test(f)
 	})
@@ -161,14 +161,14 @@ func TestStoreRestoredFromSnapshot(t *testing.T) {
 func TestIdleRevision(t *testing.T) {
 	withTable(t, func(f *fixture) {
 		c := f.table.call
-		l := &localFeed{feed: f.store, events: c.Watches.NewStream(1), notified: func() int64 { return 2 }}
+		l := &localFeed{feed: f.store, events: c.watches.NewStream(1), notified: func() int64 { return 2 }}
 		l.reportIdle()
 		_, proxy := f.watcherAt(1)
 		l.events.Create(watch.Request{Key: []byte("a")})
-		c.Store.(*kv.Store).Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
+		c.store.(*kv.Store).Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 			yield(balsa.Entry[kv.Command, kv.Response]{Command: kv.Command{Put: &kv.PutRequest{Key: []byte("a")}}})
 		})
-		c.Watches.Advance()
+		c.watches.Advance()
 		l.reportIdle()
 		f.table.refresh()
 		f.subscription(proxy, 1)

@@ -1,0 +1,63 @@
+// Package levels keeps commands that a member cannot read out of the log. It raises the feature level, and holds it
+// during a downgrade.
+package levels
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/serverenv"
+	"github.com/balsa-raft/balsa/kv"
+)
+
+// Node is what the package needs of the Raft node.
+type Node interface {
+	Propose(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error)
+	Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error)
+	Status() balsa.Status
+	Done() <-chan struct{}
+	Dial(ctx context.Context, to balsa.NodeID) (net.Conn, error)
+}
+
+// Store is what the package needs of the local store.
+type Store interface {
+	Members() []kv.MemberAttributes
+	Level() int
+}
+
+// Config has the settings and the dependencies. member.Config and member.Member document them.
+type Config struct {
+	Dir     string
+	Logger  *slog.Logger
+	Env     serverenv.Env
+	Timeout time.Duration
+	Self    kv.MemberAttributes // what this member publishes
+
+	Node  Node
+	Store Store
+}
+
+// Gate admits commands by their feature level. It is safe for concurrent use.
+type Gate struct {
+	Config
+
+	semaphore chan struct{} // one call at a time surveys the members and proposes, or changes capped
+
+	// Guarded by semaphore.
+	rejected   survey // the last survey, if it led to a rejection
+	rejectedAt time.Time
+	cancelled  bool // a downgrade was cancelled since the start: see adoptDowngrade
+
+	capped atomic.Bool // a downgrade is enabled: see DowngradeEnabled
+}
+
+// New returns a Gate.
+func New(c Config) *Gate {
+	s := &Gate{Config: c, semaphore: make(chan struct{}, 1)}
+	s.capped.Store(HasDowngradeFile(c.Env.Files(), c.Dir, c.Node.Status().Cluster))
+	return s
+}

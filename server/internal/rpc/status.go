@@ -1,0 +1,76 @@
+package rpc
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/member"
+	"github.com/balsa-raft/balsa/server/internal/member/backups"
+	"github.com/balsa-raft/balsa/server/internal/member/faults"
+	"github.com/balsa-raft/balsa/server/internal/member/quota"
+	"github.com/balsa-raft/balsa/server/internal/member/reports"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
+	"github.com/balsa-raft/balsa/server/internal/raftnode"
+)
+
+// statusBuilder builds the responses to Status.
+type statusBuilder struct {
+	config  *member.Config
+	node    raftnode.Node
+	store   raftnode.Store
+	view    *view.View
+	faults  *faults.Detector
+	quota   *quota.Enforcer
+	reports *reports.Reporter
+}
+
+func newStatusBuilder(m *member.Member) *statusBuilder {
+	return &statusBuilder{
+		config: &m.Config, node: m.Node, store: m.Store, view: m.View, faults: m.Faults, quota: m.Quota,
+		reports: m.Reports,
+	}
+}
+
+// alarmPrefix starts an alarm among the errors of a status.
+const alarmPrefix = "memberID:"
+
+// fromProxy returns this member's status, with the revision and the alarms that its clients see at the proxy.
+func (s *statusBuilder) fromProxy(ctx context.Context, ofProxy *pb.StatusResponse) *pb.StatusResponse {
+	alarms := slices.DeleteFunc(ofProxy.Errors, func(e string) bool { return !strings.HasPrefix(e, alarmPrefix) })
+	return s.build(ctx, ofProxy.Header.GetRevision(), alarms, ofProxy.DowngradeInfo)
+}
+
+// build must not take the store's lock, or the status of a degraded member would hang.
+func (s *statusBuilder) build(
+	ctx context.Context, revision int64, alarms []string, downgrade *pb.DowngradeInfo,
+) *pb.StatusResponse {
+	st := s.node.Status()
+	size := max(1, s.store.Size()) // etcdctl divides by it
+	isThisLearner := func(m balsa.Member) bool { return m.ID == st.ID && view.IsLearner(m) }
+	response := &pb.StatusResponse{
+		Header:  s.view.FillHeader(&pb.ResponseHeader{}, revision),
+		Version: etcdapi.EtcdVersion, StorageVersion: etcdapi.ClusterVersion,
+		DbSize: size, DbSizeInUse: size, DbSizeQuota: s.quota.Effective(size),
+		Leader: uint64(st.Leader), RaftTerm: uint64(st.Term),
+		RaftIndex: uint64(st.CommitIndex), RaftAppliedIndex: uint64(st.AppliedIndex),
+		DowngradeInfo: downgrade, IsLearner: slices.ContainsFunc(st.Members, isThisLearner),
+	}
+	backups.SetHeader(ctx, st.Archive)
+	response.Header.RaftTerm = response.RaftTerm // the header's may be older by view.AgeMax
+	for _, fault := range s.faults.Detect(st).All() {
+		response.Errors = append(response.Errors, fault.Error())
+	}
+	response.Errors = append(response.Errors, alarms...)
+	if r := s.config.Disk.Status(); r.IsInsufficient() {
+		response.Errors = append(response.Errors, "balsa: "+r.String())
+	}
+	if unsafe := s.reports.Unsafe(st); unsafe != "" {
+		response.Errors = append(response.Errors, "balsa: unsafe: "+unsafe)
+	}
+	return response
+}
