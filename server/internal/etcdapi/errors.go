@@ -1,6 +1,7 @@
 package etcdapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -22,16 +23,18 @@ import (
 func ProposeError(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(err, balsa.ErrUnknownOutcome):
-		if ended := ContextError(ctx); ended != nil {
-			return ended
-		}
-		return rpctypes.ErrGRPCTimeout
+		return UnknownOutcome(ctx)
 	case errors.Is(err, balsa.ErrTooLarge):
 		return rpctypes.ErrGRPCRequestTooLarge
 	case errors.Is(err, balsa.ErrOverloaded):
 		return rpctypes.ErrGRPCRequestTooManyRequests
 	}
 	return ReadError(ctx, err)
+}
+
+// UnknownOutcome is the only error that does not promise that a write had no effect.
+func UnknownOutcome(ctx context.Context) error {
+	return cmp.Or(ContextError(ctx), rpctypes.ErrGRPCTimeout)
 }
 
 // ReadError returns the client's error for a failed read, or for a write that definitely had no effect.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa/internal/proposaltag"
 	"github.com/balsa-raft/balsa/kv"
@@ -52,20 +51,15 @@ func (w *Write) Run(
 		case result != nil && r.Err != nil:
 			return w.respondWith(ctx, result, handle)
 		case r.Err == ErrInterrupted:
-			return nil, unknownOutcome(ctx)
+			return nil, etcdapi.UnknownOutcome(ctx)
 		case r.Err != ErrUnserved:
 			return relay(r)
 		case time.Since(started) >= w.Timeout:
-			return nil, unknownOutcome(ctx)
+			return nil, etcdapi.UnknownOutcome(ctx)
 		case !w.awaitRetry(ctx):
 			return nil, ErrUnserved
 		}
 	}
-}
-
-// unknownOutcome is the only error that does not promise that a write had no effect.
-func unknownOutcome(ctx context.Context) error {
-	return cmp.Or(etcdapi.ContextError(ctx), rpctypes.ErrGRPCTimeout)
 }
 
 // send sends the write once, and returns the reply. The result is nil unless this member has applied it.
@@ -101,7 +95,7 @@ func (w *Write) respondWith(
 	shared := &callctx.SharedWrite{Request: w.request, Result: result}
 	response, err := handle(&callctx.Unary{Context: ctx, Shared: shared}, w.request)
 	if err != nil && result.Err == nil {
-		return nil, unknownOutcome(ctx)
+		return nil, etcdapi.UnknownOutcome(ctx)
 	}
 	return response, err
 }
