@@ -2,11 +2,13 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -297,5 +300,42 @@ func TestRenewalPermissionIsCached(t *testing.T) {
 		attach("z", root)
 		expect("with a forbidden key", false)
 		expect("after a denial", false)
+	})
+}
+
+// catchUpCounter counts the calls of access.Checker.Authorize, each of which checks that the member has caught up.
+type catchUpCounter struct {
+	reads.Node
+	calls atomic.Int64
+}
+
+func (n *catchUpCounter) CheckCaughtUp() error {
+	n.calls.Add(1)
+	return n.Node.CheckCaughtUp()
+}
+
+// TestKnownRenewalIsAuthorizedOnce: a user's cached permission is not checked again, unless the member is behind.
+func TestKnownRenewalIsAuthorizedOnce(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		members, id := newPausableCluster(t)
+		m := members[0]
+		c, root, ann := m.withUsers(t)
+		c.mustCall("RoleGrantPermission", `name:"reader" perm:{permType:WRITE key:"n"}`, "token", root)
+		c.mustCall("Put", fmt.Sprintf(`key:"n" lease:%d`, id), "token", root)
+		synctest.Wait()
+		counter := &catchUpCounter{Node: m.Reads.Node}
+		m.Reads.Node = counter
+		expect := func(when string, wantsFullCheck bool) {
+			t.Helper()
+			ctx := metadata.AppendToOutgoingContext(t.Context(), "token", ann)
+			ttl := wanMember{testServer: m.testServer}.renewOnce(ctx, id)
+			if calls := counter.calls.Swap(0); ttl <= 0 || (calls > 0) != wantsFullCheck {
+				t.Errorf("%s: the TTL is %d, after %d full checks", when, ttl, calls)
+			}
+		}
+		expect("the first renewal", true)
+		expect("the second renewal", false)
+		m.node.behind.Store(new(errors.New("just started")))
+		expect("before the member has caught up", true)
 	})
 }

@@ -44,7 +44,7 @@ func (s *renewer) bind(stream context.Context, period *routing.Route) context.Co
 func (s *renewer) renew(ctx context.Context, ids []int64, wait time.Duration) ([]int64, error) {
 	// The goroutine of a step adds a quarter to the CPU time of a renewal. Only a read of the disk needs it.
 	if period := s.routing.Current(); period.Proxy == 0 && s.access.IsKnownToRenew(ctx, ids) {
-		if ttls, err := s.renewLocally(s.bind(ctx, period), ids, wait); err == nil || period.Err() == nil {
+		if ttls, err := s.renewFor(s.bind(ctx, period), ids, wait); err == nil || period.Err() == nil {
 			return ttls, err
 		}
 	}

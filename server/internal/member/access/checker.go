@@ -12,6 +12,7 @@ import (
 
 // Node is what the package needs of the Raft node.
 type Node interface {
+	CheckCaughtUp() error
 	Status() balsa.Status
 }
 

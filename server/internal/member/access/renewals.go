@@ -22,13 +22,17 @@ func (s *Checker) permitsRenewal(a *auth.State, c *auth.Caller, id int64) error 
 	return store.CheckWriter(id, c.User, a.Revision(), check)
 }
 
-// IsKnownToRenew reports whether the client may renew the leases, as far as that is known without the disk.
+// IsKnownToRenew reports whether Authorize would admit the renewal of each lease, without a wait or the disk.
 func (s *Checker) IsKnownToRenew(ctx context.Context, ids []int64) bool {
+	// A member that has just started may not know yet that authentication is on.
+	if s.Node.CheckCaughtUp() != nil || s.Reads.RequireLeader(ctx) != nil {
+		return false
+	}
 	a, who := s.Store.Auth(), authn.IdentityOf(ctx)
 	switch {
 	case !a.Enabled():
 		return true
-	case who == nil || a.Authenticated(who.Caller) != nil:
+	case who == nil || who.Err != nil || a.Authenticated(who.Caller) != nil:
 		return false
 	case a.MayAdminister(who.Caller) == nil:
 		return true
