@@ -46,6 +46,10 @@ type Member struct {
 	Stalled Component
 }
 
+// IsStalled reports whether requests would hang at the member. It ignores a long flush or batch on a member that is no
+// slower than the others.
+func (m *Member) IsStalled() bool { return m.Stalled == WAL || m.Stalled != None && m.Degraded != None }
+
 // View is what a member knows about its own health and that of the others. It is immutable.
 type View struct {
 	Self Member

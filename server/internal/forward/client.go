@@ -16,7 +16,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/internal/server/priority"
@@ -105,7 +104,7 @@ func (r *Reply) KeepRejection(f *Forwarder) {
 	}
 }
 
-func (f *Forwarder) isStalled() bool { return f.Metrics.Health.View().Self.Stalled != health.None }
+func (f *Forwarder) isStalled() bool { return f.Metrics.Health.View().Self.IsStalled() }
 
 // Call makes a unary call. The response is reserved in the account of ctx.
 func (p Client) Call(ctx context.Context, method string, request any) *Reply {

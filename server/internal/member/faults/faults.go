@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
@@ -43,18 +42,13 @@ func (s *Detector) Detect(st balsa.Status) Faults {
 	if v.WritesStalled {
 		f.WritesStalled = errWritesStalled
 	}
-	if isStalled(v.Self) {
+	if v.Self.IsStalled() {
 		f.Stalled = fmt.Errorf("balsa: this member is stalled (%s)", v.Self.Stalled)
 	}
 	if slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.ID == st.ID && m.Promoting }) {
 		f.Promoting = errPromoting
 	}
 	return f
-}
-
-// isStalled ignores a long flush or batch on a member that is no slower than the others.
-func isStalled(m health.Member) bool {
-	return m.Stalled == health.WAL || m.Stalled != health.None && m.Degraded != health.None
 }
 
 // All returns the faults that apply.
