@@ -171,8 +171,11 @@ func testForwardingEndsOnceCaughtUp(t *testing.T) {
 	c.mustCall("Put", `key:"a" value:"1"`)
 	w := newWatcher(t, pb.NewWatchClient(c.conn))
 	w.create(&pb.WatchCreateRequest{Key: []byte("a")})
-	c.origin.Metrics.Health.Publish(health.View{Peers: []health.Member{{ID: balsa.NodeID(c.proxy.config.ID)}}})
-	time.Sleep(3 * time.Second)
+	for _, proxy := range []health.Member{{}, {Degraded: health.WAL, HasRecovered: true}} {
+		proxy.ID = balsa.NodeID(c.proxy.config.ID)
+		c.origin.Metrics.Health.Publish(health.View{Peers: []health.Member{proxy}})
+		time.Sleep(3 * time.Second)
+	}
 	c.mustCall("Put", `key:"a" value:"2"`)
 	w.expect("0 @2 created", "0 @3 PUT a=2")
 	resume()

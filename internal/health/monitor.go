@@ -140,7 +140,9 @@ func (m *Monitor) measure() {
 }
 
 func (m *Monitor) view(s *raft.Status) View {
-	member := func(id raft.NodeID, r *report) Member { return Member{id, r.Delays, r.cause(), r.Stalled} }
+	member := func(id raft.NodeID, r *report) Member {
+		return Member{id, r.Delays, r.cause(), r.Stalled, r.Degraded != None && r.HasRecovered}
+	}
 	v := View{Self: member(m.id, &m.own), WritesStalled: m.areWritesStalled(s)}
 	for _, p := range m.peers {
 		if m.reports(p) {

@@ -44,7 +44,12 @@ type Member struct {
 	// Stalled is the first component whose delay has reached an election timeout, however slow the others are. It is
 	// never CPU.
 	Stalled Component
+	// HasRecovered means that the member is fast again, and Degraded only for its hold time.
+	HasRecovered bool
 }
+
+// IsSlowNow ignores the hold time, which only delays the member's own return.
+func (m *Member) IsSlowNow() bool { return m.Degraded != None && !m.HasRecovered }
 
 // IsStalled reports whether requests would hang at the member. It ignores a long flush or batch on a member that is no
 // slower than the others.

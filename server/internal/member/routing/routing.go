@@ -93,7 +93,7 @@ func (s *Router) startForwarding(ctx context.Context, proxy balsa.NodeID) bool {
 
 // isStillCatchingUp reports whether this member has recovered, but only the proxy can serve a linearizable read.
 func (s *Router) isStillCatchingUp(ctx context.Context, view *health.View, proxy balsa.NodeID) bool {
-	isHealthyProxy := func(m health.Member) bool { return m.ID == proxy && m.Degraded == health.None }
+	isHealthyProxy := func(m health.Member) bool { return m.ID == proxy && !m.IsSlowNow() }
 	if view.Self.Degraded != health.None || !slices.ContainsFunc(view.Peers, isHealthyProxy) || !s.View.HasLeader() {
 		return false
 	}
