@@ -16,8 +16,10 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/walwriter"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/wal"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // Host is one member: a data directory, a log, and the groups that it takes part in.
@@ -110,6 +112,14 @@ func (h *Host) Err() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.err
+}
+
+// sendUnlessFailed sends a packet that is not one of the core's. The WAL can fail while its sender waits for the disk,
+// so a check at the start of the step is not enough.
+func (h *Host) sendUnlessFailed(to raft.NodeID, p wire.Packet) {
+	if h.Err() == nil {
+		h.transport.Send(to, p)
+	}
 }
 
 // fail stops the host permanently, because the disk's state is unknown after a failed write.

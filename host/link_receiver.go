@@ -22,7 +22,7 @@ func newReceiver(h *Host) *receiver.Receiver {
 
 func (l receiverLink) Err() error                         { return l.host.Err() }
 func (l receiverLink) Identity() Identity                 { return l.host.Identity() }
-func (l receiverLink) Send(to raft.NodeID, p wire.Packet) { l.host.transport.Send(to, p) }
+func (l receiverLink) Send(to raft.NodeID, p wire.Packet) { l.host.sendUnlessFailed(to, p) }
 func (l receiverLink) Now() time.Duration                 { return l.host.now() }
 
 func (l receiverLink) TookSince(part trace.Part, peer raft.NodeID, start time.Duration) {

@@ -19,7 +19,7 @@ func (g *Group) respondToFetch(peer raft.NodeID, r raft.Repair) {
 	case peer == h.config.ID:
 		g.filterFetched(peer, r)
 	default:
-		h.transport.Send(peer, wire.Packet{Group: g.id, Message: r})
+		h.sendUnlessFailed(peer, wire.Packet{Group: g.id, Message: r})
 	}
 }
 

@@ -41,7 +41,7 @@ func newHealthCheck(g *shardGroup) *healthCheck {
 // sendReport sends a report about digests or health.
 func (g *shardGroup) sendReport(to raft.NodeID, report []byte) {
 	if !g.shared.isFenced(to) {
-		g.host.transport.Send(to, wire.Packet{Message: raft.Digests{Group: g.id, Report: report}})
+		g.host.sendUnlessFailed(to, wire.Packet{Message: raft.Digests{Group: g.id, Report: report}})
 	}
 }
 

@@ -49,7 +49,7 @@ func (g *shardGroup) requestState() {
 	if holder != 0 {
 		// An unsolicited reply, with the lowest index that is wanted. 0.1.0 ignores it, and so does 0.2.0 unless it
 		// leads.
-		g.host.transport.Send(holder, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
+		g.host.sendUnlessFailed(holder, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
 			Term: g.raft.Term(), Offset: uint64(r.minIndex),
 		}})
 	}
