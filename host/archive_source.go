@@ -7,7 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/session"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
 )
@@ -76,7 +76,7 @@ func (s archiveSource) Entries(from, to raft.Index, bytesMax uint64) ([]raft.Ent
 	return es, err
 }
 
-func (s archiveSource) Fingerprints() (own []stamp.Fingerprint) {
+func (s archiveSource) Fingerprints() (own []lineage.Fingerprint) {
 	for _, f := range s.group.host.history.Fingerprints() {
 		if f.Group == s.group.id {
 			f.Group = 0

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/digest"
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -153,7 +153,7 @@ func TestDivergenceInQuiescentGroups(t *testing.T) {
 	for _, h := range c.hosts {
 		report(h.groups[0], 6, min(2, uint64(h.id)))
 	}
-	for _, prints := range [][]stamp.Fingerprint{{{Group: 1, Term: 99}}, nil} {
+	for _, prints := range [][]lineage.Fingerprint{{{Group: 1, Term: 99}}, nil} {
 		if odd.groups[0].Err() != nil {
 			t.Fatal("compared with members that have another log")
 		}

@@ -23,8 +23,11 @@ func CheckFence(fsys vfs.FS, dir string, cluster uint64) error {
 // this one, the host stops, now and at all later starts.
 func (h *Host) MeetCluster(other uint64) {
 	own, dir := h.Identity().ClusterID, h.config.Dir
-	if !lineage.Replaces(other, own) ||
-		!h.halt("stopped this member permanently", datadir.FencedError(dir, own, other)) {
+	if !lineage.Compare(lineage.Record{Cluster: own}, lineage.Record{Cluster: other}).Is(lineage.Fenced) {
+		return
+	}
+	wasRunning := h.halt("stopped this member permanently", datadir.FencedError(dir, own, other))
+	if !wasRunning {
 		return
 	}
 	if err := datadir.Fence(h.config.FS, dir, own, other); err != nil {

@@ -3,6 +3,7 @@ package host
 import (
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/wal"
 )
@@ -35,7 +36,7 @@ func (h *Host) logReport(history datadir.History) []byte {
 	if err != nil || errTombstone != nil {
 		return nil
 	}
-	r.HasLeader, r.Lost = s.Leader != 0, resume.Position{Term: tombstone.LastTerm, Index: tombstone.LastIndex}
+	r.HasLeader, r.Lost = s.Leader != 0, lineage.Position{Term: tombstone.LastTerm, Index: tombstone.LastIndex}
 	r.Starting = groups[0].starting.Load()
 	return r.Encode()
 }

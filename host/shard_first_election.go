@@ -3,7 +3,7 @@ package host
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -55,8 +55,8 @@ func (g *shardGroup) receiveStarting(from raft.NodeID, m raft.Message) {
 
 func (g *shardGroup) isOlderThan(m raft.RequestVote) bool {
 	s := g.raft.Status()
-	own := resume.Position{Term: s.LastTerm, Index: s.LastIndex}
-	return own.Compare(resume.Position{Term: m.LastLogTerm, Index: m.LastLogIndex}) < 0
+	own := lineage.Position{Term: s.LastTerm, Index: s.LastIndex}
+	return own.Compare(lineage.Position{Term: m.LastLogTerm, Index: m.LastLogIndex}) < 0
 }
 
 // advanceFirstElection is called after each message and tick.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -55,20 +56,20 @@ func decodeStamp(frame []byte) (stamp.Stamp, bool) {
 const fingerprintBytes = 32
 
 // appendFingerprints appends a frame without its checksum.
-func appendFingerprints(b []byte, prints []stamp.Fingerprint) []byte {
+func appendFingerprints(b []byte, prints []lineage.Fingerprint) []byte {
 	b = binary.LittleEndian.AppendUint64(b, uint64(len(prints)*fingerprintBytes))
 	b, _ = binary.Append(b, binary.LittleEndian, prints) // fails only for types without a fixed size
 	return b
 }
 
 // readFingerprints reads the fingerprint frame, and nothing beyond it.
-func readFingerprints(r io.Reader) ([]stamp.Fingerprint, error) {
+func readFingerprints(r io.Reader) ([]lineage.Fingerprint, error) {
 	frame := make([]byte, frameHeadBytes)
 	if _, err := io.ReadFull(r, frame); err != nil {
 		return nil, wire.NoEOF(err)
 	}
 	n := binary.LittleEndian.Uint32(frame)
-	if n > stamp.FingerprintsMax*fingerprintBytes || n%fingerprintBytes != 0 {
+	if n > lineage.FingerprintsMax*fingerprintBytes || n%fingerprintBytes != 0 {
 		return nil, fmt.Errorf("%w: invalid fingerprint frame length of %d bytes", wire.ErrMalformed, n)
 	}
 	frame = append(frame, make([]byte, n)...)
@@ -78,7 +79,7 @@ func readFingerprints(r io.Reader) ([]stamp.Fingerprint, error) {
 	if binary.LittleEndian.Uint32(frame[4:]) != frameSum(frame) {
 		return nil, fmt.Errorf("%w: fingerprint frame checksum mismatch", wire.ErrMalformed)
 	}
-	prints := make([]stamp.Fingerprint, n/fingerprintBytes)
+	prints := make([]lineage.Fingerprint, n/fingerprintBytes)
 	_, err := binary.Decode(frame[frameHeadBytes:], binary.LittleEndian, prints)
 	return prints, err
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport/memnet"
@@ -24,11 +25,11 @@ type tracking struct {
 func (tracking) Latest() stamp.Stamp                      { return stamp.Stamp{Position: 1, Start: 2} }
 func (tracking) Record(raft.NodeID, uint64, stamp.Stamp)  {}
 func (tracking) Recorded(raft.NodeID, uint64) stamp.Stamp { return stamp.Stamp{} }
-func (tracking) Fingerprints() []stamp.Fingerprint        { return nil }
+func (tracking) Fingerprints() []lineage.Fingerprint      { return nil }
 func (h tracking) Verify(raft.NodeID, stamp.Stamp) error  { return h.verdict }
 func (h tracking) NeedsHandshake(raft.NodeID) bool        { return h.stale != nil && h.stale.Load() }
 
-func (h tracking) Compare(raft.NodeID, []stamp.Fingerprint) {
+func (h tracking) Compare(raft.NodeID, []lineage.Fingerprint) {
 	if h.stale != nil {
 		h.stale.Store(false)
 	}
@@ -120,7 +121,7 @@ func FuzzStamp(f *testing.F) {
 		f.Errorf("the frame is %x, want the payload %x", frame, want)
 	}
 	f.Add(frame)
-	frame = appendFingerprints(nil, []stamp.Fingerprint{{Group: 1, Term: 2, Index: 3, Sum: 4}})
+	frame = appendFingerprints(nil, []lineage.Fingerprint{{Group: 1, Term: 2, Index: 3, Sum: 4}})
 	seal(frame)
 	f.Add(frame)
 	f.Fuzz(func(t *testing.T, b []byte) {

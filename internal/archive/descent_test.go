@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -31,10 +31,10 @@ func (l modelLog) grown(c *choices, length int, branch string) modelLog {
 }
 
 // fingerprints returns the no-op and the first command of each term.
-func (l modelLog) fingerprints() (all []stamp.Fingerprint) {
+func (l modelLog) fingerprints() (all []lineage.Fingerprint) {
 	for i := range l {
 		if l[i].Type == raft.EntryNoop || i == 0 || l[i-1].Type == raft.EntryNoop {
-			all = append(all, stamp.FingerprintOf(0, &l[i]))
+			all = append(all, lineage.FingerprintOf(0, &l[i]))
 		}
 	}
 	return all
@@ -42,7 +42,7 @@ func (l modelLog) fingerprints() (all []stamp.Fingerprint) {
 
 func (l modelLog) at(i int) position {
 	p := positionOf(l[i-1])
-	p.Command, p.FirstCommand, p.Writer = lastCommand(l[:i]), firstCommandOf(l.fingerprints(), p.Point), 1
+	p.Command, p.FirstCommand, p.Writer = lastCommand(l[:i]), lineage.FirstCommand(l.fingerprints(), logPosition(p.Point)), 1
 	return p
 }
 
@@ -63,7 +63,7 @@ func TestDescent(t *testing.T) {
 			e.known = own.fingerprints()
 		}
 		if i := oneOf(c, 0, 4, 6); i > 0 {
-			e.known = append(e.known, stamp.Fingerprint{Index: own[i-1].Index, Term: own[i-1].Term})
+			e.known = append(e.known, lineage.Fingerprint{Index: own[i-1].Index, Term: own[i-1].Term})
 		}
 		if i := oneOf(c, 0, 2, 3, 5); i > 0 {
 			e.verified = own.at(i)
@@ -75,7 +75,7 @@ func TestDescent(t *testing.T) {
 		case "compacted":
 			end.Hash, end.Command = "", ""
 		case "0.4.0":
-			if !end.isCommand() {
+			if end.Hash != end.Command {
 				return // such an entry says nothing about those before it
 			}
 			end = positionOf(original[archivedTo-1])
@@ -102,9 +102,11 @@ func TestDescentWithoutFingerprints(t *testing.T) {
 	forAll(func(c *choices) {
 		e := evidence{
 			applied: oneOf(c, at(4), at(9)).Point, own: c.flag(), verified: oneOf(c, position{}, command(3)),
-			known: oneOf(c, nil, []stamp.Fingerprint{{Index: 6, Term: 1}}),
+			known: oneOf(c, nil, []lineage.Fingerprint{{Index: 6, Term: 1}}),
 		}
-		want := e.applied.Index == 9 && (e.own || e.verified.Index != 0 && e.known != nil)
+		e.applied.Term = oneOf[raft.Term](c, 1, 2)
+		termReaches := e.known != nil || e.applied.Term == 1
+		want := e.applied.Index == 9 && (e.own || e.verified.Index != 0 && termReaches)
 		if got := e.decideDescent(command(5)); (got == descentProven) != want {
 			t.Fatalf("%+v: descent %d", e, got)
 		}

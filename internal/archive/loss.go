@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -13,11 +14,7 @@ import (
 // can be read without the archive's key.
 
 // lastWrite locates the last write at or before a position.
-type lastWrite struct {
-	Index raft.Index  `json:"index"`          // no later entry is a write
-	Exact bool        `json:"exact,omitzero"` // this entry is one; otherwise nothing is known about it
-	Terms []raft.Term `json:"terms"`          // of the entries from Index on
-}
+type lastWrite lineage.LastWrite
 
 // writeTermsMax bounds lastWrite.Terms. The oldest are dropped, which turns LossNone into LossPossible for a survivor
 // whose log ends in one of them.
@@ -48,89 +45,50 @@ func (w lastWrite) after(entries []raft.Entry, isWrite func(raft.Entry) bool) *l
 	return &w
 }
 
-// Loss says whether a cluster that starts from old data lacks writes that a history has.
-type Loss int
-
-const (
-	LossNone      Loss = iota // it has all of them
-	LossUnchecked             // its origin has no position, as in a multi-raft host or a directory of 0.3.0
-	LossPossible              // it may lack entries, or lacks some that may be writes
-	LossCertain
-)
-
-// ancestry is how a history's cluster is related to a recovered one.
-type ancestry int
-
-const (
-	unrelated ancestry = iota
-	ancestor           // another recovery lies in between
-	parent             // the survivor was its member, so their logs can be compared
-)
-
-// ancestryOf looks a cluster up in the previous IDs of another, the oldest of which comes first.
-func ancestryOf(cluster uint64, previous []uint64) ancestry {
-	switch {
-	case !slices.Contains(previous, cluster):
-		return unrelated
-	case cluster == previous[len(previous)-1]:
-		return parent
-	}
-	return ancestor
-}
-
-// decideLoss compares the data from which a cluster starts with the end of a history.
-func decideLoss(o datadir.Origin, history string, kin ancestry, end position) Loss {
+// decideLoss compares the origin of a cluster that had the previous IDs with the end of another cluster's history.
+func decideLoss(o datadir.Origin, previous []uint64, history string, cluster uint64, end position) lineage.Loss {
+	own, theirs := lineage.Record{Previous: previous}, lineage.Record{Cluster: cluster}
+	isSuccessor := lineage.Compare(own, theirs).Is(lineage.Successor)
+	wasMember := isSuccessor && cluster == previous[len(previous)-1] // otherwise another recovery lies in between
 	fromArchive, recovered := o.History != 0, o.Kind == datadir.Recovered
 	switch {
 	case fromArchive && hexID(o.History) != history:
-		return LossPossible
+		return lineage.LossPossible
 	//mutant:false archive-loss-ignores-revision
 	case o.Revision != 0 && o.Revision < uint64(end.Revision):
-		return LossCertain
-	case recovered && kin == unrelated: // such as an earlier recovery from another survivor
-		return LossPossible
+		return lineage.LossCertain
+	case recovered && !isSuccessor: // such as an earlier recovery from another survivor
+		return lineage.LossPossible
 	case o.Index == 0 && o.Revision == 0:
-		return LossUnchecked
+		return lineage.LossUnchecked
 	case o.Index == 0: // a snapshot file: its revision does not show changes of leases, users and roles
-		return LossPossible
+		return lineage.LossPossible
 	case fromArchive:
 		return lossOfLog(raft.Index(o.Index), 0, end)
-	case recovered && kin == parent:
+	case recovered && wasMember:
 		return lossOfLog(raft.Index(o.Index), raft.Term(o.Term), end)
 	}
-	return LossPossible // its index is from another log
+	return lineage.LossPossible // its index is from another log
 }
 
-// lossOfLog compares the last entry of a log with the end of the same cluster's history. With term zero, the log counts
-// as committed.
-func lossOfLog(last raft.Index, term raft.Term, end position) Loss {
-	w := end.lastWrite()
-	// A log can be long enough, and yet end with a deposed leader's entries in place of the write. A leader had the
-	// write if one of its own entries follows that in the history (§3.5), or if it was elected later (§3.6).
-	leaderHadIt := term == 0 || term > end.Term || slices.Contains(w.Terms, term)
-	switch {
-	//mutant:true 1 archive-loss-ignores-index
-	//mutant:true 2 archive-loss-ignores-term
-	case last >= w.Index && leaderHadIt:
-		return LossNone
-	case last < w.Index && w.Exact:
-		return LossCertain
-	}
-	return LossPossible
+func lossOfLog(last raft.Index, term raft.Term, end position) lineage.Loss {
+	return lineage.LastWrite(end.lastWrite()).LossOf(lineage.Position{Term: term, Index: last}, end.Term)
 }
 
 // lossIn loads the end of a history, and compares it with the origin of a cluster that had the previous IDs.
-func (c *catalog) lossIn(ctx context.Context, h *history, o datadir.Origin, previous []uint64) (Loss, Point, error) {
+func (c *catalog) lossIn(
+	ctx context.Context, h *history, o datadir.Origin, previous []uint64,
+) (lineage.Loss, Point, error) {
 	end, err := c.loadHead(ctx, h)
 	if err != nil {
-		return LossPossible, Point{}, err
+		return lineage.LossPossible, Point{}, err
 	}
-	return decideLoss(o, h.id, ancestryOf(h.newest().Cluster, previous), end.Last), end.Last.Point, nil
+	return decideLoss(o, previous, h.id, h.newest().Cluster, end.Last), end.Last.Point, nil
 }
 
 // Comparison is the result of RecoveryLoss.
 type Comparison struct {
-	Loss    Loss
+	Loss    lineage.Loss
 	End     Point  // of the current history
 	Cluster uint64 // that wrote it
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -35,13 +36,13 @@ func TestLossOfRecovery(t *testing.T) {
 		if (shared == 4 || log[shared].Term > log[shared-1].Term) && c.flag() { // a tail that is not in the archive
 			o.Index, o.Term = shared+oneOf[uint64](c, 1, 4), o.Term+oneOf[uint64](c, 0, 1)
 		}
-		got, lost := decideLoss(o, "", parent, end), slices.ContainsFunc(log[shared:], isWrite)
+		got, lost := decideLoss(o, []uint64{1}, "", 1, end), slices.ContainsFunc(log[shared:], isWrite)
 		switch {
-		case lost && got < LossPossible:
+		case lost && got < lineage.LossPossible:
 			t.Fatalf("overlooks a write: %+v, log %v", o, log)
-		case !lost && got == LossCertain:
+		case !lost && got == lineage.LossCertain:
 			t.Fatalf("invents a write: %+v, log %v", o, log)
-		case recorded && o.Index == shared && got != LossNone && got != LossCertain:
+		case recorded && o.Index == shared && got != lineage.LossNone && got != lineage.LossCertain:
 			t.Fatalf("is in doubt about a prefix: %+v, log %v", o, log)
 		}
 	})
@@ -55,11 +56,11 @@ func TestLossOfOtherOrigins(t *testing.T) {
 			History: oneOf[uint64](c, 0, 1, 2), Index: oneOf[uint64](c, 0, 4, 5), Revision: oneOf[uint64](c, 0, 4, 5),
 		}
 		cluster := oneOf[uint64](c, 7, 8, 9)
-		got := decideLoss(o, hexID(1), ancestryOf(cluster, []uint64{7, 8}), at(5))
+		got := decideLoss(o, []uint64{7, 8}, hexID(1), cluster, at(5))
 		sameLog := o.History == 1 || o.Kind == datadir.Recovered && cluster == 8
 		foreign := o.History == 2 || o.Kind == datadir.Recovered && cluster == 9
 		hasAll, hasNoPosition := sameLog && o.Index == 5 && o.Revision != 4, o.Index == 0 && o.Revision == 0
-		if (got == LossNone) != (hasAll && !foreign) || (got == LossUnchecked) != (hasNoPosition && !foreign) {
+		if (got == lineage.LossNone) != (hasAll && !foreign) || (got == lineage.LossUnchecked) != (hasNoPosition && !foreign) {
 			t.Fatalf("%+v against cluster %d: loss %d", o, cluster, got)
 		}
 	})
@@ -72,7 +73,7 @@ func TestWriteTermsAreBounded(t *testing.T) {
 		end.Write = end.lastWrite().after([]raft.Entry{e}, func(raft.Entry) bool { return false })
 		end.Index, end.Term = e.Index, e.Term
 	}
-	if len(end.Write.Terms) != writeTermsMax || lossOfLog(1, 1, end) != LossPossible {
+	if len(end.Write.Terms) != writeTermsMax || lossOfLog(1, 1, end) != lineage.LossPossible {
 		t.Errorf("%+v", end.Write)
 	}
 }

@@ -52,9 +52,9 @@ type position struct {
 	// Write is nil if it is unknown, as in the objects of 0.3.0 and 0.4.0.
 	Write *lastWrite `json:"write,omitzero"`
 
-	// See descent.go. Each is zero if it is unknown, as in the objects of 0.3.0 and 0.4.0.
+	// See lineage.Entry. Each is zero if it is unknown, as in the objects of 0.3.0 and 0.4.0.
 	Command      string `json:"command,omitzero"` // Hash of the last command up to here: all no-ops have the same Hash
-	FirstCommand uint32 `json:"first,omitzero"`   // see firstCommandOf
+	FirstCommand uint32 `json:"first,omitzero"`   // see lineage.FirstCommand
 	Writer       uint64 `json:"writer,omitzero"`  // see record.writer
 }
 
@@ -71,17 +71,6 @@ func lastCommand(entries []raft.Entry) string {
 	}
 	return ""
 }
-
-func (p position) isCommand() bool { return p.Hash != "" && p.Hash == p.Command }
-
-// matches reports whether two positions agree in all that both know.
-func (p position) matches(o position) bool {
-	agree := func(a, b string) bool { return a == "" || b == "" || a == b }
-	return p.Index == o.Index && p.Term == o.Term && agree(p.Hash, o.Hash) && agree(p.Command, o.Command)
-}
-
-// isSame is matches, but requires that the entries' data was compared.
-func (p position) isSame(o position) bool { return p.Hash != "" && o.Hash != "" && p.matches(o) }
 
 type header struct {
 	Compression string `json:"compression,omitzero"`
@@ -110,11 +99,6 @@ type header struct {
 	// Only in a claim.
 	Others []claimEntry     `json:"others,omitzero"`
 	Ends   map[string]Point `json:"ends,omitempty"` // by history: see endsForClaim
-}
-
-// hasMemberOf reports whether the object was written by a cluster that had one of these data directories.
-func (h *header) hasMemberOf(incarnations []uint64) bool {
-	return slices.ContainsFunc(h.Incarnations, func(i uint64) bool { return slices.Contains(incarnations, i) })
 }
 
 type object struct {

@@ -1,5 +1,7 @@
 package archive
 
+import "github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+
 // The rules of the ownership protocol, without I/O. uploader_owner.go gathers their inputs, and writes the records.
 
 // leader is a process in one term of its leadership.
@@ -76,7 +78,7 @@ type takeover struct {
 	continues bool // the leader's log has its last entry
 	grew      bool // since the leader asked: 0.3.0 never objects, but it may write
 	recovered bool // the leader's cluster was made from a survivor
-	loss      Loss
+	loss      lineage.Loss
 
 	here       bool // it was written at one of the leader's peer addresses
 	sourceHere bool // so was the history from which the leader's cluster was restored
@@ -100,7 +102,7 @@ func (t takeover) isAllowed() bool {
 		return false
 	case t.copied:
 		return t.here
-	case t.loss == LossNone || t.loss == LossUnchecked:
+	case t.loss == lineage.LossNone || t.loss == lineage.LossUnchecked:
 		return true
 	//mutant:false archive-lossy-recovery-takes-over
 	case t.recovered: // the operator wanted the newest data, but the archive has newer data

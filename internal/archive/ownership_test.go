@@ -1,14 +1,18 @@
 package archive
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+)
 
 func TestTakeover(t *testing.T) {
 	forAll(func(c *choices) {
 		k := takeover{
 			c.flag(), c.flag(), c.flag(), c.flag(), c.flag(), c.flag(), c.flag(),
-			oneOf(c, LossNone, LossUnchecked, LossPossible, LossCertain), c.flag(), c.flag(),
+			oneOf(c, lineage.LossNone, lineage.LossUnchecked, lineage.LossPossible, lineage.LossCertain), c.flag(), c.flag(),
 		}
-		hasAll, rollback := k.loss < LossPossible, !k.recovered && (k.here || k.sourceHere)
+		hasAll, rollback := k.loss < lineage.LossPossible, !k.recovered && (k.here || k.sourceHere)
 		if k.copied { // its origin is older than the copy
 			hasAll, rollback = k.continues, k.here
 		}

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -254,12 +254,12 @@ func (t *Timeline) Last() Point {
 }
 
 // around returns the last mark before entry i, and the first one from there on.
-func (t *Timeline) around(i raft.Index) (known []stamp.Fingerprint) {
+func (t *Timeline) around(i raft.Index) (known []lineage.Fingerprint) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := searchMarks(t.marks, i)
 	for _, m := range t.marks[max(n-1, 0):min(n+1, len(t.marks))] {
-		known = append(known, stamp.Fingerprint{Term: m.term, Index: m.index, Sum: stamp.SumPosition})
+		known = append(known, lineage.Fingerprint{Term: m.term, Index: m.index, Sum: lineage.SumPosition})
 	}
 	return known
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -28,7 +28,7 @@ type Source interface {
 	// Entries reads at least one applied entry, or fails with ErrCompacted.
 	Entries(from, to raft.Index, bytesMax uint64) ([]raft.Entry, error)
 	// Fingerprints returns some committed entries, with group zero. They outlast compactions and restarts.
-	Fingerprints() []stamp.Fingerprint
+	Fingerprints() []lineage.Fingerprint
 	// Command returns the command that an entry has for the state machine, if any.
 	Command(e raft.Entry) (command []byte, ok bool)
 	// Pin captures the current state.

@@ -1,6 +1,9 @@
 package archive
 
-import "github.com/balsa-raft/balsa/raft"
+import (
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/raft"
+)
 
 // continues reports whether the leader may append its log to a history.
 func (u *Uploader) continues(all records, h candidate) bool {
@@ -59,5 +62,5 @@ func (u *Uploader) hasEntry(p position) bool {
 
 // addEvidence completes a position that this process uploads, for a leader that will have compacted it.
 func (u *Uploader) addEvidence(p *position) {
-	p.Writer, p.FirstCommand = u.id, firstCommandOf(u.source.Fingerprints(), p.Point)
+	p.Writer, p.FirstCommand = u.id, lineage.FirstCommand(u.source.Fingerprints(), logPosition(p.Point))
 }

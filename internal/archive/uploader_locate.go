@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -88,7 +89,7 @@ func (u *Uploader) setConflict(c conflict) {
 func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, term raft.Term) (c cursor, err error) {
 	i := slices.IndexFunc(own, func(h candidate) bool {
 		if term == 0 { // a follower would report the history that a revert has abandoned as its current backup
-			return !u.evidenceFor(cat.records, h).hasForked(h.head)
+			return !u.evidenceFor(cat.records, h).compare(h.head).Is(lineage.Forked)
 		}
 		return u.continues(cat.records, h) && !u.isTaken(cat.records, h.id) && !u.hasMoved(cat.records, h.history)
 	})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/must"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -253,7 +254,7 @@ func (u *Uploader) takeoverOf(ctx context.Context, c *catalog, h *history, m hea
 	t.continues = t.copied && u.continues(c.records, candidate{history: h, head: end.Last})
 	t.grew = asked && h.lastIndex() > q.last
 	t.recovered = o.Kind == datadir.Recovered
-	t.loss = decideLoss(o, h.id, ancestryOf(h.newest().Cluster, u.options.Former), end.Last)
+	t.loss = decideLoss(o, u.options.Former, h.id, h.newest().Cluster, end.Last)
 	t.here = h.hadAnyOf(u.addresses)
 	t.sourceHere = source != nil && source.hadAnyOf(u.addresses)
 	return t, nil
@@ -297,9 +298,9 @@ func (u *Uploader) lostIn(ctx context.Context, c *catalog, others []*history) st
 		switch loss, end, err := c.lossIn(ctx, h, u.options.Origin, u.options.Former); {
 		case err != nil:
 			return unchecked
-		case loss == LossCertain:
+		case loss == lineage.LossCertain:
 			return fmt.Sprintf(", which has writes that the recovery has lost, up to %v", end)
-		case loss == LossPossible:
+		case loss == lineage.LossPossible:
 			return fmt.Sprintf(", which may have writes that the recovery has lost, up to %v", end)
 		}
 	}

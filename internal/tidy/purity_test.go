@@ -23,6 +23,7 @@ import (
 // package below pureTree.
 var pure = []string{
 	"raft", "host", "internal/lifecycle/datadir", "internal/encoding/uvarint", "internal/flow", "internal/health",
+	"internal/lifecycle/lineage",
 }
 
 const pureTree = "host/internal"

@@ -9,14 +9,15 @@ import (
 	"strings"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/metadata"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/metadata"
 )
 
 const (
@@ -216,21 +217,26 @@ func (s *starter) failedCall(err error) (response, error) {
 	return r, r.cause
 }
 
+// compareCluster returns the relation of the data directory to a cluster of which only the ID is known.
+func (s *starter) compareCluster(other uint64) lineage.Result {
+	return lineage.Compare(s.step.State.Record(), lineage.Record{Cluster: other})
+}
+
 // askAboutDirectory compares a usable data directory with the cluster to join.
 func (s *starter) askAboutDirectory(ctx context.Context) response {
 	// Without this, the query waits for an election. After a restore of all volumes, this directory may be the newest,
 	// and the older ones would elect a leader without it.
 	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
 	all, _, err := s.toJoin(askTimeout).members(ctx)
-	switch own := s.step.State.ClusterID; {
+	switch own, relation := s.step.State.ClusterID, s.compareCluster(all.Cluster); {
 	case err != nil:
 		s.log.Info("failed to query the cluster to join; starting from the data directory", "cause", err.Error())
 		return response{peers: startup.Silent}
-	case slices.Contains(s.step.State.Former, all.Cluster): // its members may be running, which must not stop this one
+	case relation.Is(lineage.Successor): // its members may be running, which must not stop this one
 		s.log.Warn("--join names the cluster that this data directory belonged to before it was forced into a new " +
 			"one; starting from the data directory")
 		return response{peers: startup.Silent}
-	case lineage.Replaces(all.Cluster, own):
+	case relation.Is(lineage.Fenced):
 		return response{peers: startup.Successor, cluster: all.Cluster}
 	case all.Cluster != own:
 		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x. %s", s.Server.Dir,
@@ -250,7 +256,7 @@ func (s *starter) askForReplacement(ctx context.Context, also []string) response
 	}
 	replies := s.askAt(ctx, peers, askTimeout)
 	for _, a := range replies {
-		if a.err == nil && own.Member != 0 && lineage.Replaces(a.lookup.Cluster, own.ClusterID) {
+		if s.compareCluster(a.lookup.Cluster).Is(lineage.Fenced) {
 			return response{peers: startup.Successor, cluster: a.lookup.Cluster}
 		}
 	}
@@ -261,7 +267,7 @@ func (s *starter) askForReplacement(ctx context.Context, also []string) response
 	switch p := known.lookup; {
 	case len(peers)+len(s.Join) == 0:
 		return response{peers: startup.None}
-	case !ok && slices.Contains(s.step.State.Former, ofAnyCluster.lookup.Cluster):
+	case !ok && s.compareCluster(ofAnyCluster.lookup.Cluster).Is(lineage.Successor):
 		return negative(startup.Silent, "no other member of its cluster responds, and %s is in the cluster that this "+
 			`one has replaced. Keep %s, which may have the only copy of later writes: "balsa data salvage %[2]s FILE" `+
 			"saves them for a restore", ofAnyCluster.peer, shell.Path(s.Server.Dir))

@@ -47,7 +47,7 @@ func (s *starter) askForRepair(ctx context.Context) response {
 			prefix = condition.NoWALSourcePrefix
 		case a.lookup.Cluster == own.ClusterID && a.lookup.Version > 0:
 			return response{peers: startup.Known}
-		case a.err == nil && lineage.Replaces(a.lookup.Cluster, own.ClusterID):
+		case s.compareCluster(a.lookup.Cluster).Is(lineage.Fenced):
 			return response{peers: startup.Successor, cluster: a.lookup.Cluster}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -12,8 +13,8 @@ import (
 // discard its writes.
 func TestExplainForkWithLostLog(t *testing.T) {
 	text := new(reverted).explainFork([]resume.Report{
-		{Reverted: true, Last: resume.Position{Term: 6, Index: 29}},
-		{Committed: resume.Position{Term: 7, Index: 51}, Lost: resume.Position{Term: 7, Index: raft.UnknownIndex}},
+		{Reverted: true, Last: lineage.Position{Term: 6, Index: 29}},
+		{Committed: lineage.Position{Term: 7, Index: 51}, Lost: lineage.Position{Term: 7, Index: raft.UnknownIndex}},
 	}).Error()
 	if !strings.Contains(text, "had committed entries up to 51") || !strings.Contains(text, "is not mounted") ||
 		strings.Contains(text, "--force-new-cluster") {

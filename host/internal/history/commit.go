@@ -6,7 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -68,8 +68,8 @@ func (y *History) storeCommit(c datadir.Commit) {
 	}
 }
 
-func positionOf(c datadir.Commit) resume.Position {
-	return resume.Position{Term: c.Term, Index: c.Index}
+func positionOf(c datadir.Commit) lineage.Position {
+	return lineage.Position{Term: c.Term, Index: c.Index}
 }
 
 // contradicts reports whether m proves that a leader is missing an entry that was committed before this Join.

@@ -3,7 +3,7 @@ package history
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -14,10 +14,10 @@ import (
 
 // fingerprinter finds the first entries of each term.
 type fingerprinter struct {
-	latest    stamp.Fingerprint // the latest fingerprint of a command
-	unsaved   stamp.Fingerprint // the last one that Join has read from the log
-	next      raft.Index        // if a command has this index, it is the first of its term
-	recovered raft.Index        // the end of the log at Join
+	latest    lineage.Fingerprint // the latest fingerprint of a command
+	unsaved   lineage.Fingerprint // the last one that Join has read from the log
+	next      raft.Index          // if a command has this index, it is the first of its term
+	recovered raft.Index          // the end of the log at Join
 }
 
 // fork records that a peer has committed different entries in a group than this member.
@@ -30,7 +30,7 @@ type fork struct {
 // peerPrints are the fingerprints of a peer's last handshake.
 type peerPrints struct {
 	peer   raft.NodeID
-	prints []stamp.Fingerprint
+	prints []lineage.Fingerprint
 }
 
 // loadFingerprint loads the group's latest fingerprint from before this Join. Its log ends at last.
@@ -40,7 +40,7 @@ func (g *Group) loadFingerprint(last raft.Index) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	for _, f := range y.prints {
-		if f.Group == g.id && f.Sum >= stamp.SumCommand {
+		if f.Group == g.id && f.Sum >= lineage.SumCommand {
 			g.prints.latest = f
 		}
 	}
@@ -54,17 +54,17 @@ func (g *Group) Fingerprint(entries []raft.Entry) {
 		case e.Term <= p.latest.Term:
 		case e.Type == raft.EntryNoop:
 			p.next = e.Index + 1
-			g.recordFingerprint(stamp.FingerprintOf(g.id, e))
+			g.recordFingerprint(lineage.FingerprintOf(g.id, e))
 		case e.Index == p.next && e.Type != raft.EntryCommand:
 			p.next++
 		case e.Index == p.next:
-			p.latest = stamp.FingerprintOf(g.id, e)
+			p.latest = lineage.FingerprintOf(g.id, e)
 			g.recordFingerprint(p.latest)
 		}
 	}
 }
 
-func (g *Group) recordFingerprint(f stamp.Fingerprint) {
+func (g *Group) recordFingerprint(f lineage.Fingerprint) {
 	if len(g.raft.Configuration().Members) > 1 {
 		g.history.storeFingerprint(f, f.Index <= g.prints.recovered)
 	}
@@ -72,31 +72,31 @@ func (g *Group) recordFingerprint(f stamp.Fingerprint) {
 
 // storeFingerprint adds f. If its entry was recovered from the WAL, earlier handshakes missed it, so it is compared
 // now.
-func (y *History) storeFingerprint(f stamp.Fingerprint, recovered bool) {
+func (y *History) storeFingerprint(f lineage.Fingerprint, recovered bool) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	if slices.Contains(y.prints, f) {
 		return
 	}
-	y.prints, y.dirty = append(y.prints[max(0, len(y.prints)+1-stamp.FingerprintsMax/2):], f), true
+	y.prints, y.dirty = append(y.prints[max(0, len(y.prints)+1-lineage.FingerprintsMax/2):], f), true
 	for i := 0; recovered && i < len(y.peerPrints); i++ {
 		y.compare(f, &y.peerPrints[i])
 	}
 }
 
 // Fingerprints implements stamp.Tracker.
-func (y *History) Fingerprints() []stamp.Fingerprint {
+func (y *History) Fingerprints() []lineage.Fingerprint {
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	all := slices.Clone(y.prints)
-	for _, c := range y.commits[:min(len(y.commits), stamp.FingerprintsMax/2)] {
-		all = append(all, stamp.Fingerprint{Group: c.Group, Term: c.Term, Index: c.Index, Sum: stamp.SumPosition})
+	for _, c := range y.commits[:min(len(y.commits), lineage.FingerprintsMax/2)] {
+		all = append(all, lineage.Fingerprint{Group: c.Group, Term: c.Term, Index: c.Index, Sum: lineage.SumPosition})
 	}
 	return all
 }
 
 // Compare implements stamp.Tracker.
-func (y *History) Compare(peer raft.NodeID, prints []stamp.Fingerprint) {
+func (y *History) Compare(peer raft.NodeID, prints []lineage.Fingerprint) {
 	own, theirs := y.Fingerprints(), peerPrints{peer, prints}
 	y.mu.Lock()
 	defer y.mu.Unlock()
@@ -113,16 +113,20 @@ func (y *History) Compare(peer raft.NodeID, prints []stamp.Fingerprint) {
 }
 
 // compare records a fork if own conflicts with one of theirs. The caller holds mu.
-func (y *History) compare(own stamp.Fingerprint, theirs *peerPrints) {
-	if slices.ContainsFunc(theirs.prints, func(f stamp.Fingerprint) bool { return stamp.Conflict(own, f) }) {
+func (y *History) compare(own lineage.Fingerprint, theirs *peerPrints) {
+	if areForked(own, theirs.prints...) {
 		theirs.prints = withoutGroup(theirs.prints, own.Group)
 		y.forks = append(y.forks[max(0, len(y.forks)+1-commitsMax):], fork{theirs.peer, own.Group, forkProven})
 		y.forked.Store(true)
 	}
 }
 
-func withoutGroup(prints []stamp.Fingerprint, id raft.GroupID) []stamp.Fingerprint {
-	return slices.DeleteFunc(prints, func(f stamp.Fingerprint) bool { return f.Group == id })
+func areForked(own lineage.Fingerprint, theirs ...lineage.Fingerprint) bool {
+	return lineage.Compare(lineage.OfFingerprints(own), lineage.OfFingerprints(theirs...)).Is(lineage.Forked)
+}
+
+func withoutGroup(prints []lineage.Fingerprint, id raft.GroupID) []lineage.Fingerprint {
+	return slices.DeleteFunc(prints, func(f lineage.Fingerprint) bool { return f.Group == id })
 }
 
 // isFromForkedLeader reports whether m is from the leader of another history. Only the member that would follow stops,
@@ -140,13 +144,13 @@ func (g *Group) isFromForkedLeader(from raft.NodeID, m raft.Message) bool {
 }
 
 // hasOtherEntry reports whether a request has an entry with the index and the term of own, but with another content.
-func hasOtherEntry(request *raft.AppendEntries, own stamp.Fingerprint) bool {
+func hasOtherEntry(request *raft.AppendEntries, own lineage.Fingerprint) bool {
 	i := own.Index - request.PrevLogIndex
 	if own.Index <= request.PrevLogIndex || i > raft.Index(len(request.Entries)) {
 		return false
 	}
 	e := &request.Entries[i-1]
-	return e.Term == own.Term && stamp.FingerprintOf(own.Group, e) != own
+	return e.Term == own.Term && lineage.FingerprintOf(own.Group, e) != own
 }
 
 // IsForkedFrom reports whether a peer has committed different entries. Its digests then differ although neither state

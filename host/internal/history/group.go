@@ -1,7 +1,7 @@
 package history
 
 import (
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -23,7 +23,7 @@ type Group struct {
 }
 
 // Join returns the Group of a log that was just recovered.
-func (y *History) Join(id raft.GroupID, log raft.LogState, entries stamp.Log, core Core) Group {
+func (y *History) Join(id raft.GroupID, log raft.LogState, entries lineage.EntryReader, core Core) Group {
 	g := Group{history: y, id: id, raft: core}
 	//mutant:skip commit-forgotten-on-restart
 	g.loadCommit(log)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
@@ -58,8 +59,8 @@ type History struct {
 	mu         sync.Mutex // never held during I/O
 	peers      []datadir.PeerStamp
 	commits    []datadir.Commit
-	prints     []stamp.Fingerprint
-	unsaved    []stamp.Fingerprint // see unsaved.go
+	prints     []lineage.Fingerprint
+	unsaved    []lineage.Fingerprint // see unsaved.go
 	forks      []fork
 	forked     atomic.Bool // forks may not be empty
 	peerPrints []peerPrints

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -44,9 +45,9 @@ func TestHistoryBounds(t *testing.T) {
 	}
 	for i := range raft.GroupID(commitsMax + 1) {
 		y.storeCommit(datadir.Commit{Group: i})
-		y.storeFingerprint(stamp.Fingerprint{Group: i % 1000}, false)
+		y.storeFingerprint(lineage.Fingerprint{Group: i % 1000}, false)
 	}
-	if len(y.commits) != commitsMax || len(y.prints) != stamp.FingerprintsMax/2 {
+	if len(y.commits) != commitsMax || len(y.prints) != lineage.FingerprintsMax/2 {
 		t.Errorf("%d commit indexes, %d fingerprints", len(y.commits), len(y.prints))
 	}
 }

@@ -3,7 +3,7 @@ package history
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -15,12 +15,13 @@ import (
 const unsavedTermsMax = 4
 
 // loadUnsaved reads the fingerprints of the terms after the latest stored one.
-func (g *Group) loadUnsaved(state raft.LogState, log stamp.Log) {
+func (g *Group) loadUnsaved(state raft.LogState, log lineage.EntryReader) {
 	for _, run := range state.Runs[max(0, len(state.Runs)-unsavedTermsMax):] {
 		if run.Term <= g.prints.latest.Term {
 			continue
 		}
-		prints, _ := stamp.StartOfTerm(log, g.id, max(run.First, state.First), state.Last) // the WAL reports corruption
+		// The WAL reports corruption.
+		prints, _ := lineage.StartOfTerm(log, g.id, max(run.First, state.First), state.Last)
 		for _, f := range prints {
 			g.history.addUnsaved(f)
 			g.prints.unsaved = f
@@ -28,18 +29,18 @@ func (g *Group) loadUnsaved(state raft.LogState, log stamp.Log) {
 	}
 }
 
-func (y *History) addUnsaved(f stamp.Fingerprint) {
+func (y *History) addUnsaved(f lineage.Fingerprint) {
 	y.mu.Lock()
 	defer y.mu.Unlock()
-	y.unsaved = append(y.unsaved[max(0, len(y.unsaved)+1-stamp.FingerprintsMax):], f)
+	y.unsaved = append(y.unsaved[max(0, len(y.unsaved)+1-lineage.FingerprintsMax):], f)
 	for i := range y.peerPrints {
 		y.compareUnsaved(f, &y.peerPrints[i])
 	}
 }
 
 // compareUnsaved is compare for an entry that may be uncommitted. The caller holds mu.
-func (y *History) compareUnsaved(own stamp.Fingerprint, theirs *peerPrints) {
-	repeatsTerm := func(f stamp.Fingerprint) bool { return f.Term == own.Term && stamp.Conflict(own, f) }
+func (y *History) compareUnsaved(own lineage.Fingerprint, theirs *peerPrints) {
+	repeatsTerm := func(f lineage.Fingerprint) bool { return f.Term == own.Term && areForked(own, f) }
 	if slices.ContainsFunc(theirs.prints, repeatsTerm) {
 		y.compare(own, theirs)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
@@ -27,7 +28,7 @@ type History struct {
 	Peers   []PeerStamp // in the order of their first stamps
 	Commits []Commit    // ascending by group
 
-	Fingerprints []stamp.Fingerprint // oldest first
+	Fingerprints []lineage.Fingerprint // oldest first
 }
 
 // Start is a start of the member. It wrote the WAL batches after Position, up to the Position of the next one.
@@ -80,7 +81,7 @@ func ReadHistory(fsys vfs.FS, dir string, id Identity) (History, error) {
 }
 
 func decodeHistory(r *listReader) History {
-	return History{nextList[Start](r), nextList[PeerStamp](r), nextList[Commit](r), nextList[stamp.Fingerprint](r)}
+	return History{nextList[Start](r), nextList[PeerStamp](r), nextList[Commit](r), nextList[lineage.Fingerprint](r)}
 }
 
 // Write durably replaces the history in dir.

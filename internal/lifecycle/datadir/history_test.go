@@ -5,13 +5,14 @@ import (
 	"encoding/hex"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 )
 
 var (
 	someHistory = History{
 		[]Start{{1, 2}}, []PeerStamp{{3, 4, stamp.Stamp{Position: 5, Start: 6}}}, []Commit{{7, 8, 9, 10}},
-		[]stamp.Fingerprint{{Group: 7, Term: 1, Index: 2, Sum: 3}},
+		[]lineage.Fingerprint{{Group: 7, Term: 1, Index: 2, Sum: 3}},
 	}
 	someStopped = Stopped{[]Revert{{1, 2}}, []LostWrite{{3, 4, 5}}, []Divergence{{6, 7, 8}}}
 )

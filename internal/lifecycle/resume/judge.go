@@ -3,7 +3,7 @@ package resume
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -34,8 +34,8 @@ type Judgment struct {
 
 // Floor bounds everything that a reverted member may have promised.
 type Floor struct {
-	Own      Position  // the end of the log that was judged
-	Term     raft.Term // higher than any term that a member has seen
+	Own      lineage.Position // the end of the log that was judged
+	Term     raft.Term        // higher than any term that a member has seen
 	Log      raft.Former
 	Position uint64 // the highest position of its WAL that a member has seen
 }
@@ -57,7 +57,9 @@ func Judge(self Report, others []Report) Judgment {
 			return r.Member == m.ID && (m.Incarnation == 0 || r.Incarnation == m.Incarnation)
 		})
 	}
-	mayElect := IsQuorum(members, func(m raft.Member) bool { return find(m) < 0 || canVote(all[find(m)], all) })
+	mayElect := lineage.IsQuorum(members, func(m raft.Member) bool {
+		return find(m) < 0 || canVote(all[find(m)], all)
+	})
 	led := slices.DeleteFunc(slices.Clone(others), func(r Report) bool { return !r.HasLeader })
 	missing := slices.DeleteFunc(slices.Clone(members.Members), func(m raft.Member) bool {
 		return find(m) >= 0 || m.Suffrage != raft.Voter && m.Old != raft.Voter
@@ -98,9 +100,9 @@ func canVote(r Report, all []Report) bool {
 // contradictsCommit reports whether the log of r has continued in a later term without the last entry that self has
 // committed.
 func contradictsCommit(r, self Report) bool {
-	commit := stamp.Fingerprint{Group: Group, Term: self.Committed.Term, Index: self.Committed.Index}
-	return commit.Index > 0 && r.Last.Term > self.Term &&
-		slices.ContainsFunc(r.Fingerprints, func(f stamp.Fingerprint) bool { return stamp.Conflict(commit, f) })
+	commit := lineage.Fingerprint{Group: Group, Term: self.Committed.Term, Index: self.Committed.Index}
+	lacksCommit := lineage.Compare(lineage.OfFingerprints(commit), r.record()).Is(lineage.Forked)
+	return commit.Index > 0 && r.Last.Term > self.Term && lacksCommit
 }
 
 // hadMore reports whether corruption hides entries of r beyond the newest log. A salvage may still find them. That
@@ -108,24 +110,6 @@ func contradictsCommit(r, self Report) bool {
 func hadMore(r, newest Report) bool {
 	isLostKnown := r.Member != newest.Member && r.Lost.Index != raft.UnknownIndex
 	return r.Committed.Compare(newest.Last) > 0 || isLostKnown && r.Lost.Compare(newest.Last) > 0
-}
-
-// IsQuorum reports whether some members are a majority of the voters, and of the old ones in a joint configuration.
-func IsQuorum(c raft.Configuration, has func(raft.Member) bool) bool {
-	lead, oldLead := 0, 0
-	for _, m := range c.Members {
-		vote := -1
-		if has(m) {
-			vote = 1
-		}
-		if m.Suffrage == raft.Voter {
-			lead += vote
-		}
-		if m.Old == raft.Voter {
-			oldLead += vote
-		}
-	}
-	return lead > 0 && (oldLead > 0 || !c.Joint())
 }
 
 func floorOf(self Report, all []Report) Floor {

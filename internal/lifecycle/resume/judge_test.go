@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
 	"github.com/balsa-raft/balsa/wire"
@@ -140,15 +141,15 @@ func TestRepairsAndLostWrites(t *testing.T) {
 		want   Verdict
 	}{
 		"a hole in the longest log": {"aa aaa a", func(r []Report) {
-			r[1].Reverted, r[2].Lost = true, Position{1, 4}
+			r[1].Reverted, r[2].Lost = true, lineage.Position{Term: 1, Index: 4}
 		}, Forked},
 		"a hole before a commit": {"a a aa", func(r []Report) {
-			r[1].Reverted, r[2].Committed = true, Position{1, 4}
+			r[1].Reverted, r[2].Committed = true, lineage.Position{Term: 1, Index: 4}
 		}, Forked},
 		"a torn copy": {"a a aa", func(r []Report) {
-			r[1].Reverted, r[2].Lost = true, Position{1, 3}
+			r[1].Reverted, r[2].Lost = true, lineage.Position{Term: 1, Index: 3}
 		}, Stranded},
-		"a peer waits for this log": {"aaa a aa", func(r []Report) { r[1].Lost = Position{1, 3} }, Stranded},
+		"a peer waits for this log": {"aaa a aa", func(r []Report) { r[1].Lost = lineage.Position{Term: 1, Index: 3} }, Stranded},
 		"all are starting": {"a aa aaa", func(r []Report) {
 			r[1].Starting, r[2].Starting = true, true
 		}, Stranded},
@@ -157,10 +158,10 @@ func TestRepairsAndLostWrites(t *testing.T) {
 			r[1].Starting, r[2].Starting = true, true
 		}, Electing},
 		"an uncommitted tail": {"aaa aab aab", func(r []Report) {
-			r[0].Committed, r[1].HasLeader = Position{1, 2}, true
+			r[0].Committed, r[1].HasLeader = lineage.Position{Term: 1, Index: 2}, true
 		}, Serving},
 		"a committed tail": {"aaa aab aab", func(r []Report) {
-			r[0].Committed, r[1].HasLeader = Position{1, 3}, true
+			r[0].Committed, r[1].HasLeader = lineage.Position{Term: 1, Index: 3}, true
 		}, LostWrite},
 	} {
 		var r []Report

@@ -2,7 +2,6 @@ package resume
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
 	"github.com/balsa-raft/balsa/wire"
@@ -19,23 +18,10 @@ import (
 // Group is the only group of a server.
 const Group raft.GroupID = 1
 
-// Position identifies a log entry, usually the last one. Recovery plans store it.
-type Position struct {
-	Term  raft.Term  `json:"term"`
-	Index raft.Index `json:"index"`
-}
-
-// Compare orders two logs as an election does.
-func (p Position) Compare(q Position) int {
-	return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
-}
-
-func (p Position) String() string { return fmt.Sprintf("term %d, index %d", p.Term, p.Index) }
-
 // EndOf returns the end of a log.
-func EndOf(log wal.Recovered) Position {
+func EndOf(log wal.Recovered) lineage.Position {
 	term, _ := log.Term(log.LastIndex)
-	return Position{term, log.LastIndex}
+	return lineage.Position{Term: term, Index: log.LastIndex}
 }
 
 // Report describes a member's log. Members exchange it as JSON, so the names of its fields must not change.
@@ -48,18 +34,18 @@ type Report struct {
 	Nonce     uint64 // tells a stopped member from a copy of it
 
 	Term          raft.Term
-	Last          Position
-	Committed     Position // as of some seconds ago
-	Lost          Position // where the log ended before a repair; its Index may be raft.UnknownIndex
-	Configuration []byte   // the latest, encoded as in an entry
-	Fingerprints  []stamp.Fingerprint
+	Last          lineage.Position
+	Committed     lineage.Position // as of some seconds ago
+	Lost          lineage.Position // where the log ended before a repair; its Index may be raft.UnknownIndex
+	Configuration []byte           // the latest, encoded as in an entry
+	Fingerprints  []lineage.Fingerprint
 	Stamps        []datadir.PeerStamp
 }
 
 // Log is a wal.Log or a wal.Reader.
 type Log interface {
 	Group(raft.GroupID) wal.Recovered
-	stamp.Log
+	lineage.EntryReader
 }
 
 // LogVisitor is a file system to which host.ReadFolder passes the open WAL, which would take long to read again.
@@ -81,7 +67,7 @@ func NewReport(id datadir.Identity, log Log, c raft.Configuration, history datad
 	}
 	for _, commit := range history.Commits {
 		if commit.Group == Group {
-			r.Committed = Position{commit.Term, commit.Index}
+			r.Committed = lineage.Position{Term: commit.Term, Index: commit.Index}
 		}
 	}
 	r.addPosition(state, state.LastIndex)
@@ -89,7 +75,7 @@ func NewReport(id datadir.Identity, log Log, c raft.Configuration, history datad
 		first := max(run.First, state.FirstIndex)
 		r.addPosition(state, first-1)
 		r.addPosition(state, first)
-		start, err := stamp.StartOfTerm(log, Group, first, state.LastIndex)
+		start, err := lineage.StartOfTerm(log, Group, first, state.LastIndex)
 		if err != nil {
 			return r, err
 		}
@@ -100,8 +86,19 @@ func NewReport(id datadir.Identity, log Log, c raft.Configuration, history datad
 
 func (r *Report) addPosition(log wal.Recovered, i raft.Index) {
 	if term, ok := log.Term(i); ok {
-		r.Fingerprints = append(r.Fingerprints, stamp.Fingerprint{Group: Group, Term: term, Index: i})
+		r.Fingerprints = append(r.Fingerprints, lineage.Fingerprint{Group: Group, Term: term, Index: i})
 	}
+}
+
+// record leaves out the members, because Judge checks each one's directory against the newest configuration.
+func (r Report) record() lineage.Record {
+	return lineage.Record{Log: lineage.Log{Group: Group, Last: r.Last, Fingerprints: r.Fingerprints}}
+}
+
+// IsPrefixOf reports whether another log has all entries of this one. The result need not be conclusive: a member that
+// has joined from a snapshot lacks the fingerprints for that, and could never resume.
+func (r Report) IsPrefixOf(other Report) bool {
+	return lineage.Compare(r.record(), other.record()).Is(lineage.Same, lineage.Behind)
 }
 
 // Members returns the report's configuration.

@@ -4,6 +4,7 @@ package stamp
 
 import (
 	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -25,9 +26,9 @@ type Tracker interface {
 	// stops the host and returns an error. No packet may pass a connection before both ends have called it.
 	Verify(peer raft.NodeID, s Stamp) error
 	// Fingerprints returns this member's fingerprints.
-	Fingerprints() []Fingerprint
+	Fingerprints() []lineage.Fingerprint
 	// Compare is called with a peer's fingerprints in each handshake.
-	Compare(peer raft.NodeID, theirs []Fingerprint)
+	Compare(peer raft.NodeID, theirs []lineage.Fingerprint)
 	// NeedsHandshake reports whether a group waits for the next Compare, so the peer's connection should be closed.
 	NeedsHandshake(peer raft.NodeID) bool
 }

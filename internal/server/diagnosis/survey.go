@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 )
 
 // Now is the wall clock of reports and surveys. Tests replace it, because they cannot set the clock of one process.
@@ -180,29 +181,22 @@ func redact(text string) string {
 	return "see the member's log for details"
 }
 
-// sharesHistory reports whether a knows one of the data directories that b knows, or none at all. The cluster ID does
-// not decide this: a cluster that is bootstrapped or restored twice has the same one both times.
-func sharesHistory(a, b *Report) bool {
-	ours, theirs := incarnations(a), incarnations(b)
-	return len(ours) == 0 || slices.ContainsFunc(ours, func(id ID) bool { return slices.Contains(theirs, id) })
-}
-
 // isClone reports whether two processes have run as the same member at the same time.
 func isClone(a, b *Report) bool {
 	return a.ID == b.ID && !a.Started.Equal(b.Started) && a.Started.Before(b.Time) && b.Started.Before(a.Time)
 }
 
-// isSecondCluster reports whether a handshake has shown two members to be from different bootstraps. Their lists of
-// data directories do not always show that. If one direction works, the result is outdated, or about another server.
-func isSecondCluster(a, b *Report) bool {
+// haveRejectedEachOther reports whether the comparison in a handshake, which has more evidence than a survey, has found
+// another bootstrap. If one direction works, that result is outdated, or about another server.
+func haveRejectedEachOther(a, b *Report) bool {
 	ab, ba := a.peer(b.ID), b.peer(a.ID)
 	return ab.Down && ba.Down && (ab.Condition == condition.SecondCluster || ba.Condition == condition.SecondCluster)
 }
 
-func incarnations(r *Report) (all []ID) {
+func incarnations(r *Report) (all []uint64) {
 	for _, m := range r.Members {
 		if m.Incarnation != 0 {
-			all = append(all, m.Incarnation)
+			all = append(all, uint64(m.Incarnation))
 		}
 	}
 	return all
@@ -229,11 +223,13 @@ func belongsTo(r *Report, group []Observation) bool {
 	for _, o := range group {
 		other := o.Report
 		hasOtherID := r.Cluster != 0 && other.Cluster != 0 && r.Cluster != other.Cluster
-		if hasOtherID || isClone(r, other) || isSecondCluster(r, other) {
+		if hasOtherID || isClone(r, other) || haveRejectedEachOther(r, other) {
 			return false
 		}
-		if len(incarnations(other)) > 0 {
-			certain, shared = true, shared || sharesHistory(r, other)
+		if theirs := incarnations(other); len(theirs) > 0 {
+			// By member, one that replays old configurations while it catches up could pass for a second cluster.
+			result := lineage.Compare(lineage.OfDirectories(incarnations(r)), lineage.OfDirectories(theirs))
+			certain, shared = true, shared || !result.Is(lineage.OtherBootstrap)
 		}
 	}
 	return shared || !certain

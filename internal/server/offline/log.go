@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/raft"
@@ -99,7 +100,9 @@ func (l *serverLog) add(w walReader) {
 // a state that is ahead of the log: the end of the log may be what was lost.
 func (l *serverLog) contradicts(p recovery.Position) bool {
 	term, ok := l.wals[0].Term(p.Index)
-	return (l.intact || l.summarized) && ok && term != 0 && p.Term != 0 && term != p.Term
+	isReliable := ok && (l.intact || l.summarized)
+	log, state := lineage.Log{Last: lineage.Position{Term: term, Index: p.Index}}, lineage.Log{Last: p}
+	return isReliable && lineage.Compare(lineage.Record{Log: log}, lineage.Record{Log: state}).Is(lineage.Forked)
 }
 
 // next returns the first readable entries from an index on, or none.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 )
 
 const fileVersion = 1
@@ -53,7 +52,7 @@ func Decode(b []byte) (f File, err error) {
 		return f, errors.New(`it is not a file of "balsa recover report" or "balsa recover plan"`)
 	case f.Checksum != f.checksum():
 		return f, errors.New("checksum mismatch: it was edited or corrupted; copy or create it again")
-	case f.Plan != nil && !lineage.Replaces(uint64(f.Plan.NewCluster), uint64(f.Plan.Chosen().Cluster)):
+	case f.Plan != nil && !f.Plan.fencesOldCluster():
 		return f, errors.New("the plan is inconsistent: create it again")
 	}
 	return f, nil

@@ -9,8 +9,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
-	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
-	"github.com/balsa-raft/balsa/raft"
 )
 
 // Options are the operator's decisions. Members are given by name or ID.
@@ -53,7 +51,7 @@ func NewPlan(reports []Report, o Options) (*Plan, error) {
 		return nil, errors.New("the survivors are a quorum: start them normally, which loses nothing, and then " +
 			"replace the dead members. If they cannot start, add --force")
 	}
-	p.NewCluster = ID(lineage.Successor(uint64(p.Chosen().Cluster), o.Nonce))
+	p.NewCluster = ID(lineage.RecoveredID(uint64(p.Chosen().Cluster), o.Nonce))
 	for _, r := range p.Reports {
 		if r.Store != nil { // clients may have seen the revisions of any survivor
 			p.Revision = max(p.Revision, r.Store.Revision+o.Bump)
@@ -153,10 +151,8 @@ func mayDiffer(chosen, o Report) bool {
 		slices.ContainsFunc(o.main().Members, func(m Member) bool { return o.contradicts(chosen, m.ID) })
 }
 
-// areForeign reports whether two survivors record different directories for a whole quorum, as two bootstraps do.
 func areForeign(a, b Report) bool {
-	differs := func(id ID) bool { return a.contradicts(b, id) }
-	return a.main().isQuorum(differs) || b.main().isQuorum(differs)
+	return lineage.Compare(a.record(), b.record()).Proves(lineage.OtherBootstrap)
 }
 
 func (p *Plan) choose(wanted string) error {
@@ -276,7 +272,9 @@ func (p *Plan) history() []Report {
 func (p *Plan) hasQuorum() bool {
 	intact := func(id ID) bool {
 		r, ok := p.report(id)
-		return ok && !r.Corrupt && !r.Fenced && !r.Diverged && !r.Stopped && !r.contradicts(p.Chosen(), id)
+		isMarked := r.Fenced || r.Diverged || r.Stopped
+		canStart := ok && !r.Corrupt && !isMarked
+		return canStart && !r.contradicts(p.Chosen(), id)
 	}
 	for _, r := range p.history() {
 		for _, g := range r.Groups {
@@ -286,14 +284,4 @@ func (p *Plan) hasQuorum() bool {
 		}
 	}
 	return true
-}
-
-func (g Group) isQuorum(has func(ID) bool) bool {
-	suffrage := map[bool]raft.Suffrage{true: raft.Voter, false: raft.NonMember}
-	var c raft.Configuration
-	for _, m := range g.Members {
-		member := raft.Member{ID: raft.NodeID(m.ID), Suffrage: suffrage[m.Voter], Old: suffrage[m.OldVoter]}
-		c.Members = append(c.Members, member)
-	}
-	return resume.IsQuorum(c, func(m raft.Member) bool { return has(ID(m.ID)) })
 }

@@ -3,14 +3,14 @@ package recovery
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
 // firstCommand adds the fingerprint of a term's first command.
 func firstCommand(term raft.Term, index raft.Index, sum uint64) func(*Report) {
 	return func(r *Report) {
-		f := stamp.Fingerprint{Group: 1, Term: term, Index: index, Sum: stamp.SumCommand | sum}
+		f := lineage.Fingerprint{Group: 1, Term: term, Index: index, Sum: lineage.SumCommand | sum}
 		r.Fingerprints = append(r.Fingerprints, f)
 	}
 }

@@ -11,8 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -33,7 +32,7 @@ func (id *ID) UnmarshalText(b []byte) error {
 }
 
 // Position identifies a log entry.
-type Position = resume.Position
+type Position = lineage.Position
 
 // Report describes the data directory of a stopped member.
 type Report struct {
@@ -55,7 +54,7 @@ type Report struct {
 	Groups []Group `json:"groups"`
 	Store  *Store  `json:"store,omitempty"` // nil unless it is a server's directory
 	// Fingerprints show whether one log is a prefix of another. A plan does not keep them.
-	Fingerprints []stamp.Fingerprint `json:"fingerprints,omitempty"`
+	Fingerprints []lineage.Fingerprint `json:"fingerprints,omitempty"`
 }
 
 // Group is a member's log of one group.
@@ -176,12 +175,6 @@ func (r Report) member(id ID) (m Member) {
 		m.Incarnation = cmp.Or(m.Incarnation, r.Incarnation)
 	}
 	return m
-}
-
-// contradicts reports whether two survivors record different data directories for a member.
-func (r Report) contradicts(o Report, member ID) bool {
-	a, b := r.member(member).Incarnation, o.member(member).Incarnation
-	return a != 0 && b != 0 && a != b
 }
 
 func (r Report) isEmpty() bool {

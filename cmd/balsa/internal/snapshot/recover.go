@@ -233,14 +233,15 @@ func checkStopped(ctx context.Context, p *recovery.Plan, self recovery.ID) error
 				return
 			}
 			conn.Close()
-			switch peer, err := transport.Ask(probing, m.Address, ""); {
+			peer, err := transport.Ask(probing, m.Address, "")
+			switch relation := lineage.Compare(lineage.Record{Cluster: old}, lineage.Record{Cluster: peer.ClusterID}); {
 			case err != nil: // with TLS, only a member can query the peer port
 				errs[i] = fmt.Errorf("something listens at the peer address of %s, %s: stop it or, if it is not a "+
 					"member of the old cluster, add --skip-peer-check", m.Label(), m.Address)
 			case peer.ClusterID == old:
 				errs[i] = fmt.Errorf("%s is running at %s: stop it and, if it has data, make a new plan with its "+
 					"report", m.Label(), m.Address)
-			case lineage.Replaces(peer.ClusterID, old) && self == p.Survivor:
+			case relation.Is(lineage.Fenced) && self == p.Survivor:
 				errs[i] = fmt.Errorf("the cluster was already recovered, as cluster %x at %s: join that one",
 					peer.ClusterID, m.Address)
 			}

@@ -9,6 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/server/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 )
@@ -47,10 +48,10 @@ func archiveAdvice(c archive.Comparison, survivor recovery.Report, restore strin
 	case archived > own:
 		lost = fmt.Sprintf("The archive has revision %d, and the survivor only %d. This plan loses the writes in "+
 			"between.", archived, own)
-	case c.Loss == archive.LossCertain:
+	case c.Loss == lineage.LossCertain:
 		lost = "The archive has newer writes than the survivor, such as changes of leases, users or roles. This " +
 			"plan loses them."
-	case c.Loss != archive.LossNone || len(survivor.Store.Unreadable) > 0:
+	case c.Loss != lineage.LossNone || len(survivor.Store.Unreadable) > 0:
 		lost = fmt.Sprintf("The archive ends at revision %d, and may have writes that the survivor lacks. This "+
 			"plan would lose them.", archived)
 	default:

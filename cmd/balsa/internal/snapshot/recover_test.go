@@ -12,6 +12,7 @@ import (
 	"testing/fstest"
 
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 )
 
@@ -20,17 +21,17 @@ func TestArchiveAdvice(t *testing.T) {
 	survivor.Groups[0].Last.Index = 10
 	for _, c := range []struct {
 		cluster uint64
-		loss    archive.Loss
+		loss    lineage.Loss
 		end     archive.Point
 		want    string
 	}{
-		{1, archive.LossNone, archive.Point{Index: 8, Revision: 3}, "no newer writes"},
-		{1, archive.LossCertain, archive.Point{Index: 11, Revision: 6}, "RESTORE"},
-		{1, archive.LossCertain, archive.Point{Index: 11, Revision: 5}, "RESTORE"},
-		{1, archive.LossPossible, archive.Point{Index: 9, Term: 1, Revision: 5}, "RESTORE"},
-		{1, archive.LossPossible, archive.Point{Index: 9, Revision: 5}, "after index 9, up to 10"},
-		{1, archive.LossPossible, archive.Point{Index: 8, Revision: 3}, "after revision 3, up to 5"},
-		{2, archive.LossCertain, archive.Point{Index: 11, Revision: 6}, "Check --backup-url"},
+		{1, lineage.LossNone, archive.Point{Index: 8, Revision: 3}, "no newer writes"},
+		{1, lineage.LossCertain, archive.Point{Index: 11, Revision: 6}, "RESTORE"},
+		{1, lineage.LossCertain, archive.Point{Index: 11, Revision: 5}, "RESTORE"},
+		{1, lineage.LossPossible, archive.Point{Index: 9, Term: 1, Revision: 5}, "RESTORE"},
+		{1, lineage.LossPossible, archive.Point{Index: 9, Revision: 5}, "after index 9, up to 10"},
+		{1, lineage.LossPossible, archive.Point{Index: 8, Revision: 3}, "after revision 3, up to 5"},
+		{2, lineage.LossCertain, archive.Point{Index: 11, Revision: 6}, "Check --backup-url"},
 	} {
 		got := archiveAdvice(archive.Comparison{Loss: c.loss, End: c.end, Cluster: c.cluster}, survivor, "RESTORE")
 		if !strings.Contains(got, c.want) || strings.Contains(got, "RESTORE") != (c.want == "RESTORE") {

@@ -1,9 +1,3 @@
-// Package lineage derives the ID of a recovered cluster from the ID of the cluster that it replaces (ADR 29). So when a
-// member of the old cluster meets any member of the new one, the cluster ID alone shows that it must stop.
-//
-// A derived ID has these fields, from the highest bit:
-//
-//	0xba 8 | hash of the first cluster's ID 32 | generation 4 | nonce 20
 package lineage
 
 import (
@@ -11,6 +5,11 @@ import (
 	"encoding/binary"
 )
 
+// The ID of a recovered cluster is derived from the ID of the cluster that it replaces (ADR 29). So when a member of
+// the old cluster meets any member of the new one, the cluster ID alone shows that it must stop. A derived ID has these
+// fields, from the highest bit:
+//
+//	0xba 8 | hash of the first cluster's ID 32 | generation 4 | nonce 20
 const (
 	marker         = 0xba
 	nonceBits      = 20
@@ -27,13 +26,13 @@ func next(cluster uint64) uint64 {
 	return (marker<<32 | uint64(binary.LittleEndian.Uint32(sum[:]))) << generationBits
 }
 
-// Successor returns an ID for the cluster that replaces another. The nonce distinguishes two recoveries of one cluster.
-func Successor(cluster, nonce uint64) uint64 {
+// RecoveredID returns an ID for the cluster that replaces another. The nonce distinguishes two recoveries of it.
+func RecoveredID(cluster, nonce uint64) uint64 {
 	return next(cluster)<<nonceBits | nonce&(1<<nonceBits-1)
 }
 
-// Replaces reports whether the cluster newer was recovered from older, directly or through other recoveries.
-func Replaces(newer, older uint64) bool {
+// isRecoveredFrom reports whether the cluster newer was recovered from older, in one or more steps.
+func isRecoveredFrom(newer, older uint64) bool {
 	first, high := next(older), newer>>nonceBits
 	return high>>generationBits == first>>generationBits && high >= first
 }

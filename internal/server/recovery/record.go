@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
@@ -50,18 +51,47 @@ func (r *Report) AddFingerprints(fsys vfs.FS) {
 		return
 	}
 	read, err := ReadLog(fsys, state)
-	if err == nil && read.Last == r.log().Last {
+	if err == nil && read.Last == r.main().Last {
 		r.Fingerprints = read.Fingerprints
 	}
 }
 
-func (r Report) log() resume.Report {
-	return resume.Report{Last: r.main().Last, Fingerprints: r.Fingerprints}
+// record describes the directory by the group that lists the cluster's members.
+func (r Report) record() lineage.Record {
+	g := r.main()
+	return lineage.Record{
+		Cluster: uint64(r.Cluster), Member: raft.NodeID(r.Member), Incarnation: uint64(r.Incarnation),
+		Membership: lineage.MembershipOf(raft.ConfigurationAt{Configuration: g.configuration()}),
+		Log:        lineage.Log{Group: raft.GroupID(g.ID), Last: g.Last, Fingerprints: r.Fingerprints},
+	}
+}
+
+func (g Group) configuration() (c raft.Configuration) {
+	suffrage := map[bool]raft.Suffrage{true: raft.Voter, false: raft.NonMember}
+	for _, m := range g.Members {
+		c.Members = append(c.Members, raft.Member{
+			ID: raft.NodeID(m.ID), Incarnation: uint64(m.Incarnation),
+			Suffrage: suffrage[m.Voter], Old: suffrage[m.OldVoter],
+		})
+	}
+	return c
+}
+
+func (g Group) isQuorum(has func(ID) bool) bool {
+	return lineage.IsQuorum(g.configuration(), func(m raft.Member) bool { return has(ID(m.ID)) })
+}
+
+func (r Report) contradicts(o Report, member ID) bool {
+	return r.record().Contradicts(o.record(), raft.NodeID(member))
 }
 
 // mayHaveForked reports whether a stopped member may have acknowledged writes that best lacks. After a revert, the
 // order of two logs no longer rules that out.
 func (r Report) mayHaveForked(best Report) bool {
-	isOlderCopy := r.LostWrite == 0 && r.log().IsPrefixOf(best.log())
+	isOlderCopy := r.LostWrite == 0 && lineage.Compare(r.record(), best.record()).Is(lineage.Same, lineage.Behind)
 	return r.Stopped && r.Member != best.Member && !isOlderCopy
+}
+
+func (p *Plan) fencesOldCluster() bool {
+	return lineage.Compare(p.Chosen().record(), lineage.Record{Cluster: uint64(p.NewCluster)}).Is(lineage.Fenced)
 }

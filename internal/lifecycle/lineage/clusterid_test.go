@@ -6,18 +6,18 @@ func TestReplaces(t *testing.T) {
 	ids := []uint64{7}
 	for i := range uint64(40) {
 		old := ids[i]
-		id, sibling := Successor(old, ^i), Successor(old, i)
-		if !Replaces(id, old) || Replaces(id, id) || Replaces(id, sibling) || Replaces(id, 8) {
+		id, sibling := RecoveredID(old, ^i), RecoveredID(old, i)
+		if !isRecoveredFrom(id, old) || isRecoveredFrom(id, id) || isRecoveredFrom(id, sibling) || isRecoveredFrom(id, 8) {
 			t.Errorf("generation %d: %x after %x", i, id, old)
 		}
 		for _, ancestor := range ids {
-			if Replaces(ancestor, id) || i <= lastGeneration && !Replaces(id, ancestor) {
+			if isRecoveredFrom(ancestor, id) || i <= lastGeneration && !isRecoveredFrom(id, ancestor) {
 				t.Errorf("generation %d: %x, ancestor %x", i, id, ancestor)
 			}
 		}
 		ids = append(ids, id)
 	}
-	if got := Successor(7, 1); got != 0xbac09fe8aa000001 { // members of different releases must agree
+	if got := RecoveredID(7, 1); got != 0xbac09fe8aa000001 { // members of different releases must agree
 		t.Errorf("the derivation has changed: %#x", got)
 	}
 }

@@ -1,4 +1,4 @@
-package stamp
+package lineage
 
 import (
 	"cmp"
@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Fingerprint identifies an entry: see host/internal/history/fork.go.
+// Fingerprint identifies an entry. Members keep those of recent terms beyond compaction, and exchange them.
 type Fingerprint struct {
 	Group raft.GroupID
 	Term  raft.Term
@@ -34,8 +34,8 @@ func FingerprintOf(group raft.GroupID, e *raft.Entry) Fingerprint {
 	return f
 }
 
-// Conflict reports whether no log can have both entries.
-func Conflict(a, b Fingerprint) bool {
+// conflict reports whether no log can have both entries.
+func conflict(a, b Fingerprint) bool {
 	switch {
 	case a.Group != b.Group:
 		return false
@@ -45,14 +45,27 @@ func Conflict(a, b Fingerprint) bool {
 	return a.Sum != SumPosition && a.Sum>>32 == b.Sum>>32 && a != b
 }
 
-// Log is a wal.Log or a wal.Reader.
-type Log interface {
+// OfFingerprints returns the record of a log of which only these entries are known.
+func OfFingerprints(known ...Fingerprint) Record { return Record{Log: Log{Fingerprints: known}} }
+
+// FirstCommand returns the CRC of the first command of p's term, or zero if it is unknown or comes after p.
+func FirstCommand(known []Fingerprint, p Position) uint32 {
+	for _, f := range known {
+		if f.Term == p.Term && f.Index <= p.Index && f.Sum >= SumCommand {
+			return uint32(f.Sum)
+		}
+	}
+	return 0
+}
+
+// EntryReader is a wal.Log or a wal.Reader.
+type EntryReader interface {
 	Entries(g raft.GroupID, from, to raft.Index, bytesMax uint64) ([]raft.Entry, error)
 }
 
 // StartOfTerm returns the no-op at the index first, and the first command of its term. They differ if two elections
 // have used that term. It returns nothing if the no-op was compacted. The log ends at last.
-func StartOfTerm(log Log, group raft.GroupID, first, last raft.Index) (prints []Fingerprint, _ error) {
+func StartOfTerm(log EntryReader, group raft.GroupID, first, last raft.Index) (prints []Fingerprint, _ error) {
 	for i := first; i <= last && len(prints) < 2; i++ {
 		entries, err := log.Entries(group, i, i, 0)
 		if err != nil {

@@ -1,0 +1,29 @@
+// Package lineage decides whether two members, data directories or archives hold the same history (ADR 38). It does no
+// I/O. A caller gathers a Record of each side, and acts on the result of Compare.
+//
+// Raft assumes that two entries with the same index and term are equal. Three events break that assumption:
+//
+//   - A recovery, a restore or a forced start replaces the cluster. The cluster IDs show that: clusterid.go.
+//   - Members with empty disks bootstrap the cluster again, under the same ID. Each data directory has a random
+//     incarnation, which the configuration records, so the configurations show that: bootstrap.go.
+//   - Disks are reverted, and the members use a term again. Each command has a random number, so the logs show that:
+//     log.go.
+//
+// Compare asks in this order, and returns the first difference. What the callers do with it:
+//
+//	Fenced          The member stops permanently, or a server is replaced in the recovered cluster.
+//	Successor       The member ignores the old cluster. Its uploader may take over the old archive: see Loss.
+//	Unrelated       The handshake fails. A server does not join, and a recovery makes no plan.
+//	OtherBootstrap  The handshake fails, the peer repairs no WAL, the uploader leaves that history alone, and the
+//	                doctor reports two clusters. Only if it is conclusive does the newer cluster's member stop, and a
+//	                recovery pass over its directory.
+//	Superseded      The member stops permanently, if the peer has a leader.
+//	Forked          A member stops before it follows that peer. Reverted members do not resume, a recovery asks for
+//	                --survivor, a salvage does not replay the log, and the uploader starts a new history.
+//	Same, Behind    A reverted member may resume, and a recovery may give up its directory.
+//	Same, Ahead     The uploader continues the archived history, if the result is conclusive.
+//	Unknown         The handshake succeeds, and a salvage replays the log. All that could give up data treat it as
+//	                Forked.
+//
+// Whether a directory is an older copy of itself is a question about one member: see package stamp.
+package lineage
