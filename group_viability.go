@@ -3,7 +3,6 @@ package balsa
 import (
 	"context"
 	"fmt"
-	"strconv"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -52,13 +51,6 @@ func (h *Host) missingHosts(initial raft.Configuration) (missing []uint64) {
 	return missing
 }
 
-// Responses to an anyEntries query, sent in the version field. A 0.2.0 host does not support the query, and returns no
-// member.
-const (
-	hasNoEntries Index = 1 + iota
-	hasEntries
-)
-
 // isRemovedEverywhere reports whether every other host confirms that it has no entries for the group.
 func (h *Host) isRemovedEverywhere(ctx context.Context, number raft.GroupID) bool {
 	hosts := h.hosts.members.Configuration().Members
@@ -71,8 +63,7 @@ func (h *Host) isRemovedEverywhere(ctx context.Context, number raft.GroupID) boo
 				gone <- true
 				return
 			}
-			a, err := h.hosts.transport.Ask(ctx, m.Address, anyEntries+strconv.FormatUint(uint64(number), 16))
-			gone <- err == nil && a.ClusterID == h.hosts.cluster() && a.Member == m.ID && a.At == hasNoEntries
+			gone <- !h.hosts.peerAt(ctx, m.Address).HasEntries(h.hosts.cluster(), m.ID, number)
 		}()
 	}
 	all := true
@@ -83,14 +74,4 @@ func (h *Host) isRemovedEverywhere(ctx context.Context, number raft.GroupID) boo
 		}
 	}
 	return all
-}
-
-// serveEntriesQuery responds to an anyEntries query.
-func (p *process) serveEntriesQuery(group string) (member NodeID, incarnation uint64, version Index) {
-	number, _ := strconv.ParseUint(group, 16, 64)
-	version = hasEntries
-	if entries, _, _, err := p.host.Inspect(raft.GroupID(number)); !entries && err == nil {
-		version = hasNoEntries
-	}
-	return p.config.ID, p.host.Identity().Incarnation, version
 }

@@ -2,7 +2,6 @@ package balsa
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/capability/private"
@@ -46,15 +45,12 @@ func (h *Host) discoveryRound() discovery.Round {
 	return r
 }
 
-// askNextGroup asks a host for the next group that lists this one: see serveNextGroupQuery.
+// askNextGroup asks a host for the next group that lists this one.
 func (p *process) askNextGroup(peer NodeID, after raft.GroupID) (discovery.Listing, error) {
 	m, _ := p.members.Configuration().Member(peer)
 	address := cmp.Or(p.transport.ConnectedAt()[peer], m.Address)
-	a, err := p.transport.Ask(p.ctx, address, fmt.Sprintf(nextGroupFormat, uint64(p.config.ID), uint64(after)))
-	if err != nil || a.ClusterID != p.host.Identity().ClusterID || a.Member != p.config.ID {
-		return discovery.Listing{}, err
-	}
-	return discovery.Listing{Group: raft.GroupID(a.At), LearnerAt: Index(a.Incarnation)}, nil
+	g, err := p.peerAt(p.ctx, address).NextGroup(p.host.Identity().ClusterID, p.config.ID, after)
+	return discovery.Listing(g), err
 }
 
 // expect adds a discovered group to Groups, unless this host stores another group with the same ID.

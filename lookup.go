@@ -3,6 +3,7 @@ package balsa
 import (
 	"context"
 
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/transport"
 )
 
@@ -26,11 +27,16 @@ type MemberLookup struct {
 // A server that was added by its address, and knows only the addresses of its peers, finds its Config.Join and
 // Config.ID this way. FindMemberByAddress times out after two seconds. It reads only Network and TLS of c.
 func (c Config) FindMemberByAddress(ctx context.Context, peer, address string) (MemberLookup, error) {
-	a, err := transport.Config{Network: c.Network, TLS: c.TLS.transport()}.Ask(ctx, peer, address)
-	return MemberLookup{Cluster: a.ClusterID, Member: a.Member, Incarnation: a.Incarnation, Version: a.At}, err
+	l, err := c.peerAt(ctx, peer).FindAddress(address)
+	return MemberLookup(l), err
 }
 
 // FindMember is FindMemberByAddress by ID. A member of 0.1.0 finds no member by ID, or by an empty address.
 func (c Config) FindMember(ctx context.Context, peer string, id NodeID) (MemberLookup, error) {
-	return c.FindMemberByAddress(ctx, peer, byID+id.Hex())
+	l, err := c.peerAt(ctx, peer).FindMember(id)
+	return MemberLookup(l), err
+}
+
+func (c Config) peerAt(ctx context.Context, address string) peerquery.Peer {
+	return peerquery.At(ctx, transport.Config{Network: c.Network, TLS: c.TLS.transport()}, address)
 }

@@ -81,8 +81,7 @@ func (n *Node[C, R]) checkLabelSupport(ctx context.Context, members []Member, no
 			continue
 		}
 		queries.Go(func() {
-			a, err := n.transport.Ask(ctx, cmp.Or(connected[m.ID], m.Address), readsLabels)
-			if err == nil && a.ClusterID == n.cluster() && a.Member == 0 {
+			if n.peerAt(ctx, cmp.Or(connected[m.ID], m.Address)).LacksLabels(n.cluster()) {
 				old[i] = "member " + m.ID.Hex()
 			}
 		})

@@ -106,7 +106,6 @@ func (n *Node[C, R]) start(ctx context.Context, id raft.GroupID) (err error) {
 	if err != nil {
 		return err
 	}
-	n.solo.active.Store(alone)
 	if n.group, err = n.host.Join(id, config, n.machine.forHost()); err != nil {
 		return err
 	}
@@ -115,8 +114,7 @@ func (n *Node[C, R]) start(ctx context.Context, id raft.GroupID) (err error) {
 	}
 	n.machine.group.Store(n.group)
 	n.group.OnStop(n.onStop)
-	n.initUnverified(n.group.Configuration().Configuration)
-	if err := n.connect(n.group); err != nil {
+	if err := n.connect(n.group, alone); err != nil {
 		return err
 	}
 	n.running.Go(func() { n.publishAddress(n.ctx) })

@@ -15,6 +15,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/node/handshake"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/raft"
@@ -38,8 +40,8 @@ type process struct {
 	// bootstrapAddress is this member's address in Config.Members, if this start has stored the initial members.
 	bootstrapAddress string
 
-	solo       soloBootstrap
-	unverified unverifiedPeers
+	guard          *handshake.Guard
+	membersChanged chan struct{} // capacity 1: signals a membership change in any group
 
 	replacer *replacer
 	down     sync.Map // the keys are the IDs of the peers that are down
@@ -70,9 +72,9 @@ func openProcess(ctx context.Context, config Config, options startup.Options) (*
 	hostConfig := config.host()
 	*private.OptionOf[resume.Options](&hostConfig) = options.Resume
 	hostConfig.FS, hostConfig.Progress = p.stage, newStartLog(config, time.Now).report
-	p.solo.changed = make(chan struct{}, 1)
+	p.membersChanged = make(chan struct{}, 1)
 	hostConfig.Notify = func(group raft.GroupID, n host.Notice) {
-		p.solo.onNotice(n)
+		p.signalMembersChanged(n)
 		p.feed.publishNotice(group, n)
 		if u, ok := p.uploaders.Load(group); ok && n.Kind == host.NoticeLeader {
 			u.(*archive.Runner).Wake()
@@ -104,7 +106,7 @@ func (p *process) abandon(err error) error {
 }
 
 // connect starts the transport and the host. members is the group that holds the cluster's membership.
-func (p *process) connect(members *host.Group) (err error) {
+func (p *process) connect(members *host.Group, alone bool) (err error) {
 	// The member's identity must be durable before any peer learns of it.
 	if !p.isWaiting() {
 		if err := p.stage.Commit(); err != nil {
@@ -112,6 +114,7 @@ func (p *process) connect(members *host.Group) (err error) {
 		}
 	}
 	p.members = members
+	p.guard = p.newGuard(alone)
 	// Read the address before the host starts: the leader may at once replicate the address of this member's next move.
 	if s := members.Configuration(); s.Index > 0 {
 		self, _ := s.Member(p.config.ID)
@@ -127,7 +130,7 @@ func (p *process) connect(members *host.Group) (err error) {
 	t.Find = func(query string) (NodeID, uint64, Index) {
 		// A query may arrive before Listen has returned.
 		<-listening
-		return p.serveQuery(query)
+		return peerquery.Serve(responder{p}, query)
 	}
 	if p.transport, err = transport.Listen(t, p.host); err != nil {
 		return err
@@ -165,3 +168,8 @@ func newRand() *rand.Rand {
 // epoch returns a number that is larger at every start, unless the wall clock is set back between two starts. It
 // is zero before 1970 and after 2262.
 func epoch() uint64 { return uint64(max(0, time.Now().UnixNano())) }
+
+// peerAt returns the server at a peer address, for queries.
+func (p *process) peerAt(ctx context.Context, address string) peerquery.Peer {
+	return peerquery.At(ctx, p.transport, address)
+}

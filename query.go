@@ -1,65 +1,78 @@
 package balsa
 
 import (
-	"strconv"
-	"strings"
-
+	"github.com/balsa-raft/balsa/internal/discovery"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Queries other than a lookup by address start with one of these prefixes. An older member treats such a query as an
-// address, and finds no member.
-const (
-	byID        = "#" // + hexadecimal member ID: looks up the member with that ID
-	versionOf   = "%" // + hexadecimal group number: asks which command version the responder supports
-	anyEntries  = "!" // + hexadecimal group number: asks whether the responder has entries for the group
-	readsLabels = "&" // no argument: asks whether the responder supports member names and data
-)
+// responder implements peerquery.Responder.
+type responder struct{ *process }
 
-// serveQuery responds to a query from another server. A plain address looks up the member at that address, and an empty
-// query returns this member.
-func (p *process) serveQuery(query string) (member NodeID, incarnation uint64, version Index) {
+func (p responder) Identify() peerquery.Lookup {
+	id := p.host.Identity()
+	return peerquery.Lookup{Member: id.Member, Incarnation: id.Incarnation, Version: p.members.Configuration().Index}
+}
+
+func (p responder) FindMember(id raft.NodeID) peerquery.Lookup {
 	c := p.members.Configuration()
-	find := func(id NodeID) (NodeID, uint64, Index) {
-		m, _ := c.Member(id)
-		return m.ID, m.Incarnation, c.Index
-	}
-	if query == "" || query == readsLabels {
-		return p.config.ID, p.host.Identity().Incarnation, c.Index
-	}
-	if a, is := datadir.AnswerOrigin(p.config.FS, p.config.Dir, query); is {
-		return a.Member, a.Incarnation, a.At
-	}
-	if group, is := strings.CutPrefix(query, versionOf); is {
-		number, _ := strconv.ParseUint(group, 16, 64)
-		known, joined := p.supportedVersions.Load(raft.GroupID(number))
-		if !joined {
-			return 0, 0, c.Index
+	m, _ := c.Member(id)
+	return peerquery.Lookup{Member: m.ID, Incarnation: m.Incarnation, Version: c.Index}
+}
+
+func (p responder) FindAddress(address string) (l peerquery.Lookup) {
+	l.Member, l.Incarnation, l.Version = p.host.Find(address)
+	return l
+}
+
+func (p responder) FindConnected(address string) peerquery.Lookup {
+	for id, at := range p.transport.ConnectedAt() {
+		if at == address {
+			return p.FindMember(id)
 		}
-		return p.config.ID, p.host.Identity().Incarnation, Index(known.(uint32))
 	}
-	if group, is := strings.CutPrefix(query, anyEntries); is {
-		return p.serveEntriesQuery(group)
-	}
-	if q, is := peerquery.ParseReplace(query); is {
-		return p.serveReplaceQuery(q)
-	}
-	if id, after, is := parseNextGroup(query); is {
-		return p.serveNextGroupQuery(id, after)
-	}
-	if id, is := strings.CutPrefix(query, byID); is {
-		wanted, _ := strconv.ParseUint(id, 16, 64)
-		return find(NodeID(wanted))
-	}
-	if address, is := strings.CutPrefix(query, peerquery.ConnectedAt); is {
-		for id, at := range p.transport.ConnectedAt() {
-			if at == address {
-				return find(id)
-			}
+	return peerquery.Lookup{Version: p.members.Configuration().Index}
+}
+
+func (p responder) CommandVersion(group raft.GroupID) (version uint32, isStarted bool) {
+	stored, _ := p.supportedVersions.Load(group)
+	version, isStarted = stored.(uint32)
+	return version, isStarted
+}
+
+func (p responder) HasEntries(group raft.GroupID) bool {
+	entries, _, _, err := p.host.Inspect(group)
+	return entries || err != nil
+}
+
+func (p responder) Replace(q peerquery.Replace) peerquery.Replacement {
+	s, id := p.members.Status(), p.host.Identity()
+	m, listed := s.Configuration.Member(q.Member)
+	self, _ := s.Configuration.Member(id.Member)
+	switch {
+	case !listed || q.Cluster != id.ClusterID || self.Incarnation != id.Incarnation: // else it admits any incarnation
+		return peerquery.Replacement{State: peerquery.NotListed}
+	case m.Incarnation != q.Incarnation && (m.ID == id.Member || p.transport.ConnectedAt()[m.ID] != ""):
+		return peerquery.Replacement{State: peerquery.Connected, Incarnation: m.Incarnation}
+	case s.Leader == 0:
+		return peerquery.Replacement{State: peerquery.NoLeader, Incarnation: m.Incarnation}
+	case s.Role == raft.Leader && q.Incarnation != 0:
+		r := p.members.Replace(m.ID, q.Incarnation)
+		<-r.Done()
+		if r.Err() == nil {
+			return peerquery.Replacement{State: peerquery.Committed, Incarnation: q.Incarnation}
 		}
-		return 0, 0, c.Index
 	}
-	return p.host.Find(query)
+	return peerquery.Replacement{State: peerquery.Pending, Incarnation: m.Incarnation}
+}
+
+func (p responder) NextGroup(member raft.NodeID, after raft.GroupID) peerquery.Group {
+	return peerquery.Group(discovery.Next(p.host.Groups(), hostsGroup, member, after))
+}
+
+func (p responder) Migration() (_ lineage.Migration, isMigrated bool) {
+	s, _ := datadir.Inspect(p.config.FS, p.config.Dir)
+	return s.Record().Migration, s.BlocksEtcd
 }

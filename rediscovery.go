@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
@@ -162,13 +161,13 @@ func (n *Node[C, R]) reachability(ctx context.Context, actual, listed string) (a
 
 // reaches reports whether the member at peer is connected to this member at address.
 func (n *Node[C, R]) reaches(ctx context.Context, peer, address string) bool {
-	a, err := n.transport.Ask(ctx, peer, peerquery.ConnectedAt+address)
+	a, err := n.peerAt(ctx, peer).FindConnected(address)
 	return err == nil && a.Member == n.config.ID
 }
 
 // isOwnAddress reports whether a connection to address reaches this member.
 func (n *Node[C, R]) isOwnAddress(ctx context.Context, address string) bool {
-	a, err := n.transport.Ask(ctx, address, "")
+	a, err := n.peerAt(ctx, address).Identify()
 	return err == nil && a.Member == n.config.ID && a.Incarnation == n.host.Identity().Incarnation
 }
 

@@ -82,15 +82,14 @@ func (r *replacer) peers(ctx context.Context) []string {
 	})
 }
 
-// ask sends a query about this member to all peers at once. It returns the responses that list it, by address.
-func (r *replacer) ask(ctx context.Context, peers []string, query string) map[string]MemberLookup {
-	responses := map[string]MemberLookup{}
+// askAll sends a query to all peers at once. It returns the responses by address.
+func askAll[T any](ctx context.Context, c Config, peers []string, ask func(peerquery.Peer) (T, error)) map[string]T {
+	responses := map[string]T{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	for _, peer := range peers {
 		asking.Go(func() {
-			a, err := r.config.FindMemberByAddress(ctx, peer, query)
-			if err == nil && a.Cluster == r.self.ClusterID && a.Member == r.self.Member {
+			if a, err := ask(c.peerAt(ctx, peer)); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				responses[peer] = a
@@ -101,14 +100,26 @@ func (r *replacer) ask(ctx context.Context, peers []string, query string) map[st
 	return responses
 }
 
+// askToReplace returns the responses of the peers that list this member. With incarnation zero it changes nothing.
+func (r *replacer) askToReplace(
+	ctx context.Context, peers []string, incarnation uint64,
+) map[string]peerquery.Replacement {
+	responses := askAll(ctx, r.config, peers, func(p peerquery.Peer) (peerquery.Replacement, error) {
+		return p.Replace(peerquery.Replace{Member: r.self.Member, Cluster: r.self.ClusterID, Incarnation: incarnation})
+	})
+	maps.DeleteFunc(responses, func(_ string, a peerquery.Replacement) bool { return a.State == peerquery.NotListed })
+	return responses
+}
+
 func (r *replacer) isOtherDir(incarnation uint64) bool {
 	return incarnation != 0 && incarnation != r.self.Incarnation
 }
 
 // isLost reports whether a peer lists this member with a different data directory.
 func (r *replacer) isLost(ctx context.Context) bool {
-	for _, a := range r.ask(ctx, r.peers(ctx), byID+r.self.Member.Hex()) {
-		if r.isOtherDir(a.Incarnation) {
+	findSelf := func(p peerquery.Peer) (peerquery.Lookup, error) { return p.FindMember(r.self.Member) }
+	for _, a := range askAll(ctx, r.config, r.peers(ctx), findSelf) {
+		if a.Cluster == r.self.ClusterID && a.Member == r.self.Member && r.isOtherDir(a.Incarnation) {
 			return true
 		}
 	}
@@ -127,19 +138,18 @@ const (
 
 // request makes one attempt, and reports whether the replacement is committed.
 func (r *replacer) request(ctx context.Context, peers []string) bool {
-	query, waits := peerquery.Replace{Member: r.self.Member, Cluster: r.self.ClusterID}, waitsForQuorum
-	responses := r.ask(ctx, peers, query.String())
+	responses, waits := r.askToReplace(ctx, peers, 0), waitsForQuorum
 	for _, a := range responses {
 		switch {
-		case a.Version == peerquery.Connected && r.isOtherDir(a.Incarnation): // only the leader may be cut off from it
+		case a.State == peerquery.Connected && r.isOtherDir(a.Incarnation): // only the leader may be cut off from it
 			waits = waitsForExit
-		case a.Version != peerquery.NoLeader && waits == waitsForQuorum:
+		case a.State.HasQuorum() && waits == waitsForQuorum:
 			waits = waitsForLeader
 		}
 	}
-	if query.Incarnation = r.self.Incarnation; waits == waitsForLeader {
-		for _, a := range r.ask(ctx, slices.Collect(maps.Keys(responses)), query.String()) {
-			if a.Version == peerquery.Committed {
+	if waits == waitsForLeader {
+		for _, a := range r.askToReplace(ctx, slices.Collect(maps.Keys(responses)), r.self.Incarnation) {
+			if a.State == peerquery.Committed {
 				return true
 			}
 		}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -148,14 +147,17 @@ func (n *Node[C, R]) askVersions(ctx context.Context, version int) error {
 // has never reported a data directory has most likely never started, and is ignored unless it responds.
 func (n *Node[C, R]) versionAdvice(ctx context.Context, m Member, version int) string {
 	address := cmp.Or(n.transport.ConnectedAt()[m.ID], m.Address)
-	// A member with an older Balsa does not support the query, and responds that the address is unknown.
-	info, err := n.config.FindMemberByAddress(ctx, address, versionOf+strconv.FormatUint(uint64(n.number), 16))
+	responder, supported, err := n.peerAt(ctx, address).CommandVersion(n.number)
+	isFirstRelease := responder == 0 && n.owner == nil // it does not support the query
 	switch {
-	case err == nil && (info.Member == m.ID || info.Member == 0) && info.Version < Index(version):
+	case err != nil:
+	case (responder == m.ID || isFirstRelease) && int64(supported) < int64(version):
 		return fmt.Sprintf("start member %x with the newer binary, it supports version %d",
-			uint64(m.ID), max(1, info.Version))
-	case err == nil && info.Member != m.ID:
-		err = fmt.Errorf("member %x is at its address", uint64(info.Member))
+			uint64(m.ID), max(1, supported))
+	case responder == 0:
+		err = errors.New("the host at its address has not started the group")
+	case responder != m.ID:
+		err = fmt.Errorf("member %x is at its address", uint64(responder))
 	}
 	if err != nil && m.Incarnation != 0 {
 		return fmt.Sprintf("start member %x, which does not respond: %s", uint64(m.ID), errprefix.Trim(err))
@@ -184,11 +186,10 @@ func (n *Node[C, R]) askLearner(member NodeID) uint32 {
 	if l, ok := n.machine.user.(capability.LevelAsker[*Node[C, R]]); ok {
 		return l.FeatureLevelOf(n.ctx, n, member)
 	}
-	query := versionOf + strconv.FormatUint(uint64(n.number), 16)
-	switch info, err := n.transport.Ask(n.ctx, n.transport.ConnectedAt()[member], query); {
-	case err == nil && info.Member == member:
-		return uint32(info.At)
-	case err == nil && info.Member == 0: // 0.1.0 does not support the query
+	switch responder, version, err := n.peerAt(n.ctx, n.transport.ConnectedAt()[member]).CommandVersion(n.number); {
+	case responder == member:
+		return version
+	case err == nil && responder == 0: // 0.1.0 does not support the query
 		return 1
 	}
 	return 0

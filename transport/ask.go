@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
-	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -85,15 +83,13 @@ var errQueryServed = errors.New("query served")
 
 // serveQuery responds to a query (see Ask).
 func (t *Transport) serveQuery(conn net.Conn, h wire.Hello) error {
-	if rest, ok := strings.CutPrefix(h.Address, wire.AsMember); ok {
-		digits, _, _ := strings.Cut(rest, ".")
-		member, _ := strconv.ParseUint(digits, 16, 64)
-		if err := t.verify(conn, raft.NodeID(member)); err != nil {
+	if member, isRestricted := peerquery.Sender(h.Address); isRestricted {
+		if err := t.verify(conn, member); err != nil {
 			t.reject(conn, wire.UnknownSender, err)
 			return err
 		}
 	}
-	if reporter, ok := t.tracker.(stamp.Reporter); ok && h.Address == stamp.ReportQuery {
+	if reporter, ok := t.tracker.(stamp.Reporter); ok && peerquery.IsLogReport(h.Address) {
 		conn.Write(reporter.LogReport()) // if that fails, the peer asks again
 		return errQueryServed
 	}

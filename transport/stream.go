@@ -7,11 +7,10 @@ import (
 	"io"
 	"net"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -209,8 +208,8 @@ func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID, known bool) (*
 		return nil, errors.New("the process at its address did not identify itself")
 	}
 	var hellos []byte
-	if group != 0 && a.At >= routesByGroup {
-		hellos = wire.AppendHello(nil, wire.Hello{Address: forGroup + strconv.FormatUint(uint64(group), 16)})
+	if group != 0 && a.At >= peerquery.RoutesStreams {
+		hellos = wire.AppendHello(nil, peerquery.StreamGroup(group))
 	}
 	if _, err := conn.Write(wire.AppendHello(hellos, t.hello(p.id, wire.Conversation))); err != nil {
 		return nil, err
@@ -233,36 +232,27 @@ func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID, known bool) (*
 	return c, nil
 }
 
-const (
-	// routesByGroup is the Answer.At of a member that understands forGroup. A member running 0.2.0 sends zero, and
-	// would close the connection on that query.
-	routesByGroup = 1
-	// forGroup, followed by a group ID in hexadecimal, is the address in a query that gets no response. It selects the
-	// listener for the hello that follows.
-	forGroup = "+group:"
-)
-
 // negotiateStream responds to the query that precedes a peer stream, and returns the following hello and its group.
 func (t *Transport) negotiateStream(conn net.Conn) (wire.Hello, raft.GroupID, error) {
 	a := wire.Answer{
 		Verdict: wire.Told, ClusterID: t.cluster.Load(), Member: t.config.ID, Incarnation: t.config.Incarnation,
-		At: routesByGroup,
+		At: peerquery.RoutesStreams,
 	}
 	if _, err := conn.Write(wire.AppendAnswer(nil, a)); err != nil {
 		return wire.Hello{}, 0, errQueryServed
 	}
-	var group uint64
 	h, err := wire.ReadHello(conn)
-	if hex, ok := strings.CutPrefix(h.Address, forGroup); ok && h.Question() {
-		group, err = strconv.ParseUint(hex, 16, 64)
-		if err == nil {
-			h, err = wire.ReadHello(conn)
-		}
+	group, hasGroup, errGroup := peerquery.ParseStreamGroup(h)
+	if errGroup != nil {
+		return h, 0, errGroup
+	}
+	if hasGroup {
+		h, err = wire.ReadHello(conn)
 	}
 	if isClosedByPeer(err) {
 		err = errQueryServed // the dialer only wanted the response, or has stopped before it read that
 	}
-	return h, raft.GroupID(group), err
+	return h, group, err
 }
 
 // serveStream passes the stream that the sender of h opens on conn to the application.

@@ -368,7 +368,7 @@ func TestHostilePeerStreams(t *testing.T) {
 		for name, next := range map[string][]byte{
 			"nothing":            nil,
 			"no hello":           []byte("GET / HTTP/1.1\r\n\r\n"),
-			"no group":           wire.AppendHello(nil, wire.Hello{Address: forGroup + "x"}),
+			"no group":           wire.AppendHello(nil, wire.Hello{Address: "+group:x"}),
 			"the question again": wire.AppendHello(nil, wire.Hello{Address: wire.AboutConversations}),
 		} {
 			f := n.dialAs(t, one, wire.Hello{Address: wire.AboutConversations})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -57,7 +58,7 @@ func (t *Transport) identifyCluster(ctx context.Context, address string, cause e
 	if t.config.MeetCluster == nil || !errors.As(cause, &r) || r.verdict != wire.WrongCluster {
 		return
 	}
-	if a, err := t.Ask(ctx, address, ""); err == nil { // on failure, the next dial retries
-		t.config.MeetCluster(a.ClusterID)
+	if a, err := peerquery.At(ctx, t, address).Identify(); err == nil { // on failure, the next dial retries
+		t.config.MeetCluster(a.Cluster)
 	}
 }

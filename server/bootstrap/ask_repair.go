@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
@@ -24,16 +23,17 @@ var errSecondCluster = errors.New("the peer may be from another bootstrap")
 // one.
 func (s *starter) askForRepair(ctx context.Context) response {
 	members, endKnown := s.readSummary()
-	own := s.step.State.Identity
+	own := s.step.State.Record()
+	own.Membership = lineage.MembershipOf(raft.ConfigurationAt{Configuration: members})
 	peers := otherAddresses(members, own.Member)
-	ask := func(ctx context.Context, peer string) (balsa.MemberLookup, error) {
+	ask := func(ctx context.Context, peer string) (peerquery.Lookup, error) {
 		other, self, err := s.findPeerAndSelf(ctx, peer)
 		switch {
-		case err != nil || self.Cluster != own.ClusterID:
-		case s.mayBeSecondCluster(other, self, members):
-			err = errSecondCluster
+		case err != nil || self.Cluster != own.Cluster:
+		case lineage.Compare(own, peerquery.RecordOf(other, own.Member, self)).Is(lineage.OtherBootstrap):
+			err = errSecondCluster // the unmounted WAL may be the first cluster's only one
 		case !endKnown:
-			var state balsa.Index
+			var state peerquery.ReplacementState
 			if state, err = s.askReplaceState(ctx, peer); err != nil || state == peerquery.NoLeader {
 				self.Version = 0
 			}
@@ -45,7 +45,7 @@ func (s *starter) askForRepair(ctx context.Context) response {
 		switch {
 		case errors.Is(a.err, errSecondCluster):
 			prefix = condition.NoWALSourcePrefix
-		case a.lookup.Cluster == own.ClusterID && a.lookup.Version > 0:
+		case a.lookup.Cluster == own.Cluster && a.lookup.Version > 0:
 			return response{peers: startup.Known}
 		case s.compareCluster(a.lookup.Cluster).Is(lineage.Fenced):
 			return response{peers: startup.Successor, cluster: a.lookup.Cluster}
@@ -56,16 +56,6 @@ func (s *starter) askForRepair(ctx context.Context) response {
 	}
 	return negative(startup.Silent, "%s%s has no WAL segments, and the running members cannot repair it; nothing was "+
 		"changed", prefix, filepath.Join(s.Server.Dir, datadir.WALDir))
-}
-
-// mayBeSecondCluster reports whether this member and a peer list each other, but not with their data directories. That
-// peer cannot repair this member, whose unmounted WAL may be the first cluster's only one. self is the peer's view.
-func (s *starter) mayBeSecondCluster(peer, self balsa.MemberLookup, c raft.Configuration) bool {
-	if self.Member == 0 || self.Incarnation == s.step.State.Incarnation {
-		return false
-	}
-	listed, _ := c.Member(peer.Member)
-	return listed.Incarnation != 0 && listed.Incarnation != peer.Incarnation
 }
 
 // readSummary returns the members according to the WAL's summary, and whether that is complete.

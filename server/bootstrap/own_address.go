@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -36,8 +36,8 @@ func (s *starter) listensAt(ctx context.Context, addresses []string) bool {
 	}
 	p := &probe{query: rand.Text()}
 	s.probe.Store(p)
-	askAll(ctx, addresses, askTimeout, func(ctx context.Context, address string) (balsa.MemberLookup, error) {
-		return s.askAbout(ctx, address, p.query)
+	askAll(ctx, addresses, askTimeout, func(ctx context.Context, address string) (peerquery.Lookup, error) {
+		return s.peerAt(ctx, address).FindAddress(p.query)
 	})
 	return p.hasArrived.Load()
 }

@@ -1,12 +1,11 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
@@ -17,15 +16,15 @@ import (
 // peerReply is a peer's response to a membership lookup for this server, or the error of that lookup.
 type peerReply struct {
 	peer   string
-	lookup balsa.MemberLookup
+	lookup peerquery.Lookup
 	err    error
 }
 
 // askAt asks each peer which member has this server's peer URLs.
 func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Duration) []peerReply {
-	return askAll(ctx, peers, timeout, func(ctx context.Context, peer string) (best balsa.MemberLookup, err error) {
+	return askAll(ctx, peers, timeout, func(ctx context.Context, peer string) (best peerquery.Lookup, err error) {
 		for i, about := range addressesOf(s.PeerURLs) {
-			lookup, failure := s.askAbout(ctx, peer, about)
+			lookup, failure := s.peerAt(ctx, peer).FindAddress(about)
 			if i == 0 || best.Member == 0 {
 				best, err = lookup, failure
 			}
@@ -34,46 +33,41 @@ func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Durati
 	})
 }
 
-// askAbout asks a peer about an address or a query of package peerquery, and passes any error on to the standby.
-func (s *starter) askAbout(ctx context.Context, peer, about string) (balsa.MemberLookup, error) {
-	lookup, err := balsa.Config{TLS: s.Server.PeerTLS}.FindMemberByAddress(ctx, peer, about)
-	s.standby.ObservePeerError(err)
-	return lookup, err
+// peerAt returns the server at a peer address. The errors of its queries are also passed to the standby.
+func (s *starter) peerAt(ctx context.Context, address string) peerquery.Peer {
+	return func(form string) (wire.Answer, error) {
+		a, err := (*transport.TLS)(s.Server.PeerTLS).Ask(ctx, address, form)
+		s.standby.ObservePeerError(err)
+		return a, err
+	}
 }
 
 // identify asks a peer which member it is.
-func (s *starter) identify(ctx context.Context, peer string) (balsa.MemberLookup, error) {
-	return s.askAbout(ctx, peer, "")
+func (s *starter) identify(ctx context.Context, peer string) (peerquery.Lookup, error) {
+	return s.peerAt(ctx, peer).Identify()
 }
 
 // findSelf asks a peer how it lists this member.
-func (s *starter) findSelf(ctx context.Context, peer string) (balsa.MemberLookup, error) {
+func (s *starter) findSelf(ctx context.Context, peer string) (peerquery.Lookup, error) {
 	_, self, err := s.findPeerAndSelf(ctx, peer)
 	return self, err
 }
 
-// findPeerAndSelf asks a peer which member it is, and how it lists this one. It asks by ID, because this server may
-// have moved, and its address may be unknown or another member's. Older members support only lookups by address.
-func (s *starter) findPeerAndSelf(ctx context.Context, peer string) (other, self balsa.MemberLookup, err error) {
+// findPeerAndSelf asks a peer which member it is, and how it lists this one.
+func (s *starter) findPeerAndSelf(ctx context.Context, peer string) (other, self peerquery.Lookup, err error) {
 	other, err = s.identify(ctx, peer)
-	switch {
-	case err != nil:
-		return other, other, err
-	case other.Member != 0:
-		self, err = balsa.Config{TLS: s.Server.PeerTLS}.FindMember(ctx, peer, balsa.NodeID(s.Server.ID))
-	case len(s.PeerURLs) == 0:
-		return other, other, errors.New("the query needs a peer address, and this server has none")
-	default:
-		self, err = s.askAbout(ctx, peer, addressOf(s.PeerURLs[0]))
+	if err != nil {
+		return other, self, err
 	}
+	self, err = s.peerAt(ctx, peer).FindSelf(other, raft.NodeID(s.Server.ID), cmp.Or(addressesOf(s.PeerURLs)...))
 	return other, self, err
 }
 
 // askReplaceState asks a peer what a replacement of the directory's member would wait for. It changes nothing.
-func (s *starter) askReplaceState(ctx context.Context, peer string) (balsa.Index, error) {
-	query := peerquery.Replace{Member: s.step.State.Member, Cluster: s.step.State.ClusterID}.String()
-	a, err := s.askAbout(ctx, peer, query)
-	return a.Version, err
+func (s *starter) askReplaceState(ctx context.Context, peer string) (peerquery.ReplacementState, error) {
+	own := s.step.State.Identity
+	a, err := s.peerAt(ctx, peer).Replace(peerquery.Replace{Member: own.Member, Cluster: own.ClusterID})
+	return a.State, err
 }
 
 // isConnectedElsewhere reports whether a peer is connected to the directory's member at another server's address.
@@ -82,7 +76,7 @@ func (s *starter) isConnectedElsewhere(ctx context.Context, peer string) bool {
 	defer cancel()
 	// This comes first, because a connection to this server's previous process may time out between the queries.
 	for _, own := range addressesOf(s.PeerURLs) {
-		a, err := s.askAbout(ctx, peer, peerquery.ConnectedAt+own)
+		a, err := s.peerAt(ctx, peer).FindConnected(own)
 		if err != nil || a.Member != 0 {
 			return false
 		}
@@ -94,7 +88,7 @@ func (s *starter) isConnectedElsewhere(ctx context.Context, peer string) bool {
 // askAll queries all peers concurrently.
 func askAll(
 	ctx context.Context, peers []string, timeout time.Duration,
-	ask func(ctx context.Context, peer string) (balsa.MemberLookup, error),
+	ask func(ctx context.Context, peer string) (peerquery.Lookup, error),
 ) (all []peerReply) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -159,8 +153,8 @@ func (s *starter) askOrigin(ctx context.Context, r response) (o datadir.Origin, 
 			defer cancel()
 			return (*transport.TLS)(s.Server.PeerTLS).Ask(ctx, peer, query)
 		}
-		if theirs, is, _ := datadir.AskOrigin(ask); is && o.Index == 0 {
-			o, migrated = theirs, true
+		if theirs, is, _ := peerquery.Peer(ask).Migration(); is && o.Index == 0 {
+			o, migrated = datadir.OriginOf(theirs), true
 		}
 	}
 	return o, migrated

@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
@@ -153,7 +153,7 @@ func (s *starter) readLog() (resume.Report, error) {
 func (s *starter) servePeer(conn net.Conn) {
 	query := s.standby.Greet(conn)
 	s.probe.Load().observe(query)
-	if v := s.reverted.Load(); v != nil && query == stamp.ReportQuery {
+	if v := s.reverted.Load(); v != nil && peerquery.IsLogReport(query) {
 		conn.Write(v.served.Load().Encode()) // if that fails, the peer asks again
 	}
 }
@@ -207,7 +207,7 @@ func (s *starter) askForReport(ctx context.Context, peer string) (resume.Report,
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if _, err := conn.Write(wire.AppendHello(nil, wire.Hello{Address: stamp.ReportQuery})); err != nil {
+	if _, err := conn.Write(wire.AppendHello(nil, peerquery.LogReport())); err != nil {
 		return resume.Report{}, err
 	}
 	return resume.ReadReport(conn)

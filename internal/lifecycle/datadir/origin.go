@@ -7,9 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // Origin is the old data from which a cluster has started. Numbers that are not known are zero.
@@ -69,43 +67,4 @@ func ReadOrigin(fsys vfs.FS, dir string, cluster uint64) Origin {
 		return Origin{Kind: FromBackup, History: history}
 	}
 	return Origin{}
-}
-
-// OfEtcd returns the origin of a migrated cluster, and zero for any other.
-func (o Origin) OfEtcd() Origin {
-	if o.Kind != Migrated {
-		return Origin{}
-	}
-	return o
-}
-
-// A response carries only two numbers, so an Origin takes two queries.
-const termQuery, revisionQuery = "+origin", "+origin.revision"
-
-// AskOrigin queries a peer for its OfEtcd. migrated is false unless its directory blocks etcd, and for 0.3.0.
-func AskOrigin(ask func(query string) (wire.Answer, error)) (o Origin, migrated bool, _ error) {
-	a, err := ask(termQuery)
-	if err != nil || a.Member == 0 || a.At == 0 {
-		return o, err == nil && a.Member != 0, err
-	}
-	b, err := ask(revisionQuery)
-	if err != nil {
-		return o, false, err
-	}
-	return Origin{Kind: Migrated, Index: uint64(a.At), Term: a.Incarnation, Revision: b.Incarnation}, true, nil
-}
-
-// AnswerOrigin responds to a query of AskOrigin. ok is false for any other.
-func AnswerOrigin(fsys vfs.FS, dir, query string) (a wire.Answer, ok bool) {
-	if query != termQuery && query != revisionQuery {
-		return a, false
-	}
-	if s, _ := Inspect(fsys, dir); s.BlocksEtcd {
-		o := s.Origin.OfEtcd()
-		a = wire.Answer{Member: s.Member, At: raft.Index(o.Index), Incarnation: o.Term}
-		if query == revisionQuery {
-			a.Incarnation = o.Revision
-		}
-	}
-	return a, true
 }

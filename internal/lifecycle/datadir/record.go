@@ -4,11 +4,11 @@ import "github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 
 // Record returns what a directory's files other than the log say about its history.
 func (s State) Record() lineage.Record {
-	o := s.Origin.OfEtcd()
-	return lineage.Record{
-		Cluster: s.ClusterID, Previous: s.Former, Member: s.Member, Incarnation: s.Incarnation,
-		Migration: lineage.Migration{Index: o.Index, Term: o.Term, Revision: o.Revision},
+	r := lineage.Record{Cluster: s.ClusterID, Previous: s.Former, Member: s.Member, Incarnation: s.Incarnation}
+	if o := s.Origin; o.Kind == Migrated {
+		r.Migration = lineage.Migration{Index: o.Index, Term: o.Term, Revision: o.Revision}
 	}
+	return r
 }
 
 // OriginOf returns the origin of a migrated cluster, or zero if it is not known where etcd's history ends.

@@ -107,7 +107,7 @@ func (r Report) Members() raft.Configuration {
 	return c
 }
 
-// Encode returns the response to stamp.ReportQuery.
+// Encode returns the response to peerquery.LogReport.
 func (r Report) Encode() []byte {
 	b, _ := json.Marshal(r) // numbers and bytes, so it cannot fail
 	return b
@@ -116,7 +116,7 @@ func (r Report) Encode() []byte {
 // ErrUnsupported means that the peer runs 0.4.0 or earlier, which takes the query for the lookup of an address.
 var ErrUnsupported = errors.New("the peer does not report its log")
 
-// ReadReport decodes the response to stamp.ReportQuery.
+// ReadReport decodes the response to peerquery.LogReport.
 func ReadReport(from io.Reader) (r Report, err error) {
 	var head bytes.Buffer
 	if _, err := wire.ReadAnswer(io.TeeReader(from, &head)); err == nil {

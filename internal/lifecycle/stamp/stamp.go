@@ -41,9 +41,6 @@ type Directories interface {
 	HasDiverged(peer raft.NodeID, incarnation uint64) bool
 }
 
-// ReportQuery is the query to which a member responds with its LogReport.
-const ReportQuery = "+log"
-
 // Reporter describes a member's log to a reverted peer: see package resume. A host's Tracker implements it.
 type Reporter interface {
 	// LogReport returns an encoded resume.Report, or nil.

@@ -1,16 +1,56 @@
-// Package peerquery has the peer queries that both package balsa and a starting server send.
-// docs/internals/formats.md lists all queries.
+// Package peerquery has the queries that servers send to a peer port, outside Raft. Peer is the asking side, and
+// Responder the other. forms.go has the encoding of both, which all releases share.
 package peerquery
 
 import (
-	"fmt"
+	"context"
+	"errors"
+	"io"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// ConnectedAt, followed by an address, looks up the peer that is connected at that address.
-const ConnectedAt = "@"
+// Peer sends an encoded query to one address. Any server may respond there. After an error, its methods return zero.
+type Peer func(form string) (wire.Answer, error)
+
+// Transport is a transport.Transport, or its Config or TLS.
+type Transport interface {
+	Ask(ctx context.Context, address, form string) (wire.Answer, error)
+}
+
+// At returns the peer at an address.
+func At(ctx context.Context, t Transport, address string) Peer {
+	return func(form string) (wire.Answer, error) { return t.Ask(ctx, address, form) }
+}
+
+// IsWaiting reports whether a query failed because the server has not started its member. Such a server closes the
+// connection, because all releases would mistake a response for a running member's. A TCP proxy in front of a stopped
+// server does the same.
+func IsWaiting(err error) bool { return errors.Is(err, io.EOF) }
+
+// Responder is a running member. Its methods serve those of Peer with the same names. It leaves the cluster ID to the
+// transport.
+type Responder interface {
+	Identify() Lookup
+	FindMember(raft.NodeID) Lookup
+	FindAddress(string) Lookup
+	FindConnected(address string) Lookup
+	CommandVersion(raft.GroupID) (version uint32, isStarted bool)
+	HasEntries(raft.GroupID) bool
+	Replace(Replace) Replacement
+	NextGroup(member raft.NodeID, after raft.GroupID) Group
+	Migration() (_ lineage.Migration, isMigrated bool)
+}
+
+// Lookup is a member, according to the peer's configuration.
+type Lookup struct {
+	Cluster     uint64
+	Member      raft.NodeID // zero if there is none
+	Incarnation uint64      // zero if it is not recorded
+	Version     raft.Index  // the index of the configuration; zero for the initial one
+}
 
 // Replace asks the leader to give a member a new incarnation. With incarnation zero it changes nothing.
 type Replace struct {
@@ -18,22 +58,30 @@ type Replace struct {
 	Cluster, Incarnation uint64
 }
 
-const replaceFormat = wire.AsMember + "%x.%x.%x"
-
-// Responses to Replace, sent in the version field.
-const (
-	NoLeader  raft.Index = 1 + iota
-	Pending              // there is a leader
-	Connected            // there is a connection to the member's listed incarnation
-	Committed
-)
-
-func (q Replace) String() string {
-	return fmt.Sprintf(replaceFormat, uint64(q.Member), q.Cluster, q.Incarnation)
+// Replacement is the response to Replace.
+type Replacement struct {
+	State       ReplacementState
+	Incarnation uint64 // with which the peer lists the member
 }
 
-// ParseReplace accepts only what String returns, so that the transport has verified the same member.
-func ParseReplace(s string) (q Replace, ok bool) {
-	_, err := fmt.Sscanf(s, replaceFormat, (*uint64)(&q.Member), &q.Cluster, &q.Incarnation)
-	return q, err == nil && q.String() == s
+// ReplacementState is how far a replacement has got.
+type ReplacementState uint64
+
+// HasQuorum reports whether the peer has a leader, or is connected to the directory that a leader has recorded.
+func (s ReplacementState) HasQuorum() bool { return s > NoLeader }
+
+// Group is a group that lists a member.
+type Group struct {
+	Group     raft.GroupID // zero if there is none
+	LearnerAt raft.Index   // the index of its configuration, if the member is a learner
 }
+
+// Restore is the state of a server that waits for an automatic restore.
+type Restore struct {
+	Member   raft.NodeID
+	Prepared uint64 // the cluster ID that it has staged, or zero
+	Archive  ArchiveState
+}
+
+// ArchiveState is what a server has found in the backup archive.
+type ArchiveState uint64

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/server/standby"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server"
@@ -21,7 +22,7 @@ import (
 
 func TestMayCommit(t *testing.T) {
 	at := func(state peerState, cluster uint64) peer {
-		return peer{state: state, MemberLookup: balsa.MemberLookup{Cluster: cluster}}
+		return peer{state: state, lookup: peerquery.Lookup{Cluster: cluster}, restore: peerquery.Restore{Prepared: cluster}}
 	}
 	for name, c := range map[string]struct {
 		staged, reported uint64
@@ -64,7 +65,7 @@ func TestWaitingPeer(t *testing.T) {
 	down := peer{address: "a:1", state: unreachable, err: errors.New("connection refused")}
 
 	withBackup := func(r *restorer, peers []peer) {
-		r.archiveState.Store(uint64(archiveHasBackup))
+		r.archiveState.Store(uint64(peerquery.ArchiveHasBackup))
 		if err := r.step(t.Context(), peers); err != nil {
 			t.Fatal(err)
 		}

@@ -2,25 +2,16 @@ package autorestore
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"sync"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/wire"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/transport"
 )
-
-// restoreQuery is the address in the peer query that asks whether a member's directory is empty. If it is, the member
-// responds with its ID, the cluster ID that it has prepared or 0, and its archive state. Otherwise it responds with
-// member 0.
-const restoreQuery = "+restore"
-
-// The archive state is what a member has found in the archive. It is zero before the first check, and in 0.3.0.
-const archiveEmpty, archiveHasBackup balsa.Index = 1, 2
 
 type peerState int
 
@@ -30,25 +21,25 @@ const (
 	running               // it has a data directory
 )
 
-// peer is the result of a query. The MemberLookup of a running peer is its view of this member.
+// peer is the result of the queries at one address.
 type peer struct {
 	address string
 	state   peerState
-	balsa.MemberLookup
-	err error
+	restore peerquery.Restore // if it is empty
+	lookup  peerquery.Lookup  // of this member, if it is running
+	err     error
 }
 
 func (p peer) mayHaveData() bool { return p.state != empty }
-func (p peer) hasLog() bool      { return p.state == running && p.Version > 0 }
+func (p peer) hasLog() bool      { return p.state == running && p.lookup.Version > 0 }
 
-// isWaiting finds a server that has not started its member, such as one with a reverted directory: it responds to no
-// query. A TCP proxy in front of a stopped server looks the same.
-func (p peer) isWaiting() bool { return errors.Is(p.err, io.EOF) }
+// isWaiting finds a server that has not started its member, such as one with a reverted directory.
+func (p peer) isWaiting() bool { return peerquery.IsWaiting(p.err) }
 
 // mayHaveBackup reports whether a peer has yet to confirm that the archive is empty. A running peer has already
 // bootstrapped.
 func (p peer) mayHaveBackup() bool {
-	return p.state == unreachable || p.state == empty && p.Version != archiveEmpty
+	return p.state == unreachable || p.state == empty && p.restore.Archive != peerquery.ArchiveEmpty
 }
 
 func (p peer) otherArchive() string {
@@ -79,13 +70,11 @@ func findBlocker(peers []peer, blocks func(peer) bool) *peer {
 	return nil
 }
 
-// serve responds to restoreQuery.
 func (r *restorer) serve(conn net.Conn) {
-	if r.standby.Greet(conn) == restoreQuery {
-		a := wire.Answer{Verdict: wire.Told, Member: r.self.ID, ClusterID: r.prepared.Load()}
-		a.At = balsa.Index(r.archiveState.Load())
-		conn.Write(wire.AppendAnswer(nil, a)) // if that fails, the peer asks again
-	}
+	query := r.standby.Greet(conn)
+	peerquery.ServeRestore(conn, query, peerquery.Restore{
+		Member: r.self.ID, Prepared: r.prepared.Load(), Archive: peerquery.ArchiveState(r.archiveState.Load()),
+	})
 }
 
 // queryAll queries the other listed members, and those that have dialed this one.
@@ -101,9 +90,10 @@ func (r *restorer) queryAll(ctx context.Context) []peer {
 	for i, m := range others {
 		queries.Go(func() {
 			p := r.query(ctx, m.Address)
-			if p.state == empty && m.ID != 0 && p.Member != m.ID { // a stale DNS record must not count a member twice
+			// A stale DNS record must not count a member twice.
+			if p.state == empty && m.ID != 0 && p.restore.Member != m.ID {
 				p.state, p.err = unreachable, fmt.Errorf("member %s responded instead of member %s: check "+
-					"--initial-cluster and --initial-cluster-token", p.Member.Hex(), m.ID.Hex())
+					"--initial-cluster and --initial-cluster-token", p.restore.Member.Hex(), m.ID.Hex())
 			}
 			peers[i] = p
 		})
@@ -113,10 +103,12 @@ func (r *restorer) queryAll(ctx context.Context) []peer {
 }
 
 func (r *restorer) query(ctx context.Context, address string) peer {
-	p, dial := peer{address: address, state: empty}, balsa.Config{TLS: r.Start.Server.PeerTLS}
-	if p.MemberLookup, p.err = dial.FindMemberByAddress(ctx, address, restoreQuery); p.err == nil && p.Member == 0 {
+	remote := peerquery.At(ctx, (*transport.TLS)(r.Start.Server.PeerTLS), address)
+	state, isEmpty, err := remote.Restore()
+	p := peer{address: address, state: empty, restore: state, err: err}
+	if err == nil && !isEmpty {
 		p.state = running
-		p.MemberLookup, p.err = dial.FindMemberByAddress(ctx, address, endpoint.AddressOf(r.Start.PeerURLs[0]))
+		p.lookup, p.err = remote.FindAddress(endpoint.AddressOf(r.Start.PeerURLs[0]))
 	}
 	if p.err != nil {
 		p.state = unreachable

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/server/restore"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
@@ -64,15 +65,15 @@ func (r *restorer) newest(ctx context.Context) (archive.Choice, error) {
 	})
 	switch {
 	case err == nil:
-		r.archiveState.Store(uint64(archiveHasBackup))
+		r.archiveState.Store(uint64(peerquery.ArchiveHasBackup))
 	case errors.Is(err, balsa.ErrAmbiguousHistory):
 		err = fmt.Errorf(`%w; choose with --backup-history, or with "balsa backup promote BACKUP-URL HISTORY"`, err)
 	case errors.Is(err, balsa.ErrArchiveEmpty) && r.History != "":
 		err = errors.New("--backup-history is set, but the archive is empty")
-	case errors.Is(err, balsa.ErrArchiveEmpty) && r.archiveState.Load() == uint64(archiveHasBackup):
+	case errors.Is(err, balsa.ErrArchiveEmpty) && r.archiveState.Load() == uint64(peerquery.ArchiveHasBackup):
 		err = errors.New("the archive had a backup, and is empty now: check its mount")
 	case errors.Is(err, balsa.ErrArchiveEmpty):
-		r.archiveState.Store(uint64(archiveEmpty))
+		r.archiveState.Store(uint64(peerquery.ArchiveEmpty))
 	case errors.Is(err, fs.ErrNotExist):
 		err = fmt.Errorf("%w: mount the archive's directory, or create it", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/server/restore"
 	"github.com/balsa-raft/balsa/internal/server/standby"
 	"github.com/balsa-raft/balsa/internal/wakeup"
@@ -71,7 +72,8 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 		if err := restore.CheckNoManual(r.self.Dir); err != nil {
 			return nil, err
 		}
-		if i := slices.IndexFunc(peers, func(p peer) bool { return p.hasLog() && p.Cluster != staged }); i >= 0 {
+		hasOtherData := func(p peer) bool { return p.hasLog() && p.lookup.Cluster != staged }
+		if i := slices.IndexFunc(peers, hasOtherData); i >= 0 {
 			r.log.Info("skipped the automatic restore: another member has data", "peer", peers[i].address)
 			return &peers[i], r.staging.discard()
 		}
@@ -131,7 +133,7 @@ func (r *restorer) isEmptyForAll(peers []peer) bool {
 		return true
 	case p.isWaiting(): // without --backup-auto-restore, the empty members would bootstrap beside its data
 		r.wait(p.blocker(), p.err)
-	case p.state == empty && p.Version == archiveHasBackup:
+	case p.state == empty && p.restore.Archive == peerquery.ArchiveHasBackup:
 		r.wait(p.otherArchive(), nil)
 	default:
 		r.wait("the archive is empty, and "+p.address+" has yet to confirm that: start all members or, if none has "+
@@ -143,8 +145,8 @@ func (r *restorer) isEmptyForAll(peers []peer) bool {
 // mayCommit reports whether all members have prepared the staged cluster. A member that already runs in it proves that
 // they have.
 func (r *restorer) mayCommit(peers []peer, staged uint64) bool {
-	committed := func(p peer) bool { return p.state == running && p.Cluster == staged }
-	unprepared := func(p peer) bool { return p.state != empty || p.Cluster != staged }
+	committed := func(p peer) bool { return p.state == running && p.lookup.Cluster == staged }
+	unprepared := func(p peer) bool { return p.state != empty || p.restore.Prepared != staged }
 	return staged != 0 && (slices.ContainsFunc(peers, committed) ||
 		r.prepared.Load() == staged && !slices.ContainsFunc(peers, unprepared))
 }
@@ -160,11 +162,11 @@ func (r *restorer) commit(cluster uint64) error {
 
 // step prepares the restore if all peers are empty, and otherwise reports what it waits for.
 func (r *restorer) step(ctx context.Context, peers []peer) error {
-	prepared, state := r.prepared.Load(), balsa.Index(r.archiveState.Load())
-	if state == archiveEmpty && time.Since(r.archiveReadAt) < recheckInterval {
+	prepared, state := r.prepared.Load(), peerquery.ArchiveState(r.archiveState.Load())
+	if state == peerquery.ArchiveEmpty && time.Since(r.archiveReadAt) < recheckInterval {
 		return balsa.ErrArchiveEmpty
 	}
-	if state != archiveHasBackup { // report an unusable archive without waiting for the peers
+	if state != peerquery.ArchiveHasBackup { // report an unusable archive without waiting for the peers
 		if _, err := r.newest(ctx); err != nil {
 			return err
 		}
@@ -173,14 +175,14 @@ func (r *restorer) step(ctx context.Context, peers []peer) error {
 		r.wait(p.blocker(), p.err)
 		return nil
 	}
-	if i := slices.IndexFunc(peers, func(p peer) bool { return p.Version == archiveEmpty }); i >= 0 {
+	if i := slices.IndexFunc(peers, func(p peer) bool { return p.restore.Archive == peerquery.ArchiveEmpty }); i >= 0 {
 		r.wait(peers[i].otherArchive(), nil)
 		return nil
 	}
 	if prepared == 0 {
 		return r.whileLocked(func() error { return r.prepare(ctx) })
 	}
-	i := slices.IndexFunc(peers, func(p peer) bool { return p.Cluster != 0 && p.Cluster != prepared })
+	i := slices.IndexFunc(peers, func(p peer) bool { return p.restore.Prepared != 0 && p.restore.Prepared != prepared })
 	if i < 0 {
 		r.wait("other members are still restoring", nil)
 		return nil

@@ -28,9 +28,10 @@ func Run(ctx context.Context, c Config) (*startup.Survivor, error) {
 	if p == nil || err != nil {
 		return nil, err
 	}
+	self := p.lookup
 	return &startup.Survivor{
 		Address:         p.address,
-		AwaitsBootstrap: p.Cluster == r.self.Cluster() && p.Member == r.self.ID && p.Incarnation == 0,
+		AwaitsBootstrap: self.Cluster == r.self.Cluster() && self.Member == r.self.ID && self.Incarnation == 0,
 		IsRunning:       func(ctx context.Context) bool { return r.query(ctx, p.address).state == running },
 	}, nil
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/transport"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 const (
@@ -34,8 +34,8 @@ type peer struct {
 }
 
 type poll struct {
-	swapped *status             // it waits as this member does
-	running *balsa.MemberLookup // it is already a Balsa member; this is its view of this member
+	swapped *status           // it waits as this member does
+	running *peerquery.Lookup // it is already a Balsa member; this is its view of this member
 	origin  datadir.Origin
 	at      string // the address at which it responded
 	err     error  // set if it is neither swapped nor running
@@ -170,15 +170,14 @@ func (m *member) poll(ctx context.Context, p peer) (result poll) {
 
 func (m *member) pollAt(ctx context.Context, id uint64, at string) poll {
 	// This comes first, because a running member logs any other request as an error.
-	dial := balsa.Config{TLS: m.PeerTLS}
-	if membership, err := dial.FindMember(ctx, at, balsa.NodeID(m.log.Member)); err == nil &&
-		membership.Cluster == m.log.Cluster {
-		ask := func(q string) (wire.Answer, error) { return (*transport.TLS)(m.PeerTLS).Ask(ctx, at, q) }
-		origin, _, err := datadir.AskOrigin(ask)
+	peer := peerquery.At(ctx, (*transport.TLS)(m.PeerTLS), at)
+	membership, err := peer.FindMember(balsa.NodeID(m.log.Member))
+	if err == nil && membership.Cluster == m.log.Cluster {
+		end, _, err := peer.Migration()
 		if err != nil {
 			return poll{err: err}
 		}
-		return poll{running: &membership, origin: origin, at: at}
+		return poll{running: &membership, origin: datadir.OriginOf(end), at: at}
 	}
 	s, err := m.call(ctx, at, request{Op: opStatus, To: id}, nil)
 	if err != nil {

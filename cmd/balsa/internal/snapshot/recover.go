@@ -18,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 	"github.com/balsa-raft/balsa/transport"
@@ -233,17 +234,17 @@ func checkStopped(ctx context.Context, p *recovery.Plan, self recovery.ID) error
 				return
 			}
 			conn.Close()
-			peer, err := transport.Ask(probing, m.Address, "")
-			switch relation := lineage.Compare(lineage.Record{Cluster: old}, lineage.Record{Cluster: peer.ClusterID}); {
+			peer, err := peerquery.At(probing, transport.Config{}, m.Address).Identify()
+			switch relation := lineage.Compare(lineage.Record{Cluster: old}, lineage.Record{Cluster: peer.Cluster}); {
 			case err != nil: // with TLS, only a member can query the peer port
 				errs[i] = fmt.Errorf("something listens at the peer address of %s, %s: stop it or, if it is not a "+
 					"member of the old cluster, add --skip-peer-check", m.Label(), m.Address)
-			case peer.ClusterID == old:
+			case peer.Cluster == old:
 				errs[i] = fmt.Errorf("%s is running at %s: stop it and, if it has data, make a new plan with its "+
 					"report", m.Label(), m.Address)
 			case relation.Is(lineage.Fenced) && self == p.Survivor:
 				errs[i] = fmt.Errorf("the cluster was already recovered, as cluster %x at %s: join that one",
-					peer.ClusterID, m.Address)
+					peer.Cluster, m.Address)
 			}
 		})
 	}

@@ -1,0 +1,252 @@
+package peerquery
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// A query is a hello whose address field has one of these forms, or an address to look up. A release that does not
+// know a form takes it for an address: it finds no member, and sends the index of its configuration. Numbers are
+// hexadecimal. docs/internals/formats.md has the responses.
+const (
+	selfForm      = ""
+	labelsForm    = "&"
+	memberForm    = "#" // + member
+	connectedForm = "@" // + address
+	versionForm   = "%" // + group
+	entriesForm   = "!" // + group
+	nextGroupForm = "&%x.%x"
+	replaceForm   = wire.AsMember + "%x.%x.%x"
+	originForm    = "+origin" // a response has room for two numbers, so a Migration takes two queries
+	revisionForm  = "+origin.revision"
+	restoreForm   = "+restore"
+	logForm       = "+log"
+	streamForm    = "+group:" // + group; it follows wire.AboutConversations
+)
+
+// The states of a replacement.
+const (
+	NotListed ReplacementState = iota // or the peer is catching up, or does not know the query
+	NoLeader
+	Pending   // there is a leader
+	Connected // there is a connection to the member's listed incarnation
+	Committed
+)
+
+// The states of an archive. It is zero before the first check, and in 0.3.0.
+const ArchiveEmpty, ArchiveHasBackup ArchiveState = 1, 2
+
+const hasNoEntries, hasEntries raft.Index = 1, 2
+
+// RoutesStreams is the last field of the response to wire.AboutConversations, from a member that knows StreamGroup. A
+// member of 0.2.0 sends zero, and would close the connection on that query.
+const RoutesStreams raft.Index = 1
+
+// Serve returns the fields of a running member's response. It implements transport.Config.Find.
+func Serve(r Responder, form string) (member raft.NodeID, incarnation uint64, last raft.Index) {
+	self := r.Identify()
+	prefix, argument := form[:min(1, len(form))], form[min(1, len(form)):]
+	number, _ := strconv.ParseUint(argument, 16, 64)
+	switch {
+	case form == selfForm || form == labelsForm:
+		return self.fields()
+	case form == originForm || form == revisionForm:
+		return serveMigration(r, form)
+	case prefix == memberForm:
+		return r.FindMember(raft.NodeID(number)).fields()
+	case prefix == connectedForm:
+		return r.FindConnected(argument).fields()
+	case prefix == versionForm:
+		if version, isStarted := r.CommandVersion(raft.GroupID(number)); isStarted {
+			return self.Member, self.Incarnation, raft.Index(version)
+		}
+		return 0, 0, self.Version
+	case prefix == entriesForm && r.HasEntries(raft.GroupID(number)):
+		return self.Member, self.Incarnation, hasEntries
+	case prefix == entriesForm:
+		return self.Member, self.Incarnation, hasNoEntries
+	}
+	if q, is := parseReplace(form); is {
+		a := r.Replace(q)
+		return memberIf(a.State != NotListed, q.Member), a.Incarnation, raft.Index(a.State)
+	}
+	if member, after, is := parseNextGroup(form); is {
+		g := r.NextGroup(member, after)
+		return memberIf(g.Group != 0, member), uint64(g.LearnerAt), raft.Index(g.Group)
+	}
+	return r.FindAddress(form).fields()
+}
+
+func (l Lookup) fields() (raft.NodeID, uint64, raft.Index) { return l.Member, l.Incarnation, l.Version }
+
+func memberIf(isFound bool, member raft.NodeID) raft.NodeID {
+	if !isFound {
+		return 0
+	}
+	return member
+}
+
+func hex(group raft.GroupID) string { return strconv.FormatUint(uint64(group), 16) }
+
+// FindAddress looks up the member that is listed at an address. It is the only query that 0.1.0 knows.
+func (p Peer) FindAddress(address string) (Lookup, error) {
+	a, err := p(address)
+	return Lookup{Cluster: a.ClusterID, Member: a.Member, Incarnation: a.Incarnation, Version: a.At}, err
+}
+
+// Identify returns the peer itself, with the incarnation of its directory.
+func (p Peer) Identify() (Lookup, error) { return p.FindAddress(selfForm) }
+
+// FindMember looks up a member by its ID.
+func (p Peer) FindMember(id raft.NodeID) (Lookup, error) { return p.FindAddress(memberForm + id.Hex()) }
+
+// FindConnected looks up the member to which the peer is connected at an address.
+func (p Peer) FindConnected(address string) (Lookup, error) {
+	return p.FindAddress(connectedForm + address)
+}
+
+// FindSelf looks up the asking member at a peer that has identified itself. It asks by ID, because the member may have
+// moved. Only for 0.1.0 does it need the address.
+func (p Peer) FindSelf(identity Lookup, id raft.NodeID, address string) (Lookup, error) {
+	switch {
+	case identity.findsByID():
+		return p.FindMember(id)
+	case address == "":
+		return Lookup{}, errors.New("the query needs a peer address, and this server has none")
+	}
+	return p.FindAddress(address)
+}
+
+// findsByID is false for the response of 0.1.0 to Identify.
+func (l Lookup) findsByID() bool { return l.Member != 0 }
+
+// LacksLabels reports whether the peer is in the cluster, and too old for member names and data.
+func (p Peer) LacksLabels(cluster uint64) bool {
+	a, err := p(labelsForm)
+	return err == nil && a.ClusterID == cluster && a.Member == 0
+}
+
+// CommandVersion returns the peer's ID, and the command version that it supports for a group. Both are zero if it has
+// not started the group, or runs 0.1.0.
+func (p Peer) CommandVersion(group raft.GroupID) (raft.NodeID, uint32, error) {
+	a, err := p(versionForm + hex(group))
+	if a.Member == 0 {
+		return 0, 0, err
+	}
+	return a.Member, uint32(a.At), nil
+}
+
+// HasEntries returns false only if the given member responds, and confirms that it has no entries of a group.
+func (p Peer) HasEntries(cluster uint64, member raft.NodeID, group raft.GroupID) bool {
+	a, _ := p(entriesForm + hex(group))
+	return a.ClusterID != cluster || a.Member != member || a.At != hasNoEntries
+}
+
+// Replace requests a replacement, or asks for its state. Only q.Member may send it: see Sender.
+func (p Peer) Replace(q Replace) (Replacement, error) {
+	a, err := p(q.form())
+	if a.ClusterID != q.Cluster || a.Member != q.Member {
+		return Replacement{}, err
+	}
+	return Replacement{ReplacementState(a.At), a.Incarnation}, err
+}
+
+func (q Replace) form() string {
+	return fmt.Sprintf(replaceForm, uint64(q.Member), q.Cluster, q.Incarnation)
+}
+
+// parseReplace accepts only what form returns, so that the transport has verified the same member.
+func parseReplace(form string) (q Replace, ok bool) {
+	_, err := fmt.Sscanf(form, replaceForm, (*uint64)(&q.Member), &q.Cluster, &q.Incarnation)
+	return q, err == nil && q.form() == form
+}
+
+// Sender returns the member whose certificate a query needs, if it needs one.
+func Sender(form string) (member raft.NodeID, isRestricted bool) {
+	rest, isRestricted := strings.CutPrefix(form, wire.AsMember)
+	digits, _, _ := strings.Cut(rest, ".")
+	id, _ := strconv.ParseUint(digits, 16, 64)
+	return raft.NodeID(id), isRestricted
+}
+
+// NextGroup returns the next higher group that lists a member of the cluster.
+func (p Peer) NextGroup(cluster uint64, member raft.NodeID, after raft.GroupID) (Group, error) {
+	a, err := p(fmt.Sprintf(nextGroupForm, uint64(member), uint64(after)))
+	if a.ClusterID != cluster || a.Member != member {
+		return Group{}, err
+	}
+	return Group{Group: raft.GroupID(a.At), LearnerAt: raft.Index(a.Incarnation)}, err
+}
+
+func parseNextGroup(form string) (member raft.NodeID, after raft.GroupID, ok bool) {
+	_, err := fmt.Sscanf(form, nextGroupForm, (*uint64)(&member), (*uint64)(&after))
+	return member, after, err == nil
+}
+
+// Migration returns where the peer's cluster continues etcd's history, if it knows that. isMigrated is false unless its
+// directory blocks etcd, and for 0.3.0.
+func (p Peer) Migration() (m lineage.Migration, isMigrated bool, _ error) {
+	a, err := p(originForm)
+	if a.Member == 0 || a.At == 0 {
+		return m, a.Member != 0, err
+	}
+	b, err := p(revisionForm)
+	if err != nil {
+		return m, false, err
+	}
+	return lineage.Migration{Index: uint64(a.At), Term: a.Incarnation, Revision: b.Incarnation}, true, nil
+}
+
+func serveMigration(r Responder, form string) (raft.NodeID, uint64, raft.Index) {
+	switch m, isMigrated := r.Migration(); {
+	case !isMigrated:
+		return 0, 0, 0
+	case form == revisionForm:
+		return r.Identify().Member, m.Revision, raft.Index(m.Index)
+	default:
+		return r.Identify().Member, m.Term, raft.Index(m.Index)
+	}
+}
+
+// Restore asks whether the peer has an empty directory, and waits for an automatic restore.
+func (p Peer) Restore() (_ Restore, isWaiting bool, _ error) {
+	a, err := p(restoreForm)
+	if a.Member == 0 {
+		return Restore{}, false, err
+	}
+	return Restore{Member: a.Member, Prepared: a.ClusterID, Archive: ArchiveState(a.At)}, true, nil
+}
+
+// ServeRestore responds to Peer.Restore, and ignores other forms.
+func ServeRestore(w io.Writer, form string, r Restore) {
+	if form == restoreForm {
+		a := wire.Answer{Verdict: wire.Told, Member: r.Member, ClusterID: r.Prepared, At: raft.Index(r.Archive)}
+		w.Write(wire.AppendAnswer(nil, a)) // if that fails, the peer asks again
+	}
+}
+
+// LogReport returns the query for a resume.Report. That is too large for a handshake response, and is sent as JSON.
+func LogReport() wire.Hello { return wire.Hello{Address: logForm} }
+
+// IsLogReport reports whether a form is that of LogReport.
+func IsLogReport(form string) bool { return form == logForm }
+
+// StreamGroup returns the query that selects the group of the peer stream that follows. It gets no response.
+func StreamGroup(group raft.GroupID) wire.Hello { return wire.Hello{Address: streamForm + hex(group)} }
+
+// ParseStreamGroup reports whether h is a result of StreamGroup.
+func ParseStreamGroup(h wire.Hello) (_ raft.GroupID, is bool, _ error) {
+	digits, is := strings.CutPrefix(h.Address, streamForm)
+	if !is || !h.Question() {
+		return 0, false, nil
+	}
+	group, err := strconv.ParseUint(digits, 16, 64)
+	return raft.GroupID(group), true, err
+}

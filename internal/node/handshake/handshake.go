@@ -1,0 +1,204 @@
+// Package handshake keeps two clusters with the same ID from exchanging messages (ADR 32). Before a connection, it
+// queries the peer for its record, and acts on lineage.Compare. A member asks only while it has a reason:
+//
+//   - It has bootstrapped alone, and there is no other voter yet. It may have lost the disk of an earlier bootstrap.
+//   - It meets another initial voter for the first time. A majority may have bootstrapped again while that was down.
+//   - It has no leader, and the peer rejects it.
+package handshake
+
+import (
+	"cmp"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport"
+)
+
+// Member is the running member that a Guard protects.
+type Member interface {
+	State() State
+	IsRejectedBy(peer raft.NodeID) bool
+	// BegunTwice and Supersede stop it, now and at all later starts.
+	BegunTwice(witness raft.NodeID)
+	Supersede(witness raft.NodeID)
+}
+
+// State is a member's state at one moment.
+type State struct {
+	lineage.Record
+	Err         error // why it has stopped
+	HasLog      bool
+	IsReplacing bool // it waits to replace a lost data directory
+	WasLost     bool // this process is or was replacing one
+}
+
+// StateOf returns the state of a host, except for WasLost. members is the group that lists the cluster's members.
+func StateOf(h *host.Host, members *host.Group) State {
+	s, id := members.Status(), h.Identity()
+	return State{
+		Record: lineage.Record{
+			Cluster: id.ClusterID, Member: id.Member, Incarnation: id.Incarnation, HasLeader: s.Leader != 0,
+			// The status is published after the messages of a step, so a peer can have a later configuration than it.
+			Membership: lineage.MembershipOf(members.Configuration()),
+		},
+		Err: h.Err(), HasLog: s.LastIndex > 0, IsReplacing: h.Replacing(),
+	}
+}
+
+// Guard is safe for concurrent use.
+type Guard struct {
+	member    Member
+	migration lineage.Migration
+	alone     atomic.Bool
+	// unverified has the IDs of the voters that had no recorded incarnation at startup, and have not passed the check
+	// since. The current configuration cannot be used instead: the leader records a survivor as soon as it dials.
+	unverified sync.Map
+}
+
+// NewGuard returns the guard of a member that is about to connect, given its record.
+func NewGuard(m Member, start lineage.Record) *Guard {
+	g := &Guard{member: m, migration: start.Migration}
+	g.alone.Store(start.Alone)
+	if len(start.Previous) > 0 || m.State().IsReplacing { // in neither case is this an empty directory that bootstraps
+		return g
+	}
+	for _, peer := range start.Membership.Members {
+		if peer.Suffrage == raft.Voter && peer.Incarnation == 0 {
+			g.unverified.Store(peer.ID, true)
+		}
+	}
+	return g
+}
+
+// NotAlone reports that the cluster has another voter. After that, no other cluster can stop this member.
+func (g *Guard) NotAlone() { g.alone.Store(false) }
+
+// Vet implements transport.Config.Vet.
+func (g *Guard) Vet(m transport.Meeting) error {
+	if g.alone.Load() {
+		return g.vetAlone(m)
+	}
+	if _, unverified := g.unverified.Load(m.Peer); unverified && !g.member.State().IsReplacing {
+		if err := g.vetMigration(m); err != nil {
+			return err
+		}
+		if err := g.vetInitialVoter(m); err != nil {
+			return err
+		}
+	}
+	return g.vetRejection(m)
+}
+
+// gather returns both sides' records. It reads its own last: an earlier state could lack a configuration that the peer
+// has received from this very member.
+func (g *Guard) gather(m transport.Meeting) (own State, peer lineage.Record, err error) {
+	peer, err = peerquery.Peer(m.Ask).Describe(g.member.State().Record)
+	return g.member.State(), peer, err
+}
+
+func isExpected(m transport.Meeting, own State, peer lineage.Record) bool {
+	return peer.Cluster == own.Cluster && peer.Member == m.Peer
+}
+
+// vetAlone stops this member if a peer from another bootstrap has dialed, and so considers it a member. If this member
+// has dialed, the address may just be wrong.
+func (g *Guard) vetAlone(m transport.Meeting) error {
+	if err := g.member.State().Err; err != nil {
+		return err
+	}
+	own, peer, err := g.gather(m)
+	own.Alone, peer.Member = true, cmp.Or(peer.Member, m.Peer)
+	switch {
+	case err != nil:
+		return err
+	case !isExpected(m, own, peer) && m.Called:
+		return errors.New("another server responds at its advertised address")
+	case !isExpected(m, own, peer):
+		return nil // that server rejects the handshake, and gives the reason
+	case !lineage.Compare(own.Record, peer).Proves(lineage.OtherBootstrap):
+		return nil
+	case m.Called && g.alone.Load():
+		g.member.BegunTwice(m.Peer)
+	}
+	return errOtherBootstrap(own.Member, m.Peer)
+}
+
+// vetMigration rejects a peer from another migration of the same etcd cluster. A member that has no state yet would
+// otherwise take that peer's.
+func (g *Guard) vetMigration(m transport.Meeting) error {
+	if g.migration.Index == 0 {
+		return nil
+	}
+	theirs, _, err := peerquery.Peer(m.Ask).Migration()
+	result := lineage.Compare(lineage.Record{Migration: g.migration}, lineage.Record{Migration: theirs})
+	switch own := g.member.State(); {
+	case err != nil && !own.HasLog:
+		return err
+	case result.Is(lineage.OtherBootstrap):
+		return errOtherBootstrap(own.Member, m.Peer)
+	}
+	return nil
+}
+
+// vetInitialVoter stops this member if the peer is a survivor of an earlier bootstrap.
+func (g *Guard) vetInitialVoter(m transport.Meeting) error {
+	own, peer, err := g.gather(m)
+	own.FirstMeeting = true
+	hasBootstrapped := own.HasBootstrappedWithout(lineage.Record{Member: m.Peer, Incarnation: peer.Incarnation})
+	switch {
+	case err != nil && hasBootstrapped && !m.Called:
+		return err // the survivor may start between the query and the dial
+	case err != nil || !isExpected(m, own, peer):
+		return nil // the handshake reports what is wrong
+	case !peer.Disowns(own.Record):
+		g.unverified.Delete(m.Peer)
+		return nil
+	case !hasBootstrapped || own.WasLost:
+		return nil
+	case g.migration.Index != 0: // this cluster was not bootstrapped empty: the peer has missed a restore
+	case lineage.Compare(own.Record, peer).Proves(lineage.OtherBootstrap):
+		g.member.BegunTwice(m.Peer)
+	}
+	return errOtherBootstrap(own.Member, m.Peer)
+}
+
+// vetRejection finds out why a peer rejects this member, which has a log but no leader. The data directory may have
+// been replaced while its volume was not mounted, or the peer may have bootstrapped a second cluster.
+func (g *Guard) vetRejection(m transport.Meeting) error {
+	s := g.member.State()
+	isStranded := s.HasLog && !s.HasLeader
+	if m.Called || !isStranded || !g.member.IsRejectedBy(m.Peer) {
+		return nil
+	}
+	own, peer, err := g.gather(m)
+	switch result := lineage.Compare(own.Record, peer); {
+	case err != nil || !isExpected(m, own, peer):
+	case result.Is(lineage.OtherBootstrap):
+		return errOtherBootstrap(own.Member, m.Peer)
+	case result.Is(lineage.Superseded) && !own.IsReplacing && confirmsReplacement(m, own, peer):
+		//mutant:skip superseded-directory-waits
+		g.member.Supersede(m.Peer)
+	}
+	return nil
+}
+
+// confirmsReplacement asks whether the peer has a leader. Without one, its configuration may never be committed.
+func confirmsReplacement(m transport.Meeting, own State, peer lineage.Record) bool {
+	listed, _ := peer.Membership.Member(own.Member)
+	a, _ := peerquery.Peer(m.Ask).Replace(peerquery.Replace{Member: own.Member, Cluster: own.Cluster})
+	return a.Incarnation == listed.Incarnation && a.State.HasQuorum()
+}
+
+func errOtherBootstrap(self, peer raft.NodeID) error {
+	return condition.New(condition.SecondCluster,
+		errprefix.Errorf("%w: %w: there are two clusters: the logs of members %x and %x are from different bootstraps",
+			transport.ErrRejected, host.ErrBegunTwice, uint64(self), uint64(peer)),
+		"Keep all data directories, and check that every member has its volume mounted")
+}
