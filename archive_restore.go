@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -131,7 +132,7 @@ func ReplayArchive[C, R any](
 	r, err := objects.Replay(ctx, target, sink)
 	if err == nil && backup != nil {
 		b := host.Backup{
-			Cluster: r.Cluster, Member: r.Member, Group: max(t.Group, soleGroup),
+			Cluster: r.Cluster, Member: r.Member, Group: max(t.Group, node.SoleGroup),
 			Index: r.Last.Index, Term: r.Last.Term, Time: r.Last.Time, Machine: fmt.Sprintf("%T", machine),
 		}
 		if b.Members, err = raft.DecodeConfiguration(r.Configuration); err == nil {

@@ -63,9 +63,9 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 		return
 	}
 	objects, _ := a.open(group)
-	cluster := n.host.Identity().ClusterID
+	cluster := n.runtime.Host.Identity().ClusterID
 	o := archive.Options{
-		Cluster: cluster, Member: n.config.ID, Former: n.host.Former(),
+		Cluster: cluster, Member: n.config.ID, Former: n.runtime.Host.Former(),
 		Origin: datadir.ReadOrigin(n.config.FS, n.config.Dir, cluster), Quiet: group != 0,
 		Advertise:    n.config.Advertise,
 		FullInterval: cmp.Or(a.FullInterval, 6*time.Hour), LogInterval: cmp.Or(a.LogInterval, 2*time.Second),
@@ -76,7 +76,7 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 		o.Logger = o.Logger.With("group", uint64(group))
 	}
 	u := archive.NewUploader(objects, n.group.ArchiveSource(awaitDone), n.machine.timeline, o)
-	r := archive.Start(n.ctx, u, n.fullBackups)
+	r := archive.Start(n.runtime.Ctx, u, n.fullBackups)
 	n.uploader.Store(r)
 	n.uploaders.Store(n.number, r)
 	r.Wake() // an election may have finished before the uploader was registered

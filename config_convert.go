@@ -1,11 +1,15 @@
 package balsa
 
 import (
-	"log/slog"
+	"cmp"
+	cryptorand "crypto/rand"
+	"encoding/binary"
+	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
 	"github.com/balsa-raft/balsa/transport"
@@ -73,7 +77,6 @@ func (c Config) host() host.Config {
 		h.SharedBytesMax, h.Sleep = c.PendingBytesMax, c.ElectionTimeout
 		h.KeepFounders = true
 		h.Compaction.SharedTimes = sharedLogFactor
-		h.Logger = slog.New(groupLog{c.Logger.Handler()})
 	}
 	return h
 }
@@ -92,19 +95,55 @@ func (c Config) raft() raft.Config {
 	}
 }
 
-// transport returns a configuration without peers: the host sets them later.
-func (c Config) transport(h *host.Host) transport.Config {
-	id := h.Identity()
-	t := transport.Config{
-		ID: c.ID, ClusterID: id.ClusterID, Former: h.Former(), Incarnation: id.Incarnation, Logger: c.Logger,
-		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise,
-		Network: c.Network, TLS: c.TLS.transport(), Places: c.peerAddresses(), Seek: c.Seek,
+func (c Config) node() node.Config {
+	return node.Config{
+		Config: c.transport(), FS: c.FS, Dir: c.Dir, InitialMembers: c.memberIDs(), Addresses: c.Addresses,
+		ElectionTimeout: c.ElectionTimeout, AutoReplace: c.AutoReplace, ManyGroups: c.manyGroups,
+		IsTraced: c.Tracer != nil, Progress: c.Progress,
 	}
-	if c.Tracer != nil {
-		t.Track = h.Track
+}
+
+// transport returns a configuration without peers: the host sets them later.
+func (c Config) transport() transport.Config {
+	t := transport.Config{
+		ID: c.ID, Logger: c.Logger, Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise,
+		Network: c.Network, TLS: c.TLS.transport(), Places: c.peerAddresses(), Seek: c.Seek,
 	}
 	if c.Meter != nil {
 		t.RoundTrip = func(peer NodeID, took time.Duration) { c.Meter.Took(trace.Ping, peer, took) }
 	}
 	return t
 }
+
+// anyCluster reports whether the cluster ID comes from the data directory, or else from the first peer.
+func (c Config) anyCluster() bool { return c.Join == 0 && len(c.Members) == 0 && c.Listen != "" }
+
+// peerAddresses returns the other members' addresses from Config.Members. They are fallbacks for the listed ones.
+func (c Config) peerAddresses() map[NodeID][]string {
+	all := map[NodeID][]string{}
+	for _, m := range c.Members {
+		if m.ID != c.ID && m.Address != "" {
+			all[m.ID] = append(all[m.ID], m.Address)
+		}
+	}
+	return all
+}
+
+// addressOf returns a member's address in the initial configuration. This member's may be a listen-only address.
+func (c Config) addressOf(m Member) string {
+	if m.ID == c.ID && transport.CheckAdvertise(m.Address) != nil {
+		return cmp.Or(c.Advertise, m.Address)
+	}
+	return m.Address
+}
+
+// newRand returns a source of randomness that differs between members and between starts.
+func newRand() *rand.Rand {
+	var seed [16]byte
+	cryptorand.Read(seed[:]) // never fails
+	return rand.New(rand.NewPCG(binary.LittleEndian.Uint64(seed[:]), binary.LittleEndian.Uint64(seed[8:])))
+}
+
+// epoch returns a number that is larger at every start, unless the wall clock is set back between two starts. It
+// is zero before 1970 and after 2262.
+func epoch() uint64 { return uint64(max(0, time.Now().UnixNano())) }

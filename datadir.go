@@ -11,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -80,17 +81,17 @@ func (c Config) dirInfo(data host.Folder) (DataDirInfo, error) {
 	}
 	var stored []raft.GroupID
 	for _, g := range data.Groups {
-		if g.ID != soleGroup || g.Log.Last > 0 {
+		if g.ID != node.SoleGroup || g.Log.Last > 0 {
 			stored = append(stored, g.ID)
 		}
 	}
-	kinds, err := kindsOf(c.withDefaults().FS, c.Dir, stored)
-	own := raft.GroupID(soleGroup)
+	kinds, err := node.KindsOf(c.withDefaults().FS, c.Dir, stored)
+	own := raft.GroupID(node.SoleGroup)
 	// If the directory has both kinds, treat it as a Host's if it has a group, or it could be mistaken for an empty
 	// one.
-	isGroup := func(id raft.GroupID) bool { return id != soleGroup && id != hostsGroup }
-	if slices.Equal(kinds, []string{hostKind}) || slices.ContainsFunc(stored, isGroup) {
-		own, f.Groups = hostsGroup, map[GroupID]DataDirInfo{}
+	isGroup := func(id raft.GroupID) bool { return id != node.SoleGroup && id != node.HostsGroup }
+	if slices.Equal(kinds, []string{datadir.HostName}) || slices.ContainsFunc(stored, isGroup) {
+		own, f.Groups = node.HostsGroup, map[GroupID]DataDirInfo{}
 	}
 	for _, g := range data.Groups {
 		if g.ID == own {
@@ -119,7 +120,7 @@ func (f *DataDirInfo) addGroups(groups []host.GroupData) {
 	}
 	for _, g := range groups {
 		// After a mistaken StartGroup, 0.2.0 leaves that group's vote next to the group that now has the ID.
-		if g.ID == hostsGroup || g.ID == soleGroup || g.Log.Last < f.Groups[idOf(g.ID)].LastIndex {
+		if g.ID == node.HostsGroup || g.ID == node.SoleGroup || g.Log.Last < f.Groups[idOf(g.ID)].LastIndex {
 			continue
 		}
 		group := DataDirInfo{Dir: f.Dir, Cluster: uint64(g.ID), Member: f.Member, Written: f.Written}
@@ -173,7 +174,7 @@ func LoadDataDir[C, R any](config Config, user StateMachine[C, R]) (DataDirInfo,
 	if err != nil {
 		return DataDirInfo{}, err
 	}
-	data, err := host.LoadFolder(config.withDefaults().FS, config.Dir, soleGroup, m.forHost(), config.Progress)
+	data, err := host.LoadFolder(config.withDefaults().FS, config.Dir, node.SoleGroup, m.forHost(), config.Progress)
 	if err != nil {
 		return DataDirInfo{}, noDataDir(config.Dir, err)
 	}

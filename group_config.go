@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -20,7 +21,7 @@ type GroupID = raft.GroupID
 // GroupIDMax is the largest GroupID. The range is large enough for IDs that are hashes of names.
 const GroupIDMax GroupID = 1<<groupIDBits - 1
 
-const groupIDBits = 48
+const groupIDBits = node.GroupIDBits
 
 // GroupConfig selects the group that a host joins. ID is required, and either Members or Join unless the host's data
 // directory has the group already, or an EventNotStarted has announced it.

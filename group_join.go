@@ -71,9 +71,9 @@ func StartGroup[C, R any](
 	raftConfig := n.config.raft()
 	raftConfig.Configuration = config.configuration()
 	raftConfig.FirstLeader = preferredLeader(raftConfig.Configuration)
-	if n.group, err = n.host.Join(number, raftConfig, n.machine.forHost()); err != nil {
+	if n.group, err = n.runtime.Host.Join(number, raftConfig, n.machine.forHost()); err != nil {
 		if !h.isStored(number) {
-			n.supportedVersions.Delete(number)
+			n.runtime.ClearCommandVersion(number)
 		}
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (h *Host) numberOf(ctx context.Context, config GroupConfig) (number, mistak
 	if stored == 0 {
 		return number, 0, h.checkViable(ctx, config)
 	}
-	switch entries, hasInitialMembers, _, err := h.hosts.host.Inspect(stored); {
+	switch entries, hasInitialMembers, _, err := h.hosts.runtime.Host.Inspect(stored); {
 	case err != nil:
 		return 0, 0, err
 	case stored != number && entries:
@@ -150,11 +150,28 @@ func (h *Host) deleteEmpty(id GroupID) error {
 	if number == 0 {
 		return nil
 	}
-	switch entries, _, _, err := h.hosts.host.Inspect(number); {
+	switch entries, _, _, err := h.hosts.runtime.Host.Inspect(number); {
 	case err != nil:
 		return err
 	case entries:
 		return errorf("%w: group %d", ErrGroupExists, id)
 	}
 	return h.delete(number)
+}
+
+var errNotAdded = errors.New("balsa: this host is in no cluster yet: add it with Host.ChangeHosts on another host")
+
+// awaitAdded keeps groups from starting on staged files, where their writes would not be durable.
+func (h *Host) awaitAdded(ctx context.Context) error {
+	if !h.hosts.runtime.IsWaiting() {
+		return nil
+	}
+	select {
+	case <-h.hosts.runtime.Host.Bound():
+		return nil
+	case <-h.Done():
+		return h.Err()
+	case <-ctx.Done():
+		return errorf("%w: %w", errNotAdded, ctx.Err())
+	}
 }

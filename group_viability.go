@@ -17,7 +17,7 @@ func (h *Host) checkViable(ctx context.Context, config GroupConfig) error {
 	if _, is := initial.Member(h.hosts.config.ID); !is {
 		return nil // the initial members may have been replaced long ago
 	}
-	_, _, removed, err := h.hosts.host.Inspect(number)
+	_, _, removed, err := h.hosts.runtime.Host.Inspect(number)
 	if err != nil || !removed && h.missingHosts(initial) == nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (h *Host) checkViable(ctx context.Context, config GroupConfig) error {
 
 // missingHosts returns the voters that are not hosts, if the remaining voters are not a quorum.
 func (h *Host) missingHosts(initial raft.Configuration) (missing []uint64) {
-	hosts, voters := h.hosts.members.Configuration(), initial.Voters()
+	hosts, voters := h.hosts.runtime.Members.Configuration(), initial.Voters()
 	for _, id := range voters {
 		if _, is := hosts.Member(id); !is {
 			missing = append(missing, uint64(id))
@@ -53,7 +53,7 @@ func (h *Host) missingHosts(initial raft.Configuration) (missing []uint64) {
 
 // isRemovedEverywhere reports whether every other host confirms that it has no entries for the group.
 func (h *Host) isRemovedEverywhere(ctx context.Context, number raft.GroupID) bool {
-	hosts := h.hosts.members.Configuration().Members
+	hosts := h.hosts.runtime.Members.Configuration().Members
 	gone := make(chan bool, len(hosts))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -63,7 +63,7 @@ func (h *Host) isRemovedEverywhere(ctx context.Context, number raft.GroupID) boo
 				gone <- true
 				return
 			}
-			gone <- !h.hosts.peerAt(ctx, m.Address).HasEntries(h.hosts.cluster(), m.ID, number)
+			gone <- !h.hosts.runtime.PeerAt(ctx, m.Address).HasEntries(h.hosts.cluster(), m.ID, number)
 		}()
 	}
 	all := true

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -34,9 +35,6 @@ type Host struct {
 	claimed map[GroupID]bool // IDs reserved by a StartGroup or Restore in progress: see claim
 }
 
-// hostsGroup is the number of the group of all hosts. No other group can have it: see GroupConfig.Cluster.
-const hostsGroup raft.GroupID = 1<<64 - 1
-
 // OpenHost starts a multi-Raft host. config is the same as for Open, with hosts as the members: config.ID is this
 // host's ID, and config.Members are the initial hosts. Further hosts are added with Host.ChangeHosts, and start without
 // config.Members.
@@ -58,7 +56,7 @@ const hostsGroup raft.GroupID = 1<<64 - 1
 // found, also later: see EventNotStarted.
 func OpenHost(ctx context.Context, config Config) (*Host, error) {
 	config.manyGroups = true
-	hosts, err := startProcess(ctx, config, hostsGroup, nothing{}, startup.Options{})
+	hosts, err := startProcess(ctx, config, node.HostsGroup, nothing{}, startup.Options{})
 	if err != nil {
 		return nil, err
 	}
@@ -66,15 +64,15 @@ func OpenHost(ctx context.Context, config Config) (*Host, error) {
 		hosts: hosts, joined: map[raft.GroupID]*replica{}, numbers: map[GroupID]raft.GroupID{},
 		claimed: map[GroupID]bool{}, opened: time.Now(),
 	}
-	for _, number := range hosts.host.Stored() {
-		if number != hostsGroup {
+	for _, number := range hosts.runtime.Host.Stored() {
+		if number != node.HostsGroup {
 			h.numbers[idOf(number)] = number
 		}
 	}
 	stray := h.handleStray
 	hosts.stray.Store(&stray)
 	hosts.feed.self, hosts.feed.tracker = config.ID, hosts.tracker()
-	hosts.running.Go(h.discoverGroups)
+	hosts.runtime.Go(h.discoverGroups)
 	if err := h.awaitReplaced(ctx); err != nil {
 		return nil, errors.Join(err, h.Abort())
 	}

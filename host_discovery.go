@@ -10,34 +10,37 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-func (p *process) tracker() *discovery.Tracker { return private.OptionOf[discovery.Tracker](p.host) }
+func (p *process) tracker() *discovery.Tracker {
+	return private.OptionOf[discovery.Tracker](p.runtime.Host)
+}
 
 // discoverGroups completes the replacement of this host, if it needs one. Then it announces the groups that list this
 // host and are not started, until the host stops.
 func (h *Host) discoverGroups() {
 	p := h.hosts.process
-	p.replaceSelf(func() error {
+	p.runtime.ReplaceSelf(func() error {
 		h.sweeping.Store(true)
 		return p.tracker().Sweep(h.discoveryRound())
 	})
-	for h.Err() == nil && p.ctx.Err() == nil {
+	for h.Err() == nil && p.runtime.Ctx.Err() == nil {
 		groups, err := p.tracker().Step(h.discoveryRound())
 		if err != nil {
-			p.members.Fail(err)
+			p.runtime.Members.Fail(err)
 			return
 		}
 		p.feed.announce(groups)
-		wakeup.Wait(p.ctx, max(peerCheckInterval, p.config.ElectionTimeout/4))
+		wakeup.Wait(p.runtime.Ctx, p.runtime.CheckInterval())
 	}
 }
 
 func (h *Host) discoveryRound() discovery.Round {
 	p := h.hosts.process
 	r := discovery.Round{
-		Now: time.Since(h.opened), Timeout: p.config.ElectionTimeout, NextGroup: p.askNextGroup, Record: h.expect,
-		IsConnected: func(id NodeID) bool { return p.transport.ConnectedAt()[id] != "" },
+		Now: time.Since(h.opened), Timeout: p.config.ElectionTimeout, NextGroup: p.runtime.AskNextGroup,
+		Record:      h.expect,
+		IsConnected: func(id NodeID) bool { return p.runtime.Transport.ConnectedAt()[id] != "" },
 	}
-	for _, m := range p.members.Configuration().Members {
+	for _, m := range p.runtime.Members.Configuration().Members {
 		if m.ID != p.config.ID {
 			r.Hosts = append(r.Hosts, m.ID)
 		}
@@ -45,20 +48,12 @@ func (h *Host) discoveryRound() discovery.Round {
 	return r
 }
 
-// askNextGroup asks a host for the next group that lists this one.
-func (p *process) askNextGroup(peer NodeID, after raft.GroupID) (discovery.Listing, error) {
-	m, _ := p.members.Configuration().Member(peer)
-	address := cmp.Or(p.transport.ConnectedAt()[peer], m.Address)
-	g, err := p.peerAt(p.ctx, address).NextGroup(p.host.Identity().ClusterID, p.config.ID, after)
-	return discovery.Listing(g), err
-}
-
 // expect adds a discovered group to Groups, unless this host stores another group with the same ID.
 func (h *Host) expect(number raft.GroupID) error {
 	if stored := h.storedNumber(idOf(number)); stored != 0 && stored != number {
 		return nil
 	}
-	if err := h.hosts.host.Expect(number); err != nil {
+	if err := h.hosts.runtime.Host.Expect(number); err != nil {
 		return err
 	}
 	h.mu.Lock()

@@ -64,10 +64,10 @@ func (h *Host) Remove(id GroupID) error {
 
 // delete deletes the data of a group that is not joined.
 func (h *Host) delete(number raft.GroupID) error {
-	if err := h.hosts.host.Remove(number); err != nil {
+	if err := h.hosts.runtime.Host.Remove(number); err != nil {
 		return err
 	}
-	h.hosts.supportedVersions.Delete(number)
+	h.hosts.runtime.ClearCommandVersion(number)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.numbers[idOf(number)] == number { // otherwise a concurrent StartGroup has corrected the number

@@ -74,14 +74,14 @@ func (n *Node[C, R]) checkLabelSupport(ctx context.Context, members []Member, no
 	if !inUse {
 		toQuery = append(toQuery, membersOf(now)...)
 	}
-	connected, old := n.transport.ConnectedAt(), make([]string, len(toQuery))
+	connected, old := n.runtime.Transport.ConnectedAt(), make([]string, len(toQuery))
 	var queries sync.WaitGroup
 	for i, m := range toQuery {
 		if m.ID == n.config.ID || m.Promoting && connected[m.ID] == "" { // it may never start: do not wait for it
 			continue
 		}
 		queries.Go(func() {
-			if n.peerAt(ctx, cmp.Or(connected[m.ID], m.Address)).LacksLabels(n.cluster()) {
+			if n.runtime.PeerAt(ctx, cmp.Or(connected[m.ID], m.Address)).LacksLabels(n.cluster()) {
 				old[i] = "member " + m.ID.Hex()
 			}
 		})

@@ -55,7 +55,7 @@ func (n *Node[C, R]) pollMembers(ctx context.Context, step func(raft.Configurati
 // unconnectedVoter returns the connection error of a learner that is being promoted, preferring a rejection. If among
 // is not nil, it checks only those members.
 func (p *process) unconnectedVoter(c raft.Configuration, among []Member) (err error) {
-	for _, peer := range p.transport.Stats().Peers {
+	for _, peer := range p.runtime.Transport.Stats().Peers {
 		m, _ := c.Member(peer.ID)
 		wanted := among == nil || slices.ContainsFunc(among, func(o Member) bool { return o.ID == m.ID })
 		// A member that is leaving may still respond at the address of its replacement.

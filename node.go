@@ -42,7 +42,7 @@ type replica struct {
 
 // Address returns this member's peer listen address, host:port. If it was configured with port 0, the result has the
 // actual port.
-func (n *Node[C, R]) Address() string { return n.transport.Addr() }
+func (n *Node[C, R]) Address() string { return n.runtime.Transport.Addr() }
 
 // Record writes the inputs and outputs of this member's Raft core to w until ctx ends, w fails or the member stops, and
 // returns which of these happened. "balsa replay" replays the recording: see docs/internals/recording.md.

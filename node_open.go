@@ -5,11 +5,9 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/raft"
 )
-
-// soleGroup is the only group in a process started with Open.
-const soleGroup = 1
 
 // Open starts this member. It recovers the WAL in config.Dir or creates one, replays it into the state machine, and
 // connects to the peers. It returns as soon as the member is running, which may be before there is a leader. If ctx
@@ -28,9 +26,9 @@ func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R])
 func openNode[C, R any](
 	ctx context.Context, config Config, user StateMachine[C, R], options startup.Options,
 ) (*Node[C, R], error) {
-	n, err := startProcess(ctx, config, soleGroup, user, options)
+	n, err := startProcess(ctx, config, node.SoleGroup, user, options)
 	if err == nil {
-		n.running.Go(func() { n.replaceSelf(func() error { return nil }) })
+		n.runtime.Go(func() { n.runtime.ReplaceSelf(func() error { return nil }) })
 	}
 	return n, err
 }
@@ -51,32 +49,32 @@ func open[C, R any](
 		return nil, err
 	}
 	n := newNode(ctx, p, id, m)
-	if id == hostsGroup {
+	if id == node.HostsGroup {
 		config.Archive = nil
 	}
-	if config.Archive != nil && lineage.IsDrill(p.host.Identity().ClusterID) {
+	if config.Archive != nil && lineage.IsDrill(p.runtime.Host.Identity().ClusterID) {
 		config.Logger.Info("disabled continuous backup: this cluster was restored for a drill")
 		config.Archive = nil
 	}
 	m.prepareArchive(config.Archive)
 	if err := n.start(ctx, id); err != nil {
-		return nil, p.abandon(err)
+		return nil, p.runtime.Abandon(err)
 	}
-	p.onceAdded(func() { n.startArchive(config.Archive, 0) })
+	p.runtime.OnceAdded(func() { n.startArchive(config.Archive, 0) })
 	n.startEvents()
 	return n, nil
 }
 
 func newNode[C, R any](ctx context.Context, p *process, id raft.GroupID, m *machine[C, R]) *Node[C, R] {
 	m.maySnapshot, m.joinErr = p.config.MaySnapshot, ctx.Err
-	p.supportedVersions.Store(id, m.CommandVersion())
+	p.runtime.SetCommandVersion(id, m.CommandVersion())
 	n := &Node[C, R]{
 		process: p, replica: replica{number: id, versions: newVersionCheck(), done: make(chan struct{})}, machine: m,
 	}
 	listening, stop := context.WithCancel(context.Background())
 	n.listening, n.stopListening = listening, &stop
 	m.node = n
-	if id != hostsGroup {
+	if id != node.HostsGroup {
 		n.source = &source{feed: p.feed, group: id, status: n.Status, done: n.done}
 	}
 	return n
@@ -91,22 +89,12 @@ func (n *Node[C, R]) startEvents() {
 
 // start joins the process's first group, and starts the process.
 func (n *Node[C, R]) start(ctx context.Context, id raft.GroupID) (err error) {
-	if err := n.checkKind(); err != nil {
-		return err
-	}
-	if err := n.checkDataLost(ctx); err != nil {
-		return err
-	}
 	config := n.config.raft()
 	config.Labels = n.config.labels()
-	if config.Configuration, err = n.initialConfiguration(config.Configuration); err != nil {
+	if config.Configuration, err = n.runtime.Prepare(ctx, config.Configuration); err != nil {
 		return err
 	}
-	alone, err := n.host.BeganAlone(config.Configuration)
-	if err != nil {
-		return err
-	}
-	if n.group, err = n.host.Join(id, config, n.machine.forHost()); err != nil {
+	if n.group, err = n.runtime.Host.Join(id, config, n.machine.forHost()); err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil { // the last point at which no file has changed
@@ -114,12 +102,5 @@ func (n *Node[C, R]) start(ctx context.Context, id raft.GroupID) (err error) {
 	}
 	n.machine.group.Store(n.group)
 	n.group.OnStop(n.onStop)
-	if err := n.connect(n.group, alone); err != nil {
-		return err
-	}
-	n.running.Go(func() { n.publishAddress(n.ctx) })
-	if alone {
-		n.running.Go(n.awaitVoter)
-	}
-	return nil
+	return n.runtime.Start(n.group, addressEditor[C, R]{n})
 }

@@ -26,7 +26,7 @@ func (n *Node[C, R]) Dial(ctx context.Context, to NodeID) (net.Conn, error) {
 	if err := n.Err(); err != nil {
 		return nil, err
 	}
-	conn, err := n.transport.DialGroup(ctx, to, n.route())
+	conn, err := n.runtime.Transport.DialGroup(ctx, to, n.route())
 	if err != nil && n.Err() != nil {
 		return nil, n.Err()
 	}
@@ -43,9 +43,9 @@ func (n *Node[C, R]) Dial(ctx context.Context, to NodeID) (net.Conn, error) {
 // Each group of a Host has its own listener, and closing it does not affect the others.
 func (n *Node[C, R]) Listener() net.Listener {
 	if n.owner == nil {
-		return n.transport.Listener()
+		return n.runtime.Transport.Listener()
 	}
-	return n.transport.GroupListener(n.listening, n.number)
+	return n.runtime.Transport.GroupListener(n.listening, n.number)
 }
 
 // route returns the group whose listener Dial connects to. A process started with Open has only one listener.

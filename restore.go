@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 )
@@ -54,7 +55,7 @@ func (h *Host) Restore(id GroupID, r io.Reader) (Backup, error) {
 	if id == 0 || id > GroupIDMax {
 		return Backup{}, fmt.Errorf("balsa: group ID %d is not within 1..%d", id, GroupIDMax)
 	}
-	if h.hosts.isWaiting() {
+	if h.hosts.runtime.IsWaiting() {
 		return Backup{}, errNotAdded
 	}
 	release, err := h.claim(id)
@@ -68,7 +69,7 @@ func (h *Host) Restore(id GroupID, r io.Reader) (Backup, error) {
 	// The tag in the high bits can be random, because no other host bootstraps this group. That makes a collision with
 	// another group that was given the same ID very unlikely.
 	number := raft.GroupID(1+newRand().Uint64()%groupTags)<<groupIDBits | id
-	b, err := h.hosts.host.RestoreGroup(number, r)
+	b, err := h.hosts.runtime.Host.RestoreGroup(number, r)
 	if err != nil {
 		return Backup{}, err
 	}
@@ -160,7 +161,7 @@ func (c Config) bootstrapParams(s InitialState) (host.Beginning, error) {
 		return host.Beginning{}, err
 	}
 	return host.Beginning{
-		Group: soleGroup, ID: c.ID, ClusterID: c.Cluster(), Members: c.configuration().WithLabels(c.labels()),
+		Group: node.SoleGroup, ID: c.ID, ClusterID: c.Cluster(), Members: c.configuration().WithLabels(c.labels()),
 		Index: s.Index, Term: s.Term, State: s.Write, Check: s.Check, Install: s.Install, Rand: newRand(),
 	}, nil
 }

@@ -83,7 +83,7 @@ type PeerStatus struct {
 // Status returns this member's view of the cluster.
 func (n *Node[C, R]) Status() Status {
 	s := n.group.Status()
-	log := n.host.LogStats()
+	log := n.runtime.Host.LogStats()
 	status := Status{
 		ID: s.ID, Cluster: n.cluster(), Leader: s.Leader, Term: s.Term, Role: s.Role.String(),
 		CommitIndex: s.CommitIndex, AppliedIndex: s.AppliedIndex, DurableIndex: s.DurableIndex,
@@ -92,7 +92,7 @@ func (n *Node[C, R]) Status() Status {
 		Members:        n.withHostAddresses(membersOf(s.Configuration.WithLabels(n.config.labels()))),
 		MembersVersion: membersVersion(s.Configuration.Configuration), MembersPending: n.membersPending(s),
 		LeaderChanges: s.LeaderChanges, Pending: s.Pending, Sessions: s.Sessions,
-		Unsafe: n.unsafe(), Refused: n.transport.Refused(), Divergence: errorText(s.Divergence),
+		Unsafe: n.unsafe(), Refused: n.runtime.Transport.Refused(), Divergence: errorText(s.Divergence),
 		Proposals: Proposals(s.Outcomes), Disk: errorText(s.Disk), Lag: errorText(s.Lag), Stopped: errorText(n.Err()),
 		Repair: errorText(s.Repair), Corruptions: s.Corruptions,
 	}
@@ -144,17 +144,17 @@ type Connection struct {
 // Connections returns the connections to all peers, by ascending ID. Config.Meter receives their round-trip times.
 func (n *Node[C, R]) Connections() []Connection {
 	var all []Connection
-	for _, p := range n.transport.Stats().Peers {
+	for _, p := range n.runtime.Transport.Stats().Peers {
 		if p.Guest {
 			// This server has connected, but is not in this member's configuration.
 			continue
 		}
 		c := Connection{ID: p.ID, Connected: p.Connected, TLS: p.TLS, Lost: p.Lost}
-		c.LastContact, c.Down = p.LastContact, n.isDown(p.ID)
+		c.LastContact, c.Down = p.LastContact, n.runtime.IsDown(p.ID)
 		if !p.Connected {
 			c.Err = p.LastErr
-			m, _ := n.members.Configuration().Member(p.ID)
-			if c.Err != nil && n.directories().HasDiverged(m.ID, m.Incarnation) {
+			m, _ := n.runtime.Members.Configuration().Member(p.ID)
+			if c.Err != nil && n.runtime.Directories().HasDiverged(m.ID, m.Incarnation) {
 				c.Err = condition.New(condition.Diverged, errorf("%w; its state has diverged", c.Err), "")
 			}
 		}
@@ -175,13 +175,13 @@ func (n *Node[C, R]) cluster() uint64 {
 	if n.owner != nil {
 		return uint64(n.number)
 	}
-	return n.host.Identity().ClusterID
+	return n.runtime.Host.Identity().ClusterID
 }
 
 // withHostAddresses fills in each member's address, name and data from its host.
 func (n *Node[C, R]) withHostAddresses(members []Member) []Member {
 	if n.owner != nil {
-		hosts := n.members.Configuration().WithLabels(n.config.labels())
+		hosts := n.runtime.Members.Configuration().WithLabels(n.config.labels())
 		for i := range members {
 			hostMember, _ := hosts.Member(members[i].ID)
 			members[i].Address, members[i].Name, members[i].Data = hostMember.Address, hostMember.Name, hostMember.Data

@@ -3,7 +3,6 @@ package balsa
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -13,8 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/storage/stagefs"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/transport/memnet"
@@ -68,11 +66,11 @@ func newTestCluster(t *testing.T) *testCluster {
 	}
 	for _, n := range m.nodes {
 		for _, peer := range m.nodes {
-			if err := n.host.Admit(peer.config.ID, peer.host.Identity().Incarnation); err != nil {
+			if err := n.runtime.Host.Admit(peer.config.ID, peer.runtime.Host.Identity().Incarnation); err != nil {
 				t.Fatal(err)
 			}
 		}
-		n.host.Start()
+		n.runtime.Host.Start()
 	}
 	delivered := make(chan struct{})
 	go func() {
@@ -86,8 +84,7 @@ func newTestCluster(t *testing.T) *testCluster {
 		m.mu.Unlock()
 		<-delivered
 		for _, n := range m.nodes {
-			n.cancel()
-			if err := errors.Join(n.transport.Close(), n.host.Close()); err != nil {
+			if err := n.close(); err != nil {
 				t.Errorf("member %d: %v", n.config.ID, err)
 			}
 		}
@@ -99,25 +96,26 @@ func newTestCluster(t *testing.T) *testCluster {
 func (m *testCluster) open(config Config) *Node[string, string] {
 	m.t.Helper()
 	n := &Node[string, string]{
-		process: &process{stage: stagefs.New(nil), config: config, feed: newFeed()},
+		process: &process{config: config, feed: newFeed()},
 		replica: replica{done: make(chan struct{})},
 		machine: &machine[string, string]{user: echoMachine{}, codec: CodecFor[string](), results: CodecFor[string]()},
 	}
 	var err error
-	if n.host, err = host.Open(config.host()); err != nil {
+	nodeConfig, hostConfig := config.node(), config.host()
+	nodeConfig.Network, nodeConfig.Listen, hostConfig.Notify = memnet.New().Host("n"), "n:1", n.onNotice
+	if n.runtime, err = node.Open(m.t.Context(), nodeConfig, hostConfig); err != nil {
 		m.t.Fatal(err)
 	}
-	if n.group, err = n.host.Join(soleGroup, config.raft(), n.machine.forHost()); err != nil {
+	if n.group, err = n.runtime.Host.Join(node.SoleGroup, config.raft(), n.machine.forHost()); err != nil {
 		m.t.Fatal(err)
 	}
 	n.group.OnStop(n.onStop)
-	n.host.Connect(&testTransport{m, config.ID})
+	n.runtime.Host.Connect(&testTransport{m, config.ID})
 	// This transport exists only for Close. Nothing is sent over it. A real socket would stop a simulated clock.
-	if n.transport, err = transport.Listen(transport.Config{ID: config.ID, Listen: "n:1",
-		Network: memnet.New().Host("n"), Logger: config.Logger}, n.host); err != nil {
+	if n.runtime.Transport, err = transport.Listen(transport.Config{ID: config.ID, Listen: "n:1",
+		Network: memnet.New().Host("n"), Logger: config.Logger}, n.runtime.Host); err != nil {
 		m.t.Fatal(err)
 	}
-	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n
 }
 
@@ -186,7 +184,7 @@ func (m *testCluster) deliver() {
 		l := m.queue[0]
 		m.queue = m.queue[1:]
 		m.mu.Unlock()
-		m.nodes[l.to-1].host.Receive(l.from, []wire.Packet{{Group: soleGroup, Message: l.message}})
+		m.nodes[l.to-1].runtime.Host.Receive(l.from, []wire.Packet{{Group: node.SoleGroup, Message: l.message}})
 		m.mu.Lock()
 	}
 }

@@ -146,8 +146,8 @@ func (n *Node[C, R]) askVersions(ctx context.Context, version int) error {
 // versionAdvice returns what the operator must do before member m supports a version, or "" if nothing. A member that
 // has never reported a data directory has most likely never started, and is ignored unless it responds.
 func (n *Node[C, R]) versionAdvice(ctx context.Context, m Member, version int) string {
-	address := cmp.Or(n.transport.ConnectedAt()[m.ID], m.Address)
-	responder, supported, err := n.peerAt(ctx, address).CommandVersion(n.number)
+	address := cmp.Or(n.runtime.Transport.ConnectedAt()[m.ID], m.Address)
+	responder, supported, err := n.runtime.PeerAt(ctx, address).CommandVersion(n.number)
 	isFirstRelease := responder == 0 && n.owner == nil // it does not support the query
 	switch {
 	case err != nil:
@@ -184,9 +184,10 @@ func (m *machine[C, R]) AskVersion(member NodeID, respond func(uint32)) {
 // askLearner returns the command version that a connected member supports, or zero if it does not respond.
 func (n *Node[C, R]) askLearner(member NodeID) uint32 {
 	if l, ok := n.machine.user.(capability.LevelAsker[*Node[C, R]]); ok {
-		return l.FeatureLevelOf(n.ctx, n, member)
+		return l.FeatureLevelOf(n.runtime.Ctx, n, member)
 	}
-	switch responder, version, err := n.peerAt(n.ctx, n.transport.ConnectedAt()[member]).CommandVersion(n.number); {
+	peer := n.runtime.PeerAt(n.runtime.Ctx, n.runtime.Transport.ConnectedAt()[member])
+	switch responder, version, err := peer.CommandVersion(n.number); {
 	case responder == member:
 		return version
 	case err == nil && responder == 0: // 0.1.0 does not support the query

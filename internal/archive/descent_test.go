@@ -42,7 +42,8 @@ func (l modelLog) fingerprints() (all []lineage.Fingerprint) {
 
 func (l modelLog) at(i int) position {
 	p := positionOf(l[i-1])
-	p.Command, p.FirstCommand, p.Writer = lastCommand(l[:i]), lineage.FirstCommand(l.fingerprints(), logPosition(p.Point)), 1
+	p.Command, p.Writer = lastCommand(l[:i]), 1
+	p.FirstCommand = lineage.FirstCommand(l.fingerprints(), logPosition(p.Point))
 	return p
 }
 

@@ -60,7 +60,8 @@ func TestLossOfOtherOrigins(t *testing.T) {
 		sameLog := o.History == 1 || o.Kind == datadir.Recovered && cluster == 8
 		foreign := o.History == 2 || o.Kind == datadir.Recovered && cluster == 9
 		hasAll, hasNoPosition := sameLog && o.Index == 5 && o.Revision != 4, o.Index == 0 && o.Revision == 0
-		if (got == lineage.LossNone) != (hasAll && !foreign) || (got == lineage.LossUnchecked) != (hasNoPosition && !foreign) {
+		if (got == lineage.LossNone) != (hasAll && !foreign) ||
+			(got == lineage.LossUnchecked) != (hasNoPosition && !foreign) {
 			t.Fatalf("%+v against cluster %d: loss %d", o, cluster, got)
 		}
 	})

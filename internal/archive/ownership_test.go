@@ -10,7 +10,8 @@ func TestTakeover(t *testing.T) {
 	forAll(func(c *choices) {
 		k := takeover{
 			c.flag(), c.flag(), c.flag(), c.flag(), c.flag(), c.flag(), c.flag(),
-			oneOf(c, lineage.LossNone, lineage.LossUnchecked, lineage.LossPossible, lineage.LossCertain), c.flag(), c.flag(),
+			oneOf(c, lineage.LossNone, lineage.LossUnchecked, lineage.LossPossible, lineage.LossCertain),
+			c.flag(), c.flag(),
 		}
 		hasAll, rollback := k.loss < lineage.LossPossible, !k.recovered && (k.here || k.sourceHere)
 		if k.copied { // its origin is older than the copy

@@ -31,7 +31,8 @@ var (
 	// defaultNetwork lists the functions that implement the default for a Config without a Network, and the exported
 	// ones that are documented to dial TCP.
 	defaultNetwork = []string{
-		"transport/net.go:tcp", "transport/net.go:network", "transport/socket.go:ListenAt", "network.go:bind",
+		"transport/net.go:tcp", "transport/net.go:network", "transport/socket.go:ListenAt",
+		"internal/node/listen.go:bind",
 		"transport/ask.go:Ask", "lookup.go:FindMember", "lookup.go:FindMemberByAddress",
 		"deprecated.go:FindPlace", "deprecated.go:FindMember",
 		"internal/network/endpoint/dial.go:Dialer",

@@ -7,7 +7,8 @@ func TestReplaces(t *testing.T) {
 	for i := range uint64(40) {
 		old := ids[i]
 		id, sibling := RecoveredID(old, ^i), RecoveredID(old, i)
-		if !isRecoveredFrom(id, old) || isRecoveredFrom(id, id) || isRecoveredFrom(id, sibling) || isRecoveredFrom(id, 8) {
+		if !isRecoveredFrom(id, old) || isRecoveredFrom(id, id) ||
+			isRecoveredFrom(id, sibling) || isRecoveredFrom(id, 8) {
 			t.Errorf("generation %d: %x after %x", i, id, old)
 		}
 		for _, ancestor := range ids {

@@ -31,7 +31,7 @@ type Migration struct{ Index, Term, Revision uint64 }
 // Membership is the latest configuration of a log. Its Index is zero while that is the initial one, or not known.
 type Membership struct {
 	raft.ConfigurationAt
-	// Complete means that Members has all members. A peer responds about only one, which is either in Members or Absent.
+	// Complete means that Members has all members. A peer responds about only one, which is in Members or Absent.
 	Complete bool
 	Absent   raft.NodeID
 }

@@ -149,7 +149,9 @@ func TestRepairsAndLostWrites(t *testing.T) {
 		"a torn copy": {"a a aa", func(r []Report) {
 			r[1].Reverted, r[2].Lost = true, lineage.Position{Term: 1, Index: 3}
 		}, Stranded},
-		"a peer waits for this log": {"aaa a aa", func(r []Report) { r[1].Lost = lineage.Position{Term: 1, Index: 3} }, Stranded},
+		"a peer waits for this log": {"aaa a aa", func(r []Report) {
+			r[1].Lost = lineage.Position{Term: 1, Index: 3}
+		}, Stranded},
 		"all are starting": {"a aa aaa", func(r []Report) {
 			r[1].Starting, r[2].Starting = true, true
 		}, Stranded},

@@ -22,7 +22,10 @@ import (
 
 func TestMayCommit(t *testing.T) {
 	at := func(state peerState, cluster uint64) peer {
-		return peer{state: state, lookup: peerquery.Lookup{Cluster: cluster}, restore: peerquery.Restore{Prepared: cluster}}
+		if state == running {
+			return peer{state: state, lookup: peerquery.Lookup{Cluster: cluster}}
+		}
+		return peer{state: state, restore: peerquery.Restore{Prepared: cluster}}
 	}
 	for name, c := range map[string]struct {
 		staged, reported uint64

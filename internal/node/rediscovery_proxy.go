@@ -1,4 +1,4 @@
-package balsa
+package node
 
 import (
 	"errors"
@@ -19,9 +19,9 @@ import (
 const proxiedName = datadir.ProxiedName
 
 // listensAt reports whether address leads to one of this member's listeners directly.
-func (p *process) listensAt(address string) bool {
+func (p *Process) listensAt(address string) bool {
 	host, port, _ := net.SplitHostPort(address)
-	listeners := append([]string{p.config.Listen, p.transport.Addr()}, p.config.ListenAlso...)
+	listeners := append([]string{p.config.Listen, p.Transport.Addr()}, p.config.ListenAlso...)
 	if host == "localhost" || slices.Contains(listeners, address) {
 		return true
 	}
@@ -39,7 +39,7 @@ func (p *process) listensAt(address string) bool {
 
 // recordProxy records that listed routes to this member while it advertises actual, unless listed is the member's own
 // address. It reports whether listed is a proxy address.
-func (p *process) recordProxy(listed, actual string) bool {
+func (p *Process) recordProxy(listed, actual string) bool {
 	if transport.CheckAdvertise(listed) != nil || p.listensAt(listed) {
 		return false
 	}
@@ -56,7 +56,7 @@ func (p *process) recordProxy(listed, actual string) bool {
 
 // keepsProxy reports whether listed is a proxy address that actual must not replace. If the member used to advertise
 // listed itself, and now advertises another proxy, the user has moved it.
-func (p *process) keepsProxy(listed, actual string) bool {
+func (p *Process) keepsProxy(listed, actual string) bool {
 	stored, err := p.readProxy()
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
@@ -65,7 +65,7 @@ func (p *process) keepsProxy(listed, actual string) bool {
 	return found && (advertised != listed+"\n" || p.listensAt(actual))
 }
 
-func (p *process) readProxy() (string, error) {
+func (p *Process) readProxy() (string, error) {
 	file, err := p.config.FS.Open(path.Join(p.config.Dir, proxiedName))
 	if err != nil {
 		return "", err

@@ -1,4 +1,4 @@
-package balsa
+package node
 
 import (
 	"errors"
@@ -14,40 +14,41 @@ import (
 )
 
 // guarded implements handshake.Member.
-type guarded struct{ *process }
+type guarded struct{ *Process }
 
 func (p guarded) State() handshake.State {
-	s := handshake.StateOf(p.host, p.members)
+	s := handshake.StateOf(p.Host, p.Members)
 	s.WasLost = p.replacer.lost.Load()
 	return s
 }
 
 func (p guarded) IsRejectedBy(id raft.NodeID) bool {
-	return slices.ContainsFunc(p.transport.Stats().Peers, func(peer transport.PeerStats) bool {
+	return slices.ContainsFunc(p.Transport.Stats().Peers, func(peer transport.PeerStats) bool {
 		return peer.ID == id && errors.Is(peer.LastErr, transport.ErrRejected)
 	})
 }
 
-func (p guarded) BegunTwice(witness raft.NodeID) { p.host.BegunTwice(witness) }
-func (p guarded) Supersede(witness raft.NodeID)  { p.directories().Supersede(witness) }
+func (p guarded) BegunTwice(witness raft.NodeID) { p.Host.BegunTwice(witness) }
+func (p guarded) Supersede(witness raft.NodeID)  { p.Directories().Supersede(witness) }
 
-func (p *process) directories() stamp.Directories { return stamp.TrackerOf(p.host).(stamp.Directories) }
+// Directories returns the host's record of unusable data directories.
+func (p *Process) Directories() stamp.Directories { return stamp.TrackerOf(p.Host).(stamp.Directories) }
 
-func (p *process) newGuard(alone bool) *handshake.Guard {
+func (p *Process) newGuard() *handshake.Guard {
 	dir, _ := datadir.Inspect(p.stage, p.config.Dir) // the host has already inspected it successfully
 	return handshake.NewGuard(guarded{p}, lineage.Record{
-		Previous: p.host.Former(), Migration: dir.Record().Migration, Alone: alone,
-		Membership: lineage.MembershipOf(p.members.Configuration()),
+		Previous: p.Host.Former(), Migration: dir.Record().Migration, Alone: p.beganAlone,
+		Membership: lineage.MembershipOf(p.Members.Configuration()),
 	})
 }
 
 // vet implements transport.Config.Vet.
-func (p *process) vet(m transport.Meeting) error {
+func (p *Process) vet(m transport.Meeting) error {
 	p.replacer.recordInbound(m)
 	return p.guard.Vet(m)
 }
 
-func (p *process) signalMembersChanged(n host.Notice) {
+func (p *Process) signalMembersChanged(n host.Notice) {
 	if n.Kind == host.NoticeMembers {
 		select {
 		case p.membersChanged <- struct{}{}:
@@ -57,17 +58,17 @@ func (p *process) signalMembersChanged(n host.Notice) {
 }
 
 // awaitVoter ends the checks of a member that has bootstrapped alone, once the cluster has another voter.
-func (p *process) awaitVoter() {
+func (p *Process) awaitVoter() {
 	isOther := func(m raft.Member) bool { return m.ID != p.config.ID && m.Suffrage == raft.Voter }
-	for !slices.ContainsFunc(p.members.Configuration().Members, isOther) {
+	for !slices.ContainsFunc(p.Members.Configuration().Members, isOther) {
 		select {
 		case <-p.membersChanged:
-		case <-p.ctx.Done():
+		case <-p.Ctx.Done():
 			return
 		}
 	}
 	p.guard.NotAlone()
-	if err := p.host.NotAlone(); err != nil {
+	if err := p.Host.NotAlone(); err != nil {
 		p.config.Logger.Warn("failed to remove the obsolete bootstrap marker file", "error", err)
 	}
 }

@@ -1,4 +1,4 @@
-package balsa
+package node
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/transport"
 )
 
 // TestStartLog: a slow recovery logs its progress every few seconds, and finally the duration of each phase. A short
@@ -17,10 +18,10 @@ import (
 func TestStartLog(t *testing.T) {
 	type step struct {
 		seconds int
-		p       Progress
+		p       host.Progress
 	}
 	at := func(seconds int, phase host.Phase, done, total int64) step {
-		return step{seconds, Progress{Phase: phase, Done: done, Total: total}}
+		return step{seconds, host.Progress{Phase: phase, Done: done, Total: total}}
 	}
 	const mib = 1 << 20
 	for _, test := range []struct {
@@ -55,7 +56,7 @@ func TestStartLog(t *testing.T) {
 	} {
 		var log bytes.Buffer
 		now := time.Unix(0, 0)
-		config := Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}
+		config := Config{Config: transport.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}}
 		report := newStartLog(config, func() time.Time { return now }).report
 		for _, s := range test.steps {
 			now = time.Unix(int64(s.seconds), 0)

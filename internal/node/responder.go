@@ -1,4 +1,4 @@
-package balsa
+package node
 
 import (
 	"github.com/balsa-raft/balsa/internal/discovery"
@@ -9,31 +9,31 @@ import (
 )
 
 // responder implements peerquery.Responder.
-type responder struct{ *process }
+type responder struct{ *Process }
 
 func (p responder) Identify() peerquery.Lookup {
-	id := p.host.Identity()
-	return peerquery.Lookup{Member: id.Member, Incarnation: id.Incarnation, Version: p.members.Configuration().Index}
+	id := p.Host.Identity()
+	return peerquery.Lookup{Member: id.Member, Incarnation: id.Incarnation, Version: p.Members.Configuration().Index}
 }
 
 func (p responder) FindMember(id raft.NodeID) peerquery.Lookup {
-	c := p.members.Configuration()
+	c := p.Members.Configuration()
 	m, _ := c.Member(id)
 	return peerquery.Lookup{Member: m.ID, Incarnation: m.Incarnation, Version: c.Index}
 }
 
 func (p responder) FindAddress(address string) (l peerquery.Lookup) {
-	l.Member, l.Incarnation, l.Version = p.host.Find(address)
+	l.Member, l.Incarnation, l.Version = p.Host.Find(address)
 	return l
 }
 
 func (p responder) FindConnected(address string) peerquery.Lookup {
-	for id, at := range p.transport.ConnectedAt() {
+	for id, at := range p.Transport.ConnectedAt() {
 		if at == address {
 			return p.FindMember(id)
 		}
 	}
-	return peerquery.Lookup{Version: p.members.Configuration().Index}
+	return peerquery.Lookup{Version: p.Members.Configuration().Index}
 }
 
 func (p responder) CommandVersion(group raft.GroupID) (version uint32, isStarted bool) {
@@ -43,23 +43,23 @@ func (p responder) CommandVersion(group raft.GroupID) (version uint32, isStarted
 }
 
 func (p responder) HasEntries(group raft.GroupID) bool {
-	entries, _, _, err := p.host.Inspect(group)
+	entries, _, _, err := p.Host.Inspect(group)
 	return entries || err != nil
 }
 
 func (p responder) Replace(q peerquery.Replace) peerquery.Replacement {
-	s, id := p.members.Status(), p.host.Identity()
+	s, id := p.Members.Status(), p.Host.Identity()
 	m, listed := s.Configuration.Member(q.Member)
 	self, _ := s.Configuration.Member(id.Member)
 	switch {
 	case !listed || q.Cluster != id.ClusterID || self.Incarnation != id.Incarnation: // else it admits any incarnation
 		return peerquery.Replacement{State: peerquery.NotListed}
-	case m.Incarnation != q.Incarnation && (m.ID == id.Member || p.transport.ConnectedAt()[m.ID] != ""):
+	case m.Incarnation != q.Incarnation && (m.ID == id.Member || p.Transport.ConnectedAt()[m.ID] != ""):
 		return peerquery.Replacement{State: peerquery.Connected, Incarnation: m.Incarnation}
 	case s.Leader == 0:
 		return peerquery.Replacement{State: peerquery.NoLeader, Incarnation: m.Incarnation}
 	case s.Role == raft.Leader && q.Incarnation != 0:
-		r := p.members.Replace(m.ID, q.Incarnation)
+		r := p.Members.Replace(m.ID, q.Incarnation)
 		<-r.Done()
 		if r.Err() == nil {
 			return peerquery.Replacement{State: peerquery.Committed, Incarnation: q.Incarnation}
@@ -69,7 +69,7 @@ func (p responder) Replace(q peerquery.Replace) peerquery.Replacement {
 }
 
 func (p responder) NextGroup(member raft.NodeID, after raft.GroupID) peerquery.Group {
-	return peerquery.Group(discovery.Next(p.host.Groups(), hostsGroup, member, after))
+	return peerquery.Group(discovery.Next(p.Host.Groups(), HostsGroup, member, after))
 }
 
 func (p responder) Migration() (_ lineage.Migration, isMigrated bool) {

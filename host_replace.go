@@ -9,12 +9,12 @@ import (
 
 // awaitReplaced waits until a host that has lost its data directory has rediscovered its groups.
 func (h *Host) awaitReplaced(ctx context.Context) error {
-	if !h.hosts.host.Replacing() {
+	if !h.hosts.runtime.Host.Replacing() {
 		return nil
 	}
 	select {
-	case <-h.hosts.replacer.done:
-		if !h.hosts.host.Replacing() {
+	case <-h.hosts.runtime.Replaced():
+		if !h.hosts.runtime.Host.Replacing() {
 			return nil
 		}
 		<-h.Done()
@@ -41,7 +41,7 @@ const (
 func (h *Host) awaitGroups(ctx context.Context) {
 	for waited := false; h.mayFindGroups(); waited = true {
 		limit := firstDialTimeout
-		if h.hosts.host.Replacing() || h.hosts.replacer.hasUnconfiguredPeer() {
+		if h.hosts.runtime.Host.Replacing() || h.hosts.runtime.HasUnconfiguredPeer() {
 			limit += replaceTimeouts * max(h.hosts.config.ElectionTimeout, time.Second)
 		}
 		isListing := waited && h.sweeping.Load() // with thousands of groups that takes a while, but it ends
@@ -60,5 +60,5 @@ func (h *Host) mayFindGroups() bool {
 	empty := len(h.numbers) == 0
 	h.mu.Unlock()
 	// Replacing is read last: it becomes true only while the log is empty.
-	return empty && h.hosts.members.Status().LastIndex == 0 || h.hosts.host.Replacing()
+	return empty && h.hosts.runtime.Members.Status().LastIndex == 0 || h.hosts.runtime.Host.Replacing()
 }

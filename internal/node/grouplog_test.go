@@ -1,4 +1,4 @@
-package balsa
+package node
 
 import (
 	"bytes"
@@ -8,7 +8,7 @@ import (
 
 // TestGroupLog: a host's log shows the application's group IDs, and has no Info line for each group's elections.
 func TestGroupLog(t *testing.T) {
-	number := GroupConfig{ID: 42, Members: []Member{{ID: 1}}}.Cluster()
+	number := uint64(7<<GroupIDBits | 42)
 	for level, want := range map[slog.Level]string{
 		slog.LevelInfo: "level=INFO msg=leads group=hosts\nlevel=ERROR msg=stopped group=42 cause=disk\n",
 		slog.LevelDebug: "level=INFO msg=leads group=hosts\nlevel=DEBUG msg=leads group=42\n" +
@@ -22,7 +22,7 @@ func TestGroupLog(t *testing.T) {
 			return a
 		}
 		log := slog.New(groupLog{slog.NewTextHandler(&b, &slog.HandlerOptions{Level: level, ReplaceAttr: withoutTime})})
-		log.Info("leads", "group", uint64(hostsGroup))
+		log.Info("leads", "group", uint64(HostsGroup))
 		log.Info("leads", "group", number)
 		log.Error("stopped", "group", number, "cause", "disk")
 		if b.String() != want {

@@ -1,4 +1,4 @@
-package balsa
+package node
 
 import (
 	"context"
@@ -18,10 +18,10 @@ func (l groupLog) Handle(ctx context.Context, r slog.Record) error {
 	r.Attrs(func(a slog.Attr) bool {
 		hasCause = hasCause || a.Key == "cause"
 		if a.Key == "group" && a.Value.Kind() == slog.KindUint64 {
-			if number := raft.GroupID(a.Value.Uint64()); number == hostsGroup {
+			if number := raft.GroupID(a.Value.Uint64()); number == HostsGroup {
 				a.Value = slog.StringValue("hosts")
 			} else {
-				a.Value, perGroup = slog.Uint64Value(uint64(idOf(number))), true
+				a.Value, perGroup = slog.Uint64Value(uint64(number&(1<<GroupIDBits-1))), true
 			}
 		}
 		rewritten.AddAttrs(a)

@@ -1,11 +1,14 @@
-package balsa
+package node
 
 import (
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 )
 
@@ -22,23 +25,28 @@ type peerHealth struct {
 }
 
 // watchPeers is a failure detector on the transport's keepalives, so it works between followers and for idle groups.
-func (p *process) watchPeers() {
-	var peers map[NodeID]peerHealth
+func (p *Process) watchPeers() {
+	var peers map[raft.NodeID]peerHealth
 	for disconnected := false; ; {
 		if !disconnected && p.failure() != nil {
-			p.transport.Recheck() // see admit
+			p.Transport.Recheck() // see admit
 			disconnected = true
 		}
 		peers = p.checkPeers(peers)
-		if !wakeup.Wait(p.ctx, max(peerCheckInterval, p.config.ElectionTimeout/4)) {
+		if !wakeup.Wait(p.Ctx, p.CheckInterval()) {
 			return
 		}
 	}
 }
 
-func (p *process) checkPeers(last map[NodeID]peerHealth) map[NodeID]peerHealth {
-	next := map[NodeID]peerHealth{}
-	for _, peer := range p.transport.Stats().Peers {
+// CheckInterval is the time between two checks of the peers.
+func (p *Process) CheckInterval() time.Duration {
+	return max(peerCheckInterval, p.config.ElectionTimeout/4)
+}
+
+func (p *Process) checkPeers(last map[raft.NodeID]peerHealth) map[raft.NodeID]peerHealth {
+	next := map[raft.NodeID]peerHealth{}
+	for _, peer := range p.Transport.Stats().Peers {
 		if peer.Guest {
 			continue
 		}
@@ -63,56 +71,49 @@ func (p *process) checkPeers(last map[NodeID]peerHealth) map[NodeID]peerHealth {
 	return next
 }
 
-func (p *process) isDown(id NodeID) bool {
+// IsDown reports whether a peer has been silent for an election timeout.
+func (p *Process) IsDown(id raft.NodeID) bool {
 	_, down := p.down.Load(id)
 	return down
 }
 
-func (p *process) setDown(peer transport.PeerStats, down bool) {
-	if down == p.isDown(peer.ID) {
+func (p *Process) setDown(peer transport.PeerStats, down bool) {
+	if down == p.IsDown(peer.ID) {
 		return
 	}
-	e := Event{Kind: EventPeer, Peer: peer.ID}
+	var cause error
 	if down {
 		since := "this member started"
 		if !peer.LastContact.IsZero() {
 			since = peer.LastContact.UTC().Format(time.RFC3339)
 		}
-		e.Err = fmt.Errorf("member %x at %s is down: no contact since %s", uint64(peer.ID), peer.Address, since)
+		cause = fmt.Errorf("member %x at %s is down: no contact since %s", uint64(peer.ID), peer.Address, since)
 		p.down.Store(peer.ID, nil)
 	} else {
 		p.down.Delete(peer.ID)
 	}
-	for _, id := range p.feed.groups() {
-		if g := p.host.Group(id); g != nil {
-			if _, ok := g.Configuration().Member(peer.ID); ok {
-				s := g.Status()
-				e.Term, e.Leader = s.Term, s.Leader
-				p.feed.send(id, e)
-			}
-		}
-	}
+	p.config.OnPeer(peer.ID, cause)
 }
 
 // admit implements transport.Config.Admit. A failed member rejects its peers. Otherwise its keepalives would make it
 // look healthy until the application closes it.
-func (p *process) admit(peer NodeID, incarnation uint64) error {
-	if err := p.host.Admit(peer, incarnation); err != nil { // first, because it stops a peer that has lost its disk
+func (p *Process) admit(peer raft.NodeID, incarnation uint64) error {
+	if err := p.Host.Admit(peer, incarnation); err != nil { // first, because it stops a peer that has lost its disk
 		return err
 	}
 	if err := p.failure(); err != nil {
-		return errorf("%w: member %x has stopped: %v", transport.ErrUnknownSender, uint64(p.config.ID), err)
+		return errprefix.Errorf("%w: member %x has stopped: %v", transport.ErrUnknownSender, uint64(p.config.ID), err)
 	}
 	return nil
 }
 
 // failure returns the error with which all groups of this process have failed, or nil.
-func (p *process) failure() error {
-	err := p.members.Err()
-	if p.config.manyGroups { // the groups of a removed host still have to learn of their own removal
-		err = p.host.Err()
+func (p *Process) failure() error {
+	err := p.Members.Err()
+	if p.config.ManyGroups { // the groups of a removed host still have to learn of their own removal
+		err = p.Host.Err()
 	}
-	if !errors.Is(err, ErrFailed) {
+	if !errors.Is(err, host.ErrFailed) {
 		return nil
 	}
 	return err

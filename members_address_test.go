@@ -2,12 +2,8 @@ package balsa
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"testing"
-
-	"github.com/balsa-raft/balsa/internal/released"
-	"github.com/balsa-raft/balsa/vfs"
 )
 
 // TestRelisted: a member has moved to an address at which another one is listed. That one gets the address at which it
@@ -46,18 +42,5 @@ func TestRelistedFromAnyPort(t *testing.T) {
 	want := []Member{{ID: 1, Address: "a:1"}, {ID: 2, Address: "b:2"}, {ID: 3, Address: "c:3"}}
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
-	}
-}
-
-// TestReleasedProxyRecord: the file of each release protects the proxy address that it records, and no other.
-func TestReleasedProxyRecord(t *testing.T) {
-	for _, r := range released.Since(t, "0.4.0") {
-		dir := filepath.Join(r.Fixture(t, "library-proxied").Unpack(t), released.Subject)
-		p := &process{config: Config{Dir: dir, FS: vfs.OS()}}
-		for listed, want := range map[string]bool{"unix://proxy:7000": true, "unix://other:7000": false} {
-			if got := p.keepsProxy(listed, "unix://moved:7000"); got != want {
-				t.Errorf("%s: keepsProxy(%s) = %v, want %v", r.Name, listed, got, want)
-			}
-		}
 	}
 }

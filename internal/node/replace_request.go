@@ -1,4 +1,4 @@
-package balsa
+package node
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/raft"
@@ -23,18 +24,18 @@ import (
 type replacer struct {
 	config Config
 	self   host.Identity
-	done   chan struct{} // closed when process.replaceSelf returns
+	done   chan struct{} // closed when Process.ReplaceSelf returns
 	lost   atomic.Bool   // this process is or was replacing a lost data directory
 
 	waitsFor string // why the last request failed
 	loggedAt time.Time
 
 	mu      sync.Mutex
-	inbound map[NodeID]string // the addresses of peers that have dialed; with Config.Join no others may be known
+	inbound map[raft.NodeID]string // the addresses of peers that have dialed; with Config.Join no others may be known
 }
 
 func newReplacer(config Config, self host.Identity) *replacer {
-	return &replacer{config: config, self: self, done: make(chan struct{}), inbound: map[NodeID]string{}}
+	return &replacer{config: config, self: self, done: make(chan struct{}), inbound: map[raft.NodeID]string{}}
 }
 
 func (r *replacer) recordInbound(m transport.Meeting) {
@@ -45,13 +46,14 @@ func (r *replacer) recordInbound(m transport.Meeting) {
 	}
 }
 
-// hasUnconfiguredPeer reports whether a peer that is not in Config.Members has dialed. So a cluster has added this
+// HasUnconfiguredPeer reports whether a peer that is not in Config.Members has dialed. So a cluster has added this
 // member: just now, or with a data directory that is lost.
-func (r *replacer) hasUnconfiguredPeer() bool {
+func (p *Process) HasUnconfiguredPeer() bool {
+	r := p.replacer
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id := range r.inbound {
-		if !slices.ContainsFunc(r.config.Members, func(m Member) bool { return m.ID == id }) {
+		if !slices.Contains(r.config.InitialMembers, id) {
 			return true
 		}
 	}
@@ -67,7 +69,7 @@ func (r *replacer) peers(ctx context.Context) []string {
 	all := slices.Collect(maps.Values(r.inbound))
 	r.mu.Unlock()
 	all = slices.AppendSeq(all, maps.Values(r.config.Addresses))
-	for _, addresses := range r.config.peerAddresses() {
+	for _, addresses := range r.config.Places {
 		all = append(all, addresses...)
 	}
 	if r.config.Seek != nil {
@@ -89,7 +91,7 @@ func askAll[T any](ctx context.Context, c Config, peers []string, ask func(peerq
 	var asking sync.WaitGroup
 	for _, peer := range peers {
 		asking.Go(func() {
-			if a, err := ask(c.peerAt(ctx, peer)); err == nil {
+			if a, err := ask(peerquery.At(ctx, c.Config, peer)); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				responses[peer] = a
@@ -169,13 +171,13 @@ func (r *replacer) pause(ctx context.Context) bool {
 // inboundTimeout is how long Replace waits for a peer to dial, if it knows none. Peers dial about once per second.
 const inboundTimeout = 5 * time.Second
 
-// awaitQuorum requests the replacement while the member is not running, and waits until it is committed. It listens
-// only to learn its peers' addresses.
-func (r *replacer) awaitQuorum(ctx context.Context) error {
-	c := r.config
+// RequestReplacement asks the peers to replace a stopped member's directory with the one that has the identity self,
+// and waits until that is committed. It listens only to learn their addresses.
+func RequestReplacement(ctx context.Context, c Config, self host.Identity) error {
+	r := newReplacer(c, self)
 	t, err := transport.Listen(transport.Config{
 		ID: c.ID, ClusterID: r.self.ClusterID, Incarnation: r.self.Incarnation, Logger: slog.New(slog.DiscardHandler),
-		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise, Network: c.Network, TLS: c.TLS.transport(),
+		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise, Network: c.Network, TLS: c.TLS,
 		Vet: func(m transport.Meeting) error {
 			r.recordInbound(m)
 			return errors.New("it has lost its data directory, and waits to be replaced")
@@ -188,11 +190,12 @@ func (r *replacer) awaitQuorum(ctx context.Context) error {
 	for start := time.Now(); ; {
 		switch peers := r.peers(ctx); {
 		case len(peers) == 0 && time.Since(start) > inboundTimeout:
-			return errorf("%w: this member was not replaced, because it knows no other member", ErrNoLeader)
+			return errprefix.Errorf("%w: this member was not replaced, because it knows no other member",
+				host.ErrNoLeader)
 		case len(peers) > 0 && r.request(ctx, peers):
 			return nil
 		case !r.pause(ctx):
-			return errorf("balsa: the data directory was not replaced: %w: %s", ctx.Err(),
+			return errprefix.Errorf("balsa: the data directory was not replaced: %w: %s", ctx.Err(),
 				cmp.Or(r.waitsFor, waitsForQuorum))
 		}
 	}
@@ -201,6 +204,6 @@ func (r *replacer) awaitQuorum(ctx context.Context) error {
 // noHandler is the transport.Handler of a transport that accepts no peer.
 type noHandler struct{}
 
-func (noHandler) Receive(NodeID, []wire.Packet)        {}
-func (noHandler) Unreachable(NodeID)                   {}
-func (noHandler) Refused(NodeID, wire.Verdict, string) {}
+func (noHandler) Receive(raft.NodeID, []wire.Packet)        {}
+func (noHandler) Unreachable(raft.NodeID)                   {}
+func (noHandler) Refused(raft.NodeID, wire.Verdict, string) {}

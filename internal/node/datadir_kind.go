@@ -1,4 +1,4 @@
-package balsa
+package node
 
 import (
 	"fmt"
@@ -13,14 +13,14 @@ import (
 // A data directory belongs either to Open or to OpenHost. Its groups show which. Until it has any, a marker file does.
 const singleKind, hostKind = datadir.SingleName, datadir.HostName
 
-// kindsOf returns the kinds of a data directory that holds the stored groups. It returns none if the directory has
+// KindsOf returns the kinds of a data directory that holds the stored groups. It returns none if the directory has
 // neither groups nor a marker. It returns both if 0.2.0 let Open and OpenHost write to it: each then continues with its
 // own data.
-func kindsOf(fsys vfs.FS, dir string, stored []raft.GroupID) (kinds []string, err error) {
-	if slices.Contains(stored, soleGroup) {
+func KindsOf(fsys vfs.FS, dir string, stored []raft.GroupID) (kinds []string, err error) {
+	if slices.Contains(stored, SoleGroup) {
 		kinds = append(kinds, singleKind)
 	}
-	if slices.ContainsFunc(stored, func(id raft.GroupID) bool { return id != soleGroup }) {
+	if slices.ContainsFunc(stored, func(id raft.GroupID) bool { return id != SoleGroup }) {
 		kinds = append(kinds, hostKind)
 	}
 	if len(kinds) > 0 {
@@ -31,13 +31,13 @@ func kindsOf(fsys vfs.FS, dir string, stored []raft.GroupID) (kinds []string, er
 }
 
 // checkKind rejects a data directory of the other kind, which would look empty. It marks one that has no kind yet.
-func (p *process) checkKind() error {
+func (p *Process) checkKind() error {
 	dir := p.config.Dir
 	kind, mismatch := singleKind, "a host with many groups: open it with OpenHost"
-	if p.config.manyGroups {
+	if p.config.ManyGroups {
 		kind, mismatch = hostKind, "a single group or of a server: open it with Open or balsa server"
 	}
-	kinds, err := kindsOf(p.stage, dir, p.host.Stored())
+	kinds, err := KindsOf(p.stage, dir, p.Host.Stored())
 	switch {
 	case err != nil || slices.Contains(kinds, kind):
 		return err
