@@ -98,6 +98,9 @@ func (y *History) Fingerprints() []lineage.Fingerprint {
 // Compare implements stamp.Tracker.
 func (y *History) Compare(peer raft.NodeID, prints []lineage.Fingerprint) {
 	own, theirs := y.Fingerprints(), peerPrints{peer, prints}
+	if !lineage.Compare(lineage.OfFingerprints(own...), lineage.OfFingerprints(prints...)).Is(lineage.Forked) {
+		own = nil // the search for the forked groups would hold the lock for long
+	}
 	y.mu.Lock()
 	defer y.mu.Unlock()
 	y.forks = slices.DeleteFunc(y.forks, func(f fork) bool { return f.peer == peer }) // it may have been replaced

@@ -13,7 +13,7 @@ func compareLogs(own, other Log) Result {
 	switch {
 	// The entries outrank the fingerprints, which may include a commit that the log has lost.
 	case own.hasLastCommandOf(other) || other.hasLastCommandOf(own):
-	case own.contradicts(other) || other.contradicts(own):
+	case own.contradicts(other.end()) || other.contradicts(own.end()) || haveConflict(own, other):
 		return conclusive(Forked)
 	}
 	relation := Same
@@ -40,17 +40,18 @@ func (l Log) hasLastCommandOf(prefix Log) bool {
 	})
 }
 
-// contradicts reports whether no log can have both what is known of l, and the end and the fingerprints of other.
-func (l Log) contradicts(other Log) bool {
-	end := other.end()
-	isOtherEntry := func(e Entry) bool { return e.Index == end.Index && !e.Matches(end) }
-	first := FirstCommand(l.Fingerprints, end.Position)
-	isOtherElection := first != 0 && end.FirstCommand != 0 && first != end.FirstCommand
-	if end.Term != 0 && (isOtherElection || slices.ContainsFunc(l.Entries, isOtherEntry)) {
-		return true
-	}
-	for theirs := range other.known {
-		for own := range l.known {
+// contradicts reports whether l has another entry in place of e, or e's term from another election.
+func (l Log) contradicts(e Entry) bool {
+	isOtherEntry := func(own Entry) bool { return own.Index == e.Index && !own.Matches(e) }
+	first := FirstCommand(l.Fingerprints, e.Position)
+	isOtherElection := first != 0 && e.FirstCommand != 0 && first != e.FirstCommand
+	return isOtherElection || slices.ContainsFunc(l.Entries, isOtherEntry)
+}
+
+// haveConflict reports whether no log can have the fingerprints and the last entries of both.
+func haveConflict(a, b Log) bool {
+	for own := range a.known {
+		for theirs := range b.known {
 			if conflict(own, theirs) {
 				return true
 			}

@@ -1,0 +1,188 @@
+package handshake
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// membership has a letter for the directory of each member from 1 on: 0 if it is unrecorded, and - for no member.
+func membership(index raft.Index, members string) lineage.Membership {
+	c := raft.ConfigurationAt{Index: index}
+	for i, letter := range members {
+		if letter != '-' {
+			m := raft.Member{ID: raft.NodeID(i + 1), Suffrage: raft.Voter, Incarnation: uint64(letter - '0')}
+			c.Members = append(c.Members, m)
+		}
+	}
+	return lineage.MembershipOf(c)
+}
+
+// pair is member 1 in directory a, and its peer, member 2 in directory b.
+type pair struct {
+	peerquery.Responder
+	facts       []string
+	own, theirs lineage.Membership
+	guard       *Guard
+	onQuery     func()
+	stoppedAs   string
+}
+
+func newPair(facts, own, theirs string) *pair {
+	p := &pair{facts: strings.Fields(facts), own: membership(5, own), theirs: membership(9, theirs), onQuery: func() {}}
+	start := lineage.Record{Membership: p.own, Alone: p.has("alone")}
+	if p.has("migrated") {
+		start.Migration.Index = 1
+	}
+	if p.has("restored") {
+		start.Previous = []uint64{8}
+	}
+	p.guard = NewGuard(p, start)
+	return p
+}
+
+func (p *pair) has(fact string) bool { return slices.Contains(p.facts, fact) }
+
+func (p *pair) State() State {
+	return State{
+		Record: lineage.Record{
+			Cluster: 7, Member: 1, Incarnation: 'a' - '0', Membership: p.own, HasLeader: p.has("leader"),
+		},
+		Err:    map[bool]error{true: host.ErrFailed}[p.has("failed")],
+		HasLog: !p.has("empty"), IsReplacing: p.has("replacing"), WasLost: p.has("lost"),
+	}
+}
+
+func (p *pair) IsRejectedBy(raft.NodeID) bool { return p.has("rejected") }
+func (p *pair) BegunTwice(raft.NodeID)        { p.stoppedAs = ", stops as a duplicate" }
+func (p *pair) Supersede(raft.NodeID)         { p.stoppedAs = ", stops as superseded" }
+
+func (p *pair) Identify() peerquery.Lookup {
+	l := peerquery.Lookup{Member: 2, Incarnation: 'b' - '0', Version: p.theirs.Index}
+	if p.has("other-member") {
+		l.Member = 3
+	}
+	return l
+}
+
+func (p *pair) FindMember(id raft.NodeID) peerquery.Lookup {
+	m, _ := p.theirs.Member(id)
+	return peerquery.Lookup{Member: m.ID, Incarnation: m.Incarnation, Version: p.theirs.Index}
+}
+
+func (p *pair) Replace(q peerquery.Replace) peerquery.Replacement {
+	r := peerquery.Replacement{State: peerquery.Pending, Incarnation: p.FindMember(q.Member).Incarnation}
+	if p.has("peer-leaderless") {
+		r.State = peerquery.NoLeader
+	}
+	if p.has("rolled-back") {
+		r.Incarnation = 'a' - '0'
+	}
+	return r
+}
+
+func (p *pair) Migration() (lineage.Migration, bool) {
+	return lineage.Migration{Index: 2}, p.has("other-migration")
+}
+
+func (p *pair) ask(form string) (a wire.Answer, _ error) {
+	if p.has("silent") {
+		return a, io.EOF
+	}
+	p.onQuery()
+	a.ClusterID = map[bool]uint64{false: 7, true: 8}[p.has("other-cluster")]
+	a.Member, a.Incarnation, a.At = peerquery.Serve(p, form)
+	return a, nil
+}
+
+func (p *pair) expect(t *testing.T, want string) {
+	t.Helper()
+	got := "retries"
+	switch err := p.guard.Vet(transport.Meeting{Peer: 2, Called: p.has("called"), Ask: p.ask}); {
+	case err == nil:
+		got = "connects"
+	case errors.Is(err, host.ErrBegunTwice) && errors.Is(err, transport.ErrRejected):
+		got = "rejects"
+	}
+	if got += p.stoppedAs; got != want {
+		t.Errorf("%v with %+v beside %+v: it %s; want: %s", p.facts, p.own.Members, p.theirs.Members, got, want)
+	}
+}
+
+func TestVet(t *testing.T) {
+	for _, test := range [][4]string{
+		{"alone called", "a", "xb", "rejects, stops as a duplicate"},
+		{"alone", "a", "xb", "rejects"},
+		{"alone called", "a0", "a0", "connects"},
+		{"alone called failed", "a0", "a0", "retries"},
+		{"alone called silent", "a0", "a0", "retries"},
+		{"alone called other-member", "a", "xb", "retries"},
+		{"alone called other-cluster", "a", "xb", "retries"},
+		{"alone other-member", "a", "xb", "connects"},
+
+		{"", "a0c", "xby", "rejects, stops as a duplicate"},
+		{"called", "a0c", "xby", "rejects, stops as a duplicate"},
+		{"", "a0c", "-by", "rejects"},
+		{"leader", "a0c", "-by", "rejects, stops as a duplicate"},
+		{"", "a0c", "abc", "connects"},
+		{"", "000", "xby", "connects"}, // the peer rejects it, which tells it that its directory is lost
+		{"lost", "a0c", "xby", "connects"},
+		{"replacing", "a0c", "xby", "connects"},
+		{"restored", "a0c", "xby", "connects"},
+		{"other-member", "a00", "xby", "connects"},
+		{"silent", "a0c", "xby", "retries"},
+		{"silent called", "a0c", "xby", "connects"},
+		{"silent", "000", "000", "connects"},
+		{"migrated", "a0c", "xby", "rejects"},
+		{"migrated other-migration", "000", "000", "rejects"},
+		{"migrated silent empty", "000", "000", "retries"},
+		{"migrated silent", "000", "000", "connects"},
+
+		{"rejected", "axy", "0bc", "rejects"},
+		{"rejected other-member", "axy", "0bc", "connects"},
+		{"rejected", "abc", "xbc", "connects, stops as superseded"},
+		{"", "abc", "xbc", "connects"},
+		{"rejected called", "abc", "xbc", "connects"},
+		{"rejected leader", "abc", "xbc", "connects"},
+		{"rejected empty", "abc", "xbc", "connects"},
+		{"rejected replacing", "abc", "xbc", "connects"},
+		{"rejected peer-leaderless", "abc", "xbc", "connects"},
+		{"rejected rolled-back", "abc", "xbc", "connects"},
+	} {
+		newPair(test[0], test[1], test[2]).expect(t, test[3])
+	}
+}
+
+// TestChangeDuringQuery: a member decides by its state after the query, which can take seconds.
+func TestChangeDuringQuery(t *testing.T) {
+	p := newPair("alone called", "0", "00")
+	p.onQuery = func() { p.own = p.theirs }
+	p.expect(t, "connects")
+
+	p = newPair("alone called", "a", "xb")
+	p.onQuery = p.guard.NotAlone
+	p.expect(t, "rejects")
+
+	p = newPair("", "000", "xby")
+	p.onQuery = func() { p.own = membership(5, "abc") } // its cluster bootstraps, and records the survivor
+	p.expect(t, "rejects, stops as a duplicate")
+}
+
+// TestVerifiedOnce: only a response ends the checks of an initial voter. After it, that voter cannot stop this member.
+func TestVerifiedOnce(t *testing.T) {
+	for first, want := range map[string]string{"": "connects", "silent called": "rejects, stops as a duplicate"} {
+		p := newPair(first, "a0c", "000")
+		p.expect(t, "connects")
+		p.facts, p.theirs = nil, membership(9, "xby")
+		p.expect(t, want)
+	}
+}
