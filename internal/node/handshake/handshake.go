@@ -100,7 +100,9 @@ func (g *Guard) Vet(m transport.Meeting) error {
 // has received from this very member.
 func (g *Guard) gather(m transport.Meeting) (own State, peer lineage.Record, err error) {
 	peer, err = peerquery.Peer(m.Ask).Describe(g.member.State().Record)
-	return g.member.State(), peer, err
+	//mutant:earlier handshake-reads-own-state-first
+	own = g.member.State()
+	return own, peer, err
 }
 
 func isExpected(m transport.Meeting, own State, peer lineage.Record) bool {
