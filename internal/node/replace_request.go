@@ -119,7 +119,7 @@ func (r *replacer) isOtherDir(incarnation uint64) bool {
 
 // isLost reports whether a peer lists this member with a different data directory.
 func (r *replacer) isLost(ctx context.Context) bool {
-	findSelf := func(p peerquery.Peer) (peerquery.Lookup, error) { return p.FindMember(r.self.Member) }
+	findSelf := func(p peerquery.Peer) (peerquery.Lookup, error) { return p.FindID(r.self.Member) }
 	for _, a := range askAll(ctx, r.config, r.peers(ctx), findSelf) {
 		if a.Cluster == r.self.ClusterID && a.Member == r.self.Member && r.isOtherDir(a.Incarnation) {
 			return true

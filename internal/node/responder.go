@@ -16,7 +16,7 @@ func (p responder) Identify() peerquery.Lookup {
 	return peerquery.Lookup{Member: id.Member, Incarnation: id.Incarnation, Version: p.Members.Configuration().Index}
 }
 
-func (p responder) FindMember(id raft.NodeID) peerquery.Lookup {
+func (p responder) FindID(id raft.NodeID) peerquery.Lookup {
 	c := p.Members.Configuration()
 	m, _ := c.Member(id)
 	return peerquery.Lookup{Member: m.ID, Incarnation: m.Incarnation, Version: c.Index}
@@ -30,7 +30,7 @@ func (p responder) FindAddress(address string) (l peerquery.Lookup) {
 func (p responder) FindConnected(address string) peerquery.Lookup {
 	for id, at := range p.Transport.ConnectedAt() {
 		if at == address {
-			return p.FindMember(id)
+			return p.FindID(id)
 		}
 	}
 	return peerquery.Lookup{Version: p.Members.Configuration().Index}

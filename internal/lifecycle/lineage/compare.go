@@ -7,9 +7,9 @@ type Relation string
 
 // The relations, from the point of view of Compare's first argument.
 const (
-	Fenced    Relation = "fenced"    // the other cluster was recovered from this one
-	Successor Relation = "successor" // this cluster was restored, recovered or forced from the other
-	Unrelated Relation = "unrelated" // the cluster IDs differ otherwise
+	Fenced    Relation = "fenced off" // the other cluster was recovered from this one
+	Successor Relation = "successor"  // this cluster was restored, recovered or forced from the other
+	Unrelated Relation = "unrelated"  // the cluster IDs differ otherwise
 
 	OtherBootstrap Relation = "other bootstrap" // there are two clusters with this ID
 	Superseded     Relation = "superseded"      // the cluster has replaced this directory

@@ -60,7 +60,7 @@ func Serve(r Responder, form string) (member raft.NodeID, incarnation uint64, la
 	case form == originForm || form == revisionForm:
 		return serveMigration(r, form)
 	case prefix == memberForm:
-		return r.FindMember(raft.NodeID(number)).fields()
+		return r.FindID(raft.NodeID(number)).fields()
 	case prefix == connectedForm:
 		return r.FindConnected(argument).fields()
 	case prefix == versionForm:
@@ -104,8 +104,8 @@ func (p Peer) FindAddress(address string) (Lookup, error) {
 // Identify returns the peer itself, with the incarnation of its directory.
 func (p Peer) Identify() (Lookup, error) { return p.FindAddress(selfForm) }
 
-// FindMember looks up a member by its ID.
-func (p Peer) FindMember(id raft.NodeID) (Lookup, error) { return p.FindAddress(memberForm + id.Hex()) }
+// FindID looks up a member by its ID.
+func (p Peer) FindID(id raft.NodeID) (Lookup, error) { return p.FindAddress(memberForm + id.Hex()) }
 
 // FindConnected looks up the member to which the peer is connected at an address.
 func (p Peer) FindConnected(address string) (Lookup, error) {
@@ -117,7 +117,7 @@ func (p Peer) FindConnected(address string) (Lookup, error) {
 func (p Peer) FindSelf(identity Lookup, id raft.NodeID, address string) (Lookup, error) {
 	switch {
 	case identity.findsByID():
-		return p.FindMember(id)
+		return p.FindID(id)
 	case address == "":
 		return Lookup{}, errors.New("the query needs a peer address, and this server has none")
 	}

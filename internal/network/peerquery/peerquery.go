@@ -34,7 +34,7 @@ func IsWaiting(err error) bool { return errors.Is(err, io.EOF) }
 // transport.
 type Responder interface {
 	Identify() Lookup
-	FindMember(raft.NodeID) Lookup
+	FindID(raft.NodeID) Lookup
 	FindAddress(string) Lookup
 	FindConnected(address string) Lookup
 	CommandVersion(raft.GroupID) (version uint32, isStarted bool)

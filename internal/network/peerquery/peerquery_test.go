@@ -25,7 +25,7 @@ func found(is bool) Lookup {
 }
 
 func (member) Identify() Lookup                             { return Lookup{Member: 1, Incarnation: 0x11, Version: 7} }
-func (member) FindMember(id raft.NodeID) Lookup             { return found(id == 0xa) }
+func (member) FindID(id raft.NodeID) Lookup                 { return found(id == 0xa) }
 func (member) FindAddress(address string) Lookup            { return found(address == "listed:1") }
 func (member) FindConnected(address string) Lookup          { return found(address == "moved:1") }
 func (member) CommandVersion(g raft.GroupID) (uint32, bool) { return 3, g == 0xb }
@@ -69,7 +69,7 @@ func TestReleasedForms(t *testing.T) {
 		ask                   func(Peer) string
 	}{
 		{" 1 11 7;", "{12 1 17 7}", nobody, func(p Peer) string { return show(p.Identify()) }},
-		{"#a a aa 7;", "{12 10 170 7}", nobody, func(p Peer) string { return show(p.FindMember(0xa)) }},
+		{"#a a aa 7;", "{12 10 170 7}", nobody, func(p Peer) string { return show(p.FindID(0xa)) }},
 		{"@moved:1 a aa 7;", "{12 10 170 7}", nobody, func(p Peer) string { return show(p.FindConnected("moved:1")) }},
 		{"moved:1 0 0 7;", nobody, nobody, func(p Peer) string { return show(p.FindAddress("moved:1")) }},
 		{"& 1 11 7;", "false", "true", func(p Peer) string { return show(p.LacksLabels(cluster)) }},

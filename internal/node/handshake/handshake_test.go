@@ -74,13 +74,13 @@ func (p *pair) Identify() peerquery.Lookup {
 	return l
 }
 
-func (p *pair) FindMember(id raft.NodeID) peerquery.Lookup {
+func (p *pair) FindID(id raft.NodeID) peerquery.Lookup {
 	m, _ := p.theirs.Member(id)
 	return peerquery.Lookup{Member: m.ID, Incarnation: m.Incarnation, Version: p.theirs.Index}
 }
 
 func (p *pair) Replace(q peerquery.Replace) peerquery.Replacement {
-	r := peerquery.Replacement{State: peerquery.Pending, Incarnation: p.FindMember(q.Member).Incarnation}
+	r := peerquery.Replacement{State: peerquery.Pending, Incarnation: p.FindID(q.Member).Incarnation}
 	if p.has("peer-leaderless") {
 		r.State = peerquery.NoLeader
 	}

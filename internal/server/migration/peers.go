@@ -171,7 +171,7 @@ func (m *member) poll(ctx context.Context, p peer) (result poll) {
 func (m *member) pollAt(ctx context.Context, id uint64, at string) poll {
 	// This comes first, because a running member logs any other request as an error.
 	peer := peerquery.At(ctx, (*transport.TLS)(m.PeerTLS), at)
-	membership, err := peer.FindMember(balsa.NodeID(m.log.Member))
+	membership, err := peer.FindID(balsa.NodeID(m.log.Member))
 	if err == nil && membership.Cluster == m.log.Cluster {
 		end, _, err := peer.Migration()
 		if err != nil {
