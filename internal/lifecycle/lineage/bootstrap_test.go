@@ -148,6 +148,7 @@ func TestHandshakes(t *testing.T) {
 		{"first", "abc", "xby", 3, conclusive(OtherBootstrap)},
 		{"first changed", "abc", "xby", 3, unknown},
 		{"first learner", "a0c", "xby", 3, unknown},
+		{"first", "axc", "xby", 3, presumed(OtherBootstrap)},
 		{"first", "00c", "xby", 3, unknown},
 		{"first", "a0c", "0by", 3, unknown},
 		{"", "abc", "xbc", 5, unknown},
@@ -193,10 +194,36 @@ func TestEqualLogs(t *testing.T) {
 		{listed(1, 5, "axy"), listed(2, 5, "a0c"), OtherBootstrap},
 		{OfDirectories([]uint64{1, 2}), OfDirectories([]uint64{3, 2}), Same},
 		{OfDirectories([]uint64{1, 2}), OfDirectories(nil), Same},
+		{OfDirectories(nil), OfDirectories([]uint64{1, 2}), Same},
 	} {
 		test.own.Log, test.other.Log = log, log
 		if got := Compare(test.own, test.other); !got.Is(test.want) {
 			t.Errorf("%+v: got %v", test, got)
+		}
+	}
+}
+
+// TestMissingEvidence: what a record leaves out is no difference.
+func TestMissingEvidence(t *testing.T) {
+	own, other := listed(1, 5, "a"), listed(2, 9, "xbc")
+	own.Alone = true
+	if got := Compare(own, other.askedBy(Record{Member: 3})); got != unknown {
+		t.Errorf("after a response about another member: %v", got)
+	}
+	if other.Disowns(Record{Member: 1}) || other.Disowns(Record{}) {
+		t.Error("it disowns a directory that is not identified")
+	}
+	if got := Compare(other.askedBy(own), own); got != unknown {
+		t.Errorf("one member of three counts as a quorum: %v", got)
+	}
+}
+
+func TestJointQuorum(t *testing.T) {
+	c := raft.NewConfiguration(1, 2, 3)
+	c.Members[0].Old, c.Members[1].Old = raft.Voter, raft.Voter
+	for missing, want := range map[raft.NodeID]bool{2: false, 3: true} {
+		if got := IsQuorum(c, func(m raft.Member) bool { return m.ID != missing }); got != want {
+			t.Errorf("without member %d: %v", missing, got)
 		}
 	}
 }

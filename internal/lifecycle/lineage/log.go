@@ -103,14 +103,11 @@ func (l Log) termReaches(p Position) bool {
 // hasTermsOf reports whether l has the same terms as prefix, from the last one in which that has a command. Only a
 // command tells two elections of one term apart. If both have all their fingerprints, l then contains prefix.
 func (l Log) hasTermsOf(prefix Log) bool {
-	last := prefix.Last.Term
-	if last == 0 && l.Last.Term == 0 || !l.Last.Reaches(prefix.Last) {
+	haveFingerprints := len(l.Fingerprints) > 0 && len(prefix.Fingerprints) > 0
+	if !haveFingerprints || l.Last.Term == 0 || !l.Last.Reaches(prefix.Last) {
 		return false
 	}
-	if len(l.Fingerprints) == 0 || len(prefix.Fingerprints) == 0 {
-		return false
-	}
-	since := last
+	since, last := prefix.Last.Term, prefix.Last.Term
 	for _, f := range prefix.Fingerprints {
 		since = min(since, f.Term)
 	}

@@ -183,13 +183,61 @@ func TestReusedTerm(t *testing.T) {
 	}
 }
 
-// TestStaleFingerprint: a shared command outranks a commit that the log has lost. A no-op does not.
-func TestStaleFingerprint(t *testing.T) {
-	for command, want := range map[string]Relation{"c": Ahead, "": Forked} {
-		end := Entry{Position: Position{2, 5}, Hash: "no-op", Command: command}
-		own := Log{Last: Position{2, 6}, Entries: []Entry{end}, Fingerprints: []Fingerprint{{Term: 1, Index: 9}}}
-		if got := relationOf(own, Log{Last: end.Position, Entries: []Entry{end}}); !got.Proves(want) {
-			t.Errorf("after the command %q: %v, want %s", command, got, want)
+// TestCompactedLog: an uploader's proof is right with any one entry and any one fingerprint of its log.
+func TestCompactedLog(t *testing.T) {
+	logs := allLogs(5)
+	for _, a := range logs {
+		whole, entries := a.member(0), a.readable().Entries
+		for _, e := range entries {
+			whole.Fingerprints = append(whole.Fingerprints, Fingerprint{Term: e.Term, Index: e.Index})
 		}
+		for _, b := range logs {
+			exact, byData, archived := naiveCompare(a, b, sameEntry), naiveCompare(a, b, sameData), b.readable()
+			for _, e := range entries {
+				for _, f := range whole.Fingerprints {
+					own := Log{Last: whole.Last, Entries: []Entry{e}, Fingerprints: []Fingerprint{f}}
+					if got := relationOf(own, archived); got != unknown && !got.Proves(exact, byData) {
+						t.Fatalf("%v, want %s, for\n%+v of %v\n%v", got, exact, own, a, b)
+					}
+				}
+			}
+		}
+	}
+}
+
+// TestOldArchive: an archive of 0.4.0 has only the hash of its last entry. A shared command outranks the fingerprint of
+// a commit that the log has lost, and a no-op does not.
+func TestOldArchive(t *testing.T) {
+	for _, test := range []struct {
+		own, archived Entry
+		hasLostCommit bool
+		want          Relation
+	}{
+		{Entry{Hash: "c", Command: "c"}, Entry{Hash: "d"}, false, Forked},
+		{Entry{Hash: "no-op", Command: "c"}, Entry{Hash: "no-op"}, false, Ahead},
+		{Entry{Hash: "c", Command: "c"}, Entry{Hash: "c"}, true, Ahead},
+		{Entry{Hash: "no-op", Command: "c"}, Entry{Hash: "no-op", Command: "c"}, true, Ahead},
+		{Entry{Hash: "no-op", Command: "c"}, Entry{Hash: "no-op"}, true, Forked},
+		{Entry{Hash: "no-op"}, Entry{Hash: "no-op", Command: "c"}, true, Forked},
+	} {
+		test.own.Position, test.archived.Position = Position{2, 5}, Position{2, 5}
+		own := Log{Last: Position{2, 6}, Entries: []Entry{test.own}}
+		if test.hasLostCommit {
+			own.Fingerprints = []Fingerprint{{Term: 1, Index: 9}}
+		}
+		archived := Log{Last: Position{2, 5}, Entries: []Entry{test.archived}}
+		got, reverse := relationOf(own, archived), relationOf(archived, own)
+		if got != conclusive(test.want) || reverse.Proves(Forked) != (test.want == Forked) {
+			t.Errorf("%+v: got %v, and %v in reverse", test, got, reverse)
+		}
+	}
+}
+
+// TestEmptyLog: an empty log is a prefix of any other, but a log that was not read is not.
+func TestEmptyLog(t *testing.T) {
+	empty, other := Log{Fingerprints: []Fingerprint{{}}}, allLogs(2)[0].member(0)
+	got := []Result{relationOf(empty, other), relationOf(Log{}, other), relationOf(empty, Log{Last: other.Last})}
+	if want := []Result{presumed(Behind), unknown, unknown}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -95,7 +95,7 @@ func (p *pair) Migration() (lineage.Migration, bool) {
 }
 
 func (p *pair) ask(form string) (a wire.Answer, _ error) {
-	if p.has("silent") {
+	if p.has("silent") || p.has("hangs-up") && form != "" {
 		return a, io.EOF
 	}
 	p.onQuery()
@@ -125,6 +125,7 @@ func TestVet(t *testing.T) {
 		{"alone called", "a0", "a0", "connects"},
 		{"alone called failed", "a0", "a0", "retries"},
 		{"alone called silent", "a0", "a0", "retries"},
+		{"alone silent", "a0", "a0", "retries"},
 		{"alone called other-member", "a", "xb", "retries"},
 		{"alone called other-cluster", "a", "xb", "retries"},
 		{"alone other-member", "a", "xb", "connects"},
@@ -145,11 +146,13 @@ func TestVet(t *testing.T) {
 		{"migrated", "a0c", "xby", "rejects"},
 		{"migrated other-migration", "000", "000", "rejects"},
 		{"migrated silent empty", "000", "000", "retries"},
+		{"migrated other-migration empty", "000", "000", "rejects"},
 		{"migrated silent", "000", "000", "connects"},
 
 		{"rejected", "axy", "0bc", "rejects"},
 		{"rejected other-member", "axy", "0bc", "connects"},
 		{"rejected", "abc", "xbc", "connects, stops as superseded"},
+		{"rejected", "abc", "abc", "connects"},
 		{"", "abc", "xbc", "connects"},
 		{"rejected called", "abc", "xbc", "connects"},
 		{"rejected leader", "abc", "xbc", "connects"},
@@ -179,7 +182,10 @@ func TestChangeDuringQuery(t *testing.T) {
 
 // TestVerifiedOnce: only a response ends the checks of an initial voter. After it, that voter cannot stop this member.
 func TestVerifiedOnce(t *testing.T) {
-	for first, want := range map[string]string{"": "connects", "silent called": "rejects, stops as a duplicate"} {
+	for first, want := range map[string]string{
+		"": "connects", "replacing": "connects",
+		"silent called": "rejects, stops as a duplicate", "hangs-up called": "rejects, stops as a duplicate",
+	} {
 		p := newPair(first, "a0c", "000")
 		p.expect(t, "connects")
 		p.facts, p.theirs = nil, membership(9, "xby")
