@@ -4,7 +4,7 @@
 //
 // This package embeds everything that the pages need, so they work offline. They are plain files: static/play.html is
 // the page, main.js is the entry point, and style.css is shared with other pages. The simulator is static/play.wasm.gz,
-// which "bash page/build" builds from package page/play/wasm; docs/internals/playground.md says when to rebuild it.
+// which is built from package page/play/wasm for each release: see docs/internals/playground.md.
 //
 // Only cmd/balsa and package embed link this package. Applications that use only the library do not.
 package page

@@ -54,36 +54,43 @@ func open(t *testing.T, r Run) *Player {
 }
 
 // TestStories: each story reaches its end, all its actions succeed, and its narration has no unbound name. When a code
-// change alters the seeds' runs, a story may need another seed: the test finds one.
+// change alters the seeds' runs, a story may need another seed: the test suggests some.
 func TestStories(t *testing.T) {
 	for _, s := range stories(t) {
 		ms, left := playStory(t, s)
-		next := 'A' // the letter of the next write
-		for _, m := range ms {
-			if strings.HasPrefix(m.Deed, "write.") {
-				next++
-			}
-			for _, named := range regexp.MustCompile("`([A-Z])`").FindAllStringSubmatch(m.Say, -1) {
-				if rune(named[1][0]) >= next {
-					t.Errorf("%s: command %s is not written yet: %s", s.Name, named[1], m.Say)
-				}
-			}
-			if m.Wrong != "" {
-				t.Errorf("%s: action %s failed: %s", s.Name, m.Deed, m.Wrong)
-			}
-			if strings.ContainsAny(m.Say, "{}") {
-				t.Errorf("%s: unbound name: %s", s.Name, m.Say)
-			}
-		}
+		checkMoments(t, s, ms)
 		if left == 0 {
 			continue
 		}
 		t.Errorf("%s: %d beats never start; the first is %q", s.Name, left, s.Beats[len(s.Beats)-left].Say)
-		for was := s.Seed; s.Seed < was+200; s.Seed++ {
+		var seeds []uint64
+		for was := s.Seed; s.Seed < was+200 && len(seeds) < 5; s.Seed++ {
 			if _, left := playStory(t, s); left == 0 {
-				t.Errorf("%s: it works with seed %d", s.Name, s.Seed)
-				break
+				seeds = append(seeds, s.Seed)
 			}
+		}
+		t.Errorf("%s: it works with the seeds %v: choose one that passes TestCommittedWasmPlaysStories", s.Name, seeds)
+	}
+}
+
+// checkMoments checks a story's actions and narration.
+func checkMoments(t *testing.T, s Story, ms []Moment) {
+	t.Helper()
+	next := 'A' // the letter of the next write
+	for _, m := range ms {
+		if strings.HasPrefix(m.Deed, "write.") {
+			next++
+		}
+		for _, named := range regexp.MustCompile("`([A-Z])`").FindAllStringSubmatch(m.Say, -1) {
+			if rune(named[1][0]) >= next {
+				t.Errorf("%s: command %s is not written yet: %s", s.Name, named[1], m.Say)
+			}
+		}
+		if m.Wrong != "" {
+			t.Errorf("%s: action %s failed: %s", s.Name, m.Deed, m.Wrong)
+		}
+		if strings.ContainsAny(m.Say, "{}") {
+			t.Errorf("%s: unbound name: %s", s.Name, m.Say)
 		}
 	}
 }

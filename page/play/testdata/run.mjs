@@ -1,27 +1,22 @@
-// Plays runs with the program that browsers get: a list of them on standard input, a hash of each one's moments on
-// standard output. wasm_test.go compares.
+// Calls the playground's binary for wasm_test.go: node run.mjs LOADER BINARY
+// Standard input is a list of calls, each a function's name and its arguments. Standard output lists their results.
 
-import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { pathToFileURL } from "node:url";
 import { gunzipSync } from "node:zlib";
 
-const pages = new URL("../../static/", import.meta.url);
-await import(new URL("wasm_exec.js", pages));
+const [loader, binary] = process.argv.slice(2);
+await import(pathToFileURL(loader));
 const go = new Go();
-const { instance } = await WebAssembly.instantiate(
-	gunzipSync(readFileSync(new URL("play.wasm.gz", pages))),
-	go.importObject,
-);
+const bytes = readFileSync(binary);
+const { instance } = await WebAssembly.instantiate(binary.endsWith(".gz") ? gunzipSync(bytes) : bytes, go.importObject);
 go.run(instance);
 
-const hashes = JSON.parse(readFileSync(0)).map((run) => {
-	const header = balsa.open(JSON.stringify(run));
-	if (JSON.parse(header).error) throw new Error(header);
-	const moments = balsa
-		.on(10_000, 2 ** 30)
-		.replace(/^\{"moments":/, "")
-		.replace(/,"over":(true|false),"told":(true|false)\}$/, "");
-	return createHash("sha256").update(moments).digest("hex");
+const results = JSON.parse(readFileSync(0)).map(([name, ...args]) => {
+	if (!balsa[name]) throw new Error(`${binary} has no function ${name}`);
+	const result = balsa[name](...args);
+	if (result.startsWith('{"error":')) throw new Error(`${name}: ${result}`);
+	return result;
 });
-console.log(JSON.stringify(hashes));
-process.exit(0);
+// An earlier exit would truncate the output to a pipe.
+process.stdout.write(`[${results}]`, () => process.exit(0));
