@@ -39,10 +39,8 @@ func TestRights(t *testing.T) {
 
 // startWithUsers starts one member with cheap password hashing, for a test that enables authentication.
 func startWithUsers(t *testing.T, name string, server ...string) *cluster {
-	port := freePorts(t, 1)
-	args := append(memberFlags(name, port, name+"="+loopback(port+1)), "--bcrypt-cost=4")
-	c := connect(t, name, []string{address(port)}, start(t, name, server[0], append(server[1:], args...)...))
-	t.Cleanup(c.processes[0].kill)
+	c := startSingle(t, name, append(server, "--bcrypt-cost=4")...)
+	t.Cleanup(c.processes[0].Kill)
 	return c
 }
 

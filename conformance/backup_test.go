@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
@@ -28,25 +29,20 @@ func TestFromEtcd(t *testing.T) {
 	fromLog := 0
 	for seed := range uint64(histories) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			port := freePorts(t, 1)
-			name := fmt.Sprintf("from-%d-%d", seed, port)
-			args := append(memberFlags(name, port, name+"="+loopback(port+1)), "--unsafe-no-fsync", "--log-level=error",
-				"--snapshot-count=300")
-			run := func() *cluster {
-				return connect(t, name, []string{address(port)}, start(t, name, etcdProgram(), args...))
-			}
-			c := run()
-			c.members[0].write(t, seed, 1500, c.processes[0].kill)
+			name, servers := fmt.Sprint("from-", seed), newServers(t, etcdServer("--snapshot-count=300")...)
+			servers.AddInitial(t, name)
+			c := startAndConnect(t, name, servers)
+			c.members[0].write(t, seed, 1500, c.processes[0].Kill)
 
-			read, info, err := backup.Read(filepath.Join(workDir, name+".data"), backup.Options{})
+			read, info, err := backup.Read(servers.Members[0].Dir, backup.Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			say("%s: revision %d, compacted at %d, %d versions of %d keys, %d leases, %d entries from the log alone",
 				name, info.Revision, info.Compacted, info.Versions, info.Keys, info.Leases, info.Entries)
 			fromLog += info.Entries
-			c = run()
-			defer c.processes[0].kill()
+			c = startAndConnect(t, name, servers)
+			defer c.processes[0].Kill()
 			c.members[0].compare(t, read)
 
 			file := filepath.Join(t.TempDir(), "snapshot")
@@ -69,31 +65,34 @@ func TestFromEtcd(t *testing.T) {
 func TestToEtcd(t *testing.T) {
 	for seed := range uint64(histories) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			port := freePorts(t, 1, 2, 3)
-			name := fmt.Sprintf("to-%d-%d", seed, port)
-			server := balsaServer()
-			args := append(server[1:], memberFlags(name+"-balsa", port, name+"-balsa="+loopback(port+1))...)
-			c := connect(t, name, []string{address(port)}, start(t, name+"-balsa", server[0], args...))
-			defer c.processes[0].kill()
-			file := filepath.Join(workDir, name+".db")
+			name := fmt.Sprint("to-", seed)
+			c := startSingle(t, name+"-balsa", balsaServer()...)
+			defer c.processes[0].Kill()
+			file := filepath.Join(t.TempDir(), name+".db")
 			c.members[0].write(t, seed, 1500, func() {
-				mustRun(t, etcdctlProgram("3.7"), "--endpoints="+address(port), "snapshot", "save", file)
+				mustRun(t, etcdctlProgram("3.7"), "--endpoints="+c.endpoints(), "snapshot", "save", file)
 			})
 			read, _, err := backup.Read(file, backup.Options{})
 			if err != nil {
 				t.Fatal(err)
 			}
 			mustRun(t, filepath.Join(programs, "etcdutl-3.7"), "snapshot", "status", file)
-			mustRun(t, filepath.Join(programs, "etcdutl-3.7"), "snapshot", "restore", file, "--name="+name,
-				"--data-dir="+filepath.Join(workDir, name+".data"),
-				"--initial-cluster="+name+"="+loopback(port+3), "--initial-advertise-peer-urls="+loopback(port+3))
-			e := connect(t, name, []string{address(port + 2)}, start(t, name, etcdProgram(),
-				append(memberFlags(name, port+2, name+"="+loopback(port+3)), "--unsafe-no-fsync",
-					"--log-level=error")...))
-			defer e.processes[0].kill()
+			servers := newServers(t, etcdServer()...)
+			restored := servers.AddInitial(t, name)[0]
+			restoreByEtcdutl(t, restored, file, restored.Dir)
+			e := startAndConnect(t, name, servers)
+			defer e.processes[0].Kill()
 			e.members[0].compare(t, read)
 		})
 	}
+}
+
+// restoreByEtcdutl restores a snapshot for a member, into dir.
+func restoreByEtcdutl(t *testing.T, m *proctest.Member, file, dir string, flags ...string) {
+	t.Helper()
+	args := []string{"snapshot", "restore", file, "--data-dir", dir, "--name", m.Name,
+		"--initial-cluster", m.Flag("--initial-cluster"), "--initial-advertise-peer-urls", m.Peer}
+	mustRun(t, filepath.Join(programs, "etcdutl-3.7"), append(args, flags...)...)
 }
 
 func mustRun(t *testing.T, program string, args ...string) {

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -30,7 +30,7 @@ type member struct {
 type cluster struct {
 	name      string
 	members   []*member
-	processes []*process
+	processes []*proctest.Member
 }
 
 // The first test that needs one of these clusters starts it, and all others share it. Parallel tests have their own
@@ -56,70 +56,63 @@ func shared(start func(testing.TB) *cluster) func(testing.TB) *cluster {
 			t.Fatal("the cluster did not start in an earlier test")
 		}
 		for _, p := range c.processes {
-			p.check(t)
+			p.RequireRunning(t)
 		}
 		return c
 	}
 }
 
-// startEtcd starts one member. It is the oracle for responses, not for timing, so it runs without fsync.
-func startEtcd(t testing.TB) *cluster {
-	port := freePorts(t, 1)
-	args := append(memberFlags("etcd", port, fmt.Sprintf("etcd=%s", loopback(port+1))), "--unsafe-no-fsync",
-		"--log-level=error")
-	return connect(t, "etcd", []string{address(port)}, start(t, "etcd", etcdProgram(), args...))
-}
+func startEtcd(t testing.TB) *cluster { return startSingle(t, "etcd", etcdServer()...) }
 
 // startBalsa starts three members, each in its own process.
 func startBalsa(t testing.TB) *cluster {
-	const nodes = 3
-	port := freePorts(t, 1, 2, 3, 4, 5)
-	var initial, endpoints []string
-	for i := range nodes {
-		initial = append(initial, fmt.Sprintf("n%d=%s", i, loopback(port+2*i+1)))
-		endpoints = append(endpoints, address(port+2*i))
-	}
-	var all []*process
-	for i := range nodes {
-		name := fmt.Sprintf("n%d", i)
-		server := balsaServer()
-		args := append(server[1:], memberFlags(name, port+2*i, strings.Join(initial, ","))...)
-		all = append(all, start(t, "balsa-"+name, server[0], args...))
-	}
-	return connect(t, "balsa server", endpoints, all...)
+	servers := newServers(t, balsaServer()...)
+	servers.AddInitial(t, "n0", "n1", "n2")
+	return startAndConnect(t, "balsa server", servers)
+}
+
+// startSingle starts a cluster of one member.
+func startSingle(t testing.TB, name string, command ...string) *cluster {
+	t.Helper()
+	servers := newServers(t, command...)
+	servers.AddInitial(t, name)
+	return startAndConnect(t, name, servers)
+}
+
+func startAndConnect(t testing.TB, name string, servers *proctest.Cluster) *cluster {
+	t.Helper()
+	servers.Start(t)
+	return connect(t, name, servers.Endpoints(), slices.Clone(servers.Members)...)
+}
+
+// etcdServer returns the command prefix that starts etcd as the oracle for responses. It is none for timing, so it runs
+// without fsync.
+func etcdServer(flags ...string) []string {
+	return append([]string{etcdProgram(), "--unsafe-no-fsync", "--log-level=error"}, flags...)
 }
 
 // balsaServer returns the command prefix that starts a Balsa member.
 func balsaServer() []string {
 	if *etcdTwice {
-		return []string{etcdProgram(), "--unsafe-no-fsync", "--log-level=error"}
+		return etcdServer()
 	}
 	return []string{balsaProgram, "server"}
 }
 
 // startBalsaDev starts a cluster of three in one process.
 func startBalsaDev(t testing.TB) *cluster {
-	port := freePorts(t, 1, 100, 101, 200, 201)
-	p := start(t, "balsa-dev", balsaProgram, "dev", "--data-dir", filepath.Join(workDir, "dev"), "--client-port",
-		fmt.Sprint(port))
+	servers := newServers(t, balsaProgram)
+	p, port := servers.Add(t, "dev"), servers.Port(t, 1, 100, 101, 200, 201)
+	p.Args = []string{"dev", "--data-dir", p.Dir, "--client-port", fmt.Sprint(port)}
+	p.Start(t)
 	return connect(t, "balsa dev", []string{address(port), address(port + 100), address(port + 200)}, p)
-}
-
-// memberFlags returns the flags that etcd and Balsa share. The peer port is the client port plus one.
-func memberFlags(name string, port int, initialCluster string) []string {
-	return []string{
-		"--name=" + name, "--data-dir=" + filepath.Join(workDir, name+".data"),
-		"--listen-client-urls=" + loopback(port), "--advertise-client-urls=" + loopback(port),
-		"--listen-peer-urls=" + loopback(port+1), "--initial-advertise-peer-urls=" + loopback(port+1),
-		"--initial-cluster=" + initialCluster, "--initial-cluster-state=new",
-	}
 }
 
 func address(port int) string  { return fmt.Sprintf("127.0.0.1:%d", port) }
 func loopback(port int) string { return "http://" + address(port) }
 
 // connect waits until every member responds, and puts the leader first.
-func connect(t testing.TB, name string, endpoints []string, processes ...*process) *cluster {
+func connect(t testing.TB, name string, endpoints []string, processes ...*proctest.Member) *cluster {
 	t.Helper()
 	c := &cluster{name: name, processes: processes}
 	leader := 0
@@ -162,7 +155,7 @@ func (m *member) await(t testing.TB, c *cluster) *pb.StatusResponse {
 			return status
 		}
 		for _, p := range c.processes {
-			p.check(t)
+			p.RequireRunning(t)
 		}
 		if time.Now().After(deadline) {
 			t.Fatalf("%s does not respond: %v\n%s", m.name, err, c.processes[0].Log.Tail())

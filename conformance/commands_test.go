@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	ports "github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
 // Users and scripts switch from etcdctl to the balsa binary. The same commands must work, and print the same.
@@ -90,7 +92,7 @@ var lists = regexp.MustCompile(`"[^"\n]*,[^"\n]*"`)
 func TestClusterCommands(t *testing.T) {
 	c := balsa(t)
 	at := c.members[0].endpoint
-	peer := loopback(freePorts(t))
+	peer := loopback(ports.Port(t))
 	for _, line := range []string{
 		"endpoint status", "endpoint status -w json", "endpoint status -w fields", "endpoint status --cluster",
 		"endpoint health", "endpoint health -w json", "endpoint health -w fields",

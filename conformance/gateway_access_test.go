@@ -80,11 +80,8 @@ func TestCompressedCalls(t *testing.T) {
 // TestAccess compares which HTTP requests etcd and Balsa serve when their settings exclude some.
 func TestAccess(t *testing.T) {
 	ask := func(name string, program []string) (responses []string) {
-		port := freePorts(t, 1)
-		args := append(program[1:], memberFlags(name, port, name+"="+loopback(port+1))...)
-		args = append(args, "--cors=http://ui.example:8080,http://other.example:80",
-			"--host-whitelist=db.example,127.0.0.1,::1")
-		c := connect(t, name, []string{address(port)}, start(t, name, program[0], args...))
+		c := startSingle(t, name, append(program, "--cors=http://ui.example:8080,http://other.example:80",
+			"--host-whitelist=db.example,127.0.0.1,::1")...)
 		for _, test := range []struct{ host, origin, method, path string }{
 			{"", "", "GET", "/health"},
 			{"db.example", "", "GET", "/health"},

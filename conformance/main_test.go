@@ -46,7 +46,8 @@ func run(m *testing.M) int {
 	if everyTest := flag.Lookup("test.run").Value.String() == ""; everyTest && !allNeeded() {
 		code = 1
 	}
-	if !stopAll() {
+	if err := stopAll(); err != nil {
+		say("%v", err)
 		code = 1
 	}
 	return code

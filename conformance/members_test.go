@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,57 +12,46 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
 
-// dynamicCluster is a cluster whose membership changes. Its members n0, n1 ... use the ports from port on.
+// dynamicCluster is a cluster whose membership changes. Its members are n0, n1 and so on.
 type dynamicCluster struct {
 	name    string
-	program []string
-	flags   []string
-	port    int
+	servers []*proctest.Member
 	ids     map[string]string // member IDs by name, as etcdctl prints them
-	running map[string]*process
 }
 
 // dynamicMembersMax is how many members such a cluster can have over time.
 const dynamicMembersMax = 7
 
 func newDynamicCluster(t *testing.T, name string, program []string, flags ...string) *dynamicCluster {
-	offsets := make([]int, 2*dynamicMembersMax-1)
-	for i := range offsets {
-		offsets[i] = i + 1
+	servers := newServers(t, slices.Concat(program, flags)...)
+	for i := range dynamicMembersMax {
+		servers.Add(t, fmt.Sprintf("%s-n%d", name, i))
 	}
-	return &dynamicCluster{name: name, program: program, flags: flags, port: freePorts(t, offsets...),
-		ids: map[string]string{}, running: map[string]*process{}}
+	return &dynamicCluster{name: name, servers: servers.Members, ids: map[string]string{}}
 }
 
-func (c *dynamicCluster) client(i int) string { return address(c.port + 2*i) }
-func (c *dynamicCluster) peer(i int) string   { return loopback(c.port + 2*i + 1) }
-
-// initial returns the value of --initial-cluster for these members.
-func (c *dynamicCluster) initial(members []int) string {
-	var all []string
-	for _, i := range members {
-		all = append(all, fmt.Sprintf("%s-n%d=%s", c.name, i, c.peer(i)))
-	}
-	return strings.Join(all, ",")
-}
+func (c *dynamicCluster) client(i int) string { return c.servers[i].Client }
+func (c *dynamicCluster) peer(i int) string   { return c.servers[i].Peer }
 
 // start starts or restarts a member.
 func (c *dynamicCluster) start(t *testing.T, i int, state string, members ...int) {
 	t.Helper()
-	name := fmt.Sprintf("%s-n%d", c.name, i)
-	args := append(slices.Clone(c.program[1:]), memberFlags(name, c.port+2*i, c.initial(members))...)
-	args[slices.Index(args, "--initial-cluster-state=new")] = "--initial-cluster-state=" + state
-	c.running[name] = start(t, name, c.program[0], append(args, c.flags...)...)
+	var initial []*proctest.Member
+	for _, k := range members {
+		initial = append(initial, c.servers[k])
+	}
+	c.servers[i].SetInitialCluster(initial...)
+	c.servers[i].SetFlag("--initial-cluster-state", state)
+	c.servers[i].Start(t)
 }
 
 // kill kills a member's process. Its disk loses nothing.
-func (c *dynamicCluster) kill(i int) {
-	c.running[fmt.Sprintf("%s-n%d", c.name, i)].kill()
-}
+func (c *dynamicCluster) kill(i int) { c.servers[i].Kill() }
 
 // ctl runs etcdctl against the given members. In the arguments, {n1} stands for that member's ID, and {n1.peer} and
 // {n1.client} for its addresses.
@@ -139,7 +127,8 @@ func (c *dynamicCluster) masked(r result) result {
 func TestMasked(t *testing.T) {
 	for _, ids := range [][2]string{{"8e9e05c52164694d", "cdf818194e3a8c32"}, {" e9e05c52164694d", "cdf818194e3a8c32"},
 		{"8e9e05c52164694d", "  f818194e3a8c32"}} {
-		c := &dynamicCluster{ids: map[string]string{"n3": strings.TrimLeft(ids[0], " ")}}
+		c := newDynamicCluster(t, "masked", balsaServer())
+		c.ids["n3"] = strings.TrimLeft(ids[0], " ")
 		got := c.masked(result{stdout: "Member " + ids[0] + " added to cluster " + ids[1] + "\n"}).stdout
 		if !strings.Contains(got, "Member n3.id added to cluster ID") {
 			t.Errorf("member %q, cluster %q: %q", ids[0], ids[1], got)
@@ -420,8 +409,7 @@ func (c *dynamicCluster) await(t *testing.T, at int, enough func(result) bool) {
 // wipe stops a removed member, if it has not exited on its own, and deletes its data directory.
 func (c *dynamicCluster) wipe(t *testing.T, i int) {
 	c.kill(i)
-	name := fmt.Sprintf("%s-n%d", c.name, i)
-	if err := os.RemoveAll(filepath.Join(workDir, name+".data")); err != nil {
+	if err := os.RemoveAll(c.servers[i].Dir); err != nil {
 		t.Error(err)
 	}
 	delete(c.ids, fmt.Sprintf("n%d", i))

@@ -2,7 +2,6 @@ package conformance
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -12,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -137,27 +137,13 @@ var lazyMetrics = []string{
 
 // startMeasured starts three members with all metrics enabled, and sends them requests.
 func startMeasured(t *testing.T, name, program string, args ...string) *cluster {
-	port := freePorts(t, 1, 2, 3, 4, 5)
-	var initial, endpoints []string
-	for i := range 3 {
-		initial = append(initial, fmt.Sprintf("%s-measured%d=%s", name, i, loopback(port+2*i+1)))
-		endpoints = append(endpoints, address(port+2*i))
+	command := []string{program}
+	if program == balsaProgram {
+		command = append(command, "server")
 	}
-	var all []*process
-	for i := range 3 {
-		member := fmt.Sprintf("%s-measured%d", name, i)
-		flags := append(memberFlags(member, port+2*i, strings.Join(initial, ",")), "--metrics=extensive")
-		if program == balsaProgram {
-			flags = append([]string{"server"}, flags...)
-		}
-		all = append(all, start(t, member, program, append(flags, args...)...))
-	}
-	t.Cleanup(func() {
-		for _, p := range all {
-			p.kill()
-		}
-	})
-	c := connect(t, name+" measured", endpoints, all...)
+	servers := proctest.NewCluster(t, t.TempDir(), slices.Concat(command, []string{"--metrics=extensive"}, args)...)
+	servers.AddInitial(t, name+"-measured0", name+"-measured1", name+"-measured2")
+	c := startAndConnect(t, name+" measured", servers)
 	c.members[0].useAll(t)
 	return c
 }

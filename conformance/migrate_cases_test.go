@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -10,10 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -56,7 +55,7 @@ func TestMigrateInterrupted(t *testing.T) {
 			s := newMigration(t, "3.7", size, false)
 			s.checkPreserved(t, s.fill(t, 150), func() {
 				for _, p := range s.processes {
-					p.kill()
+					p.Kill()
 				}
 				for _, m := range s.members {
 					s.restart(t, m, true, balsaServer()...)
@@ -64,7 +63,7 @@ func TestMigrateInterrupted(t *testing.T) {
 				for range 10 {
 					time.Sleep(mathrand.N(400 * time.Millisecond))
 					m := s.members[mathrand.N(size)]
-					s.running[m].check(t)
+					s.running[m].RequireRunning(t)
 					s.restart(t, m, true, balsaServer()...)
 				}
 			})
@@ -82,19 +81,10 @@ func TestMigrateRestored(t *testing.T) {
 			file := filepath.Join(t.TempDir(), "etcd.db")
 			mustRun(t, etcdctlProgram("3.7"), "--endpoints", s.members[0].endpoint, "snapshot", "save", file)
 			for _, m := range s.members {
-				s.running[m].kill()
-				args := []string{"snapshot", "restore", file, "--bump-revision=1000", "--mark-compacted"}
-				for _, f := range s.flags[m] {
-					name, value, _ := strings.Cut(f, "=")
-					if name == "--data-dir" {
-						os.RemoveAll(value)
-					}
-					if slices.Contains([]string{"--name", "--data-dir", "--initial-cluster",
-						"--initial-advertise-peer-urls"}, name) {
-						args = append(args, f)
-					}
-				}
-				mustRun(t, filepath.Join(programs, "etcdutl-3.7"), args...)
+				p := s.running[m]
+				p.Kill()
+				noError(t, os.RemoveAll(p.Dir))
+				restoreByEtcdutl(t, p, file, p.Dir, "--bump-revision=1000", "--mark-compacted")
 			}
 			for _, m := range s.members {
 				s.restart(t, m, true, balsaServer()...)
@@ -132,8 +122,8 @@ func TestMigratePurged(t *testing.T) {
 	s.awaitLog(t, waiting, "converted etcd's db")
 	const keys = 1200 // a WAL file of 64 MB, and then a Raft snapshot
 	revision := s.fill(t, keys)
-	s.running[deciding].kill()
-	files, _ := filepath.Glob(filepath.Join(s.flag(deciding, "--data-dir"), "member", "wal", "*.wal"))
+	s.running[deciding].Kill()
+	files, _ := filepath.Glob(filepath.Join(s.running[deciding].Dir, "member", "wal", "*.wal"))
 	if len(files) < 2 {
 		t.Fatalf("etcd has the WAL files %v, want two", files)
 	}
@@ -156,23 +146,18 @@ func TestMigrateMembership(t *testing.T) {
 		_, err := admin.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
 		return err
 	})
-	add := func(learner bool) (port int, flags []string) {
-		port = freePorts(t, 1)
-		name := fmt.Sprint("swap", port)
-		r, err := admin.MemberAdd(t.Context(), &pb.MemberAddRequest{
-			PeerURLs: []string{loopback(port + 1)}, IsLearner: learner,
-		})
+	current := []*proctest.Member{s.running[leader], s.running[follower]}
+	add := func(learner bool) *proctest.Member {
+		p := s.newServer(t)
+		_, err := admin.MemberAdd(t.Context(), &pb.MemberAddRequest{PeerURLs: []string{p.Peer}, IsLearner: learner})
 		noError(t, err)
-		var initial []string
-		for _, m := range r.Members {
-			initial = append(initial, cmp.Or(m.Name, name)+"="+m.PeerURLs[0])
-		}
-		return port, joining(memberFlags(name, port, strings.Join(initial, ",")))
+		current = append(current, p)
+		setJoining(p, current...)
+		return p
 	}
-	port, flags := add(true)
-	learner := s.add(t, port, flags, etcdOf(t, "3.7"))
+	learner := s.add(t, add(true), etcdOf(t, "3.7"))
 	s.awaitLog(t, learner, "ready to serve client requests")
-	port, flags = add(false)
+	unstarted := add(false)
 	revision := s.fill(t, 10)
 	list := func() (members []string) {
 		r, err := admin.MemberList(t.Context(), &pb.MemberListRequest{Linearizable: true})
@@ -197,7 +182,7 @@ func TestMigrateMembership(t *testing.T) {
 	if got := list(); !slices.Equal(got, want) {
 		t.Errorf("got the members %v\nwant %v", got, want)
 	}
-	late := s.add(t, port, flags, balsaServer()...)
+	late := s.add(t, unstarted, balsaServer()...)
 	for _, m := range []*member{learner, late} {
 		conn, err := grpc.NewClient(m.endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		noError(t, err)
@@ -214,20 +199,19 @@ func TestMigrateWithUnknownMember(t *testing.T) {
 		t.Run(fmt.Sprint("purged=", purged), func(t *testing.T) {
 			s := newMigration(t, "3.7", 3, false, "--strict-reconfig-check=false")
 			leader, waiting, removed := s.members[0], s.members[1], s.members[2]
-			admin, port := pb.NewClusterClient(leader.conn), freePorts(t, 1)
+			admin, p := pb.NewClusterClient(leader.conn), s.newServer(t)
 			id := removed.await(t, s.cluster).Header.MemberId
 			s.restart(t, waiting, false, balsaServer()...)
 			s.awaitLog(t, waiting, "converted etcd's db")
 			// As a voter, it would cost the leader its quorum until it has started.
 			r, err := admin.MemberAdd(t.Context(), &pb.MemberAddRequest{
-				PeerURLs: []string{loopback(port + 1)}, IsLearner: true,
+				PeerURLs: []string{p.Peer}, IsLearner: true,
 			})
 			noError(t, err)
-			name := fmt.Sprint("swap", port)
-			initial := s.flag(leader, "--initial-cluster") + "," + name + "=" + loopback(port+1)
-			s.awaitLog(t, removed, loopback(port+1)) // or it could give the new member an outdated member list
-			flags := append(joining(memberFlags(name, port, initial)), "--snapshot-count=100")
-			added := s.add(t, port, flags, etcdOf(t, "3.7"))
+			s.awaitLog(t, removed, p.Peer) // or it could give the new member an outdated member list
+			setJoining(p, s.servers.Members...)
+			p.SetFlag("--snapshot-count", "100")
+			added := s.add(t, p, etcdOf(t, "3.7"))
 			s.awaitLog(t, added, "ready to serve client requests")
 			s.eventually(t, "member promote", func(ctx context.Context) error {
 				_, err := admin.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: r.Member.ID})
@@ -236,17 +220,17 @@ func TestMigrateWithUnknownMember(t *testing.T) {
 			s.fill(t, 1) // etcd drops a membership change that follows another too closely
 			_, err = admin.MemberRemove(t.Context(), &pb.MemberRemoveRequest{ID: id})
 			noError(t, err)
-			s.running[removed].kill()
+			s.running[removed].Kill()
 			s.exitCode(t, removed)
 			keys := 10
 			if purged {
 				keys = 1200
 			}
 			revision := s.fill(t, keys)
-			s.running[leader].kill()
+			s.running[leader].Kill()
 			s.exitCode(t, leader)
-			if s.running[added].kill(); purged {
-				wal := filepath.Join(s.flag(added, "--data-dir"), "member", "wal")
+			if s.running[added].Kill(); purged {
+				wal := filepath.Join(s.running[added].Dir, "member", "wal")
 				noError(t, os.Remove(filepath.Join(wal, "0000000000000000-0000000000000000.wal")))
 			}
 			s.restart(t, added, true, balsaServer()...)
@@ -260,7 +244,7 @@ func TestMigrateForceNewCluster(t *testing.T) {
 	s := newMigration(t, "3.5", 3, false)
 	revision, m := s.fill(t, 10), s.members[0]
 	for _, p := range s.processes {
-		p.kill()
+		p.Kill()
 	}
 	s.processes = nil
 	s.restart(t, m, true, append(balsaServer(), "--force-new-cluster")...)
@@ -288,7 +272,7 @@ func TestMigrateRollback(t *testing.T) {
 			s.checkPreserved(t, revision, func() {
 				for _, m := range s.members {
 					flags := s.flags[m]
-					alone := "--initial-cluster=" + s.flag(m, "--name") + "=" + s.flag(m, "--listen-peer-urls")
+					alone := "--initial-cluster=" + proctest.InitialCluster(s.running[m])
 					for _, extra := range [][]string{{alone}, {alone, "--force-new-cluster"}} {
 						s.flags[m] = slices.Concat(flags, extra)
 						if s.restart(t, m, true, program); s.exitCode(t, m) == 0 {
@@ -296,10 +280,10 @@ func TestMigrateRollback(t *testing.T) {
 						}
 					}
 					s.flags[m] = flags
-					dir := s.flag(m, "--data-dir")
+					dir := s.running[m].Dir
 					noError(t, errors.Join(os.Rename(dir, dir+".balsa"), os.Mkdir(dir, 0o700),
 						os.Rename(dir+".balsa/member.pre-balsa", dir+"/member")))
-					if wal := s.flag(m, "--wal-dir"); wal != "" {
+					if wal := s.running[m].Flag("--wal-dir"); wal != "" {
 						noError(t, errors.Join(os.Rename(wal, wal+".balsa"),
 							os.Rename(wal+".balsa/member.pre-balsa", wal)))
 					}
@@ -336,7 +320,7 @@ func BenchmarkMigratePause(b *testing.B) {
 				s.awaitLog(b, s.members[1], "converted etcd's db")
 				b.ReportMetric(time.Since(started).Seconds(), "prepare-s")
 			}
-			s.running[deciding].kill()
+			s.running[deciding].Kill()
 			started := time.Now()
 			s.restart(b, deciding, true, balsaServer()...)
 			s.until(b, "a write", func() bool {

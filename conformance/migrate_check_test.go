@@ -1,13 +1,14 @@
 package conformance
 
 import (
-	"fmt"
 	"net/http"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // etcdVersions are the versions from which the migration is tested.
@@ -30,25 +31,24 @@ func etcdOf(t testing.TB, version string) string {
 func TestMigrateCheck(t *testing.T) {
 	for _, version := range etcdVersions {
 		t.Run(version, func(t *testing.T) {
-			port := freePorts(t, 1, 2)
-			name := fmt.Sprint("checked", port)
-			flags := memberFlags(name, port, name+"="+loopback(port+1))
-			args := append([]string{"--unsafe-no-fsync"}, flags...)
+			const name = "checked"
+			servers := proctest.NewCluster(t, t.TempDir(), etcdOf(t, version))
+			p := servers.AddInitial(t, name)[0]
+			flags := p.Args
+			p.Args = append([]string{"--unsafe-no-fsync"}, flags...)
 			if version == "3.5" {
-				args = append(args, "--enable-v2")
+				p.Args = append(p.Args, "--enable-v2")
 			}
-			p := start(t, name, etcdOf(t, version), args...)
-			defer p.kill()
-			connect(t, name, []string{address(port)}, p)
+			startAndConnect(t, name, servers)
 			ctl := func(args ...string) {
 				t.Helper()
-				if r := etcdctl(t, "3.6", address(port), "", args...); r.code != 0 {
+				if r := etcdctl(t, "3.6", p.Client, "", args...); r.code != 0 {
 					t.Fatalf("etcdctl %v: %v", args, r)
 				}
 			}
 			check := func(code int, want string, args ...string) {
 				t.Helper()
-				cmd := exec.Command(balsaProgram, append([]string{"migrate", "check", "--endpoints", address(port),
+				cmd := exec.Command(balsaProgram, append([]string{"migrate", "check", "--endpoints", p.Client,
 					"--dial-timeout=10s", "--command-timeout=30s"}, args...)...)
 				out, _ := cmd.CombinedOutput()
 				t.Logf("%v\n%s", args, out)
@@ -60,7 +60,7 @@ func TestMigrateCheck(t *testing.T) {
 			check(0, `"blockers":[]`, append([]string{"-w", "json", "--", "etcd"}, flags...)...)
 			check(1, "Balsa would not start", "--", "--proxy=on")
 			if version == "3.5" {
-				putV2Key(t, loopback(port))
+				putV2Key(t, "http://"+p.Client)
 				check(0, "the v2 API has keys")
 			}
 			ctl("lease", "grant", "600")
@@ -69,7 +69,7 @@ func TestMigrateCheck(t *testing.T) {
 			ctl("auth", "enable")
 			check(1, "--user")
 			check(0, "clients log in again", "--user=root:secret")
-			ctl("--user=root:secret", "member", "add", "late", "--learner", "--peer-urls="+loopback(port+2))
+			ctl("--user=root:secret", "member", "add", "late", "--learner", "--peer-urls="+loopback(servers.Port(t)))
 			check(1, "has never started", "--user=root:secret")
 		})
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -33,7 +34,8 @@ type stacked struct {
 
 func newStacked(t *testing.T, version string) *stacked {
 	dir := t.TempDir()
-	s := &stacked{migration: emptyMigration(), ca: dir + "/ca.crt", cert: dir + "/peer.crt", key: dir + "/peer.key"}
+	s := &stacked{migration: emptyMigration(t, version),
+		ca: dir + "/ca.crt", cert: dir + "/peer.crt", key: dir + "/peer.key"}
 	ca, err := certs.NewCA("etcd-ca", time.Hour)
 	noError(t, err)
 	pair, err := ca.Issue(certs.Request{CommonName: "node", Hosts: []string{"127.0.0.1"}, Valid: time.Hour})
@@ -44,30 +46,29 @@ func newStacked(t *testing.T, version string) *stacked {
 	noError(t, err)
 	s.tls = files.Dial("127.0.0.1")
 
-	var initial []string
 	var admin *clientv3.Client
 	for i := range 3 {
-		port := freePorts(t, 1, 2)
-		name, peer := fmt.Sprint("node", port), "https://"+address(port+1)
-		initial, s.probes = append(initial, name+"="+peer), append(s.probes, address(port+2))
-		flags := memberFlags(name, port, strings.Join(initial, ","))
-		for k := range flags {
-			flags[k] = strings.ReplaceAll(flags[k], "http://", "https://")
-		}
-		flags = append(flags, "--listen-metrics-urls="+loopback(port+2), "--snapshot-count=10000",
+		p, probe := s.newServer(t), address(s.servers.Port(t))
+		s.probes = append(s.probes, probe)
+		p.Peer = strings.Replace(p.Peer, "http://", "https://", 1)
+		p.SetFlag("--listen-peer-urls", p.Peer)
+		p.SetFlag("--listen-client-urls", "https://"+p.Client)
+		p.Args = append(p.Args, "--listen-metrics-urls=http://"+probe, "--snapshot-count=10000",
 			"--cert-file="+s.cert, "--key-file="+s.key, "--trusted-ca-file="+s.ca, "--client-cert-auth=true",
 			"--peer-cert-file="+s.cert, "--peer-key-file="+s.key, "--peer-trusted-ca-file="+s.ca,
 			"--peer-client-cert-auth=true")
 		if i == 0 {
-			admin = s.client(t, "", s.add(t, port, flags, etcdOf(t, version)))
+			p.SetInitialCluster(p)
+			admin = s.client(t, "", s.add(t, p, etcdOf(t, version)))
 			continue
 		}
 		var added *clientv3.MemberAddResponse
 		s.eventually(t, "member add", func(ctx context.Context) (err error) {
-			added, err = admin.MemberAddAsLearner(ctx, []string{peer})
+			added, err = admin.MemberAddAsLearner(ctx, []string{p.Peer})
 			return err
 		})
-		s.add(t, port, joining(flags), etcdOf(t, version))
+		setJoining(p, s.servers.Members...)
+		s.add(t, p, etcdOf(t, version))
 		s.eventually(t, "member promote", func(ctx context.Context) error {
 			_, err := admin.MemberPromote(ctx, added.Member.ID)
 			return err
@@ -170,15 +171,17 @@ func TestMigrateKubeAPIServer(t *testing.T) {
 	install.Stderr = os.Stderr
 	tools, err := install.Output()
 	noError(t, err)
-	s, port := newStacked(t, "3.6"), freePorts(t)
-	server := start(t, fmt.Sprint("apiserver", port), filepath.Join(strings.TrimSpace(string(tools)), "kube-apiserver"),
+	s := newStacked(t, "3.6")
+	port, binary := s.servers.Port(t), filepath.Join(strings.TrimSpace(string(tools)), "kube-apiserver")
+	server := &proctest.Member{Name: "apiserver", Binary: binary}
+	server.Args = append(server.Args,
 		"--etcd-servers=https://"+strings.ReplaceAll(s.endpoints(), ",", ",https://"), "--etcd-cafile="+s.ca,
 		"--etcd-certfile="+s.cert, "--etcd-keyfile="+s.key, "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
 		fmt.Sprint("--secure-port=", port), "--endpoint-reconciler-type=none", "--tls-cert-file="+s.cert,
 		"--tls-private-key-file="+s.key, "--client-ca-file="+s.ca, "--service-account-key-file="+s.cert,
 		"--service-account-signing-key-file="+s.key, "--service-account-issuer=https://"+address(port),
 		"--service-cluster-ip-range=127.0.1.0/24")
-	t.Cleanup(server.kill)
+	server.Start(t)
 	s.processes = append(s.processes, server)
 
 	type object struct {

@@ -15,7 +15,7 @@ import (
 
 func (s *migration) rollBack(t *testing.T, flags []string, members ...*member) {
 	for _, m := range members {
-		s.running[m].stop()
+		s.running[m].Stop()
 		s.exitCode(t, m)
 	}
 	for _, m := range members {
@@ -54,7 +54,7 @@ func TestRollbackCommand(t *testing.T) {
 	}
 	revision, present, absent := s.fill(t, 5), s.members[:2], s.members[2]
 	s.awaitKeys(t, present[1], 5, revision)
-	s.running[absent].kill()
+	s.running[absent].Kill()
 	s.exitCode(t, absent)
 	s.rollBack(t, nil, present...)
 	s.awaitKeys(t, present[0], 5, revision+1)
@@ -78,10 +78,10 @@ func TestMigrateAfterMissedRollback(t *testing.T) {
 		s.restart(t, m, false, balsaServer()...)
 	}
 	s.awaitKeys(t, stale, 2, 0)
-	s.running[stale].kill()
+	s.running[stale].Kill()
 	s.exitCode(t, stale)
-	s.running[etcd[1]].kill()
-	dir := s.flag(etcd[1], "--data-dir")
+	s.running[etcd[1]].Kill()
+	dir := s.running[etcd[1]].Dir
 	noError(t, os.Rename(dir, dir+".balsa"))
 	noError(t, os.Mkdir(dir, 0o700))
 	noError(t, os.Rename(dir+".balsa/member.pre-balsa", dir+"/member"))
@@ -111,7 +111,7 @@ func TestRollbackStalledMigration(t *testing.T) {
 	s.flags[survivors[1]] = append(slices.Clone(flags), "--audit-log=/dev/null/x")
 	s.restart(t, survivors[1], false, balsaServer()...)
 	s.exitCode(t, survivors[1])
-	s.running[bootstrapper].kill()
+	s.running[bootstrapper].Kill()
 	s.exitCode(t, bootstrapper)
 	s.flags[survivors[1]] = flags
 	s.rollBack(t, nil, survivors...)

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -28,17 +26,9 @@ func TestMigrateRestoreRunbook(t *testing.T) {
 	mustRun(t, etcdctlProgram("3.7"), "--endpoints", s.members[0].endpoint, "snapshot", "save", file)
 	s.fill(t, 5)
 	for _, m := range s.members {
-		s.running[m].kill()
-		restored, member := filepath.Join(t.TempDir(), "restored"), ""
-		args := []string{"snapshot", "restore", file, "--data-dir", restored}
-		for _, f := range s.flags[m] {
-			if name, value, _ := strings.Cut(f, "="); name == "--data-dir" {
-				member = filepath.Join(value, "member")
-			} else if slices.Contains([]string{"--name", "--initial-cluster", "--initial-advertise-peer-urls"}, name) {
-				args = append(args, f)
-			}
-		}
-		mustRun(t, filepath.Join(programs, "etcdutl-3.7"), args...)
+		s.running[m].Kill()
+		restored, member := filepath.Join(t.TempDir(), "restored"), filepath.Join(s.running[m].Dir, "member")
+		restoreByEtcdutl(t, s.running[m], file, restored)
 		if err := errors.Join(os.RemoveAll(member), os.Rename(filepath.Join(restored, "member"), member)); err != nil {
 			t.Fatal(err)
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 )
@@ -21,65 +21,56 @@ import (
 // migration is an etcd cluster whose members are restarted as Balsa. Its first member is etcd's leader.
 type migration struct {
 	*cluster
-	flags   map[*member][]string
-	running map[*member]*process
+	servers *proctest.Cluster
+	flags   map[*member][]string // without the command, which a restart changes
+	running map[*member]*proctest.Member
 }
 
-func emptyMigration() *migration {
-	return &migration{cluster: &cluster{}, flags: map[*member][]string{}, running: map[*member]*process{}}
+func emptyMigration(t testing.TB, version string) *migration {
+	return &migration{
+		cluster: &cluster{}, servers: proctest.NewCluster(t, t.TempDir(), etcdOf(t, version)),
+		flags: map[*member][]string{}, running: map[*member]*proctest.Member{},
+	}
 }
 
 func newMigration(t testing.TB, version string, size int, walDir bool, extra ...string) *migration {
-	s := emptyMigration()
-	var ports []int
-	var initial, endpoints []string
+	s := emptyMigration(t, version)
 	for range size {
-		port := freePorts(t, 1)
-		ports, endpoints = append(ports, port), append(endpoints, address(port))
-		initial = append(initial, fmt.Sprintf("swap%d=%s", port, loopback(port+1)))
+		s.newServer(t)
 	}
-	program := etcdOf(t, version)
-	var all []*process
-	for _, port := range ports {
-		name := fmt.Sprint("swap", port)
-		flags := append(memberFlags(name, port, strings.Join(initial, ",")), "--snapshot-count=100")
-		if flags = append(flags, extra...); walDir {
-			flags = append(flags, "--wal-dir="+filepath.Join(workDir, name+".wal"))
+	for _, p := range s.servers.Members {
+		p.SetInitialCluster(s.servers.Members...)
+		p.Args = slices.Concat(p.Args, []string{"--initial-cluster-state=new", "--snapshot-count=100"}, extra)
+		if walDir {
+			p.SetFlag("--wal-dir", p.Dir+".wal")
 		}
-		all = append(all, start(t, name, program, flags...))
-		t.Cleanup(all[len(all)-1].kill)
 	}
-	s.cluster = connect(t, t.Name(), endpoints, all...)
+	s.cluster = startAndConnect(t, t.Name(), s.servers)
 	for _, m := range s.members {
-		s.running[m] = all[slices.Index(endpoints, m.endpoint)]
-		s.flags[m] = s.running[m].Cmd.Args[1:]
+		s.running[m] = s.servers.Members[slices.Index(s.servers.Endpoints(), m.endpoint)]
+		s.flags[m] = s.running[m].Args
 	}
 	return s
 }
 
-// add starts a member, without a connection to it.
-func (s *migration) add(t testing.TB, port int, flags []string, command ...string) *member {
-	m := &member{name: fmt.Sprint("added", port), endpoint: address(port)}
-	p := start(t, m.name, command[0], slices.Concat(command[1:], flags)...)
-	t.Cleanup(p.kill)
-	s.members, s.processes, s.running[m], s.flags[m] = append(s.members, m), append(s.processes, p), p, flags
+// newServer returns a server that is not started.
+func (s *migration) newServer(t testing.TB) *proctest.Member {
+	return s.servers.Add(t, fmt.Sprint("swap", len(s.servers.Members)))
+}
+
+// add starts a new server with a command, without a connection to it.
+func (s *migration) add(t testing.TB, p *proctest.Member, command ...string) *member {
+	m := &member{name: p.Name, endpoint: p.Client}
+	s.members, s.processes, s.running[m], s.flags[m] = append(s.members, m), append(s.processes, p), p, p.Args
+	p.Binary, p.Args = command[0], slices.Concat(command[1:], s.flags[m])
+	p.Start(t)
 	return m
 }
 
-// joining changes the flags from memberFlags to those of a member that was added to a cluster.
-func joining(flags []string) []string {
-	flags[slices.Index(flags, "--initial-cluster-state=new")] = "--initial-cluster-state=existing"
-	return flags
-}
-
-// flag returns the value of one of a member's flags, or "".
-func (s *migration) flag(m *member, name string) string {
-	for _, f := range s.flags[m] {
-		if value, ok := strings.CutPrefix(f, name+"="); ok {
-			return value
-		}
-	}
-	return ""
+// setJoining gives a server the flags of a member that was added to a cluster. members include it.
+func setJoining(p *proctest.Member, members ...*proctest.Member) {
+	p.SetInitialCluster(members...)
+	p.SetFlag("--initial-cluster-state", "existing")
 }
 
 func noError(t testing.TB, err error) {
@@ -91,29 +82,24 @@ func noError(t testing.TB, err error) {
 
 // restart stops a member, and starts a command with the member's flags.
 func (s *migration) restart(t testing.TB, m *member, kill bool, command ...string) {
-	old := s.running[m]
+	p := s.running[m]
 	if !kill {
-		if err := old.stop(); err != nil {
-			t.Fatal(err)
-		}
+		noError(t, p.Stop())
 	}
-	old.kill()
-	p := start(t, old.name+"+", command[0], slices.Concat(command[1:], s.flags[m])...)
-	t.Cleanup(p.kill)
-	s.running[m] = p
-	s.processes = append(slices.DeleteFunc(s.processes, func(o *process) bool { return o == old }), p)
+	p.Binary, p.Args = command[0], slices.Concat(command[1:], s.flags[m])
+	p.Restart(t)
+	if !slices.Contains(s.processes, p) {
+		s.processes = append(s.processes, p)
+	}
 }
 
 func (s *migration) until(t testing.TB, what string, done func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(2 * waitTimeout); !done(); time.Sleep(20 * time.Millisecond) {
 		for _, p := range s.processes {
-			p.check(t)
+			p.RequireRunning(t)
 		}
 		if time.Now().After(deadline) {
-			for _, p := range s.processes {
-				t.Logf("%s:\n%s", p.name, p.Log.Tail())
-			}
 			t.Fatalf("timed out waiting for %s", what)
 		}
 	}
@@ -138,7 +124,7 @@ func (s *migration) eventually(t testing.TB, what string, request func(context.C
 
 func (s *migration) awaitLog(t testing.TB, m *member, text string) {
 	t.Helper()
-	s.until(t, fmt.Sprintf("%q in the log of %s", text, s.running[m].name), func() bool {
+	s.until(t, fmt.Sprintf("%q in the log of %s", text, s.running[m].Name), func() bool {
 		return strings.Contains(s.running[m].Log.String(), text)
 	})
 }
@@ -147,7 +133,7 @@ func (s *migration) awaitLog(t testing.TB, m *member, text string) {
 func (s *migration) exitCode(t testing.TB, m *member) int {
 	t.Helper()
 	p := s.running[m]
-	s.processes = slices.DeleteFunc(s.processes, func(o *process) bool { return o == p })
+	s.processes = slices.DeleteFunc(s.processes, func(o *proctest.Member) bool { return o == p })
 	return p.ExitCode()
 }
 

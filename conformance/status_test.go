@@ -76,9 +76,7 @@ func TestStatus(t *testing.T) {
 
 // TestStatusWhenEmpty queries a member that has no data yet: etcdctl divides by the database size.
 func TestStatusWhenEmpty(t *testing.T) {
-	port := freePorts(t, 1)
-	args := append([]string{"server"}, memberFlags("alone", port, "alone="+loopback(port+1))...)
-	c := connect(t, "balsa alone", []string{address(port)}, start(t, "balsa-alone", balsaProgram, args...))
+	c := startSingle(t, "alone", balsaProgram, "server")
 	for _, version := range etcdctlVersions {
 		for _, format := range []string{"simple", "table"} {
 			want := mustEtcdctl(t, version, etcd(t).endpoints(), "endpoint", "status", "-w", format)

@@ -3,9 +3,7 @@ package conformance
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -46,23 +44,11 @@ func (m *member) invoke(t *testing.T, method string, request proto.Message) outc
 // startDowngradable returns a member of a Balsa cluster that can go back to 0.1.0, which a new cluster cannot. It is
 // bootstrapped with a downgrade enabled. A member that is down then keeps it at feature level 1.
 func startDowngradable(t *testing.T) *member {
-	port, server := freePorts(t, 1, 2, 3, 4, 5), balsaServer()
-	var initial, endpoints []string
-	for i := range 3 {
-		initial = append(initial, fmt.Sprintf("upkeep%d=%s", i, loopback(port+2*i+1)))
-		endpoints = append(endpoints, address(port+2*i))
+	servers := newServers(t, balsaServer()...)
+	for _, p := range servers.AddInitial(t, "upkeep0", "upkeep1", "upkeep2") {
+		noError(t, errors.Join(os.MkdirAll(p.Dir, 0o700), os.WriteFile(p.Dir+"/downgrade", nil, 0o600)))
 	}
-	var all []*process
-	for i := range 3 {
-		name := fmt.Sprint("upkeep", i)
-		dir := filepath.Join(workDir, name+".data")
-		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(dir+"/downgrade", nil, 0o600)); err != nil {
-			t.Fatal(err)
-		}
-		args := slices.Concat(server[1:], memberFlags(name, port+2*i, strings.Join(initial, ",")))
-		all = append(all, start(t, "balsa-"+name, server[0], args...))
-	}
-	c := connect(t, "balsa-upkeep", endpoints, all...)
+	c := startAndConnect(t, "balsa-upkeep", servers)
 	if *etcdTwice {
 		return c.members[0]
 	}
@@ -76,7 +62,7 @@ func startDowngradable(t *testing.T) *member {
 			t.Fatalf("not all members have started: %v, %v", list, err)
 		}
 	}
-	all[slices.Index(endpoints, c.members[2].endpoint)].kill()
+	servers.Members[slices.Index(servers.Endpoints(), c.members[2].endpoint)].Kill()
 	cancel := &pb.DowngradeRequest{Action: pb.DowngradeRequest_CANCEL}
 	if got := c.members[0].invoke(t, "Maintenance/Downgrade", cancel); got.response == nil {
 		t.Fatal(got)
@@ -87,10 +73,7 @@ func startDowngradable(t *testing.T) *member {
 // TestUpkeep compares requests that operators and clients send to a new cluster: auth calls while authentication is
 // disabled, and downgrades. It uses separate clusters, because a downgrade changes etcd's state.
 func TestUpkeep(t *testing.T) {
-	const name = "etcd-upkeep"
-	port := freePorts(t, 1)
-	args := append(memberFlags(name, port, name+"="+loopback(port+1)), "--unsafe-no-fsync", "--log-level=error")
-	etcd := connect(t, name, []string{address(port)}, start(t, name, etcdProgram(), args...)).members[0]
+	etcd := startSingle(t, "etcd-upkeep", etcdServer()...).members[0]
 	balsa := startDowngradable(t)
 	validate := &pb.DowngradeRequest{Version: "3.6"}
 	// The real etcd determines its cluster version only after it has started serving.

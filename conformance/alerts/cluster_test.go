@@ -2,16 +2,13 @@ package alerts
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -25,18 +22,15 @@ const (
 
 // cluster is three members, each in its own process. They reach each other through links.
 type cluster struct {
-	dir     string
-	program []string // with the flags that all members get
+	servers *proctest.Cluster
 	members [members]*member
 }
 
 type member struct {
-	name    string
-	client  string // the address for clients
-	args    []string
-	link    *link // the proxy through which the other members reach this one
-	calls   *clientv3.Client
-	process *proctest.Process // nil while it is stopped
+	*proctest.Member
+	link      *link // the proxy through which the other members reach this one
+	calls     *clientv3.Client
+	isStopped bool
 }
 
 func TestMain(m *testing.M) {
@@ -72,66 +66,60 @@ func startEtcd(t *testing.T, flags ...string) *cluster {
 
 func startCluster(t *testing.T, program ...string) *cluster {
 	t.Helper()
-	c := &cluster{dir: t.TempDir()}
+	dir := t.TempDir()
+	var command []string
 	for _, arg := range program {
-		c.program = append(c.program, strings.ReplaceAll(arg, "$DIR", c.dir))
+		command = append(command, strings.ReplaceAll(arg, "$DIR", dir))
 	}
-	url := func(address string) string { return "http://" + address }
-	var initial []string
+	c := &cluster{servers: proctest.NewCluster(t, dir, command...)}
 	for i := range c.members {
-		client, peer := fmt.Sprint("127.0.0.1:", loopback.Port(t)), loopback.Address(t)
-		m := &member{name: fmt.Sprintf("m%d", i), client: client, link: newLink(t, peer)}
-		m.args = []string{"--name=" + m.name, "--data-dir=" + filepath.Join(c.dir, m.name),
-			"--listen-client-urls=" + url(m.client), "--advertise-client-urls=" + url(m.client),
-			"--listen-peer-urls=" + url(peer), "--initial-advertise-peer-urls=" + url(m.link.address)}
-		initial = append(initial, m.name+"="+url(m.link.address))
+		m := &member{Member: c.servers.Add(t, fmt.Sprint("m", i))}
+		m.link = newLink(t, strings.TrimPrefix(m.Peer, "http://"))
+		m.Peer = "http://" + m.link.address
 		c.members[i] = m
 	}
 	for _, m := range c.members {
-		m.args = append(m.args, "--initial-cluster="+strings.Join(initial, ","))
+		m.SetInitialCluster(c.servers.Members...)
 		var err error
-		if m.calls, err = clientv3.New(clientv3.Config{Endpoints: []string{m.client},
+		if m.calls, err = clientv3.New(clientv3.Config{Endpoints: []string{m.Client},
 			Logger: zap.NewNop()}); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { m.calls.Close() })
-		c.start(t, m)
 	}
+	c.servers.Start(t)
 	for _, m := range c.members {
-		c.await(t, m)
+		m.await(t)
 	}
 	return c
 }
 
-func (c *cluster) start(t *testing.T, m *member) {
-	t.Helper()
-	m.process = proctest.Start(t, exec.Command(c.program[0], slices.Concat(c.program[1:], m.args)...))
-}
-
 // stop stops a member gracefully.
-func (c *cluster) stop(t *testing.T, m *member) {
+func (m *member) stop(t *testing.T) {
 	t.Helper()
-	err := m.process.Stop()
-	if _, exited := errors.AsType[*exec.ExitError](err); err != nil && !exited { // etcd exits by the signal
+	if err := m.Stop(); err != nil {
 		t.Error(err)
 	}
-	m.process = nil
+	m.isStopped = true
+}
+
+// resume starts a member after stop, and waits for it.
+func (m *member) resume(t *testing.T) {
+	t.Helper()
+	m.Start(t)
+	m.isStopped = false
+	m.await(t)
 }
 
 // await waits until a member serves a linearizable read.
-func (c *cluster) await(t *testing.T, m *member) {
+func (m *member) await(t *testing.T) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+	m.AwaitResponse(t, func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
 		_, err := m.calls.Get(ctx, "a")
-		cancel()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s does not respond: %v", m.name, err)
-		}
-	}
+		return err
+	})
 }
 
 // leader returns the leader and the other members.
@@ -141,7 +129,7 @@ func (c *cluster) leader(t *testing.T) (leader *member, others []*member) {
 		leader, others = nil, nil
 		for _, m := range c.running() {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-			s, err := m.calls.Status(ctx, m.client)
+			s, err := m.calls.Status(ctx, m.Client)
 			cancel()
 			if err == nil && s.Leader == s.Header.MemberId {
 				leader = m
@@ -159,7 +147,7 @@ func (c *cluster) leader(t *testing.T) (leader *member, others []*member) {
 
 func (c *cluster) running() (all []*member) {
 	for _, m := range c.members {
-		if m.process != nil {
+		if !m.isStopped {
 			all = append(all, m)
 		}
 	}
@@ -167,9 +155,4 @@ func (c *cluster) running() (all []*member) {
 }
 
 // instances returns the addresses that are scraped.
-func (c *cluster) instances() (all []string) {
-	for _, m := range c.members {
-		all = append(all, m.client)
-	}
-	return all
-}
+func (c *cluster) instances() []string { return c.servers.Endpoints() }

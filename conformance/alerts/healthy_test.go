@@ -64,13 +64,12 @@ func day(t *testing.T, c *cluster, lasts time.Duration, rules []*alert) (*histor
 			c.members[0].compact(t)
 		case 60:
 			leader, others := c.leader(t)
-			c.stop(t, leader)
-			c.await(t, others[0])
+			leader.stop(t)
+			others[0].await(t)
 		case 64:
 			for _, m := range c.members {
-				if m.process == nil {
-					c.start(t, m)
-					c.await(t, m)
+				if m.isStopped {
+					m.resume(t)
 				}
 			}
 		}

@@ -44,7 +44,7 @@ type fault struct {
 var faults = []fault{
 	{
 		name:  "a member is stopped",
-		begin: func(s *scene) { s.c.stop(s.t, s.c.members[0]) },
+		begin: func(s *scene) { s.c.members[0].stop(s.t) },
 		every: func(s *scene, _ int) { s.load.halfMinute(s.t) },
 		fires: []string{"etcdMembersDown warning", "BalsaMemberUnreachable warning"},
 	},
@@ -64,8 +64,8 @@ var faults = []fault{
 	{
 		name: "two of three members are stopped",
 		begin: func(s *scene) {
-			s.c.stop(s.t, s.c.members[0])
-			s.c.stop(s.t, s.c.members[1])
+			s.c.members[0].stop(s.t)
+			s.c.members[1].stop(s.t)
 		},
 		every: func(s *scene, _ int) { s.impatientPuts(s.c.members[2], 200) },
 		fires: []string{"etcdInsufficientMembers critical", "etcdMembersDown warning", "etcdNoLeader critical",
@@ -330,7 +330,7 @@ func (s *scene) impatientPuts(m *member, n int) {
 
 func (s *scene) moveLead() {
 	leader, others := s.c.leader(s.t)
-	to, err := others[0].calls.Status(s.t.Context(), others[0].client)
+	to, err := others[0].calls.Status(s.t.Context(), others[0].Client)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -376,9 +376,9 @@ func (s *scene) suspendInSync() {
 			}
 		})
 		time.Sleep(5 * time.Millisecond)
-		m.process.Signal(syscall.SIGSTOP)
+		m.Signal(syscall.SIGSTOP)
 		time.Sleep(1200 * time.Millisecond)
-		m.process.Signal(syscall.SIGCONT)
+		m.Signal(syscall.SIGCONT)
 		cancel()
 		writes.Wait()
 		if slowSyncs(s.t, m) > before {
@@ -392,11 +392,11 @@ func (s *scene) suspendInSync() {
 func slowSyncs(t *testing.T, m *member) int {
 	t.Helper()
 	h := newHistory()
-	h.scrape(t, []string{m.client}, nil)
+	h.scrape(t, []string{m.Client}, nil)
 	found, err := h.query(t.Context(), `etcd_disk_wal_fsync_duration_seconds_count - ignoring(le) `+
 		`etcd_disk_wal_fsync_duration_seconds_bucket{le="1.024"}`)
 	if err != nil || len(found) != 1 {
-		t.Fatalf("%s does not report its sync latency: %v %v", m.name, found, err)
+		t.Fatalf("%s does not report its sync latency: %v %v", m.Name, found, err)
 	}
 	return int(found[0].F)
 }

@@ -55,7 +55,7 @@ func (l *load) halfMinute(t *testing.T) {
 	for _, m := range l.c.running() {
 		all.Go(func() {
 			if err := m.ordinary(t.Context(), l.halves); err != nil {
-				t.Errorf("%s: %v", m.name, err)
+				t.Errorf("%s: %v", m.Name, err)
 			}
 		})
 	}
@@ -66,7 +66,7 @@ func (l *load) halfMinute(t *testing.T) {
 func (m *member) ordinary(ctx context.Context, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	key := func(i int) string { return fmt.Sprintf("k/%s/%d", m.name, i) }
+	key := func(i int) string { return fmt.Sprintf("k/%s/%d", m.Name, i) }
 	value := fmt.Sprintf("%0100d", n)
 	for i := range 5 {
 		if _, err := m.calls.Put(ctx, key(i), value); err != nil {
@@ -107,7 +107,7 @@ func (m *member) ordinary(ctx context.Context, n int) error {
 func (m *member) watchBriefly(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	key := "w/" + m.name
+	key := "w/" + m.Name
 	changes := m.calls.Watch(ctx, key, clientv3.WithCreatedNotify())
 	<-changes
 	if _, err := m.calls.Put(ctx, key, "v"); err != nil {

@@ -9,12 +9,9 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os/exec"
-	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/balsa-raft/balsa/page/live"
 	"github.com/chromedp/chromedp"
@@ -24,7 +21,7 @@ import (
 type cluster struct {
 	t         *testing.T
 	addresses []string // for clients
-	members   []*proctest.Process
+	members   []*proctest.Member
 }
 
 func TestMain(m *testing.M) {
@@ -34,24 +31,14 @@ func TestMain(m *testing.M) {
 
 func startCluster(t *testing.T, flags ...string) *cluster {
 	t.Helper()
-	c, dir := &cluster{t: t}, t.TempDir()
-	var members []proctest.Member
-	for i := range 3 {
-		members = append(members,
-			proctest.Member{Name: fmt.Sprint("m", i+1), Client: loopback.Address(t), Peer: loopback.Address(t)})
-	}
-	for _, m := range members {
-		args := slices.Concat([]string{"server", "--page=edit", "--log-level=error", "--cluster-name=shop"},
-			m.Flags(dir, members), flags)
-		c.members = append(c.members, proctest.Start(t, exec.Command(proctest.Balsa(t), args...)))
-		c.addresses = append(c.addresses, m.Client)
-	}
-	for end := time.Now().Add(patience); !c.call("put", map[string]any{"key": []byte("a"), "value": []byte("1")}); {
-		if time.Now().After(end) {
-			t.Fatal("the cluster takes no write")
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
+	command := []string{proctest.Balsa(t), "server", "--page=edit", "--log-level=error", "--cluster-name=shop"}
+	servers := proctest.NewCluster(t, t.TempDir(), append(command, flags...)...)
+	servers.AddInitial(t, "m1", "m2", "m3")
+	servers.Start(t)
+	c := &cluster{t: t, addresses: servers.Endpoints(), members: servers.Members}
+	proctest.Await(t, "the first write", func() bool {
+		return c.call("put", map[string]any{"key": []byte("a"), "value": []byte("1")})
+	})
 	return c
 }
 

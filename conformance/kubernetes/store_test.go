@@ -54,7 +54,7 @@ var stores int
 
 func newStore(t *testing.T) *store {
 	t.Helper()
-	client, err := kubernetes.New(clientv3.Config{Endpoints: endpoints, DialTimeout: patience, Logger: zap.NewNop()})
+	client, err := kubernetes.New(clientv3.Config{Endpoints: endpoints(t), DialTimeout: patience, Logger: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,20 +21,20 @@ var movingTime = flag.Duration("moving", 0,
 type memberAddresses struct{ client, peer string }
 
 // moveTo gives a process new addresses, as a container gets at each start. more are its cluster flags.
-func (c *processCluster) moveTo(t *testing.T, p *process, to memberAddresses, more ...string) {
+func (c *testCluster) moveTo(t *testing.T, p *process, to memberAddresses, more ...string) {
 	t.Helper()
-	p.client, p.peer = to.client, "http://"+to.peer
-	p.args = append([]string{
-		"server", "--name", p.name, "--data-dir", p.args[slices.Index(p.args, "--data-dir")+1], "--heartbeat-interval",
+	p.Client, p.Peer = to.client, "http://"+to.peer
+	p.Args = append([]string{
+		"server", "--name", p.Name, "--data-dir", p.Dir, "--heartbeat-interval",
 		"50", "--election-timeout", "500",
-		"--listen-client-urls", "http://" + p.client, "--advertise-client-urls", "http://" + p.client,
-		"--listen-peer-urls", p.peer,
+		"--listen-client-urls", "http://" + p.Client, "--advertise-client-urls", "http://" + p.Client,
+		"--listen-peer-urls", p.Peer,
 	}, more...)
 	c.reconnect(t, p)
 }
 
 // awaitListed waits until every member lists all members at their current addresses.
-func (c *processCluster) awaitListed(t *testing.T) {
+func (c *testCluster) awaitListed(t *testing.T) {
 	t.Helper()
 	last := ""
 	defer func() {
@@ -44,9 +44,9 @@ func (c *processCluster) awaitListed(t *testing.T) {
 	}()
 	await(t, "every member to be listed at its new address", func() bool {
 		return !slices.ContainsFunc(c.processes, func(asked *process) bool {
-			last = try(t, "", "members", "-w", "simple", "--endpoints", asked.client).out
+			last = try(t, "", "members", "-w", "simple", "--endpoints", asked.Client).out
 			return slices.ContainsFunc(c.processes,
-				func(p *process) bool { return !strings.Contains(last, p.peer+",") })
+				func(p *process) bool { return !strings.Contains(last, p.Peer+",") })
 		})
 	})
 }
@@ -59,15 +59,15 @@ var moves = []struct {
 	{"the current members", func(all []*process, p *process) []string {
 		var initial []string
 		for _, o := range all {
-			initial = append(initial, o.name+"="+o.peer)
+			initial = append(initial, o.Name+"="+o.Peer)
 		}
-		return []string{"--initial-advertise-peer-urls", p.peer, "--initial-cluster", strings.Join(initial, ","),
+		return []string{"--initial-advertise-peer-urls", p.Peer, "--initial-cluster", strings.Join(initial, ","),
 			"--initial-cluster-state", "existing"}
 	}},
 	{"the current addresses, under other names and another token", func(all []*process, p *process) []string {
 		var initial []string
 		for i, o := range all {
-			initial = append(initial, fmt.Sprintf("x%d=%s/", i, o.peer))
+			initial = append(initial, fmt.Sprintf("x%d=%s/", i, o.Peer))
 		}
 		return []string{"--name", "other", "--initial-cluster", strings.Join(initial, ","), "--initial-cluster-token",
 			"another"}
@@ -75,19 +75,19 @@ var moves = []struct {
 	{"the client addresses", func(all []*process, p *process) []string {
 		var clients []string
 		for _, o := range all {
-			clients = append(clients, o.client)
+			clients = append(clients, o.Client)
 		}
 		return []string{"--join", strings.Join(clients, ",")}
 	}},
 }
 
 // moveAll kills all members and restarts them at new addresses or, with rotate, each at another member's old address.
-func (c *processCluster) moveAll(t *testing.T, rotate bool, flags func(all []*process, p *process) []string) {
+func (c *testCluster) moveAll(t *testing.T, rotate bool, flags func(all []*process, p *process) []string) {
 	t.Helper()
 	var to []memberAddresses
 	for _, p := range c.processes {
 		p.Signal(os.Kill)
-		to = append(to, memberAddresses{p.client, strings.TrimPrefix(p.peer, "http://")})
+		to = append(to, memberAddresses{p.Client, strings.TrimPrefix(p.Peer, "http://")})
 		if !rotate {
 			to[len(to)-1] = memberAddresses{loopback.Address(t), loopback.Address(t)}
 		}
@@ -95,7 +95,7 @@ func (c *processCluster) moveAll(t *testing.T, rotate bool, flags func(all []*pr
 	for i, p := range c.processes {
 		p.Kill()
 		// All members need their addresses before flags is called: the flags name all addresses.
-		p.client, p.peer = to[(i+1)%3].client, "http://"+to[(i+1)%3].peer
+		p.Client, p.Peer = to[(i+1)%3].client, "http://"+to[(i+1)%3].peer
 	}
 	for i, p := range c.processes {
 		c.moveTo(t, p, to[(i+1)%3], flags(c.processes, p)...)
@@ -131,7 +131,7 @@ func TestProcessesMove(t *testing.T) {
 			p.Kill()
 			c.moveTo(t, p, memberAddresses{loopback.Address(t), loopback.Address(t)})
 			p.start(t)
-			settle(p.name + " moved without new cluster flags")
+			settle(p.Name + " moved without new cluster flags")
 		}
 	}
 	l.stop()

@@ -14,13 +14,13 @@ func TestArchive(t *testing.T) {
 		t.Skip("starts processes")
 	}
 	t.Parallel()
-	n, other := newTestCluster(t, 3), newTestCluster(t, 1)
+	n, other := newTestCluster(t), newTestCluster(t)
 	first, foreign := n.bootstrap(), other.bootstrap()
-	second, absent := n.make("--join", first.client), n.make()
+	second, absent := n.make("--join", first.Client), n.make()
 	n.start(second)
 	n.do("endpoint", "health", "--wait=1m")
 	n.awaitVoters(2)
-	dir := n.dataDir(second)
+	dir := second.Dir
 	archive := func(endpoint, timeout, want string) {
 		t.Helper()
 		got := try(t, "", "members", "archive", dir+"/", "--endpoints", endpoint, "--command-timeout", timeout)
@@ -31,14 +31,14 @@ func TestArchive(t *testing.T) {
 			t.Fatalf("after %q: %v", got.out, err)
 		}
 	}
-	archive(first.client, "1m", "is a member")
-	archive(foreign.client, "1m", "belongs to cluster")
-	archive(absent.client, "10ms", "failed to list the members")
+	archive(first.Client, "1m", "is a member")
+	archive(foreign.Client, "1m", "belongs to cluster")
+	archive(absent.Client, "10ms", "failed to list the members")
 
-	n.do("members", "remove", "--if-exists", absent.peer, second.peer, second.name)
+	n.do("members", "remove", "--if-exists", absent.Peer, second.Peer, second.Name)
 	n.drop(second)
-	archive(first.client, "1m", "was removed")
-	archive(first.client, "1m", "Nothing to archive")
+	archive(first.Client, "1m", "was removed")
+	archive(first.Client, "1m", "Nothing to archive")
 	if _, err := os.Stat(dir + ".removed"); err != nil {
 		t.Error(err)
 	}

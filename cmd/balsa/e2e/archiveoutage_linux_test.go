@@ -25,7 +25,7 @@ func TestArchiveOutageOnSmallDisk(t *testing.T) {
 	if err := errors.Join(os.Rename(archive, archive+".away"), os.WriteFile(archive, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	s, keys := &storedServer{t: t}, pb.NewKVClient(n.c.conn(0))
+	s, keys := &storedServer{t: t}, pb.NewKVClient(n.conn(0))
 	put := &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 256<<10)}
 	for i := range 1200 {
 		r, err := keys.Put(t.Context(), put)

@@ -20,7 +20,7 @@ func TestAutoReplace(t *testing.T) {
 	wipe := func(all ...*process) {
 		for _, p := range all {
 			p.Kill()
-			if err := os.RemoveAll(filepath.Join(dir, p.name)); err != nil {
+			if err := os.RemoveAll(filepath.Join(dir, p.Name)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -29,14 +29,14 @@ func TestAutoReplace(t *testing.T) {
 		}
 	}
 	awaitReadyz := func(p *process) {
-		await(t, p.name+" to pass /readyz", func() bool {
-			r, err := http.Get("http://" + p.client + "/readyz")
+		await(t, p.Name+" to pass /readyz", func() bool {
+			r, err := http.Get("http://" + p.Client + "/readyz")
 			return err == nil && r.Body.Close() == nil && r.StatusCode == http.StatusOK
 		})
 	}
 	awaitOutput := func(p *process, want string, args ...string) {
 		await(t, want, func() bool {
-			return strings.Contains(try(t, "", append(args, "--endpoints", p.client)...).out, want)
+			return strings.Contains(try(t, "", append(args, "--endpoints", p.Client)...).out, want)
 		})
 	}
 	survivor, others := c.processes[0], c.processes[1:]
@@ -58,12 +58,12 @@ func TestAutoReplace(t *testing.T) {
 	survivor.start(t)
 	for _, p := range others {
 		if p.ExitCode() != cli.ExitReplaced || p.end(t) != cli.ExitReplaced ||
-			!strings.Contains(p.log.String(), "balsa recover plan") {
-			t.Fatalf("%s has bootstrapped a second cluster, and logs:\n%s", p.name, p.log)
+			!strings.Contains(p.Log.String(), "balsa recover plan") {
+			t.Fatalf("%s has bootstrapped a second cluster, and logs:\n%s", p.Name, p.Log)
 		}
 	}
 	for _, p := range others {
 		wipe(p)
-		await(t, "the advice", func() bool { return strings.Contains(p.log.String(), "balsa recover plan") })
+		await(t, "the advice", func() bool { return strings.Contains(p.Log.String(), "balsa recover plan") })
 	}
 }

@@ -25,28 +25,22 @@ type backedUpCluster struct {
 }
 
 func newBackedUpCluster(t *testing.T, size int, env []string, flags ...string) *backedUpCluster {
-	n := &backedUpCluster{testCluster: newTestCluster(t, size+1)}
+	n := &backedUpCluster{testCluster: newTestCluster(t)}
 	var all []*process
-	var initial []string
 	for range size {
 		p := n.make(flags...)
 		if slices.Contains(flags, "--peer-auto-tls") {
-			p.peer = strings.Replace(p.peer, "http:", "https:", 1)
-			p.args[slices.Index(p.args, "--listen-peer-urls")+1] = p.peer
+			p.Peer = strings.Replace(p.Peer, "http:", "https:", 1)
+			p.SetFlag("--listen-peer-urls", p.Peer)
 		}
-		all, initial = append(all, p), append(initial, p.name+"="+p.peer)
+		all = append(all, p)
 	}
 	for _, p := range all {
-		p.env, p.args = env, append(p.args, "--backup-auto-restore", "--initial-advertise-peer-urls", p.peer,
-			"--initial-cluster", strings.Join(initial, ","))
+		p.Env, p.Args = env, append(p.Args, "--backup-auto-restore", "--initial-advertise-peer-urls", p.Peer,
+			"--initial-cluster", n.initialCluster())
 		n.start(p)
-		t.Cleanup(func() {
-			if t.Failed() {
-				t.Logf("%s:\n%s", p.name, p.log)
-			}
-		})
 	}
-	n.c.awaitReady(t)
+	n.awaitReady(t)
 	return n
 }
 
@@ -71,14 +65,14 @@ func (n *backedUpCluster) put(value string) (revision int64) {
 // expect waits until all members are in one cluster that has the value.
 func (n *backedUpCluster) expect(value string) {
 	n.t.Helper()
-	n.c.awaitReady(n.t) // which needs a quorum
+	n.awaitReady(n.t) // which needs a quorum
 	n.awaitOutput(value, "get", "key")
 }
 
 // gauge returns a metric without labels, or +Inf.
 func (p *process) gauge(name string) float64 {
 	value := math.Inf(1)
-	if r, err := http.Get("http://" + p.client + "/metrics"); err == nil {
+	if r, err := http.Get("http://" + p.Client + "/metrics"); err == nil {
 		defer r.Body.Close()
 		text, _ := io.ReadAll(r.Body)
 		_, rest, _ := strings.Cut(string(text), "\n"+name+" ")
@@ -91,10 +85,10 @@ func (n *backedUpCluster) leader() *process {
 	n.t.Helper()
 	var i int
 	await(n.t, "a leader", func() bool {
-		i = slices.IndexFunc(n.c.processes, func(p *process) bool { return p.gauge("etcd_server_is_leader") == 1 })
+		i = slices.IndexFunc(n.processes, func(p *process) bool { return p.gauge("etcd_server_is_leader") == 1 })
 		return i >= 0
 	})
-	return n.c.processes[i]
+	return n.processes[i]
 }
 
 // awaitArchived waits until the metrics claim that this moment is restorable.
@@ -111,7 +105,7 @@ func (n *backedUpCluster) awaitArchived() {
 func (n *backedUpCluster) wipe(all ...*process) {
 	for _, p := range all {
 		p.Kill()
-		if err := os.RemoveAll(n.dataDir(p)); err != nil {
+		if err := os.RemoveAll(p.Dir); err != nil {
 			n.t.Fatal(err)
 		}
 	}
@@ -127,24 +121,23 @@ func (n *backedUpCluster) restart(all ...*process) {
 func (n *backedUpCluster) awaitLog(want string, all ...*process) {
 	n.t.Helper()
 	for _, p := range all {
-		await(n.t, p.name+" to log "+want, func() bool { return strings.Contains(p.log.String(), want) })
+		await(n.t, p.Name+" to log "+want, func() bool { return strings.Contains(p.Log.String(), want) })
 	}
 }
 
 // expectFailure starts the first member with more flags.
 func (n *backedUpCluster) expectFailure(code int, want string, flags ...string) {
 	n.t.Helper()
-	p := *n.c.processes[0]
-	p.args = slices.Concat(p.args, flags)
-	if got := p.end(n.t); got != code || !strings.Contains(p.log.String(), want) {
-		n.t.Fatalf("exit code %d, want %d and %q:\n%s", got, code, want, p.log)
+	p := n.processes[0].withFlags(flags...)
+	if got := p.end(n.t); got != code || !strings.Contains(p.Log.String(), want) {
+		n.t.Fatalf("exit code %d, want %d and %q:\n%s", got, code, want, p.Log)
 	}
 }
 
 // stopAndWipe relies on a graceful stop to archive the last write of a sole member.
 func (n *backedUpCluster) stopAndWipe(value string) {
 	n.t.Helper()
-	p := n.c.processes[0]
+	p := n.processes[0]
 	n.awaitLog("took a full backup", p)
 	n.put(value)
 	p.Signal(syscall.SIGTERM)
@@ -156,7 +149,7 @@ func TestAutoRestore(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	n := newBackedUpCluster(t, 3, nil, "--backup-url", t.TempDir(), "--auto-replace", "--peer-auto-tls")
-	all := n.c.processes
+	all := n.processes
 	n.put("first")
 	n.awaitArchived()
 	n.awaitOutput("Backup: the newest restorable moment is", "status", "-wtable")
@@ -187,7 +180,7 @@ func TestAutoRestore(t *testing.T) {
 	t.Log("A second total loss, with the flags of the Helm chart, restores the newer history.")
 	n.wipe(all...)
 	for _, p := range all {
-		p.args = append(p.args, "--join", n.endpoints())
+		p.Args = append(p.Args, "--join", n.endpoints())
 	}
 	n.restart(all...)
 	n.expect("second")
@@ -199,13 +192,13 @@ func TestAutoRestoreSoleMember(t *testing.T) {
 	t.Parallel()
 	archive := t.TempDir()
 	n := newBackedUpCluster(t, 1, nil, "--backup-url", archive, "--store=memory")
-	first := n.c.processes[0]
+	first := n.processes[0]
 	n.stopAndWipe("flushed at the stop")
 	n.expectFailure(cli.ExitFailure, "automatic restore failed", "--backup-url", filepath.Join(archive, "missing"))
 	n.restart(first)
 	n.expect("flushed at the stop")
 
-	joiner := n.make("--join", first.client, "--backup-url", archive)
+	joiner := n.make("--join", first.Client, "--backup-url", archive)
 	n.start(joiner)
 	n.awaitVoters(2)
 	n.awaitArchived()
@@ -222,16 +215,16 @@ func TestAutoRestoreHistory(t *testing.T) {
 	recipient, identity := newAgeKey(t)
 	n := newBackedUpCluster(t, 1, nil, "--backup-url", t.TempDir(), "--backup-recipients", recipient,
 		"--backup-identity-file", identity)
-	p := n.c.processes[0]
+	p := n.processes[0]
 	n.stopAndWipe("original")
-	_, history, _ := strings.Cut(p.log.String(), `"history":"`)
+	_, history, _ := strings.Cut(p.Log.String(), `"history":"`)
 	n.expectFailure(cli.ExitFailure, "--backup-identity-file", "--backup-recipients=", "--backup-identity-file=")
-	p.args = append(p.args, "--backup-auto-restore=false")
+	p.Args = append(p.Args, "--backup-auto-restore=false")
 	n.restart(p)
 	n.stopAndWipe("unrelated")
-	p.args = p.args[:len(p.args)-1]
+	p.Args = p.Args[:len(p.Args)-1]
 	n.expectFailure(cli.ExitFailure, "with --backup-history")
-	p.args = append(p.args, "--backup-history", history[:8])
+	p.Args = append(p.Args, "--backup-history", history[:8])
 	n.restart(p)
 	n.expect("original")
 	n.stopAndWipe("successor")
@@ -246,14 +239,14 @@ func TestAutoRestoreLateMember(t *testing.T) {
 	t.Parallel()
 	archive := t.TempDir()
 	n := newBackedUpCluster(t, 3, nil, "--backup-url", archive)
-	all, late := n.c.processes, n.c.processes[2]
+	all, late := n.processes, n.processes[2]
 	for _, want := range []string{"restored the data directory", "another member has data"} {
 		n.awaitArchived()
 		n.wipe(all...)
 		for _, p := range all {
-			args := append([]string{"backup", "restore", archive}, p.args[1:]...)
+			args := append([]string{"backup", "restore", archive}, p.Args[1:]...)
 			if p == late {
-				args = append(args, "--data-dir", filepath.Join(n.dataDir(p), "auto-restore", "prepared-0"))
+				args = append(args, "--data-dir", filepath.Join(p.Dir, "auto-restore", "prepared-0"))
 			}
 			if got := try(t, "", args...); got.code != cli.ExitOK {
 				t.Fatalf("%+v", got)
@@ -279,19 +272,19 @@ func TestAutoRestoreWithSeparateArchives(t *testing.T) {
 	t.Parallel()
 	archive := t.TempDir()
 	n := newBackedUpCluster(t, 3, nil, "--backup-url", archive)
-	all := n.c.processes
+	all := n.processes
 	n.put("kept")
 	n.awaitArchived()
 	n.wipe(all...)
 	for _, p := range all[:2] {
-		p.args = append(p.args, "--backup-url", t.TempDir())
+		p.Args = append(p.Args, "--backup-url", t.TempDir())
 	}
 	n.restart(all[:2]...)
 	n.awaitLog("has yet to confirm", all[:2]...)
 	n.restart(all[2])
 	n.awaitLog("reads another archive", all...)
 	for _, p := range all[:2] {
-		p.args = append(p.args, "--backup-url", archive)
+		p.Args = append(p.Args, "--backup-url", archive)
 	}
 	n.restart(all[:2]...)
 	n.expect("kept")
@@ -303,9 +296,9 @@ func TestBackupOwnership(t *testing.T) {
 	t.Parallel()
 	archive := t.TempDir()
 	n := newBackedUpCluster(t, 2, nil, "--backup-url", archive)
-	all := n.c.processes
+	all := n.processes
 	for _, p := range all {
-		p.args = append(p.args, "--backup-auto-restore=false")
+		p.Args = append(p.Args, "--backup-auto-restore=false")
 		n.awaitOutput("Took a full backup", "backup", "now") // through either member
 	}
 	n.wipe(all...)
@@ -319,8 +312,8 @@ func TestBackupOwnership(t *testing.T) {
 	n.awaitOutput("The running cluster has the same HashKV", "backup", "verify", archive)
 
 	drill := n.make("--backup-url", archive)
-	drill.args = append(drill.args, "--initial-advertise-peer-urls", drill.peer)
-	restore := append([]string{"backup", "restore", archive, "--drill"}, drill.args[1:]...)
+	drill.Args = append(drill.Args, "--initial-advertise-peer-urls", drill.Peer)
+	restore := append([]string{"backup", "restore", archive, "--drill"}, drill.Args[1:]...)
 	if got := try(t, "", restore...); got.code != cli.ExitOK {
 		t.Fatalf("%+v", got)
 	}
@@ -331,7 +324,7 @@ func TestBackupOwnership(t *testing.T) {
 		"get key": "second", "backup now": "backups are disabled",
 	} {
 		await(t, want, func() bool {
-			got := try(t, "", append(strings.Fields(args), "--endpoints", drill.client)...)
+			got := try(t, "", append(strings.Fields(args), "--endpoints", drill.Client)...)
 			return strings.Contains(got.out+got.err, want)
 		})
 	}

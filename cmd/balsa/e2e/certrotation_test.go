@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -36,25 +34,16 @@ type rotation struct {
 
 func newRotation(t *testing.T) *rotation {
 	e := &rotation{t: t, client: testcerts.NewPKI(t, "client")}
-	port, dir := freePorts(t, 3), t.TempDir()
-	var initial []string
-	for i := range e.members {
-		e.members[i] = &process{
-			name: fmt.Sprintf("m%d", i), binary: binary(t), client: fmt.Sprintf("127.0.0.1:%d", port+dev.PortStep*i),
-			peer: fmt.Sprintf("http://127.0.0.1:%d", port+dev.PortStep*i+1),
-		}
-		initial = append(initial, e.members[i].name+"="+e.members[i].peer)
-	}
-	for i, p := range e.members {
+	for i, m := range newTestCluster(t).servers.AddInitial(t, "m0", "m1", "m2") {
 		e.pkis[i] = &testcerts.PKI{T: t, Dir: t.TempDir(), CA: e.client.CA}
 		e.pkis[i].Write("ca.crt", e.client.CA.Cert)
 		e.pkis[i].Issue("server")
-		p.args = []string{"server", "--name", p.name, "--data-dir", filepath.Join(dir, p.name),
-			"--listen-client-urls", "https://" + p.client, "--advertise-client-urls", "https://" + p.client,
-			"--listen-peer-urls", p.peer, "--initial-advertise-peer-urls", p.peer,
-			"--initial-cluster", strings.Join(initial, ","), "--trusted-ca-file", e.pkis[i].Path("ca.crt"),
-			"--cert-file", e.pkis[i].Path("server.crt"), "--key-file", e.pkis[i].Path("server.key")}
-		p.start(t)
+		m.SetFlag("--listen-client-urls", "https://"+m.Client)
+		m.SetFlag("--advertise-client-urls", "https://"+m.Client)
+		m.Args = append(m.Args, "--trusted-ca-file", e.pkis[i].Path("ca.crt"),
+			"--cert-file", e.pkis[i].Path("server.crt"), "--key-file", e.pkis[i].Path("server.key"))
+		e.members[i] = &process{m}
+		e.members[i].start(t)
 	}
 	var err error
 	if e.files, err = certs.Load(certs.Config{
@@ -69,7 +58,7 @@ func newRotation(t *testing.T) *rotation {
 }
 
 func (e *rotation) dial(member int) *grpc.ClientConn {
-	conn, err := grpc.NewClient("passthrough:///"+e.members[member].client,
+	conn, err := grpc.NewClient("passthrough:///"+e.members[member].Client,
 		grpc.WithTransportCredentials(credentials.NewTLS(e.files.Dial("127.0.0.1"))))
 	if err != nil {
 		e.t.Error(err)
@@ -83,7 +72,7 @@ func (e *rotation) put(conn *grpc.ClientConn, member int) {
 	ctx, cancel := context.WithTimeout(context.Background(), clitest.Timeout)
 	defer cancel()
 	if _, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(key)}); err != nil {
-		e.t.Errorf("a put at %s: %v", e.members[member].name, err)
+		e.t.Errorf("a put at %s: %v", e.members[member].Name, err)
 		return
 	}
 	e.written.Store(key, true)
@@ -139,12 +128,12 @@ func (e *rotation) awaitServed(member int, ca *certs.CA) {
 	only := &testcerts.PKI{T: e.t, Dir: e.t.TempDir(), CA: ca}
 	only.Write("ca.crt", ca.Cert)
 	config := certs.Config{Cert: e.client.Path("client.crt"), Key: e.client.Path("client.key"), CA: only.Path("ca.crt")}
-	await(e.t, e.members[member].name+" to show the new certificate", func() bool {
+	await(e.t, e.members[member].Name+" to show the new certificate", func() bool {
 		files, err := certs.Load(config)
 		if err != nil {
 			e.t.Fatal(err)
 		}
-		return handshake(e.members[member].client, files) == nil
+		return handshake(e.members[member].Client, files) == nil
 	})
 }
 
@@ -197,7 +186,7 @@ func TestProcessCertificates(t *testing.T) {
 	e.pkis[0].Write("server.key", ended.Key)
 	e.pkis[0].Write("server.crt", ended.Cert)
 	await(t, "the log to report the expired certificate", func() bool {
-		return strings.Contains(e.members[0].log.String(), "the certificate expired on")
+		return strings.Contains(e.members[0].Log.String(), "the certificate expired on")
 	})
 	time.Sleep(rereadTime / 4)
 	close(done)
@@ -205,7 +194,7 @@ func TestProcessCertificates(t *testing.T) {
 
 	e.written.Range(func(key, _ any) bool {
 		for i := range seen {
-			await(t, fmt.Sprintf("the watch on %s to report %s", e.members[i].name, key), func() bool {
+			await(t, fmt.Sprintf("the watch on %s to report %s", e.members[i].Name, key), func() bool {
 				_, ok := seen[i].Load(key)
 				return ok
 			})

@@ -21,7 +21,7 @@ func (n *testCluster) putLarge(keys int, lease int64) {
 	for i := range keys {
 		random.Read(value)
 		put := &pb.PutRequest{Key: fmt.Append(nil, "large/", i), Value: value, Lease: lease}
-		_, err := pb.NewKVClient(n.c.conn(0)).Put(n.t.Context(), put)
+		_, err := pb.NewKVClient(n.conn(0)).Put(n.t.Context(), put)
 		noError(n.t, err)
 	}
 }
@@ -31,53 +31,53 @@ func (n *testCluster) putLarge(keys int, lease int64) {
 // end up with the same keys, leases and users.
 func TestJoinFromCheckpoint(t *testing.T) {
 	long.Test(t)
-	n := newTestCluster(t, 4)
+	n := newTestCluster(t)
 	first := n.bootstrap()
 	n.do("user", "add", "reader", "--no-password")
-	lease, err := pb.NewLeaseClient(n.c.conn(0)).LeaseGrant(t.Context(), &pb.LeaseGrantRequest{TTL: 3600})
+	lease, err := pb.NewLeaseClient(n.conn(0)).LeaseGrant(t.Context(), &pb.LeaseGrantRequest{TTL: 3600})
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.putLarge(64, lease.ID)
-	l := startLoad(n.c, 2)
+	l := startLoad(n, 2)
 	defer l.wait.Wait()
 	defer l.stop()
 
-	disk := n.make("--join", first.client)
+	disk := n.make("--join", first.Client)
 	n.start(disk)
 	await(t, "a checkpoint", func() bool { return sendsSnapshot(first) })
 	disk.Kill()
 	disk.start(t)
 	n.awaitVoters(2)
-	n.start(n.make("--join", first.client, "--store", "memory"))
+	n.start(n.make("--join", first.Client, "--store", "memory"))
 	n.awaitVoters(3)
 	for _, r := range released.All(t) {
 		if r.Name == "0.2.0" {
-			old := n.make("--join", first.client)
-			old.binary = r.Build(t, "./cmd/balsa")
+			old := n.make("--join", first.Client)
+			old.Binary = r.Build(t, "./cmd/balsa")
 			n.start(old)
 			n.awaitVoters(4)
 		}
 	}
 	l.stop()
 	l.wait.Wait()
-	n.c.verify(t, l.acked)
-	n.c.awaitSameHash(t)
+	n.verify(t, l.acked)
+	n.awaitSameHash(t)
 
 	var logs string
-	for _, p := range n.c.processes {
-		logs += p.log.String()
-		got := try(t, "", "user", "list", "--endpoints", p.client)
+	for _, p := range n.processes {
+		logs += p.Log.String()
+		got := try(t, "", "user", "list", "--endpoints", p.Client)
 		leases, err := pb.NewLeaseClient(dialProcess(t, p)).LeaseLeases(t.Context(), &pb.LeaseLeasesRequest{})
 		if err != nil || len(leases.Leases) != 1 || !strings.Contains(got.out, "reader") {
-			t.Errorf("%s has the users %q and the leases %v: %v", p.name, got.out, leases, err)
+			t.Errorf("%s has the users %q and the leases %v: %v", p.Name, got.out, leases, err)
 		}
 	}
 	files, full := strings.Count(logs, `"checkpoint":true`), strings.Count(logs, `"checkpoint":false`)
 	if files == 0 || full < 2 {
 		t.Errorf("%d checkpoints and %d full snapshots were sent:\n%s", files, full, logs)
 	}
-	if left, _ := filepath.Glob(filepath.Join(n.dataDir(disk), "snapshots", "ckpt-*")); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(disk.Dir, "snapshots", "ckpt-*")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
 }
@@ -87,36 +87,36 @@ func TestJoinFromCheckpoint(t *testing.T) {
 func TestRecoverFromReceivedCheckpoint(t *testing.T) {
 	long.Test(t)
 	const keys = 64
-	n := newTestCluster(t, 3)
+	n := newTestCluster(t)
 	first := n.bootstrap()
 	n.putLarge(keys, 0)
 
 	survivor := n.make()
-	own := survivor.args
-	successor := filepath.Join(n.dataDir(survivor), "store", "store-2")
+	own := survivor.Args
+	successor := filepath.Join(survivor.Dir, "store", "store-2")
 	noError(t, os.MkdirAll(filepath.Dir(successor), 0o700))
 	noError(t, os.Symlink("missing", successor)) // the restore cannot create its directory
-	survivor.args = append(own, "--join", first.client)
+	survivor.Args = append(own, "--join", first.Client)
 	code := survivor.end(t)
-	if files, _ := filepath.Glob(filepath.Join(n.dataDir(survivor), "snapshots", "ckpt-*")); len(files) == 0 {
-		t.Fatalf("it exited with %d, and has no checkpoint:\n%s", code, survivor.log)
+	if files, _ := filepath.Glob(filepath.Join(survivor.Dir, "snapshots", "ckpt-*")); len(files) == 0 {
+		t.Fatalf("it exited with %d, and has no checkpoint:\n%s", code, survivor.Log)
 	}
 	first.Kill()
 	noError(t, os.Remove(successor))
 
 	restored := n.make()
-	got := try(t, "", "snapshot", "restore", n.dataDir(survivor), "--data-dir", n.dataDir(restored),
-		"--name", restored.name, "--initial-advertise-peer-urls", restored.peer,
-		"--initial-cluster", restored.name+"="+restored.peer)
+	got := try(t, "", "snapshot", "restore", survivor.Dir, "--data-dir", restored.Dir,
+		"--name", restored.Name, "--initial-advertise-peer-urls", restored.Peer,
+		"--initial-cluster", restored.Name+"="+restored.Peer)
 	if got.code != cli.ExitOK {
 		t.Fatalf("snapshot restore: %d %s", got.code, got.err)
 	}
-	survivor.args = append(own, "--force-new-cluster")
+	survivor.Args = append(own, "--force-new-cluster")
 	for _, p := range []*process{restored, survivor} {
 		n.start(p)
 		p.awaitReady(t)
 		if got := strings.Count(p.at(t, "get", "large/", "--prefix", "--keys-only"), "large/"); got != keys {
-			t.Errorf("%s has %d keys, want %d", p.name, got, keys)
+			t.Errorf("%s has %d keys, want %d", p.Name, got, keys)
 		}
 	}
 }

@@ -36,11 +36,11 @@ func readFiles(t *testing.T, dir string) map[string]string {
 // not in its snapshots.
 func TestDataDirWithoutKeysInSnapshots(t *testing.T) {
 	long.Test(t)
-	n := newTestCluster(t, 5)
+	n := newTestCluster(t)
 	p := n.bootstrap()
 	temporary := t.TempDir()
 	t.Setenv("TMPDIR", temporary)
-	conn := n.c.conns[0]
+	conn := n.conns[0]
 	if _, err := pb.NewLeaseClient(conn).LeaseGrant(t.Context(), &pb.LeaseGrantRequest{ID: 7, TTL: 600}); err != nil {
 		t.Fatal(err)
 	}
@@ -55,18 +55,18 @@ func TestDataDirWithoutKeysInSnapshots(t *testing.T) {
 		want[key] = value
 	}
 	hash := hashKV(t, conn, 0)
-	dir := n.dataDir(p)
+	dir := p.Dir
 	p.Kill()
 
 	// startRestored starts a server on a data directory restored from this one.
 	startRestored := func(store string, more ...string) {
 		t.Helper()
 		made := n.make("--store", store)
-		made.args = append(made.args, "--initial-advertise-peer-urls", made.peer)
+		made.Args = append(made.Args, "--initial-advertise-peer-urls", made.Peer)
 		n.restore(made, dir, more...)
 		n.start(made)
 		made.awaitReady(t)
-		conn := n.c.conns[len(n.c.conns)-1]
+		conn := n.conns[len(n.conns)-1]
 		expectKeys(t, conn, want)
 		if h := hashKV(t, conn, 0); len(more) > 0 && h.Hash != hash.Hash {
 			t.Errorf("the new cluster has HashKV %d, the old one %d", h.Hash, hash.Hash)
@@ -93,7 +93,7 @@ func TestDataDirWithoutKeysInSnapshots(t *testing.T) {
 		clitest.NoTemporaryFiles(t, temporary)
 	}
 	read("killed")
-	if got := try(t, "", append(p.args, "--store", "memory")...); got.code != cli.ExitInput ||
+	if got := try(t, "", append(p.Args, "--store", "memory")...); got.code != cli.ExitInput ||
 		!strings.Contains(got.err, "start it with --store disk") {
 		t.Errorf("with --store memory: %+v", got)
 	}
@@ -102,7 +102,7 @@ func TestDataDirWithoutKeysInSnapshots(t *testing.T) {
 	noError(t, p.Stop())
 	read("stopped")
 
-	if err := os.Rename(filepath.Join(dir, "store"), filepath.Join(n.dir, "away")); err != nil {
+	if err := os.Rename(filepath.Join(dir, "store"), filepath.Join(n.servers.Dir, "away")); err != nil {
 		t.Fatal(err)
 	}
 	if got := try(t, "", "snapshot", "status", dir); got.code != cli.ExitFailure ||

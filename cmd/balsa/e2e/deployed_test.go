@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // hosts maps the host:port addresses in the files to local addresses.
@@ -54,34 +55,30 @@ func (h hosts) start(t *testing.T, l clitest.Launch, dir string) *process {
 	here := func(text string) string {
 		return strings.ReplaceAll(h.translate(t, l, text), "/var/lib/balsa", filepath.Join(dir, l.Name))
 	}
-	m := &process{name: l.Name, binary: binary(t), client: h.at(t, l.Host, "2379"), env: []string{"HOME=" + dir}}
+	m := &process{&proctest.Member{
+		Name: l.Name, Binary: binary(t), Client: h.at(t, l.Host, "2379"), Env: []string{"HOME=" + dir},
+	}}
 	for _, arg := range l.Args {
-		m.args = append(m.args, here(arg))
+		m.Args = append(m.Args, here(arg))
 	}
 	for _, pair := range l.Env {
-		m.env = append(m.env, here(pair))
+		m.Env = append(m.Env, here(pair))
 	}
 	if l.File != "" {
 		file := filepath.Join(dir, l.Name+".yaml")
 		if err := os.WriteFile(file, []byte(here(l.File)), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		m.args = append(m.args, "--config-file="+file)
+		m.Args = append(m.Args, "--config-file="+file)
 	}
 	m.start(t)
-	t.Cleanup(func() {
-		m.Kill()
-		if t.Failed() {
-			t.Logf("%s:\n%s", m.name, m.log)
-		}
-	})
 	return m
 }
 
 // probed returns the status code and the body of a GET. The code is 0 if the request fails.
 func probed(m *process, path string) (int, string) {
 	client := http.Client{Timeout: clitest.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
-	r, err := client.Get("http://" + m.client + path)
+	r, err := client.Get("http://" + m.Client + path)
 	if err != nil {
 		return 0, err.Error()
 	}
@@ -92,7 +89,7 @@ func probed(m *process, path string) (int, string) {
 
 func awaitProbe(t *testing.T, m *process, path string, code int) {
 	t.Helper()
-	await(t, m.name+" to serve "+path, func() bool {
+	await(t, m.Name+" to serve "+path, func() bool {
 		got, _ := probed(m, path)
 		return got == code
 	})
@@ -123,17 +120,17 @@ func TestDeployed(t *testing.T) {
 				all = append(all, here.start(t, launches[1], dir), here.start(t, launches[2], dir))
 				for _, m := range all {
 					awaitProbe(t, m, ready, http.StatusOK)
-					if r := tryWith(t, []string{"BALSA_ENDPOINTS=" + m.client}, "",
+					if r := tryWith(t, []string{"BALSA_ENDPOINTS=" + m.Client}, "",
 						healthy[2:]...); r.code != cli.ExitOK {
-						t.Errorf("%s is ready and not healthy: %+v", m.name, r)
+						t.Errorf("%s is ready and not healthy: %+v", m.Name, r)
 					}
 				}
 				if life > 0 {
 					expectGet(t, all[0], "first")
 				}
 				all[life].Kill()
-				if r := try(t, "", "put", "--endpoints", all[2].client, "key", value); r.code != cli.ExitOK {
-					t.Errorf("without %s: %+v", all[life].name, r)
+				if r := try(t, "", "put", "--endpoints", all[2].Client, "key", value); r.code != cli.ExitOK {
+					t.Errorf("without %s: %+v", all[life].Name, r)
 				}
 				expectGet(t, all[2], value)
 				for _, m := range all {
@@ -146,8 +143,8 @@ func TestDeployed(t *testing.T) {
 
 func expectGet(t *testing.T, m *process, value string) {
 	t.Helper()
-	r := try(t, "", "get", "--endpoints", m.client, "key")
+	r := try(t, "", "get", "--endpoints", m.Client, "key")
 	if r.code != cli.ExitOK || !slices.Contains(strings.Fields(r.out), value) {
-		t.Errorf("%s does not have %q: %+v", m.name, value, r)
+		t.Errorf("%s does not have %q: %+v", m.Name, value, r)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
@@ -73,25 +71,17 @@ func (p *peerProxy) copy(from, to net.Conn) {
 }
 
 // startLinked starts three members whose peers reach them through proxies.
-func startLinked(t *testing.T, dir string) (c *processCluster, links []*peerProxy) {
-	c = &processCluster{}
-	port := freePorts(t, 3)
-	var initial []string
+func startLinked(t *testing.T, dir string) (c *testCluster, links []*peerProxy) {
+	c = newTestClusterIn(t, dir, binary(t))
 	for i := range 3 {
-		links = append(links, startPeerProxy(t, fmt.Sprint("127.0.0.1:", port+dev.PortStep*i+1)))
-		initial = append(initial, fmt.Sprintf("m%d=http://%s", i, links[i].address))
+		m := c.servers.Add(t, fmt.Sprint("m", i))
+		links = append(links, startPeerProxy(t, strings.TrimPrefix(m.Peer, "http://")))
+		m.Peer = "http://" + links[i].address
 	}
-	for i := range 3 {
-		p := &process{name: fmt.Sprint("m", i), binary: binary(t),
-			client: fmt.Sprint("127.0.0.1:", port+dev.PortStep*i)}
-		p.args = []string{"server", "--name", p.name, "--data-dir", filepath.Join(dir, p.name),
-			"--listen-client-urls", "http://" + p.client, "--initial-cluster", strings.Join(initial, ","),
-			"--listen-peer-urls", fmt.Sprint("http://127.0.0.1:", port+dev.PortStep*i+1),
-			"--initial-advertise-peer-urls", "http://" + links[i].address}
-		p.start(t)
-		c.connect(t, p)
+	for _, m := range c.servers.Members {
+		m.Args = append(m.Args, "--initial-advertise-peer-urls", m.Peer, "--initial-cluster", c.initialCluster())
+		c.start(&process{m})
 	}
-	t.Cleanup(c.close)
 	c.awaitReady(t)
 	return c, links
 }
@@ -201,7 +191,7 @@ func TestDoctorPauses(t *testing.T) {
 }
 
 func testDoctorPauses(t *testing.T) {
-	p := newTestCluster(t, 1).bootstrap()
+	p := newTestCluster(t).bootstrap()
 	stop := repeat(t, 1, func(context.Context) {
 		p.Signal(syscall.SIGSTOP)
 		time.Sleep(2500 * time.Millisecond)
@@ -209,7 +199,7 @@ func testDoctorPauses(t *testing.T) {
 		time.Sleep(1500 * time.Millisecond)
 	})
 	doctor := newDoctor(t, p)
-	doctor.first("process-pauses", "paused", p.name)
+	doctor.first("process-pauses", "paused", p.Name)
 	stop()
 	time.Sleep(recovery)
 	doctor.awaitHealthy()
@@ -232,12 +222,12 @@ func testDoctorClockSkew(t *testing.T) {
 	}
 	c := startCluster(t)
 	m := c.processes[1]
-	m.env = []string{clockOffset + "=-1h"}
+	m.Env = []string{clockOffset + "=-1h"}
 	m.restart(t)
 	for _, asked := range c.processes[:2] { // the member itself is outvoted, too
 		newDoctor(t, asked).first("clock-skew", "The clock of m1 is 60 minutes behind", "m1")
 	}
-	m.env = nil
+	m.Env = nil
 	m.restart(t)
 	c.doctor(t).awaitHealthy()
 }
@@ -251,7 +241,7 @@ func TestDoctorCertificate(t *testing.T) {
 		s.Write("member.crt", pair.Cert)
 		s.Write("member.key", pair.Key)
 	}
-	p := newTestCluster(t, 1).bootstrap()
+	p := newTestCluster(t).bootstrap()
 	doctor := newDoctor(t, p)
 	doctor.awaitHealthy()
 	issue(70 * time.Second) // less than a fifth of its validity, which starts five minutes earlier
@@ -259,7 +249,7 @@ func TestDoctorCertificate(t *testing.T) {
 	issue(-time.Minute)
 	p.Kill()
 	p.start(t)
-	doctor.first("certificate", "has expired", "https://"+p.client)
+	doctor.first("certificate", "has expired", "https://"+p.Client)
 	issue(time.Hour)
 	doctor.awaitHealthy()
 }
@@ -271,7 +261,7 @@ func TestDoctorUntrustedPeer(t *testing.T) {
 	c := startCluster(t)
 	doctor, m := c.doctor(t), c.processes[2]
 	m.Kill()
-	m.args = append(m.args, "--peer-cert-file", other.Path("m2.crt"), "--peer-key-file", other.Path("m2.key"))
+	m.Args = append(m.Args, "--peer-cert-file", other.Path("m2.crt"), "--peer-key-file", other.Path("m2.key"))
 	m.start(t)
 	if f := doctor.first("partition", "the handshake is rejected", "m2"); strings.Contains(f.Advice, "firewall") {
 		t.Errorf("%+v", f)
@@ -294,11 +284,11 @@ func TestDoctorClientPort(t *testing.T) {
 	doctor, m := c.doctor(t), c.processes[2]
 	startWithOther := func(prefix string) {
 		m.Kill()
-		args := m.args
-		m.args = append(slices.Clip(args), prefix+"cert-file", other.Path("m2.crt"),
+		args := m.Args
+		m.Args = append(slices.Clip(args), prefix+"cert-file", other.Path("m2.crt"),
 			prefix+"key-file", other.Path("m2.key"))
 		m.start(t)
-		m.args = args
+		m.Args = args
 	}
 	startWithOther("--")
 	doctor.first("endpoint", "the TLS handshake at its client URL fails", "m2")
@@ -315,12 +305,12 @@ func TestDoctorClientPort(t *testing.T) {
 // TestDoctorOpenPorts listens on all addresses, and connects to the loopback address.
 func TestDoctorOpenPorts(t *testing.T) {
 	t.Parallel()
-	n := newTestCluster(t, 1)
+	n := newTestCluster(t)
 	p := n.make()
-	for _, url := range []string{"http://" + p.client, p.peer} {
-		p.args[slices.Index(p.args, url)] = strings.Replace(url, "127.0.0.1", "0.0.0.0", 1)
+	for _, url := range []string{"http://" + p.Client, p.Peer} {
+		p.Args[slices.Index(p.Args, url)] = strings.Replace(url, "127.0.0.1", "0.0.0.0", 1)
 	}
-	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer, "--advertise-client-urls", "http://"+p.client)
+	p.Args = append(p.Args, "--initial-advertise-peer-urls", p.Peer, "--advertise-client-urls", "http://"+p.Client)
 	n.start(p)
 	doctor := newDoctor(t, p)
 	f := doctor.first("insecure", "authentication is off", "m0")

@@ -53,7 +53,7 @@ func TestDoctorRevertedCluster(t *testing.T) {
 		p.Kill()
 	}
 	for _, p := range c.processes {
-		dir := filepath.Join(m.dir, p.name)
+		dir := filepath.Join(m.dir, p.Name)
 		noError(t, os.CopyFS(dir+".volume", os.DirFS(dir)))
 		p.start(t)
 	}
@@ -89,7 +89,7 @@ func testDoctorSupersededDirectory(t *testing.T) {
 	p.awaitReady(t)
 	doctor.awaitHealthy()
 
-	p.args = append(p.args, "--auto-replace=false")
+	p.Args = append(p.Args, "--auto-replace=false")
 	m.restartToggled("", p)
 	if f := doctor.first("member-down", "m2 is unreachable", "m2"); !strings.HasPrefix(f.Advice, "Read the end") {
 		t.Errorf("%+v", f)
@@ -110,12 +110,12 @@ func testDoctorOlderRelease(t *testing.T) {
 	doctor, last := c.doctor(t), c.processes[2]
 	if s := securityOf(t); s != nil {
 		// The environment is not changed to https, as flags are.
-		unsafe := "ETCD_LISTEN_PEER_URLS=" + last.peer + "," + s.urls(last.peer)[0]
-		args := last.args
-		last.env, last.args = []string{unsafe}, withoutFlag(args, "--listen-peer-urls")
+		unsafe := "ETCD_LISTEN_PEER_URLS=" + last.Peer + "," + s.urls(last.Peer)[0]
+		args := last.Args
+		last.Env, last.Args = []string{unsafe}, withoutFlag(args, "--listen-peer-urls")
 		last.restart(t)
 		doctor.first("member-error", "unsafe", "m2")
-		last.env, last.args = nil, args
+		last.Env, last.Args = nil, args
 		last.restart(t)
 	}
 	doctor.awaitHealthy()
@@ -123,7 +123,7 @@ func testDoctorOlderRelease(t *testing.T) {
 		if p == last {
 			doctor.first("mixed-versions", "different versions", "m2")
 		}
-		p.binary = binary(t)
+		p.Binary = binary(t)
 		p.restart(t)
 	}
 	doctor.awaitHealthy()

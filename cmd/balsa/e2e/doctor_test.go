@@ -36,7 +36,7 @@ type doctorClient struct {
 func newDoctor(t *testing.T, all ...*process) *doctorClient {
 	var endpoints []string
 	for _, p := range all {
-		endpoints = append(endpoints, p.client)
+		endpoints = append(endpoints, p.Client)
 	}
 	flags := append([]string{"--endpoints", strings.Join(endpoints, ",")}, securityOf(t).loginFlags()...)
 	return &doctorClient{t, flags, []string{"slow-disk", "slow-network", "process-pauses", "frequent-elections"}}
@@ -127,7 +127,7 @@ func (p *doctorClient) awaitHealthy() {
 	p.await("no finding", func(d diagnosis.Diagnosis) bool { return d.Healthy && len(d.Findings) == 0 })
 }
 
-func (c *processCluster) doctor(t *testing.T) *doctorClient { return newDoctor(t, c.processes...) }
+func (c *testCluster) doctor(t *testing.T) *doctorClient { return newDoctor(t, c.processes...) }
 
 // TestDoctorMembers: the command, the status and the console's call agree while members stop and return.
 func TestDoctorMembers(t *testing.T) { plainAndSecure(t, testDoctorMembers) }
@@ -139,11 +139,11 @@ func testDoctorMembers(t *testing.T) {
 
 	m[2].Kill()
 	f := doctor.first("member-down", "m2 is unreachable: connection refused. One more failure", "m2")
-	doctor.evidence("member-down", "^.*"+m[2].client+".*last contact at.*no contact for at least")
+	doctor.evidence("member-down", "^.*"+m[2].Client+".*last contact at.*no contact for at least")
 	s := securityOf(t)
 	browser := http.Client{Transport: &http.Transport{TLSClientConfig: s.clientTLS()}}
 	post := func(path, token, body string, result any) {
-		request, err := http.NewRequest("POST", s.urls("http://" + m[0].client)[0]+path, strings.NewReader(body))
+		request, err := http.NewRequest("POST", s.urls("http://" + m[0].Client)[0]+path, strings.NewReader(body))
 		noError(t, err)
 		request.Header.Set("Authorization", token)
 		response, err := browser.Do(request)
@@ -201,33 +201,33 @@ func TestDoctorUnderLoad(t *testing.T) {
 func TestDoctorSplit(t *testing.T) { plainAndSecure(t, testDoctorSplit) }
 
 func testDoctorSplit(t *testing.T) {
-	n := newTestCluster(t, 3)
-	original, file := n.bootstrap(), filepath.Join(n.dir, "backup.db")
+	n := newTestCluster(t)
+	original, file := n.bootstrap(), filepath.Join(n.servers.Dir, "backup.db")
 	original.at(t, "snapshot", "save", file)
 	for range 2 {
 		p := n.make()
-		got := try(t, "", "snapshot", "restore", file, "--data-dir", n.dataDir(p))
+		got := try(t, "", "snapshot", "restore", file, "--data-dir", p.Dir)
 		if got.code != cli.ExitOK {
 			t.Fatalf("%+v", got)
 		}
-		p.args = append(p.args, "--initial-advertise-peer-urls", p.peer, "--initial-cluster",
-			p.name+"="+p.peer+",other="+original.peer)
+		p.Args = append(p.Args, "--initial-advertise-peer-urls", p.Peer, "--initial-cluster",
+			p.Name+"="+p.Peer+",other="+original.Peer)
 		n.start(p)
 		p.awaitReady(t)
 		p.AwaitLog(t, "only member of its cluster")
 	}
-	m := n.c.processes
+	m := n.processes
 	newDoctor(t, m...).first("split-cluster", "3 different clusters")
 	split := newDoctor(t, m[1], m[2])
 	f := split.first("split-cluster", "2 different clusters", "m1", "m2")
 	for _, format := range []string{"text", "table", "json"} {
 		got := try(t, "", append([]string{"status", "-w", format}, split.flags...)...)
-		if got.code != cli.ExitFailure || !strings.Contains(got.out, m[1].client) ||
-			!strings.Contains(got.out, m[2].client) {
+		if got.code != cli.ExitFailure || !strings.Contains(got.out, m[1].Client) ||
+			!strings.Contains(got.out, m[2].Client) {
 			t.Errorf("%+v", got)
 		}
 	}
-	alias := &process{client: strings.Replace(m[1].client, "127.0.0.1", "localhost", 1)}
+	alias := serverAt(strings.Replace(m[1].Client, "127.0.0.1", "localhost", 1))
 	newDoctor(t, m[1], alias).awaitHealthy()
 
 	for _, command := range f.Commands { // they save a backup of each cluster
@@ -246,10 +246,10 @@ func TestDoctorStrayMember(t *testing.T) {
 func testDoctorStrayMember(t *testing.T) {
 	c := startCluster(t)
 	m := c.processes[2]
-	peer := m.args[slices.Index(m.args, "--listen-peer-urls")+1]
+	peer := m.Peer
 	c.doctor(t).awaitHealthy()
 	m.Kill()
-	noError(t, os.RemoveAll(m.args[slices.Index(m.args, "--data-dir")+1]))
+	noError(t, os.RemoveAll(m.Dir))
 	m.restart(t, "--initial-cluster", "m2="+peer)
 	c.doctor(t).first("split-cluster", "2 different clusters")
 	m.Kill()
@@ -261,11 +261,11 @@ func testDoctorStrayMember(t *testing.T) {
 // rejoin moves the data directory aside, and starts the server with --join instead of --initial-cluster.
 func (p *process) rejoin(t *testing.T, at *process) {
 	p.Kill()
-	dir := p.args[slices.Index(p.args, "--data-dir")+1]
+	dir := p.Dir
 	noError(t, os.Rename(dir, dir+".aside"))
-	p.args = append(p.args[:slices.Index(p.args, "--initial-cluster")], "--join", "http://"+at.client)
+	p.Args = append(p.Args[:slices.Index(p.Args, "--initial-cluster")], "--join", "http://"+at.Client)
 	if securityOf(t) != nil {
-		p.env = []string{"BALSA_USER=root", "BALSA_PASSWORD=" + rootPassword}
+		p.Env = []string{"BALSA_USER=root", "BALSA_PASSWORD=" + rootPassword}
 	}
 	p.start(t)
 }
@@ -287,7 +287,7 @@ func testDoctorEmptyMajority(t *testing.T) {
 		p.Kill()
 	}
 	for _, p := range m[1:] {
-		noError(t, os.RemoveAll(filepath.Join(dir, p.name)))
+		noError(t, os.RemoveAll(filepath.Join(dir, p.Name)))
 	}
 	m[1].start(t)
 	m[2].start(t)
@@ -314,14 +314,14 @@ func TestDoctorSpace(t *testing.T) {
 }
 
 func testDoctorSpace(t *testing.T) {
-	n := newTestCluster(t, 1)
+	n := newTestCluster(t)
 	p := n.make("--quota-backend-bytes", "20000000")
-	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
+	p.Args = append(p.Args, "--initial-advertise-peer-urls", p.Peer)
 	n.start(p)
 	p.awaitReady(t)
 	doctor := newDoctor(t, p)
 	put := func(bytes int) error {
-		_, err := pb.NewKVClient(n.c.conn(0)).Put(t.Context(),
+		_, err := pb.NewKVClient(n.conn(0)).Put(t.Context(),
 			&pb.PutRequest{Key: []byte("k"), Value: make([]byte, bytes)})
 		return err
 	}
@@ -338,7 +338,7 @@ func testDoctorSpace(t *testing.T) {
 	doctor.first("space", "will reach its quota in about")
 	stop()
 	await(t, "the quota", func() bool { return put(1<<20) != nil })
-	runPrinted(t, doctor.first("space", "NOSPACE", p.name).Commands[0])
+	runPrinted(t, doctor.first("space", "NOSPACE", p.Name).Commands[0])
 	doctor.awaitHealthy()
 }
 
@@ -404,7 +404,7 @@ func testDoctorBackup(t *testing.T) {
 	doctor.first("backup", "The backup archive is failing")
 	noError(t, os.Remove(archive))
 	doctor.awaitHealthy()
-	m.args = m.args[:len(m.args)-2]
+	m.Args = m.Args[:len(m.Args)-2]
 	m.restart(t)
 	doctor.first("backup", "m2 has no --backup-url", "m2")
 	m.restart(t, "--backup-url", "file://"+archive)
@@ -423,10 +423,10 @@ func testDoctorHeavyClient(t *testing.T) {
 		t.Skipf("no second loopback address: %v", err)
 	}
 	l.Close()
-	n := newTestCluster(t, 1)
+	n := newTestCluster(t)
 	p := n.bootstrap()
 	from := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
-	heavy, err := grpc.NewClient("passthrough:///"+p.client,
+	heavy, err := grpc.NewClient("passthrough:///"+p.Client,
 		grpc.WithTransportCredentials(securityOf(t).credentials()),
 		grpc.WithContextDialer(func(ctx context.Context, to string) (net.Conn, error) {
 			return from.DialContext(ctx, "tcp", to)
@@ -437,7 +437,7 @@ func testDoctorHeavyClient(t *testing.T) {
 		pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("k"), Serializable: true})
 		time.Sleep(pause)
 	}
-	repeat(t, 1, func(ctx context.Context) { get(ctx, n.c.conn(0), 100*time.Millisecond) })
+	repeat(t, 1, func(ctx context.Context) { get(ctx, n.conn(0), 100*time.Millisecond) })
 	stop := repeat(t, 32, func(ctx context.Context) { get(ctx, heavy, 5*time.Millisecond) })
 	doctor := newDoctor(t, p)
 	doctor.first("heavy-client", "127.0.0.2 sends 9")
@@ -477,7 +477,7 @@ func TestDoctorWithAuth(t *testing.T) {
 			t.Errorf("the bundle lacks %q: %+v", want, got)
 		}
 	}
-	if log := m[0].log.String(); strings.Contains(log, `"method":"Survey"`) {
+	if log := m[0].Log.String(); strings.Contains(log, `"method":"Survey"`) {
 		t.Errorf("the diagnosis is logged as a slow request:\n%s", log)
 	}
 	if i := strings.Index(all+got.out+got.err, secret); i >= 0 {
@@ -486,7 +486,7 @@ func TestDoctorWithAuth(t *testing.T) {
 
 	m[1].Kill()
 	doctor.first("no-quorum", "One of m1 and m2 must return", "m1", "m2")
-	doctor.flags[1] = m[0].client + "," + deadAddress(t) // a mistyped endpoint is no evidence that a member is down
+	doctor.flags[1] = m[0].Client + "," + deadAddress(t) // a mistyped endpoint is no evidence that a member is down
 	doctor.first("no-quorum", "There is no quorum for m0")
 }
 

@@ -21,16 +21,16 @@ func TestEntrypointLogLines(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	const member = "established TCP streaming connection with remote peer"
-	n := &testCluster{t: t, c: startCluster(t)}
-	p := n.c.processes[2]
+	n := startCluster(t)
+	p := n.processes[2]
 	p.AwaitLog(t, member)
 	p.Kill()
 	await(t, "the removal", func() bool {
-		got := try(t, "", "members", "remove", p.name, "--endpoints", n.c.processes[0].client)
+		got := try(t, "", "members", "remove", p.Name, "--endpoints", n.processes[0].Client)
 		return got.code == cli.ExitOK ||
 			strings.Count(try(t, "", "members", "-w", "simple", "--endpoints", n.endpoints()).out, "\n") == 2
 	})
-	code, log := p.end(t), p.log.String()
+	code, log := p.end(t), p.Log.String()
 	if code != cli.ExitRemoved || strings.Contains(log, member) || strings.Count(log, `"level":"fatal"`) != 1 ||
 		!strings.Contains(log, "the member has been permanently removed from the cluster") {
 		t.Errorf("a removed member exits with %d:\n%s", code, log)
@@ -48,28 +48,28 @@ func TestPeerTLSByMemberUpdate(t *testing.T) {
 	for i, p := range c.processes {
 		status, err := pb.NewMaintenanceClient(c.conn(i)).Status(t.Context(), &pb.StatusRequest{})
 		if err != nil || strings.Contains(fmt.Sprint(status.Errors), "unsafe") {
-			t.Fatalf("%s: %v, %v", p.name, status, err)
+			t.Fatalf("%s: %v, %v", p.Name, status, err)
 		}
-		secure := "https" + strings.TrimPrefix(p.peer, "http")
+		secure := "https" + strings.TrimPrefix(p.Peer, "http")
 		await(t, "the member update", func() bool {
-			return try(t, "", "members", "update", p.name, secure, "--endpoints", p.client).code == cli.ExitOK
+			return try(t, "", "members", "update", p.Name, secure, "--endpoints", p.Client).code == cli.ExitOK
 		})
-		if got := try(t, "", "members", "-w", "simple", "--endpoints", p.client); !strings.Contains(got.out, secure) {
-			t.Errorf("after the update of %s: %+v", p.name, got)
+		if got := try(t, "", "members", "-w", "simple", "--endpoints", p.Client); !strings.Contains(got.out, secure) {
+			t.Errorf("after the update of %s: %+v", p.Name, got)
 		}
 		p.Kill()
-		p.args = append(p.args, "--listen-peer-urls", secure, "--initial-advertise-peer-urls", secure)
+		p.Args = append(p.Args, "--listen-peer-urls", secure, "--initial-advertise-peer-urls", secure)
 		p.start(t)
 		p.awaitReady(t)
 		for _, at := range c.processes {
-			await(t, "a write at "+at.name, func() bool {
-				return try(t, "", "put", "k", "v", "--endpoints", at.client).code == cli.ExitOK
+			await(t, "a write at "+at.Name, func() bool {
+				return try(t, "", "put", "k", "v", "--endpoints", at.Client).code == cli.ExitOK
 			})
 		}
-		if r, err := http.Get(p.peer + "/members"); err == nil {
+		if r, err := http.Get(p.Peer + "/members"); err == nil {
 			body, _ := io.ReadAll(r.Body)
 			r.Body.Close()
-			t.Errorf("%s still serves plaintext: %s", p.name, body)
+			t.Errorf("%s still serves plaintext: %s", p.Name, body)
 		}
 	}
 }
@@ -78,15 +78,15 @@ func TestPeerTLSByMemberUpdate(t *testing.T) {
 func TestAutoTLSIsKept(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	n := newTestCluster(t, 1)
+	n := newTestCluster(t)
 	p := n.make("--auto-tls", "--peer-auto-tls")
-	client, peer := "https://"+p.client, "https"+strings.TrimPrefix(p.peer, "http")
-	p.args = append(p.args, "--listen-client-urls", client, "--listen-peer-urls", peer,
+	client, peer := "https://"+p.Client, "https"+strings.TrimPrefix(p.Peer, "http")
+	p.Args = append(p.Args, "--listen-client-urls", client, "--listen-peer-urls", peer,
 		"--initial-advertise-peer-urls", peer)
 	n.start(p)
 	p.awaitReady(t)
 	copied := filepath.Join(t.TempDir(), "fixtures")
-	if err := os.CopyFS(copied, os.DirFS(filepath.Join(n.dataDir(p), "fixtures"))); err != nil {
+	if err := os.CopyFS(copied, os.DirFS(filepath.Join(p.Dir, "fixtures"))); err != nil {
 		t.Fatal(err)
 	}
 	p.Kill()

@@ -15,27 +15,21 @@ import (
 // three starts a cluster of three, bootstrapped with --initial-cluster.
 func (n *testCluster) three() []*process {
 	n.t.Helper()
-	var all []*process
-	var initial []string
-	for range 3 {
-		p := n.make()
-		all, initial = append(all, p), append(initial, p.name+"="+p.peer)
-	}
+	all := []*process{n.make(), n.make(), n.make()}
 	for _, p := range all {
-		p.args = append(p.args, "--initial-advertise-peer-urls", p.peer, "--initial-cluster",
-			strings.Join(initial, ","))
+		p.Args = append(p.Args, "--initial-advertise-peer-urls", p.Peer, "--initial-cluster", n.initialCluster())
 		n.start(p)
 	}
-	n.c.awaitReady(n.t)
+	n.awaitReady(n.t)
 	return all
 }
 
 // at runs a command at one server. The command must succeed.
 func (p *process) at(t *testing.T, args ...string) string {
 	t.Helper()
-	got := try(t, "", append(args, "--endpoints", p.client)...)
+	got := try(t, "", append(args, "--endpoints", p.Client)...)
 	if got.code != cli.ExitOK {
-		t.Fatalf("%v at %s: %d %s\n%s", args, p.name, got.code, got.err, p.log)
+		t.Fatalf("%v at %s: %d %s\n%s", args, p.Name, got.code, got.err, p.Log)
 	}
 	return got.out
 }
@@ -43,10 +37,10 @@ func (p *process) at(t *testing.T, args ...string) string {
 func (p *process) restart(t *testing.T, more ...string) {
 	t.Helper()
 	p.Kill()
-	args := p.args
-	p.args = append(args[:len(args):len(args)], more...)
+	args := p.Args
+	p.Args = append(args[:len(args):len(args)], more...)
 	p.start(t)
-	p.args = args
+	p.Args = args
 	p.awaitReady(t)
 }
 
@@ -55,7 +49,7 @@ func (p *process) restart(t *testing.T, more ...string) {
 func TestProcessForceNewCluster(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	n := newTestCluster(t, 5)
+	n := newTestCluster(t)
 	all := n.three()
 	survivor, away, lost := all[0], all[1], all[2]
 	for i := range 20 {
@@ -63,22 +57,22 @@ func TestProcessForceNewCluster(t *testing.T) {
 	}
 	away.Kill()
 	lost.Kill()
-	if err := os.RemoveAll(n.dataDir(lost)); err != nil {
+	if err := os.RemoveAll(lost.Dir); err != nil {
 		t.Fatal(err)
 	}
-	if got := try(t, "", "folder", n.dataDir(survivor)); got.code != cli.ExitInput ||
+	if got := try(t, "", "folder", survivor.Dir); got.code != cli.ExitInput ||
 		!strings.Contains(got.err, "is in use: stop its server first") {
 		t.Errorf("the data directory of a running server: %+v", got)
 	}
 	survivor.Kill()
-	if got := try(t, "", "folder", n.dataDir(survivor)); got.code != cli.ExitOK ||
+	if got := try(t, "", "folder", survivor.Dir); got.code != cli.ExitOK ||
 		!strings.Contains(got.out, "The other members are") {
 		t.Errorf("the survivor's data directory: %+v", got)
 	}
 	var before, after snapshot.DataDirJSON
 	read := func(to *snapshot.DataDirJSON) {
 		t.Helper()
-		got := try(t, "", "folder", n.dataDir(survivor), "-w", "json")
+		got := try(t, "", "folder", survivor.Dir, "-w", "json")
 		if err := json.Unmarshal([]byte(got.out), to); err != nil {
 			t.Fatalf("%v: %+v", err, got)
 		}
@@ -91,10 +85,10 @@ func TestProcessForceNewCluster(t *testing.T) {
 	}
 	survivor.at(t, "put", "key", "of after")
 	for range 2 {
-		n.start(n.make("--join", "http://"+survivor.client))
+		n.start(n.make("--join", "http://"+survivor.Client))
 	}
-	n.c.processes, n.c.conns = append(n.c.processes[:1:1], n.c.processes[3:]...), append(n.c.conns[:1:1],
-		n.c.conns[3:]...)
+	n.processes, n.conns = append(n.processes[:1:1], n.processes[3:]...), append(n.conns[:1:1],
+		n.conns[3:]...)
 	n.awaitVoters(3)
 
 	away.start(t) // with its data; it waits for the old cluster
@@ -106,7 +100,7 @@ func TestProcessForceNewCluster(t *testing.T) {
 		t.Errorf("the new cluster has %q", got)
 	}
 	await(t, "the old member to be notified", func() bool {
-		return strings.Contains(away.log.String(), "was forced into a new cluster")
+		return strings.Contains(away.Log.String(), "was forced into a new cluster")
 	})
 
 	survivor.Kill()

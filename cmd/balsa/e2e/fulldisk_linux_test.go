@@ -98,7 +98,7 @@ func fillDisk(t *testing.T, dir string) (empty func()) {
 
 // answer returns the body of a GET from the member.
 func (p *process) answer(path string) string {
-	r, err := http.Get("http://" + p.client + path)
+	r, err := http.Get("http://" + p.Client + path)
 	if err != nil {
 		return err.Error()
 	}
@@ -108,11 +108,11 @@ func (p *process) answer(path string) string {
 }
 
 // say runs a command at all members, and checks its exit code and a part of what it prints.
-func (c *processCluster) say(t *testing.T, code int, want string, args ...string) {
+func (c *testCluster) say(t *testing.T, code int, want string, args ...string) {
 	t.Helper()
 	var endpoints []string
 	for _, p := range c.processes {
-		endpoints = append(endpoints, p.client)
+		endpoints = append(endpoints, p.Client)
 	}
 	r := try(t, "", append([]string{"--endpoints", strings.Join(endpoints, ",")}, args...)...)
 	if r.code != code || !strings.Contains(strings.Join(strings.Fields(r.out), " "), want) {
@@ -133,7 +133,7 @@ func TestFullDisk(t *testing.T) {
 	m := c.processes[2]
 	defer func() {
 		if t.Failed() {
-			t.Logf("%s:\n%s", m.name, m.log)
+			t.Logf("%s:\n%s", m.Name, m.Log)
 		}
 	}()
 	l := startLoad(c, 4)
@@ -142,7 +142,7 @@ func TestFullDisk(t *testing.T) {
 	l.awaitMore(t, 500)
 
 	// Another program fills the leader's disk. The member stops, and the others continue.
-	c.say(t, cli.ExitOK, "m2", "move-leader", m.name)
+	c.say(t, cli.ExitOK, "m2", "move-leader", m.Name)
 	empty := fillDisk(t, small)
 	await(t, "the member to wait for free space", func() bool {
 		return strings.Contains(m.answer("/readyz"), "the disk is full: ")
@@ -192,7 +192,7 @@ func TestFullDisk(t *testing.T) {
 	c.verify(t, l.acked)
 	for _, p := range c.processes {
 		if err := p.Cmd.Process.Signal(syscall.Signal(0)); err != nil {
-			t.Errorf("%s has exited: %v", p.name, err)
+			t.Errorf("%s has exited: %v", p.Name, err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // garage is a real S3 server on loopback, with the bucket "backups".
@@ -45,8 +46,8 @@ func startGarage(t *testing.T) *garage {
 		t.Fatal(err)
 	}
 	g := &garage{
-		process: process{name: "garage", binary: program, args: []string{"server"},
-			env: []string{"GARAGE_CONFIG_FILE=" + config, "RUST_LOG=error"}},
+		process: process{&proctest.Member{Name: "garage", Binary: program, Args: []string{"server"},
+			Env: []string{"GARAGE_CONFIG_FILE=" + config, "RUST_LOG=error"}}},
 		endpoint:    "http://" + address,
 		credentials: []string{"AWS_ACCESS_KEY_ID=" + key, "AWS_SECRET_ACCESS_KEY=" + secret},
 	}
@@ -54,7 +55,7 @@ func startGarage(t *testing.T) *garage {
 	admin := func(command string) (out []byte) {
 		await(t, "garage "+command, func() bool {
 			cmd := exec.Command(program, strings.Fields(command)...)
-			cmd.Env = g.env
+			cmd.Env = g.Env
 			var err error
 			out, err = cmd.Output()
 			return err == nil
@@ -76,9 +77,9 @@ func (g *garage) url(path string) string {
 // balsa runs a command with the credentials, and returns its output.
 func (g *garage) balsa(t *testing.T, args ...string) string {
 	t.Helper()
-	p := &process{binary: binary(t), args: args, env: g.credentials}
+	p := &process{&proctest.Member{Binary: binary(t), Args: args, Env: g.credentials}}
 	if code := p.end(t); code != 0 {
-		t.Fatalf("%q exits with %d: %s", args, code, p.log)
+		t.Fatalf("%q exits with %d: %s", args, code, p.Log)
 	}
-	return p.log.String()
+	return p.Log.String()
 }

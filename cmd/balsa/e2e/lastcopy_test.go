@@ -44,7 +44,7 @@ func TestCorruptLastCopy(t *testing.T) {
 	if got := try(t, "", "status", "-w", "text", "--endpoints", address); !strings.Contains(got.out, "needs repair") {
 		t.Errorf("%+v", got)
 	}
-	if f := newDoctor(t, &process{client: address}).first("corruption", "needs repair"); f.Severity != "critical" ||
+	if f := newDoctor(t, serverAt(address)).first("corruption", "needs repair"); f.Severity != "critical" ||
 		!strings.Contains(f.Evidence[0], names[0]) {
 		t.Errorf("%+v", f)
 	}

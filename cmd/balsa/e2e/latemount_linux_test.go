@@ -37,7 +37,7 @@ func newMounts(t *testing.T, flags ...string) mounts {
 
 func (m mounts) awaitOutput(p *process, want string, args ...string) (out string) {
 	await(m.T, want, func() bool {
-		out = try(m.T, "", append(args, "--endpoints", p.client)...).out
+		out = try(m.T, "", append(args, "--endpoints", p.Client)...).out
 		return strings.Contains(out, want)
 	})
 	return out
@@ -50,8 +50,8 @@ func (m mounts) awaitKey(all ...*process) {
 }
 
 func (m mounts) awaitReadyz(p *process, want condition.Kind) {
-	await(m.T, p.name+" to report "+string(want), func() bool {
-		r, err := http.Get("http://" + p.client + "/readyz")
+	await(m.T, p.Name+" to report "+string(want), func() bool {
+		r, err := http.Get("http://" + p.Client + "/readyz")
 		return err == nil && r.Body.Close() == nil && r.Header.Get(condition.Header) == string(want) &&
 			(want != "" || r.StatusCode == http.StatusOK)
 	})
@@ -59,7 +59,7 @@ func (m mounts) awaitReadyz(p *process, want condition.Kind) {
 
 // toggle unmounts the volume at a path in a member's directory, or mounts it over what is there.
 func (m mounts) toggle(p *process, below string) {
-	at, volume := filepath.Join(m.dir, p.name, below), filepath.Join(m.dir, p.name+".volume")
+	at, volume := filepath.Join(m.dir, p.Name, below), filepath.Join(m.dir, p.Name+".volume")
 	from, to := at, volume
 	if _, err := os.Stat(volume); err == nil {
 		os.Rename(at, filepath.Join(m.TempDir(), "hidden")) // there may be nothing
@@ -100,7 +100,7 @@ func TestLateWALDisks(t *testing.T) {
 func TestReturnedWALIsSalvaged(t *testing.T) {
 	long.Test(t)
 	m := newMounts(t)
-	p, dir := m.all[0], filepath.Join(m.dir, m.all[0].name)
+	p, dir := m.all[0], filepath.Join(m.dir, m.all[0].Name)
 	for _, p := range m.all {
 		p.Kill()
 	}
@@ -127,7 +127,7 @@ func TestSecondClusterKeepsBoth(t *testing.T) {
 		m.awaitReadyz(p, "")
 	}
 	m.restartToggled("", m.all[0])
-	await(t, "the advice", func() bool { return strings.Contains(m.all[0].log.String(), "Keep all data directories") })
+	await(t, "the advice", func() bool { return strings.Contains(m.all[0].Log.String(), "Keep all data directories") })
 	if out := m.awaitOutput(m.all[1], "separate histories", "doctor"); strings.Contains(out, "firewall") {
 		t.Errorf("doctor blames the network:\n%s", out)
 	}
@@ -144,9 +144,9 @@ func TestOnlyCopyLacksItsWAL(t *testing.T) {
 	m.restartToggled("", m.all[1:]...)
 	m.awaitReadyz(m.all[1], "")
 	m.restartToggled("wal", p)
-	await(t, "the advice", func() bool { return strings.Contains(p.log.String(), "the only copy of your data") })
+	await(t, "the advice", func() bool { return strings.Contains(p.Log.String(), "the only copy of your data") })
 	m.awaitReadyz(p, condition.NoWAL)
-	out := try(t, "", "doctor", "--endpoints", p.client+","+m.all[1].client+","+m.all[2].client).out
+	out := try(t, "", "doctor", "--endpoints", p.Client+","+m.all[1].Client+","+m.all[2].Client).out
 	if !strings.Contains(out, "bootstrapped") || strings.Contains(out, "members re") {
 		t.Errorf("the doctor does not keep the only copy:\n%s", out)
 	}
@@ -160,7 +160,7 @@ func TestUnmountDoesNotBootstrap(t *testing.T) {
 		m.toggle(p, "")
 	}
 	for _, p := range m.all {
-		await(t, p.name+" to wait", func() bool { return strings.Contains(p.log.String(), "waiting to replace") })
+		await(t, p.Name+" to wait", func() bool { return strings.Contains(p.Log.String(), "waiting to replace") })
 	}
 	for _, p := range m.all {
 		p.Pause(t)
@@ -180,17 +180,17 @@ func TestCloneReplacesNoMember(t *testing.T) {
 	original, clone := m.all[0], m.all[2]
 	original.Kill()
 	clone.Kill()
-	dir := filepath.Join(m.dir, clone.name)
+	dir := filepath.Join(m.dir, clone.Name)
 	os.RemoveAll(dir)
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join(m.dir, original.name))); err != nil {
+	if err := os.CopyFS(dir, os.DirFS(filepath.Join(m.dir, original.Name))); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"wal", "wal-summary"} { // so it is to be replaced
 		os.RemoveAll(filepath.Join(dir, name))
 	}
 	if clone.start(t); clone.ExitCode() != cli.ExitReplaced ||
-		!strings.Contains(clone.log.String(), "was not replaced") {
-		t.Errorf("the clone logs:\n%s", clone.log)
+		!strings.Contains(clone.Log.String(), "was not replaced") {
+		t.Errorf("the clone logs:\n%s", clone.Log)
 	}
 	original.start(t)
 	m.awaitKey(original)

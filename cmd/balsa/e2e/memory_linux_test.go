@@ -51,7 +51,7 @@ func TestRandomCallsStayWithinMemory(t *testing.T) {
 		all.Go(func() {
 			r := &randomcalls.Client{Rand: rand.New(rand.NewPCG(*memorySeed, uint64(i))), Noise: noise}
 			for range *memoryCalls {
-				for _, err := range r.Send(t.Context(), conn, p.client) {
+				for _, err := range r.Send(t.Context(), conn, p.Client) {
 					if problem := unexpected(err); problem != "" {
 						t.Errorf("seed %d, client %d: %s: %.300v", *memorySeed, i, problem, err)
 					}
@@ -70,7 +70,7 @@ func TestRandomCallsStayWithinMemory(t *testing.T) {
 
 	for i, p := range c.processes {
 		expectWithin(t, p, limit)
-		await(t, p.name+" to take a large put", func() bool {
+		await(t, p.Name+" to take a large put", func() bool {
 			_, err := pb.NewKVClient(c.conn(i)).Put(t.Context(), &pb.PutRequest{Key: []byte("a"), Value: noise[:1<<20]})
 			return err == nil
 		})
@@ -81,10 +81,10 @@ func TestRandomCallsStayWithinMemory(t *testing.T) {
 func expectWithin(t *testing.T, p *process, limit int64) {
 	t.Helper()
 	peak := statusBytes(t, p, "VmHWM:")
-	if t.Logf("%s: a peak of %d MiB", p.name, peak>>20); peak > limit {
-		t.Errorf("%s peaked at %d MiB; the limit is %d", p.name, peak>>20, limit>>20)
+	if t.Logf("%s: a peak of %d MiB", p.Name, peak>>20); peak > limit {
+		t.Errorf("%s peaked at %d MiB; the limit is %d", p.Name, peak>>20, limit>>20)
 	}
-	await(t, p.name+" to hold nothing", func() bool {
+	await(t, p.Name+" to hold nothing", func() bool {
 		return strings.Contains(scrape(t, p), "\nbalsa_memory_held_bytes 0\n")
 	})
 }
@@ -114,14 +114,14 @@ func statusBytes(t *testing.T, p *process, name string) (bytes int64) {
 		_, err = fmt.Sscan(line, &bytes)
 	}
 	if err != nil {
-		t.Fatalf("%s has no %s %v\n%s", p.name, name, err, p.log)
+		t.Fatalf("%s has no %s %v\n%s", p.Name, name, err, p.Log)
 	}
 	return bytes << 10
 }
 
 func scrape(t *testing.T, p *process) string {
 	t.Helper()
-	response, err := (&http.Client{Timeout: time.Minute}).Get("http://" + p.client + "/metrics")
+	response, err := (&http.Client{Timeout: time.Minute}).Get("http://" + p.Client + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}

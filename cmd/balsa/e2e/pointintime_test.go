@@ -48,9 +48,9 @@ func TestBackupCommands(t *testing.T) {
 		t.Skip("starts processes")
 	}
 	t.Parallel()
-	url, c := filepath.Join(t.TempDir(), "archive"), newTestCluster(t, 2)
+	url, c := filepath.Join(t.TempDir(), "archive"), newTestCluster(t)
 	p := c.make("--backup-url", url)
-	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
+	p.Args = append(p.Args, "--initial-advertise-peer-urls", p.Peer)
 	c.start(p)
 	p.awaitReady(t)
 	awaitListed(t, url, 1)
@@ -69,7 +69,7 @@ func TestBackupCommands(t *testing.T) {
 		backupCommand(t, cli.ExitOK, fmt.Sprintf("state of revision %d at", revision), "restore", url,
 			"--data-dir", dir, "--revision", fmt.Sprint(revision), "--bump-revision", "0")
 		st := statusOf(t, dir)
-		if st.HashKV != hashKV(t, c.c.conns[0], revision).Hash || st.Users != 1 || (st.Leases == 1) != (revision < 5) {
+		if st.HashKV != hashKV(t, c.conns[0], revision).Hash || st.Users != 1 || (st.Leases == 1) != (revision < 5) {
 			t.Errorf("revision %d: %+v", revision, st)
 		}
 	}
@@ -95,18 +95,18 @@ func TestBackupCommands(t *testing.T) {
 	}
 
 	p.at(t, "compaction", "5")
-	backupCommand(t, cli.ExitOK, "same HashKV", "verify", url, "--revision", "5", "--endpoints", p.client)
-	backupCommand(t, cli.ExitFailure, "has compacted", "verify", url, "--revision", "2", "--endpoints", p.client)
+	backupCommand(t, cli.ExitOK, "same HashKV", "verify", url, "--revision", "5", "--endpoints", p.Client)
+	backupCommand(t, cli.ExitFailure, "has compacted", "verify", url, "--revision", "2", "--endpoints", p.Client)
 	other := c.bootstrap()
 	other.at(t, "put", "a", "other")
-	backupCommand(t, cli.ExitFailure, "HashKV mismatch", "verify", url, "--revision", "2", "--endpoints", other.client)
+	backupCommand(t, cli.ExitFailure, "HashKV mismatch", "verify", url, "--revision", "2", "--endpoints", other.Client)
 
 	file := filepath.Join(t.TempDir(), "db") // the spelling of 0.2.0
 	p.at(t, "backup", "save", file)
 	p.Kill()
 	backupCommand(t, cli.ExitOK, "It has 1 user", "status", file, "-w", "text")
 	backupCommand(t, cli.ExitInput, "snapshot status", "verify", file)
-	for _, source := range []string{file, c.dataDir(p)} {
+	for _, source := range []string{file, p.Dir} {
 		backupCommand(t, cli.ExitOK, "has 1 key", "restore", source, "--data-dir", t.TempDir())
 		backupCommand(t, cli.ExitInput, "not an archive", "restore", source, "--revision", "2")
 	}
@@ -129,14 +129,14 @@ func TestBackupCommandsEncrypted(t *testing.T) {
 		identity  = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX"
 		recipient = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj"
 	)
-	url, key, dir, c := t.TempDir(), filepath.Join(t.TempDir(), "key"), t.TempDir(), newTestCluster(t, 1)
+	url, key, dir, c := t.TempDir(), filepath.Join(t.TempDir(), "key"), t.TempDir(), newTestCluster(t)
 	noError(t, os.WriteFile(key, []byte(identity), 0o600))
 	p := c.make("--backup-url", url, "--backup-recipients", recipient)
-	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
+	p.Args = append(p.Args, "--initial-advertise-peer-urls", p.Peer)
 	c.start(p)
 	awaitListed(t, url, 1)
 	backupCommand(t, cli.ExitOK, "only the checksums", "verify", url)
-	backupCommand(t, cli.ExitInput, "--identity", "verify", url, "--endpoints", p.client)
+	backupCommand(t, cli.ExitInput, "--identity", "verify", url, "--endpoints", p.Client)
 	backupCommand(t, cli.ExitOK, `"hash":`, "verify", url, "--identity", key, "-w", "json")
 	backupCommand(t, cli.ExitInput, "--identity", "restore", url, "--data-dir", dir)
 	backupCommand(t, cli.ExitOK, "restored", "restore", url, "--data-dir", dir, "--identity", key)

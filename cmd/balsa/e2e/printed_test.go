@@ -20,6 +20,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/spf13/cobra"
 )
 
@@ -174,7 +175,7 @@ func runPrinted(t *testing.T, line string) {
 // startPrinted starts a server in a shell, and waits until it serves.
 func startPrinted(t *testing.T, line string, environ ...string) {
 	t.Helper()
-	p := &process{name: line, binary: "sh", args: []string{"-c", "exec " + line}, env: shellEnv(t, environ...)}
+	p := &process{&proctest.Member{Binary: "sh", Args: []string{"-c", "exec " + line}, Env: shellEnv(t, environ...)}}
 	p.start(t)
 	p.awaitReady(t)
 }

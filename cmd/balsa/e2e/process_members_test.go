@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -15,128 +13,11 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
-	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 var membersSeed = flag.Uint64("members-seed", 1, "the seed of TestProcessMembers")
-
-// testCluster creates the servers of one cluster.
-type testCluster struct {
-	t    *testing.T
-	c    *processCluster
-	dir  string
-	port int
-	made int
-}
-
-func newTestCluster(t *testing.T, servers int) *testCluster {
-	n := &testCluster{t: t, c: &processCluster{}, dir: t.TempDir(), port: freePorts(t, servers)}
-	t.Cleanup(n.c.close)
-	return n
-}
-
-// make creates a server without starting it.
-func (n *testCluster) make(more ...string) *process {
-	n.t.Helper()
-	i := n.made
-	n.made++
-	p := &process{
-		name: fmt.Sprintf("m%d", i), binary: binary(n.t), log: &proctest.Buffer{},
-		client: fmt.Sprintf("127.0.0.1:%d", n.port+dev.PortStep*i),
-		peer:   fmt.Sprintf("http://127.0.0.1:%d", n.port+dev.PortStep*i+1),
-	}
-	p.args = append([]string{"server", "--name", p.name, "--data-dir", n.dataDir(p), "--listen-client-urls",
-		"http://" + p.client,
-		"--listen-peer-urls", p.peer, "--heartbeat-interval", "50", "--election-timeout", "500"}, more...)
-	return p
-}
-
-func (n *testCluster) dataDir(p *process) string { return filepath.Join(n.dir, p.name) }
-
-// bootstrap starts the first member.
-func (n *testCluster) bootstrap() *process {
-	n.t.Helper()
-	p := n.make()
-	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
-	n.start(p)
-	p.awaitReady(n.t)
-	return p
-}
-
-func (n *testCluster) start(p *process) {
-	n.t.Helper()
-	p.start(n.t)
-	n.c.connect(n.t, p)
-}
-
-func (n *testCluster) endpoints() string {
-	var all []string
-	for _, p := range n.c.processes {
-		all = append(all, p.client)
-	}
-	return strings.Join(all, ",")
-}
-
-// do runs a command and returns its output. It retries, because on a stalled host members lose contact and leadership
-// transfers fail.
-func (n *testCluster) do(args ...string) string {
-	n.t.Helper()
-	for until := time.Now().Add(clitest.Timeout); ; time.Sleep(50 * time.Millisecond) {
-		got := try(n.t, "", append(args, "--endpoints", n.endpoints())...)
-		if got.code == cli.ExitOK {
-			return got.out
-		}
-		again := args[0] == "move-leader" || strings.Contains(got.err, "which the leader cannot reach")
-		if !again || time.Now().After(until) {
-			n.t.Fatalf("%v: %d %s", args, got.code, got.err)
-		}
-	}
-}
-
-// awaitVoters waits until the cluster has exactly that many members, all started and voting.
-func (n *testCluster) awaitVoters(voters int) {
-	n.t.Helper()
-	last := ""
-	defer func() {
-		if n.t.Failed() {
-			n.t.Log(last)
-		}
-	}()
-	await(n.t, fmt.Sprintf("%d voters", voters), func() bool {
-		got := try(n.t, "", "members", "-w", "simple", "--endpoints", n.endpoints())
-		last = got.out + got.err
-		return got.code == cli.ExitOK && strings.Count(got.out, "\n") == voters &&
-			strings.Count(got.out, ", started, ") == voters && !strings.Contains(got.out, "catching up")
-	})
-}
-
-// drop waits until a process has exited because its member was removed, and forgets it.
-func (n *testCluster) drop(p *process) {
-	n.t.Helper()
-	n.c.mu.Lock()
-	for i, q := range n.c.processes {
-		if p == q {
-			n.c.conns[i].Close()
-			n.c.processes = append(n.c.processes[:i:i], n.c.processes[i+1:]...)
-			n.c.conns = append(n.c.conns[:i:i], n.c.conns[i+1:]...)
-			break
-		}
-	}
-	n.c.mu.Unlock()
-	if code := p.ExitCode(); code != cli.ExitRemoved {
-		n.t.Errorf("%s was removed and exited with %d:\n%s", p.name, code, p.log)
-	}
-}
-
-// end starts the process, waits for it to exit, and returns the exit code.
-func (p *process) end(t *testing.T) int {
-	t.Helper()
-	p.start(t)
-	return p.ExitCode()
-}
 
 // TestProcessMembers: under write load, a cluster grows from one member to three and five, and shrinks to three, by the
 // documented commands. At each step a member is killed and restarted. No acknowledged write is lost.
@@ -144,20 +25,20 @@ func TestProcessMembers(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	random := rand.New(rand.NewPCG(*membersSeed, 0))
-	n := newTestCluster(t, 5)
+	n := newTestCluster(t)
 	n.bootstrap()
-	l := startLoad(n.c, 4)
+	l := startLoad(n, 4)
 	defer l.wait.Wait()
 	defer l.stop()
 	killOne := func() {
 		t.Helper()
-		p := n.c.processes[random.IntN(len(n.c.processes))]
+		p := n.processes[random.IntN(len(n.processes))]
 		p.Kill()
 		resumed := l.from(t)
 		time.Sleep(time.Duration(random.IntN(300)) * time.Millisecond)
 		p.start(t)
 		p.awaitReady(t)
-		t.Logf("%s killed, of %d; writes resumed after %v", p.name, len(n.c.processes), resumed())
+		t.Logf("%s killed, of %d; writes resumed after %v", p.Name, len(n.processes), resumed())
 	}
 	killOne()
 
@@ -167,13 +48,9 @@ func TestProcessMembers(t *testing.T) {
 
 	// This follows etcd's runbook.
 	third := n.make()
-	n.do("members", "add", third.peer)
-	var initial []string
-	for _, p := range append(n.c.processes, third) {
-		initial = append(initial, p.name+"="+p.peer)
-	}
-	third.args = append(third.args, "--initial-advertise-peer-urls", third.peer, "--initial-cluster-state", "existing",
-		"--initial-cluster", strings.Join(initial, ","))
+	n.do("members", "add", third.Peer)
+	third.Args = append(third.Args, "--initial-advertise-peer-urls", third.Peer, "--initial-cluster-state", "existing",
+		"--initial-cluster", n.initialCluster())
 	n.start(third)
 	killOne()
 	n.awaitVoters(3)
@@ -183,11 +60,11 @@ func TestProcessMembers(t *testing.T) {
 		killOne()
 		n.awaitVoters(voters)
 	}
-	to := n.c.processes[random.IntN(5)].name
+	to := n.processes[random.IntN(5)].Name
 	n.do("move-leader", to)
 	for voters := 4; voters >= 3; voters-- {
-		p := n.c.processes[random.IntN(voters+1)]
-		n.do("members", "remove", p.name)
+		p := n.processes[random.IntN(voters+1)]
+		n.do("members", "remove", p.Name)
 		n.drop(p)
 		killOne()
 		n.awaitVoters(voters)
@@ -196,7 +73,7 @@ func TestProcessMembers(t *testing.T) {
 	l.stop()
 	l.wait.Wait()
 	t.Logf("%d acknowledged; failed: %v", len(l.acked), l.failed)
-	n.c.verify(t, l.acked)
+	n.verify(t, l.acked)
 }
 
 // TestProcessJoin: a join can be interrupted and retried any number of times. A server whose data directory is lost or
@@ -204,9 +81,9 @@ func TestProcessMembers(t *testing.T) {
 func TestProcessJoin(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	n := newTestCluster(t, 3)
+	n := newTestCluster(t)
 	first := n.bootstrap()
-	second := n.make("--join", "http://"+first.client)
+	second := n.make("--join", "http://"+first.Client)
 	for delay := 0 * time.Millisecond; delay < 60*time.Millisecond; delay += 6 * time.Millisecond {
 		second.start(t)
 		time.Sleep(delay)
@@ -217,9 +94,9 @@ func TestProcessJoin(t *testing.T) {
 	n.awaitVoters(2)
 
 	// This member is added by hand first.
-	third := n.make("--join", second.client)
-	if out := n.do("members", "add", "--learner", third.peer); !strings.Contains(out, "--join http://") ||
-		!strings.Contains(out, third.peer) {
+	third := n.make("--join", second.Client)
+	if out := n.do("members", "add", "--learner", third.Peer); !strings.Contains(out, "--join http://") ||
+		!strings.Contains(out, third.Peer) {
 		t.Errorf("wrong next steps: %s", out)
 	}
 	n.start(third)
@@ -228,7 +105,7 @@ func TestProcessJoin(t *testing.T) {
 		t.Errorf("status: %s", out)
 	}
 	await(t, "the learner to be promoted", func() bool {
-		return try(t, "", "members", "promote", third.name, "--endpoints", n.endpoints()).code == cli.ExitOK
+		return try(t, "", "members", "promote", third.Name, "--endpoints", n.endpoints()).code == cli.ExitOK
 	})
 	n.awaitVoters(3)
 
@@ -241,14 +118,14 @@ func TestProcessJoin(t *testing.T) {
 	}
 
 	n.loseDataDir(third)
-	n.useForeignDataDir(n.c.processes[1])
+	n.useForeignDataDir(n.processes[1])
 
 	// This member is removed, and started again.
 	n.do("members", "remove", "m2")
 	n.drop(third)
 	if code := third.end(t); code != cli.ExitRemoved ||
-		!strings.Contains(third.log.String(), "was removed from the cluster") {
-		t.Errorf("after its removal, a restart exited with %d: %s", code, third.log)
+		!strings.Contains(third.Log.String(), "was removed from the cluster") {
+		t.Errorf("after its removal, a restart exited with %d: %s", code, third.Log)
 	}
 }
 
@@ -256,17 +133,17 @@ func TestProcessJoin(t *testing.T) {
 func (n *testCluster) loseDataDir(p *process) {
 	t := n.t
 	t.Helper()
-	if err := os.RemoveAll(n.dataDir(p)); err != nil {
+	if err := os.RemoveAll(p.Dir); err != nil {
 		t.Fatal(err)
 	}
 	if code := p.end(t); code != cli.ExitReplaced {
-		t.Fatalf("without its data directory it exited with %d: %s", code, p.log)
+		t.Fatalf("without its data directory it exited with %d: %s", code, p.Log)
 	}
-	said := regexp.MustCompile(`(?m)^  balsa doctor --endpoints (.*)$`).FindStringSubmatch(p.log.String())
+	said := regexp.MustCompile(`(?m)^  balsa doctor --endpoints (.*)$`).FindStringSubmatch(p.Log.String())
 	if said == nil {
-		t.Fatalf("the error has no advice: %s", p.log)
+		t.Fatalf("the error has no advice: %s", p.Log)
 	}
-	runPrinted(t, newDoctor(t, &process{client: said[1]}).replacement())
+	runPrinted(t, newDoctor(t, serverAt(said[1])).replacement())
 	p.start(t)
 	p.awaitReady(t)
 	n.awaitVoters(3)
@@ -277,16 +154,15 @@ func (n *testCluster) useForeignDataDir(p *process) {
 	t := n.t
 	t.Helper()
 	p.Kill()
-	args := p.args
-	other := newTestCluster(t, 1)
+	args := p.Args
+	other := newTestCluster(t)
 	alone := other.bootstrap()
 	alone.Kill()
-	p.args = append(args[:4:4], other.dataDir(alone))
-	p.args = append(p.args, args[5:]...)
-	if code := p.end(t); code != cli.ExitInput || !strings.Contains(p.log.String(), "belongs to cluster") {
-		t.Errorf("with another cluster's data directory it exited with %d: %s", code, p.log)
+	p.SetFlag("--data-dir", alone.Dir)
+	if code := p.end(t); code != cli.ExitInput || !strings.Contains(p.Log.String(), "belongs to cluster") {
+		t.Errorf("with another cluster's data directory it exited with %d: %s", code, p.Log)
 	}
-	p.args = args
+	p.Args = args
 	p.start(t)
 	p.awaitReady(t)
 }
@@ -298,20 +174,20 @@ func TestProcessAlone(t *testing.T) {
 		t.Skip("starts processes")
 	}
 	t.Parallel()
-	n := newTestCluster(t, 2)
+	n := newTestCluster(t)
 	first := n.bootstrap()
-	second := n.make("--join", first.client)
+	second := n.make("--join", first.Client)
 	n.start(second)
 	second.awaitReady(t)
 	n.awaitVoters(2)
 	first.Kill()
-	if err := os.RemoveAll(n.dataDir(first)); err != nil {
+	if err := os.RemoveAll(first.Dir); err != nil {
 		t.Fatal(err)
 	}
-	if code := first.end(t); code != cli.ExitReplaced || !strings.Contains(first.log.String(), "balsa doctor ") {
-		t.Errorf("without its data directory it exited with %d: %s", code, first.log)
+	if code := first.end(t); code != cli.ExitReplaced || !strings.Contains(first.Log.String(), "balsa doctor ") {
+		t.Errorf("without its data directory it exited with %d: %s", code, first.Log)
 	}
-	if _, err := os.Stat(n.dataDir(first)); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(first.Dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("it created a data directory: %v", err)
 	}
 }
@@ -329,21 +205,20 @@ func TestProcessLost(t *testing.T) {
 	}
 	first, last := c.processes[0], c.processes[2]
 	last.Kill()
-	dir := last.args[4]
+	dir := last.Dir
 	if err := os.Rename(dir, dir+".away"); err != nil {
 		t.Fatal(err)
 	}
-	if code := last.end(t); code != cli.ExitReplaced || !strings.Contains(last.log.String(), "balsa doctor ") {
-		t.Errorf("without its data directory it exited with %d: %s", code, last.log)
+	if code := last.end(t); code != cli.ExitReplaced || !strings.Contains(last.Log.String(), "balsa doctor ") {
+		t.Errorf("without its data directory it exited with %d: %s", code, last.Log)
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("it created a data directory: %v", err)
 	}
-	beside := *last
-	beside.args = append(append([]string{}, last.args...), "--initial-cluster-token", "another")
+	beside := last.withFlags("--initial-cluster-token", "another")
 	if code := beside.end(t); code != cli.ExitInput ||
-		!strings.Contains(beside.log.String(), "these settings bootstrap a different one") {
-		t.Errorf("bootstrapping another cluster, it exited with %d: %s", code, beside.log)
+		!strings.Contains(beside.Log.String(), "these settings bootstrap a different one") {
+		t.Errorf("bootstrapping another cluster, it exited with %d: %s", code, beside.Log)
 	}
 	if err := os.Rename(dir+".away", dir); err != nil {
 		t.Fatal(err)
@@ -351,7 +226,7 @@ func TestProcessLost(t *testing.T) {
 	last.start(t)
 	last.awaitReady(t)
 	for until := time.Now().Add(clitest.Timeout); ; time.Sleep(50 * time.Millisecond) {
-		got := try(t, "", "members", "remove", "m2", "--endpoints", first.client)
+		got := try(t, "", "members", "remove", "m2", "--endpoints", first.Client)
 		if got.code == cli.ExitOK {
 			break
 		}
@@ -365,7 +240,7 @@ func TestProcessLost(t *testing.T) {
 			last.start(t)
 		}
 		if code := last.ExitCode(); code != cli.ExitRemoved {
-			t.Errorf("after its removal it exited with %d: %s", code, last.log)
+			t.Errorf("after its removal it exited with %d: %s", code, last.Log)
 		}
 	}
 }

@@ -18,14 +18,12 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/buildinfo"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
 )
 
 // resumeMax is the longest failover that a cluster may need. A stalled host can exceed it, but not resumeTries times in
@@ -34,30 +32,6 @@ const (
 	resumeMax   = 2 * time.Second
 	resumeTries = 4
 )
-
-// process is a "balsa server" that a test can start several times.
-type process struct {
-	name, client, peer string
-	args, env          []string // without env it has the environment of the test
-	binary             string
-
-	*proctest.Process                  // of the latest start
-	log               *proctest.Buffer // likewise
-}
-
-func (p *process) start(t *testing.T) {
-	t.Helper()
-	cmd := exec.Command(p.binary, securityOf(t).serverArgs(p.args)...)
-	cmd.Env = p.env
-	p.Process = proctest.Start(t, cmd)
-	p.log = p.Log
-}
-
-func (p *process) awaitReady(t *testing.T) {
-	t.Helper()
-	p.AwaitLog(t, `"msg":"`+proctest.Ready+`"`)
-	securityOf(t).enableAuth(p)
-}
 
 // realBinary makes the tests build the program. Otherwise the test binary stands in for it, which saves a link: see
 // TestMain. The long tests measure the memory of processes, and the race detector would slow the servers down.
@@ -87,126 +61,9 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// processCluster is a number of processes that are members. Some may be added and removed while clients write.
-type processCluster struct {
-	processes []*process
-
-	mu    sync.Mutex
-	conns []*grpc.ClientConn // one to each process
-}
-
-// conn returns a connection to one of the processes.
-func (c *processCluster) conn(i int) *grpc.ClientConn {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.conns[i%len(c.conns)]
-}
-
-// connect makes p one of the cluster's processes.
-func (c *processCluster) connect(t *testing.T, p *process) {
-	t.Helper()
-	conn := dialProcess(t, p)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.processes, c.conns = append(c.processes, p), append(c.conns, conn)
-}
-
-// reconnect connects to a process at its new client address.
-func (c *processCluster) reconnect(t *testing.T, p *process) {
-	t.Helper()
-	conn := dialProcess(t, p)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	i := slices.Index(c.processes, p)
-	c.conns[i].Close()
-	c.conns[i] = conn
-}
-
-func dialProcess(t *testing.T, p *process) *grpc.ClientConn {
-	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+p.client, grpc.WithTransportCredentials(securityOf(t).credentials()),
-		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: clitest.Timeout, Backoff: backoff.Config{
-			BaseDelay: 20 * time.Millisecond, Multiplier: 1.5, MaxDelay: 100 * time.Millisecond,
-		}}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return conn
-}
-
-func startCluster(t *testing.T, more ...string) *processCluster {
-	t.Helper()
-	return startClusterOf(t, binary(t), more...)
-}
-
-// startClusterOf starts three members, as processes of the given program.
-func startClusterOf(t *testing.T, binary string, more ...string) *processCluster {
-	t.Helper()
-	return startClusterIn(t, t.TempDir(), binary, more...)
-}
-
-// startClusterIn puts each member's data directory in dir.
-func startClusterIn(t *testing.T, dir, binary string, more ...string) *processCluster {
-	t.Helper()
-	port := freePorts(t, 3)
-	c := &processCluster{}
-	var members []proctest.Member
-	for i := range 3 {
-		members = append(members, proctest.Member{Name: fmt.Sprintf("m%d", i),
-			Client: fmt.Sprintf("127.0.0.1:%d", port+dev.PortStep*i),
-			Peer:   fmt.Sprintf("127.0.0.1:%d", port+dev.PortStep*i+1)})
-	}
-	for _, m := range members {
-		p := &process{name: m.Name, binary: binary, client: m.Client, peer: "http://" + m.Peer}
-		p.args = slices.Concat([]string{"server"}, m.Flags(dir, members),
-			[]string{"--initial-cluster-state", "new", "--initial-cluster-token", "process-test"}, more)
-		p.start(t)
-		c.connect(t, p)
-	}
-	t.Cleanup(c.close)
-	c.awaitReady(t)
-	return c
-}
-
-func (c *processCluster) close() {
-	for i, p := range c.processes {
-		c.conns[i].Close()
-		p.Kill()
-	}
-}
-
-func (c *processCluster) awaitReady(t *testing.T) {
-	t.Helper()
-	for _, p := range c.processes {
-		p.awaitReady(t)
-	}
-}
-
-// leader returns the leader's position in c.processes, once all members agree on it.
-func (c *processCluster) leader(t *testing.T) (leader int) {
-	t.Helper()
-	await(t, "members to agree on a leader", func() bool {
-		leaders := map[uint64]int{}
-		for i, conn := range c.conns {
-			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-			s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
-			cancel()
-			if err != nil || s.Leader == 0 {
-				return false
-			}
-			leaders[s.Leader]++
-			if s.Leader == s.Header.MemberId {
-				leader = i
-			}
-		}
-		return len(leaders) == 1
-	})
-	return leader
-}
-
 // load writes keys, each of them once, and remembers which writes were acknowledged.
 type load struct {
-	cluster *processCluster
+	cluster *testCluster
 	stop    context.CancelFunc
 	wait    sync.WaitGroup
 
@@ -218,7 +75,7 @@ type load struct {
 }
 
 // startLoad starts closed-loop writers, and an open-loop one that starts a write every 10 ms.
-func startLoad(c *processCluster, writers int) *load {
+func startLoad(c *testCluster, writers int) *load {
 	ctx, stop := context.WithCancel(context.Background())
 	l := &load{cluster: c, stop: stop, acked: map[string]string{}, failed: map[string]int{}}
 	for w := range writers {
@@ -375,7 +232,7 @@ func killProcesses(t *testing.T, limit time.Duration) {
 
 // verify checks that every acknowledged write is there, and that all members have the same keys at the same
 // revisions.
-func (c *processCluster) verify(t *testing.T, acked map[string]string) {
+func (c *testCluster) verify(t *testing.T, acked map[string]string) {
 	t.Helper()
 	all := func(member int, serializable bool) map[string]string {
 		ctx, cancel := context.WithTimeout(context.Background(), clitest.Timeout)
@@ -383,7 +240,7 @@ func (c *processCluster) verify(t *testing.T, acked map[string]string) {
 		everything := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Serializable: serializable}
 		r, err := pb.NewKVClient(c.conns[member]).Range(ctx, everything, grpc.MaxCallRecvMsgSize(1<<30))
 		if err != nil {
-			t.Fatalf("%s: %v", c.processes[member].name, err)
+			t.Fatalf("%s: %v", c.processes[member].Name, err)
 		}
 		got := map[string]string{}
 		for _, kv := range r.Kvs {
@@ -405,7 +262,7 @@ func (c *processCluster) verify(t *testing.T, acked map[string]string) {
 		t.Errorf("%d of %d acknowledged writes are lost", lost, len(acked))
 	}
 	for i := range c.conns {
-		await(t, c.processes[i].name+" to have what the first has",
+		await(t, c.processes[i].Name+" to have what the first has",
 			func() bool { return maps.Equal(all(i, true), want) })
 	}
 }
@@ -421,19 +278,15 @@ func TestProcessStops(t *testing.T) {
 }
 
 func stopProcess(t *testing.T, limit time.Duration) {
-	binary := binary(t)
-	port, dir := freePorts(t, 1), filepath.Join(t.TempDir(), "data")
-	urls := []string{fmt.Sprintf("http://127.0.0.1:%d", port), fmt.Sprintf("http://127.0.0.1:%d", port+1)}
-	args := []string{"server", "--data-dir", dir, "--listen-client-urls", urls[0], "--listen-peer-urls", urls[1],
-		"--initial-advertise-peer-urls", urls[1], "--initial-cluster", "default=" + urls[1]}
+	p := &process{newTestCluster(t).servers.AddInitial(t, "default")[0]}
+	dir := p.Dir
 	signals := []os.Signal{syscall.SIGTERM, syscall.SIGINT}
 	for tries := 1; len(signals) > 0; tries++ {
 		signal := signals[0]
-		p := &process{name: "default", binary: binary, args: args}
 		p.start(t)
 		p.awaitReady(t)
 		for dir, want := range map[string]string{dir: dir + " is in use", dir + "2": "is in use by another process"} {
-			second := exec.Command(binary, append(args, "--data-dir", dir)...)
+			second := exec.Command(p.Binary, append(p.Args, "--data-dir", dir)...)
 			said, err := second.CombinedOutput()
 			if second.ProcessState.ExitCode() != cli.ExitFailure || !strings.Contains(string(said), want) {
 				t.Errorf("a second server: %v %s", err, said)
@@ -442,7 +295,7 @@ func stopProcess(t *testing.T, limit time.Duration) {
 		start := time.Now()
 		p.Signal(signal)
 		if err := p.Wait(); err != nil {
-			t.Errorf("%v: %v\n%s", signal, err, p.log)
+			t.Errorf("%v: %v\n%s", signal, err, p.Log)
 		}
 		if took := time.Since(start); took <= limit {
 			signals, tries = signals[1:], 0
@@ -450,10 +303,10 @@ func stopProcess(t *testing.T, limit time.Duration) {
 		} else if t.Logf("%v: took %v", signal, took); tries == 4 {
 			t.Fatalf("%v: took more than %v each time", signal, limit)
 		}
-		if got := p.log.String(); !strings.HasSuffix(strings.TrimSpace(got), `"msg":"stopped"}`) {
+		if got := p.Log.String(); !strings.HasSuffix(strings.TrimSpace(got), `"msg":"stopped"}`) {
 			t.Errorf("%v: %s", signal, got)
 		}
-		l, err := net.Listen("tcp", strings.TrimPrefix(urls[0], "http://"))
+		l, err := net.Listen("tcp", p.Client)
 		if err != nil {
 			t.Errorf("the port is not free: %v", err)
 			continue

@@ -30,7 +30,7 @@ func TestRecordALeadersDeath(t *testing.T) {
 	for i, p := range c.processes {
 		a, out := clitest.NewApp(slow), &proctest.Buffer{}
 		a.Stdout = out
-		args := []string{"record", file(i), "--endpoints", p.client, fmt.Sprint("--no-values=", i == 0)}
+		args := []string{"record", file(i), "--endpoints", p.Client, fmt.Sprint("--no-values=", i == 0)}
 		go func() { ended <- root.Run(t.Context(), a, args) }()
 		await(t, "the recording to start", func() bool { return strings.Contains(out.String(), "Ctrl-C") })
 	}

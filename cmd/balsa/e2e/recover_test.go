@@ -28,11 +28,11 @@ func TestRecover(t *testing.T) {
 	eventually := func(p *process, text string, args ...string) {
 		t.Helper()
 		await(t, text, func() bool {
-			got := try(t, "", append(args, "--endpoints", p.client)...)
+			got := try(t, "", append(args, "--endpoints", p.Client)...)
 			return strings.Contains(got.out+got.err, text)
 		})
 	}
-	(&testCluster{t: t, c: c}).awaitVoters(3)
+	c.awaitVoters(3)
 	eventually(survivor, "OK", "put", "key", "precious")
 	expect(cli.ExitInput, "in use", "data", "check", data)
 	survivor.Kill()
@@ -53,15 +53,15 @@ func TestRecover(t *testing.T) {
 	}
 	for _, p := range old {
 		if code := p.ExitCode(); code != cli.ExitRemoved {
-			t.Fatalf("%s returned, and exited with %d:\n%s", p.name, code, p.log)
+			t.Fatalf("%s returned, and exited with %d:\n%s", p.Name, code, p.Log)
 		}
 	}
 	survivor.Kill()
 	if code := old[0].end(t); code != cli.ExitRemoved {
-		t.Fatalf("restart of a fenced member: exit code %d:\n%s", code, old[0].log)
+		t.Fatalf("restart of a fenced member: exit code %d:\n%s", code, old[0].Log)
 	}
 	survivor.start(t)
-	if !strings.Contains(next, "--join http://"+survivor.client) || strings.Contains(next, "balsa server") {
+	if !strings.Contains(next, "--join http://"+survivor.Client) || strings.Contains(next, "balsa server") {
 		t.Fatalf("want --join, and no command that lacks the usual configuration:\n%s", next)
 	}
 	old[0].rejoin(t, survivor)

@@ -48,8 +48,8 @@ var exits = []struct{ stdin, command string }{
 func TestReleasedExits(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	n := newTestCluster(t, 3)
-	endpoints := strings.NewReplacer("LIVE", n.bootstrap().client, "DEAD", deadAddress(t))
+	n := newTestCluster(t)
+	endpoints := strings.NewReplacer("LIVE", n.bootstrap().Client, "DEAD", deadAddress(t))
 	var lines []string
 	ended := func(code int, what string) { lines = append(lines, fmt.Sprintf("%d %s", code, what)) }
 	for _, e := range exits {
@@ -68,12 +68,12 @@ func TestReleasedExits(t *testing.T) {
 	}
 	removed, lost := join(2), join(3)
 	lost.Kill()
-	if err := os.RemoveAll(n.dataDir(lost)); err != nil {
+	if err := os.RemoveAll(lost.Dir); err != nil {
 		t.Fatal(err)
 	}
 	ended(lost.end(t), "server, after its folder was lost")
-	n.do("members", "remove", lost.name)
-	n.do("members", "remove", removed.name)
+	n.do("members", "remove", lost.Name)
+	n.do("members", "remove", removed.Name)
 	ended(removed.ExitCode(), "server, when it is removed")
 	ended(removed.end(t), "server, after it was removed")
 	released.Hold(t, "exits.txt", lines)

@@ -35,27 +35,26 @@ type storedServer struct {
 
 func startStored(t *testing.T, dir string, flags ...string) *storedServer {
 	t.Helper()
-	p := &process{name: dir, client: loopback.Address(t), peer: "http://" + loopback.Address(t)}
-	p.log = &proctest.Buffer{}
+	client, peer, log := loopback.Address(t), "http://"+loopback.Address(t), &proctest.Buffer{}
 	a := clitest.NewApp(nil)
-	a.Stderr = p.log
+	a.Stderr = log
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan int)
 	go func() {
-		args := []string{"server", "--data-dir", dir, "--listen-client-urls", "http://" + p.client,
-			"--listen-peer-urls", p.peer, "--initial-advertise-peer-urls", p.peer, "--bcrypt-cost", "4"}
+		args := []string{"server", "--data-dir", dir, "--listen-client-urls", "http://" + client,
+			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--bcrypt-cost", "4"}
 		ended <- root.Run(ctx, a, append(args, flags...))
 	}()
-	s := &storedServer{t: t, client: p.client, conn: dialProcess(t, p)}
+	s := &storedServer{t: t, client: client, conn: dialProcess(t, serverAt(client))}
 	s.stop = sync.OnceFunc(func() {
 		s.conn.Close()
 		cancel()
 		if code := <-ended; code != cli.ExitOK {
-			t.Errorf("the server exits with %d:\n%s", code, p.log)
+			t.Errorf("the server exits with %d:\n%s", code, log)
 		}
 	})
 	t.Cleanup(s.stop)
-	await(t, "the server to be ready", func() bool { return strings.Contains(p.log.String(), "ready to serve client") })
+	await(t, "the server to be ready", func() bool { return strings.Contains(log.String(), "ready to serve client") })
 	s.token, _ = s.login("root") // which fails if authentication is disabled
 	return s
 }

@@ -56,7 +56,7 @@ func TestRepairWithoutAnIntactStore(t *testing.T) {
 	c := newRepairCluster(t)
 	c.round([]int{0, 1, 2}, "stopped", func(i int) string { return c.corruptValue(i, coldKey(100*i)) })
 	if !slices.ContainsFunc(c.processes, func(p *process) bool {
-		return strings.Contains(p.log.String(), "the store was rebuilt")
+		return strings.Contains(p.Log.String(), "the store was rebuilt")
 	}) {
 		t.Error("no member has rebuilt its store")
 	}
@@ -66,7 +66,7 @@ func TestRepairWithoutAnIntactStore(t *testing.T) {
 func TestDoctorWithoutAnIntactStore(t *testing.T) {
 	long.Test(t)
 	c := newRepairCluster(t)
-	endpoints := "--endpoints=" + c.processes[0].client
+	endpoints := "--endpoints=" + c.processes[0].Client
 	for _, command := range []string{"user add root:secret", "user grant-role root root", "auth enable"} {
 		if r := try(t, "", append(strings.Fields(command), endpoints)...); r.code != 0 {
 			t.Fatalf("%s: %+v", command, r)
@@ -88,7 +88,7 @@ func TestDoctorWithoutAnIntactStore(t *testing.T) {
 
 // corruptValue flips a bit of a cold key's value at a stopped member, and returns the names of the changed files.
 func (c *repairCluster) corruptValue(member int, key string) (what string) {
-	names, _ := filepath.Glob(filepath.Join(c.dir, c.processes[member].name, "store/*/*.blob"))
+	names, _ := filepath.Glob(filepath.Join(c.dir, c.processes[member].Name, "store/*/*.blob"))
 	for _, name := range names {
 		b, _ := os.ReadFile(name)
 		if at := bytes.Index(b, repairValue(key)[:32]); at >= 0 {
@@ -102,7 +102,7 @@ func (c *repairCluster) corruptValue(member int, key string) (what string) {
 
 // repairCluster has keys that are written once, with a value that follows from the key.
 type repairCluster struct {
-	*processCluster
+	*testCluster
 	t               *testing.T
 	r               *rand.Rand
 	dir             string
@@ -133,7 +133,7 @@ func newRepairCluster(t *testing.T) *repairCluster {
 	if c.dir == "" {
 		c.dir = t.TempDir()
 	}
-	c.processCluster = startClusterIn(t, c.dir, binary(t),
+	c.testCluster = startClusterIn(t, c.dir, binary(t),
 		strings.Fields("--heartbeat-interval 20 --election-timeout 200 --scrub-interval 200ms "+*repairArgs)...)
 	t.Cleanup(c.showLogs)
 	c.retry("a lease", func(ctx context.Context) error { // from then on, snapshots have no keys
@@ -165,9 +165,9 @@ func (c *repairCluster) showLogs() {
 		return
 	}
 	for i, p := range c.processes {
-		log := c.earlierLogs[i] + p.log.String()
-		_ = os.WriteFile(filepath.Join(c.dir, p.name+".log"), []byte(log), 0o600)
-		c.t.Logf("%s:\n%s", p.name, log[max(0, len(log)-8000):])
+		log := c.earlierLogs[i] + p.Log.String()
+		_ = os.WriteFile(filepath.Join(c.dir, p.Name+".log"), []byte(log), 0o600)
+		c.t.Logf("%s:\n%s", p.Name, log[max(0, len(log)-8000):])
 	}
 }
 
@@ -245,7 +245,7 @@ func (c *repairCluster) round(victims []int, state string, fault func(member int
 	var logged [3]int
 	for _, i := range victims {
 		if state == "running" {
-			logged[i] = len(c.processes[i].log.String())
+			logged[i] = len(c.processes[i].Log.String())
 		} else {
 			c.stop(i, state)
 		}
@@ -266,7 +266,7 @@ func (c *repairCluster) round(victims []int, state string, fault func(member int
 	}
 	for _, i := range victims {
 		p := c.processes[i]
-		if c.awaitScrubbed(p, since); corruptionLogged.MatchString(p.log.String()[logged[i]:]) {
+		if c.awaitScrubbed(p, since); corruptionLogged.MatchString(p.Log.String()[logged[i]:]) {
 			c.noticed++
 		} else if state == "running" { // a start reads the WAL; undetected faults would add up over the rounds
 			c.stop(i, "killed")
@@ -288,14 +288,14 @@ func (c *repairCluster) stop(i int, state string) {
 	} else {
 		noError(c.t, p.Stop())
 	}
-	c.earlierLogs[i] = p.log.String()
+	c.earlierLogs[i] = p.Log.String()
 }
 
 var dataFile = regexp.MustCompile(`^wal/|^snapshots/|/MANIFEST|\.sst$|\.blob$`)
 
 // corruptAny picks a kind of file first, so that each gets its share. All small files are one kind.
 func (c *repairCluster) corruptAny(i int) (what string) {
-	dir, wanted := filepath.Join(c.dir, c.processes[i].name), regexp.MustCompile(*repairFiles)
+	dir, wanted := filepath.Join(c.dir, c.processes[i].Name), regexp.MustCompile(*repairFiles)
 	c.retry("a file to corrupt", func(context.Context) (err error) {
 		fault, kinds := c.pick(strings.Split(*repairFaults, ",")), map[string][]string{}
 		_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
@@ -357,11 +357,11 @@ func probe(ctx context.Context, url string) (string, error) {
 
 // awaitScrubbed waits until a member is ready, and a scrub that started after a given time has found nothing.
 func (c *repairCluster) awaitScrubbed(p *process, since time.Time) {
-	c.retry(p.name+" to heal", func(ctx context.Context) error {
-		if _, err := probe(ctx, "http://"+p.client+"/readyz"); err != nil {
+	c.retry(p.Name+" to heal", func(ctx context.Context) error {
+		if _, err := probe(ctx, "http://"+p.Client+"/readyz"); err != nil {
 			return err
 		}
-		text, err := probe(ctx, "http://"+p.client+"/metrics")
+		text, err := probe(ctx, "http://"+p.Client+"/metrics")
 		_, value, _ := strings.Cut(text, "\nbalsa_store_scrub_timestamp_seconds ")
 		value, _, _ = strings.Cut(value, "\n")
 		at, _ := strconv.ParseFloat(value, 64)
@@ -377,7 +377,7 @@ func (c *repairCluster) verify() {
 	var revision int64
 	hashes := map[uint32]bool{}
 	for i, p := range c.processes {
-		c.retry("the keys of "+p.name, func(ctx context.Context) error {
+		c.retry("the keys of "+p.Name, func(ctx context.Context) error {
 			got, err := c.kv(i).Range(ctx, &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")},
 				grpc.MaxCallRecvMsgSize(1<<30))
 			if err != nil {
@@ -386,11 +386,11 @@ func (c *repairCluster) verify() {
 			has := map[string]bool{}
 			for _, kv := range got.Kvs {
 				if has[string(kv.Key)] = true; !bytes.Equal(kv.Value, repairValue(string(kv.Key))) {
-					c.t.Fatalf("round %d: %s serves %v", c.rounds, p.name, kv)
+					c.t.Fatalf("round %d: %s serves %v", c.rounds, p.Name, kv)
 				}
 			}
 			if n := slices.IndexFunc(c.acked, func(key string) bool { return !has[key] }); n >= 0 {
-				c.t.Fatalf("round %d: %s has lost %s", c.rounds, p.name, c.acked[n])
+				c.t.Fatalf("round %d: %s has lost %s", c.rounds, p.Name, c.acked[n])
 			}
 			if i == 0 {
 				revision = got.Header.Revision

@@ -31,24 +31,24 @@ func TestRestoreInPlace(t *testing.T) {
 	_, err := backup.WriteEtcd(file, s.Revisions(), nil)
 	noError(t, err)
 
-	c := newTestCluster(t, 3)
+	c := newTestCluster(t)
 	all := []*process{c.make(), c.make(), c.make()}
 	for i, store := range []string{"disk", "memory"} {
 		p := all[i]
-		p.args = append(p.args, "--initial-advertise-peer-urls", p.peer,
-			"--initial-cluster", all[0].name+"="+all[0].peer+","+all[1].name+"="+all[1].peer)
+		p.Args = append(p.Args, "--initial-advertise-peer-urls", p.Peer,
+			"--initial-cluster", all[0].Name+"="+all[0].Peer+","+all[1].Name+"="+all[1].Peer)
 		c.restore(p, file, "--skip-hash-check")
-		if _, err := os.Stat(filepath.Join(c.dataDir(p), "store")); err != nil {
+		if _, err := os.Stat(filepath.Join(p.Dir, "store")); err != nil {
 			t.Errorf("--store %s: the disk store: %v", store, err)
 		}
-		p.args = append(p.args, "--store", store)
+		p.Args = append(p.Args, "--store", store)
 		c.start(p)
 	}
 	all[0].awaitReady(t)
-	all[2].args = append(all[2].args, "--initial-advertise-peer-urls", all[2].peer, "--join", "http://"+all[0].client)
+	all[2].Args = append(all[2].Args, "--initial-advertise-peer-urls", all[2].Peer, "--join", "http://"+all[0].Client)
 	c.start(all[2])
-	c.c.awaitReady(t)
-	for _, conn := range c.c.conns {
+	c.awaitReady(t)
+	for _, conn := range c.conns {
 		expectKeys(t, conn, want)
 	}
 }

@@ -15,7 +15,7 @@ func TestRestoreWithoutChown(t *testing.T) {
 	if os.Geteuid() != 0 || exec.Command("setpriv", append(withoutChown, "true")...).Run() != nil {
 		t.Skip("needs root and setpriv")
 	}
-	n, file, dir := newTestCluster(t, 1), filepath.Join(t.TempDir(), "snapshot.db"), t.TempDir()
+	n, file, dir := newTestCluster(t), filepath.Join(t.TempDir(), "snapshot.db"), t.TempDir()
 	n.bootstrap()
 	n.do("snapshot", "save", file)
 	noError(t, os.Chown(dir, 1000, 1000))

@@ -23,7 +23,7 @@ var rollsFlag = flag.Int("rolls", 3, "how many leaders TestProcessRollingRestart
 // roll is a set of closed-loop writers. If a member does not accept a call, they try another one.
 type roll struct {
 	t       *testing.T
-	c       *processCluster
+	c       *testCluster
 	stopped atomic.Bool
 
 	mu    sync.Mutex
@@ -43,7 +43,7 @@ func (r *roll) put(key string, member int) {
 		case status.Code(err) == codes.Unavailable && strings.Contains(err.Error(), "connection error:"):
 			r.again++ // there is no connection, so the call was not sent
 		default:
-			r.t.Errorf("a write on %s fails: %v", r.c.processes[try%3].name, err)
+			r.t.Errorf("a write on %s fails: %v", r.c.processes[try%3].Name, err)
 		}
 		r.mu.Unlock()
 		if err == nil {
@@ -89,10 +89,10 @@ func TestProcessRollingRestart(t *testing.T) {
 		start := time.Now()
 		idle = append(idle, r.gap(start.Add(-window), start))
 		if err := p.Stop(); err != nil {
-			t.Errorf("%s: %v\n%s", p.name, err, p.log)
+			t.Errorf("%s: %v\n%s", p.Name, err, p.Log)
 		}
-		if got := p.log.String(); strings.Contains(got, "the lead was not handed over") {
-			t.Errorf("%s:\n%s", p.name, got)
+		if got := p.Log.String(); strings.Contains(got, "the lead was not handed over") {
+			t.Errorf("%s:\n%s", p.Name, got)
 		}
 		ends = append(ends, time.Since(start))
 		time.Sleep(time.Until(start.Add(window)))

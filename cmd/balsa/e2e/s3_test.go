@@ -75,7 +75,7 @@ func TestS3(t *testing.T) {
 
 	last := n.put("last")
 	n.awaitArchived()
-	source := &storedServer{t: t, conn: n.c.conn(0)}
+	source := &storedServer{t: t, conn: n.conn(0)}
 	source.token, _ = source.login("root")
 	revisions := []int64{last}
 	for range 6 {
@@ -96,8 +96,8 @@ func TestS3(t *testing.T) {
 	}
 	g.balsa(t, "backup", "verify", url, "--identity", identity)
 
-	n.wipe(n.c.processes...)
-	n.restart(n.c.processes...)
+	n.wipe(n.processes...)
+	n.restart(n.processes...)
 	n.expect("last")
 }
 
@@ -110,7 +110,7 @@ func disturbUnderLoad(t *testing.T, n *backedUpCluster, g *garage) {
 	for i := range 3 {
 		writers.Go(func() {
 			for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-				mixedLoad(ctx, n.c.conn(i), &acked)
+				mixedLoad(ctx, n.conn(i), &acked)
 			}
 		})
 	}
@@ -140,11 +140,11 @@ func TestS3Unusable(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	g := startGarage(t)
-	n := newTestCluster(t, 3)
+	n := newTestCluster(t)
 	expect := func(path, want string, env ...string) {
 		p := n.make("--backup-auto-restore", "--backup-url", g.url(path))
-		p.args, p.env = append(p.args, "--initial-advertise-peer-urls", p.peer), env
-		if code, log := p.end(t), p.log.String(); code != cli.ExitFailure || !strings.Contains(log, want) ||
+		p.Args, p.Env = append(p.Args, "--initial-advertise-peer-urls", p.Peer), env
+		if code, log := p.end(t), p.Log.String(); code != cli.ExitFailure || !strings.Contains(log, want) ||
 			strings.Contains(log, "hunter2") {
 			t.Errorf("exit code %d, want an error with %q:\n%s", code, want, log)
 		}

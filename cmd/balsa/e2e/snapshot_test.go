@@ -30,7 +30,7 @@ func TestSnapshot(t *testing.T) {
 	want := maps.Clone(l.acked)
 	l.mu.Unlock()
 	file := filepath.Join(t.TempDir(), "saved.db")
-	if got := try(t, "", "snapshot", "save", file, "--endpoints", c.processes[1].client); got.code != cli.ExitOK ||
+	if got := try(t, "", "snapshot", "save", file, "--endpoints", c.processes[1].Client); got.code != cli.ExitOK ||
 		!strings.HasPrefix(got.out, "Snapshot saved at "+file+"\n") {
 		t.Fatalf("save: %+v", got)
 	}
@@ -44,48 +44,44 @@ func TestSnapshot(t *testing.T) {
 		}
 	}
 
-	one := newTestCluster(t, 1)
+	one := newTestCluster(t)
 	p := one.make()
-	p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
+	p.Args = append(p.Args, "--initial-advertise-peer-urls", p.Peer)
 	one.restore(p, file, "--bump-revision", "0")
 	one.start(p)
 	p.awaitReady(t)
-	if h := hashKV(t, one.c.conns[0], st.Revision); h.Hash != st.HashKV {
+	if h := hashKV(t, one.conns[0], st.Revision); h.Hash != st.HashKV {
 		t.Errorf("the cluster of one has HashKV %d, and the file %d", h.Hash, st.HashKV)
 	}
-	expectKeys(t, one.c.conns[0], want)
+	expectKeys(t, one.conns[0], want)
 
-	three := newTestCluster(t, 3)
+	three := newTestCluster(t)
 	all := []*process{three.make(), three.make(), three.make()}
-	var initial []string
-	for _, p := range all {
-		initial = append(initial, p.name+"="+p.peer)
-	}
 	for i, p := range all {
-		p.args = append(p.args, "--initial-advertise-peer-urls", p.peer)
-		founding := append(p.args[:len(p.args):len(p.args)], "--initial-cluster", strings.Join(initial, ","))
+		p.Args = append(p.Args, "--initial-advertise-peer-urls", p.Peer)
+		founding := append(p.Args[:len(p.Args):len(p.Args)], "--initial-cluster", three.initialCluster())
 		if i == 2 {
 			got := try(t, "", founding...)
 			if got.code != cli.ExitInput || !strings.Contains(got.err,
 				"to add this server to that cluster, use --join") {
 				t.Errorf("a first member without the backup: %+v", got)
 			}
-			p.args = append(p.args, "--join", "http://"+all[0].client)
+			p.Args = append(p.Args, "--join", "http://"+all[0].Client)
 			three.start(p)
 			continue
 		}
-		p.args = founding
+		p.Args = founding
 		three.restore(p, file)
 		three.start(p)
 		if i == 1 {
 			all[0].awaitReady(t)
 		}
 	}
-	three.c.awaitReady(t)
-	for _, conn := range three.c.conns {
+	three.awaitReady(t)
+	for _, conn := range three.conns {
 		expectKeys(t, conn, want)
 	}
-	if h := hashKV(t, three.c.conns[2], 0); h.Header.Revision != st.Revision+backup.RaiseDefault ||
+	if h := hashKV(t, three.conns[2], 0); h.Header.Revision != st.Revision+backup.RaiseDefault ||
 		h.CompactRevision != h.Header.Revision {
 		t.Errorf("the cluster of three starts at %+v, and the file had revision %d", h, st.Revision)
 	}
@@ -98,9 +94,9 @@ func TestSnapshot(t *testing.T) {
 // restore creates a server's data directory, with the flags that the server will start with.
 func (n *testCluster) restore(p *process, from string, more ...string) {
 	n.t.Helper()
-	got := try(n.t, "", append(append([]string{"snapshot", "restore", from}, more...), p.args[1:]...)...)
+	got := try(n.t, "", append(append([]string{"snapshot", "restore", from}, more...), p.Args[1:]...)...)
 	if got.code != cli.ExitOK || !strings.Contains(got.out, "restored and verified") {
-		n.t.Fatalf("restore %s: %+v", p.name, got)
+		n.t.Fatalf("restore %s: %+v", p.Name, got)
 	}
 }
 

@@ -22,8 +22,8 @@ func TestStatusOfOneAlone(t *testing.T) {
 	p := c.processes[0]
 	p.start(t)
 	await(t, "the member's own status", func() bool {
-		got := try(t, "", "status", "--endpoints", p.client)
-		return got.code == 0 && strings.Contains(got.out, p.client) &&
+		got := try(t, "", "status", "--endpoints", p.Client)
+		return got.code == 0 && strings.Contains(got.out, p.Client) &&
 			strings.Contains(got.out, "has not learned the commit index since its start")
 	})
 }
@@ -37,7 +37,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	c := startCluster(t)
 	var endpoints []string
 	for _, p := range c.processes {
-		endpoints = append(endpoints, p.client)
+		endpoints = append(endpoints, p.Client)
 	}
 	says := func(code int, text string) {
 		t.Helper()

@@ -15,7 +15,7 @@ import (
 )
 
 // churn overwrites and deletes large values under a lease, and compacts, until ctx ends. It counts the bytes.
-func churn(ctx context.Context, c *processCluster, lease int64, written *atomic.Int64) {
+func churn(ctx context.Context, c *testCluster, lease int64, written *atomic.Int64) {
 	value := make([]byte, 64<<10)
 	rand.NewChaCha8([32]byte{}).Read(value)
 	for i := 0; ctx.Err() == nil; i++ {
@@ -36,7 +36,7 @@ func churn(ctx context.Context, c *processCluster, lease int64, written *atomic.
 }
 
 func sendsSnapshot(p *process) bool {
-	return strings.Contains(p.log.String(), "sending snapshot")
+	return strings.Contains(p.Log.String(), "sending snapshot")
 }
 
 // TestKillsWithStoresAlone: the log is compacted without full snapshots, so each store is its member's only copy.
@@ -87,7 +87,7 @@ func TestKillsWithStoresAlone(t *testing.T) {
 	c.awaitSameHash(t)
 }
 
-func (c *processCluster) awaitSameHash(t *testing.T) {
+func (c *testCluster) awaitSameHash(t *testing.T) {
 	await(t, "all members to have the same hash", func() bool {
 		hashes := map[string]bool{}
 		for i := range c.processes {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"path/filepath"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/testkit/long"
@@ -25,12 +24,8 @@ func peakBytes(t *testing.T, p *process) int64 {
 func TestProcessStaysInItsMemory(t *testing.T) {
 	long.Test(t)
 	const memory, keys, valueBytes = 256 << 20, 8192, 64 << 10
-	port := freePorts(t, 1)
-	p := &process{name: "default", binary: binary(t), client: fmt.Sprintf("127.0.0.1:%d", port)}
-	peer := fmt.Sprintf("http://127.0.0.1:%d", port+1)
-	p.args = []string{"server", "--data-dir", filepath.Join(t.TempDir(), "data"), "--memory", fmt.Sprint(memory),
-		"--listen-client-urls", "http://" + p.client, "--listen-peer-urls", peer,
-		"--initial-advertise-peer-urls", peer, "--initial-cluster", "default=" + peer}
+	p := &process{newTestCluster(t).servers.AddInitial(t, "default")[0]}
+	p.SetFlag("--memory", fmt.Sprint(memory))
 	p.start(t)
 	p.awaitReady(t)
 	conn, ctx, anySize := dialProcess(t, p), t.Context(), grpc.MaxCallRecvMsgSize(math.MaxInt32)

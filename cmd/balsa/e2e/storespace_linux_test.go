@@ -24,7 +24,7 @@ type filler struct {
 	value  []byte
 }
 
-func newFiller(t *testing.T, c *processCluster, valueBytes int) *filler {
+func newFiller(t *testing.T, c *testCluster, valueBytes int) *filler {
 	return &filler{t, pb.NewKVClient(c.conn(0)), rand.NewChaCha8([32]byte{}), make([]byte, valueBytes)}
 }
 

@@ -3,8 +3,6 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"syscall"
@@ -21,13 +19,12 @@ import (
 // the initial cluster.
 func startUnder(t *testing.T, m *clitest.NotifyListener, others string, environ ...string) *proctest.Process {
 	t.Helper()
-	port := freePorts(t, 1)
-	client, peer := fmt.Sprintf("http://127.0.0.1:%d", port), fmt.Sprintf("http://127.0.0.1:%d", port+1)
-	c := exec.Command(binary(t), "server", "--name", "a", "--data-dir", filepath.Join(t.TempDir(), "a"),
-		"--listen-client-urls", client,
-		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", "a="+peer+others)
-	c.Env = append(append(os.Environ(), "NOTIFY_SOCKET="+m.Socket), environ...)
-	return proctest.Start(t, c)
+	servers := proctest.NewCluster(t, t.TempDir(), binary(t), "server")
+	a := servers.Add(t, "a")
+	a.Args = append(a.Args, "--initial-advertise-peer-urls", a.Peer, "--initial-cluster", "a="+a.Peer+others)
+	a.Env = append(append(os.Environ(), "NOTIFY_SOCKET="+m.Socket), environ...)
+	a.Start(t)
+	return a.Process
 }
 
 // TestSystemd: a Type=notify service reports readiness once it serves, then sends watchdog pings, and finally reports

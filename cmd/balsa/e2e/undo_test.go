@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -23,9 +22,9 @@ func TestUndo(t *testing.T) {
 	}
 	c := startCluster(t, "--max-txn-ops=10", "--max-request-bytes=8192", "--bcrypt-cost=4")
 	index := c.leader(t)
-	leader, endpoints := c.processes[index], c.processes[index].client
+	leader, endpoints := c.processes[index], c.processes[index].Client
 	for _, p := range c.processes {
-		endpoints += "," + p.client
+		endpoints += "," + p.Client
 	}
 	run := func(code int, line string) string {
 		t.Helper()
@@ -65,7 +64,7 @@ func TestUndo(t *testing.T) {
 	}
 
 	run(0, "del --prefix p/"+user)
-	dir := leader.args[slices.Index(leader.args, "--data-dir")+1]
+	dir := leader.Dir
 	run(0, "undo --prefix p/ --revision 201 -y --from "+dir+user)
 	if run(0, "get --prefix p/"+user) != want {
 		t.Error("the keys differ after the undo from the killed member's data directory")
@@ -77,7 +76,7 @@ func TestUndoFromArchive(t *testing.T) {
 		t.Skip("starts processes")
 	}
 	dir := t.TempDir()
-	endpoint := startCluster(t, "--backup-url=file://"+dir).processes[0].client
+	endpoint := startCluster(t, "--backup-url=file://"+dir).processes[0].Client
 	run := func(line string) outcome {
 		return try(t, "", append(strings.Fields(line), "--endpoints", endpoint)...)
 	}

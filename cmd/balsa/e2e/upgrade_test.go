@@ -2,8 +2,6 @@ package e2e
 
 import (
 	"context"
-	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,14 +13,13 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
-	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // upgrade is a cluster whose members change between two versions of the program, while clients write and read.
 type upgrade struct {
 	t     *testing.T
-	c     *processCluster
+	c     *testCluster
 	load  *load
 	reads atomic.Int64
 }
@@ -30,18 +27,10 @@ type upgrade struct {
 // join adds a member to the running cluster with --join.
 func (u *upgrade) join(program string) *process {
 	u.t.Helper()
-	port := freePorts(u.t, 1)
-	p := &process{
-		name: "joined", binary: program, log: &proctest.Buffer{},
-		client: fmt.Sprintf("127.0.0.1:%d", port), peer: fmt.Sprintf("http://127.0.0.1:%d", port+1),
-	}
-	p.args = []string{
-		"server", "--name", p.name, "--data-dir", filepath.Join(u.t.TempDir(), "joined"), "--join",
-		u.c.processes[0].client,
-		"--listen-client-urls", "http://" + p.client, "--listen-peer-urls", p.peer,
-	}
-	p.start(u.t)
-	u.c.connect(u.t, p)
+	p := &process{u.c.servers.Add(u.t, "joined")}
+	p.Binary = program
+	p.SetFlag("--join", u.c.processes[0].Client)
+	u.c.start(p)
 	p.awaitReady(u.t)
 	return p
 }
@@ -58,7 +47,7 @@ func (u *upgrade) read(ctx context.Context) {
 		case err != nil || key == "":
 			time.Sleep(5 * time.Millisecond) // that member is being replaced
 		case len(r.Kvs) != 1 || string(r.Kvs[0].Value) != value:
-			u.t.Errorf("%s was acknowledged, and %s reads %v", key, u.c.processes[i%len(u.c.processes)].name, r.Kvs)
+			u.t.Errorf("%s was acknowledged, and %s reads %v", key, u.c.processes[i%len(u.c.processes)].Name, r.Kvs)
 			return
 		default:
 			u.reads.Add(1)
@@ -85,14 +74,14 @@ func (u *upgrade) change(p *process, signal syscall.Signal, to string) {
 	start := time.Now()
 	p.Signal(signal)
 	if err := p.Wait(); err != nil && signal != syscall.SIGKILL {
-		t.Fatalf("%s: %v\n%s", p.name, err, p.log)
+		t.Fatalf("%s: %v\n%s", p.Name, err, p.Log)
 	}
 	u.load.awaitMore(t, 100)
-	p.binary = to
+	p.Binary = to
 	p.start(t)
 	p.awaitReady(t)
 	u.load.awaitMore(t, 100)
-	t.Logf("%s: %v, then %s; %v", p.name, signal, to, time.Since(start))
+	t.Logf("%s: %v, then %s; %v", p.Name, signal, to, time.Since(start))
 }
 
 // TestUpgrade: a cluster of each release, one of whose members has joined it, gets a rolling upgrade to this version
@@ -127,10 +116,10 @@ func TestReleasedFixturesOfEarlierReleases(t *testing.T) {
 // joinWith adds a server of a release to a new cluster of one voter. 0.1.0 cannot read its log and exits: as a voter it
 // would take the quorum with it.
 func joinWith(t *testing.T, r released.Release, old string) {
-	n := newTestCluster(t, 2)
+	n := newTestCluster(t)
 	first := n.bootstrap()
-	second := n.make("--join", first.client)
-	second.binary = old
+	second := n.make("--join", first.Client)
+	second.Binary = old
 	if r.Name != "0.1.0" {
 		n.start(second)
 		n.awaitVoters(2)
@@ -167,7 +156,7 @@ func upgradeFrom(t *testing.T, r released.Release) {
 	}
 	u.change(a, syscall.SIGTERM, today)
 	for _, asked := range []*process{a, b} {
-		newDoctor(t, asked).first("mixed-versions", "different versions", a.name)
+		newDoctor(t, asked).first("mixed-versions", "different versions", a.Name)
 	}
 	switch {
 	case r.Name == "0.1.0":
@@ -189,18 +178,18 @@ func upgradeFrom(t *testing.T, r released.Release) {
 	u.change(c, syscall.SIGTERM, today)
 	u.change(u.c.processes[u.c.leader(t)], syscall.SIGTERM, old)
 	for _, p := range u.c.processes {
-		if p.binary == old {
+		if p.Binary == old {
 			u.change(p, syscall.SIGTERM, today)
 		}
-		if strings.Contains(p.log.String(), `"level":"error"`) {
-			t.Errorf("%s:\n%s", p.name, p.log)
+		if strings.Contains(p.Log.String(), `"level":"error"`) {
+			t.Errorf("%s:\n%s", p.Name, p.Log)
 		}
 	}
 	if slices.Contains(levelOneReleases, r.Name) {
 		u.endDowngrade()
 	}
 	await(t, "the level to be raised", func() bool {
-		return strings.Contains(try(t, "", "downgrade", "validate", "--endpoints", a.client).err, "feature level 3")
+		return strings.Contains(try(t, "", "downgrade", "validate", "--endpoints", a.Client).err, "feature level 3")
 	})
 	if r.Name != "0.1.0" { // it reads the raised level
 		u.change(a, syscall.SIGKILL, old)
@@ -228,7 +217,7 @@ func (u *upgrade) grant() error {
 
 func (u *upgrade) expectStatus(want string) {
 	u.t.Helper()
-	got := try(u.t, "", "status", "-w", "text", "--endpoints", u.c.processes[0].client)
+	got := try(u.t, "", "status", "-w", "text", "--endpoints", u.c.processes[0].Client)
 	if got.code != cli.ExitOK || !strings.Contains(strings.Join(strings.Fields(got.out), " "), want) {
 		u.t.Errorf("status says %+v, want %q", got, want)
 	}
@@ -236,7 +225,7 @@ func (u *upgrade) expectStatus(want string) {
 
 func (u *upgrade) downgrade(action string) {
 	u.t.Helper()
-	got := try(u.t, "", "downgrade", action, "--endpoints", u.c.processes[0].client)
+	got := try(u.t, "", "downgrade", action, "--endpoints", u.c.processes[0].Client)
 	if got.code != cli.ExitOK || got.out != "Downgrade "+action+" success, cluster version 3.7\n" {
 		u.t.Fatalf("downgrade %s: %+v", action, got)
 	}

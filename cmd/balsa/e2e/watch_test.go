@@ -58,7 +58,7 @@ func TestProcessWatch(t *testing.T) {
 	c := startCluster(t)
 	var endpoints []string
 	for _, p := range c.processes {
-		endpoints = append(endpoints, p.client)
+		endpoints = append(endpoints, p.Client)
 	}
 	all := strings.Join(endpoints, ",")
 	s := atTerminal("watch", "writer/", "--prefix", "--rev", "1", "--endpoints", all)

@@ -10,14 +10,14 @@ import (
 // the member has a real address.
 func TestSoleMemberAtAWildcardAddress(t *testing.T) {
 	t.Parallel()
-	n := newTestCluster(t, 2)
+	n := newTestCluster(t)
 	p, second := n.make(), n.make()
-	wildcard := strings.Replace(p.peer, "127.0.0.1", "0.0.0.0", 1)
-	p.args = append(p.args[1:], "--initial-advertise-peer-urls", wildcard, "--initial-cluster", p.name+"="+wildcard)
+	wildcard := strings.Replace(p.Peer, "127.0.0.1", "0.0.0.0", 1)
+	p.Args = append(p.Args[1:], "--initial-advertise-peer-urls", wildcard, "--initial-cluster", p.Name+"="+wildcard)
 	n.start(p)
 	restart := func(more ...string) {
 		p.Kill()
-		p.args = slices.Concat(p.args, more)
+		p.Args = slices.Concat(p.Args, more)
 		p.start(t)
 		p.awaitReady(t)
 	}
@@ -26,13 +26,13 @@ func TestSoleMemberAtAWildcardAddress(t *testing.T) {
 	if got := n.do("members"); !strings.Contains(got, wildcard) {
 		t.Errorf("the member is not listed at %s:\n%s", wildcard, got)
 	}
-	got := try(t, "", "members", "add", second.peer, "--endpoints", p.client)
+	got := try(t, "", "members", "add", second.Peer, "--endpoints", p.Client)
 	if !strings.Contains(got.err, "first restart that member with an address") {
 		t.Fatalf("%+v", got)
 	}
-	restart("--initial-advertise-peer-urls", p.peer)
-	await(t, "the new URL", func() bool { return strings.Contains(n.do("members"), p.peer) })
-	second.args = append(second.args, "--join", p.client)
+	restart("--initial-advertise-peer-urls", p.Peer)
+	await(t, "the new URL", func() bool { return strings.Contains(n.do("members"), p.Peer) })
+	second.Args = append(second.Args, "--join", p.Client)
 	n.start(second)
 	n.awaitVoters(2)
 }

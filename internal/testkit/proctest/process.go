@@ -1,5 +1,5 @@
-// Package proctest is the process harness of Balsa's tests: it builds the balsa binary, starts programs, captures their
-// output and stops them. It imports only the standard library, so that the nested modules can use it.
+// Package proctest is the process harness of Balsa's tests: it builds the balsa binary, starts programs and clusters of
+// servers, captures their output and stops them. It links no third-party code, so that the nested modules can use it.
 package proctest
 
 import (
@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -26,8 +27,9 @@ type Process struct {
 	// Log receives the standard output and the standard error, unless the command sends them elsewhere.
 	Log *Buffer
 
-	done chan struct{}
-	err  error // valid once done is closed
+	done   chan struct{}
+	err    error       // valid once done is closed
+	killed atomic.Bool // Kill was called
 }
 
 // Start starts cmd, and kills it at the end of the test. If the test has failed, it logs the end of the output.
@@ -39,11 +41,15 @@ func Start(t testing.TB, cmd *exec.Cmd) *Process {
 	}
 	t.Cleanup(func() {
 		p.Kill()
-		if t.Failed() {
-			t.Logf("%v:\n%s", p, p.Log.Tail())
-		}
+		p.logIfFailed(t)
 	})
 	return p
+}
+
+func (p *Process) logIfFailed(t testing.TB) {
+	if t.Failed() {
+		t.Logf("%v:\n%s", p, p.Log.Tail())
+	}
 }
 
 // StartShared starts a process that outlives the test. The caller must stop it.
@@ -92,6 +98,7 @@ func (p *Process) Signal(signal os.Signal) { _ = p.Cmd.Process.Signal(signal) }
 
 // Kill sends SIGKILL, and waits for the exit.
 func (p *Process) Kill() {
+	p.killed.Store(true)
 	p.Signal(os.Kill)
 	<-p.done
 }
