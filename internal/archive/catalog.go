@@ -23,10 +23,12 @@ type catalog struct {
 func (a *Archive) read(ctx context.Context, pending string) (c catalog, err error) {
 	c.Archive, c.pending = a, pending
 	// Manifests first: a history is claimed before it has one.
-	if c.all, err = a.histories(ctx); err != nil {
+	c.all, err = a.histories(ctx)
+	if err != nil {
 		return c, err
 	}
-	if c.records, err = a.listRecords(ctx); err != nil {
+	c.records, err = a.listRecords(ctx)
+	if err != nil {
 		return c, err
 	}
 	if err := c.readClaim(ctx); err != nil {
@@ -46,8 +48,9 @@ func (c *catalog) maySkip(id string, err error) bool {
 	_, listed := c.claim.entryFor(id)
 	deleted := c.find(id) == nil
 	retired := (listed || deleted) && !slices.Contains(c.claimed, id)
+	isOtherUnreadable := staysUnreadable(err) && id != c.pending
 	//mutant:false archive-retired-history-blocks
-	return staysUnreadable(err) && id != c.pending && (retired || c.hasUnrecordedSuccessor(id))
+	return isOtherUnreadable && (retired || c.hasUnrecordedSuccessor(id))
 }
 
 // hasUnrecordedSuccessor reports whether a history has replaced id, and the claim has not retired that successor, as
@@ -82,7 +85,8 @@ func (c *catalog) readClaim(ctx context.Context) error {
 		return nil
 	}
 	o, err := c.get(ctx, last.name)
-	if c.claim = o.header; errors.Is(err, ErrCorrupt) { // its name still says which history is current
+	c.claim = o.header
+	if errors.Is(err, ErrCorrupt) { // its name still says which history is current
 		return nil
 	}
 	return err

@@ -155,7 +155,8 @@ func (c *catalog) descends(h *history, ancestor string) bool {
 			}
 		}
 		slices.Sort(ids)
-		if ids = slices.Compact(ids); len(ids) == n || slices.Contains(ids, ancestor) {
+		ids = slices.Compact(ids)
+		if len(ids) == n || slices.Contains(ids, ancestor) {
 			return slices.Contains(ids, ancestor)
 		}
 	}

@@ -89,20 +89,23 @@ func (d *Dir) writeFile(path string, data []byte) error {
 	create := func() (*os.File, error) { return os.CreateTemp(dir, filepath.Base(path)+".*.tmp") }
 	f, err := create()
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = vfs.OS().MkdirAll(dir); err == nil {
+		err = vfs.OS().MkdirAll(dir)
+		if err == nil {
 			f, err = create()
 		}
 	}
 	if err != nil {
 		return err
 	}
-	if _, err = f.Write(data); err == nil {
+	_, err = f.Write(data)
+	if err == nil {
 		err = d.keepOwner(f)
 	}
 	if err == nil {
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err == nil {
+	err = errors.Join(err, f.Close())
+	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {

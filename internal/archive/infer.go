@@ -79,6 +79,6 @@ func (h *history) isInferred() bool { return !h.fulls[0].Recorded }
 // isTwinOf reports whether two leaders of one cluster each started a history, because the store's listing did not show
 // the other's yet.
 func (h *header) isTwinOf(o *header) bool {
-	return h.Cluster == o.Cluster && h.hasMemberOf(o.Incarnations) &&
-		!slices.Contains(h.Replaces, o.History) && !slices.Contains(o.Replaces, h.History)
+	oneReplacesOther := slices.Contains(h.Replaces, o.History) || slices.Contains(o.Replaces, h.History)
+	return h.Cluster == o.Cluster && h.hasMemberOf(o.Incarnations) && !oneReplacesOther
 }

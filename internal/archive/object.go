@@ -145,7 +145,8 @@ var gzipWriters = sync.Pool{New: func() any {
 // encode returns the bytes of an object with a payload.
 func (a *Archive) encode(h header, plain []byte) ([]byte, error) {
 	h.Compression, h.Encrypted, h.Bytes = "gzip", a.Encrypt != nil, int64(len(plain))
-	if h.Key = a.KeyID; a.Zstd != nil {
+	h.Key = a.KeyID
+	if a.Zstd != nil {
 		h.Compression = "zstd"
 	}
 	data, err := h.appendTo(make([]byte, 0, len(plain)+len(plain)/256+1024))
@@ -192,11 +193,13 @@ func (a *Archive) plain(o object) ([]byte, error) {
 	switch {
 	case o.Compression == "gzip":
 		var r io.Reader
-		if r, err = gzip.NewReader(bytes.NewReader(packed)); err == nil {
+		r, err = gzip.NewReader(bytes.NewReader(packed))
+		if err == nil {
 			_, err = io.ReadFull(r, plain)
 		}
 	case o.Compression == "zstd" && a.Zstd != nil:
-		if plain, err = a.Zstd.DecompressZstd(plain[:0], packed); err == nil && int64(len(plain)) != o.Bytes {
+		plain, err = a.Zstd.DecompressZstd(plain[:0], packed)
+		if err == nil && int64(len(plain)) != o.Bytes {
 			err = io.ErrUnexpectedEOF
 		}
 	default:

@@ -55,7 +55,8 @@ func (a *Archive) dropIncomplete(ctx context.Context, h *history) error {
 			if _, ok := slices.BinarySearch(listed, name); ok || err != nil {
 				continue
 			}
-			if _, err = a.get(ctx, name); errors.Is(err, ErrCorrupt) { // otherwise the listing was stale
+			_, err = a.get(ctx, name)
+			if errors.Is(err, ErrCorrupt) { // otherwise the listing was stale
 				h.corrupt, err = err, nil
 				return true
 			}

@@ -76,7 +76,8 @@ func (r record) time() time.Time { return time.UnixMicro(r.micros) }
 // holder returns the record of the last leader that has written a history, or zero.
 func (all records) holder(history string) record {
 	for _, r := range slices.Backward(all) {
-		if r.history == history && (r.kind == kindWriting || r.kind == kindRival || r.kind == kindReleased) {
+		namesHolder := r.kind == kindWriting || r.kind == kindRival || r.kind == kindReleased
+		if r.history == history && namesHolder {
 			return r
 		}
 	}
@@ -96,7 +97,8 @@ func (all records) reached(history string) record {
 // hasObjection reports whether the holder of a history has objected to a writer in a term.
 func (all records) hasObjection(history string, term, writer uint64) bool {
 	return slices.ContainsFunc(all, func(r record) bool {
-		return r.kind == kindObjection && r.history == history && r.number == term && r.writer == writer
+		isForWriter := r.number == term && r.writer == writer
+		return r.kind == kindObjection && r.history == history && isForWriter
 	})
 }
 

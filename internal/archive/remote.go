@@ -91,9 +91,10 @@ func call[V any](ctx context.Context, r *remote, limit time.Duration, do func(co
 			timeout = fastRetryMax
 		}
 		// A retry after errVanished would succeed, and hide the error.
+		isPermanent := errors.Is(err, fs.ErrPermission) || errors.Is(err, errVanished)
+		hasTimedOut := attempt >= attemptsMax && time.Since(failedAt)+pause > timeout
 		//mutant:true archive-no-backoff
-		if errors.Is(err, fs.ErrPermission) || errors.Is(err, errVanished) ||
-			attempt >= attemptsMax && time.Since(failedAt)+pause > timeout {
+		if isPermanent || hasTimedOut {
 			return value, err
 		}
 		if !wakeup.Sleep(ctx, pause/2+rand.N(pause/2)) {

@@ -171,7 +171,8 @@ func (r *replay) applyLog(ctx context.Context) error {
 			if err := r.applySegment(got.value); err != nil {
 				return err
 			}
-			if r.sink.Progress(true, int64(r.at.Index-from), int64(r.last-from)); r.isDone() {
+			r.sink.Progress(true, int64(r.at.Index-from), int64(r.last-from))
+			if r.isDone() {
 				break
 			}
 		}
@@ -195,11 +196,14 @@ func (r *replay) applySegment(s *segment) error {
 		r.at = s.positionAt(end)
 		r.at.Revision = r.sink.Revision()
 		m := s.marks[searchMarks(s.marks, end)]
-		if m.index == end && m.revision != 0 && r.at.Revision != 0 && m.revision != r.at.Revision {
+		hasBothRevisions := m.index == end && m.revision != 0 && r.at.Revision != 0
+		if hasBothRevisions && m.revision != r.at.Revision {
 			return diverged(start, end)
 		}
 	}
-	if start <= want.after && want.last <= r.at.Index && got.Version != 0 && got.Version == want.Version {
+	coversDigest := start <= want.after && want.last <= r.at.Index
+	isComparable := got.Version != 0 && got.Version == want.Version
+	if coversDigest && isComparable {
 		if got.Sum != want.Sum {
 			return diverged(want.after, want.last)
 		}

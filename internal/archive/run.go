@@ -50,7 +50,9 @@ func (r *Runner) run(ctx, steps context.Context, fulls chan struct{}) {
 		if steps.Err() == nil {
 			step(steps)
 		}
-		if reason, audit := r.due(); len(busy) == 0 && (reason != "" || audit) && steps.Err() == nil {
+		reason, audit := r.due()
+		isDue := reason != "" || audit
+		if len(busy) == 0 && isDue && steps.Err() == nil {
 			busy <- struct{}{}
 			running.Go(func() { r.runFull(ctx, fulls); <-busy })
 		}

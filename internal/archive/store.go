@@ -199,7 +199,8 @@ func (a *Archive) list(ctx context.Context, dir, after string) (names []string, 
 		return nil, fmt.Errorf("list the archive: %w", markUnreadable(err))
 	}
 	for _, name := range all {
-		if name = strings.TrimPrefix(name, a.Prefix); name > dir+after {
+		name = strings.TrimPrefix(name, a.Prefix)
+		if name > dir+after {
 			names = append(names, name)
 		}
 	}

@@ -22,15 +22,19 @@ type Target struct {
 func (t Target) isNewest() bool { return t.Index == 0 && t.Time.IsZero() && t.Revision == 0 }
 
 func (t Target) validate() error {
-	if t.Revision < 0 || t.Index != 0 && t.Revision != 0 || !t.Time.IsZero() && (t.Index != 0 || t.Revision != 0) {
+	hasIndexAndRevision := t.Index != 0 && t.Revision != 0
+	hasTimeAndOther := !t.Time.IsZero() && (t.Index != 0 || t.Revision != 0)
+	if t.Revision < 0 || hasIndexAndRevision || hasTimeAndOther {
 		return errors.New("invalid target: set at most one of an index, a time and a positive revision")
 	}
 	return nil
 }
 
 func (t Target) isBefore(p Point) bool {
-	return t.Index != 0 && t.Index < p.Index || t.Revision != 0 && t.Revision < p.Revision ||
-		!t.Time.IsZero() && t.Time.Before(p.Time)
+	byIndex := t.Index != 0 && t.Index < p.Index
+	byRevision := t.Revision != 0 && t.Revision < p.Revision
+	byTime := !t.Time.IsZero() && t.Time.Before(p.Time)
+	return byIndex || byRevision || byTime
 }
 
 func (t Target) isAfter(p Point) bool {
@@ -46,10 +50,12 @@ type plan struct {
 }
 
 func (c *catalog) plan(ctx context.Context, t Target) (p plan, err error) {
-	if p.history, err = c.pick(ctx, t.History); err != nil {
+	p.history, err = c.pick(ctx, t.History)
+	if err != nil {
 		return p, err
 	}
-	if p.base, p.revision = p.baseFor(t), t.Revision; p.base < 0 {
+	p.base, p.revision = p.baseFor(t), t.Revision
+	if p.base < 0 {
 		err = fmt.Errorf("%w: history %s starts later, with %v", ErrNotArchived, p.id, p.fulls[0].Last)
 		if len(c.all) > 1 {
 			err = fmt.Errorf("%w; another history of the archive may have it", err)
@@ -103,7 +109,8 @@ func (a *Archive) resolve(ctx context.Context, p *plan, t Target) error {
 	case t.Revision != 0 && t.Revision == full.Last.Revision:
 		p.last = full.Last.Index
 	case !t.Time.IsZero():
-		if p.last, err = a.indexAt(ctx, p.history, full, t.Time); err == nil {
+		p.last, err = a.indexAt(ctx, p.history, full, t.Time)
+		if err == nil {
 			err = a.checkTimed(ctx, p, t.Time)
 		}
 	}

@@ -105,7 +105,8 @@ func (t *Timeline) Applied(first, i raft.Index, term raft.Term, d Digest) {
 		if i <= previous.index {
 			return
 		}
-		if t.checkLate(previous.index, i, now); first == previous.index+1 {
+		t.checkLate(previous.index, i, now)
+		if first == previous.index+1 {
 			m.since, m.digest = previous.since, previous.digest.plus(d)
 		}
 	}
@@ -174,8 +175,9 @@ func (t *Timeline) Heard(term raft.Term, i raft.Index) {
 	if silence := now.Sub(t.heardAt).Abs(); silence > lateAfter && !t.heardAt.IsZero() {
 		t.staleUntil = now.Add(min(silence, backlogMax))
 	}
+	t.heardAt = now
 	//mutant:false archive-stale-heartbeat-trusted
-	if t.heardAt = now; !now.Before(t.staleUntil) {
+	if !now.Before(t.staleUntil) {
 		t.addBound(i, now)
 	}
 }
@@ -213,7 +215,9 @@ func (t *Timeline) checkLate(after, last raft.Index, now time.Time) {
 		if len(next) > 0 {
 			r.Last = min(last, next[0].index)
 		}
-		if n := len(t.late); n == lateMax || n > 0 && after <= t.late[n-1].Last && t.late[n-1].Since.Equal(r.Since) {
+		n := len(t.late)
+		extendsLast := n > 0 && after <= t.late[n-1].Last && t.late[n-1].Since.Equal(r.Since)
+		if n == lateMax || extendsLast {
 			t.late[n-1].Last = r.Last
 		} else {
 			t.late = append(t.late, r)

@@ -174,7 +174,8 @@ func (u *Uploader) update(change func()) {
 	if u.isRestorable() && u.shipped.Index > newest.Index {
 		newest = u.shipped
 	}
-	if u.isRestorable() || newest.Index == 0 || history != u.full.History || newest.Index > u.status.Index {
+	hasStartedOver := newest.Index == 0 || history != u.full.History
+	if u.isRestorable() || hasStartedOver || newest.Index > u.status.Index {
 		u.status.Index, u.status.Newest = newest.Index, newest.Time
 	}
 	u.timeline.setArchived(u.shipped.Index)
@@ -193,7 +194,8 @@ func (u *Uploader) report(ctx context.Context, operation string, last *error, er
 	}
 	var was error
 	u.update(func() {
-		if was, *last = *last, err; err != nil {
+		was, *last = *last, err
+		if err != nil {
 			u.status.Failures++
 		}
 	})

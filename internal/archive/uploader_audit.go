@@ -54,7 +54,8 @@ var errYielded = errors.New("a full backup is due")
 // isAuditDue reports whether StepFull would audit. The caller holds mu.
 func (u *Uploader) isAuditDue(term raft.Term) bool {
 	rehearsalDue := u.audited.choice != nil && u.since(u.audited.rehearsedAt)/followRounds >= u.options.LogInterval
-	return term != 0 && term == u.term && u.isRestorable() && u.logErr == nil && (u.isAuditStale() || rehearsalDue)
+	isArchiving := u.hasAcquired(term) && u.isRestorable() && u.logErr == nil
+	return isArchiving && (u.isAuditStale() || rehearsalDue)
 }
 
 // isAuditStale reports whether the whole audit must be repeated. The caller holds mu.
@@ -85,7 +86,8 @@ func (u *Uploader) audit(ctx context.Context) {
 	h := c.find(cursor.full.History)
 	// A failed rehearsal may last for months, and each audit downloads up to PartBytes.
 	onlyRehearse := u.startRehearsal()
-	if onlyRehearse && err == nil && h != nil && u.rehearse(ctx, &c, h) != nil {
+	isListed := err == nil && h != nil
+	if onlyRehearse && isListed && u.rehearse(ctx, &c, h) != nil {
 		return
 	}
 	var found auditResult
@@ -103,7 +105,8 @@ func (u *Uploader) audit(ctx context.Context) {
 	if errors.Is(err, errYielded) {
 		return
 	}
-	if err == nil && h != nil && found.corrupt == nil && !u.auditor.planFailed { // only older backups may be left
+	isIntact := err == nil && found.corrupt == nil && !u.auditor.planFailed
+	if h != nil && isIntact { // otherwise only older backups may be left
 		u.report(ctx, "prune the archive", &u.pruneErr, u.prune(ctx, h))
 	}
 	u.report(ctx, "audit the archive", &u.auditErr, err)
@@ -162,7 +165,8 @@ func (u *Uploader) inspect(ctx context.Context, c *catalog, h *history) (found a
 		u.auditor.planFailed = true
 		return found, nil
 	}
-	if u.auditor.planFailed = errors.Is(err, ErrNotArchived); err == nil {
+	u.auditor.planFailed = errors.Is(err, ErrNotArchived)
+	if err == nil {
 		//mutant:skip archive-audit-reads-nothing
 		found.rekey, err = u.readPlan(ctx, p)
 	}
@@ -234,8 +238,10 @@ func (u *Uploader) readObjects(
 		if u.archive.Encrypt != nil && (!o.Encrypted || o.Key != u.archive.KeyID) {
 			return true, "", nil // the full backup that follows makes the rest irrelevant
 		}
-		if a.verified[name] = versions[name]; isScrub {
-			if budget -= len(o.payload); budget <= 0 || len(due) == unverified+scrubObjectsMax {
+		a.verified[name] = versions[name]
+		if isScrub {
+			budget -= len(o.payload)
+			if budget <= 0 || len(due) == unverified+scrubObjectsMax {
 				a.scrubbed = name
 			}
 		}

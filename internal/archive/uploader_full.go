@@ -66,10 +66,14 @@ func (u *Uploader) due() (reason string, audit bool) {
 	return u.fullReason(term, here), u.isAuditDue(term)
 }
 
+// hasAcquired reports whether this member has acquired its history as the leader of term. The caller holds mu.
+func (u *Uploader) hasAcquired(term raft.Term) bool { return term != 0 && term == u.term }
+
 func (u *Uploader) fullReason(term raft.Term, addresses []string) string {
 	mayRepair := u.since(u.audited.repairedAt) >= u.audited.repairPause
+	isBackingOff := u.since(u.failedAt) < u.backoff && u.requested == u.served
 	switch {
-	case term == 0 || term != u.term || u.since(u.failedAt) < u.backoff && u.requested == u.served:
+	case !u.hasAcquired(term) || isBackingOff:
 	case u.full.Last.Index == 0:
 		return reasonFirst
 	case !u.isRestorable():
@@ -113,10 +117,12 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 		Encrypted: u.archive.Encrypt != nil, Recorded: true, Named: previous.Named,
 	}}}
 	m := &w.manifest
-	if err = pinned.Write(&w); err == nil {
+	err = pinned.Write(&w)
+	if err == nil {
 		w.flush()
 	}
-	if err = cmp.Or(w.err, err); err != nil { // the state machine may ignore the writer's error
+	err = cmp.Or(w.err, err)
+	if err != nil { // the state machine may ignore the writer's error
 		u.discardParts(ctx, m, previous)
 		return err
 	}
@@ -196,7 +202,8 @@ func (w *partWriter) Write(b []byte) (written int, err error) {
 	for w.err = cmp.Or(w.err, w.ctx.Err()); written < len(b) && w.err == nil; {
 		n := min(len(b)-written, size-len(w.buffer))
 		w.buffer = append(w.buffer, b[written:written+n]...)
-		if written += n; len(w.buffer) == size {
+		written += n
+		if len(w.buffer) == size {
 			w.flush()
 		}
 	}
@@ -210,7 +217,8 @@ func (w *partWriter) flush() {
 	var data []byte
 	m := &w.manifest
 	// The member's ID makes each uploader's parts unique. Otherwise one that fails would delete a part that both use.
-	if data, w.err = w.uploader.archive.encode(header{Member: m.Member}, w.buffer); w.err != nil {
+	data, w.err = w.uploader.archive.encode(header{Member: m.Member}, w.buffer)
+	if w.err != nil {
 		return
 	}
 	sum := checksum(data)

@@ -283,8 +283,10 @@ func (u *Uploader) predecessors(all []*history, reverted []candidate) (ids []str
 	for n := -1; n < len(ids); {
 		n = len(ids)
 		for _, h := range all {
-			if m := h.newest(); isKnown(h.id) || h.id == hexID(o.History) || slices.Contains(previousIDs, m.Cluster) ||
-				fromFile && h.hadAnyOf(addresses) || slices.ContainsFunc(m.Replaces, isKnown) {
+			m := h.newest()
+			isSource := h.id == hexID(o.History) || fromFile && h.hadAnyOf(addresses)
+			isLinked := isKnown(h.id) || slices.ContainsFunc(m.Replaces, isKnown)
+			if isSource || isLinked || slices.Contains(previousIDs, m.Cluster) {
 				ids = append(append(ids, h.id), m.Replaces...)
 			}
 		}

@@ -26,10 +26,12 @@ func (u *Uploader) StepLog(ctx context.Context) {
 	var err error
 	if term := u.observeTerm(); term != 0 {
 		err = u.lead(ctx, term)
-	} else if u.rounds++; u.rounds%followRounds == 1 {
-		err = u.follow(ctx)
 	} else {
-		return
+		u.rounds++
+		if u.rounds%followRounds != 1 {
+			return
+		}
+		err = u.follow(ctx)
 	}
 	if err != nil {
 		u.stale = true // the store may come back without some objects
@@ -92,7 +94,8 @@ func (u *Uploader) refresh(ctx context.Context, term raft.Term) error {
 	relocate := c.term != term || u.isStale()
 	if c.term == term && (!u.options.Quiet || c.shipped.Index < u.timeline.Last().Index) {
 		news, err := u.poll(ctx)
-		if relocate = relocate || news; err != nil {
+		relocate = relocate || news
+		if err != nil {
 			return err
 		}
 	}
@@ -112,8 +115,8 @@ func (u *Uploader) poll(ctx context.Context) (changed bool, _ error) {
 	holder := all.holder(u.ownership.holds)
 	hasOtherHolder := holder.kind != "" && holder.writer != u.id
 	return hasOtherHolder || slices.ContainsFunc(all, func(r record) bool {
-		return r.writer != u.id && r.kind != kindQuestion && r.kind != kindObjection && r.kind != kindReached &&
-			!slices.Contains(u.ownership.seen, r)
+		changesOwnership := r.kind != kindQuestion && r.kind != kindObjection && r.kind != kindReached
+		return r.writer != u.id && changesOwnership && !slices.Contains(u.ownership.seen, r)
 	}), u.sendObjections(ctx, all)
 }
 
@@ -122,7 +125,8 @@ func (u *Uploader) ship(ctx context.Context, applied Point, limit time.Duration)
 	for start, first := u.timeline.Now(), true; ; first = false {
 		c, _ := u.snapshot()
 		// Nothing would ever prune the segments of a history without a manifest.
-		if done = c.full.Last.Index == 0 || c.shipped.Index >= applied.Index; done || !first && u.since(start) > limit {
+		done = c.full.Last.Index == 0 || c.shipped.Index >= applied.Index
+		if done || !first && u.since(start) > limit {
 			return done, nil
 		}
 		entries, err := u.source.Entries(c.shipped.Index+1, applied.Index, uint64(u.options.PartBytes/2))

@@ -152,7 +152,8 @@ func (u *Uploader) acquire(ctx context.Context, c *catalog, readAt time.Time, m 
 		claims = slices.ContainsFunc(others, func(s claimEntry) bool { return !slices.Contains(c.claim.Others, s) })
 	} else {
 		var err error
-		if claims, err = u.mayTakeOver(ctx, c, readAt, m, others); err != nil {
+		claims, err = u.mayTakeOver(ctx, c, readAt, m, others)
+		if err != nil {
 			return conflict{}, err
 		}
 	}

@@ -13,7 +13,8 @@ func (u *Uploader) isStarting(ctx context.Context) bool {
 	if term := u.source.Leads(); term != 0 {
 		u.mu.Lock()
 		defer u.mu.Unlock()
-		return (u.term != term || !u.isRestorable()) && u.logErr == nil && u.fullErr == nil
+		hasStarted := u.hasAcquired(term) && u.isRestorable()
+		return !hasStarted && u.logErr == nil && u.fullErr == nil
 	}
 	all, _ := u.archive.listRecords(ctx) // Finish reports an error
 	return u.source.Term() != 0 && slices.ContainsFunc(all, func(r record) bool {
@@ -52,7 +53,8 @@ func (u *Uploader) Finish(ctx context.Context) error {
 	holder := all.holder(c.full.History)
 	foreign := holder.writer != u.id && (u.leader().mayBeForeign(holder) || holder.number > uint64(u.lastTerm)+1)
 	local, _ := u.localPosition(c.shipped.Index)
-	if c.term == 0 && (foreign || !c.isRestorable() || !local.isSame(c.shipped)) {
+	continuesOwn := !foreign && c.isRestorable() && local.isSame(c.shipped)
+	if c.term == 0 && !continuesOwn {
 		return errNotContinued
 	}
 	if _, err := u.ship(ctx, u.timeline.Last(), math.MaxInt64); err != nil {

@@ -22,7 +22,8 @@ func (a *Archive) Verify(ctx context.Context, progress func(objects int)) (objec
 		return 0, c.explainEmpty(ctx)
 	}
 	count := func() {
-		if objects++; progress != nil {
+		objects++
+		if progress != nil {
 			progress(objects)
 		}
 	}
@@ -51,7 +52,8 @@ func (a *Archive) verifyHistory(ctx context.Context, h *history, count func()) e
 	for i, full := range h.fulls {
 		count()
 		for _, got := range prefetch(ctx, a.Prefetch, partsAhead, full.partNames(), a.get) {
-			if count(); !check(got.err, &full) {
+			count()
+			if !check(got.err, &full) {
 				return errors.Join(problems...)
 			}
 		}
@@ -59,7 +61,8 @@ func (a *Archive) verifyHistory(ctx context.Context, h *history, count func()) e
 			return s.last <= full.Last.Index || i+1 < len(h.fulls) && s.last > h.fulls[i+1].Last.Index
 		})
 		for _, got := range prefetch(ctx, a.Prefetch, smallAhead, log, a.getSegment) {
-			if count(); !check(got.err, &full) {
+			count()
+			if !check(got.err, &full) {
 				return errors.Join(problems...)
 			}
 		}
@@ -75,7 +78,8 @@ func (a *Archive) checkGap(ctx context.Context, h *history, full, next *object) 
 	_, end := chain(h.segments, full.Last.Index)
 	// Without a later segment, the log upload may not have caught up with the full backup yet.
 	lost := next.Archived > end || slices.ContainsFunc(h.segments, func(s segmentName) bool { return s.first > end })
-	explained := !next.Recorded || next.Reason == reasonFirst || next.Reason == reasonGap || next.Reason == reasonRepair
+	restartsLog := next.Reason == reasonFirst || next.Reason == reasonGap || next.Reason == reasonRepair
+	explained := !next.Recorded || restartsLog
 	if end >= next.Last.Index || explained || !lost {
 		return nil
 	}

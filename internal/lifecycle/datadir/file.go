@@ -37,7 +37,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // decode returns the body of the file's content.
 func (f *File) decode(content []byte) (body []byte, err error) {
 	bodyBytes := len(content) - len(f.Magic) - 4
-	if bodyBytes < 0 || bodyBytes != f.BodyBytes && !f.Varies || !f.hasMagic(content) {
+	hasValidSize := bodyBytes >= 0 && (bodyBytes == f.BodyBytes || f.Varies)
+	if !hasValidSize || !f.hasMagic(content) {
 		return nil, errorf("it is not %s file of this version, %w", f.Noun, errFormat)
 	}
 	content, sum := content[:len(content)-4], binary.LittleEndian.Uint32(content[len(content)-4:])
@@ -124,7 +125,8 @@ func WriteFile(fsys vfs.FS, name string, content io.Reader) error {
 		//mutant:skip marker-file-not-synced
 		err = f.Sync()
 	}
-	if err = errors.Join(err, f.Close()); err != nil {
+	err = errors.Join(err, f.Close())
+	if err != nil {
 		return err
 	}
 	if err := fsys.Rename(temp, name); err != nil {

@@ -91,11 +91,13 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	}
 	has := func(name string) bool { return slices.Contains(names, name) }
 	s = State{Dir: dir, Replacing: has(ReplacingName), Mirrored: has(MirrorDir), HasEtcdFiles: has(EtcdFilesDir)}
-	if s.Manifest, s.Err = ReadManifest(fsys, dir); s.Err == nil {
+	s.Manifest, s.Err = ReadManifest(fsys, dir)
+	if s.Err == nil {
 		if err := s.readMarkers(fsys, dir, names); err != nil {
 			return s, err
 		}
-		if s.LacksWAL, err = LacksWAL(fsys, dir, s.Incarnation); err != nil {
+		s.LacksWAL, err = LacksWAL(fsys, dir, s.Incarnation)
+		if err != nil {
 			return s, err
 		}
 	}
@@ -149,7 +151,8 @@ func LacksWAL(fsys vfs.FS, dir string, incarnation uint64) (bool, error) {
 	has := func(name string) bool { return slices.Contains(names, name) }
 	// Releases without a history leave only the epoch. A current release may have crashed between writing the epoch and
 	// creating its first WAL.
-	if err != nil || has(SummaryName) || !has(MirrorDir) && has(epochFile.Name) {
+	ranOldRelease := !has(MirrorDir) && has(epochFile.Name)
+	if err != nil || has(SummaryName) || ranOldRelease {
 		return err == nil, err
 	}
 	history, err := historyFile.Read(fsys, dir)

@@ -92,7 +92,8 @@ func (in Install) Commit(built string) error {
 func (in Install) Finish() error {
 	clearing, err := in.has(in.Clearing)
 	if clearing {
-		if err = in.Clear(); err == nil {
+		err = in.Clear()
+		if err == nil {
 			err = Rename(in.FS, in.path(in.Clearing), in.path(in.Filling))
 		}
 	}
@@ -180,7 +181,8 @@ func Replace(fsys vfs.FS, dir string, id Identity, others Owner, await func() er
 		return err
 	}
 	in := Install{fsys, dir, Replacement}
-	if err = in.discard(others == OfStateMachine); err == nil {
+	err = in.discard(others == OfStateMachine)
+	if err == nil {
 		err = SetMarker(fsys, in.path(ReplacingName), true)
 	}
 	if err == nil {
@@ -213,7 +215,8 @@ func (in Install) discard(all bool) error {
 	return in.Clear(slices.DeleteFunc(names, func(name string) bool {
 		// A migration and a recovery keep these for a rollback. The next replacement would delete them.
 		kept := name == EtcdFilesDir || strings.HasPrefix(name, "before-") || strings.HasPrefix(name, "replaced-")
+		isKnown := name == LockName || name == LostAndFound || slices.Contains(Entries(), name)
 		//mutant:false 1 replacement-moves-other-files
-		return !all || kept || name == LockName || name == LostAndFound || slices.Contains(Entries(), name)
+		return !all || kept || isKnown
 	})...)
 }

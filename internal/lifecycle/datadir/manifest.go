@@ -82,7 +82,8 @@ func decodeManifest(content []byte) (m Manifest, err error) {
 	flags, count := le.Uint32(body[identityBytes:]), le.Uint32(body[identityBytes+4:])
 	previous := body[manifestBytes:]
 	known := flags <= flagUnfinished|flagForced|flagRestoring
-	if !known || uint64(len(previous)) != 8*uint64(count) || count == 0 || count > FormerMax {
+	hasValidCount := count > 0 && count <= FormerMax && uint64(len(previous)) == 8*uint64(count)
+	if !known || !hasValidCount {
 		return m, fmt.Errorf("it is not an identity file of this version: flags %x, %d former clusters", flags, count)
 	}
 	m.Identity = identityOf(body)

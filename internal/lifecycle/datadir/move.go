@@ -92,16 +92,23 @@ func Copy(fsys vfs.FS, from, to string) error {
 
 // SetMarker creates or removes an empty file.
 func SetMarker(fsys vfs.FS, name string, present bool) (err error) {
-	var file vfs.File
-	if !present {
+	if present {
+		err = createEmpty(fsys, name)
+	} else {
 		err = fsys.Remove(name)
-	} else if file, err = fsys.Create(name); err == nil {
-		err = file.Close()
 	}
 	if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return fsys.SyncDir(path.Dir(name))
+}
+
+func createEmpty(fsys vfs.FS, name string) error {
+	file, err := fsys.Create(name)
+	if err != nil {
+		return err
+	}
+	return file.Close()
 }
 
 // RemoveAll deletes the files at and below name, if there are any.

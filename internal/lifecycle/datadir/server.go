@@ -20,7 +20,8 @@ var ownerFile = File{Name: "owner", Noun: "a store owner", Magic: "BALSAOW1", Bo
 func ClaimStore(fsys vfs.FS, dir string) error {
 	s, err := Inspect(fsys, dir)
 	has, _ := exists(fsys, path.Join(dir, StoreDir))
-	if err != nil || !has || s.Err != nil || s.StoreOwner != (Identity{}) {
+	isUnclaimed := has && s.StoreOwner == (Identity{})
+	if err != nil || s.Err != nil || !isUnclaimed {
 		return err
 	}
 	return ownerFile.Write(fsys, path.Join(dir, StoreDir), s.Identity.body())
@@ -83,7 +84,7 @@ func InspectWithEtcd(fsys vfs.FS, dir string) (State, error) {
 	hasEtcdWAL, _ := hasFile(fsys, dir, etcdSegments)
 	switch {
 	//mutant:false etcd-directory-taken-for-empty
-	case s.Member == 0 && (s.HasEtcdDir || s.HasEtcdFiles && IsMigrating(fsys, dir)):
+	case s.Member == 0 && s.hasEtcdData(fsys):
 		s.Kind = Etcd
 	case s.HasEtcdDir:
 		s.Kind = Mixed
@@ -98,6 +99,11 @@ func InspectWithEtcd(fsys vfs.FS, dir string) (State, error) {
 			dir, placeholderName)
 	}
 	return s, nil
+}
+
+// hasEtcdData reports whether etcd's files are in place, or were set aside by a migration that has not finished.
+func (s *State) hasEtcdData(fsys vfs.FS) bool {
+	return s.HasEtcdDir || s.HasEtcdFiles && IsMigrating(fsys, s.Dir)
 }
 
 // IsMigrating reports whether a migration from etcd is committed, and has not moved all files into place.

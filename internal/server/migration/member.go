@@ -95,7 +95,8 @@ func (m *member) step(ctx context.Context) (done bool, err error) {
 	self, _ := m.handle(request{Op: opStatus})
 	view, swapped := m.peers.view(), map[uint64]status{m.log.Member: self}
 	for id, p := range view {
-		if p.running != nil && p.running.Version > 0 && p.running.Incarnation == 0 && !m.isAheadOf(p) {
+		hasConfiguration := p.running != nil && p.running.Version > 0
+		if hasConfiguration && p.running.Incarnation == 0 && !m.isAheadOf(p) {
 			if uint64(p.running.Member) == m.log.Member {
 				return true, m.join(p)
 			} else if uint64(p.running.Version) >= m.log.LastIndex {
@@ -126,7 +127,8 @@ func (m *member) step(ctx context.Context) (done bool, err error) {
 		m.setPrepared(false)
 		m.report("waiting for another member to start the Balsa cluster", "")
 	default:
-		if m.startPreparing(ctx); m.preparation.isDone() && m.preparation.err == nil {
+		m.startPreparing(ctx)
+		if m.preparation.isDone() && m.preparation.err == nil {
 			return m.tryBootstrap(ctx)
 		}
 	}
@@ -183,7 +185,8 @@ func (m *member) bestLog(members map[uint64]status) (best status, quorum bool) {
 // isAhead compares logs as Raft does. Members that were restored from different snapshots have equal logs.
 func isAhead(a, b status) bool {
 	c := cmp.Or(cmp.Compare(a.Log.LastTerm, b.Log.LastTerm), cmp.Compare(a.Log.LastIndex, b.Log.LastIndex))
-	return c > 0 || c == 0 && a.DB.Index == b.DB.Index && a.DB.Revision > b.DB.Revision
+	hasNewerDB := a.DB.Index == b.DB.Index && a.DB.Revision > b.DB.Revision
+	return c > 0 || c == 0 && hasNewerDB
 }
 
 func votesOf(members map[uint64]status) map[uint64]vote {
@@ -262,7 +265,8 @@ func (m *member) configuration(members []etcddata.Member) raft.Configuration {
 	for i := range c.Members {
 		o := &c.Members[i]
 		// Of several URLs, the first may be dead.
-		if o.Address = cmp.Or(m.peers.view()[uint64(o.ID)].at, addressesOf(byID[o.ID])[0]); byID[o.ID].IsLearner {
+		o.Address = cmp.Or(m.peers.view()[uint64(o.ID)].at, addressesOf(byID[o.ID])[0])
+		if byID[o.ID].IsLearner {
 			o.Suffrage, o.Target = raft.Learner, raft.Learner
 		}
 	}

@@ -125,7 +125,8 @@ func (m *member) watch(ctx context.Context, members []etcddata.Member) {
 			continue
 		}
 		p, known := m.peers.all[other.ID]
-		if p.Member = other; !known {
+		p.Member = other
+		if !known {
 			p.wake = make(chan struct{}, 1)
 			m.tasks.Go(func() { m.keepPolling(ctx, other.ID) })
 		}
@@ -161,7 +162,8 @@ func (m *member) keepPolling(ctx context.Context, id uint64) {
 func (m *member) poll(ctx context.Context, p peer) (result poll) {
 	others := slices.DeleteFunc(addressesOf(p.Member), func(at string) bool { return at == p.address() })
 	for _, at := range append([]string{p.address()}, others...) {
-		if result = m.pollAt(ctx, p.ID, at); result.err == nil {
+		result = m.pollAt(ctx, p.ID, at)
+		if result.err == nil {
 			break
 		}
 	}

@@ -33,7 +33,8 @@ func (m *member) prepare(ctx context.Context) *preparation {
 		defer close(p.done)
 		start := time.Now()
 		m.Logger.Info("converting etcd's db", "bytes", m.etcd.Bytes, "revision", m.etcd.Revision)
-		if p.store, p.err = m.load(ctx); p.err == nil {
+		p.store, p.err = m.load(ctx)
+		if p.err == nil {
 			m.Logger.Info("converted etcd's db", "took", time.Since(start).String())
 			m.setPrepared(true)
 		}
@@ -99,14 +100,16 @@ func (m *member) catchUp(ctx context.Context, store *kv.Store, best status) erro
 		got := etcddata.Summary{Index: applied, AuthRevision: max(int64(store.Auth().Revision()), 1)}
 		want := best.DB
 		want.AuthRevision = max(want.AuthRevision, 1)
-		if got.Revision, got.Compacted = store.Revision(); applied == want.Index && got != want {
+		got.Revision, got.Compacted = store.Revision()
+		if applied == want.Index && got != want {
 			return fmt.Errorf("%w: this member has %+v, and member %x has %+v", errCannotCatchUp, got,
 				best.Log.Member, want)
 		}
 		return nil
 	}
 	visit := func(e etcddata.Entry) error {
-		if applied++; e.Index != applied {
+		applied++
+		if e.Index != applied {
 			return fmt.Errorf("%w: got entry %d instead of %d", errCannotCatchUp, e.Index, applied)
 		}
 		if err := replay.Apply([]etcddata.Entry{e}); err != nil {
@@ -118,7 +121,10 @@ func (m *member) catchUp(ctx context.Context, store *kv.Store, best status) erro
 	if best.Log.Member == m.log.Member {
 		best.DB = etcddata.Summary{} // it is the source of the store
 		err = m.etcd.Entries(applied, visit)
-	} else if err = verify(); err == nil {
+	} else {
+		if err := verify(); err != nil {
+			return err
+		}
 		r := request{Op: opEntries, To: best.Log.Member, After: applied}
 		_, err = m.call(ctx, m.peers.view()[r.To].address(), r, visit)
 	}

@@ -97,14 +97,16 @@ func (m *member) sendEntries(after uint64, send func(batch) error) error {
 	size := 0
 	err := m.etcd.Entries(after, func(e etcddata.Entry) error {
 		b.Entries = append(b.Entries, e)
-		if size += len(e.Data) + 32; size < batchBytes {
+		size += len(e.Data) + 32
+		if size < batchBytes {
 			return nil
 		}
 		full := b
 		b, size = batch{}, 0
 		return send(full)
 	})
-	if b.Last = true; err != nil {
+	b.Last = true
+	if err != nil {
 		b.Failure = err.Error()
 	}
 	return send(b)

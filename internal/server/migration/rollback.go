@@ -37,7 +37,8 @@ func RollBack(dir, walDir string, build func(dir string) (string, error)) (resul
 	if committed, err := in.IsCommitted(); err != nil {
 		return "", err
 	} else if !committed {
-		if build == nil && !l.isFenced() && !exists(l.keptSnap()) && etcddata.IsDir(dir) {
+		belongsToEtcd := !l.isFenced() && !exists(l.keptSnap()) && etcddata.IsDir(dir)
+		if build == nil && belongsToEtcd {
 			return dir + " is etcd's data directory already. Nothing was changed.", os.RemoveAll(l.work(""))
 		}
 		if err := l.stageRollback(in, build); err != nil {

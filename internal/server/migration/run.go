@@ -84,7 +84,8 @@ func Run(ctx context.Context, c Config) error {
 
 func convert(ctx context.Context, c Config, files layout) (err error) {
 	m := &member{Config: c, files: files, peers: peers{changed: make(chan struct{}, 1), all: map[uint64]peer{}}}
-	if m.etcd, err = openEtcd(ctx, c); err != nil {
+	m.etcd, err = openEtcd(ctx, c)
+	if err != nil {
 		return err
 	}
 	defer m.etcd.Close() // after the fence
@@ -134,7 +135,8 @@ func unreadable(dir string, err error) error {
 
 // read reads this member's state, and rejects one that cannot be converted.
 func (m *member) read() (err error) {
-	if m.log, err = m.etcd.Log(); err != nil {
+	m.log, err = m.etcd.Log()
+	if err != nil {
 		return unreadable(m.Dir, err)
 	}
 	self := slices.IndexFunc(m.log.Members, func(o etcddata.Member) bool { return o.ID == m.log.Member })
@@ -158,7 +160,8 @@ func (m *member) read() (err error) {
 	m.Logger.Info("found etcd's data directory", "data-dir", m.Dir, "etcd-version", m.etcd.Version,
 		"cluster-id", fmt.Sprintf("%x", m.log.Cluster), "member-id", fmt.Sprintf("%x", m.log.Member),
 		"members", len(m.log.Members), "last-index", m.log.LastIndex)
-	if m.vote, err = m.files.readVote(); m.Alone {
+	m.vote, err = m.files.readVote()
+	if m.Alone {
 		// Otherwise this member could wait for an initial member among the members that it has given up.
 		m.vote = vote{}
 	}

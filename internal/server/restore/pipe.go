@@ -38,7 +38,8 @@ func (p *progressReader) Read(b []byte) (int, error) {
 		return 0, err
 	}
 	n, err := p.ReadCloser.Read(b)
-	if p.done += int64(n); p.report != nil {
+	p.done += int64(n)
+	if p.report != nil {
 		p.report(p.done, max(p.done, p.total))
 	}
 	return n, err

@@ -101,7 +101,8 @@ func build(ctx context.Context, config balsa.Config, o Options, load source) (Re
 // identify records the new cluster's ID and origin.
 func (j *job) identify() (err error) {
 	r := &j.result
-	if r.Cluster, _, err = balsa.DataDirOwner(j.dir); err != nil {
+	r.Cluster, _, err = balsa.DataDirOwner(j.dir)
+	if err != nil {
 		return err
 	}
 	if j.Drill {
@@ -126,10 +127,12 @@ func (j *job) fill(load source) error {
 		return err
 	}
 	want, err := j.detach(store)
-	if err = errors.Join(err, store.Close(), os.RemoveAll(j.path(scratchDir))); err != nil {
+	err = errors.Join(err, store.Close(), os.RemoveAll(j.path(scratchDir)))
+	if err != nil {
 		return err
 	}
-	if store, err = j.reopen(); err != nil {
+	store, err = j.reopen()
+	if err != nil {
 		return err
 	}
 	if err := want.Compare(store.Store); err != nil {
@@ -166,7 +169,8 @@ func (j *job) readBack(w io.Writer) error {
 	r := j.snapshot(j.store.Store, j.Verifying)
 	_, err := io.CopyBuffer(w, r, make([]byte, pipeBytes))
 	r.Close()
-	if err = errors.Join(err, j.store.Close()); err != nil || !j.soleCopy {
+	err = errors.Join(err, j.store.Close())
+	if err != nil || !j.soleCopy {
 		return errors.Join(err, j.clear())
 	}
 	return j.syncStore()

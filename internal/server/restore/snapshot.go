@@ -36,7 +36,8 @@ func FromSnapshot(ctx context.Context, config balsa.Config, s Snapshot, o Option
 func (s Snapshot) load(w *workspace) (kv.DurableStore, error) {
 	inSource := false
 	open := func(source string, _ int64) (kv.Disk, error) {
-		if inSource = source != ""; inSource {
+		inSource = source != ""
+		if inSource {
 			return OpenCopy(w.options(scratchDir), source)
 		}
 		return w.openDisk()

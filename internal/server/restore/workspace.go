@@ -58,7 +58,8 @@ func (w *workspace) syncStore() error {
 		if err == nil && e.IsDir() {
 			err = vfs.OS().SyncDir(path)
 		} else if err == nil {
-			if f, err = vfs.OS().Open(path); err == nil {
+			f, err = vfs.OS().Open(path)
+			if err == nil {
 				err = errors.Join(f.Sync(), f.Close())
 			}
 		}
