@@ -150,3 +150,13 @@ func TestLostStateComesFromAnyLeader(t *testing.T) {
 		}
 	}
 }
+
+// TestRequestForStateAtIndexZero: no member sends that, and the leader must not panic.
+func TestRequestForStateAtIndexZero(t *testing.T) {
+	c := newSoleCluster(t, 3).startAll()
+	m := c.elect(1)
+	c.fill(m, 0, 100)
+	m.receive(3, raft.InstallSnapshotReply{Term: m.term()})
+	c.pass(5)
+	expect(t, "full snapshots", m.durable.snapshots, 1)
+}
