@@ -100,7 +100,7 @@ func (d *Dir) IsPending(id raft.GroupID) bool {
 	return d.pending[id]
 }
 
-// PendingGroups returns the groups that have one, in orded.
+// PendingGroups returns the groups that have one, in order.
 func (d *Dir) PendingGroups() []raft.GroupID {
 	d.mu.Lock()
 	defer d.mu.Unlock()
