@@ -39,6 +39,7 @@ func (g *applierGroup) apply(es []raft.Entry, since time.Duration) {
 	g.markApplied(es)
 	g.processed = last.Index
 	g.reportReplayed(last.Index, last.Term)
+	//mutant:later 2 callers-complete-before-the-applied-index
 	g.shared.appliedIndex.Store(uint64(max(last.Index, g.resumeIndex)))
 	g.noteFeatureLevel()
 	g.reportApplied(last.Index)

@@ -58,6 +58,7 @@ func (g *applierGroup) recoverState(m snapshot.Meta) {
 	}
 	g.resumeIndex = m.Index
 	g.shared.appliedIndex.Store(uint64(m.Index))
+	//mutant:later 2 recovered-state-not-synced
 	g.markRecovered()
 	g.host.shard.inbox.Put(input{kind: inputRecovered, group: g.shared, applied: g.processed}, 0, 0)
 	g.host.snapshotter.put(snapshotWork{group: g.shared, meta: m}) // which syncs the state machine

@@ -48,6 +48,7 @@ func (g *applierGroup) recover(tombstone directory.Tombstone) (raft.LogState, er
 				"the newest snapshot ends", g.host.config.Dir, newest.Index, newest.Term))
 		}
 		reset := directory.ResetTo(state, newest)
+		//mutant:later 2 failed-join-resets-the-log
 		if err := g.readApplied(&reset, newest); err != nil { // first, so that a failed Join changes nothing
 			return state, err
 		}

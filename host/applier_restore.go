@@ -18,12 +18,14 @@ func (g *applierGroup) install(s raft.Restore) {
 		g.fail(err)
 		return
 	}
+	//mutant:later restored-state-not-synced
 	g.markRecovered() // first, or the snapshotter would not sync the state machine
 	g.shared.noteResumed(m)
 	g.unapplied = nil // covered by the snapshot
 	g.markRestored(s.Index, s.Term)
 	g.processed = s.Index
 	g.reportReplayed(s.Index, s.Term)
+	//mutant:earlier 7 applied-index-before-the-restore
 	g.shared.appliedIndex.Store(uint64(max(s.Index, g.resumeIndex)))
 	g.reportConfiguration(s.Index)
 	retries := g.resolveSkipped(s.Term)

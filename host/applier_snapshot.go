@@ -98,6 +98,7 @@ func (g *applierGroup) snapshotNow(minIndex raft.Index) {
 func (g *applierGroup) takeScheduled() {
 	s, c := &g.shared.snapshots, &g.compaction
 	defer s.requested.Store(false)
+	//mutant:later 5 scheduled-snapshots-starve-a-member
 	if g.deferredOutgoing > 0 { // first, or continuous snapshots would starve a lagging member
 		g.takeOutgoing(g.deferredOutgoing)
 	}

@@ -119,6 +119,7 @@ func (j *joining) open() error {
 	if err := j.shard.raft.Init(j.config, state); err != nil {
 		return err
 	}
+	//mutant:earlier failed-join-leaves-a-group
 	if err := h.saveInitialMembers(g.id, record); err != nil { // last, so that a failed Join leaves no group behind
 		return err
 	}
@@ -142,6 +143,7 @@ func (j *joining) prepareFiles() (tombstone directory.Tombstone, err error) {
 	}
 	group := repair.Group{ID: id, Initial: j.config.Configuration, Interrupted: j.applier.joinErr}
 	_, group.MetadataOnly = j.applier.machine.(SoleKeeper)
+	//mutant:later 2 tombstone-read-before-the-repair
 	if err := h.repairs.RepairSnapshots(group); err != nil {
 		return tombstone, err
 	}
@@ -177,6 +179,7 @@ func (j *joining) startParts(state raft.LogState) {
 // lost.
 func (j *joining) continueRepair(tombstone directory.Tombstone, state raft.LogState) error {
 	h, id := j.host, j.group.id
+	//mutant:replace h.log.Group(id).HardState state.HardState tombstones-vote-taken-for-the-wals
 	walHasVote := h.log.Group(id).HardState != (raft.HardState{})
 	//mutant:true 3 tombstone-dropped-with-vote
 	if j.group.rejoined && state.IsOutgrown() && walHasVote {

@@ -25,6 +25,7 @@ import (
 //   - The group of all hosts has replaced the peer, or added it again: see replacedHosts.
 //   - The application prefers a quorum to safety: see unsafeRejoin.
 func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
+	//mutant:later 5 peer-noted-after-its-admission
 	h.presented.note(peer, incarnation)
 	listed := h.listedHost(peer)
 	current := listed.ID != 0 && listed.Incarnation == incarnation

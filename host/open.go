@@ -96,6 +96,7 @@ func checkComplete(s datadir.State) error {
 // openMetadata repairs, checks and updates the metadata files. A new data directory gets the given incarnation.
 func (h *Host) openMetadata(incarnation uint64) error {
 	config, fsys, dir := &h.config, h.config.FS, h.config.Dir
+	//mutant:later 7 metadata-repaired-after-the-new-epoch
 	if err := h.repairs.RepairMetadata(); err != nil {
 		return err
 	}

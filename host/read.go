@@ -114,6 +114,7 @@ func (g *Group) canServeNow(level Level) (raft.Index, bool) {
 	case local:
 		return i, true
 	case monotonic:
+		//mutant:replace g.catchUp.done.Load() g.catchUp.to.Load()!=0 monotonic-read-before-apply
 		return i, g.catchUp.done.Load()
 	case atLeast:
 		return i, level.index <= i

@@ -23,6 +23,7 @@ var errNotLearned = errors.New("balsa: this member has not learned the commit in
 // it always does, and Monotonic reads need not wait.
 func (g *Group) Behind() error {
 	c := &g.catchUp
+	//mutant:replace c.done.Load() c.to.Load()!=0 caught-up-before-apply
 	if c.done.Load() { // first, because each serializable read of a server calls Behind
 		return nil
 	}

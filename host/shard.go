@@ -60,8 +60,10 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 	// Read the clock after the inbox. Otherwise, if the process paused between the two, inputs that arrived during the
 	// pause would be handled at a time before their arrival: a read could be served under an expired lease, and a lease
 	// promise would start before the request that it responds to.
+	//mutant:earlier 2 clock-read-before-the-inbox
 	s.now = clock()
 	s.late = s.now - max(s.idle.until, s.ticked+s.tick)
+	//mutant:later 2 suspend-handled-after-the-reads
 	if s.suspended {
 		s.handleSuspend()
 	}
@@ -70,6 +72,7 @@ func (s *Shard) Step(clock func() time.Duration) (more bool) {
 		s.noteInput(&s.batch[i])
 		s.handleInput(&s.batch[i])
 	}
+	//mutant:earlier tick-before-the-messages
 	s.maybeTick(s.now)
 	for _, g := range s.active {
 		g.active = false

@@ -19,21 +19,26 @@ func (s *Shard) carryOut(g *shardGroup) {
 	if s.host.config.Tracer != nil {
 		g.hopEffects(&e)
 	}
+	//mutant:later 4 election-observed-after-its-messages
 	for _, ev := range e.Events { // first, so that the Observer sees an election before the resulting messages
 		s.observe(g, ev)
 	}
+	//mutant:later 3 messages-before-new-members
 	g.followMembership(&e) // before the messages: some may be to new members
 	g.noteQuiescence(e.Messages)
 	g.markCommit()
 	for _, m := range e.Messages {
 		s.send(g, m)
 	}
+	//mutant:later log-reported-after-the-appliers-work
 	g.reportLog(e.Save)
 	g.queueWork(&e)
+	//mutant:earlier 2 reads-completed-before-the-log-is-reported
 	g.advanceCalls(&e)
 	g.publish()
 	g.trackHealth(e.Save)
 	g.notifyChanges(e.Events)
+	//mutant:earlier 3 transfer-completed-before-the-status
 	for _, ev := range e.Events { // after publish: the caller of a transfer may read the leader immediately
 		g.updateTransfers(ev)
 	}

@@ -96,6 +96,8 @@ func (g *shardGroup) tickFetch() {
 	}
 	s := g.raft.Status()
 	if f.target == 0 || f.target > s.LastIndex {
+		//mutant:replace s.LastIndex s.DurableIndex repair-ends-at-the-durable-index
+		//mutant:replace s.LastIndex s.CommitIndex repair-ends-at-the-commit-index
 		f.target = s.LastIndex
 	}
 	// The tombstone also has the term and vote, until the WAL has them.

@@ -67,6 +67,7 @@ func (s *Shard) handleGroupInput(g *shardGroup, in *input) {
 			s.host.hop(g.id, trace.Matched, 0, g.raft.Status().DurableIndex)
 		}
 	case inputApplied:
+		//mutant:later 3 reads-checked-before-the-applied-index
 		g.applied = in.applied
 		g.reportMachine()
 		g.raft.Applied(in.applied)

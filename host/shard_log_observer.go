@@ -31,10 +31,14 @@ func (g *shardGroup) reportLog(s *raft.Save) {
 	if o == nil {
 		return
 	}
+	//mutant:later 2 commit-reported-before-its-entries
 	if s != nil {
 		o.reportSave(s)
 	}
+	//mutant:later observer-gets-the-previous-commit
 	g.raft.Renew(&o.status)
+	//mutant:replace g.shared.Executed() o.status.CommitIndex observer-takes-committed-for-applied
+	//mutant:replace o.status.CommitIndex o.status.LastIndex observer-takes-appended-for-committed
 	o.Advance(o.status.CommitIndex, g.shared.Executed())
 }
 

@@ -13,6 +13,7 @@ import (
 // Everything that Admit reads is stored before the transport rechecks its connections. Otherwise Admit could accept one
 // on stale data, it would never be rechecked, and messages from the wrong incarnation would count.
 func (g *shardGroup) followConfiguration(c *raft.ConfigurationAt) {
+	//mutant:later 3 connections-rechecked-with-old-members
 	if c != nil {
 		g.shared.configuration.Store(c)
 	}

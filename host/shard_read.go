@@ -164,9 +164,11 @@ func (g *shardGroup) handleReadReady(ready raft.ReadReady) {
 		request := s.requests[id]
 		delete(s.requests, id)
 		batches := len(request.reads)
+		//mutant:replace ready.Index g.applied index-only-read-at-the-applied-index
 		request.reads = g.completeIndexOnly(request.reads, ready.Index)
 		isServed := batches > 0 && len(request.reads) == 0
 		if !isServed { // or ready would grow without bound while the applier stalls
+			//mutant:replace ready.Index min(ready.Index,g.raft.Status().CommitIndex) read-waits-for-the-local-commit
 			heap.Push(&s.ready, readsAt{ready.Index, request})
 		}
 	}
@@ -201,9 +203,13 @@ func (g *shardGroup) handleAborted(ids []raft.ReadID) {
 func (g *shardGroup) completeReady() {
 	s := &g.readers
 	//mutant:true 2 read-before-apply
+	//mutant:replace g.applied g.shared.status.CommitIndex read-served-at-the-commit
 	for len(s.ready) > 0 && s.ready[0].index <= g.applied {
 		r := heap.Pop(&s.ready).(readsAt)
+		//mutant:true unconfirmed-read-proves-freshness
 		if !r.lease {
+			//mutant:replace r.at g.shard.now staleness-counted-from-the-response
+			//mutant:replace r.at s.requestedAt staleness-counted-from-the-newest-request
 			s.noteFresh(r.at)
 			g.caughtUp()
 		}
@@ -265,6 +271,8 @@ func (g *shardGroup) withoutAbandoned(reads []*sharedRead) []*sharedRead {
 // awaitCaughtUp makes a Monotonic read wait for the first read that a quorum confirms. All Monotonic reads share one
 // such read. The group owns it, so it continues when they are abandoned.
 func (g *shardGroup) awaitCaughtUp(r *sharedRead) {
+	//mutant:replace g.shared.catchUp.done.Load() g.shared.catchUp.to.Load()!=0 queued-monotonic-read-too-early
+	//mutant:replace g.shared.catchUp.done.Load() g.readers.catchingUp second-monotonic-read-does-not-wait
 	if g.shared.catchUp.done.Load() {
 		g.shared.completeReads([]*sharedRead{r}, g.shared.Executed(), nil)
 		return

@@ -20,6 +20,7 @@ func (r *Replacement) tick(g *shardGroup) {
 	s := g.raft.Status()
 	m, _ := s.Configuration.Member(r.member)
 	r.ticks++
+	//mutant:replace s.CommitIndex s.LastIndex replacement-done-before-the-commit
 	if m.Incarnation == r.incarnation && s.Configuration.Index <= s.CommitIndex {
 		r.complete(nil)
 	} else if r.ticks >= g.raft.ElectionTicks() {

@@ -50,6 +50,7 @@ func (s *snapshotterGroup) write(work *snapshotWork) {
 	// if it is at least as new.
 	//mutant:skip compaction-before-state-machine-sync
 	//mutant:false state-machine-sync-error-ignored
+	//mutant:later 3 state-machine-synced-after-the-snapshot
 	if err := s.sync(g); err != nil {
 		s.lastErr = err
 		work.abort(err)

@@ -98,6 +98,7 @@ func (s *Store) TrimTo(revision int64) (done bool) {
 		s.trimDisk(trimOwedMax)
 		return s.disk.debt.reached >= revision
 	}
+	//mutant:replace s.pins.floor(s.compacted) s.compacted kv-trim-done-despite-a-read
 	floor := s.pins.floor(s.compacted) // before the trim, during which a read may end
 	return !s.trim(trimPerBatch) && floor >= revision
 }

@@ -71,6 +71,7 @@ func (s DurableStore) Sync() error {
 	}
 	defer d.release()
 	//mutant:skip kv-backlog-not-synced
+	//mutant:later kv-backlog-written-after-the-sync
 	if err := d.writeBacklog(); err != nil {
 		return err
 	}

@@ -44,6 +44,7 @@ type leaseRenewer struct {
 func (ps privateStore) CheckWriter(id int64, user string, authRevision uint64, check func() error) error {
 	s, writer := ps.s, leaseWriter{user, authRevision}
 	s.mu.RLock()
+	//mutant:replace s.visible.current s.current kv-renewer-cached-at-an-invisible-revision
 	l, at := s.visibleLease(id), s.visible.current
 	isCacheable := l != nil && s.disk != nil // in memory, lease.changed is not maintained
 	isKnown := isCacheable && l.isWritableBy(writer, at)
@@ -54,6 +55,7 @@ func (ps privateStore) CheckWriter(id int64, user string, authRevision uint64, c
 	err := check()
 	//mutant:true 1 kv-denied-renewer-cached
 	if err == nil && isCacheable {
+		//mutant:replace at s.visibleCurrent.Load() kv-renewer-cached-at-a-later-revision
 		l.renewer.Store(&leaseRenewer{writer, at})
 	}
 	return err

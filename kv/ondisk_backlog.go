@@ -87,6 +87,7 @@ func (d *onDisk) writeBacklog() error {
 	b := &d.backlog
 	b.writing.Lock()
 	defer b.writing.Unlock()
+	//mutant:earlier 2 kv-backlog-taken-before-the-lock
 	batch, end, ok := b.take()
 	if err := d.failed(); err != nil || !ok {
 		return err
@@ -110,7 +111,11 @@ func (d *onDisk) writeBacklog() error {
 		return d.fail(fmt.Errorf("kv: write to the store: %w", err))
 	}
 	b.from = end
+	//mutant:earlier 4 kv-batch-counted-before-its-write
+	//mutant:later 2 kv-batch-counted-after-eviction
 	b.writes.Add(1) // before recent evicts these changes, or a lookup could miss them in a stale cachedReader
+	//mutant:earlier 5 kv-revision-written-before-its-batch
+	//mutant:replace batch.State.Current b.state.Current kv-newer-backlog-counts-as-written
 	b.written.Store(batch.State.Current)
 	d.recent.markWritten(blocks, end, b.followed.Load())
 	return nil

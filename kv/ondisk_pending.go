@@ -195,6 +195,7 @@ func (s *Store) commit() error {
 	}
 	// A trim must not reach the disk before its compaction does. The first batch checks that the disk accepts writes.
 	//mutant:false 1 kv-trim-before-compaction-is-written
+	//mutant:later 2 kv-compaction-compared-with-itself
 	now := s.compacted != d.state.Compacted || d.backlog.writes.Load() == 0
 	next := &d.state
 	next.Current, next.Compacted, next.Keys, next.Bytes = s.current, s.compacted, int64(s.keys.present), s.bytes
@@ -206,6 +207,7 @@ func (s *Store) commit() error {
 	if err := s.commitPending(notes, now); err != nil {
 		return err
 	}
+	//mutant:earlier kv-visible-before-the-backlog
 	s.makeVisible()
 	s.gauges.update(&s.state)
 	if d.backlog.bulkBytes > 0 && d.recent.startRebuild(next.Keys) {

@@ -21,6 +21,7 @@ func (s *Store) Pin(revision int64) (*Pinned, error) {
 		return nil, err
 	}
 	revision = v.revisionOf(&r)
+	//mutant:replace revision v.current kv-pin-at-the-current-revision
 	v.compacted = revision // or the pin would also delay the trimming of older versions
 	v.pin()
 	return &Pinned{Current: v.current, view: v, revision: revision}, nil
@@ -31,6 +32,7 @@ func (p *Pinned) Scan(key, rangeEnd []byte, values bool, visit func(key []byte, 
 	v := &p.view
 	v.s.mu.RLock()
 	defer v.s.mu.RUnlock()
+	//mutant:replace p.revision p.Current kv-pinned-scan-at-the-current-revision
 	v.scanStored(key, rangeEnd, p.revision, values, visit)
 	return v.err
 }
@@ -40,6 +42,7 @@ func (p *Pinned) Count(key, rangeEnd []byte) (int64, error) {
 	v := &p.view
 	v.s.mu.RLock()
 	defer v.s.mu.RUnlock()
+	//mutant:replace p.revision p.Current kv-pinned-count-at-the-current-revision
 	n := v.count(key, rangeEnd, p.revision)
 	return n, v.err
 }

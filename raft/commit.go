@@ -27,6 +27,7 @@ func (r *Raft) advanceCommitIndex() {
 // what earlier leaders have committed.
 func (r *Raft) hasCommittedInTerm() bool {
 	//mutant:true first-commit-assumed
+	//mutant:replace r.commitIndex r.disk.index durable-entry-counts-as-first-commit
 	return r.commitIndex >= r.proposals.termFirst
 }
 
@@ -34,6 +35,7 @@ func (r *Raft) hasCommittedInTerm() bool {
 // parallel with the followers (§10.2.1).
 func (r *Raft) reached(id NodeID) Index {
 	if id == r.config.ID {
+		//mutant:replace r.disk.index r.log.last leader-counts-its-last-index
 		return r.disk.index
 	}
 	return r.peer(id).matchIndex

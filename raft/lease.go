@@ -78,6 +78,7 @@ func (r *Raft) holdsLease() bool {
 	case !r.hasCommittedInTerm():
 		return false // earlier leaders may have committed more than this one knows
 	//mutant:boundary lease-survives-a-transfer
+	//mutant:replace r.commitIndex r.disk.index lease-resumes-before-the-commit
 	case r.commitIndex <= l.timeoutNowAt:
 		// A transfer target may campaign late, and promises do not bind its voters. It is certain to lose only once an
 		// entry is committed that was not in the log when TimeoutNow was sent.

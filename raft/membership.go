@@ -338,6 +338,7 @@ func (r *Raft) tendMembers() {
 	// would commit it, and the old ones might never learn of it.
 	//mutant:false 1 joint-left-before-commit
 	//mutant:false 2 change-advances-before-first-commit
+	//mutant:replace r.commitIndex r.disk.index joint-left-once-durable
 	if c.Index > r.commitIndex || !r.hasCommittedInTerm() {
 		return
 	}

@@ -87,6 +87,7 @@ func (r *Raft) startRead(id ReadID, lease bool) error {
 	switch {
 	//mutant:true 2 read-index-served-from-lease
 	case r.role == Leader && lease && r.holdsLease():
+		//mutant:replace r.commitIndex r.lastApplied lease-read-at-the-applied-index
 		r.effects.Reads = append(r.effects.Reads, ReadReady{IDs: []ReadID{id}, Index: r.commitIndex})
 	case r.role == Leader:
 		r.enqueueRead(read{id: id})
@@ -108,6 +109,8 @@ func (r *Raft) onReadIndex(from NodeID, m ReadIndex) {
 	//mutant:true 1 follower-read-served-from-lease
 	//mutant:true 2 follower-read-without-a-lease
 	case m.Lease && r.holdsLease() || r.isConfirmedBy(from):
+		//mutant:replace r.commitIndex r.lastApplied follower-read-at-the-applied-index
+		//mutant:replace r.commitIndex min(r.commitIndex,r.disk.index) follower-read-at-the-durable-index
 		r.replyToRead(from, m.Seq, r.commitIndex)
 	default:
 		r.enqueueRead(read{from: from, seq: m.Seq})
@@ -161,12 +164,16 @@ func (r *Raft) startReadRound() {
 	if len(s.next) == 0 {
 		return
 	}
+	//mutant:later read-joins-the-round-in-flight
 	if len(s.current) > 0 {
 		s.earlier = append(s.earlier, readBatch{number: s.number, end: len(s.current), index: s.index})
 	}
 	s.current, s.next = append(s.current, s.next...), s.next[:0]
 	//mutant:skip read-confirmed-by-an-earlier-round
 	s.round++
+	//mutant:replace r.commitIndex r.lastApplied read-at-the-applied-index
+	//mutant:replace r.commitIndex min(r.commitIndex,r.disk.index) read-at-the-durable-index
+	//mutant:earlier read-numbered-before-its-round
 	s.number, s.index = s.round, r.commitIndex
 	r.confirmReads() // a sole voter is its own quorum
 }
@@ -179,7 +186,9 @@ func (r *Raft) confirmReads() {
 	}
 	n, done := 0, 0
 	//mutant:true 2 pipelined-read-without-a-quorum
+	//mutant:replace s.earlier[n].number s.earlier[0].number read-confirmed-by-the-oldest-round
 	for ; n < len(s.earlier) && r.isEchoed(s.earlier[n].number); n++ {
+		//mutant:replace s.earlier[n].index s.earlier[0].index read-at-the-oldest-rounds-index
 		r.completeRound(s.current[done:s.earlier[n].end], s.earlier[n].index)
 		done = s.earlier[n].end
 	}
@@ -217,6 +226,7 @@ func (r *Raft) forwardReads() {
 	if len(s.waiting) == 0 {
 		return
 	}
+	//mutant:later read-joins-the-request-in-flight
 	if len(s.asked) > 0 {
 		s.earlier = append(s.earlier, readBatch{number: s.lastSeq, end: len(s.asked)})
 	}
@@ -226,7 +236,9 @@ func (r *Raft) forwardReads() {
 	// The response also completes the earlier requests, so it must be good enough for their reads.
 	//
 	//mutant:false strict-read-completed-under-a-later-lease
+	//mutant:replace s.oldestSeq() s.lastSeq-1 only-the-previous-request-counts-as-strict
 	followsStrict := s.strictSeq >= s.oldestSeq()
+	//mutant:later strict-flag-cleared-before-its-use
 	s.lease = !s.strict && !followsStrict
 	if s.strict {
 		s.strict, s.strictSeq = false, s.lastSeq
@@ -270,6 +282,7 @@ func (r *Raft) onReadIndexReply(from NodeID, m ReadIndexReply) {
 	//mutant:false read-completed-by-an-earlier-request
 	if m.Seq < s.lastSeq {
 		n = int(m.Seq-s.oldestSeq()) + 1
+		//mutant:replace n-1 len(s.earlier)-1 read-reply-completes-later-requests
 		done = s.earlier[n-1].end
 	} else {
 		r.roundTrip = r.ticks - s.askedFirstAt

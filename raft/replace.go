@@ -74,6 +74,7 @@ func (r *Raft) mayBeChanging() bool {
 	//mutant:false 1 replace-while-joint
 	//mutant:false 2 replace-during-a-change
 	//mutant:false 3 replace-before-first-commit
+	//mutant:replace r.commitIndex r.disk.index replacement-follows-a-durable-change
 	return c.Joint() || c.Index > r.commitIndex || !r.hasCommittedInTerm()
 }
 

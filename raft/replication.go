@@ -135,6 +135,7 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	}
 	//mutant:false 1 bootstrap-forgotten
 	r.founded = r.founded || m.LeaderCommit > 0
+	//mutant:later read-round-never-new
 	newRound := m.ReadSeq > r.ack.readSeq
 	r.ack.readSeq = max(r.ack.readSeq, m.ReadSeq)
 	r.sleep.woken = r.sleep.woken && !newRound // an earlier round may be from before the leader quiesced
@@ -181,6 +182,7 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	r.ack.prev = m.PrevLogIndex
 	r.ack.match = max(r.ack.match, match)
 	r.ack.pending = r.ack.match > r.disk.index
+	//mutant:later 4 quiescence-after-the-response
 	if m.Sleep {
 		r.maybeQuiesceFollower(match) // before the response, which reports it
 	}

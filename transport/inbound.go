@@ -122,6 +122,7 @@ func (t *Transport) serve(accepted *unidentifiedConn) {
 		return
 	}
 	defer l.releaseInbound(in)
+	//mutant:earlier 3 inbound-admitted-before-registration
 	if err := t.admitHello(conn, h); err != nil { // again: a Recheck may have run before in was registered
 		t.recordRejection(conn, err)
 		return

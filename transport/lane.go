@@ -288,6 +288,7 @@ func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, mov
 	p.mu.Lock()
 	l.connected, l.boot, l.incarnation, p.incarnation = true, a.Boot, a.Incarnation, a.Incarnation
 	p.mu.Unlock()
+	//mutant:earlier 3 lane-admitted-before-it-is-connected
 	_, err = p.t.admit(p.id, a.Incarnation) // again: a Recheck may have run before connected was set
 	return err
 }

@@ -190,6 +190,7 @@ func (l *Log) commit(records uint32) error {
 	}
 	//mutant:skip wal-idle-tail-not-sealed
 	l.unconfirmed = true
+	//mutant:later wal-summary-one-batch-behind
 	l.publish(at)
 	err = l.summarize(l.staged, false)
 	clear(l.staged) // do not retain the caller's entries
@@ -410,6 +411,7 @@ func (l *Log) Close() error {
 			err = l.summary.seal()
 		}
 	}
+	//mutant:earlier wal-external-summary-sealed-early
 	err = cmp.Or(err, l.external.shutdown(err == nil && l.failure() == nil))
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -243,6 +243,7 @@ func (l *Log) rotate(frameBytes int64) error {
 	l.rotation.Lock()
 	defer l.rotation.Unlock()
 	s := l.next
+	//mutant:later 2 wal-failed-segment-stays-prepared
 	l.next = nil // first, because a failure can leave it closed or half initialized
 	if size := blockBytes + roundUp(int64(len(checkpoint))) + frameBytes; s == nil || s.size < size {
 		var err error
@@ -250,6 +251,7 @@ func (l *Log) rotate(frameBytes int64) error {
 			return err
 		}
 	}
+	//mutant:later 2 wal-checkpoint-before-the-header
 	if err := l.start(s, header{firstLSN: l.lsn, syncedLSN: l.lsn, prevCRC: l.crc}); err != nil {
 		return err
 	}

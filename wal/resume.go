@@ -50,6 +50,7 @@ func (r *recovery) resume(reusable bool) error {
 		}
 	}
 	//mutant:skip wal-recovered-tail-not-sealed
+	//mutant:stale 3 l.lsn wal-recovered-tail-sealed-too-early
 	cut.syncedLSN = l.lsn
 	if err := r.makeSegment(s, cut, frames, reusable); err != nil {
 		return fmt.Errorf("wal: create %s: %w", l.path(segmentName(seq)), err)
@@ -96,6 +97,7 @@ func (r *recovery) makeSegment(s *segment, h header, frames []byte, reusable boo
 			return err
 		}
 	}
+	//mutant:earlier wal-recovered-frames-written-after-the-sync
 	if err := l.start(s, h); err != nil {
 		return err
 	}

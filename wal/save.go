@@ -53,7 +53,9 @@ func (l *Log) encode(batch []Save) (records uint32) {
 			l.mu.Unlock()
 		}
 		// The state goes first: a log must never hold entries of a term that its server has not yet reached.
+		//mutant:later 2 wal-entries-before-their-term
 		l.encodeState(g, s)
+		//mutant:later wal-entries-before-the-reset
 		l.encodeBegin(g, s)
 		l.encodeEntries(g, s)
 	}

@@ -105,6 +105,7 @@ func (l *Log) summarize(changed []staged, sync bool) error {
 	if err := l.writeSummaryRecord(sync || promised); err != nil {
 		return err
 	}
+	//mutant:replace promised sync wal-vote-skips-the-external-summary
 	if promised || l.external.lag() > externalLagMax {
 		return l.external.sync()
 	}
@@ -141,6 +142,7 @@ func (l *Log) writeSummaryRecord(sync bool) error {
 	case w.file == nil || w.isFull():
 		return l.rewriteSummary()
 	}
+	//mutant:later wal-noted-members-not-synced
 	sync = sync || rotated || w.membersUnsynced
 	w.segment, w.membersUnsynced = l.tail.seq, false
 	return w.writeRecord(sync)

@@ -95,6 +95,7 @@ func (x *externalSummary) update() error {
 }
 
 func (x *externalSummary) rewrite() error {
+	//mutant:later wal-external-rewrite-omits-groups
 	x.groups = map[raft.GroupID]externalGroup{}
 	position := x.encodeChanges()
 	defer x.position.Store(position)
@@ -106,8 +107,10 @@ func (x *externalSummary) encodeChanges() (position uint64) {
 	l := x.log
 	l.mu.RLock()
 	defer l.mu.RUnlock()
+	//mutant:replace l.Position() x.position.Load() wal-external-position-one-record-behind
 	x.buf = beginSummaryRecord(x.buf[:0], l.Position(), unknownSegment, false)
 	for _, g := range l.order {
+		//mutant:replace g.last g.first wal-external-summary-misses-appends
 		now := externalGroup{g.summarizedAt(0), g.last}
 		if x.groups[g.id] != now {
 			x.buf, x.groups[g.id] = appendSummary(x.buf, g.state(), true), now
@@ -133,6 +136,7 @@ func (x *externalSummary) repair(read bool) error {
 	var errRead error // does not stop the log
 	err := x.do(func() error {
 		var replace bool
+		//mutant:replace x.position.Load() x.log.Position() wal-lagging-summary-taken-for-corrupt
 		replace, errRead = x.scrub(read, x.position.Load())
 		if !replace {
 			return nil
@@ -148,6 +152,7 @@ func (x *externalSummary) shutdown(seal bool) (err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	writable := x.file != nil && x.err == nil
+	//mutant:later wal-external-summary-sealed-before-the-update
 	if writable && x.lag() > 0 {
 		err = x.update()
 	}
@@ -166,8 +171,10 @@ func readSummaries(fsys vfs.FS, dir string, o Options) (summary, error) {
 	}
 	local, err := readSummary(fsys, path.Join(dir, localSummaryName), o.ID)
 	if local.position > s.position {
+		//mutant:replace local.position s.position wal-local-position-ignored
 		s.groups, s.position = local.groups, local.position
 	}
+	//mutant:replace local.intact s.intact wal-corrupt-local-summary-trusted
 	if local.intact {
 		s.segment = local.segment
 	}

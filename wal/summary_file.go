@@ -40,6 +40,7 @@ func (f *summaryFile) writeRecord(sync bool) error {
 		return nil
 	}
 	// Without the synced offset in the header, a corrupt vote record would look like the end of the file.
+	//mutant:stale 2 f.offset wal-summary-header-omits-the-record
 	if _, err := f.file.WriteAt(summaryHeader(f.log.id, f.offset), 0); err != nil {
 		return err
 	}
@@ -110,6 +111,8 @@ func writeSummaryFile(fsys vfs.FS, name string, b []byte, size int64) (vfs.File,
 	if _, err = f.WriteAt(b, 0); err == nil {
 		err = f.Sync()
 	}
+	//mutant:earlier wal-summary-renamed-before-its-sync
+	//mutant:later wal-summary-renamed-after-the-directory-sync
 	if err == nil {
 		err = fsys.Rename(temp, name)
 	}

@@ -97,6 +97,7 @@ func (h *Hub) advance() {
 		h.evictAll()
 		h.interests.each(func(i *interest) {
 			i.stream.mark(before + 1)
+			//mutant:replace before+1 notified watch-resumes-after-the-restore
 			i.evict(before+1, notified)
 		})
 	case h.interests.len == 0:
@@ -121,6 +122,7 @@ func (h *Hub) firstUnread() int64 {
 	first := h.notified + 1
 	for s := range h.streams {
 		if s.unread != 0 {
+			//mutant:replace s.unread s.marked watch-tail-trimmed-to-the-newest-mark
 			first = min(first, s.unread)
 		}
 	}
@@ -160,8 +162,10 @@ func (h *Hub) dispatch(e *kv.Event) {
 // evictAll evicts the tail and the fresh events. Events must be evicted oldest first, because a watcher resumes at the
 // first that it loses.
 func (h *Hub) evictAll() {
+	//mutant:later watch-tail-cleared-before-eviction
 	h.evict(h.tail.since(h.firstUnread()))
 	h.tail.clear()
+	//mutant:earlier 2 watch-evicts-newest-first
 	for i := range h.fresh {
 		e := &h.fresh[i]
 		h.evictEvent(e.Key, e.Now.ModRevision, e.Now.Version == 0)
@@ -179,6 +183,7 @@ func (h *Hub) evict(events []Event) {
 
 func (h *Hub) evictEvent(key string, revision int64, deleted bool) {
 	h.interests.visit(key, func(i *interest) {
+		//mutant:replace i.stream.cursor i.stream.marked watch-marked-event-counts-as-read
 		if revision > i.stream.cursor && i.accepts(deleted) {
 			i.evict(revision, revision)
 		}

@@ -16,6 +16,7 @@ const progressRequestsMax = 64
 // everything up to the store's current revision. As in etcd, there is no response if the stream has no watcher, or if
 // one starts at a future revision.
 func (s *Stream) AskProgress() {
+	//mutant:later progress-revision-ahead-of-the-hub
 	revision, _ := s.hub.history.Revision()
 	s.hub.Advance() // the stream is not woken when the hub reaches a revision without events for it
 	if len(s.progressRequests) == progressRequestsMax {
@@ -36,11 +37,13 @@ func (s *Stream) queueProgress() bool {
 	if !ticked && !requested {
 		return false
 	}
+	//mutant:replace s.syncedRevision() s.hub.published.Load() progress-at-the-hubs-revision
 	revision := s.syncedRevision()
 	switch {
 	case ticked:
 		s.ticked, s.notifying = false, true
 		s.notifyIdle(revision)
+	//mutant:replace s.newest s.cursor progress-behind-a-caught-up-watcher
 	case revision < max(s.progressRequests[0], s.newest):
 		return false
 	default:
@@ -56,6 +59,7 @@ func (s *Stream) syncedRevision() int64 {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
 	if s.unread != 0 {
+		//mutant:replace s.unread s.marked progress-passes-unread-events
 		return s.unread - 1
 	}
 	return s.hub.notified
@@ -64,6 +68,7 @@ func (s *Stream) syncedRevision() int64 {
 func (s *Stream) notifyIdle(revision int64) {
 	for _, id := range slices.Sorted(maps.Keys(s.watchers)) { // sorted for determinism
 		w := s.watchers[id]
+		//mutant:replace w.next-1 w.start progress-behind-the-last-event
 		reached := w.queued == nil && revision >= max(w.start, w.next-1)
 		if w.progress && !w.responded && reached {
 			s.notices = append(s.notices, notice{Response{ID: id, Revision: revision}, w})

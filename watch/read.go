@@ -45,6 +45,8 @@ func (s *Stream) readSynced() bool {
 	r := windowRead{Stream: s, to: marked}
 	r.readEvents(eventsSince(tail, unread))
 	s.needs = r.finish()
+	//mutant:replace r.to marked watch-cursor-passes-the-window
+	//mutant:stale r.to watch-cursor-passes-a-dropped-revision
 	if s.moveCursor(r.to) {
 		r.assign()
 	}
@@ -59,6 +61,7 @@ func (s *Stream) moveCursor(to int64) bool {
 	if len(s.evicted) > 0 {
 		return false
 	}
+	//mutant:earlier watch-cursor-moves-despite-eviction
 	s.cursor, s.unread = to, 0
 	if s.marked > to {
 		s.unread = to + 1

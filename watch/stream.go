@@ -168,8 +168,10 @@ func (s *Stream) Create(r Request) (id, revision int64, err error) {
 	s.watchers[w.id] = w
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
+	//mutant:later 2 watch-starts-at-a-stale-revision
 	s.hub.advance()
 	s.hub.register(s, w, sel)
+	//mutant:skip watch-starts-at-the-revision-before-the-lock
 	revision = s.hub.notified
 	if w.next == 0 {
 		w.next = revision + 1

@@ -37,6 +37,7 @@ func (s *Stream) catchUp(w *watcher) {
 		s.cancelAt(w, r.revision+1)
 	default:
 		r.assign()
+		//mutant:replace r.to s.hub.published.Load() watcher-skips-to-the-hubs-revision
 		w.next = max(w.next, r.to+1)
 		s.setNeeds(w, needs)
 		s.syncIfCaughtUp(w)
@@ -47,6 +48,8 @@ func (s *Stream) catchUp(w *watcher) {
 func (s *Stream) syncIfCaughtUp(w *watcher) {
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
+	//mutant:replace s.cursor w.start watcher-synced-behind-the-cursor
+	//mutant:replace w.tailFrom s.cursor watcher-synced-before-the-tail
 	if w.needs == 0 && w.next > s.cursor && w.next >= w.tailFrom {
 		s.unsynced.Remove(w.queued)
 		s.sync(w)

@@ -23,6 +23,7 @@ type catalog struct {
 func (a *Archive) read(ctx context.Context, pending string) (c catalog, err error) {
 	c.Archive, c.pending = a, pending
 	// Manifests first: a history is claimed before it has one.
+	//mutant:later 2 archive-claims-read-before-manifests
 	c.all, err = a.histories(ctx)
 	if err != nil {
 		return c, err

@@ -24,6 +24,7 @@ func planPrune(fulls []object, retention, interval time.Duration, now time.Time)
 	keepMin := max(fullsMin, int64(retention/interval))
 	//mutant:boundary 1 archive-prune-keeps-too-few
 	//mutant:true 2 archive-prune-ignores-retention
+	//mutant:replace fulls[1].Last.Time fulls[0].Last.Time archive-prune-by-the-oldest-backups-age
 	for int64(len(fulls)) > keepMin && now.Sub(fulls[1].Last.Time) >= retention {
 		fulls = fulls[1:]
 	}
@@ -57,6 +58,7 @@ func (u *Uploader) prune(ctx context.Context, h *history) error {
 			return fmt.Errorf("old backups are not pruned, because %s was renamed: restore its name", m.name)
 		}
 	}
+	//mutant:later archive-interrupted-prune-forgotten
 	u.auditor.pruning = backupID(oldest)
 	for _, r := range rangesBefore(h.id, oldest) {
 		names, err := u.archive.list(ctx, r.dir, r.after)

@@ -36,6 +36,7 @@ func (u *Uploader) StepFull(ctx context.Context) {
 	u.update(func() { previous, requested, u.backingUp = u.full, u.requested, true })
 	err := u.takeFull(ctx, previous, reason)
 	u.report(ctx, "take a full backup", &u.fullErr, err)
+	//mutant:replace requested u.requested archive-request-served-by-an-earlier-backup
 	u.update(func() { u.finishFull(requested, err) })
 	if _, audit := u.due(); audit {
 		u.audit(ctx)
@@ -136,6 +137,7 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 	if err != nil {
 		return err
 	}
+	//mutant:earlier 2 archive-backup-complete-before-its-manifest
 	u.update(func() { u.completed(m.header) })
 	u.options.Logger.Info("took a full backup", "history", m.History, "index", uint64(pinned.Index), "bytes", m.Bytes,
 		"reason", reason, "took", u.since(pinned.Time).Round(time.Millisecond).String())

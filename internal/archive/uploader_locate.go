@@ -35,6 +35,7 @@ func (u *Uploader) confirm(ctx context.Context, term raft.Term) bool {
 // new one.
 func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 	was, backingUp := u.snapshot()
+	//mutant:later 3 archive-objection-timeout-includes-the-listing
 	readAt := u.timeline.Now()
 	u.addresses = u.source.Addresses()
 	cat, err := u.archive.read(ctx, u.ownership.holds)
@@ -46,6 +47,7 @@ func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 		return err
 	}
 	// Confirm after the listing. Otherwise a deposed leader would mistake its successor's uploads for a revert.
+	//mutant:earlier 4 archive-leader-confirmed-before-the-listing
 	if term != 0 && !u.confirm(ctx, term) {
 		return errNoQuorum
 	}

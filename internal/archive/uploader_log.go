@@ -152,6 +152,7 @@ func (u *Uploader) putSegment(ctx context.Context, c cursor, entries []raft.Entr
 	s.After = position{Point: s.After.Point, Hash: s.After.Hash}
 	plain := s.encode()
 	data, err := u.archive.encode(s.header, plain)
+	//mutant:later archive-cursor-moves-before-the-upload
 	if err == nil {
 		err = u.put(ctx, u.archive, s.name(data), data)
 	}
@@ -180,6 +181,7 @@ func (u *Uploader) skip(ctx context.Context, c cursor, applied Point) error {
 	if c.full.Last.Index > c.shipped.Index {
 		to = c.full.Last
 	}
+	//mutant:later archive-cursor-moves-before-the-gap-record
 	if err := u.recordGap(ctx, c.full.History, c.shipped.Index, to.Index); err != nil {
 		return err
 	}

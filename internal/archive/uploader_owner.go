@@ -106,6 +106,7 @@ func (u *Uploader) sendObjections(ctx context.Context, all records) error {
 			continue
 		}
 		// Confirm after the listing. Otherwise a deposed leader would object to its successor.
+		//mutant:later 2 archive-objection-before-confirmation
 		if !u.confirm(ctx, t.term) {
 			return errNoQuorum
 		}
@@ -321,6 +322,7 @@ func (u *Uploader) hold(ctx context.Context, all records, id string, displaced b
 		u.ownership.holds = id
 		return nil
 	}
+	//mutant:later 2 archive-holder-deleted-before-its-successor
 	if err := u.write(ctx, r, header{}); err != nil {
 		return err
 	}
@@ -349,6 +351,7 @@ func (u *Uploader) recordEnd(ctx context.Context, all records) error {
 		return nil
 	}
 	r := record{kind: kindReached, history: id, number: uint64(end.Index)}
+	//mutant:later archive-end-deleted-before-its-successor
 	if err := u.write(ctx, r, header{Last: end}); err != nil {
 		return err
 	}

@@ -57,6 +57,7 @@ func (u *Uploader) Finish(ctx context.Context) error {
 	if c.term == 0 && !continuesOwn {
 		return errNotContinued
 	}
+	//mutant:later archive-end-recorded-before-the-upload
 	if _, err := u.ship(ctx, u.timeline.Last(), math.MaxInt64); err != nil {
 		return err
 	}

@@ -22,9 +22,9 @@ var directiveSyntax = regexp.MustCompile(`^` + directivePrefix + `(\w+)(?: ([1-9
 
 // mutant is a directive, and the edit that puts its bug behind a switch.
 type mutant struct {
-	name, operator string
-	file           *source
-	line           int
+	name string
+	file *source
+	line int
 	edit
 }
 
@@ -46,8 +46,24 @@ func (s *source) textOf(n ast.Node) string {
 // findMutants returns the mutants of the module's non-test files, or an error for each invalid directive.
 func findMutants(root string) (all []*mutant, err error) {
 	var errs []error
+	err = eachSource(root, func(name string, text []byte) {
+		if bytes.Contains(text, []byte(directivePrefix)) {
+			found, err := parseMutants(name, text)
+			all, errs = append(all, found...), append(errs, err)
+		}
+	})
+	for i, m := range all {
+		if first := slices.IndexFunc(all, func(o *mutant) bool { return o.name == m.name }); first < i {
+			errs = append(errs, fmt.Errorf("%s: %s has the same name; rename one", m.position(), all[first].position()))
+		}
+	}
+	return all, errors.Join(append(errs, err)...)
+}
+
+// eachSource visits the module's Go files, except tests.
+func eachSource(root string, visit func(name string, text []byte)) error {
 	files := os.DirFS(root)
-	err = fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
+	return fs.WalkDir(files, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
@@ -57,18 +73,11 @@ func findMutants(root string) (all []*mutant, err error) {
 			return nil
 		}
 		text, err := fs.ReadFile(files, name)
-		if bytes.Contains(text, []byte(directivePrefix)) {
-			found, err := parseMutants(name, text)
-			all, errs = append(all, found...), append(errs, err)
+		if err == nil {
+			visit(name, text)
 		}
 		return err
 	})
-	for i, m := range all {
-		if first := slices.IndexFunc(all, func(o *mutant) bool { return o.name == m.name }); first < i {
-			errs = append(errs, fmt.Errorf("%s: %s has the same name; rename one", m.position(), all[first].position()))
-		}
-	}
-	return all, errors.Join(append(errs, err)...)
 }
 
 func parseMutants(name string, text []byte) (found []*mutant, err error) {
@@ -104,8 +113,8 @@ func (m *mutant) parse(directive string, t target) (err error) {
 		return errors.New("no statement starts on the next line; move the directive")
 	}
 	n, _ := strconv.Atoi(parts[2]) // 0 if there is none
-	m.operator, m.name = parts[1], parts[4]
-	m.edit, err = t.mutate(m.operator, n, strings.Fields(parts[3]), switchName(m.name))
+	m.name = parts[4]
+	m.edit, err = t.mutate(parts[1], n, strings.Fields(parts[3]), switchName(m.name))
 	return err
 }
 

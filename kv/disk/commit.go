@@ -92,6 +92,7 @@ func (s *store) write(batch *kv.DiskBatch, bytes int64) {
 		return
 	}
 	s.written.Store(lastRevision(batch))
+	//mutant:earlier 3 disk-revision-complete-before-its-batch
 	s.complete.Store(batch.State.Current)
 	s.startListing(sparse)
 }

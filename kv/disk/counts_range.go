@@ -78,6 +78,7 @@ func (in *inner) rewind() (ok bool, err error) {
 
 // Count implements kv.DiskReader.
 func (r *reader) Count(from, end string, revision int64) (int64, error) {
+	//mutant:replace r.current r.s.written.Load() disk-count-ahead-of-its-reader
 	revision = min(revision, r.current)
 	in, ok, err := r.s.inside(from, end, revision)
 	if err == nil && in.events != nil {

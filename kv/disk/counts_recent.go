@@ -40,7 +40,9 @@ func (r *recent) add(key string, revision, by int64) {
 		return
 	}
 	if r.halves[0].bytes() > r.bytesMax {
+		//mutant:later disk-deltas-dated-after-the-swap
 		if old := r.halves[1].all; len(old) > 0 {
+			//mutant:replace old[len(old)-1] old[0] disk-dropped-deltas-count-as-kept
 			r.since = old[len(old)-1].revision
 		}
 		r.halves[0], r.halves[1] = deltas{}, r.halves[0]

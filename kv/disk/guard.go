@@ -155,6 +155,7 @@ func (f *guardedFile) Write(b []byte) (int, error) {
 }
 
 func (f *guardedFile) Sync() error {
+	//mutant:later disk-buffer-written-after-the-sync
 	f.flush()
 	//mutant:skip disk-file-not-synced
 	f.g.do(func() error { return f.File.Sync() })
@@ -165,6 +166,7 @@ func (f *guardedFile) Sync() error {
 }
 
 func (f *guardedFile) SyncData() error {
+	//mutant:later disk-buffer-written-after-the-data-sync
 	f.flush()
 	//mutant:skip disk-table-not-synced
 	f.g.do(func() error { return f.File.SyncData() })

@@ -89,6 +89,7 @@ func (r *reader) listIfSparse(key string, garbage int64) error {
 		return live.bytes <= listedBytesMax
 	})
 	if err == nil && !walked.stopped {
+		//mutant:replace r.complete r.s.complete.Load() disk-list-dated-after-its-walk
 		c.finishList(keys, live, r.complete)
 	}
 	return err

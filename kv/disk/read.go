@@ -35,6 +35,7 @@ func (s *store) newReader() (*reader, error) {
 	if err := s.acquire(); err != nil {
 		return nil, err
 	}
+	//mutant:replace s.complete.Load() s.written.Load() disk-batch-in-progress-counts-as-complete
 	complete, current := s.complete.Load(), s.written.Load()
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: firstVersion, UpperBound: endOfVersions})
 	if err != nil {

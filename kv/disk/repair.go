@@ -183,6 +183,7 @@ func (s *store) takeOver(rebuilt bool) error {
 	f := s.dataDir
 	f.retiring.Lock()
 	defer f.retiring.Unlock()
+	//mutant:earlier 2 disk-replacement-checked-before-the-lock
 	d := f.replacing.Load()
 	if d == nil && rebuilt {
 		return errReplaced

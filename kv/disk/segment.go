@@ -22,9 +22,11 @@ func (r *reader) firstSegment(keys span, oldest, newest int64) segment {
 	// The blocks can be ahead of the reader, which still sees the keys that were deleted since it was opened.
 	//mutant:skip disk-list-is-ahead-of-reader
 	oldest = min(oldest, r.complete)
+	//mutant:replace oldest newest disk-list-at-the-newest-revision
 	first, later := r.s.counts.currentSegment(keys, oldest)
 	if later.len() > 0 {
 		//mutant:skip disk-list-ignores-later-deletes
+		//mutant:replace newest oldest disk-list-rewound-too-far
 		first.rewind(&later, newest)
 	}
 	return first

@@ -71,6 +71,7 @@ func (b *Beginning) bootstrap(fsys vfs.FS, dir string) (Identity, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
 		return Identity{}, errorf("balsa: create the data directory: %w", err)
 	}
+	//mutant:later 3 restore-locks-a-foreign-directory
 	if err := checkEmpty(fsys, dir); err != nil { // before locking, which would create a file
 		return Identity{}, err
 	}
@@ -86,6 +87,7 @@ func (b *Beginning) bootstrap(fsys vfs.FS, dir string) (Identity, error) {
 		Identity: datadir.Identity{ClusterID: b.ClusterID, Member: b.ID, Incarnation: b.Rand.Uint64()},
 		Former:   []uint64{b.ClusterID}, Restoring: true,
 	}
+	//mutant:later 2 restore-marked-after-its-files
 	if err := o.Write(fsys, dir); err != nil {
 		return Identity{}, errorf("balsa: restore into %s: %w", dir, err)
 	}
@@ -93,6 +95,7 @@ func (b *Beginning) bootstrap(fsys vfs.FS, dir string) (Identity, error) {
 	if err != nil {
 		return Identity{}, errorf("balsa: restore into %s: %w", dir, err)
 	}
+	//mutant:later 2 restore-complete-before-its-members
 	if err := datadir.WriteFounders(fsys, dir, b.Members); err != nil {
 		return Identity{}, errorf("balsa: restore into %s: %w", dir, err)
 	}

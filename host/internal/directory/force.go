@@ -34,6 +34,7 @@ var ErrNothingToSave = errors.New("its log is empty")
 // It acts once for consecutive starts that request it, because a flag may be left in place: if the last start requested
 // it too, nothing changes and done is false. See ForgetNewCluster.
 func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folder) error) (done bool, err error) {
+	//mutant:later 3 force-locks-a-foreign-directory
 	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // before locking, which would create a file
 		return false, err
 	}
@@ -71,6 +72,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 	if len(f.Groups) == 1 {
 		origin.Index, origin.Term = uint64(f.Groups[0].Log.Last), uint64(f.Groups[0].LastTerm())
 	}
+	//mutant:later 3 forced-identity-before-its-origin
 	if err := origin.Write(fsys, dir, clusterID); err != nil {
 		return false, errorf("balsa: make %s a new cluster: %w", dir, err)
 	}
@@ -132,6 +134,7 @@ func FinishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
 			batch = append(batch, g.singleMemberSave(Identity(o.Identity)))
 		}
 	}
+	//mutant:later 3 force-finished-before-its-entry
 	if err := errors.Join(log.Append(batch), log.Close()); err != nil {
 		return err
 	}

@@ -86,6 +86,7 @@ func ReadFolder(fsys vfs.FS, dir string) (f Folder, err error) {
 
 // WithDir locks dir, if it is a data directory, and calls do.
 func WithDir(fsys vfs.FS, dir string, do func(datadir.Manifest) error) error {
+	//mutant:later 3 read-locks-a-foreign-directory
 	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // before locking, which would create a file in dir
 		return err
 	}

@@ -19,6 +19,7 @@ func (y *History) Supersede(peer raft.NodeID) {
 func (y *History) stopOutdated(r datadir.Revert) {
 	y.stopped.Reverts = []datadir.Revert{r}
 	y.reverted.Store(true)
+	//mutant:later halt-before-the-marker
 	y.writeMarker() // first, because the application may exit as soon as the host has stopped
 	y.config.Host.Halt(y.RevertError())
 }

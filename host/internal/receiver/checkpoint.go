@@ -122,6 +122,7 @@ func (r *Receiver) writeSmall(m snapshot.Meta, h *checkpoint.Header) error {
 	if _, err := w.Write(h.Sessions); err != nil {
 		return err
 	}
+	//mutant:replace h.Applied m.Index checkpoint-applied-at-the-snapshot
 	if err := (directory.Position{Index: h.Applied, Term: h.AppliedTerm}).Write(w); err != nil {
 		return err
 	}

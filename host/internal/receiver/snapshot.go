@@ -21,6 +21,7 @@ type incoming struct {
 
 func (r *Receiver) handleChunk(work *receiveWork) {
 	g, c := work.group, &work.chunk
+	//mutant:replace c.Term c.LastIncludedTerm chunk-judged-by-the-snapshots-term
 	if g.replica.Err() != nil || r.host.Err() != nil || c.Term < g.replica.Term() {
 		return // this member has stopped, or the leader was deposed
 	}

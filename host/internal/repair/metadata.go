@@ -38,6 +38,7 @@ func (d *Dir) eachMirrored(tombstones bool, do func(f *datadir.File, dir string)
 		}
 	}
 	// The epoch is last, because it signals to dropStaleCopies that there is work left.
+	//mutant:earlier epoch-copy-dropped-first
 	for _, f := range datadir.Files() {
 		if err := do(f, d.config.Dir); err != nil {
 			return err

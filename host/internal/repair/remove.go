@@ -44,6 +44,7 @@ func (d *Dir) markRemoved(id raft.GroupID, r *directory.Tombstone) error {
 	if err := r.Write(d.config.FS, d.removedDir(), directory.RemovedName(id)); err != nil {
 		return err
 	}
+	//mutant:earlier removal-noted-before-the-tombstone
 	d.noteRemoved(id, false)
 	return nil
 }
@@ -86,12 +87,14 @@ func (d *Dir) PrepareRejoin(id raft.GroupID) (r directory.Tombstone, err error) 
 	d.Files.RLock()
 	defer d.Files.RUnlock()
 	if !rejoined {
+		//mutant:later 2 rejoined-before-the-old-log-is-gone
 		if err := d.delete(id); err != nil { // an earlier call may have left something
 			return r, err
 		}
 		// Otherwise a power failure could bring the old snapshots back, and they would be mistaken for the new
 		// member's.
 		//mutant:skip removed-snapshots-return
+		//mutant:later rejoined-before-snapshots-are-gone
 		if err := fsys.SyncDir(path.Join(d.config.Dir, datadir.SnapshotsDir)); err != nil {
 			return r, errorf("balsa: rejoin group %d: %w", datadir.PublicID(id), err)
 		}
@@ -120,6 +123,7 @@ func (d *Dir) renameTombstone(from, to string) error {
 		directory.TombstoneFile(to).Unmirror(fsys, dir)); err != nil {
 		return err
 	}
+	//mutant:earlier tombstone-renamed-before-its-copy
 	if err := fsys.Rename(path.Join(dir, from), path.Join(dir, to)); err != nil {
 		return err
 	}
@@ -135,6 +139,7 @@ func (d *Dir) FinishRemovals() error {
 	}
 	// The process that renamed a tombstone may have been killed before the rename was durable. If the group's data were
 	// deleted first, a power failure could bring the group back without its votes, or restart a completed repair.
+	//mutant:later 2 data-deleted-before-the-tombstone-is-durable
 	if err := d.config.FS.SyncDir(d.removedDir()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return errorf("balsa: finish the removal of groups: %w", err)
 	}

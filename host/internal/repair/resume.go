@@ -15,9 +15,11 @@ import (
 // successor. The floor is durable before the mark is lifted. After a crash in a later step, a peer's stamp marks the
 // directory again.
 func (d *Dir) Resume(o wal.Options, floor resume.Floor, stopped datadir.Stopped) (*wal.Log, error) {
+	//mutant:later 3 revert-mark-lifted-before-the-floor
 	if err := errors.Join(d.recordFloor(floor), d.log.Close()); err != nil {
 		return nil, err
 	}
+	//mutant:replace floor.Position 0 resume-outruns-only-one-peer
 	seen := max(floor.Position, stopped.Reverts[0].Position)
 	stopped.Reverts = nil
 	if err := stopped.Write(d.config.FS, d.config.Dir, datadir.Identity(d.host.Identity())); err != nil {

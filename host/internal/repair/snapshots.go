@@ -61,6 +61,7 @@ func (d *Dir) RepairSnapshots(g Group) error {
 		return errLastCopy(cause)
 	}
 	d.ReportCorruption(cause)
+	//mutant:later log-set-aside-before-the-tombstone
 	if loses {
 		if err := d.markRepairing(g.ID, tombstone); err != nil {
 			return err
@@ -121,6 +122,7 @@ func (d *Dir) setLogAside(log wal.Recovered) error {
 	if err == nil {
 		err = errors.Join(d.deleteSnapshots(log.Group), fsys.SyncDir(path.Join(d.config.Dir, datadir.SnapshotsDir)))
 	}
+	//mutant:earlier 2 log-removed-before-its-snapshots
 	if err == nil {
 		err = d.log.Remove(log.Group)
 	}

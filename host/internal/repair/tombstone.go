@@ -69,6 +69,7 @@ func (d *Dir) TombstoneOf(id raft.GroupID) (r directory.Tombstone, err error) {
 func (d *Dir) tombstoneFrom(summary wal.Summary) (r directory.Tombstone) {
 	log := directory.LogState(summary.Recovered)
 	r.HardState = log.HardState
+	//mutant:replace log.LastTerm() log.HardState.CurrentTerm tombstone-in-the-current-term
 	r.Advance(log.Last, log.LastTerm())
 	//mutant:skip tombstone-omits-snapshot
 	r.Advance(d.snapshots.End(summary.Group)) // the snapshot may be newer than the log, and was acknowledged too

@@ -103,6 +103,7 @@ func (d *Dir) rebuild(o wal.Options, summary string, seen uint64) error {
 		return err
 	}
 	if path.Base(summary) == directory.WhileMoving {
+		//mutant:later rebuild-starts-before-the-move
 		if err := d.clearWAL(dir); err != nil {
 			return err
 		}

@@ -45,12 +45,14 @@ func (d *Dir) planGroup(summary wal.Summary, lost []wal.Range, complete bool) re
 			p.BaseTerm, _ = summary.Term(p.FirstIndex - 1)
 		}
 		if r.Last > newest.Index {
+			//mutant:replace r.First r.Last rebuilt-log-ends-inside-the-hole
 			p.LastIndex, p.tombstone.Repair = max(r.First-1, newest.Index), true
 			break
 		}
 	}
 	//mutant:false incomplete-summary-trusted
 	if !complete {
+		//mutant:replace p.tombstone.CurrentTerm p.tombstone.LastTerm lost-tail-in-the-last-entrys-term
 		p.tombstone.Advance(raft.UnknownIndex, p.tombstone.CurrentTerm)
 		p.tombstone.Repair = true
 	}

@@ -15,6 +15,7 @@ func (s *Sender) routeReply(g *Group, from raft.NodeID, r *raft.InstallSnapshotR
 		s.handleProbeReply(g, from, r.Offset, now)
 	case 0: // the peer's state machine has lost its state, and Offset is the lowest index that it accepts
 		if s.leaderFor(g, from, r.Term) != 0 {
+			//mutant:replace max(raft.Index(r.Offset),1) raft.Index(r.Offset) state-requested-at-index-zero
 			s.startStream(g, from, max(raft.Index(r.Offset), 1), now) // the applier takes index 0 for no request
 		}
 	default:

@@ -100,6 +100,7 @@ func (f *File) readIn(fsys vfs.FS, dir string) ([]byte, error) {
 
 // Write durably replaces the file in dir.
 func (f *File) Write(fsys vfs.FS, dir string, body []byte) error {
+	//mutant:later 2 mirror-dropped-after-the-write
 	if err := f.Unmirror(fsys, dir); err != nil {
 		return err
 	}
@@ -129,6 +130,7 @@ func WriteFile(fsys vfs.FS, name string, content io.Reader) error {
 	if err != nil {
 		return err
 	}
+	//mutant:earlier 3 file-renamed-before-its-sync
 	if err := fsys.Rename(temp, name); err != nil {
 		return err
 	}

@@ -147,6 +147,7 @@ func (in Install) fill() error {
 	}
 	names = slices.DeleteFunc(names, func(name string) bool { return name == LockName || name == PlanName })
 	last := []string{IdentityName, MirrorDir}
+	//mutant:skip identity-installed-first
 	slices.SortStableFunc(names, func(a, b string) int { return slices.Index(last, a) - slices.Index(last, b) })
 	return moveAll(in.FS, in.path(in.Filling), in.Dir, names)
 }
@@ -177,14 +178,17 @@ func Replace(fsys vfs.FS, dir string, id Identity, others Owner, await func() er
 		return fmt.Errorf("balsa: %s belongs to member %x of cluster %x, and was not replaced: use this member's own "+
 			"data directory", dir, uint64(m.Member), m.ClusterID)
 	}
+	//mutant:later 3 directory-discarded-before-the-wait
 	if err := await(); err != nil {
 		return err
 	}
 	in := Install{fsys, dir, Replacement}
 	err = in.discard(others == OfStateMachine)
+	//mutant:later replacement-identity-before-its-marker
 	if err == nil {
 		err = SetMarker(fsys, in.path(ReplacingName), true)
 	}
+	//mutant:later replacement-unmarked-before-its-identity
 	if err == nil {
 		_, err = Open(fsys, dir, id)
 	}
@@ -209,6 +213,7 @@ func (in Install) discard(all bool) error {
 			return err
 		}
 	}
+	//mutant:earlier discard-marked-before-old-files-are-removed
 	if err := SetMarker(in.FS, in.path(in.Clearing), true); err != nil {
 		return err
 	}

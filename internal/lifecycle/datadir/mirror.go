@@ -67,6 +67,7 @@ func (f *File) Unmirror(fsys vfs.FS, dir string) error {
 // DropCopy is Unmirror for a copy that may be stale.
 func (f *File) DropCopy(fsys vfs.FS, dir string) error {
 	err := fsys.Remove(path.Join(f.mirrorDir(dir), f.Name))
+	//mutant:replace ioError(err) err mirror-removal-not-synced-again
 	if ioError(err) == nil { // a process may have been killed before its fsync
 		err = fsys.SyncDir(f.mirrorDir(dir))
 	}
@@ -75,6 +76,7 @@ func (f *File) DropCopy(fsys vfs.FS, dir string) error {
 
 // Remove durably removes the file and its copy.
 func (f *File) Remove(fsys vfs.FS, dir string) error {
+	//mutant:later mirror-outlives-the-file
 	if err := f.Unmirror(fsys, dir); err != nil {
 		return err
 	}
@@ -113,6 +115,7 @@ func (f *File) Heal(fsys vfs.FS, dir string, report func(error)) error {
 			report(errorf("%s: %w", path.Join(f.mirrorDir(dir), f.Name), ErrChecksum))
 		}
 		// A process may have been killed before the original was durable.
+		//mutant:later mirror-durable-before-the-file
 		if err := fsys.SyncDir(dir); err != nil {
 			return err
 		}

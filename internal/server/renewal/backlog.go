@@ -53,6 +53,8 @@ func (b *Backlog) Covers(i balsa.Index) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	//mutant:true 1 renewal-confirmed-before-the-read-index
+	//mutant:replace b.applied b.committed barrier-passed-at-its-commit
+	//mutant:replace b.committed b.applied backlog-covers-only-applied-entries
 	return i <= b.committed && b.barrier <= b.applied
 }
 
@@ -60,6 +62,7 @@ func (b *Backlog) Covers(i balsa.Index) bool {
 func (b *Backlog) CommitIndex() balsa.Index {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	//mutant:replace b.committed b.applied commit-index-behind-the-store
 	return max(b.committed, b.applied)
 }
 
@@ -72,6 +75,7 @@ func (b *Backlog) add(c *command) {
 		if b.leases[id] != nil {
 			c.after = b.leases[id].index
 		}
+		//mutant:earlier grant-waits-for-itself
 		b.leases[id] = c
 	case c.keep != nil:
 		//mutant:skip lessor-predicted-across-a-gap
@@ -102,6 +106,7 @@ func (b *Backlog) lessorChanges() (changes []*kv.KeepLeasesRequest) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, c := range b.keeps {
+		//mutant:replace b.applied b.committed lessor-known-at-the-barriers-commit
 		if c.after > b.applied {
 			break
 		}
@@ -118,11 +123,13 @@ func (b *Backlog) grantOf(id int64) (grant *command, known bool) {
 	c := b.leases[id]
 	switch {
 	//mutant:false lease-predicted-across-a-gap
+	//mutant:replace b.applied b.committed lease-known-at-the-barriers-commit
 	case b.barrier > b.applied:
 		return nil, false
 	case c == nil:
 		return nil, true
 	//mutant:false 1 renewal-overtakes-a-revocation
+	//mutant:replace b.applied b.committed grant-known-at-the-revocations-commit
 	case c.revoke != nil || c.after > b.applied:
 		return nil, false
 	}
@@ -133,5 +140,6 @@ func (b *Backlog) grantOf(id int64) (grant *command, known bool) {
 func (b *Backlog) isOnlyChange(c *command) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	//mutant:replace b.applied b.committed alarm-known-at-its-commit
 	return b.leases[c.grant.ID] == c && max(b.barrier, b.rules) <= b.applied
 }

@@ -27,6 +27,7 @@ type Committed struct {
 
 // Keeper returns the newest lessor that is known to be committed. It never goes back to an earlier one.
 func (c Committed) Keeper() kv.Keeper {
+	//mutant:later lessor-read-before-the-backlog
 	changes := c.Backlog.lessorChanges()
 	keeper := c.AppliedStore.Keeper()
 	for _, r := range changes {
@@ -56,6 +57,7 @@ func (c Committed) TTL(id int64) int64 {
 	if !known {
 		return TTLNotYet
 	}
+	//mutant:earlier 2 lease-read-before-the-backlog
 	applied, exists := c.Lease(id)
 	if exists || unapplied == nil {
 		return applied.TTL
@@ -79,6 +81,7 @@ func (c Committed) accepts(grant *command) bool {
 func (c Committed) Confirms(r Result, id int64) bool {
 	//mutant:true 2 unapplied-lessor-change-ignored
 	//mutant:true 3 unapplied-lease-change-ignored
+	//mutant:replace c.Keeper() c.AppliedStore.Keeper() renewal-confirmed-by-the-applied-lessor
 	return r.TTL != TTLNotYet && c.Keeper().Token == r.Token && c.TTL(id) == r.TTL
 }
 

@@ -49,6 +49,7 @@ type observer struct {
 
 // Truncate implements capability.LogObserver.
 func (o *observer) Truncate(from balsa.Index) {
+	//mutant:replace o.committed o.applied reset-forgets-committed-entries
 	o.last = min(o.last, max(from-1, o.committed))
 	o.unknown = min(o.unknown, o.last)
 	//mutant:false 2 truncated-lease-command-counts
@@ -61,6 +62,7 @@ func (o *observer) Truncate(from balsa.Index) {
 func (o *observer) Append(i balsa.Index, encoded []byte) {
 	//mutant:skip gap-in-the-observed-log-ignored
 	o.skipTo(i - 1)
+	//mutant:earlier gap-checked-after-the-append
 	o.last = i
 	if len(encoded) == 0 || !o.store.AffectsLeases(encoded) {
 		return
@@ -97,6 +99,8 @@ func (o *observer) Advance(committed, applied balsa.Index) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.committed, b.applied = committed, applied
+	//mutant:later barrier-raised-after-the-commands
+	//mutant:replace committed applied barrier-ends-at-the-applied-index
 	b.barrier = max(b.barrier, min(o.unknown, committed))
 	//mutant:true 2 uncommitted-lease-command-counts
 	for len(o.uncommitted) > 0 && o.uncommitted[0].index <= committed {
@@ -104,6 +108,7 @@ func (o *observer) Advance(committed, applied balsa.Index) {
 		b.add(c)
 		o.unapplied = append(o.unapplied, c)
 	}
+	//mutant:replace applied committed lease-command-dropped-at-its-commit
 	for len(o.unapplied) > 0 && o.unapplied[0].index <= applied {
 		b.remove(popFront(&o.unapplied))
 	}

@@ -30,6 +30,7 @@ type Result struct {
 // completed a linearizable read that started after the client sent the request.
 func (r Result) IsConfirmedBy(store Store, id int64) bool {
 	// The token is read first, or the lease could predate a revocation by the previous lessor.
+	//mutant:later lease-read-before-the-token
 	token := store.Keeper().Token
 	granted, _ := store.Lease(id)
 	//mutant:true 1 revoked-lease-renewed
