@@ -111,6 +111,7 @@ func (f *feed) deliver(id, revision int64, send func(clientID, next int64)) {
 		if revision >= w.next {
 			send(w.id, w.next)
 		}
+		//mutant:earlier watch-advanced-before-its-events
 		f.advance(w, revision)
 	}
 }

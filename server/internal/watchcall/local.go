@@ -87,6 +87,7 @@ func (l *localFeed) step(tick <-chan time.Time) error {
 func (l *localFeed) reportIdle() {
 	revision := l.notified() // first: the hub wakes the stream before it advances
 	//mutant:true 1 watch-idle-despite-unread-events
+	//mutant:stale len(l.events.Wake()) watch-idle-checked-before-the-revision
 	if len(l.events.Wake()) == 0 && !l.events.Stalled() {
 		l.feed.idle(revision)
 	}

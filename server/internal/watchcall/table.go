@@ -119,6 +119,7 @@ const progressRequestsMax = 64
 func (t *table) askProgress() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	//mutant:replace t.call.reads.ServedRevision() t.sent watch-progress-behind-a-relayed-read
 	revision := t.call.reads.ServedRevision()
 	for _, w := range t.watchers {
 		if w.request.Start > revision && t.feeds[fromProxy] == nil { // the proxy may have reached it
@@ -210,6 +211,7 @@ func (t *table) sendMsg(m any, header *pb.ResponseHeader, revision int64) {
 		return
 	}
 	//mutant:false read-older-than-a-forwarded-event
+	//mutant:later 3 watch-revision-noted-after-its-response
 	if revision > c.reads.ServedRevision() {
 		c.reads.NoteRelayed(reads.Position{Revision: revision})
 	}

@@ -193,6 +193,7 @@ func (s *Manager) forgetRemoved(ctx context.Context) {
 // It cannot delete the record of a member that was just added. A record is written after the addition. So a member
 // that has applied the record knows a configuration with the new member, or a later one.
 func (s *Manager) deleteRemoved(ctx context.Context) error {
+	//mutant:later new-members-record-deleted
 	known := s.Store.Members() // before the status: otherwise it could have a member that was added after the status
 	members := s.Node.Status().Members
 	for _, a := range known {

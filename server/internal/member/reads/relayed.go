@@ -70,6 +70,7 @@ func (s *Barrier) IsBehindClients() bool {
 
 func (s *Barrier) hasReached(p Position, applied balsa.Index) bool {
 	revision, _ := s.Store.Revision()
+	//mutant:replace revision s.ServedRevision() relayed-revision-taken-for-applied
 	return int64(applied) >= p.Index && revision >= p.Revision
 }
 
@@ -89,6 +90,7 @@ func (s *Barrier) awaitRelayed(ctx context.Context) error {
 
 // ReadLatest waits until the local store is as new as anything that any member has served.
 func (s *Barrier) ReadLatest(ctx context.Context) error {
+	//mutant:later read-covers-a-later-response
 	unknown := s.relayed.unknown.Load()
 	_, err := s.Node.Read(ctx, balsa.Linearizable)
 	if err == nil {
