@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/admission"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
@@ -65,13 +66,10 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 // rejects reports whether the group, whose configuration is c, must ignore a peer with this incarnation.
 func (g *Group) rejects(c *raft.ConfigurationAt, peer raft.NodeID, incarnation uint64) bool {
 	m, _ := c.Member(peer)
-	if want := g.confirmations.incarnationOf(m); want == 0 || want == incarnation {
-		return false
-	}
 	self, _ := c.Member(g.host.config.ID)
 	// A member that is being removed counts votes until it knows that the removal is committed: it may be the only one
 	// that has that entry.
-	return g.isSelf(self) || g.takesPart.Load()
+	return admission.Rejects(g.confirmations.incarnationOf(m), incarnation, g.isSelf(self) || g.takesPart.Load())
 }
 
 // ignores reports whether the group must drop a message, although the host has admitted its sender.

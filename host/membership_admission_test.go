@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs/memfs"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -128,4 +129,20 @@ func TestRejectedWithALog(t *testing.T) {
 	if err := m.group.Err(); err != nil {
 		t.Errorf("with a log: %v", err)
 	}
+}
+
+// TestRecordedDirectoryProtectsAWrite: n1 and n3 commit a write, n3 loses its disk, and n1 becomes unreachable. n2
+// lacks the write, and must not be elected by the empty directory.
+func TestRecordedDirectoryProtectsAWrite(t *testing.T) {
+	r := newRecoveryRun(t, memoryMachines)
+	r.raft.Configuration = raft.NewConfiguration(1, 2, 3)
+	r.bootstrap().writeOnBareQuorum()
+	r.victim.kill()
+	r.victim.fs, r.sent = memfs.New(), newRecoveryRun(t, memoryMachines).sent
+	r.victim.start()
+	r.partitioned = r.leader
+	r.advance(10 * r.raft.ElectionTicks)
+	expect(t, "has a leader without the write", r.currentLeader() != nil, false)
+	r.partitioned = nil
+	r.write("after the return of n1")
 }

@@ -156,6 +156,7 @@ func (v *view) attached(l *lease, visit func(*chain)) {
 
 // setLessor applies a KeepLeasesRequest that has passed Check.
 func (s *Store) setLessor(r *KeepLeasesRequest) error {
+	//mutant:false kv-replaced-lessor-returns
 	if r.After != s.leases.lessor.Token {
 		return ErrNotKeeper
 	}

@@ -20,6 +20,21 @@ func (r *Raft) missedBootstrap(last Index) bool {
 	return last == 0 && r.isBootstrapped()
 }
 
+// missedCommit reports whether a log with this last index is known to lack a committed entry, so that only a server
+// that has lost its disk would complete a quorum for it. Once all voters are recorded, hosts reject such a server.
+func (r *Raft) missedCommit(last Index) bool {
+	//mutant:false 2 reported-commit-ignored
+	return r.missedBootstrap(last) || last < r.reportedCommit && r.mayMistakeVoter()
+}
+
+// mayMistakeVoter reports whether this server would take a voter that has lost its disk for one that starts late. With
+// UnsafeRejoin that is intended.
+func (r *Raft) mayMistakeVoter() bool {
+	c := r.lastKnownConfiguration()
+	isUnrecorded := func(m Member) bool { return m.Incarnation == 0 && c.IsVoter(m.ID) }
+	return r.config.Incarnation != 0 && !r.config.UnsafeRejoin && slices.ContainsFunc(c.Members, isUnrecorded)
+}
+
 // voteRejection builds the response that denies a vote. It includes what the candidate may not know: that the cluster
 // is bootstrapped, that the candidate was removed, and the leader's incarnation.
 func (r *Raft) voteRejection(from NodeID, m RequestVote) RequestVoteReply {
@@ -68,7 +83,7 @@ func (r *Raft) isPrefix(lastTerm Term, last Index) bool {
 }
 
 // queryMembership requests pre-votes, but never campaigns, whatever the responses. It is for a server that has no
-// leader, and either is not a voter or has missed the bootstrap. The responses reveal whether it was removed, has lost
+// leader, and either is not a voter or has missed a commit. The responses reveal whether it was removed, has lost
 // its disk, or is waiting for a leader that its host rejects (incarnation_confirm.go).
 func (r *Raft) queryMembership() {
 	if r.leader != 0 {

@@ -60,7 +60,8 @@ type Config struct {
 	// Promised is the longest Promise of this and all earlier runs: a restarted server may still be bound by one.
 	Promised Nanos
 
-	// AppendBytesMax bounds the entries of one AppendEntries, except that one entry is always sent; 1 MiB by default.
+	// AppendBytesMax bounds the entries of one AppendEntries; 1 MiB by default. But one entry is always sent, and a
+	// probe carries a no-op together with a configuration that follows it.
 	AppendBytesMax uint64
 	// InflightBytesMax bounds the entries sent to one peer and not yet acknowledged, and the commands forwarded to
 	// a leader and not yet acknowledged, up to one message more; 4 MiB by default.

@@ -309,6 +309,10 @@
 // member if it presents any other incarnation. A server whose log lacks that record cannot tell an initial member that
 // has lost its disk from one that starts late. It accepts it, or a majority of the initial members could not serve.
 //
+// Two rules keep that case rare, and block no election in a cluster that has all its disks. A new leader appends the
+// record right after its no-op, and sends both in one request. And a server that lacks a record neither campaigns nor
+// votes for a log that ends before a commit index that it has heard of. internal/models/incarnations.pml checks them.
+//
 // Such a member can rejoin under its ID like a new server, after [Raft.Replace] or after a removal. The leader then
 // discards what it knew of the member. While the member catches up, its log has configurations in which it was a voter,
 // but with another data directory. So it neither votes nor campaigns until its log has the configuration that names its

@@ -38,7 +38,7 @@ func (r *Raft) hearsLeader() bool {
 func (r *Raft) onElectionTimeout() {
 	switch {
 	//mutant:false campaign-after-a-missed-bootstrap
-	case r.missedBootstrap(r.log.last):
+	case r.missedCommit(r.log.last):
 		r.queryMembership()
 	//mutant:true timeout-makes-anyone-campaign
 	case r.mayStand():
@@ -180,7 +180,7 @@ func (r *Raft) maySupport(m RequestVote) bool {
 	case r.former.isAhead(m.LastLogTerm, m.LastLogIndex):
 		return false
 	//mutant:false vote-for-a-second-bootstrap
-	case r.missedBootstrap(m.LastLogIndex):
+	case r.missedCommit(m.LastLogIndex):
 		return false
 	}
 	//mutant:true vote-by-a-non-member
@@ -287,6 +287,8 @@ func (r *Raft) becomeLeader() {
 	r.forwards = forwards{lastStream: r.forwards.lastStream} // drops the stream of an earlier term
 	r.append(Entry{Term: r.currentTerm, Index: r.log.last + 1, Type: EntryNoop})
 	r.startLeaseRound()
+	//mutant:skip command-precedes-the-first-record
+	r.recordIncarnations() // before any command, or probeEntries could not send it with the no-op
 }
 
 // tickLeader sends heartbeats, and makes the leader step down if it has lost its quorum (CheckQuorum, §6.2).

@@ -194,7 +194,7 @@ func (x *explorer) replica(r *replica) uint32 {
 	for k, names := range x.namings {
 		e := encoder{names: names}
 		e.id(r.id)
-		e.flags(r.wiped)
+		e.flags(r.wiped, r.rejected)
 		e.core(r.raft, r.log)
 		e.disk(&r.disk)
 		keys[k] = e.hash()
@@ -209,7 +209,7 @@ func (x *explorer) post(m *mail) uint32 {
 	write := func(names naming) *encoder {
 		e := &encoder{names: names}
 		e.id(m.from)
-		e.flags(m.fromWiped, m.toWiped)
+		e.flags(m.fromWiped, m.toFirst, m.toWiped)
 		e.envelope(m.Envelope)
 		e.entries(m.snapshot)
 		return e
@@ -275,6 +275,9 @@ func (x *explorer) expand(s *state) {
 		if i > 0 && s.mail[i-1] == m {
 			continue // a duplicate
 		}
+		if x.lacksConnection(s, x.mails.values[m]) {
+			continue
+		}
 		h := action{server: x.mails.values[m].To, input: input{inputDeliver, m}}
 		x.try(s, h)
 		if int(s.spent[inputKinds]) < x.duplicates {
@@ -317,8 +320,11 @@ func (x *explorer) expandServer(s *state, id NodeID) {
 		can(inputRemove, 0)
 	}
 	x.expandRepair(s, r, can)
-	if !r.wiped {
+	if x.mayWipe(s, r) {
 		can(inputWipe, 0)
+	}
+	if r.wiped {
+		can(inputRejected, 0)
 	}
 	can(inputLoseState, 0)
 	if !leads {
@@ -436,8 +442,11 @@ func (x *explorer) inFlight(s, next *state, h action, sends []uint32) []uint32 {
 // leader whose later term is on disk. Dead messages are removed, or one state would count as many. checkDead verifies
 // that they have no effect.
 func isDead(r *replica, m *mail) bool {
-	if m.toWiped != r.wiped {
-		return r.wiped // the first directory never comes back
+	switch {
+	case r.wiped && !m.toWiped:
+		return true // the first directory never comes back
+	case !r.wiped && m.toWiped:
+		return false // the second one starts in term zero
 	}
 	t, stored := termOf(m.Message), r.disk.hardState.CurrentTerm
 	switch v := m.Message.(type) {

@@ -55,7 +55,11 @@ func (g *ghost) advance(m *model, out *outcome) {
 		}
 	}
 	for _, sent := range out.sends {
-		g.recordVote(sent)
+		// A member that starts without a record cannot know that it has lost its disk, and votes again. Its peers must
+		// not count that.
+		if initial, _ := m.configuration.Member(s.id); !s.wiped || s.rejected || initial.Incarnation != 0 {
+			g.recordVote(sent)
+		}
 	}
 	g.store(m, s) // before the leader's log grows: a commit may count under the previous configuration
 	g.recordLeader(m, s, out)

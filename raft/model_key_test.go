@@ -221,6 +221,9 @@ func (e *encoder) core(r *Raft, log []Entry) {
 	e.set(r.votesGranted)
 	e.set(r.votesRefused)
 	e.number(uint64(r.heartbeatElapsed))
+	if r.config.Incarnation != 0 && r.reportedCommit > r.commitIndex { // otherwise it has no effect
+		e.b = append(e.b, byte(r.reportedCommit))
+	}
 	e.flags(r.founded, r.machine.lost, r.config.UncommittedBytesMax == 1)
 	e.id(r.machine.triedPeer)
 	e.former(&r.former)

@@ -47,13 +47,27 @@ func (s *step) wipe() {
 	s.crash(0)
 }
 
-// knowsAsWiped reports whether the configuration in force records the second data directory of id.
-func (r *replica) knowsAsWiped(id NodeID) bool {
-	m, _ := r.raft.Configuration().Member(id)
-	return m.Incarnation > secondDirectory
+// mayWipe reports whether docs/guarantees.md allows r to lose its disk. In a model all members are connected from the
+// start, so it is enough that each of the others has an entry.
+func (x *explorer) mayWipe(s *state, r *replica) bool {
+	for _, n := range s.replicas[:x.servers] {
+		if o := x.replicas.values[n]; o != r && o.durable.n == 0 {
+			return false
+		}
+	}
+	return !r.wiped
 }
 
-// admits reports whether the hosts pass m on. They cannot recall what a replaced directory has sent.
+// lacksConnection reports whether m was queued for any directory of its receiver, and the sender's host rejects the
+// second one by now. It would need a new connection.
+func (x *explorer) lacksConnection(s *state, m *mail) bool {
+	from, to := x.replicas.values[s.replicas[m.from-1]], x.replicas.values[s.replicas[m.To-1]]
+	return m.toFirst && to.wiped && hostRejects(from.raft, m.To, uint64(m.To)+secondDirectory)
+}
+
+// admits reports whether the hosts pass m on. They cannot recall what a replaced directory has sent. No model is deep
+// enough for a replacement to lead, so no host confirms a leader's incarnation.
 func (r *replica) admits(m *mail) bool {
-	return m.toWiped == r.wiped && (!m.fromWiped || r.knowsAsWiped(m.from))
+	senderAdmits := m.toFirst && !r.wiped || m.toWiped && r.wiped
+	return senderAdmits && !(m.fromWiped && hostRejects(r.raft, m.from, uint64(m.from)+secondDirectory))
 }

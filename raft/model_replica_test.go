@@ -13,7 +13,8 @@ type replica struct {
 	disk disk    // its saves are in flight, and a crash loses them
 	log  []Entry // the core's view: the log on disk, with the in-flight saves applied
 
-	wiped bool // it runs on its second data directory
+	wiped    bool // it runs on its second data directory
+	rejected bool // and knows that
 
 	memory, durable *chain // log, and what a restart would find
 }
@@ -74,6 +75,7 @@ const (
 	inputLoseTail                       // the same without that knowledge
 	inputFetch                          // it responds to a request for entries
 	inputWipe                           // a restart on an empty data directory
+	inputRejected                       // a peer rejects its second data directory
 	inputReplace                        // a leader replaces the data directory of member arg
 	inputUnreachable                    // its connection to member arg breaks
 	inputLoseState                      // its state machine loses its state, or has it back
@@ -93,7 +95,8 @@ type mail struct {
 	Envelope
 	snapshot []Entry // with InstallSnapshot: the entries that the snapshot covers
 
-	fromWiped, toWiped bool // it is from, or for, a second data directory
+	fromWiped        bool // it is from a second data directory
+	toFirst, toWiped bool // its sender admits the receiver's first directory, and its second one
 }
 
 // outcome is the result of an input. It depends only on the replica and the input.
@@ -178,6 +181,10 @@ func (s *step) input(in input, message *mail) {
 		s.serveFetch(in.arg)
 	case inputWipe:
 		s.wipe()
+	case inputRejected:
+		s.logf("n%d is rejected by a peer", s.id)
+		s.rejected = true
+		r.AwaitReplacement()
 	case inputReplace:
 		s.logf("n%d is asked to replace the data directory of n%d", s.id, in.arg)
 		_ = r.Replace(NodeID(in.arg), uint64(in.arg)+secondDirectory, true) // a rejection changes nothing
@@ -401,8 +408,13 @@ func (m *model) start(of *replica, epoch uint64) *Raft {
 	if err != nil {
 		violate("model", "n%d does not start: %v", id, err)
 	}
-	if of.wiped {
+	if of.rejected {
 		r.AwaitReplacement()
+	}
+	for _, peer := range m.configuration.Members {
+		if m.incarnations && peer.Incarnation == 0 && peer.ID != id {
+			r.Introduce(peer.ID, uint64(peer.ID))
+		}
 	}
 	return r
 }
@@ -452,7 +464,9 @@ func (s *step) send(e Envelope) {
 }
 
 func (s *step) post(e Envelope, snapshot []Entry) {
-	s.out.sends = append(s.out.sends, mail{s.id, e, snapshot, s.wiped, s.knowsAsWiped(e.To)})
+	toFirst := !hostRejects(s.raft, e.To, uint64(e.To))
+	toWiped := s.model.max[inputWipe] > 0 && !hostRejects(s.raft, e.To, uint64(e.To)+secondDirectory)
+	s.out.sends = append(s.out.sends, mail{s.id, e, snapshot, s.wiped, toFirst, toWiped})
 	if m, ok := e.Message.(AppendEntries); ok && s.model.overtaking && m.PrevLogIndex > 0 {
 		m.PrevLogIndex, m.PrevLogTerm, m.Entries = 0, 0, nil
 		s.post(Envelope{To: e.To, Message: m}, nil)

@@ -21,7 +21,7 @@ var inputNames = map[string]inputKind{
 	"transfer": inputTransfer, "transferend": inputTransferEnd, "change": inputChange, "compact": inputCompact,
 	"remove": inputRemove, "hole": inputHole, "tail": inputLoseTail, "fetch": inputFetch,
 	"wipe": inputWipe, "replace": inputReplace, "unreachable": inputUnreachable, "losestate": inputLoseState,
-	"limit": inputLimit,
+	"limit": inputLimit, "rejected": inputRejected,
 }
 
 // bounded returns m with other bounds.
@@ -62,6 +62,11 @@ var three = model{servers: 3, configuration: NewConfiguration(1, 2, 3), symmetri
 
 // ranked is for models with several pre-candidates, whose rank depends on their IDs.
 var ranked = model{servers: 3, configuration: three.configuration}
+
+// bootstrapping starts without a record of any data directory.
+var bootstrapping = model{
+	servers: 3, incarnations: true, configuration: three.configuration, symmetric: three.symmetric,
+}
 
 var overtaking = model{servers: 3, configuration: three.configuration, symmetric: three.symmetric, overtaking: true}
 
@@ -136,6 +141,7 @@ var models = []struct {
 		prelude: elected},
 	{model: removal, name: "slow-replace", bounds: "disk=0,terms=2,campaign=1,wipe=1,replace=1,crash=1,depth=10",
 		prelude: elected},
+	{model: bootstrapping, name: "bootstrap", bounds: "disk=1,terms=2,campaign=2,wipe=1,rejected=1,depth=11"},
 	{model: three, name: "reports", bounds: "disk=1,propose=2,transfer=1,unreachable=1,losestate=1,limit=1,depth=6",
 		prelude: elected},
 }

@@ -90,6 +90,8 @@ type Raft struct {
 	begun      bool // see firstleader.go
 	sleep      sleep
 
+	reportedCommit Index // the highest LeaderCommit since the start: see missedCommit
+
 	effects  Effects // gathered since the last call of Effects
 	scratch  []Index // buffer for advanceCommitIndex
 	previous checkedState

@@ -45,6 +45,13 @@ func (r *Raft) probeEntries(p *peer) []Entry {
 	if !ok || es[0].Size() > probeBytesMax {
 		return nil
 	}
+	// A peer with the first no-op, but not the record of the incarnations after it, could be elected by a member that
+	// has lost its disk.
+	both, _ := r.log.cached(p.nextIndex, p.nextIndex+1, ^uint64(0))
+	//mutant:false no-op-sent-without-the-record
+	if len(both) == 2 && both[0].Type == EntryNoop && both[1].Type == EntryConfiguration {
+		return both
+	}
 	return es
 }
 
@@ -135,6 +142,7 @@ func (r *Raft) onAppendEntries(from NodeID, m AppendEntries) error {
 	}
 	//mutant:false 1 bootstrap-forgotten
 	r.founded = r.founded || m.LeaderCommit > 0
+	r.reportedCommit = max(r.reportedCommit, m.LeaderCommit)
 	//mutant:later read-round-never-new
 	newRound := m.ReadSeq > r.ack.readSeq
 	r.ack.readSeq = max(r.ack.readSeq, m.ReadSeq)
