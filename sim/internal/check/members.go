@@ -67,6 +67,11 @@ func MayBe(m *cluster.Member, known raft.Member) bool {
 	return known.Incarnation == 0 || known.Incarnation == m.Identity.Incarnation
 }
 
+// HasFirstEntry reports whether the first committed entry is on a member's disk.
+func (c *Checker) HasFirstEntry(m *cluster.Member) bool {
+	return c.CommittedTo() > 0 && c.stored(m, 1).Term == c.CommittedEntry(1).Term
+}
+
 // KnowsFolder reports whether o's log records a data directory incarnation for m, and no truncation can undo that.
 func (c *Checker) KnowsFolder(o, m *cluster.Member) bool {
 	cfg := c.lastConfigurationOf(&o.Disk.Durable)

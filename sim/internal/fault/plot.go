@@ -18,16 +18,21 @@ import (
 // and is partitioned with them. If it still counted as the same member, together they would be a quorum of the initial
 // members, and would bootstrap the cluster again, or continue from the lagging members' log.
 //
-// There are two variants. In one, the member's directory is wiped (lose). In the other, the member is removed, and
-// added again with an empty directory (remove).
+// There are three variants. The member's directory is wiped when the lagging members have received only heartbeats
+// (lose), or only the leader's first request (loseEarly). Or the member is removed, and added again with an empty
+// directory (remove).
 type plot struct {
 	w       *cluster.World
 	lagging []*cluster.Member
 	upTo    raft.Index      // the last entry that the lagging members receive
+	early   bool            // they receive only requests for the start of the log, from before the first commit
 	lost    *cluster.Member // the member that loses its directory
 	heard   map[*cluster.Member]leaderContact
 	until   time.Duration // the plot is abandoned at this time
 }
+
+// firstRecord is the index of the configuration in which the first leader records data directories.
+const firstRecord = 2
 
 // leaderContact counts the AppendEntries with a nonzero commit index that a process has received.
 type leaderContact struct {
@@ -53,10 +58,15 @@ func DrawPlot(w *cluster.World) {
 		}
 		Nemeses.Of(w).Plot = p
 		w.Tell("fault %v: entries do not reach %v", d, p.lagging)
-		if removes {
+		splitsFirstEntries := w.Knobs.Raft.AppendBytesMax > 0 && w.Knobs.Raft.AppendBytesMax < 1000
+		switch {
+		case !splitsFirstEntries && w.Chance(600):
+			p.upTo, p.early = firstRecord, true
+			p.later(p.loseEarly)
+		case removes:
 			p.upTo = 1
 			p.later(p.remove)
-		} else {
+		default:
 			p.later(p.lose)
 		}
 	})
@@ -98,6 +108,9 @@ func (p *plot) Loses(to raft.NodeID, m raft.Message) bool {
 	}
 	switch m := m.(type) {
 	case raft.AppendEntries:
+		if p.early && (m.PrevLogIndex > 0 || m.LeaderCommit > 0) {
+			return true
+		}
 		return len(m.Entries) > 0 && m.Entries[len(m.Entries)-1].Index > p.upTo
 	case raft.InstallSnapshot:
 		return true
@@ -163,6 +176,34 @@ func (p *plot) lose() {
 		p.later(p.lose)
 		return
 	}
+	p.wipe(m)
+}
+
+// loseEarly wipes a member that the first leader knew at its election, once the lagging members have the first entry.
+// It does not ask whether they have the record of that member: Balsa must have sent it with the entry.
+func (p *plot) loseEarly() {
+	c := check.CheckerOf(p.w)
+	var m *cluster.Member
+	if leader := p.leader(); leader != nil {
+		m = p.other(leader)
+	}
+	lacksFirstEntry := func(o *cluster.Member) bool { return !c.HasFirstEntry(o) }
+	if m == nil || !isInFirstRecord(m) || slices.ContainsFunc(p.lagging, lacksFirstEntry) ||
+		!mayBeLost(p.w, m, p.lagging) {
+		p.later(p.loseEarly)
+		return
+	}
+	p.wipe(m)
+}
+
+func isInFirstRecord(m *cluster.Member) bool {
+	_, cfg := check.CheckerOf(m.W).CommittedConfiguration(firstRecord)
+	recorded, _ := cfg.Member(m.ID)
+	return recorded.Incarnation == m.Identity.Incarnation
+}
+
+// wipe restarts m on an empty directory, partitioned with the lagging members.
+func (p *plot) wipe(m *cluster.Member) {
 	p.lost = m
 	p.partition()
 	operator.Lose(m)
