@@ -73,7 +73,16 @@ func (s Step[T]) tryProxy(ctx context.Context, f *Forwarder, route *routing.Rout
 	defer cancel()
 	ctx, done := f.Budget.WithOwnAccount(ctx)
 	defer done()
-	return s.AtProxy(ctx, f.NewClient(ctx, route))
+	return s.attempt(ctx, f.NewClient(ctx, route))
+}
+
+// attempt does not pass on the error of a wait that the end of the route has cut short, such as one for memory.
+func (s Step[T]) attempt(ctx context.Context, proxy Client) (T, error) {
+	value, err := s.AtProxy(ctx, proxy)
+	if err != nil && ctx.Err() != nil {
+		err = ErrInterrupted
+	}
+	return value, err
 }
 
 // DecodeReply returns the proxy's response to a step.
