@@ -13,7 +13,8 @@ func (p *Process) checkDataLost(ctx context.Context) error {
 	if p.IsWaiting() {
 		return nil
 	}
-	if p.config.AutoReplace && !p.Host.Replacing() && len(p.Host.Stored()) == 0 && p.replacer.isLost(ctx) {
+	isNew := !p.Host.Replacing() && len(p.Host.Stored()) == 0
+	if p.config.AutoReplace && isNew && p.replacer.isLost(ctx) {
 		return p.Host.SetReplacing(true)
 	}
 	return nil
@@ -61,7 +62,9 @@ func (p *Process) awaitLost() bool {
 		switch {
 		case p.Host.Replacing():
 			return true
-		case !empty || !p.config.AutoReplace || !p.replacer.pause(p.Ctx) || p.Members.Err() != nil:
+		case !empty || !p.config.AutoReplace:
+			return false
+		case !p.replacer.pause(p.Ctx) || p.Members.Err() != nil:
 			return false
 		case p.Members.Status().LastIndex == 0 && p.replacer.isLost(p.Ctx): // with Config.Join it dials no peer
 			p.Host.Refused(0, wire.WrongIncarnation, "a peer lists another data directory")

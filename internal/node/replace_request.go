@@ -41,7 +41,8 @@ func newReplacer(config Config, self host.Identity) *replacer {
 func (r *replacer) recordInbound(m transport.Meeting) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if m.Called && m.Address != "" && (len(r.inbound) < raft.MembersMax || r.inbound[m.Peer] != "") {
+	fits := len(r.inbound) < raft.MembersMax || r.inbound[m.Peer] != ""
+	if m.Called && m.Address != "" && fits {
 		r.inbound[m.Peer] = m.Address
 	}
 }

@@ -99,11 +99,12 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 func (s *starter) askInitialMembers(ctx context.Context) response {
 	known, ok := newest(s.askAt(ctx, s.others(), askTimeout))
 	p, self := known.lookup, s.Server.ID
-	switch member := uint64(p.Member); {
+	member := uint64(p.Member)
+	mayBeRestored := s.Server.AutoReplace && member == self // a restored cluster has another ID, but the same members
+	switch {
 	case !ok: // most likely they have not started yet
 		return response{peers: startup.Silent}
-	// A restored cluster has another ID, but the same members.
-	case p.Incarnation != 0 && (s.isOwnCluster(p.Cluster) || s.Server.AutoReplace && member == self):
+	case p.Incarnation != 0 && (s.isOwnCluster(p.Cluster) || mayBeRestored):
 		r := s.listed(p.Cluster, member, true)
 		r.responded = []string{known.peer}
 		return r

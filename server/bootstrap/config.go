@@ -8,12 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/transport"
-	"google.golang.org/grpc"
 )
 
 // DefaultToken is the default of Config.Token, as in etcd.
@@ -63,10 +64,11 @@ func (c Config) normalize() (Config, error) {
 			return c, invalid("Config.InitialCluster: %s: %v", m.Name, err)
 		}
 	}
-	if len(c.InitialCluster) == 0 && len(c.PeerURLs) > 0 && !c.Existing && len(c.Join) == 0 {
+	joins := c.Existing || len(c.Join) > 0
+	if len(c.InitialCluster) == 0 && len(c.PeerURLs) > 0 && !joins {
 		c.InitialCluster = []server.Member{{Name: c.Server.Name, PeerURLs: c.PeerURLs}}
 	}
-	if u := c.undialable(); u != "" && (len(c.InitialCluster) > 1 || c.Existing || len(c.Join) > 0) {
+	if u := c.undialable(); u != "" && (len(c.InitialCluster) > 1 || joins) {
 		return c, invalid("a cluster of several members has the peer URL %q, %s", u, endpoint.Undialable)
 	}
 	// Package server has this default only for an initial member, which a replaced or migrated one is not.

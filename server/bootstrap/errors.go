@@ -47,7 +47,8 @@ func invalid(format string, args ...any) error {
 // explain gives an error its Reason, and the commands to run. others are client URLs of other members, if known.
 func (s *starter) explain(err error, others []string) error {
 	kind := condition.Of(err)
-	if kind == "" || kind == condition.DiskFull || kind == condition.Restarting || errors.As(err, new(*Error)) {
+	isRetried := kind == condition.DiskFull || kind == condition.Restarting
+	if kind == "" || isRetried || errors.As(err, new(*Error)) {
 		return err
 	}
 	switch err, reason := condition.ForServer(err, s.describe(others)), reasons[kind.ExitCode()]; {

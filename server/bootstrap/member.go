@@ -95,7 +95,8 @@ func (m *Member) majoritySaysRemoved(ctx context.Context, st balsa.Status) bool 
 	}
 	removed := 0
 	for _, a := range askAll(ctx, peers, askTimeout, m.start.findSelf) {
-		if a.err == nil && a.lookup.Cluster == st.Cluster && a.lookup.Version > 0 && a.lookup.Member != st.ID {
+		knowsMembers := a.err == nil && a.lookup.Cluster == st.Cluster && a.lookup.Version > 0
+		if knowsMembers && a.lookup.Member != st.ID {
 			removed++
 		}
 	}

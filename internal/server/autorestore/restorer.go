@@ -88,8 +88,7 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 				return nil, r.staging.discard()
 			}
 		// A cluster that has just bootstrapped is in the middle of its first backup.
-		case err != nil && ctx.Err() == nil && !slices.ContainsFunc(peers, peer.hasLog) &&
-			slices.ContainsFunc(r.queryAll(ctx), peer.hasLog):
+		case err != nil && ctx.Err() == nil && r.hasBootstrappedSince(ctx, peers):
 		case err != nil && r.checkEmpty() != nil: // the error would advise emptying a volume that was just mounted
 		case err != nil:
 			return nil, fmt.Errorf("automatic restore failed: %w. Fix the cause and start again; for a new, empty "+
@@ -99,6 +98,11 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// hasBootstrappedSince queries the peers again, and reports whether one has a log now, and none had before.
+func (r *restorer) hasBootstrappedSince(ctx context.Context, before []peer) bool {
+	return !slices.ContainsFunc(before, peer.hasLog) && slices.ContainsFunc(r.queryAll(ctx), peer.hasLog)
 }
 
 func (r *restorer) checkEmpty() error {
@@ -147,8 +151,8 @@ func (r *restorer) isEmptyForAll(peers []peer) bool {
 func (r *restorer) mayCommit(peers []peer, staged uint64) bool {
 	committed := func(p peer) bool { return p.state == running && p.lookup.Cluster == staged }
 	unprepared := func(p peer) bool { return p.state != empty || p.restore.Prepared != staged }
-	return staged != 0 && (slices.ContainsFunc(peers, committed) ||
-		r.prepared.Load() == staged && !slices.ContainsFunc(peers, unprepared))
+	allPrepared := r.prepared.Load() == staged && !slices.ContainsFunc(peers, unprepared)
+	return staged != 0 && (allPrepared || slices.ContainsFunc(peers, committed))
 }
 
 func (r *restorer) commit(cluster uint64) error {

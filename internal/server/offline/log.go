@@ -166,7 +166,8 @@ func (d *Dir) isServer() bool {
 		if ok {
 			commands++
 		}
-		if err != nil || commands == many || c.Publish != nil && len(c.Publish.ClientURLs) > 0 {
+		isPublish := c.Publish != nil && len(c.Publish.ClientURLs) > 0
+		if err != nil || commands == many || isPublish {
 			return err == nil
 		}
 	}

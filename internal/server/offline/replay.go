@@ -127,7 +127,8 @@ func (r *replayer) command(c kv.Command) error {
 	if response.Err == nil {
 		r.overwritten(op, response.Txn)
 	}
-	if uncertain || needsHistory || r.inexact && response.Err != nil {
+	mayHaveSucceeded := r.inexact && response.Err != nil
+	if uncertain || needsHistory || mayHaveSucceeded {
 		r.markUncertain(op)
 	}
 	return err
@@ -136,7 +137,8 @@ func (r *replayer) command(c kv.Command) error {
 // isUncertain reports whether the effect of an operation depends on state that may be wrong.
 func (r *replayer) isUncertain(op kv.Op) bool {
 	if op.Txn == nil {
-		return op.Put != nil && r.inexact && (op.Put.IgnoreValue || op.Put.IgnoreLease)
+		readsKey := op.Put != nil && (op.Put.IgnoreValue || op.Put.IgnoreLease)
+		return readsKey && r.inexact
 	}
 	for _, c := range op.Txn.Compare {
 		isLost := r.lost[string(c.Key)] || len(c.RangeEnd) > 0 && len(r.lost) > 0

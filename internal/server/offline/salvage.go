@@ -319,7 +319,9 @@ func (d *Dir) positionOf(index raft.Index, term raft.Term) recovery.Position {
 		if r, err := openState(snapshots, m); err == nil {
 			var synced raft.Index
 			err = binary.Read(r, binary.LittleEndian, &synced)
-			if r.Close(); err == nil && m.Small && m.Index > index && synced == index {
+			r.Close()
+			refersToStore := err == nil && m.Small && synced == index
+			if refersToStore && m.Index > index {
 				p = recovery.Position{Term: m.Term, Index: m.Index}
 			}
 		}

@@ -53,7 +53,7 @@ func (s *Salvaged) mergeKey(other *Salvaged, theirs kv.KeyValue) (bool, error) {
 		}
 	case !contains(s.Losses.Keys, string(theirs.Key)) && !s.isUncertain(theirs.Key, 0): // it was deleted
 		return false, nil
-	case !exact && other.base <= s.base && len(s.found.Ranges) == 0 && !contains(s.Losses.Keys, string(theirs.Key)):
+	case !exact && other.base <= s.base && !s.mayBeUnreadable(theirs.Key):
 		return false, nil // s has all that an older source has, unless it was deleted since
 	}
 	r, put := replayer{Salvaged: s}, kv.PutRequest{Key: theirs.Key, Value: theirs.Value, Lease: theirs.Lease}
@@ -65,12 +65,16 @@ func (s *Salvaged) mergeKey(other *Salvaged, theirs kv.KeyValue) (bool, error) {
 	return true, errors.Join(err, response.Err)
 }
 
+func (s *Salvaged) mayBeUnreadable(key []byte) bool {
+	return len(s.found.Ranges) > 0 || contains(s.Losses.Keys, string(key))
+}
+
 // isUncertain reports whether a key may be wrong, given its mod revision, or zero if the key is missing.
 func (s *Salvaged) isUncertain(key []byte, revision int64) bool {
 	l, k := s.Losses, string(key)
 	inRange := func(r [2]string) bool { return r[0] <= k && (r[1] == "" || k <= r[1]) }
-	return l.OpenEnd || len(l.Entries) > 0 && revision <= l.Revision || contains(l.Uncertain, k) ||
-		slices.ContainsFunc(l.Ranges, inRange)
+	mayLackLaterWrite := l.OpenEnd || len(l.Entries) > 0 && revision <= l.Revision
+	return mayLackLaterWrite || contains(l.Uncertain, k) || slices.ContainsFunc(l.Ranges, inRange)
 }
 
 func contains(sorted []string, key string) bool {

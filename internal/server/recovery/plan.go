@@ -118,7 +118,8 @@ func (p *Plan) find(name string) (ID, error) {
 		var found ID
 		for _, m := range r.main().Members {
 			_, isReported := p.report(found)
-			if p.isNamed(m.ID, name) && !slices.Contains(p.Dead, m.ID) && (found == 0 || isReported) {
+			matches := p.isNamed(m.ID, name) && !slices.Contains(p.Dead, m.ID)
+			if matches && (found == 0 || isReported) {
 				found = m.ID
 			}
 			known = append(known, p.label(m.ID))

@@ -112,7 +112,8 @@ func Inspect(fsys vfs.FS, dir string) (Report, error) {
 		r.Groups = append(r.Groups, g)
 	}
 	s, _ := datadir.Inspect(fsys, dir) // ReadFolder has done so too
-	r.Migrated = s.HasEtcdFiles && !s.Replacing && !r.Corrupt && r.isEmpty()
+	neverHadState := r.isEmpty() && !s.Replacing && !r.Corrupt
+	r.Migrated = s.HasEtcdFiles && neverHadState
 	return r, nil
 }
 
