@@ -39,7 +39,10 @@ var committed = wasm{loader: "../static/wasm_exec.js", binary: "../static/play.w
 // TestCommittedWasmPlaysStories: the page's stories also work with the committed binary.
 func TestCommittedWasmPlaysStories(t *testing.T) {
 	runs := storyRuns(t)
-	for i, got := range committed.play(t, runs, storyMax) {
+	for i, got := range committed.play(t, runs, wasmPlays) {
+		if !got.Told { // playing all stories this long would triple the test's time
+			got = committed.play(t, runs[i:i+1], storyMax)[0]
+		}
 		story := *runs[i].Story
 		checkMoments(t, story, got.Moments)
 		if !got.Told {
