@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -92,7 +93,8 @@ func (s *starter[C, R]) replace(ctx context.Context, step startup.Step) error {
 	cause := step.State.StartError()
 	if _, onDisk := s.user.(OnDiskStateMachine); onDisk { // its files are open, and would be ahead of the empty log
 		return condition.New(condition.Of(cause), cause,
-			"Close the state machine, call balsa.Replace, and open the member with an empty state machine")
+			remedy.Do(remedy.ReplaceMember,
+				"Close the state machine, call balsa.Replace, and open the member with an empty state machine"))
 	}
 	s.config.Logger.Error("the data directory is unusable; replacing it", "error", cause)
 	if err := replace(ctx, s.config, step.Locked, datadir.OfStateMachine); err != nil {

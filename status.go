@@ -155,7 +155,7 @@ func (n *Node[C, R]) Connections() []Connection {
 			c.Err = p.LastErr
 			m, _ := n.runtime.Members.Configuration().Member(p.ID)
 			if c.Err != nil && n.runtime.Directories().HasDiverged(m.ID, m.Incarnation) {
-				c.Err = condition.New(condition.Diverged, errorf("%w; its state has diverged", c.Err), "")
+				c.Err = condition.New(condition.Diverged, errorf("%w; its state has diverged", c.Err), nil)
 			}
 		}
 		for _, lane := range []transport.LaneStats{p.LaneStats, p.Bulk} {

@@ -26,9 +26,9 @@ func explain(err error) error {
 	case errors.Is(err, syscall.EADDRINUSE): // programs written for etcd look for the text of that error
 		return fmt.Errorf("%w: stop the server that uses it, or choose another port", err)
 	case kind == "":
-		return condition.New(kind, suggest.Remedy(err), "", err)
+		return condition.New(kind, suggest.Remedy(err), nil, err)
 	case sentinels[kind] != nil:
-		return condition.New(kind, err, "", sentinels[kind])
+		return condition.New(kind, err, nil, sentinels[kind])
 	}
 	return err
 }

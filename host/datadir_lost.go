@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/storage/dirpin"
 )
 
@@ -26,7 +27,9 @@ func (h *Host) stopIfWiped() bool {
 
 func (h *Host) haltDeleted(cause error) {
 	h.halt("stopped this member: its data directory was deleted",
-		condition.New(condition.Lost, cause, "Mount its volume, or replace this member", ErrCorrupt, ErrReplaced))
+		condition.New(condition.Lost, cause, remedy.Join(
+			remedy.Do(remedy.MountVolume, "Mount its volume, "),
+			remedy.Do(remedy.ReplaceMember, "or replace this member")), ErrCorrupt, ErrReplaced))
 }
 
 // pin extends the lock's protection to the WAL's directory, which may be a mount point of its own.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/admission"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -47,7 +48,7 @@ func (h *Host) Admit(peer raft.NodeID, incarnation uint64) error {
 			if g.id == h.hostsGroup() || !isListed {
 				// The peer logs this. Its directory may be the only copy of another cluster's data.
 				return condition.New(condition.OtherDirectory, fmt.Errorf("the cluster knows member %x with another "+
-					"data directory than this one, which may have lost what that one acknowledged", uint64(peer)), "")
+					"data directory than this one, which may have lost what that one acknowledged", uint64(peer)), nil)
 			}
 			h.replaced.set(peer, incarnation)
 		}
@@ -101,8 +102,11 @@ func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 		return
 	}
 	err := condition.New(condition.Lost, errorf("%w: member %x has rejected it", ErrReplaced, uint64(peer)),
-		"Mount its volume. If that is lost, and the member is not running elsewhere, set Config.AutoReplace, or "+
-			"remove this member and add a new one")
+		remedy.Join(
+			remedy.Do(remedy.MountVolume, "Mount its volume. "),
+			remedy.Do(remedy.EnableAutoReplace,
+				"If that is lost, and the member is not running elsewhere, set Config.AutoReplace, "),
+			remedy.Do(remedy.ReplaceMember, "or remove this member and add a new one")))
 	for _, g := range h.registry.all() {
 		h.shard.inbox.Put(input{kind: inputRejected, group: g, from: peer, err: err}, 0, 0)
 	}

@@ -153,7 +153,7 @@ func (s *Server) rebuildStore(ctx context.Context, disk capability.RepairableDis
 		}
 		if _, cause = disk.Corruption(); cause != nil && ctx.Err() == nil {
 			s.config.Logger.Warn("failed to rebuild the store; will retry. Start all members. If it keeps failing, "+
-				condition.RestoreOrRecover, "error", err)
+				condition.RestoreOrRecover().String(), "error", err)
 		}
 		backoff = min(2*backoff, rebuildPauseMax)
 		pause = backoff + time.Since(started)

@@ -115,5 +115,6 @@ func (p *probes) notReady(out http.ResponseWriter, _ *http.Request) {
 		prefix = WaitsForRoom
 	}
 	out.Header().Set(condition.Header, string(condition.Of(why)))
+	out.Header().Set(condition.DetailHeader, condition.DetailOf(why).Encode())
 	http.Error(out, prefix+why.Error(), http.StatusServiceUnavailable)
 }

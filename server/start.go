@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/kv"
 )
@@ -89,15 +90,16 @@ func (c Config) explainLostState(n *balsa.Node[kv.Command, kv.Response], err err
 		return err
 	}
 	cause := fmt.Errorf("server: this member has no keys, and has not opened the disk store in %s", unused)
-	remedy := "Start it with package embed, or let Config.OpenStore open that directory"
+	advice := remedy.Do(remedy.FixSettings, "Start it with package embed, or let Config.OpenStore open that directory")
 	if standard := path.Join(c.Dir, datadir.StoreDir); unused != standard {
-		remedy = "If that is its store, rename it to " + standard + ", or let Config.OpenStore open it"
+		advice = remedy.Do(remedy.FixSettings, "If that is its store, rename it to %s, or let Config.OpenStore open it",
+			standard)
 	}
 	if err == nil {
-		c.Logger.Warn("fetching the keys from another member", "cause", cause.Error(), "advice", remedy)
+		c.Logger.Warn("fetching the keys from another member", "cause", cause.Error(), "advice", advice.String())
 		return nil
 	}
-	return condition.New(condition.Invalid, cause, remedy, err)
+	return condition.New(condition.Invalid, cause, advice, err)
 }
 
 // unusedStore returns a disk store in the data directory that is not open, or "".

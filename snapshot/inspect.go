@@ -32,7 +32,7 @@ func (s *Store) inspect(p snapshotKey) (*entry, error) {
 		return nil, fmt.Errorf("snapshot: read %s: %w", name, err)
 	case clusterID != s.clusterID.Load() && !slices.Contains(s.previousIDs, clusterID):
 		return nil, condition.New(condition.ForeignFiles, fmt.Errorf("snapshot: %s belongs to cluster %x, not %x: "+
-			"it is from another cluster's data directory", name, clusterID, s.clusterID.Load()), "")
+			"it is from another cluster's data directory", name, clusterID, s.clusterID.Load()), nil)
 	case m.key() != p:
 		e.err = &CorruptError{File: name, Reason: fmt.Sprintf("the file is a renamed snapshot of %v", m)}
 	default:

@@ -29,9 +29,9 @@ func (r rejection) Unwrap() []error { return []error{r.error, ErrRejected} }
 func classify(err error) error {
 	r, rejected := errors.AsType[*rejectedError](err)
 	if rejected && r.verdict == wire.WrongIncarnation {
-		err = condition.New(condition.RejectsDirectory, err, "")
+		err = condition.New(condition.RejectsDirectory, err, nil)
 	} else if rejected && r.verdict == wire.WrongMember {
-		err = condition.New(condition.OtherMember, err, "")
+		err = condition.New(condition.OtherMember, err, nil)
 	}
 	if rejected || isTLSMismatch(err) || isProtocolMismatch(err) {
 		return rejection{err}

@@ -139,7 +139,7 @@ func (r *recovery) readHeader(f *segmentFile) error {
 		return fmt.Errorf("wal: %s: %w", name, err)
 	case f.header.id != l.id:
 		return condition.New(condition.ForeignFiles, fmt.Errorf("wal: %s belongs to log %x, not %x: it is from "+
-			"another member's data directory", name, f.header.id, l.id), "")
+			"another member's data directory", name, f.header.id, l.id), nil)
 	case f.header.seq != f.seq:
 		return r.corrupt(f, 0, fmt.Sprintf("the file is a renamed copy of %s", segmentName(f.header.seq)))
 	case f.header.size != uint64(size):

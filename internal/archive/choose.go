@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // Restorer describes the cluster that a restore creates.
@@ -138,8 +139,10 @@ func (c *catalog) decideSuccessor(named *history, contenders []*history, address
 		case here && bySetting && len(contenders) == 1:
 			return h, nil
 		default:
-			return nil, fmt.Errorf("%w: history %s has replaced %s, and may be this cluster's: name that one, or "+
-				"promote %[3]s to discard its writes", ErrAmbiguous, h.id, named.id)
+			choose := remedy.Args{History: named.id}.Do(remedy.ChooseNewHistory,
+				"name that one, or promote {history} to discard its writes")
+			return nil, fmt.Errorf("%w: history %s has replaced %s, and may be this cluster's: %w", ErrAmbiguous, h.id,
+				named.id, choose.Err())
 		}
 	}
 	return named, nil

@@ -150,7 +150,7 @@ func (u *Uploader) rehearse(ctx context.Context, c *catalog, own *history) error
 		return nil
 	case r.History != "":
 		return fmt.Errorf("with --backup-history %s, the automatic restore would not take this cluster's history %s: "+
-			"remove that setting", r.History, own.id)
+			"%w", r.History, own.id, errUnsetHistory)
 	}
 	if current, _ := c.pick(ctx, ""); current != own {
 		return nil // locate reports the conflict, and notices a promotion sooner

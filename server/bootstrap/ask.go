@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
@@ -45,7 +44,7 @@ func negative(peers startup.Peers, format string, args ...any) response {
 // unlisted is the response for an unusable directory that no responding peer lists. Those peers may be outdated or have
 // no quorum, so the server waits, and the doctor decides whether the directory may be given up.
 func unlisted(format string, args ...any) response {
-	return negative(startup.Silent, condition.UnlistedPrefix+format, args...)
+	return negative(startup.Silent, "%w: %w", condition.ErrUnlisted, fmt.Errorf(format, args...))
 }
 
 // listed is the response for a server that the cluster lists as a member.
@@ -57,7 +56,7 @@ func (s *starter) listed(cluster, id uint64, hasDirectory bool) response {
 		"different one", s.Server.Dir, s.firstURL(), s.Server.Name, id)
 	return response{
 		peers: startup.Known, cluster: cluster, member: id,
-		cause: condition.New(condition.Lost, lost, "", balsa.ErrDataDirLost),
+		cause: condition.New(condition.Lost, lost, nil, balsa.ErrDataDirLost),
 	}
 }
 
@@ -114,10 +113,10 @@ func (s *starter) askInitialMembers(ctx context.Context) response {
 			"--initial-cluster-token", known.peer)
 	case p.Cluster != s.Server.Cluster():
 		return negative(startup.OtherCluster, "the member at %s already belongs to cluster %x, but these settings "+
-			"bootstrap a different one: to add this server to that cluster, use --join, or add it with \"balsa "+
+			"bootstrap a different one: to add this server to that cluster, %w, or add it with \"balsa "+
 			"members add\" and set --initial-cluster-state existing; to bootstrap a new one, first stop all members "+
 			"of the old one, then start the new ones with the same --initial-cluster and --initial-cluster-token, "+
-			"and empty data directories", known.peer, p.Cluster)
+			"and empty data directories", known.peer, p.Cluster, useJoin())
 	case p.Version > 0 && member == 0:
 		return negative(startup.Unlisted, "the cluster of --initial-cluster already exists and has no member at %s: "+
 			"this server was removed or never added", strings.Join(s.PeerURLs, ","))
@@ -138,7 +137,7 @@ func (s *starter) isOwnCluster(id uint64) bool {
 func (s *starter) askExisting(ctx context.Context) response {
 	if len(s.others()) == 0 {
 		return negative(startup.None, "--initial-cluster-state existing needs --initial-cluster with the current "+
-			"members; or use --join")
+			"members; or %w", useJoin())
 	}
 	replies := s.askAt(ctx, s.others(), joinTimeout)
 	best, ok := newest(replies)
@@ -157,8 +156,8 @@ func (s *starter) askExisting(ctx context.Context) response {
 	}
 	if best.lookup.Member == 0 {
 		return negative(startup.Unlisted, "cluster %x has no member at %s: add it with \"balsa members add\" or "+
-			"\"etcdctl member add\" first, or use --join, which does that too", best.lookup.Cluster,
-			strings.Join(s.PeerURLs, ","))
+			"\"etcdctl member add\" first, or %w, which does that too", best.lookup.Cluster,
+			strings.Join(s.PeerURLs, ","), useJoin())
 	}
 	r := s.listed(best.lookup.Cluster, uint64(best.lookup.Member), best.lookup.Incarnation != 0)
 	r.responded = []string{best.peer}
@@ -240,8 +239,8 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 	case relation.Is(lineage.Fenced):
 		return response{peers: startup.Successor, cluster: all.Cluster}
 	case all.Cluster != own:
-		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x. %s", s.Server.Dir,
-			own, all.Cluster, condition.WrongCluster(s.describe(nil)))
+		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x. %w", s.Server.Dir,
+			own, all.Cluster, condition.WrongCluster(s.describe(nil)).Err())
 	case !all.has(s.Server.ID):
 		return response{peers: startup.Unlisted, cause: s.removed(), endpoints: all.ClientURLs(s.Server.ID)}
 	}
@@ -270,8 +269,7 @@ func (s *starter) askForReplacement(ctx context.Context, also []string) response
 		return response{peers: startup.None}
 	case !ok && s.compareCluster(ofAnyCluster.lookup.Cluster).Is(lineage.Successor):
 		return negative(startup.Silent, "no other member of its cluster responds, and %s is in the cluster that this "+
-			`one has replaced. Keep %s, which may have the only copy of later writes: "balsa data salvage %[2]s FILE" `+
-			"saves them for a restore", ofAnyCluster.peer, shell.Path(s.Server.Dir))
+			"one has replaced. %w", ofAnyCluster.peer, s.salvageSuccessor())
 	case !ok && ofAnyCluster.lookup.Version > 0:
 		return unlisted("no other member of its cluster responds, and %s is in cluster %x", ofAnyCluster.peer,
 			ofAnyCluster.lookup.Cluster)

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
 	"slices"
 
@@ -40,11 +41,13 @@ func (s *starter) askForRepair(ctx context.Context) response {
 		}
 		return self, err
 	}
-	prefix := ""
+	noWAL := fmt.Errorf("%s has no WAL segments, and the running members cannot repair it; nothing was changed",
+		filepath.Join(s.Server.Dir, datadir.WALDir))
+	cause := noWAL
 	for _, a := range askAll(ctx, slices.Concat(s.seek(ctx), peers, s.callers()), askTimeout, ask) {
 		switch {
 		case errors.Is(a.err, errSecondCluster):
-			prefix = condition.NoWALSourcePrefix
+			cause = fmt.Errorf("%w: %w", condition.ErrNoWALSource, noWAL)
 		case a.lookup.Cluster == own.Cluster && a.lookup.Version > 0:
 			return response{peers: startup.Known}
 		case s.compareCluster(a.lookup.Cluster).Is(lineage.Fenced):
@@ -54,8 +57,7 @@ func (s *starter) askForRepair(ctx context.Context) response {
 	if len(peers) == 0 {
 		return response{peers: startup.None}
 	}
-	return negative(startup.Silent, "%s%s has no WAL segments, and the running members cannot repair it; nothing was "+
-		"changed", prefix, filepath.Join(s.Server.Dir, datadir.WALDir))
+	return response{peers: startup.Silent, cause: cause}
 }
 
 // readSummary returns the members according to the WAL's summary, and whether that is complete.

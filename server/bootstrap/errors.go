@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // Reason classifies an Error.
@@ -41,7 +42,7 @@ func (e *Error) Error() string { return e.Unwrap().Error() }
 func (e *Error) Unwrap() error { return cmp.Or(e.cause, errors.New("")) }
 
 func invalid(format string, args ...any) error {
-	return &Error{Invalid, condition.New(condition.Invalid, fmt.Errorf(format, args...), "")}
+	return &Error{Invalid, condition.New(condition.Invalid, fmt.Errorf(format, args...), nil)}
 }
 
 // explain gives an error its Reason, and the commands to run. others are client URLs of other members, if known.
@@ -70,5 +71,12 @@ func (s *starter) describe(others []string) condition.Member {
 // removed is the error of a server that is no longer a member.
 func (s *starter) removed() error {
 	return condition.New(condition.Removed, fmt.Errorf("this server, %s (%x), was removed from the cluster, and its "+
-		"data directory can no longer be used", s.Server.Name, s.Server.ID), "")
+		"data directory can no longer be used", s.Server.Name, s.Server.ID), nil)
+}
+
+func useJoin() error { return remedy.Do(remedy.UseJoin, "use --join").Err() }
+
+func (s *starter) salvageSuccessor() error {
+	return remedy.Args{Dir: s.Server.Dir}.Do(remedy.SalvageSuccessor,
+		`Keep {dir}, which may have the only copy of later writes: "{command}" saves them for a restore`).Err()
 }

@@ -111,12 +111,12 @@ func (s *starter) askAboutAbsent(ctx context.Context, all Roster, m *pb.Member, 
 }
 
 func (s *starter) waitFor(m *pb.Member, state string) response {
-	prefix := condition.NamesakePrefix
+	prefix := ""
 	if m.Name != s.Server.Name {
-		prefix += "it joins once the move of another member is complete, but "
+		prefix = "it joins once the move of another member is complete, but "
 	}
-	return negative(startup.Namesake, prefix+"the member named %q, %x at %s, %s", m.Name, m.ID,
-		strings.Join(m.PeerURLs, ","), state)
+	return negative(startup.Namesake, "%w: %sthe member named %q, %x at %s, %s", condition.ErrNamesake, prefix,
+		m.Name, m.ID, strings.Join(m.PeerURLs, ","), state)
 }
 
 // inPlaceOf is the response for a server that is a member's host, without its data directory.

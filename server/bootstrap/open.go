@@ -146,8 +146,8 @@ func (s *starter) wait(ctx context.Context, step startup.Step, cause error) erro
 	default:
 		kind = condition.Joining
 	}
-	if s.standby.Wait(kind, cause.Error()) {
-		s.log.Warn(message, "cause", cause.Error(), "advice", kind.Refine(cause.Error()).Remedy(s.describe(nil)))
+	if s.standby.WaitFor(kind, cause) {
+		s.log.Warn(message, "cause", cause.Error(), "advice", kind.Refine(cause).Remedy(s.describe(nil)).String())
 	}
 	err := s.standby.ServePeers(s.servePeer)
 	if s.last.peers == startup.Namesake {

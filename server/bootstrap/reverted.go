@@ -13,11 +13,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
@@ -98,8 +98,9 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 // has taken.
 func (s *starter) warnIfOnlyCopy(lookup response, own resume.Report, others []resume.Report) response {
 	if own.Last.Index > 0 && !slices.ContainsFunc(others, own.IsPrefixOf) {
+		save := remedy.Args{Dir: s.Server.Dir}.Do(remedy.Salvage, `save them with "{command}"`)
 		lookup.cause = fmt.Errorf("%w. No responding member is known to have all its entries, so keep it. If the "+
-			`cluster lacks writes, save them with "balsa data salvage %s FILE"`, lookup.cause, shell.Path(s.Server.Dir))
+			"cluster lacks writes, %w", lookup.cause, save.Err())
 	}
 	return lookup
 }
@@ -230,7 +231,7 @@ func (v *reverted) explain(j resume.Judgment, others []resume.Report) error {
 			list = append(list, m.ID.Hex()+" at "+m.Address)
 		}
 		return fmt.Errorf("the cluster has no leader, and can continue from its newest data directory only once all "+
-			"voters are present: start %s", strings.Join(list, ", "))
+			"voters are present: %w", remedy.Do(remedy.StartMembers, "start %s", strings.Join(list, ", ")).Err())
 	case resume.Forked:
 		return v.explainFork(append([]resume.Report{v.own}, others...))
 	}
@@ -239,8 +240,8 @@ func (v *reverted) explain(j resume.Judgment, others []resume.Report) error {
 
 func (v *reverted) explainFork(all []resume.Report) error {
 	var list []string
-	remedy := "start the one whose writes you want to keep with --force-new-cluster. A higher term does not mean " +
-		"newer writes"
+	advice := remedy.Do(remedy.ForceNewCluster, "start the one whose writes you want to keep with "+
+		"--force-new-cluster. A higher term does not mean newer writes")
 	for _, r := range all {
 		m, _ := v.members.Member(r.Member)
 		subject := m.Address
@@ -253,10 +254,12 @@ func (v *reverted) explainFork(all []resume.Report) error {
 		}
 		list = append(list, end)
 		if r.Lost.Compare(r.Last) > 0 { // a forced start fails if the store is ahead of the log
-			remedy = `run "balsa recover plan", because one of the logs is incomplete. But if a WAL's volume is not ` +
-				"mounted, mount it and start them again instead"
+			advice = remedy.Join(
+				remedy.Do(remedy.PlanRecovery, `run "{command}", because one of the logs is incomplete. `),
+				remedy.Do(remedy.MountVolume,
+					"But if a WAL's volume is not mounted, mount it and start them again instead"))
 		}
 	}
-	return fmt.Errorf("no member's log is known to contain all others (%s): stop all members, and %s; see "+
-		"docs/operate/reverted-disk.md", strings.Join(list, "; "), remedy)
+	return fmt.Errorf("no member's log is known to contain all others (%s): stop all members, and %w; see "+
+		"docs/operate/reverted-disk.md", strings.Join(list, "; "), advice.Err())
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
@@ -137,8 +138,8 @@ func OpenStored(fsys vfs.FS, dir string, o datadir.Manifest, recovering func(don
 
 // MissingWAL is the error for a data directory that had a WAL, and has no segments.
 func MissingWAL(dir string) error {
-	return errorf("%w: %s has no segments (if its volume is not mounted, mount it)", wal.ErrCorrupt,
-		path.Join(dir, datadir.WALDir))
+	return errorf("%w: %s has no segments (%w)", wal.ErrCorrupt, path.Join(dir, datadir.WALDir),
+		remedy.Do(remedy.MountVolume, "if its volume is not mounted, mount it").Err())
 }
 
 // readDir reads a locked data directory.

@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs"
@@ -141,7 +142,9 @@ func errLastCopy(cause error) error {
 	return condition.New(condition.Corrupt,
 		errorf("%w: %w; there is no other member to repair it from, and nothing was changed",
 			datadir.ErrCorrupt, cause),
-		"Salvage what is readable, or restore a backup")
+		remedy.Join(
+			remedy.Do(remedy.Salvage, "Salvage what is readable, "),
+			remedy.Do(remedy.RestoreBackup, "or restore a backup")))
 }
 
 // errorf replaces fmt.Errorf wherever an argument is an error, whose prefix would otherwise repeat.

@@ -5,34 +5,41 @@ package condition
 import (
 	"errors"
 	"strings"
+
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // Condition is an error with a kind and a remedy.
 type Condition struct {
 	Kind   Kind
 	Cause  error
-	Remedy string  // sentences, without the last period; may be empty
-	also   []error // wrapped, but not shown
+	Remedy remedy.Remedy // sentences, without the last period; may be empty
+	also   []error       // wrapped, but not shown
 }
 
 // New returns a condition. It also wraps the errors in also, without showing them.
-func New(kind Kind, cause error, remedy string, also ...error) error {
-	return &Condition{kind, cause, remedy, also}
+func New(kind Kind, cause error, advice remedy.Remedy, also ...error) error {
+	return &Condition{kind, cause, advice, also}
 }
 
 // Sentinel is errors.New with a kind.
-func Sentinel(kind Kind, text string) error { return New(kind, errors.New(text), "") }
+func Sentinel(kind Kind, text string) error { return New(kind, errors.New(text), nil) }
 
 func (c *Condition) Error() string { return c.Cause.Error() + c.suffix() }
 
 func (c *Condition) suffix() string {
-	if c.Remedy == "" {
+	if len(c.Remedy) == 0 {
 		return ""
 	}
-	return ". " + c.Remedy
+	return ". " + c.Remedy.String()
 }
 
 func (c *Condition) Unwrap() []error { return append([]error{c.Cause}, c.also...) }
+
+var _ remedy.Carrier = (*Condition)(nil)
+
+// Steps leaves out those of the errors that are not shown.
+func (c *Condition) Steps() remedy.Remedy { return remedy.Join(remedy.Of(c.Cause), c.Remedy) }
 
 // Of returns the kind of the outermost condition in err, or "".
 func Of(err error) Kind {
@@ -45,12 +52,13 @@ func Of(err error) Kind {
 // ForServer replaces the remedy in err, which is written for an application, with the one for a server's operator.
 func ForServer(err error, m Member) error {
 	c, ok := errors.AsType[*Condition](err)
-	if !ok || hints[c.Kind] == "" {
+	if !ok || len(c.Kind.Hint(m)) == 0 {
 		return err
 	}
-	cause := err.Error()
+	cause, steps := err.Error(), remedy.Of(err)
 	for inner := c; ok; inner, ok = errors.AsType[*Condition](inner.Cause) {
 		cause = strings.Replace(cause, inner.suffix(), "", 1)
+		steps = steps.Without(inner.Remedy)
 	}
-	return New(c.Kind, errors.New(cause), c.Kind.Remedy(m), err)
+	return New(c.Kind, steps.In(cause), c.Kind.Remedy(m), err)
 }

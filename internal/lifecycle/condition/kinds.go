@@ -2,7 +2,7 @@ package condition
 
 import (
 	"cmp"
-	"strings"
+	"errors"
 )
 
 // Kind is the type of a condition. Probes, metrics and reports show these strings, so they must not change.
@@ -24,23 +24,27 @@ const (
 	NoWALSource Kind = "wal-source-missing" // as NoWAL, but the members that respond are from another bootstrap
 )
 
-// These start the causes with which a member reports Unlisted, NoWALSource and Namesake. Its probes say Replacing,
-// NoWAL and Joining, which scripts match.
-const (
-	UnlistedPrefix    = "not listed by its peers: "
-	NoWALSourcePrefix = "its peers may have bootstrapped a second cluster: "
-	NamesakePrefix    = "its name is in use: "
+// The cause of a wait wraps one of these to report Unlisted, NoWALSource or Namesake. The member's probes still say
+// Replacing, NoWAL or Joining, which scripts match. A released doctor looks for these texts, followed by a colon.
+var (
+	ErrUnlisted    = errors.New("not listed by its peers")
+	ErrNoWALSource = errors.New("its peers may have bootstrapped a second cluster")
+	ErrNamesake    = errors.New("its name is in use")
 )
 
-// Refine returns the kind of a member that has reported k, with this text.
-func (k Kind) Refine(text string) Kind {
-	switch {
-	case k == Replacing && strings.Contains(text, UnlistedPrefix):
-		return Unlisted
-	case k == NoWAL && strings.Contains(text, NoWALSourcePrefix):
-		return NoWALSource
-	case k == Joining && strings.Contains(text, NamesakePrefix):
-		return Namesake
+var refinements = map[Kind]struct {
+	cause error
+	kind  Kind
+}{
+	Replacing: {ErrUnlisted, Unlisted},
+	NoWAL:     {ErrNoWALSource, NoWALSource},
+	Joining:   {ErrNamesake, Namesake},
+}
+
+// Refine returns the kind of a member that reports k, and waits for this cause.
+func (k Kind) Refine(cause error) Kind {
+	if r, ok := refinements[k]; ok && errors.Is(cause, r.cause) {
+		return r.kind
 	}
 	return k
 }
@@ -106,6 +110,3 @@ func (k Kind) Replaceable() bool { return kinds[k].replaceable }
 
 // MayNeedReplacement reports whether the member has to be replaced if its Hint does not help.
 func (k Kind) MayNeedReplacement() bool { return kinds[k].mayNeedReplacement }
-
-// Header is the HTTP header in which the probes of a member that is not running report its Kind.
-const Header = "Balsa-Condition"

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -29,15 +29,17 @@ func (s State) Condition() error {
 		return s.LostWrites[0].Err(s.Dir)
 	case Discarding:
 		return condition.New(condition.HalfReplaced, fmt.Errorf("balsa: the replacement of %s was interrupted", s.Dir),
-			"Call balsa.Replace, or set Config.AutoReplace", ErrReplaced)
+			remedy.Do(remedy.EnableAutoReplace, "Call balsa.Replace, or set Config.AutoReplace"), ErrReplaced)
 	case Recovering:
 		return condition.New(condition.Fenced, errorf(`%w: "balsa recover apply" was interrupted`, ErrFenced),
-			fmt.Sprintf("Complete it with\n  balsa recover apply %s %s", shell.Path(s.Plan), shell.Path(s.Dir)))
+			remedy.Args{File: s.Plan, Dir: s.Dir}.Do(remedy.CompleteRecovery, "Complete it with\n  {command}"))
 	case RollingBack:
 		return invalid(`the rollback of %s to etcd was interrupted: run "balsa migrate rollback" again`, s.Dir)
 	case Restoring, Restored:
+		abandon := remedy.Args{Dir: s.Dir, File: Restore.Work}.Do(remedy.AbandonRestore,
+			"delete %s/{file} to start without that data", s.Dir)
 		return invalid("a restore into %s was interrupted: run it again, which for an automatic one is a start with "+
-			"--backup-auto-restore, or delete %[1]s/%s to start without that data", s.Dir, Restore.Work)
+			"--backup-auto-restore, or %w", s.Dir, abandon.Err())
 	case Etcd:
 		return invalid(`%s has etcd's data, which only "balsa server" and package embed convert: start one of them `+
 			"on it, or use another data directory", s.Dir)
@@ -46,7 +48,7 @@ func (s State) Condition() error {
 			"away; to convert etcd's, move everything else out of the directory", s.Dir)
 	case Unidentified:
 		if errors.Is(s.Err, ErrCorrupt) {
-			return condition.New(condition.Unusable, s.Err, "", ErrReplaced)
+			return condition.New(condition.Unusable, s.Err, nil, ErrReplaced)
 		}
 		return PromisesLost(fmt.Errorf("%s has a WAL or snapshots, but no identity file", s.Dir))
 	case ForeignStore:
@@ -83,10 +85,14 @@ type failedError struct{ error }
 func (e failedError) Unwrap() []error { return []error{e.error, ErrFailed} }
 
 func invalid(format string, args ...any) error {
-	return condition.New(condition.Invalid, errorf(format, args...), "")
+	return condition.New(condition.Invalid, errorf(format, args...), nil)
 }
 
-const replaceOrRestore = "If the other members have a quorum, replace this member, and otherwise restore a backup"
+func replaceOrRestore() remedy.Remedy {
+	return remedy.Join(
+		remedy.Do(remedy.ReplaceMember, "If the other members have a quorum, replace this member, "),
+		remedy.Do(remedy.RestoreBackup, "and otherwise restore a backup"))
+}
 
 // Corrupt returns an error with the text of err that also wraps ErrCorrupt.
 func Corrupt(err error) error { return corruptError{err} }
@@ -97,19 +103,21 @@ func (e corruptError) Unwrap() []error { return []error{e.error, ErrCorrupt} }
 
 // AdviseOnCorrupt adds a remedy to an error about a corrupt file.
 func AdviseOnCorrupt(err error) error {
-	return condition.New(condition.Corrupt, err, replaceOrRestore, ErrCorrupt)
+	return condition.New(condition.Corrupt, err, replaceOrRestore(), ErrCorrupt)
 }
 
 // PromisesLost returns the error for a member that has lost its term and vote, which is equivalent to a lost disk.
 func PromisesLost(cause error) error {
 	cause = errorf("%w: %w; this member cannot tell what it has promised, and must not vote", ErrCorrupt, cause)
-	return condition.New(condition.Unusable, cause, replaceOrRestore, ErrReplaced)
+	return condition.New(condition.Unusable, cause, replaceOrRestore(), ErrReplaced)
 }
 
 // Mismatch is the error for a state machine and a log that do not belong together.
 func Mismatch(cause error) error {
-	return condition.New(condition.Unusable, cause, "Put back the state that belongs to this data directory, or "+
-		"delete the state, or replace this member", ErrCorrupt, ErrReplaced)
+	return condition.New(condition.Unusable, cause, remedy.Join(
+		remedy.Do(remedy.PutBackDirectory,
+			"Put back the state that belongs to this data directory, or delete the state, "),
+		remedy.Do(remedy.ReplaceMember, "or replace this member")), ErrCorrupt, ErrReplaced)
 }
 
 // FencedError returns the error for a member whose cluster was replaced by successor.
@@ -117,8 +125,10 @@ func FencedError(dir string, cluster, successor uint64) error {
 	return condition.New(condition.Fenced,
 		errorf(`%w: "balsa recover apply" has replaced its cluster, %x, with cluster %x`, ErrFenced, cluster,
 			successor),
-		"If that command was interrupted on this host, run it again. Otherwise move "+dir+" aside, because it may "+
-			"have writes that the new cluster lacks, and join the new cluster with an empty directory (Config.Join)")
+		remedy.Join(
+			remedy.Do(remedy.CompleteRecovery, "If that command was interrupted on this host, run it again. "),
+			remedy.Do(remedy.Rejoin, "Otherwise move %s aside, because it may have writes that the new cluster "+
+				"lacks, and join the new cluster with an empty directory (Config.Join)", dir)))
 }
 
 // BootstrappedTwiceError returns the error for a member that was contacted by witness, a member from an earlier
@@ -127,8 +137,11 @@ func BootstrappedTwiceError(dir string, witness raft.NodeID) error {
 	return condition.New(condition.BootstrappedTwice, errorf("%w: this server bootstrapped a second cluster in the "+
 		"empty directory %s, but member %x has the original one: keep that member's data. The writes that were "+
 		"acknowledged here are not in the original cluster", ErrBegunTwice, dir, uint64(witness)),
-		"Move this directory aside. Then replace this member, and let it join with an empty directory. If the "+
-			`original cluster has lost its quorum, run "balsa recover plan" on its survivors first`)
+		remedy.Join(
+			remedy.Do(remedy.EmptyDirectory, "Move this directory aside. "),
+			remedy.Do(remedy.ReplaceMember, "Then replace this member, and let it join with an empty directory. "),
+			remedy.Do(remedy.PlanRecovery,
+				`If the original cluster has lost its quorum, run "{command}" on its survivors first`)))
 }
 
 // Err describes the revert.
@@ -142,10 +155,12 @@ func (r Revert) Err(dir string, member raft.NodeID) error {
 			"one for this member. It was replaced while this volume was not mounted, or by another server while this "+
 			"one was down", dir, uint64(r.Peer))
 	}
-	return condition.New(kind, cause, fmt.Sprintf("Put the current directory back or, unless the member is running "+
-		"elsewhere, move this one aside and replace member %x. If the other members have no quorum, keep all "+
-		"directories and recover from quorum loss",
-		uint64(member)), ErrReplaced)
+	return condition.New(kind, cause, remedy.Join(
+		remedy.Do(remedy.PutBackDirectory, "Put the current directory back "),
+		remedy.Do(remedy.ReplaceMember,
+			"or, unless the member is running elsewhere, move this one aside and replace member %x. ", uint64(member)),
+		remedy.Do(remedy.PlanRecovery,
+			"If the other members have no quorum, keep all directories and recover from quorum loss")), ErrReplaced)
 }
 
 // Err describes the lost write.
@@ -155,15 +170,20 @@ func (l LostWrite) Err(dir string) error {
 		uint64(l.Leader), PublicID(l.Group), l.Committed)}
 	return condition.New(condition.LostWrite,
 		errorf("%w, probably because another member's disk was reverted (%w)", ErrLostWrite, violation),
-		"Keep the data directory "+dir+", and do not replace this member: it may have the only copy of these writes. "+
-			`Compare the members' histories with "balsa recover plan", or export this one with LoadDataDir`)
+		remedy.Join(
+			remedy.Do(remedy.KeepDirectory, "Keep the data directory %s, and do not replace this member: it may have "+
+				"the only copy of these writes. ", dir),
+			remedy.Do(remedy.CompareHistories, `Compare the members' histories with "{command}", `),
+			remedy.Do(remedy.Salvage, "or export this one with LoadDataDir")))
 }
 
 // Err describes the divergence.
 func (d Divergence) Err(dir string) error {
 	return condition.New(condition.Diverged,
 		errorf("%w, at %s of group %d", ErrDiverged, d.Entries(), PublicID(d.Group)),
-		"Keep the data directory "+dir+" as evidence, and replace the member")
+		remedy.Join(
+			remedy.Do(remedy.KeepDirectory, "Keep the data directory %s as evidence, ", dir),
+			remedy.Do(remedy.ReplaceMember, "and replace the member")))
 }
 
 // Entries names the entries in which the state has diverged.

@@ -317,7 +317,7 @@ func (e *executor) waitCause(s Step) error {
 func (e *executor) exitError(s Step) error {
 	cause := e.cause(s)
 	if condition.Of(cause) != s.Condition {
-		return condition.New(s.Condition, cause, "")
+		return condition.New(s.Condition, cause, nil)
 	}
 	return cause
 }

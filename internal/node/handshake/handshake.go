@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 )
@@ -202,5 +203,7 @@ func errOtherBootstrap(self, peer raft.NodeID) error {
 	return condition.New(condition.SecondCluster,
 		errprefix.Errorf("%w: %w: there are two clusters: the logs of members %x and %x are from different bootstraps",
 			transport.ErrRejected, host.ErrBegunTwice, uint64(self), uint64(peer)),
-		"Keep all data directories, and check that every member has its volume mounted")
+		remedy.Join(
+			remedy.Do(remedy.KeepDirectory, "Keep all data directories, "),
+			remedy.Do(remedy.MountAllVolumes, "and check that every member has its volume mounted")))
 }

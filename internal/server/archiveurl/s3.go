@@ -20,6 +20,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // objectBytesMax is well above a full object plus the server's largest command. Get fails for a larger object.
@@ -121,9 +122,14 @@ func (s *s3Store) url(name string) string { return "s3://" + s.bucket + "/" + s.
 // requestError has the kind of a failure, which decides whether package archive retries. It hides the cause, so that a
 // missing token file is not mistaken for a missing object.
 type requestError struct {
-	text string
-	kind error
+	text   string
+	kind   error
+	advice error // the end of text; may be nil
 }
+
+var _ remedy.Carrier = requestError{}
+
+func (e requestError) Steps() remedy.Remedy { return remedy.Of(e.advice) }
 
 func (e requestError) Error() string { return e.text }
 func (e requestError) Unwrap() error { return e.kind }
@@ -136,7 +142,7 @@ func (s *s3Store) wrap(ctx context.Context, operation, name string, err error) e
 		return fmt.Errorf("%s %s: %w", operation, s.url(name), ctx.Err())
 	}
 	response := minio.ToErrorResponse(err)
-	e := requestError{fmt.Sprintf("%s %s: %v", operation, s.url(name), err), kindOf(response)}
+	e := requestError{fmt.Sprintf("%s %s: %v", operation, s.url(name), err), kindOf(response), nil}
 	if response.Code != "" {
 		e.text = fmt.Sprintf("%s %s: %s: %v", operation, s.url(name), response.Code, err)
 	}
@@ -145,7 +151,8 @@ func (s *s3Store) wrap(ctx context.Context, operation, name string, err error) e
 		e.text = fmt.Sprintf("bucket %s does not exist at %s: create it, or correct the URL", s.bucket,
 			s.client.EndpointURL())
 	case response.Code == "InvalidObjectState":
-		e.text += ": the object is in cold storage, and must be retrieved before it can be read"
+		e.advice = archive.ErrRetrieve
+		e.text += ": the object is in cold storage, and " + e.advice.Error()
 	case response.StatusCode == http.StatusForbidden || response.Code == "AuthorizationHeaderMalformed":
 		e.text += ": check the credentials, their permissions and the region"
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/transport"
 )
 
@@ -42,21 +43,25 @@ func (p peer) mayHaveBackup() bool {
 	return p.state == unreachable || p.state == empty && p.restore.Archive != peerquery.ArchiveEmpty
 }
 
-func (p peer) otherArchive() string {
-	return p.address + " reads another archive than this member, and only one of them has a backup: give all members " +
-		"the same --backup-url and, for a directory, the same mount"
+func (p peer) otherArchive() remedy.Remedy {
+	return remedy.Do(remedy.FixArchive, "%s reads another archive than this member, and only one of them has a "+
+		"backup: give all members the same --backup-url and, for a directory, the same mount", p.address)
 }
 
 // blocker explains why a peer that is not empty prevents a restore.
-func (p peer) blocker() string {
+func (p peer) blocker() remedy.Remedy {
+	at := remedy.Args{Address: p.address}
 	switch {
 	case p.state == running:
-		return p.address + " runs without a log: start it with an empty data directory and --backup-auto-restore"
+		return at.Do(remedy.EmptyForRestore,
+			"%s runs without a log: start it with an empty data directory and --backup-auto-restore", p.address)
 	case p.isWaiting():
-		return p.address + " closes connections without a response, and may still have its data: follow the advice " +
-			"in its log, or start it if it is down"
+		return at.Do(remedy.ReadLog, "%s closes connections without a response, and may still have its data: follow "+
+			"the advice in its log, or start it if it is down", p.address)
 	}
-	return p.address + ` is unreachable, and may still have its data: start it, or run "balsa backup restore"`
+	return remedy.Join(
+		at.Do(remedy.StartMembers, "%s is unreachable, and may still have its data: start it, ", p.address),
+		remedy.Do(remedy.RestoreBackup, `or run "{command}"`))
 }
 
 // findBlocker returns a peer for which blocks holds, or nil. It prefers one that is waiting: the advice about any other

@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/restore"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
@@ -67,9 +68,11 @@ func (r *restorer) newest(ctx context.Context) (archive.Choice, error) {
 	case err == nil:
 		r.archiveState.Store(uint64(peerquery.ArchiveHasBackup))
 	case errors.Is(err, balsa.ErrAmbiguousHistory):
-		err = fmt.Errorf(`%w; choose with --backup-history, or with "balsa backup promote BACKUP-URL HISTORY"`, err)
+		err = fmt.Errorf("%w; %w", err, remedy.Join(
+			remedy.Do(remedy.NameHistory, "choose with --backup-history, "),
+			remedy.Do(remedy.PromoteHistory, `or with "{command}"`)).Err())
 	case errors.Is(err, balsa.ErrArchiveEmpty) && r.History != "":
-		err = errors.New("--backup-history is set, but the archive is empty")
+		err = remedy.Do(remedy.NameHistory, "--backup-history is set, but the archive is empty").Err()
 	case errors.Is(err, balsa.ErrArchiveEmpty) && r.archiveState.Load() == uint64(peerquery.ArchiveHasBackup):
 		err = errors.New("the archive had a backup, and is empty now: check its mount")
 	case errors.Is(err, balsa.ErrArchiveEmpty):

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/restore"
 	"github.com/balsa-raft/balsa/internal/server/standby"
 	"github.com/balsa-raft/balsa/internal/wakeup"
@@ -91,8 +92,10 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 		case err != nil && ctx.Err() == nil && r.hasBootstrappedSince(ctx, peers):
 		case err != nil && r.checkEmpty() != nil: // the error would advise emptying a volume that was just mounted
 		case err != nil:
-			return nil, fmt.Errorf("automatic restore failed: %w. Fix the cause and start again; for a new, empty "+
-				"cluster, start without --backup-auto-restore", err)
+			return nil, fmt.Errorf("automatic restore failed: %w. %w", err, remedy.Join(
+				remedy.Do(remedy.FixArchive, "Fix the cause and start again; "),
+				remedy.Do(remedy.DisableAutoRestore,
+					"for a new, empty cluster, start without --backup-auto-restore")).Err())
 		}
 		if !wakeup.Sleep(ctx, pollInterval) {
 			return nil, ctx.Err()
@@ -140,8 +143,10 @@ func (r *restorer) isEmptyForAll(peers []peer) bool {
 	case p.state == empty && p.restore.Archive == peerquery.ArchiveHasBackup:
 		r.wait(p.otherArchive(), nil)
 	default:
-		r.wait("the archive is empty, and "+p.address+" has yet to confirm that: start all members or, if none has "+
-			"data, start without --backup-auto-restore", p.err)
+		r.wait(remedy.Join(
+			remedy.Text("the archive is empty, and %s has yet to confirm that: ", p.address),
+			remedy.Do(remedy.StartMembers, "start all members "),
+			remedy.Do(remedy.DisableAutoRestore, "or, if none has data, start without --backup-auto-restore")), p.err)
 	}
 	return false
 }
@@ -188,24 +193,24 @@ func (r *restorer) step(ctx context.Context, peers []peer) error {
 	}
 	i := slices.IndexFunc(peers, func(p peer) bool { return p.restore.Prepared != 0 && p.restore.Prepared != prepared })
 	if i < 0 {
-		r.wait("other members are still restoring", nil)
+		r.wait(remedy.Text("other members are still restoring"), nil)
 		return nil
 	}
-	r.wait(peers[i].address+" has restored a different cluster: give all members the same version, "+
-		"--initial-cluster, --initial-cluster-token and backup settings", nil)
+	r.wait(remedy.Do(remedy.FixArchive, "%s has restored a different cluster: give all members the same version, "+
+		"--initial-cluster, --initial-cluster-token and backup settings", peers[i].address), nil)
 	if time.Since(r.archiveReadAt) < recheckInterval {
 		return nil
 	}
 	return r.whileLocked(func() error { return r.prepare(ctx) })
 }
 
-func (r *restorer) wait(cause string, err error) {
-	if !r.standby.Wait(condition.Restoring, "waiting to restore: "+cause) {
+func (r *restorer) wait(cause remedy.Remedy, err error) {
+	if !r.standby.WaitFor(condition.Restoring, fmt.Errorf("waiting to restore: %w", cause.Err())) {
 		return
 	}
 	log := r.log
 	if err != nil {
 		log = log.With("error", err)
 	}
-	log.Warn("waiting to restore from the backup archive", "cause", cause)
+	log.Warn("waiting to restore from the backup archive", "cause", cause.String())
 }

@@ -1,12 +1,11 @@
 package diagnosis
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // All advice to replace or remove a member is decided and written here, from the reports of all members.
@@ -77,7 +76,7 @@ func (s Survey) Presence(id ID) Presence {
 // waitsInAnotherCluster finds a server that has no report, and that this cluster may know only as a member that is
 // down.
 func (o Observation) waitsInAnotherCluster() bool {
-	return o.Condition.Refine(o.Error) == condition.NoWALSource
+	return o.kind() == condition.NoWALSource
 }
 
 // follows reports whether a member is the leader of a quorum, or says that it follows that leader.
@@ -97,89 +96,99 @@ func (c *cluster) isHeardByLeader(m *member) bool {
 
 func (c *cluster) isCorrupt(m *member) bool { return slices.Contains(c.alarms("CORRUPT"), m.ID) }
 
-const identifyFirst = "Keep its data directory, and run the doctor with the endpoints of all members."
-
 // recoverIfLost is for a survey in which no member reports, so that no finding about the quorum says how to continue.
-const recoverIfLost = "If there is still no leader, and a missing member cannot return with its data and its peer " +
-	`URL, run "balsa recover plan" with a report of every directory that is left.`
+func recoverIfLost() remedy.Remedy {
+	return remedy.Do(remedy.PlanRecovery, ` If there is still no leader, and a missing member cannot return with its `+
+		`data and its peer URL, run "{command}" with a report of every directory that is left.`)
+}
 
 // adviseReplacement returns the steps that replace a member, followed by more, or else why it must not be replaced.
 // premise starts a sentence, and is what only the operator can know.
-func (c *cluster) adviseReplacement(m *member, premise string, more ...string) string {
+func (c *cluster) adviseReplacement(m *member, premise remedy.Remedy, more ...remedy.Remedy) remedy.Remedy {
 	switch c.verdictOn(m) {
 	case unidentified:
-		return identifyFirst
+		return remedy.Do(remedy.KeepDirectory,
+			"Keep its data directory, and run the doctor with the endpoints of all members.")
 	case split:
-		return sprintf("Keep the data directory of %s until the endpoints are one cluster.", m.title)
+		return remedy.Do(remedy.KeepDirectory, "Keep the data directory of %s until the endpoints are one cluster.",
+			m.title)
 	case sole:
-		return sprintf("%s, restore a backup: %s is the only member.", premise, m.title)
+		return remedy.Do(remedy.RestoreBackup, "%s, restore a backup: %s is the only member.", premise, m.title)
 	case serving:
-		return sprintf("Do not replace %s: the leader has just heard from it. Check again in a few seconds.", m.title)
+		return remedy.Do(remedy.Wait,
+			"Do not replace %s: the leader has just heard from it. Check again in a few seconds.", m.title)
 	case needed:
-		return sprintf("Do not replace %s yet: the others have no quorum without it. Start all members. If that "+
-			`gives them none, keep all directories and run "balsa recover plan".`, m.title)
+		return remedy.Join(
+			remedy.Do(remedy.KeepDirectory, "Do not replace %s yet: the others have no quorum without it. ", m.title),
+			remedy.Do(remedy.StartMembers, "Start all members. "),
+			remedy.Do(remedy.PlanRecovery, `If that gives them none, keep all directories and run "{command}".`))
 	case onlySource:
-		return sprintf("Do not replace %s yet: it may have the only intact copy of recent writes. Keep its data "+
-			"directory, and follow the finding about corrupt data.", m.title)
+		return remedy.Do(remedy.KeepDirectory, "Do not replace %s yet: it may have the only intact copy of recent "+
+			"writes. Keep its data directory, and follow the finding about corrupt data.", m.title)
 	}
-	steps := []string{
-		sprintf("Stop %s, and move the contents of its data directory aside.", m.title),
-		shell.Step("Replace it with a new member", c.replaceCommand(m)),
+	steps := []remedy.Remedy{
+		remedy.Do(remedy.EmptyDirectory, "Stop %s, and move the contents of its data directory aside.", m.title),
+		c.replaceArgs(m).Show(remedy.ReplaceMember, "Replace it with a new member"),
 		c.joinStep(m),
 	}
 	if c.isAddressTaken(m) {
-		steps[0] = sprintf("Do not stop or empty the server at the address of %s: it is another member. Choose a "+
-			"server with an empty data directory, and put its peer URL in the next command.", m.title)
+		steps[0] = remedy.Do(remedy.KeepDirectory, "Do not stop or empty the server at the address of %s: it is "+
+			"another member. Choose a server with an empty data directory, and put its peer URL in the next command.",
+			m.title)
 	}
-	return sprintf("%s, replace %s:\n%s", premise, m.title, shell.Steps(append(steps, more...)...))
+	return remedy.Join(premise, remedy.Text(", replace %s:\n", m.title), remedy.Numbered(append(steps, more...)...))
 }
 
 // adviseRejoin is for a server that waits with an unlisted directory. It has --auto-replace, so an empty directory is
 // all that it needs.
-func (c *cluster) adviseRejoin(m *member) string {
+func (c *cluster) adviseRejoin(m *member) remedy.Remedy {
 	hasOneQuorum := c.leader != nil && len(c.histories) == 1
 	verdict := c.verdictOn(m)
 	if isDispensable := verdict == replaceable || verdict == unidentified && hasOneQuorum; !isDispensable {
-		return c.adviseReplacement(m, "If its data is lost")
+		return c.adviseReplacement(m, remedy.Text("If its data is lost"))
 	}
-	return "The others have a quorum without it. If they have bootstrapped again or were reverted, it may have the " +
-		`only copy of your data: keep that, and run "balsa recover plan". If they have your data:` + "\n" + shell.Steps(
-		sprintf("Stop %s.", m.title), "Move all contents of DATA-DIR aside, and keep them.", c.joinStep(m))
+	return remedy.Join(
+		remedy.Do(remedy.RecoverLastCopy, `The others have a quorum without it. If they have bootstrapped again or `+
+			`were reverted, it may have the only copy of your data: keep that, and run "{command}". `),
+		remedy.Text("If they have your data:\n"),
+		remedy.Numbered(
+			remedy.Do(remedy.StopService, "Stop %s.", m.title),
+			remedy.Do(remedy.Rejoin, "Move all contents of {dir} aside, and keep them."),
+			c.joinStep(m)))
 }
 
-// replaceCommand uses the ID. With the name, a second run would evict the healthy successor.
-func (c *cluster) replaceCommand(m *member) string {
-	urls := strings.Join(m.PeerURLs, ",")
-	if urls == "" || c.isAddressTaken(m) {
-		urls = "PEER-URL"
+// replaceArgs uses the ID. With the name, a second run would evict the healthy successor.
+func (c *cluster) replaceArgs(m *member) remedy.Args {
+	args := c.about(m.ID.String())
+	if !c.isAddressTaken(m) {
+		args.PeerURL = strings.Join(m.PeerURLs, ",")
 	}
-	return c.command("members", "replace", m.ID.String(), urls)
+	return args
 }
 
 // isAddressTaken reports whether another member runs at the peer URL of m.
 func (c *cluster) isAddressTaken(m *member) bool { return c.condition(m) == condition.OtherMember }
 
 // joinStep prints no server command, which would lack the member's settings for TLS and backups.
-func (c *cluster) joinStep(m *member) string {
+func (c *cluster) joinStep(m *member) remedy.Remedy {
 	var urls []string
 	for _, o := range c.filter(func(o *member) bool { return o != m && !o.Learner && c.follows(o) }) {
 		urls = append(urls, o.ClientURLs...)
 	}
-	step := sprintf("Start it with its usual configuration, and with %s.",
-		condition.JoinFlags(shell.Quote(cmp.Or(strings.Join(urls, ","), "CLIENT-URL"))))
+	end := "."
 	if c.newest.Auth || c.newest.Partial {
-		step += " With authentication, also set BALSA_USER and BALSA_PASSWORD to a user with the root role."
+		end += " With authentication, also set BALSA_USER and BALSA_PASSWORD to a user with the root role."
 	}
-	return step
+	return remedy.Join(remedy.Text("Start it with its usual configuration, and with "),
+		condition.JoinFlags(strings.Join(urls, ",")), remedy.Text(end))
 }
 
-// adviseRemoval returns further lines on how to remove a member, or "" if it must stay.
-func (c *cluster) adviseRemoval(m *member) string {
+// adviseRemoval returns further lines on how to remove a member, or nil if it must stay.
+func (c *cluster) adviseRemoval(m *member) remedy.Remedy {
 	if c.verdictOn(m) != replaceable {
-		return ""
+		return nil
 	}
-	return "\n" + shell.Step("If it is gone permanently, remove it instead",
-		c.command("members", "remove", m.ID.String()))
+	return c.about(m.ID.String()).Show(remedy.RemoveMember, "\nIf it is gone permanently, remove it instead")
 }
 
 // quorums returns the running members of each of the survey's clusters that has a leader.
@@ -193,18 +202,20 @@ func (c *cluster) quorums() (all []string) {
 }
 
 // adviseOnSplit leaves the choice to the operator: a quorum may consist of members that have started with empty disks.
-func (c *cluster) adviseOnSplit() string {
+func (c *cluster) adviseOnSplit() remedy.Remedy {
 	choose := "Compare their contents, and choose the one with the right data: Balsa cannot merge them."
 	if quorums := c.quorums(); len(quorums) == 1 {
 		choose += sprintf(" Only the cluster of %s has a quorum: keep it, unless it lacks your data.", quorums[0])
 	}
-	return "To make them one cluster:\n" + shell.Steps(
-		"Stop the clients, and back up each cluster with the commands below. Without a quorum, stop the server and "+
-			"copy its data directory.",
-		choose,
-		`Stop the servers of the other clusters. If the chosen one has no quorum, run "balsa recover" on it.`,
-		"Run the doctor on the chosen cluster. It prints how to replace each stopped server that is its member.",
-		"To add any other stopped server, give it a new, empty data directory, and "+
-			condition.JoinFlags("CLIENT-URL-OF-THE-CHOSEN-CLUSTER")+
-			". With authentication, also set BALSA_USER and BALSA_PASSWORD.")
+	return remedy.Join(remedy.Text(" To make them one cluster:\n"), remedy.Numbered(
+		remedy.Do(remedy.SaveSnapshot, "Stop the clients, and back up each cluster with the commands below. Without "+
+			"a quorum, stop the server and copy its data directory."),
+		remedy.Do(remedy.ChooseCluster, "%s", choose),
+		remedy.Do(remedy.PlanRecovery,
+			`Stop the servers of the other clusters. If the chosen one has no quorum, run "balsa recover" on it.`),
+		remedy.Do(remedy.RunDoctor,
+			"Run the doctor on the chosen cluster. It prints how to replace each stopped server that is its member."),
+		remedy.Join(remedy.Text("To add any other stopped server, give it a new, empty data directory, and "),
+			condition.JoinFlags("CLIENT-URL-OF-THE-CHOSEN-CLUSTER"),
+			remedy.Text(". With authentication, also set BALSA_USER and BALSA_PASSWORD."))))
 }

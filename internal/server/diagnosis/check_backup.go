@@ -5,7 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // backupAgeMax is that of the alert BalsaBackupStale.
@@ -33,8 +34,9 @@ func checkBackup(c *cluster) (found []Finding) {
 			Severity: Warning, Members: titles(outdated),
 			Problem:  sprintf("The automatic restore would fail on %s.", list(titles(outdated))),
 			Evidence: []string{"--initial-cluster lacks " + list(outdated[0].seen.Report.Backup.Unlisted)},
-			Advice:   "List all members in --initial-cluster, and restart them one at a time.",
-			Commands: []string{c.command("members")},
+			advice: remedy.Do(remedy.ListAllMembers,
+				"List all members in --initial-cluster, and restart them one at a time."),
+			commands: c.command(remedy.ListMembers),
 		})
 	}
 	without := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Backup == nil })
@@ -44,15 +46,17 @@ func checkBackup(c *cluster) (found []Finding) {
 			Problem: sprintf("%s %s no --backup-url, so backups stop while %s the leader.", list(titles(without)),
 				pick(len(without), "has", "have"), pick(len(without), "it is", "one of them is")),
 			Evidence: []string{"continuous backup is enabled on " + list(titles(with))},
-			Advice:   "Give all members the same backup settings, and restart them one at a time.",
-			Commands: []string{onHost("systemctl restart balsa", titles(without)...)},
+			advice: remedy.Do(remedy.FixArchive,
+				"Give all members the same backup settings, and restart them one at a time."),
+			commands: onHost(remedy.RestartService, titles(without)...),
 		})
 	}
 	return found
 }
 
-// urlArgument returns the archive's URL for a printed command, or a placeholder if the report has none.
-func (b *Backup) urlArgument() string { return shell.Quote(cmp.Or(b.URL, "BACKUP-URL")) }
+func (b *Backup) listCommand() remedy.Remedy {
+	return remedy.Args{Archive: b.URL}.Run(remedy.ListBackups)
+}
 
 // failingBackup includes the errors of followers, because backups would stop if one of them became the leader.
 func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
@@ -60,9 +64,12 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 	b := r.Backup
 	f := Finding{
 		Severity: Warning, Evidence: []string{"no restorable moment is known"},
-		Advice: "Fix the cause in the error: check the archive's server or mount, its free space, and each member's " +
-			"credentials and recipients. Backups resume by themselves. Until then, take one by hand.",
-		Commands: []string{c.command("snapshot", "save", "backup.db")},
+		advice: remedy.Join(
+			remedy.Do(remedy.FixArchive,
+				"Fix the cause in the error: check the archive's server or mount, its free "+
+					"space, and each member's credentials and recipients. Backups resume by themselves. "),
+			remedy.Do(remedy.SaveSnapshot, "Until then, take one by hand.")),
+		commands: c.saveSnapshot(),
 	}
 	since := func(t time.Time) time.Duration { return r.Time.Sub(cmp.Or(t, r.Started)) }
 	if !b.Newest.IsZero() {
@@ -72,18 +79,23 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 	for _, m := range with {
 		if text := m.seen.Report.Backup.Error; text != "" {
 			f.Members, f.Evidence = append(f.Members, m.title), append(f.Evidence, m.title+": "+trim(text))
+			f.quoted = remedy.Join(f.quoted, archive.RemedyIn(text))
 		}
 	}
 	switch {
 	case b.Conflict:
-		url := b.urlArgument()
 		f.Problem = "The backup archive has another history, of an earlier cluster or of one that still runs."
-		f.Advice = "If two clusters run, stop the copy, or give it its own --backup-url; restore a test with " +
-			"--drill. If this cluster lacks data that the other history has, restore that history: see " +
-			"docs/operate/restore.md. Only if this cluster has the data that a restore should give, promote its " +
-			"history. If the archive that you reach lacks that history, check that all members have the same " +
-			"--backup-url, and reach the same server."
-		f.Commands = []string{"balsa backup list " + url, "balsa backup promote " + url + " " + b.History}
+		f.advice = remedy.Join(
+			remedy.Do(remedy.StopCopy,
+				"If two clusters run, stop the copy, or give it its own --backup-url; restore a test with --drill. "),
+			remedy.Do(remedy.RestoreHistory, "If this cluster lacks data that the other history has, restore that "+
+				"history: see docs/operate/restore.md. "),
+			remedy.Do(remedy.PromoteHistory,
+				"Only if this cluster has the data that a restore should give, promote its history. "),
+			remedy.Do(remedy.FixArchive, "If the archive that you reach lacks that history, check that all members "+
+				"have the same --backup-url, and reach the same server."))
+		f.commands = remedy.Join(b.listCommand(),
+			remedy.Args{Archive: b.URL, History: b.History}.Run(remedy.PromoteHistory))
 	case len(f.Members) > 0:
 		f.Problem = sprintf("The backup archive is failing on %s.", list(f.Members))
 	case c.leader == nil: // no member uploads
@@ -92,11 +104,14 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 	case !b.LastFull.IsZero() && b.Interval > 0 && since(b.LastFull) > 2*b.Interval+backupAgeMax:
 		f.Problem = sprintf("The last full backup is %s old, but one is due every %s.", duration(since(b.LastFull)),
 			duration(b.Interval))
-		f.Advice = "Read the leader's log. If a full backup takes longer than --backup-interval, raise that."
+		f.advice = remedy.Join(
+			remedy.Do(remedy.ReadLog, "Read the leader's log. "),
+			remedy.Do(remedy.FixSettings, "If a full backup takes longer than --backup-interval, raise that."))
 	case b.Checking || b.Newest.IsZero():
 		f.Severity, f.Problem = Notice, "The leader has not confirmed yet that the archive can be restored."
-		f.Advice = "After a start or an election, that takes a few seconds, or as long as a download of the backup."
-		f.Commands = []string{c.command("doctor")}
+		f.advice = remedy.Do(remedy.Wait,
+			"After a start or an election, that takes a few seconds, or as long as a download of the backup.")
+		f.commands = c.command(remedy.RunDoctor)
 	}
 	return f
 }
@@ -135,9 +150,11 @@ func (c *cluster) splitBackup(with []*member) Finding {
 			pick(len(blind), "does", "do"), c.leader.title),
 		Evidence: []string{sprintf("%s has archived history %s up to %s", c.leader.title, leader.Backup.History,
 			moment(leader.Backup.Newest))},
-		Advice: "Give all members the same --backup-url. A directory must be the same shared storage on all of them: " +
-			"check that it is mounted. If they do share one archive, it may be corrupt: verify it.",
-		Commands: []string{onHost("balsa backup verify BACKUP-URL", titles(blind)...)},
+		advice: remedy.Join(
+			remedy.Do(remedy.FixArchive, "Give all members the same --backup-url. A directory must be the same "+
+				"shared storage on all of them: check that it is mounted. "),
+			remedy.Do(remedy.VerifyBackup, "If they do share one archive, it may be corrupt: verify it.")),
+		commands: onHost(remedy.VerifyBackup, titles(blind)...),
 	}
 	for _, m := range with {
 		if url := m.seen.Report.Backup.URL; url != "" {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The checks of how members are set up: clocks, certificates, versions, settings and security.
@@ -27,9 +28,9 @@ func checkClocks(c *cluster) (found []Finding) {
 				direction),
 			Evidence: []string{sprintf("it showed %s when the others showed %s, give or take %s",
 				moment(m.seen.Report.Time), moment(m.seen.Report.Time.Add(-m.seen.Skew)), duration(m.seen.SkewError))},
-			Advice: "Synchronize the clocks with NTP. Raft and leases do not depend on them, but certificates, " +
-				"tokens, logs and point-in-time restores do.",
-			Commands: []string{onHost("timedatectl set-ntp true", m.title)},
+			advice: remedy.Do(remedy.SyncClock, "Synchronize the clocks with NTP. Raft and leases do not depend on "+
+				"them, but certificates, tokens, logs and point-in-time restores do."),
+			commands: onHost(remedy.SyncClock, m.title),
 		})
 	}
 	return found
@@ -39,9 +40,9 @@ func checkCertificates(c *cluster) (found []Finding) {
 	for _, expired := range []bool{true, false} {
 		f := Finding{
 			Severity: Warning,
-			Advice: "Issue new certificates, and overwrite the files. The members reload them within a second, " +
-				"without a restart.",
-			Commands: []string{"balsa certs CERT-FILE   # shows the expiry of a file"},
+			advice: remedy.Do(remedy.FixCertificates, "Issue new certificates, and overwrite the files. The "+
+				"members reload them within a second, without a restart."),
+			commands: remedy.Args{}.Run(remedy.CheckCertificate),
 		}
 		left := c.addCertificates(&f, expired)
 		who := sprintf("%s of %s", pick(len(f.Members), "A certificate", "Certificates"), list(f.Members))
@@ -107,17 +108,17 @@ func checkVersions(c *cluster) []Finding {
 	}
 	return []Finding{{
 		Severity: Warning, Members: odd, Problem: "The members run different versions.", Evidence: []string{text},
-		Advice: "That is normal during a rolling upgrade: complete it, one member at a time. New features stay off " +
-			"until then.",
-		Commands: []string{onHost("balsa version", odd...)},
+		advice: remedy.Do(remedy.CompleteUpgrade, "That is normal during a rolling upgrade: complete it, one "+
+			"member at a time. New features stay off until then."),
+		commands: onHost(remedy.ShowVersion, odd...),
 	}}
 }
 
 func checkSettings(c *cluster) []Finding {
 	f := Finding{
 		Severity: Warning,
-		Advice: "The cluster behaves differently depending on which member leads or serves a request. Give all " +
-			"members the same values, and restart them one at a time.",
+		advice: remedy.Do(remedy.FixSettings, "The cluster behaves differently depending on which member leads or "+
+			"serves a request. Give all members the same values, and restart them one at a time."),
 	}
 	var flags []string
 	for _, name := range slices.Sorted(maps.Keys(c.newest.Settings)) {
@@ -136,7 +137,7 @@ func checkSettings(c *cluster) []Finding {
 	slices.Sort(f.Members)
 	f.Members = slices.Compact(f.Members)
 	f.Problem = sprintf("The members have different values of %s.", list(flags))
-	f.Commands = []string{onHost("balsa config check CONFIG-FILE", f.Members...)}
+	f.commands = onHost(remedy.CheckConfig, f.Members...)
 	return []Finding{f}
 }
 
@@ -144,7 +145,7 @@ func checkSettings(c *cluster) []Finding {
 type exposure struct {
 	problem, advice string
 	applies         func(*Report, Listener) bool
-	commands        [][]string // nil: generate certificates
+	commands        []remedy.Action
 }
 
 var exposures = []exposure{{
@@ -152,26 +153,24 @@ var exposures = []exposure{{
 	"Create the root user and a user for each application, and enable authentication. Or require client " +
 		"certificates with --trusted-ca-file, or listen on 127.0.0.1 only.",
 	func(r *Report, l Listener) bool { return !l.Peer && !l.ClientCert && !r.Auth },
-	[][]string{{"user", "add", "root"}, {"auth", "enable"}},
+	[]remedy.Action{remedy.AddRootUser, remedy.EnableAuth},
 }, {
 	"Anyone who reaches the peer port can act as a member, and read or change all data: it does not require TLS.",
 	"Generate certificates, and restart the members with --peer-cert-file, --peer-key-file, " +
 		"--peer-trusted-ca-file and https:// peer URLs.",
 	func(_ *Report, l Listener) bool { return l.Peer && l.Plaintext },
-	nil,
+	[]remedy.Action{remedy.CreateCertificates},
 }, {
 	"Client traffic, with its values and passwords, is not encrypted.",
 	"Generate certificates, and restart the members with --cert-file, --key-file and https:// client URLs. Or " +
 		"listen on 127.0.0.1 only.",
 	func(_ *Report, l Listener) bool { return !l.Peer && l.Plaintext },
-	nil,
+	[]remedy.Action{remedy.CreateCertificates},
 }}
-
-const generateCertificates = "balsa certs init --help"
 
 func checkSecurity(c *cluster) (found []Finding) {
 	for _, e := range exposures {
-		f := Finding{Severity: Warning, Problem: e.problem, Advice: e.advice}
+		f := Finding{Severity: Warning, Problem: e.problem, advice: remedy.Do(remedy.FixSettings, e.advice)}
 		for _, m := range c.reporting() {
 			for _, l := range m.seen.Report.Listeners {
 				if e.applies(m.seen.Report, l) {
@@ -180,11 +179,8 @@ func checkSecurity(c *cluster) (found []Finding) {
 				}
 			}
 		}
-		for _, words := range e.commands {
-			f.Commands = append(f.Commands, c.command(words...))
-		}
-		if e.commands == nil {
-			f.Commands = []string{generateCertificates}
+		for _, action := range e.commands {
+			f.commands = remedy.Join(f.commands, c.command(action))
 		}
 		if len(f.Members) > 0 {
 			found = append(found, f)
@@ -197,9 +193,9 @@ func checkSecurity(c *cluster) (found []Finding) {
 func unsafePeers(c *cluster) []Finding {
 	f := Finding{
 		Severity: Warning,
-		Advice: "Complete the change to TLS: restart each member with only https:// peer URLs, and with certificates " +
-			"of a trusted CA instead of --peer-auto-tls.",
-		Commands: []string{c.command("members")},
+		advice: remedy.Do(remedy.FixSettings, "Complete the change to TLS: restart each member with only https:// "+
+			"peer URLs, and with certificates of a trusted CA instead of --peer-auto-tls."),
+		commands: c.command(remedy.ListMembers),
 	}
 	for _, m := range c.running() {
 		if text := m.seen.Report.Unsafe; text != "" {

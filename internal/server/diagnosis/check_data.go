@@ -2,11 +2,10 @@ package diagnosis
 
 import (
 	"slices"
-	"strconv"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The checks of the data: corruption, space and compaction.
@@ -30,8 +29,9 @@ func checkCorruption(c *cluster) (found []Finding) {
 				Problem: m.title + " has found corrupt data, and has repaired it.",
 				Evidence: []string{sprintf("%s within a day, the last at %s",
 					plural(len(r.Repaired), "repair", "repairs"), moment(r.Repaired[len(r.Repaired)-1]))},
-				Advice:   "No data was lost. Check its disk and memory, because corruption tends to recur.",
-				Commands: []string{onHost("journalctl -k -p err", m.title)},
+				advice: remedy.Do(remedy.FixHost,
+					"No data was lost. Check its disk and memory, because corruption tends to recur."),
+				commands: onHost(remedy.ReadKernelLog, m.title),
 			})
 		}
 	}
@@ -44,9 +44,9 @@ func (c *cluster) corruptAlarm(id ID) Finding {
 		Severity: Critical,
 		Problem:  "The members' data differs and no majority agrees (CORRUPT alarm), so the cluster rejects writes.",
 		Evidence: []string{"the CORRUPT alarm is active for member " + id.String()},
-		Advice: "Stop all members, and copy their data directories. Compare the copies, and recover the cluster from " +
-			"the correct one.",
-		Commands: []string{c.command("endpoint", "hashkv", "--cluster")},
+		advice: remedy.Do(remedy.CompareHashes, "Stop all members, and copy their data directories. Compare the "+
+			"copies, and recover the cluster from the correct one."),
+		commands: c.command(remedy.CompareHashes),
 	}
 	if id == 0 {
 		return f
@@ -54,14 +54,16 @@ func (c *cluster) corruptAlarm(id ID) Finding {
 	f.Members = []string{c.title(id)}
 	f.Problem = c.title(id) + " has data that differs from the other members' (CORRUPT alarm), so the cluster " +
 		"rejects writes."
-	disarm := c.command("alarm", "disarm")
+	disarm := c.command(remedy.DisarmAlarm)
 	if m := c.member(id); m != nil {
-		f.Advice = c.adviseReplacement(m, "To discard its data", shell.Step("Disarm the alarm", disarm))
+		f.advice = c.adviseReplacement(m, remedy.Text("To discard its data"),
+			remedy.Args{Flags: c.flags}.Show(remedy.DisarmAlarm, "Disarm the alarm"))
 		if c.verdictOn(m) == replaceable {
-			f.Commands = []string{c.replaceCommand(m), disarm}
+			f.commands = remedy.Join(c.replaceArgs(m).Run(remedy.ReplaceMember), disarm)
 		}
 	} else {
-		f.Advice, f.Commands = "That member is gone, so disarm the alarm.", []string{disarm}
+		f.advice = remedy.Do(remedy.DisarmAlarm, "That member is gone, so disarm the alarm.")
+		f.commands = disarm
 	}
 	return f
 }
@@ -70,32 +72,48 @@ func (c *cluster) repair(m *member) Finding {
 	f := Finding{
 		Severity: Warning, Members: []string{m.title}, Problem: m.title + " has corrupt data, and needs repair.",
 		Evidence: []string{trim(m.seen.Report.Repair)},
-		Advice: "It repairs itself from the other members, and is not ready until then. Keep all members running, " +
-			"and check its disk.",
-		Commands: []string{c.command("doctor")},
+		advice: remedy.Do(remedy.Wait, "It repairs itself from the other members, and is not ready until then. "+
+			"Keep all members running, and check its disk."),
+		commands: c.command(remedy.RunDoctor),
 	}
 	switch {
 	case len(c.members) == 1:
 		f.Severity = Critical
-		f.Advice = "No other member has a copy. Try to take a backup now. If that fails, stop the member, and either " +
-			`restore an earlier backup, or save what is readable with "balsa data salvage DATA-DIR FILE".`
-		f.Commands = []string{c.command("snapshot", "save", "backup.db")}
+		f.advice = remedy.Join(
+			remedy.Do(remedy.SaveSnapshot, "No other member has a copy. Try to take a backup now. "),
+			remedy.Do(remedy.RestoreBackup, "If that fails, stop the member, and either restore an earlier backup, "),
+			remedy.Do(remedy.Salvage, `or save what is readable with "{command}".`))
+		f.commands = c.saveSnapshot()
 	case !slices.ContainsFunc(c.running(), func(o *member) bool { return o.seen.Report.Repair == "" }):
 		f.Severity = Critical
-		f.Advice = "No running member has intact data. " + condition.MountWAL + ". Start all members, so that they " +
-			"can repair each other, and delete no data directory. If that fails, " + condition.RestoreOrRecover + "."
+		f.advice = remedy.Join(
+			remedy.Text("No running member has intact data. "),
+			condition.MountWAL(),
+			remedy.Do(remedy.StartMembers,
+				"Start all members, so that they can repair each other, and delete no data directory. If that fails, "),
+			condition.RestoreOrRecover(),
+			remedy.Text("."))
 	case c.leader == nil: // the others may be intact, but stale
-		f.Advice = "It can repair itself only from a member that has the lost data. Start all members, and delete no " +
-			"data directory. If there is still no leader, follow that finding."
+		f.advice = remedy.Join(
+			remedy.Text("It can repair itself only from a member that has the lost data. "),
+			remedy.Do(remedy.StartMembers,
+				"Start all members, and delete no data directory. If there is still no leader, follow that finding."))
 	case c.lacksRepairSource(m):
 		f.Severity = Critical
-		f.Advice = "The members with intact data are not up to date, so it may have the only copy of recent writes. " +
-			"Start all members, and delete no data directory. If none of them catches up, " +
-			condition.RestoreOrRecover + "."
+		f.advice = remedy.Join(
+			remedy.Text("The members with intact data are not up to date, so it may have the only copy of recent "+
+				"writes. "),
+			remedy.Do(remedy.StartMembers,
+				"Start all members, and delete no data directory. If none of them catches up, "),
+			condition.RestoreOrRecover(),
+			remedy.Text("."))
 	case m.seen.Report.First == 0: // the report does not show how current a source has to be
-		f.Advice = "It can repair itself only from a member that is up to date. Start all members, delete no " +
-			"data directory, and check its disk. If its log keeps reporting a failed rebuild, " +
-			condition.RestoreOrRecover + "."
+		f.advice = remedy.Join(
+			remedy.Text("It can repair itself only from a member that is up to date. "),
+			remedy.Do(remedy.StartMembers, "Start all members, delete no data directory, and check its disk. If its "+
+				"log keeps reporting a failed rebuild, "),
+			condition.RestoreOrRecover(),
+			remedy.Text("."))
 	}
 	return f
 }
@@ -128,8 +146,9 @@ func checkSpace(c *cluster) (found []Finding) {
 				Severity: Warning,
 				Problem:  sprintf("%s is unreachable: the disk is full, so it has suspended itself.", m.title),
 				Evidence: []string{c.describeDown(m)},
-				Advice:   "Free space on its disk, or grow the disk. The member resumes by itself.",
-				Commands: []string{onHost("df -h", m.title)},
+				advice: remedy.Do(remedy.FreeSpace,
+					"Free space on its disk, or grow the disk. The member resumes by itself."),
+				commands: onHost(remedy.ShowDisks, m.title),
 			}
 			if c.newest == nil {
 				f.Severity = Critical
@@ -162,9 +181,9 @@ func mergeQuota(found []Finding, f Finding) []Finding {
 func (c *cluster) noSpaceAlarm(alarms []ID, found []Finding) []Finding {
 	f := Finding{
 		Severity: Critical,
-		Advice: "No member reports a lack of space now. The alarm clears by itself within a minute, unless a client " +
-			"has raised it: then disarm it.",
-		Commands: []string{c.command("alarm", "disarm")},
+		advice: remedy.Do(remedy.Wait, "No member reports a lack of space now. The alarm clears by itself within a "+
+			"minute, unless a client has raised it: then disarm it."),
+		commands: c.command(remedy.DisarmAlarm),
 	}
 	for _, id := range alarms {
 		f.Members = append(f.Members, c.title(id))
@@ -178,7 +197,8 @@ func (c *cluster) noSpaceAlarm(alarms []ID, found []Finding) []Finding {
 			return false
 		}
 		f.Evidence = append(f.Evidence, cause.Evidence...)
-		f.Advice, f.Commands = cause.Advice+" The alarm clears by itself once there is space.", cause.Commands
+		f.advice, f.commands = cause.advice, cause.commands
+		f.advise(remedy.Text(" The alarm clears by itself once there is space."))
 		return true
 	})
 	return append([]Finding{f}, found...)
@@ -204,9 +224,11 @@ func (c *cluster) quotaSpace(r *Report, title string, alarmed bool) Finding {
 		aboutQuota: true,
 		Problem:    sprintf("The store uses %d%% of its quota. Writes stop when it is full.", percent),
 		Evidence:   []string{sprintf("%s has %s, and a quota of %s", title, size(s.Bytes), size(s.Quota))},
-		Advice: "Compact the history. If that is not enough, find the largest prefixes, delete what you can, and " +
-			"compact again. Or raise --quota-backend-bytes on all members, one at a time.",
-		Commands: c.freeSpaceCommands(),
+		advice: remedy.Join(
+			remedy.Do(remedy.Compact, "Compact the history. If that is not enough, find the largest prefixes, delete "+
+				"what you can, and compact again. "),
+			remedy.Do(remedy.FixSettings, "Or raise --quota-backend-bytes on all members, one at a time.")),
+		commands: c.freeSpaceCommands(),
 	}
 	trend, left, filling := forecast(s.Growth, s.Quota-s.Bytes)
 	switch {
@@ -230,9 +252,12 @@ func (c *cluster) diskSpace(r *Report, title string) Finding {
 			size(d.Surplus)),
 		Evidence: []string{sprintf("%s on %s has %s free of %s, and must keep %s free; the store has %s", d.Dir, title,
 			size(d.Free), size(d.Total), size(d.Needed), size(r.Store.Bytes))},
-		Advice: "Remove other files from that disk, or grow it. If the store is what fills it, compact the history, " +
-			"then find the largest prefixes and delete what you can.",
-		Commands: append([]string{onHost("df -h "+shell.Quote(d.Dir), title)}, c.freeSpaceCommands()...),
+		advice: remedy.Join(
+			remedy.Do(remedy.FreeSpace, "Remove other files from that disk, or grow it. "),
+			remedy.Do(remedy.Compact, "If the store is what fills it, compact the history, then find the largest "+
+				"prefixes and delete what you can.")),
+		commands: remedy.Join(remedy.Args{Dir: d.Dir, Hosts: []string{title}}.Run(remedy.ShowFreeSpace),
+			c.freeSpaceCommands()),
 	}
 	trend, left, filling := forecast(d.Growth, d.Surplus)
 	switch {
@@ -247,11 +272,11 @@ func (c *cluster) diskSpace(r *Report, title string) Finding {
 	return f
 }
 
-func (c *cluster) freeSpaceCommands() (commands []string) {
+func (c *cluster) freeSpaceCommands() (commands remedy.Remedy) {
 	if s := c.newest.Store; s.Revision > s.Compacted { // otherwise the compaction would fail
-		commands = append(commands, c.command("compact", strconv.FormatInt(s.Revision, 10)))
+		commands = remedy.Args{Revision: s.Revision, Flags: c.flags}.Run(remedy.Compact)
 	}
-	return append(commands, c.command("top"))
+	return remedy.Join(commands, c.command(remedy.ShowUsage))
 }
 
 // A history that nobody compacts is reported if it is most of the store, and large, or close to the capacity, or has
@@ -288,8 +313,10 @@ func checkCompaction(c *cluster) []Finding {
 				plural(r.Store.Revision-r.Store.Compacted, "revision", "revisions"),
 				plural(r.Store.Keys, "key", "keys")),
 		},
-		Advice: "Compact now, which discards the old versions permanently. Then restart the members one at a time " +
-			"with --auto-compaction-retention 1h.",
-		Commands: c.freeSpaceCommands(),
+		advice: remedy.Join(
+			remedy.Do(remedy.Compact, "Compact now, which discards the old versions permanently. "),
+			remedy.Do(remedy.FixSettings,
+				"Then restart the members one at a time with --auto-compaction-retention 1h.")),
+		commands: c.freeSpaceCommands(),
 	}}
 }

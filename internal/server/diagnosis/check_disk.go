@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The checks of slow and stalled disks. The health signal decides. The fsync latency covers what it cannot: an idle
@@ -94,8 +95,9 @@ func (c *cluster) slowDisk(m *member) Finding {
 		Severity: Warning, Members: []string{m.title},
 		Problem:  sprintf("The disk of %s is %s.", m.title, state),
 		Evidence: c.diskEvidence(m, part),
-		Advice:   "Stop what else uses that disk, or move the data directory to a faster one, such as a local SSD.",
-		Commands: []string{onHost("iostat -x 1 5", m.title)},
+		advice: remedy.Do(remedy.FixHost,
+			"Stop what else uses that disk, or move the data directory to a faster one, such as a local SSD."),
+		commands: onHost(remedy.ShowDiskLoad, m.title),
 	}
 	if r.Dir != "" {
 		f.Problem += sprintf(" The %s is in %s.", diskParts[part].name, filepath.Join(r.Dir, diskParts[part].dir))
@@ -176,14 +178,16 @@ func checkStalledWrites(c *cluster) []Finding {
 		Severity: Critical, Members: names,
 		Problem: sprintf("Writes fail, because %s %s stalled, and a quorum needs %d of %s.", list(names),
 			pick(len(names), "is", "are"), c.quorum(), plural(len(c.voters()), "voter", "voters")),
-		Advice: "Check the disks, and any storage that they share. Start the voters that are down. Do not restart a " +
-			"stalled member: it resumes by itself when its disk does.",
-		Commands: []string{onHost("iostat -x 1 5", names...)},
+		advice: remedy.Join(
+			remedy.Do(remedy.FixHost, "Check the disks, and any storage that they share. "),
+			remedy.Do(remedy.StartMembers, "Start the voters that are down. "),
+			remedy.Do(remedy.Wait, "Do not restart a stalled member: it resumes by itself when its disk does.")),
+		commands: onHost(remedy.ShowDiskLoad, names...),
 	}
 	for _, m := range c.voters() {
 		switch {
 		case !m.runs():
-			f.Evidence = append(f.Evidence, c.describeDown(m))
+			c.addDown(&f, m)
 		case c.hasSlowDisk(m):
 			f.Evidence = append(f.Evidence, trim(c.slowDisk(m).Problem))
 		case slices.Contains(stalled, m):

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The checks of client endpoints whose query has failed.
@@ -28,8 +29,9 @@ func checkLogin(c *cluster) []Finding {
 	return []Finding{{
 		Severity: Critical, Problem: "The login is rejected, so the members behind these endpoints were not checked.",
 		Evidence: evidence,
-		Advice:   "Run the doctor again with the right --user and password, before you act on another finding.",
-		Commands: []string{c.command("doctor")},
+		advice: remedy.Do(remedy.FixEndpoints,
+			"Run the doctor again with the right --user and password, before you act on another finding."),
+		commands: c.command(remedy.RunDoctor),
 	}}
 }
 
@@ -41,7 +43,7 @@ func checkEndpoints(c *cluster) (found []Finding) {
 	}
 	unexplained := slices.DeleteFunc(slices.Clone(c.unknown), func(o Observation) bool {
 		return problems[o.Condition] != "" || o.Condition == condition.Migrating || o.Condition == condition.DiskFull ||
-			o.Failure == Denied || slices.Contains(c.unknownEtcd(), o)
+			o.Failure == Denied || c.isUnknownEtcd(o)
 	})
 	if evidence := describeAll(unexplained, Failure.Responded); evidence != nil {
 		found = append(found, c.failedRequests(evidence))
@@ -66,9 +68,12 @@ func (c *cluster) unlistedServers() (found []Finding) {
 			Severity: Warning, Members: []string{o.Endpoint},
 			Problem:  sprintf("The server at %s has no leader, and the cluster does not list it.", o.Endpoint),
 			Evidence: []string{sprintf("it runs as member %v", o.Report.ID)},
-			Advice: "If it has just been added, run the doctor again. Otherwise stop it. " +
-				condition.Removed.Hint(condition.Member{}) + ".",
-			Commands: []string{c.command("members")},
+			advice: remedy.Join(
+				remedy.Do(remedy.Wait, "If it has just been added, run the doctor again. "),
+				remedy.Do(remedy.StopService, "Otherwise stop it. "),
+				condition.Removed.Hint(condition.Member{}),
+				remedy.Text(".")),
+			commands: c.command(remedy.ListMembers),
 		})
 	}
 	return found
@@ -80,19 +85,21 @@ func (c *cluster) brokenClientURL(m *member) Finding {
 		Severity: Warning, Members: []string{m.title},
 		Problem:  sprintf("%s is running, but its advertised client URL does not work from here.", m.title),
 		Evidence: []string{m.failed.describe()},
-		Advice: "Clients that discover the members cannot use it. Correct its --advertise-client-urls or " +
-			"--listen-client-urls, open the port, and check that no other server has that address.",
-		Commands: []string{c.command("members")},
+		advice: remedy.Do(remedy.FixSettings, "Clients that discover the members cannot use it. Correct its "+
+			"--advertise-client-urls or --listen-client-urls, open the port, and check that no other server has that "+
+			"address."),
+		commands: c.command(remedy.ListMembers),
 	}
 	if m.failed.Failure == BadTLS {
 		f.Problem = sprintf("%s is running, but the TLS handshake at its client URL fails.", m.title)
-		f.Advice = "Correct what the error names: the URL's scheme, the member's --cert-file or --trusted-ca-file, " +
-			"or the doctor's --cacert or --cert. If it names none, check for a proxy or another server at that address."
+		f.advice = remedy.Do(remedy.FixSettings, "Correct what the error names: the URL's scheme, the member's "+
+			"--cert-file or --trusted-ca-file, or the doctor's --cacert or --cert. If it names none, check for a "+
+			"proxy or another server at that address.")
 	} else if m.failed.Failure.Responded() {
 		f.Problem = sprintf("%s is running, and its client URL accepts connections, but requests fail.", m.title)
-		f.Advice = "Follow any other finding about it first: a login needs a member that reaches the leader. " +
-			"Otherwise read its log, and check that no other server has that address."
-		f.Commands = []string{onHost("journalctl --unit=balsa -n 100", m.title)}
+		f.advice = remedy.Do(remedy.ReadLog, "Follow any other finding about it first: a login needs a member that "+
+			"reaches the leader. Otherwise read its log, and check that no other server has that address.")
+		f.commands = onHost(remedy.ReadLog, m.title)
 	}
 	return f
 }
@@ -103,13 +110,18 @@ func (c *cluster) failedRequests(evidence []string) Finding {
 		Severity: Warning, Evidence: evidence,
 		Problem: sprintf("%s connections, but requests fail.",
 			plural(len(evidence), "of the endpoints accepts", "of the endpoints accept")),
-		Advice: "Pass all members in --endpoints: a login needs a voter that reaches a quorum. If none of them " +
-			"serves, read their logs, start the members that are down, and check that they reach each other.",
-		Commands: []string{c.command("doctor")},
+		advice: remedy.Join(
+			remedy.Do(remedy.FixEndpoints,
+				"Pass all members in --endpoints: a login needs a voter that reaches a quorum. "),
+			remedy.Do(remedy.ReadLog, "If none of them serves, read their logs, "),
+			remedy.Do(remedy.StartMembers, "start the members that are down, "),
+			remedy.Do(remedy.FixNetwork, "and check that they reach each other.")),
+		commands: c.command(remedy.RunDoctor),
 	}
 	if c.newest == nil {
 		f.Severity = Critical
-		f.Advice += ` If all of them run, and still have no leader, keep all directories and run "balsa recover plan".`
+		f.advise(remedy.Do(remedy.PlanRecovery,
+			` If all of them run, and still have no leader, keep all directories and run "{command}".`))
 	}
 	return f
 }
@@ -118,19 +130,27 @@ func (c *cluster) silentEndpoints(evidence []string) Finding {
 	f := Finding{
 		Severity: Warning, Evidence: evidence,
 		Problem: sprintf("%s not respond.", plural(len(evidence), "of the endpoints does", "of the endpoints do")),
-		Advice: "No member advertises these endpoints. If they are servers that have yet to join, start them with " +
-			"--join. Otherwise correct --endpoints, here and in the clients.",
-		Commands: []string{c.command("members")},
+		advice: remedy.Join(
+			remedy.Do(remedy.StartMembers,
+				"No member advertises these endpoints. If they are servers that have yet to "+
+					"join, start them with --join. "),
+			remedy.Do(remedy.FixEndpoints, "Otherwise correct --endpoints, here and in the clients.")),
+		commands: c.command(remedy.ListMembers),
 	}
 	if down := c.filter(func(m *member) bool { return !m.runs() }); len(down) > 0 {
-		f.Advice = sprintf("They may belong to %s. Start the members that are down. If an endpoint still does not "+
-			"respond, correct --endpoints, here and in the clients.", list(titles(down)))
+		f.advice = remedy.Join(
+			remedy.Text("They may belong to %s. ", list(titles(down))),
+			remedy.Do(remedy.StartMembers, "Start the members that are down. "),
+			remedy.Do(remedy.FixEndpoints,
+				"If an endpoint still does not respond, correct --endpoints, here and in the clients."))
 	}
 	if c.newest == nil {
 		f.Severity = Critical
-		f.Advice = "Check --endpoints and the TLS flags. If they are right, start the members: their logs say why " +
-			"they have stopped."
-		f.Commands = []string{"systemctl status balsa   # on each member's host"}
+		f.advice = remedy.Join(
+			remedy.Do(remedy.FixEndpoints, "Check --endpoints and the TLS flags. "),
+			remedy.Do(remedy.StartMembers,
+				"If they are right, start the members: their logs say why they have stopped."))
+		f.commands = remedy.Args{AllHosts: true}.Run(remedy.ShowService)
 	}
 	if c.newest == nil && !c.survey.HasResponse() {
 		f.Problem = "No endpoint responds."

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The checks of what makes a cluster slow: lag, pauses, elections and clients.
@@ -30,9 +31,9 @@ func (l Latency) String() string {
 // adviseTransfer adds a leadership transfer to a finding about the leader.
 func (c *cluster) adviseTransfer(f *Finding, from, to *member) {
 	if from == c.leader && to != from && !to.Learner && !movesLeadership(from, to) {
-		f.Advice += sprintf(" Until then, transfer leadership to %s, so that fewer requests wait for %s.", to.title,
-			from.title)
-		f.Commands = slices.Insert(f.Commands, 0, c.command("move-leader", to.title))
+		f.advise(remedy.Do(remedy.MoveLeader,
+			" Until then, transfer leadership to %s, so that fewer requests wait for %s.", to.title, from.title))
+		f.commands = remedy.Join(c.about(to.title).Run(remedy.MoveLeader), f.commands)
 	}
 }
 
@@ -49,8 +50,10 @@ func checkLag(c *cluster) (found []Finding) {
 		f := Finding{
 			Severity: Warning, Members: []string{m.title}, Problem: m.title + " is lagging.",
 			Evidence: []string{sprintf("it has yet to apply %d of %d entries", m.seen.Lag, m.seen.Lag+r.Applied)},
-			Advice:   advice + " Do not stop another member until it has caught up.",
-			Commands: []string{c.command("status")},
+			advice: remedy.Join(
+				advice,
+				remedy.Do(remedy.Wait, " Do not stop another member until it has caught up.")),
+			commands: c.command(remedy.ShowStatus),
 		}
 		if cause != "" {
 			f.Problem = sprintf("%s is lagging, because %s.", m.title, cause)
@@ -70,33 +73,37 @@ func checkLag(c *cluster) (found []Finding) {
 const recently = time.Minute
 
 // lagCause returns no cause if the reports show none.
-func (c *cluster) lagCause(m *member) (cause, advice string) {
-	const wait, search = "It catches up by itself.", "Check its disk, its CPU, and its bandwidth to the leader."
+func (c *cluster) lagCause(m *member) (cause string, advice remedy.Remedy) {
+	wait := remedy.Do(remedy.Wait, "It catches up by itself.")
+	search := remedy.Do(remedy.FixHost, "Check its disk, its CPU, and its bandwidth to the leader.")
 	r := m.seen.Report
 	toLeader := func(l link) bool { return l == link{m, c.leader} || l == link{c.leader, m} }
 	switch {
 	case r.Partial:
 		return "", search
 	case c.lacksRepairSource(c.leader) && r.Durable+1 < c.leader.seen.Report.First:
-		return "it needs a snapshot, and the leader's data is corrupt", "Follow the finding about the leader."
+		return "it needs a snapshot, and the leader's data is corrupt",
+			remedy.Text("Follow the finding about the leader.")
 	case m.lacksCPU():
-		return "it lacks CPU", "Check its CPU limit, and its host's load."
+		return "it lacks CPU", remedy.Do(remedy.FixHost, "Check its CPU limit, and its host's load.")
 	case c.hasSlowDisk(m):
-		return "its disk is slow", "Give it a faster disk."
+		return "its disk is slow", remedy.Do(remedy.FixHost, "Give it a faster disk.")
 	case r.Health.isStalled(health.StoreWrite) || r.Health.delay(health.StoreRead) >= fsyncMax:
-		return "the disk of its store is slow", "Give it a faster disk."
+		return "the disk of its store is slow", remedy.Do(remedy.FixHost, "Give it a faster disk.")
 	case len(r.pausesSince(recently)) > 0:
-		return "its process was paused", "Check its CPU limit, and its host's load and swap."
+		return "its process was paused", remedy.Do(remedy.FixHost, "Check its CPU limit, and its host's load and swap.")
 	case slices.ContainsFunc(c.slowLinks(), toLeader) || slices.ContainsFunc(c.brokenLinks(), toLeader):
-		return "its connection to the leader is slow or broken", "Repair the network between it and the leader."
+		return "its connection to the leader is slow or broken",
+			remedy.Do(remedy.FixNetwork, "Repair the network between it and the leader.")
 	case c.leader.seen.Report.peer(m.ID).Snapshot:
 		return "it is receiving a snapshot from the leader", wait
 	case r.Health.isDegraded(health.Replication):
-		return "entries reach it slowly", "Check its bandwidth to the leader."
+		return "entries reach it slowly", remedy.Do(remedy.FixNetwork, "Check its bandwidth to the leader.")
 	case r.Time.Sub(r.Started) < recently && !r.Health.isDegraded(health.Apply):
 		return "it has just started", wait
 	case r.Durable >= r.Applied+max(m.seen.Lag, 1):
-		return "it applies entries more slowly than they arrive", "Give it more CPU or memory, or reduce the writes."
+		return "it applies entries more slowly than they arrive",
+			remedy.Do(remedy.FixHost, "Give it more CPU or memory, or reduce the writes.")
 	}
 	return "", search
 }
@@ -145,10 +152,13 @@ func checkElections(c *cluster) []Finding {
 		Severity: Notice,
 		Problem: sprintf("The leader has changed %d times in the last %s. Writes pause at each election.", len(all),
 			duration(max(c.newest.Time.Sub(all[0].At), 0))),
-		Advice: "Find out why leaders fail: restarts (see the log and the OOM killer), process pauses, a slow disk " +
-			"or an unstable network. The console's timeline shows what preceded each election. If the hosts or the " +
-			"network are just slow, raise --election-timeout on all members.",
-		Commands: []string{"journalctl --unit=balsa --since=-15min   # on each member's host"},
+		advice: remedy.Join(
+			remedy.Do(remedy.ReadLog, "Find out why leaders fail: restarts (see the log and the OOM killer), process "+
+				"pauses, a slow disk or an unstable network. The console's timeline shows what preceded each "+
+				"election. "),
+			remedy.Do(remedy.FixSettings,
+				"If the hosts or the network are just slow, raise --election-timeout on all members.")),
+		commands: remedy.Args{AllHosts: true}.Run(remedy.ReadRecentLogs),
 	}
 	if isOngoing(n, counted[0].At, counted[n-1].At, c.newest.Time) {
 		f.Severity = Warning
@@ -185,9 +195,9 @@ func checkPauses(c *cluster) (found []Finding) {
 		r := m.seen.Report
 		f := Finding{
 			Severity: Warning, Members: []string{m.title},
-			Advice: "Its host does not schedule it: look for a CPU limit, other processes, swapping, and " +
-				"snapshots or migrations of its virtual machine.",
-			Commands: []string{onHost("vmstat 1 10", m.title)},
+			advice: remedy.Do(remedy.FixHost, "Its host does not schedule it: look for a CPU limit, other "+
+				"processes, swapping, and snapshots or migrations of its virtual machine."),
+			commands: onHost(remedy.ShowCPULoad, m.title),
 		}
 		switch n := len(r.Pauses); {
 		case n >= pausesMax && isOngoing(n, r.Pauses[0].At, r.Pauses[n-1].At, r.Time):
@@ -242,16 +252,16 @@ func (c *cluster) clientFinding(name string, l, total Load) Finding {
 			sprintf("it sends %.0f requests per second, with %s per second", l.Requests, size(int64(l.Bytes))),
 			sprintf("all other clients send %.0f, with %s", others, size(int64(total.Bytes-l.Bytes))),
 		},
-		Advice: "See which keys it uses, and stop it or slow it down. To enforce that, restart the members with a " +
-			"lower --max-client-request-rate.",
-		Commands: []string{c.command("top")},
+		advice: remedy.Do(remedy.ThrottleClient, "See which keys it uses, and stop it or slow it down. To enforce "+
+			"that, restart the members with a lower --max-client-request-rate."),
+		commands: c.command(remedy.ShowUsage),
 	}
 	switch {
 	case l.Rejected > 0:
 		f.Severity, f.Problem = Notice, sprintf("The client %s exceeds its limits, and is being throttled.", name)
 		f.Evidence = append(f.Evidence, sprintf("%.1f of its requests per second are rejected", l.Rejected))
-		f.Advice = "The limit protects the other clients. If this load is legitimate, raise the --max-client flag " +
-			"that its errors name."
+		f.advice = remedy.Do(remedy.FixSettings, "The limit protects the other clients. If this load is legitimate, "+
+			"raise the --max-client flag that its errors name.")
 	case others < othersMin:
 	case l.Requests >= max(heavyRequests, heavyShare*total.Requests):
 		f.Problem = sprintf("The client %s sends %d%% of all requests.", name, int(100*l.Requests/total.Requests))

@@ -3,8 +3,8 @@ package diagnosis
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The checks of members that are not running with their own data. Their advice is that of the condition.
@@ -38,26 +38,27 @@ func (c *cluster) isExplained(m *member) bool {
 
 func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
 	m := members[0]
-	f := Finding{Severity: Warning, Members: titles(members), Commands: []string{c.command("doctor")}}
+	f := Finding{Severity: Warning, Members: titles(members), commands: c.command(remedy.RunDoctor)}
 	if c.leader == nil || kind == condition.NoWALSource {
 		f.Severity = Critical
 	}
-	f.Advice = kind.Hint(condition.Member{}) + "."
+	f.advice = remedy.Join(kind.Hint(condition.Member{}), remedy.Text("."))
 	if kind.MayNeedReplacement() {
-		f.Advice += "\n" + c.adviseReplacement(m, "To continue without this directory")
+		giveUp := remedy.Do(remedy.GiveUpDirectory, "To continue without this directory")
+		f.advise(remedy.Text("\n"), c.adviseReplacement(m, giveUp))
 		if c.newest == nil {
-			f.Advice += " " + recoverIfLost
+			f.advise(recoverIfLost())
 		}
 	} else if kind == condition.Namesake && c.newest == nil {
-		f.Advice += " " + recoverIfLost
+		f.advise(recoverIfLost())
 	} else if kind == condition.Unlisted {
-		f.Advice += "\n" + c.adviseRejoin(m)
+		f.advise(remedy.Text("\n"), c.adviseRejoin(m))
 	}
 	for _, m := range members {
 		if m.runs() {
 			f.Evidence = append(f.Evidence, m.title+" is running: "+string(kind))
 		} else {
-			f.Evidence = append(f.Evidence, c.describeDown(m))
+			c.addDown(&f, m)
 		}
 	}
 	return f
@@ -77,7 +78,7 @@ func checkDirectories(c *cluster) (found []Finding) {
 // waitingEndpoints returns the waiting processes whose endpoints no member is known to advertise.
 func (c *cluster) waitingEndpoints() (all []*member) {
 	for _, o := range c.unknown {
-		m := &member{title: o.Endpoint, failed: Observation{Error: o.Error, Condition: o.Condition}}
+		m := &member{title: o.Endpoint, failed: Observation{Error: o.Error, Condition: o.Condition, Detail: o.Detail}}
 		if m.isWaiting() && c.newest != nil { // otherwise it is among the members
 			all = append(all, m)
 		}
@@ -96,15 +97,10 @@ func (c *cluster) stillEtcd() []*member {
 	return c.filter((*member).runsEtcd)
 }
 
-// unknownEtcd returns the endpoints at which etcd grants no login, if members run Balsa. The last etcd member of a
+// isUnknownEtcd finds an endpoint at which etcd grants no login, if members run Balsa. The last etcd member of a
 // migration has no quorum to grant one, but neither has an unrelated etcd without a quorum.
-func (c *cluster) unknownEtcd() (all []Observation) {
-	for _, o := range c.survey.Observations {
-		if o.Failure == Etcd && slices.ContainsFunc(c.members, (*member).runsBalsa) {
-			all = append(all, o)
-		}
-	}
-	return all
+func (c *cluster) isUnknownEtcd(o Observation) bool {
+	return o.Failure == Etcd && slices.ContainsFunc(c.members, (*member).runsBalsa)
 }
 
 func checkMigration(c *cluster) (found []Finding) {
@@ -116,9 +112,13 @@ func checkMigration(c *cluster) (found []Finding) {
 			Problem: sprintf("etcd has a quorum, but Balsa runs on %s, which may have missed a rollback.",
 				list(stale)),
 			Evidence: []string{list(titles(etcd)) + " run etcd"},
-			Advice: "Return each of these members to etcd:\n" + shell.Steps("Stop Balsa there.",
-				"Move the contents of its data directory aside.", "Add it to etcd as a new member."),
-			Commands: []string{onHost("systemctl stop balsa", stale...)},
+			advice: remedy.Join(
+				remedy.Text("Return each of these members to etcd:\n"),
+				remedy.Numbered(
+					remedy.Do(remedy.StopService, "Stop Balsa there."),
+					remedy.Do(remedy.EmptyDirectory, "Move the contents of its data directory aside."),
+					remedy.Text("Add it to etcd as a new member."))),
+			commands: onHost(remedy.StopService, stale...),
 		})
 	} else if len(etcd) > 0 {
 		names := list(titles(etcd))
@@ -127,18 +127,24 @@ func checkMigration(c *cluster) (found []Finding) {
 			Problem: sprintf("The migration is incomplete: etcd still runs on %s, and requests to it time out.",
 				names),
 			Evidence: []string{"the other members run Balsa, with which etcd cannot replicate"},
-			Advice:   sprintf("Stop etcd on %s now, and restart it as Balsa with the same flags.", names),
-			Commands: []string{onHost("systemctl stop etcd", titles(etcd)...)},
+			advice: remedy.Do(remedy.StopEtcd, "Stop etcd on %s now, and restart it as Balsa with the same flags.",
+				names),
+			commands: onHost(remedy.StopEtcd, titles(etcd)...),
 		})
 	}
-	for _, o := range c.unknownEtcd() {
+	for _, o := range c.survey.Observations {
+		if !c.isUnknownEtcd(o) {
+			continue
+		}
 		found = append(found, Finding{
 			Severity: Critical,
 			Problem:  sprintf("The migration may be incomplete: etcd runs at %s, and grants no login.", o.Endpoint),
 			Evidence: []string{o.describe(), "without a login, the cluster of that etcd cannot be checked"},
-			Advice: "If it is a member of the cluster that you are migrating, stop it now, and restart it as Balsa " +
-				"with the same flags. Otherwise move it to another address, or correct --endpoints.",
-			Commands: []string{onHost("systemctl status etcd", o.Endpoint)},
+			advice: remedy.Join(
+				remedy.Do(remedy.StopEtcd, "If it is a member of the cluster that you are migrating, stop it now, "+
+					"and restart it as Balsa with the same flags. "),
+				remedy.Do(remedy.FixEndpoints, "Otherwise move it to another address, or correct --endpoints.")),
+			commands: onHost(remedy.ShowEtcdService, o.Endpoint),
 		})
 	}
 	waiting := slices.DeleteFunc(append(c.waitingEndpoints(), c.members...), func(m *member) bool {
@@ -147,26 +153,29 @@ func checkMigration(c *cluster) (found []Finding) {
 	if len(waiting) > 0 {
 		f := c.findingOf(condition.Migrating, waiting...)
 		f.Problem = sprintf("The migration from etcd has not completed on %s.", list(f.Members))
-		f.Advice = c.adviseOnMigration(waiting)
+		f.advice = c.adviseOnMigration(waiting)
 		found = append(found, f)
 	}
 	return found
 }
 
-func (c *cluster) adviseOnMigration(waiting []*member) string {
+func (c *cluster) adviseOnMigration(waiting []*member) remedy.Remedy {
 	if c.leader != nil && c.leader.runsBalsa() {
-		advice := "The cluster already runs Balsa, and a member that has just been restarted joins it by itself."
+		advice := remedy.Do(remedy.Wait,
+			"The cluster already runs Balsa, and a member that has just been restarted joins it by itself.")
+		premise := remedy.Text("If it keeps waiting, because it alone was restored with etcdutl")
 		for _, m := range waiting {
-			advice += "\n" + c.adviseReplacement(m, "If it keeps waiting, because it alone was restored with etcdutl")
+			advice = remedy.Join(advice, remedy.Text("\n"), c.adviseReplacement(m, premise))
 		}
 		return advice
 	}
-	advice := "All members run Balsa: check that they reach each other. "
+	advice := remedy.Do(remedy.FixNetwork, "All members run Balsa: check that they reach each other. ")
 	mayRunEtcd := func(m *member) bool { return !m.runsBalsa() && !m.isWaiting() }
 	if c.newest == nil {
-		advice = "Restart the remaining etcd members as Balsa, if there are any. Pass all members in --endpoints. "
+		advice = remedy.Do(remedy.StartMembers,
+			"Restart the remaining etcd members as Balsa, if there are any. Pass all members in --endpoints. ")
 	} else if slices.ContainsFunc(c.members, mayRunEtcd) {
-		advice = "Restart the remaining etcd members as Balsa. "
+		advice = remedy.Do(remedy.StartMembers, "Restart the remaining etcd members as Balsa. ")
 	}
-	return advice + condition.Migrating.Hint(condition.Member{}) + "."
+	return remedy.Join(advice, condition.Migrating.Hint(condition.Member{}), remedy.Text("."))
 }

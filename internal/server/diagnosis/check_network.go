@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The check of the round trips between members.
@@ -72,8 +72,9 @@ func checkDistantLeader(c *cluster) []Finding {
 		Severity: Notice, Members: []string{c.leader.title},
 		Problem:  sprintf("The leader %s is far from the other voters.", c.leader.title),
 		Evidence: []string{sprintf("from %s to %s: %s", long[0].from.title, long[0].to.title, long[0].peer().RTT)},
-		Advice:   sprintf("Unless most clients are near it, transfer leadership to %s.", others[0].title),
-		Commands: []string{c.command("move-leader", others[0].title)},
+		advice: remedy.Do(remedy.MoveLeader, "Unless most clients are near it, transfer leadership to %s.",
+			others[0].title),
+		commands: c.about(others[0].title).Run(remedy.MoveLeader),
 	}}
 }
 
@@ -91,13 +92,14 @@ func checkSlowNetwork(c *cluster) []Finding {
 		Severity: Warning, Members: titles(blamed),
 		Problem: sprintf("Round trips %s %s are slow: they take %s.", pick(len(blamed), "to", "between"),
 			list(titles(blamed)), duration(rtt)),
-		Advice:   "Look for congestion, packet loss or a slow proxy on that path, and for a host without idle CPU.",
-		Commands: []string{onHost("ping -c 10 "+shell.Quote(hostOf(first(worst.to.PeerURLs))), worst.from.title)},
+		advice: remedy.Do(remedy.FixNetwork,
+			"Look for congestion, packet loss or a slow proxy on that path, and for a host without idle CPU."),
+		commands: worst.ping(remedy.Ping),
 	}
 	if worst.exceedsTimeouts() {
 		heartbeat := rtt.Round(50 * time.Millisecond).Milliseconds()
-		f.Advice += sprintf(" If the members are just far apart, restart each with --heartbeat-interval %d "+
-			"--election-timeout %d.", heartbeat, 10*heartbeat)
+		f.advise(remedy.Do(remedy.FixSettings, " If the members are just far apart, restart each with "+
+			"--heartbeat-interval %d --election-timeout %d.", heartbeat, 10*heartbeat))
 	}
 	for _, l := range slow {
 		f.Evidence = append(f.Evidence, sprintf("from %s to %s: %s", l.from.title, l.to.title, l.peer().RTT))

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The check of the connections between running members.
@@ -73,9 +73,10 @@ func (c *cluster) blackHole(links []link) Finding {
 		Severity: Warning, Members: names,
 		Problem: sprintf("The network drops large packets %s %s.", pick(len(names), "to and from", "between"),
 			list(names)),
-		Advice: "Heartbeats pass, but entries do not. Lower the MTU of the hosts' interfaces to that of the path, " +
-			"such as a VPN's or an overlay network's, or let ICMP \"fragmentation needed\" pass. Lower the " +
-			"ping's -s until it succeeds: the path's MTU is 28 more. With jumbo frames, start at 8972.",
+		advice: remedy.Do(remedy.FixNetwork, `Heartbeats pass, but entries do not. Lower the MTU of the hosts' `+
+			`interfaces to that of the path, such as a VPN's or an overlay network's, or let ICMP "fragmentation `+
+			`needed" pass. Lower the ping's -s until it succeeds: the path's MTU is 28 more. With jumbo frames, `+
+			`start at 8972.`),
 	}
 	if !c.hasConnectedQuorum(links) {
 		f.Severity, f.Problem = Critical, f.Problem+" No large write can commit."
@@ -83,8 +84,7 @@ func (c *cluster) blackHole(links []link) Finding {
 	for _, l := range links {
 		f.Evidence = append(f.Evidence,
 			sprintf("%s responds to small messages from %s, but not to one of 6 kB", l.to.title, l.from.title))
-		f.Commands = append(f.Commands,
-			onHost("ping -c 3 -M do -s 1472 "+shell.Quote(hostOf(first(l.to.PeerURLs))), l.from.title))
+		f.commands = remedy.Join(f.commands, l.ping(remedy.ProbeMTU))
 	}
 	return f
 }
@@ -109,7 +109,7 @@ func checkPartition(c *cluster) (found []Finding) {
 			f := c.partition([]link{{m, c.leader}})
 			f.Members, f.Problem = []string{m.title}, m.title+" has no contact with the leader."
 			f.Evidence = []string{sprintf("%s knows no leader in term %d", m.title, r.Term)}
-			f.Advice = "If it has just started, check again. " + f.Advice
+			f.advice = remedy.Join(remedy.Do(remedy.Wait, "If it has just started, check again. "), f.advice)
 			found = append(found, f)
 		}
 	}
@@ -121,8 +121,8 @@ func (c *cluster) partition(broken []link) Finding {
 	f := Finding{
 		Severity: Warning, Members: names,
 		Problem: sprintf("The connections between %s fail, although they are running.", list(names)),
-		Advice: "Check that each member listens at its peer URL, and that the others reach it: check firewalls, " +
-			"routes, proxies and DNS.",
+		advice: remedy.Do(remedy.FixNetwork, "Check that each member listens at its peer URL, and that the others "+
+			"reach it: check firewalls, routes, proxies and DNS."),
 	}
 	if len(names) == 1 {
 		f.Problem = names[0] + " is running, but is cut off from the other members."
@@ -135,13 +135,13 @@ func (c *cluster) partition(broken []link) Finding {
 		f.Evidence = append(f.Evidence, l.describe())
 	}
 	l := broken[0]
-	f.Commands = []string{l.curl()}
+	f.commands = l.curl()
 	if l.peer().Rejected {
 		f.Problem += " The peer port responds, but the handshake is rejected."
-		f.Advice = "Correct what the errors name, such as a peer certificate that the other side does not trust, " +
-			"http:// in place of https://, or another server at that address. Certificates are reloaded without a " +
-			"restart."
-		f.Commands = []string{onHost("journalctl --unit=balsa -n 100", l.from.title)}
+		f.advice = remedy.Do(remedy.FixCertificates, "Correct what the errors name, such as a peer certificate that "+
+			"the other side does not trust, http:// in place of https://, or another server at that address. "+
+			"Certificates are reloaded without a restart.")
+		f.commands = onHost(remedy.ReadLog, l.from.title)
 		adviseOnOtherLinks(&f, broken)
 	}
 	return f
@@ -151,9 +151,9 @@ func (c *cluster) partition(broken []link) Finding {
 func adviseOnOtherLinks(f *Finding, broken []link) {
 	for _, l := range broken {
 		if !l.isRejectedByItsPeer() && !(link{l.to, l.from}).isRejectedByItsPeer() {
-			f.Advice += sprintf(" %s does not reach the port of %s at all: check firewalls, routes, proxies and DNS.",
-				l.from.title, l.to.title)
-			f.Commands = append(f.Commands, l.curl())
+			f.advise(remedy.Do(remedy.FixNetwork, " %s does not reach the port of %s at all: check firewalls, "+
+				"routes, proxies and DNS.", l.from.title, l.to.title))
+			f.commands = remedy.Join(f.commands, l.curl())
 			return
 		}
 	}
@@ -164,9 +164,13 @@ func (l link) isRejectedByItsPeer() bool {
 	return l.peer().Rejected && l.peer().Condition != condition.OtherMember
 }
 
-func (l link) curl() string {
+func (l link) curl() remedy.Remedy {
 	url := cmp.Or(first(l.to.PeerURLs), "PEER-URL") + "/version"
-	return onHost("curl -k -m 3 "+shell.Quote(url), l.from.title)
+	return remedy.Args{Address: url, Hosts: []string{l.from.title}}.Run(remedy.ProbeURL)
+}
+
+func (l link) ping(action remedy.Action) remedy.Remedy {
+	return remedy.Args{Address: hostOf(first(l.to.PeerURLs)), Hosts: []string{l.from.title}}.Run(action)
 }
 
 func (l link) describe() string {

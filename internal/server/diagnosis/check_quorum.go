@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The checks of who is in the cluster, and who reaches whom.
@@ -20,8 +21,8 @@ func checkSplit(c *cluster) []Finding {
 		Severity: Critical,
 		Problem: sprintf("The endpoints belong to %d different clusters. A client sees different data at each.",
 			len(c.histories)),
-		Advice: "If --endpoints mixes up unrelated clusters, correct it, here and in the clients. Otherwise these " +
-			"servers were restored or bootstrapped separately.",
+		advice: remedy.Do(remedy.FixEndpoints, "If --endpoints mixes up unrelated clusters, correct it, here and in "+
+			"the clients. Otherwise these servers were restored or bootstrapped separately."),
 	}
 	var ids []ID
 	for _, history := range c.histories {
@@ -33,14 +34,16 @@ func checkSplit(c *cluster) []Finding {
 		if slices.Contains(ids, r.Cluster) {
 			f.Problem = sprintf("The endpoints serve %d separate histories, although they share a cluster ID. A write "+
 				"to one is not visible in another.", len(c.histories))
-			f.Advice = "They were restored or bootstrapped separately, or run on copies of one data directory."
+			f.advice = remedy.Text("They were restored or bootstrapped separately, or run on copies of one data " +
+				"directory.")
 		}
 		ids = append(ids, r.Cluster)
 		f.Members = append(f.Members, titles(other.running())...)
-		f.Commands = append(f.Commands, sprintf("balsa snapshot save cluster-%d.db %s", len(ids),
-			withEndpoint(c.flags, cmp.Or(first(endpointsOf(history)), "ENDPOINT"))))
+		flags := withEndpoint(c.flags, cmp.Or(first(endpointsOf(history)), "ENDPOINT"))
+		save := remedy.Args{File: sprintf("cluster-%d.db", len(ids)), Flags: flags}
+		f.commands = remedy.Join(f.commands, save.Run(remedy.SaveSnapshot))
 	}
-	f.Advice += " " + c.adviseOnSplit()
+	f.advise(c.adviseOnSplit())
 	return []Finding{f}
 }
 
@@ -79,10 +82,10 @@ func checkQuorum(c *cluster) []Finding {
 	if needed < len(missing) {
 		who = sprintf("%d of %s", needed, who)
 	}
-	scope, start, command := "", "Start", "systemctl start balsa"
+	scope, start, command := "", "Start", remedy.StartService
 	if c.mayHaveQuorumElsewhere() {
 		seen := list(titles(c.running()))
-		scope, command = " for "+seen, "systemctl status balsa"
+		scope, command = " for "+seen, remedy.ShowService
 		start = sprintf("The others may be running, and have a quorum without %s. To find out, run the doctor with "+
 			"their endpoints, on one of their hosts. If they are down, start", seen)
 	}
@@ -90,23 +93,26 @@ func checkQuorum(c *cluster) []Finding {
 		Severity: Critical, Members: titles(missing),
 		Problem: sprintf("There is no quorum%s: it needs %d of the %d voters, and %d %s. %s must return.", scope,
 			c.quorum(), len(voters), len(running), pick(len(running), "responds", "respond"), upperNumber(who)),
-		Advice: start + " them with their data directories, or restore the network to them. If one exits again, " +
-			"follow the advice at the end of its log. Only if their data is lost permanently, stop all members and " +
-			`recover from the survivors, starting with "balsa recover report DATA-DIR report.json". Do not delete ` +
-			"any data directory.",
-		Commands: []string{onHost(command, titles(missing)...)},
+		advice: remedy.Join(
+			remedy.Do(remedy.StartMembers, "%s them with their data directories, ", start),
+			remedy.Do(remedy.FixNetwork, "or restore the network to them. "),
+			remedy.Do(remedy.ReadLog, "If one exits again, follow the advice at the end of its log. "),
+			remedy.Do(remedy.StartRecovery, `Only if their data is lost permanently, stop all members and recover `+
+				`from the survivors, starting with "{command}". Do not delete any data directory.`)),
+		commands: onHost(command, titles(missing)...),
 	}
 	for _, m := range missing {
-		f.Evidence = append(f.Evidence, c.describeDown(m))
+		c.addDown(&f, m)
 	}
 	if quorums := c.quorums(); len(quorums) > 0 && len(c.histories) > 1 {
-		f.Advice = sprintf("Another cluster, that of %s, has a quorum. Choose between the clusters first, and do not "+
-			"delete any data directory.", quorums[0])
-		f.Commands = []string{c.command("doctor")}
+		f.advice = remedy.Do(remedy.KeepDirectory, "Another cluster, that of %s, has a quorum. Choose between the "+
+			"clusters first, and do not delete any data directory.", quorums[0])
+		f.commands = c.command(remedy.RunDoctor)
 	}
 	if full := c.filter((*member).isDiskFull); len(full) >= needed {
-		f.Advice = sprintf("Free space on the disk of %s. A suspended member resumes by itself.", list(titles(full)))
-		f.Commands = []string{onHost("df -h", titles(full)...)}
+		f.advice = remedy.Do(remedy.FreeSpace, "Free space on the disk of %s. A suspended member resumes by itself.",
+			list(titles(full)))
+		f.commands = onHost(remedy.ShowDisks, titles(full)...)
 	}
 	return []Finding{f}
 }
@@ -141,27 +147,34 @@ func (c *cluster) noLeader() Finding {
 		Severity: Critical, Problem: "There is no leader, although a quorum of the voters is running.",
 		Evidence: []string{sprintf("%d of %d voters respond; the highest term is %d", len(c.runningVoters()),
 			len(c.voters()), c.newest.Term)},
-		Advice: "An election takes a few seconds, so check again. If there is still no leader, read the members' " +
-			"logs, and check that they reach each other at their peer URLs.",
-		Commands: []string{c.command("doctor")},
+		advice: remedy.Join(
+			remedy.Do(remedy.Wait, "An election takes a few seconds, so check again. "),
+			remedy.Do(remedy.ReadLog, "If there is still no leader, read the members' logs, "),
+			remedy.Do(remedy.FixNetwork, "and check that they reach each other at their peer URLs.")),
+		commands: c.command(remedy.RunDoctor),
 	}
 	if len(c.newest.Members) == 0 {
 		f.Problem = "There is no leader, and no reachable member can list the membership."
 		f.Evidence = []string{list(titles(c.members)) + " responded"}
-		f.Advice = "Start a quorum of the members, and pass all of them in --endpoints to see each one."
+		f.advice = remedy.Do(remedy.StartMembers,
+			"Start a quorum of the members, and pass all of them in --endpoints to see each one.")
 	}
 	if down := c.filter(func(m *member) bool { return !m.runs() }); c.newest.Pending != "" && len(down) > 0 {
 		f.Problem = "There is no leader. A membership change is in progress, and needs a quorum of the old voters too."
 		f.Members, f.Evidence = titles(down), append(f.Evidence, "the change waits: "+c.newest.Pending)
-		f.Advice = sprintf(`Start %s with the data directories. If those are lost, keep all others, and run "balsa `+
-			`recover plan".`, list(f.Members))
+		f.advice = remedy.Join(
+			remedy.Do(remedy.StartMembers, "Start %s with the data directories. ", list(f.Members)),
+			remedy.Do(remedy.PlanRecovery, `If those are lost, keep all others, and run "{command}".`))
 	}
 	damaged, incomplete := c.filter(needsRepair), c.filter(hasIncompleteLog)
 	if len(damaged) > 0 && len(c.runningVoters())-len(incomplete) < c.quorum() {
 		f.Problem = "There is no leader, because members that have lost a part of their log cannot vote yet."
 		f.Members = titles(damaged)
-		f.Advice = condition.MountWAL + ". Start all members. If there is still no leader, keep all data " +
-			`directories, and run "balsa recover plan".`
+		f.advice = remedy.Join(
+			condition.MountWAL(),
+			remedy.Do(remedy.StartMembers, "Start all members. "),
+			remedy.Do(remedy.PlanRecovery,
+				`If there is still no leader, keep all data directories, and run "{command}".`))
 	}
 	if broken := c.brokenLinks(); !c.hasConnectedQuorum(broken) {
 		f = c.partition(broken)
@@ -192,6 +205,11 @@ func (c *cluster) describeDown(m *member) string {
 	return text
 }
 
+// addDown adds why a member is down to the evidence. The error of one that waits may have advice of its own.
+func (c *cluster) addDown(f *Finding, m *member) {
+	f.Evidence, f.quoted = append(f.Evidence, c.describeDown(m)), remedy.Join(f.quoted, m.failed.Detail.Remedy)
+}
+
 func checkDown(c *cluster) (found []Finding) {
 	if len(c.runningVoters()) < c.quorum() || c.leader == nil && c.newest.Pending != "" {
 		return nil // see checkQuorum
@@ -202,17 +220,23 @@ func checkDown(c *cluster) (found []Finding) {
 		}
 		f := Finding{
 			Severity: Warning, Members: []string{m.title},
-			Problem:  sprintf("%s is unreachable: %s.", m.title, m.reason()),
-			Evidence: []string{c.describeDown(m)},
-			Advice: sprintf("Read the end of its log, and follow the advice of any error there. Start %s again. If it "+
-				"is running, check that it is not paused, and that the network reaches it.\n", m.title) +
-				c.adviseReplacement(m, "If its data is lost, or its log says to replace it") + c.adviseRemoval(m),
-			Commands: []string{onHost("systemctl restart balsa", m.title)},
+			Problem: sprintf("%s is unreachable: %s.", m.title, m.reason()),
+			advice: remedy.Join(
+				remedy.Do(remedy.ReadLog, "Read the end of its log, and follow the advice of any error there. "),
+				remedy.Do(remedy.StartMembers, "Start %s again. ", m.title),
+				remedy.Do(remedy.FixNetwork,
+					"If it is running, check that it is not paused, and that the network reaches it.\n"),
+				c.adviseReplacement(m, remedy.Text("If its data is lost, or its log says to replace it")),
+				c.adviseRemoval(m)),
+			commands: onHost(remedy.RestartService, m.title),
 		}
+		c.addDown(&f, m)
 		if c.isAddressTaken(m) { // a restart at that address would stop the other member
-			f.Advice = sprintf("Another member runs at the address of %s. First check that each server has its own "+
-				"peer URL and data directory.\n", m.title) + f.Advice
-			f.Commands = []string{c.command("members")}
+			f.advice = remedy.Join(
+				remedy.Do(remedy.FixSettings, "Another member runs at the address of %s. First check that each "+
+					"server has its own peer URL and data directory.\n", m.title),
+				f.advice)
+			f.commands = c.command(remedy.ListMembers)
 		}
 		if c.leader != nil && !m.Learner && len(c.runningVoters()) == c.quorum() && len(c.blockingWrites()) == 0 {
 			f.Problem += " One more failure would lose the quorum."
@@ -234,8 +258,10 @@ func checkMembership(c *cluster) (found []Finding) {
 			Problem: sprintf("%s (%s) was added, and has not started yet.", m.title,
 				strings.Join(m.PeerURLs, ",")),
 			Evidence: []string{"no server has connected as member " + m.ID.String()},
-			Advice:   "Start a server with that peer URL and --join. If it was added by mistake, remove it.",
-			Commands: []string{c.command("members", "remove", m.ID.String())},
+			advice: remedy.Join(
+				remedy.Do(remedy.StartMembers, "Start a server with that peer URL and --join. "),
+				remedy.Do(remedy.RemoveMember, "If it was added by mistake, remove it.")),
+			commands: c.about(m.ID.String()).Run(remedy.RemoveMember),
 		}
 		if pending != "" {
 			f.Evidence = append(f.Evidence, "the membership change waits: "+pending)
@@ -246,8 +272,9 @@ func checkMembership(c *cluster) (found []Finding) {
 		found = append(found, Finding{
 			Severity: Notice, Problem: sprintf("A membership change is pending: %s.", pending),
 			Evidence: []string{"reported by the leader, " + c.leader.title},
-			Advice:   "It completes by itself once the member has caught up. Stop no member until then.",
-			Commands: []string{c.command("members")},
+			advice: remedy.Do(remedy.Wait,
+				"It completes by itself once the member has caught up. Stop no member until then."),
+			commands: c.command(remedy.ListMembers),
 		})
 	}
 	return found
@@ -260,16 +287,17 @@ func checkErrors(c *cluster) (found []Finding) {
 				Severity: Warning, Members: []string{m.title},
 				Problem:  sprintf("The log output of %s is blocked.", m.title),
 				Evidence: []string{sprintf("a write has not returned for %v", blocked)},
-				Advice:   "Check its log collector, or the disk of its log file. The member runs, but may drop lines.",
-				Commands: []string{onHost("systemctl status systemd-journald", m.title)},
+				advice: remedy.Do(remedy.FixHost,
+					"Check its log collector, or the disk of its log file. The member runs, but may drop lines."),
+				commands: onHost(remedy.ShowLogService, m.title),
 			})
 		}
 		for _, text := range m.seen.Report.Errors {
 			found = append(found, Finding{
 				Severity: Warning, Members: []string{m.title}, Problem: sprintf("%s: %s.", m.title, trim(text)),
 				Evidence: []string{"it runs an older version, which reports no details"},
-				Advice:   "Read its log.",
-				Commands: []string{onHost("journalctl --unit=balsa -n 100", m.title)},
+				advice:   remedy.Do(remedy.ReadLog, "Read its log."),
+				commands: onHost(remedy.ReadLog, m.title),
 			})
 		}
 	}

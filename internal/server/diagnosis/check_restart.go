@@ -3,6 +3,8 @@ package diagnosis
 import (
 	"crypto/x509"
 	"slices"
+
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // Restart is what a member would find if it restarted now: see package rehearsal.
@@ -27,7 +29,7 @@ type Handshake struct {
 }
 
 // restartFinding completes f with each member's evidence. f.Problem has a %s for the members that have some.
-func (c *cluster) restartFinding(f Finding, command string, evidence func(*Restart) []string) []Finding {
+func (c *cluster) restartFinding(f Finding, command remedy.Action, evidence func(*Restart) []string) []Finding {
 	for _, m := range c.rehearsing() {
 		for _, text := range evidence(m.seen.Report.Restart) {
 			f.Members, f.Evidence = slices.Compact(append(f.Members, m.title)), append(f.Evidence, m.title+": "+text)
@@ -37,7 +39,7 @@ func (c *cluster) restartFinding(f Finding, command string, evidence func(*Resta
 		return nil
 	}
 	f.Severity, f.Problem = Warning, sprintf(f.Problem, list(f.Members))
-	f.Commands = []string{onHost(command, f.Members...)}
+	f.commands = onHost(command, f.Members...)
 	return []Finding{f}
 }
 
@@ -49,18 +51,18 @@ func (c *cluster) rehearsing() []*member {
 func checkTLS(c *cluster) []Finding {
 	f := Finding{
 		Problem: "New TLS connections of %s fail, or would fail after a restart.",
-		Advice: "Do not restart a member yet: open connections still work. Correct the files, or put the previous " +
-			"ones back; the members reload them within a second. To change the peer CA, first add the new one to " +
-			"--peer-trusted-ca-file on every member.",
+		advice: remedy.Do(remedy.FixCertificates, "Do not restart a member yet: open connections still work. "+
+			"Correct the files, or put the previous ones back; the members reload them within a second. To change "+
+			"the peer CA, first add the new one to --peer-trusted-ca-file on every member."),
 	}
-	failed := c.restartFinding(f, "balsa certs CERT-FILE CA-FILE", func(r *Restart) []string {
+	failed := c.restartFinding(f, remedy.CheckChain, func(r *Restart) []string {
 		return slices.Concat(r.TLS, c.failedHandshakes(r))
 	})
 	interrupted := c.restartFinding(Finding{
 		Problem: "New TLS connections from %s to a running member do not complete.",
-		Advice: "Do not restart a member yet: open connections still work. Check that the peer URLs resolve, and " +
-			"that firewalls and proxies accept new connections to them.",
-	}, "nc -vz PEER-HOST PEER-PORT", c.interruptedHandshakes)
+		advice: remedy.Do(remedy.FixNetwork, "Do not restart a member yet: open connections still work. Check that "+
+			"the peer URLs resolve, and that firewalls and proxies accept new connections to them."),
+	}, remedy.ProbePeerPort, c.interruptedHandshakes)
 	return slices.Concat(checkCertificates(c), failed, interrupted)
 }
 
@@ -84,10 +86,11 @@ func (c *cluster) failedHandshakes(r *Restart) (all []string) {
 }
 
 func checkOwnSettings(c *cluster) []Finding {
-	const command = "balsa config check CONFIG-FILE"
+	const command = remedy.CheckConfig
 	invalid := c.restartFinding(Finding{
 		Problem: "A restart of %s would fail, because a configuration or key file has changed.",
-		Advice:  "Correct the file, or put the previous one back, before the next restart.",
+		advice: remedy.Do(remedy.FixSettings,
+			"Correct the file, or put the previous one back, before the next restart."),
 	}, command, func(r *Restart) []string {
 		if r.Error == "" {
 			return nil
@@ -96,7 +99,7 @@ func checkOwnSettings(c *cluster) []Finding {
 	})
 	unread := c.restartFinding(Finding{
 		Problem: "The configuration and key files that a restart of %s needs could not be read in time.",
-		Advice:  "Check that their file system responds, before the next restart.",
+		advice:  remedy.Do(remedy.FixHost, "Check that their file system responds, before the next restart."),
 	}, command, func(r *Restart) []string {
 		if !r.Unfinished {
 			return nil
@@ -105,7 +108,7 @@ func checkOwnSettings(c *cluster) []Finding {
 	})
 	return slices.Concat(invalid, unread, c.restartFinding(Finding{
 		Problem: "A setting of %s is ambiguous or misspelled.",
-		Advice:  "Correct it, and restart these members one at a time.",
+		advice:  remedy.Do(remedy.FixSettings, "Correct it, and restart these members one at a time."),
 	}, command, func(r *Restart) []string { return r.Ambiguous }))
 }
 

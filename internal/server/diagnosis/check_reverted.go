@@ -1,5 +1,7 @@
 package diagnosis
 
+import "github.com/balsa-raft/balsa/internal/remedy"
+
 // The check for members that have started from older copies of their data directories.
 
 func checkReverted(c *cluster) []Finding {
@@ -12,10 +14,12 @@ func checkBackupRevert(c *cluster) []Finding {
 	f := Finding{
 		Severity: Notice,
 		Problem:  "The cluster has started from older copies of its data directories, such as volume snapshots.",
-		Advice: "The cluster lacks any writes that came after those copies. List the backups, and compare the ends " +
-			"of the old histories with the start of the newest. To get the later writes back, pass their history to " +
-			`"balsa backup restore --history", as in docs/operate/restore.md. That loses the writes since the ` +
-			"revert. If you keep the reverted data, restart clients that cache revisions.",
+		advice: remedy.Join(
+			remedy.Do(remedy.ListBackups, "The cluster lacks any writes that came after those copies. List the "+
+				"backups, and compare the ends of the old histories with the start of the newest. "),
+			remedy.Do(remedy.RestoreBackup, `To get the later writes back, pass their history to "balsa backup `+
+				`restore --history", as in docs/operate/restore.md. That loses the writes since the revert. `),
+			remedy.Do(remedy.RestartClients, "If you keep the reverted data, restart clients that cache revisions.")),
 	}
 	for _, m := range c.running() {
 		r := m.seen.Report
@@ -24,7 +28,7 @@ func checkBackupRevert(c *cluster) []Finding {
 		}
 		f.Evidence = append(f.Evidence, sprintf("at %s, %s found log entries in the backup archive that the "+
 			"cluster lacks", moment(r.BackupRevert), m.title))
-		f.Commands = []string{"balsa backup list " + r.Backup.urlArgument()}
+		f.commands = r.Backup.listCommand()
 	}
 	if len(f.Evidence) == 0 {
 		return nil
@@ -41,15 +45,17 @@ func checkResumed(c *cluster, archiveReported bool) (found []Finding) {
 		switch r := m.seen.Report; {
 		case r.Resuming:
 			f.Severity, f.Evidence = Warning, []string{"it does not have the newest log yet"}
-			f.Advice, f.Commands = "Keep all members running until it has caught up.", []string{c.command("doctor")}
+			f.advice = remedy.Do(remedy.Wait, "Keep all members running until it has caught up.")
+			f.commands = c.command(remedy.RunDoctor)
 		case !r.Resumed.IsZero():
 			f.Evidence = []string{"it resumed at " + moment(r.Resumed)}
-			f.Advice = "The cluster has continued from its newest log. If all members were reverted, later writes " +
-				"are lost: restart clients that cache revisions."
-			f.Commands = []string{c.command("status")}
+			f.advice = remedy.Do(remedy.RestartClients, "The cluster has continued from its newest log. If all "+
+				"members were reverted, later writes are lost: restart clients that cache revisions.")
+			f.commands = c.command(remedy.ShowStatus)
 			if r.Backup != nil && !archiveReported { // a leader with a compacted log cannot detect the revert
-				f.Advice += " An older history in the backup archive may still have those writes."
-				f.Commands = append(f.Commands, "balsa backup list "+r.Backup.urlArgument())
+				f.advise(remedy.Do(remedy.ListBackups,
+					" An older history in the backup archive may still have those writes."))
+				f.commands = remedy.Join(f.commands, r.Backup.listCommand())
 			}
 		default:
 			continue

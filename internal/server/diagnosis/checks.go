@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // Severity says how urgent a finding is.
@@ -29,7 +31,24 @@ type Finding struct {
 	Commands []string `json:"commands"` // what to run next
 	Docs     string   `json:"docs"`
 
-	aboutQuota bool
+	// Remedy has the steps of Advice, then those of Commands, then those that members advise in Evidence.
+	Remedy remedy.Remedy `json:"remedy,omitzero"`
+
+	// A check sets these, and render derives the exported fields.
+	advice, commands, quoted remedy.Remedy
+	aboutQuota               bool
+}
+
+func (f Finding) render(check Check) Finding {
+	f.Check, f.Docs = check.Name, DocsPage+"#"+check.Section
+	f.Advice, f.Commands = f.advice.String(), f.commands.Commands()
+	f.Remedy = remedy.Join(f.advice, f.commands, f.quoted).Actions()
+	return f
+}
+
+// advise appends to the advice.
+func (f *Finding) advise(more ...remedy.Remedy) {
+	f.advice = remedy.Join(f.advice, remedy.Join(more...))
 }
 
 // Diagnosis is the health of a cluster. It is the output of "balsa doctor -w json".
@@ -138,8 +157,7 @@ func Diagnose(s Survey, o Options) Diagnosis {
 			continue
 		}
 		for _, f := range check.run(c) {
-			f.Check, f.Docs = check.Name, DocsPage+"#"+check.Section
-			d.Findings = append(d.Findings, f)
+			d.Findings = append(d.Findings, f.render(check))
 		}
 	}
 	slices.SortStableFunc(d.Findings, func(a, b Finding) int { return a.Severity.rank() - b.Severity.rank() })

@@ -7,8 +7,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // cluster is what the checks see: a survey, arranged by member.
@@ -57,7 +57,7 @@ func newCluster(s Survey, flags string) *cluster {
 // addEndpoints treats the endpoints as members, if none has responded: their errors may still show the cause.
 func (c *cluster) addEndpoints() {
 	for _, o := range c.unknown {
-		failed := Observation{Error: o.Error, Condition: o.Condition, Failure: o.Failure}
+		failed := Observation{Error: o.Error, Condition: o.Condition, Detail: o.Detail, Failure: o.Failure}
 		c.members = append(c.members, &member{title: o.Endpoint, failed: failed})
 	}
 }
@@ -150,7 +150,7 @@ func (m *member) reason() string { return trim(cmp.Or(m.failed.Error, m.seen.Err
 
 // condition returns the kind of a member's problem, according to the member or else to its peers, or "".
 func (c *cluster) condition(m *member) condition.Kind {
-	kind := m.failed.Condition.Refine(m.failed.Error)
+	kind := m.failed.kind()
 	if m.runs() {
 		kind = m.seen.Report.Condition
 	}
@@ -238,12 +238,17 @@ func (c *cluster) alarms(kind string) (ids []ID) {
 }
 
 // command returns a balsa command line that connects to this cluster.
-func (c *cluster) command(words ...string) string {
-	line := "balsa"
-	for _, word := range words {
-		line += " " + shell.Quote(word)
-	}
-	return strings.TrimSpace(line + " " + c.flags)
+func (c *cluster) command(action remedy.Action) remedy.Remedy {
+	return remedy.Args{Flags: c.flags}.Run(action)
+}
+
+// about returns the arguments for a balsa command about a member.
+func (c *cluster) about(member string) remedy.Args {
+	return remedy.Args{Member: member, Flags: c.flags}
+}
+
+func (c *cluster) saveSnapshot() remedy.Remedy {
+	return remedy.Args{File: "backup.db", Flags: c.flags}.Run(remedy.SaveSnapshot)
 }
 
 func (c *cluster) state(m *member) string {

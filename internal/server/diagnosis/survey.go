@@ -36,8 +36,9 @@ type Observation struct {
 	Report   *Report `json:"report,omitzero"`
 	Error    string  `json:"error,omitzero"`
 	// Condition is the kind of the error, if it has one.
-	Condition condition.Kind `json:"condition,omitzero"`
-	Failure   Failure        `json:"failure,omitzero"`
+	Condition condition.Kind   `json:"condition,omitzero"`
+	Detail    condition.Detail `json:"detail,omitzero"`
+	Failure   Failure          `json:"failure,omitzero"`
 	// LargePacketsLostFrom is the member that has queried, if its path to this one drops large packets.
 	LargePacketsLostFrom ID `json:"largePacketsLostFrom,omitzero"`
 	// Lag is the number of entries that were committed some time ago, and that the member has not applied.
@@ -46,6 +47,8 @@ type Observation struct {
 	Skew      time.Duration `json:"skew,omitzero"`
 	SkewError time.Duration `json:"skewError,omitzero"`
 }
+
+func (o Observation) kind() condition.Kind { return cmp.Or(o.Detail.Kind, o.Condition) }
 
 // Failure is how far a client's failed query has come. It is empty if the error shows nothing, as a dial timeout.
 type Failure string

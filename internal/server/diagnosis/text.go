@@ -7,14 +7,14 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 var sprintf = fmt.Sprintf
 
 // onHost returns a command that is to be run on the hosts of some members.
-func onHost(command string, names ...string) string {
-	return command + " " + shell.Comment(sprintf("on the %s of %s", pick(len(names), "host", "hosts"), list(names)))
+func onHost(action remedy.Action, names ...string) remedy.Remedy {
+	return remedy.Args{Hosts: names}.Run(action)
 }
 
 func trim(text string) string {

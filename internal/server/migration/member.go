@@ -315,7 +315,7 @@ func (m *member) adopt(b host.Beginning, origin datadir.Origin) error {
 
 func (m *member) removed() error {
 	return condition.New(condition.Removed, fmt.Errorf("member %x was removed from its cluster, which now runs Balsa: "+
-		"to add this server again, empty %s and start it with --join", m.log.Member, m.Dir), "")
+		"to add this server again, empty %s and start it with --join", m.log.Member, m.Dir), nil)
 }
 
 // reportMissing names the voters that are not swapped.

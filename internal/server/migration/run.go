@@ -11,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/standby"
 	"github.com/balsa-raft/balsa/kv"
@@ -32,7 +33,7 @@ type Config struct {
 
 // fatal returns an error that a restart does not fix. Its text says what does.
 func fatal(format string, args ...any) error {
-	return condition.New(condition.Invalid, fmt.Errorf(format, args...), "")
+	return condition.New(condition.Invalid, fmt.Errorf(format, args...), nil)
 }
 
 // report publishes which members this member waits for.
@@ -129,8 +130,9 @@ func unreadable(dir string, err error) error {
 	if errors.Is(err, fs.ErrPermission) {
 		return fatal("cannot convert etcd's data directory %s: %v", dir, err)
 	}
-	return fatal("cannot convert etcd's data directory %s: %v. If the other members already serve as Balsa, move "+
-		"%[1]s aside instead, and start this server with --join", dir, err)
+	rejoin := remedy.Do(remedy.Rejoin,
+		"If the other members already serve as Balsa, move %s aside instead, and start this server with --join", dir)
+	return fatal("cannot convert etcd's data directory %s: %v. %w", dir, err, rejoin.Err())
 }
 
 // read reads this member's state, and rejects one that cannot be converted.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // Options are the operator's decisions. Members are given by name or ID.
@@ -48,8 +48,9 @@ func NewPlan(reports []Report, o Options) (*Plan, error) {
 		return nil, err
 	}
 	if !o.Force && p.hasQuorum() {
-		return nil, errors.New("the survivors are a quorum: start them normally, which loses nothing, and then " +
-			"replace the dead members. If they cannot start, add --force")
+		return nil, fmt.Errorf("the survivors are a quorum: start them normally, which loses nothing, and then "+
+			"replace the dead members. %w",
+			remedy.Do(remedy.ForceRecovery, "If they cannot start, add {command}").Err())
 	}
 	p.NewCluster = ID(lineage.RecoveredID(uint64(p.Chosen().Cluster), o.Nonce))
 	for _, r := range p.Reports {
@@ -64,10 +65,12 @@ func (p *Plan) checkReports() error {
 	for i := 1; i < len(p.Reports); i++ {
 		switch a, b := p.Reports[i-1], p.Reports[i]; {
 		case a.Cluster != b.Cluster:
-			return fmt.Errorf("%s belongs to cluster %v, but %s to cluster %v: pass only the reports of the cluster "+
-				"to recover", p.label(a.Member), a.Cluster, p.label(b.Member), b.Cluster)
+			return fmt.Errorf("%s belongs to cluster %v, but %s to cluster %v: %w", p.label(a.Member), a.Cluster,
+				p.label(b.Member), b.Cluster,
+				remedy.Do(remedy.DropReports, "pass only the reports of the cluster to recover").Err())
 		case a.Member == b.Member:
-			return fmt.Errorf("there are two reports of %s, (%v) and (%v): pass only one", p.label(a.Member), a, b)
+			return fmt.Errorf("there are two reports of %s, (%v) and (%v): %w", p.label(a.Member), a, b,
+				remedy.Do(remedy.DropReports, "pass only one").Err())
 		}
 	}
 	return nil
@@ -234,7 +237,8 @@ func (p *Plan) undecided(cause string) error {
 			fmt.Fprintf(&list, "\n    %s", loss)
 		}
 	}
-	return fmt.Errorf("%s. Choose the one with your data by --survivor:%s", cause, &list)
+	choose := remedy.Do(remedy.ChooseSurvivor, "Choose the one with your data by {command}")
+	return fmt.Errorf("%s. %w:%s", cause, choose.Err(), &list)
 }
 
 // declareDead checks that each member is either reported or dead. A forgotten one may have the newest log.
@@ -256,8 +260,9 @@ func (p *Plan) declareDead(names []string) error {
 		}
 	}
 	if len(missing) > 0 {
+		add := remedy.Args{Member: strings.Join(missing, ",")}.Do(remedy.DeclareDead, "add {command}")
 		return fmt.Errorf(`there is no report of %s: run "balsa recover report" there or, if the data is permanently `+
-			"lost, add --dead %s", strings.Join(described, ", "), shell.Quote(strings.Join(missing, ",")))
+			"lost, %w", strings.Join(described, ", "), add.Err())
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func Open(s Streams, outputs []string, level slog.Leveler, format string) (_ *sl
 		w, err := openOutput(s, name)
 		if err != nil {
 			closeFiles()
-			return nil, nil, condition.New(condition.Invalid, fmt.Errorf("--log-outputs: %w", err), "")
+			return nil, nil, condition.New(condition.Invalid, fmt.Errorf("--log-outputs: %w", err), nil)
 		}
 		handlers, opened = append(handlers, New(w, level, format).Handler()), append(opened, w)
 	}

@@ -38,7 +38,7 @@ func (r *loadResult) fail(err error) {
 
 // Invalid returns the error for an invalid setting.
 func Invalid(format string, args ...any) error {
-	return condition.New(condition.Invalid, fmt.Errorf(format, args...), "")
+	return condition.New(condition.Invalid, fmt.Errorf(format, args...), nil)
 }
 
 // Load reads the configuration from flags, environment and file. If it is invalid, Load returns the first error.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/server"
@@ -57,19 +58,25 @@ func New(ctx context.Context, config server.Config, observe func(reason error)) 
 
 // Wait publishes why the member is not running, and opens the probes. It reports whether that is worth logging.
 func (s *Standby) Wait(kind condition.Kind, text string) (shouldLog bool) {
+	return s.WaitFor(kind, errors.New(text))
+}
+
+// WaitFor is Wait for a cause that may have a remedy, or refine the kind.
+func (s *Standby) WaitFor(kind condition.Kind, cause error) (shouldLog bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopProbes == nil && kind != condition.DiskFull { // server.AwaitRoom has probes with the free space
 		s.stopProbes = server.Standby(s.ctx, s.config, s.currentReason)
 	}
 	if time.Since(s.untrustedAt) < untrustedTTL { // otherwise the peer only seems to be down
-		text += ". TLS handshakes with its peers fail: it or a peer may have a peer certificate that the other " +
-			`side does not trust. Check them with "balsa certs"`
+		check := remedy.Do(remedy.FixCertificates, `Check them with "balsa certs"`)
+		cause = fmt.Errorf("%w. TLS handshakes with its peers fail: it or a peer may have a peer certificate that "+
+			"the other side does not trust. %w", cause, check.Err())
 	}
-	if s.reason != nil && s.reason.Error() == text && time.Since(s.loggedAt) < reminderInterval {
+	if s.reason != nil && s.reason.Error() == cause.Error() && time.Since(s.loggedAt) < reminderInterval {
 		return false
 	}
-	s.reason, s.loggedAt = condition.Sentinel(kind, text), time.Now()
+	s.reason, s.loggedAt = condition.Waiting(kind, cause), time.Now()
 	if s.observe != nil {
 		s.observe(s.reason)
 	}

@@ -16,6 +16,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // Pinned is a lock that Lock has returned.
@@ -127,8 +129,8 @@ func (p pin) verify() error {
 		return nil
 	}
 	return fmt.Errorf("%s is no longer the directory that this process has opened: a volume was mounted over it, "+
-		"or it was renamed. Nothing was written to the new one. Start again, and let the service wait for its mounts",
-		p.dir)
+		"or it was renamed. Nothing was written to the new one. %w", p.dir,
+		remedy.Do(remedy.StartMembers, "Start again, and let the service wait for its mounts").Err())
 }
 
 // Created moves a pin to a subdirectory that this process has created again.

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/buildinfo"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/suggest"
 )
 
@@ -73,6 +74,16 @@ type App struct {
 	Getenv         func(string) string
 	Environ        func() []string
 	IsTerminal     func(io.Writer) bool
+	// OnAdvice, if set, gets the remedies in a command's output and in its error. The drills act on them.
+	OnAdvice func(remedy.Remedy)
+}
+
+// Advise returns the text of a remedy that is being printed.
+func (a *App) Advise(r remedy.Remedy) string {
+	if a.OnAdvice != nil {
+		a.OnAdvice(r.Actions())
+	}
+	return r.String()
 }
 
 // New returns an App that uses the streams and the environment of the process.

@@ -47,7 +47,7 @@ func (c *Client) standbyReason(ctx context.Context, endpoint string) error {
 		kind = condition.DiskFull
 	}
 	if _, reason, _ := bytes.Cut(bytes.TrimSpace(text), []byte(": ")); kind != "" {
-		return condition.Sentinel(kind, string(reason))
+		return condition.FromProbe(kind, resp.Header.Get(condition.DetailHeader), string(reason))
 	}
 	return nil
 }

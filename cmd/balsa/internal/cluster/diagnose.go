@@ -131,7 +131,7 @@ func mergeSurveys(all, members []*memberStatus) diagnosis.Survey {
 		case m.Status != nil:
 			o.Report, o.Lag = partialReport(m, members), m.lag
 		default:
-			o.Error, o.Condition, o.Failure = m.Error, m.Condition, m.failure
+			o.Error, o.Condition, o.Detail, o.Failure = m.Error, m.Condition, m.detail, m.failure
 		}
 		o.Endpoint = m.Endpoint
 		merged.Observations = append(merged.Observations, o)

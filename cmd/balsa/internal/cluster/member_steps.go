@@ -57,7 +57,7 @@ func printStart(a *cli.App, added *pb.MemberAddResponse, reports []*diagnosis.Re
 			"Copy the configuration of a member to its host, with all settings for TLS and backups.",
 			"Give it its own name, listen URLs, client URLs and certificates, an empty data directory, and "+
 				"--initial-advertise-peer-urls "+shell.Quote(peer)+" as its peer URL.",
-			"Start it with "+condition.JoinFlags(shell.Quote(join))+"."))
+			"Start it with "+condition.JoinFlags(join).String()+"."))
 	}
 	if slices.ContainsFunc(reports, func(r *diagnosis.Report) bool { return r.Auth }) {
 		fmt.Fprintln(a.Stdout, "Authentication is on: set BALSA_USER and BALSA_PASSWORD to a user with the root role.")

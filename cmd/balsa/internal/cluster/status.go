@@ -53,6 +53,7 @@ type memberStatus struct {
 	member    *pb.Member        // its entry in the member list; nil if there is none
 	unstarted bool              // it was added, and has never connected
 	failure   diagnosis.Failure // how far the query has come, if Error is set
+	detail    condition.Detail  // of Condition
 	version   string            // Balsa's; empty for etcd
 	survey    *diagnosis.Survey // nil unless it has sent one
 	lag       uint64            // number of entries that were committed some time ago and are not applied yet
@@ -224,6 +225,7 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 	if err != nil {
 		m.failure = cmp.Or(m.failure, dialFailure(err))
 		m.Status, m.Error, m.Condition = nil, reason(err), diagnosis.KindOf(err)
+		m.detail = condition.DetailOf(err)
 	}
 }
 

@@ -2,111 +2,125 @@ package drill
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 // The operator reads the errors of the servers that have exited, and then the doctor's findings, and carries out the
-// first instruction whose premise holds according to the model. So if you reword advice, update its phrase here.
+// first step whose premise holds according to the model.
 
-// advice is a text, and the members that it is about.
+// advice is a remedy, and the members that it is about.
 type advice struct {
-	text      string
-	about     []*host
-	hasLeader bool
-	findings  []diagnosis.Finding
-	match     []string // submatches of the remedy's phrase
+	remedy.Step // the one to carry out
+	steps       remedy.Remedy
+	text        string // for the story
+	about       []*host
+	isFromExit  bool
+	hasLeader   bool
+	found       diagnosis.Diagnosis
 }
 
-// remedy is an instruction. do returns false if its premise is false, such as "if its volume is not mounted".
-type remedy struct {
-	phrase string
-	do     func(*drill, advice) bool
+// procedures carry out the actions. Each returns false if its premise is false, such as "if its volume is not mounted".
+var procedures = map[remedy.Action]func(*drill, advice) bool{
+	remedy.MountAllVolumes:    func(d *drill, _ advice) bool { return d.mount(d.members...) },
+	remedy.MountVolume:        func(d *drill, a advice) bool { return d.mount(a.about...) },
+	remedy.StartMembers:       anywhere((*drill).startStopped),
+	remedy.UseListedDirectory: anywhere((*drill).startStopped),
+	remedy.FixNetwork:         anywhere((*drill).heal),
+	remedy.FixCertificates:    anywhere((*drill).fixCertificates),
+	remedy.FreeSpace:          anywhere((*drill).freeSpace),
+
+	remedy.EnableAutoReplace: (*drill).enableAutoReplace,
+	remedy.GiveUpDirectory:   (*drill).replace,
+	remedy.RemoveMember:      (*drill).removeUnknown,
+	remedy.Rejoin:            (*drill).rejoin,
+	remedy.UseJoin:           (*drill).useJoin,
+
+	remedy.ForceNewCluster:  (*drill).forceBest,
+	remedy.ChooseCluster:    (*drill).chooseCluster,
+	remedy.RecoverLastCopy:  func(d *drill, a advice) bool { return d.chooseDirectory(a) || d.recoverOrForce(a) },
+	remedy.CompareHistories: func(d *drill, a advice) bool { return d.compareHistories(a) || d.recoverOrForce(a) },
+	remedy.PlanRecovery:     (*drill).recoverOrForce,
+	remedy.StartRecovery:    (*drill).recoverOrForce,
+	remedy.CompleteRecovery: (*drill).recoverOrForce,
+	remedy.RecoverReadable:  (*drill).recoverIfRepairFails,
+	remedy.Salvage:          (*drill).salvageLastCopy,
+	remedy.SalvageSuccessor: (*drill).salvageSuccessor,
+
+	remedy.StopCopy:           anywhere((*drill).stopTests),
+	remedy.RestoreHistory:     (*drill).restoreIfMissing,
+	remedy.PromoteHistory:     (*drill).promote,
+	remedy.ChooseNewHistory:   (*drill).promoteNamed,
+	remedy.NameHistory:        (*drill).nameHistory,
+	remedy.FixArchive:         anywhere((*drill).fixS3),
+	remedy.UnsetHistory:       (*drill).unnameHistory,
+	remedy.RetrieveObject:     (*drill).retrieveIfUnclaimed,
+	remedy.EmptyForRestore:    (*drill).emptyForRestore,
+	remedy.DisableAutoRestore: (*drill).disableAutoRestore,
+	remedy.AbandonRestore:     (*drill).abandonRestore,
+	remedy.ListAllMembers:     anywhere((*drill).listMembers),
 }
 
-var remedies = []remedy{
-	{`their volumes|every member has its volume`, func(d *drill, _ advice) bool { return d.mount(d.members...) }},
-	{`volume is not mounted|Mount the disk|mount this member's own`,
-		func(d *drill, a advice) bool { return d.mount(a.about...) }},
-	{`[Ss]tart (\w+ again|them with|all members|the other members|the members|a quorum|.* with the data)|` +
-		`Restart the remaining etcd members|Start a server with that peer URL|Start again, and let|voters are present`,
-		func(d *drill, _ advice) bool { return d.startStopped() }},
-	{`check firewalls|the network reaches it|restore the network|reach each other|this host reaches them`,
-		func(d *drill, _ advice) bool { return d.heal() }},
-	{`put the previous ones back|a peer certificate that the other side does not trust`,
-		func(d *drill, _ advice) bool { return d.fixCertificates() }},
-	{`with --force-new-cluster`, (*drill).forceBest},
-	{`Free space`, func(d *drill, _ advice) bool { return d.freeSpace() }},
-	{`[Ss]tart (this server|it) with --auto-replace`, (*drill).enableAutoReplace},
-	{`follow its steps to replace|says how to replace it|To continue without this directory, replace`,
-		(*drill).replace},
-	{`balsa members remove .*`, (*drill).removeUnknown},
-	{`move \S+ aside[^.]* with --join|Move all contents of \S+ aside`, (*drill).rejoin},
-	{`(\S+):2380 runs without a log: start it with an empty data directory`, (*drill).emptyForRestore},
-	{`saves them for a restore`,
-		func(d *drill, a advice) bool { return len(a.about) == 1 && d.salvageAndRestore(a.about[0]) }},
-	{`use --join`, (*drill).useJoin},
-	{`move \S+ aside, and start this server again`, (*drill).rejoin},
-	{`choose the one with the right data`, (*drill).chooseCluster},
-	{`bootstrapped again or were reverted`, (*drill).chooseDirectory},
-	{`ompare the members' histories`, (*drill).compareHistories},
-	{`balsa recover`, func(d *drill, a advice) bool {
-		if strings.Contains(a.text, "compare what each can still read") {
-			return d.recoverIfRepairFails(a)
-		}
-		return d.Seed%2 == 0 && d.forceBest(a) || d.recoverIfNoQuorum(a) // forked logs have both options
-	}},
-	{`balsa data salvage`, (*drill).salvageLastCopy},
-	{`stop the copy`, func(d *drill, _ advice) bool { return d.stopTests() }},
-	{`restore that history`, (*drill).restoreIfMissing},
-	{`balsa backup promote \S+ (\w{16})`, (*drill).promote},
-	{`name that one, or promote (\w{16})`,
-		func(d *drill, a advice) bool { return a.match[1] == d.history && d.promote(a) && d.restartExited(a) }},
-	{`remove that setting`, (*drill).unnameHistory},
-	{`--backup-history`, (*drill).nameHistory},
-	{`check the archive's server|the same --backup-url|and backup settings|Fix the cause and start again`,
-		func(d *drill, _ advice) bool { return d.fixS3() }},
-	{`must be retrieved before it can be read`, (*drill).retrieveIfUnclaimed},
-	{`start without --backup-auto-restore`, (*drill).disableAutoRestore},
-	{`delete \S*/data/(\S+) to start without that data`, (*drill).abandonRestore},
-	{`List all members in --initial-cluster`, func(d *drill, _ advice) bool { return d.listMembers() }},
+// anywhere adapts a procedure that does not depend on which members the advice is about.
+func anywhere(do func(*drill) bool) func(*drill, advice) bool {
+	return func(d *drill, _ advice) bool { return do(d) }
 }
 
-// follow carries out one instruction, and reports whether there was one.
+// stepOf returns the first step with this action, or the zero Step.
+func stepOf(steps remedy.Remedy, action remedy.Action) remedy.Step {
+	if i := slices.IndexFunc(steps, func(s remedy.Step) bool { return s.Action == action }); i >= 0 {
+		return steps[i]
+	}
+	return remedy.Step{}
+}
+
+func advises(steps remedy.Remedy, action remedy.Action) bool {
+	return stepOf(steps, action).Action != ""
+}
+
+// follow carries out one step, and reports whether there was one.
 func (d *drill) follow(found diagnosis.Diagnosis) bool {
-	var all []advice
-	for _, h := range d.members {
-		if d.hasCurrentError(h) {
-			all = append(all, advice{text: h.exit, about: []*host{h}})
-		}
-	}
-	for _, f := range found.Findings {
-		about := filter(d.members, func(h *host) bool { return isAbout(found, f, h) })
-		lines := slices.Concat([]string{f.Advice}, f.Commands, f.Evidence)
-		all = append(all, advice{text: strings.Join(lines, "\n"), about: about})
-	}
-	for _, a := range all {
-		a.hasLeader, a.findings = found.Cluster.Leader != "", found.Findings
-		for _, r := range remediesIn(a.text) {
-			a.match = regexp.MustCompile(r.phrase).FindStringSubmatch(a.text)
-			d.preface = "Advice about " + cmp.Or(names(a.about), "the cluster") + `: "` + a.match[0] + `"` +
-				summarize(found)
-			d.advised = a.text
-			done := r.do(d, a)
-			d.preface, d.advised = "", ""
-			if done {
+	for _, a := range d.gatherAdvice(found) {
+		a.hasLeader, a.found = found.Cluster.Leader != "", found
+		for _, a.Step = range a.steps {
+			if d.carryOut(a) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+func (d *drill) gatherAdvice(found diagnosis.Diagnosis) (all []advice) {
+	for _, h := range filter(d.members, d.hasCurrentError) {
+		all = append(all, advice{steps: h.exitSteps, text: h.exit, about: []*host{h}, isFromExit: true})
+	}
+	for _, f := range found.Findings {
+		about := filter(d.members, func(h *host) bool { return isAbout(found, f, h) })
+		lines := slices.Concat([]string{f.Advice}, f.Commands, f.Evidence)
+		all = append(all, advice{steps: f.Remedy, text: strings.Join(lines, "\n"), about: about})
+	}
+	return all
+}
+
+func (d *drill) carryOut(a advice) bool {
+	do := procedures[a.Action]
+	if do == nil {
+		return false
+	}
+	d.preface = fmt.Sprintf("Advice about %s: %s%s", cmp.Or(names(a.about), "the cluster"), a.Action,
+		summarize(a.found))
+	d.advised = a.Step
+	defer func() { d.preface, d.advised = "", remedy.Step{} }()
+	return do(d, a)
 }
 
 // hasCurrentError reports whether the advice in h.exit still applies: no restart has got past that error.
@@ -119,7 +133,7 @@ func (d *drill) hasCurrentError(h *host) bool {
 
 // isAbout matches by address, because a moved disk takes its member's name to another host.
 func isAbout(found diagnosis.Diagnosis, f diagnosis.Finding, h *host) bool {
-	if strings.Contains(f.Problem, "runs with another data directory") { // the cluster may not know its address
+	if advises(f.Remedy, remedy.UseListedDirectory) { // the cluster may not know its address
 		return slices.Contains(f.Members, h.name)
 	}
 	isNamedHere := func(m diagnosis.MemberState) bool {
@@ -128,14 +142,6 @@ func isAbout(found diagnosis.Diagnosis, f diagnosis.Finding, h *host) bool {
 	}
 	return slices.Contains(f.Members, h.ip+":2379") || slices.Contains(f.Members, h.clientURL()) ||
 		slices.ContainsFunc(found.Members, isNamedHere)
-}
-
-// remediesIn returns the instructions in the order in which they appear in the text.
-func remediesIn(text string) []remedy {
-	at := func(r remedy) []int { return regexp.MustCompile(r.phrase).FindStringIndex(text) }
-	found := filter(remedies, func(r remedy) bool { return at(r) != nil })
-	slices.SortStableFunc(found, func(a, b remedy) int { return cmp.Compare(at(a)[0], at(b)[0]) })
-	return found
 }
 
 func names(hosts []*host) string {
@@ -200,7 +206,8 @@ func (d *drill) enableAutoReplace(a advice) bool {
 	if len(a.about) != 1 || a.about[0].autoReplace {
 		return false
 	}
-	if strings.Contains(a.text, "follow its steps") && (!a.hasLeader || d.Seed%2 == 0 && replacementIn(a) != nil) {
+	hasAlternative := advises(a.steps, remedy.GiveUpDirectory)
+	if hasAlternative && (!a.hasLeader || d.Seed%2 == 0 && replacementIn(a) != nil) {
 		return false
 	}
 	h := a.about[0]
@@ -209,22 +216,29 @@ func (d *drill) enableAutoReplace(a advice) bool {
 	return true
 }
 
-var replacement = regexp.MustCompile(`(?m)^  (balsa members replace (\w+) (\S+).*)\n.*`)
-
-// replacementIn returns the doctor's command and its next step, for the member at a host's URL, or else for that of its
-// directory.
-func replacementIn(a advice) (match []string) {
+// replacementIn returns the doctor's steps from its ReplaceMember on, for the member at a host's URL, or else for that
+// of its directory.
+func replacementIn(a advice) (steps remedy.Remedy) {
 	h := a.about[0]
-	for _, f := range a.findings {
-		for _, m := range replacement.FindAllStringSubmatch(f.Advice, -1) {
-			if m[3] == h.peerURL() || m[3] == "PEER-URL" && strings.Contains(f.Evidence[0], h.ip+":") {
-				return m
-			} else if m[2] == h.memberID() {
-				match = m
+	for _, f := range a.found.Findings {
+		for i, s := range f.Remedy {
+			switch {
+			case s.Action != remedy.ReplaceMember || !advises(f.Remedy[i:], remedy.JoinAt):
+			case s.PeerURL == h.peerURL() || s.PeerURL == "" && isListedAt(a.found, s.Member, h):
+				return f.Remedy[i:]
+			case s.Member == h.memberID():
+				steps = f.Remedy[i:]
 			}
 		}
 	}
-	return match
+	return steps
+}
+
+func isListedAt(found diagnosis.Diagnosis, id string, h *host) bool {
+	return slices.ContainsFunc(found.Members, func(m diagnosis.MemberState) bool {
+		urls := slices.Concat(m.ClientURLs, m.PeerURLs)
+		return m.ID.String() == id && (slices.Contains(urls, h.clientURL()) || slices.Contains(urls, h.peerURL()))
+	})
 }
 
 // replace carries out the doctor's steps.
@@ -232,22 +246,22 @@ func (d *drill) replace(a advice) bool {
 	if len(a.about) != 1 {
 		return false
 	}
-	m := replacementIn(a)
-	if m == nil {
+	steps := replacementIn(a)
+	if steps == nil {
 		return false
 	}
 	for _, h := range d.members { // after a swap, the member may be on another host
-		h.intact = h.intact && h.memberID() != m[2]
+		h.intact = h.intact && h.memberID() != steps[0].Member
 	}
 	d.reconfigured = true
 	d.stop(a.about[0])
-	command := d.parse(m[1], values{"PEER-URL": {a.about[0].peerURL()}})
-	return d.run(d.shell, command...).code == 0 && d.rejoinBy(a, m[0])
+	command := d.parse(steps[0].Command, values{"PEER-URL": {a.about[0].peerURL()}})
+	return d.run(d.shell, command...).code == 0 && d.rejoinBy(a, stepOf(steps, remedy.JoinAt))
 }
 
 // forceBest continues with the member that has most of production's writes.
 func (d *drill) forceBest(a advice) bool {
-	if a.hasLeader || !strings.Contains(a.text, forkedLogs) {
+	if a.hasLeader || !advises(a.steps, remedy.ForceNewCluster) {
 		return false
 	}
 	d.force(d.bestOf(filter(d.members, isRunning)))
@@ -265,48 +279,49 @@ func (d *drill) bestOf(hosts []*host) *host {
 // removeUnknown removes a member that no host runs, as after a revert or a move.
 func (d *drill) removeUnknown(a advice) bool {
 	mayBeIt := func(h *host) bool { return d.read(h, false) == nil }
-	return a.hasLeader && !slices.ContainsFunc(a.about, mayBeIt) && d.runPrinted(d.shell, a.match[0]).code == 0
+	isGone := a.Command != "" && a.hasLeader && !slices.ContainsFunc(a.about, mayBeIt)
+	return isGone && d.runPrinted(d.shell, a.Command).code == 0
 }
 
 func (d *drill) rejoin(a advice) bool {
-	if len(a.about) == 1 && a.text == a.about[0].exit {
-		return d.rejoinBy(a, "") // the URLs in an error are those from before the exit
+	if a.isFromExit {
+		return d.rejoinBy(a, remedy.Step{}) // the URLs in an error are those from before the exit
 	}
-	return d.rejoinBy(a, a.text)
+	return d.rejoinBy(a, stepOf(a.steps, remedy.JoinAt))
 }
 
-func (d *drill) rejoinBy(a advice, steps string) bool {
+func (d *drill) rejoinBy(a advice, join remedy.Step) bool {
 	if len(a.about) != 1 || !a.hasLeader {
 		return false
 	}
 	if only := d.onlyOn(a.about[0]); len(only) > 0 {
 		d.fail(adviceWorks, "only %s has %s, but the advice is to discard them: %s", a.about[0], describe(only), a.text)
 	}
-	d.joinBy(steps, a.about[0])
+	d.joinBy(join, nil, a.about[0])
 	return true
 }
 
 // joinEmpty starts servers with empty directories and --join.
-func (d *drill) joinEmpty(hosts ...*host) { d.joinBy("", hosts...) }
+func (d *drill) joinEmpty(hosts ...*host) { d.joinBy(remedy.Step{}, nil, hosts...) }
 
-// joinBy is joinEmpty, with the commands and URLs of printed steps.
-func (d *drill) joinBy(steps string, hosts ...*host) {
+// joinBy is joinEmpty, with a printed --join, and the printed commands that move data aside.
+func (d *drill) joinBy(join remedy.Step, moves []string, hosts ...*host) {
 	d.stop(hosts...)
 	for _, h := range hosts {
 		d.logf("  move the data directory of %s aside", h)
 		d.mount(h)
 		d.stop(h)
-		d.emptyBy(steps, h)
+		d.emptyBy(moves, h)
 		h.joins, h.emptied, d.reconfigured = true, true, true
-		h.printedFlags = d.joinFlags(h, steps)
+		h.printedFlags = d.joinFlags(h, join)
 	}
 	d.start(hosts...)
 }
 
-// emptyBy runs the command for a fenced survivor, if the steps have one.
-func (d *drill) emptyBy(steps string, h *host) {
+// emptyBy runs the command for a fenced survivor, if there is one.
+func (d *drill) emptyBy(moves []string, h *host) {
 	state, _ := datadir.Inspect(vfs.OS(), h.data()) // it may have none
-	commands := filter(commandsIn(steps, `\(cd `), func(line string) bool { return isFor(line, h.memberID()) })
+	commands := filter(moves, func(line string) bool { return isFor(line, h.memberID()) })
 	if len(commands) == 0 || state.Successor == 0 {
 		d.moveAside(h)
 		return
@@ -317,7 +332,7 @@ func (d *drill) emptyBy(steps string, h *host) {
 }
 
 func (d *drill) emptyForRestore(a advice) bool {
-	named := filter(d.members, func(h *host) bool { return h.ip == a.match[1] })
+	named := filter(d.members, func(h *host) bool { return h.ip+":2380" == a.Address })
 	for _, h := range named {
 		if only := d.onlyOn(h); len(only) > 0 {
 			d.fail(adviceWorks, "only %s has %s, but the advice is to discard them: %s", h, describe(only), a.text)
@@ -352,6 +367,11 @@ func (d *drill) chooseCluster(a advice) bool {
 	return true
 }
 
+// recoverOrForce takes either option for forked logs.
+func (d *drill) recoverOrForce(a advice) bool {
+	return d.Seed%2 == 0 && d.forceBest(a) || d.recoverIfNoQuorum(a)
+}
+
 func (d *drill) recoverIfNoQuorum(a advice) bool {
 	if a.hasLeader {
 		return false
@@ -372,8 +392,14 @@ func (d *drill) restoreIfMissing(a advice) bool {
 }
 
 func (d *drill) promote(a advice) bool {
-	fill := values{"BACKUP-URL": {archiveURL}, "HISTORY": {a.match[1]}}
-	return d.run(d.shell, d.parse(d.commandIn(a.text, "balsa backup promote"), fill)...).code == 0
+	fill := values{"BACKUP-URL": {archiveURL}, "HISTORY": {a.History}}
+	return a.History != "" && a.Command != "" && d.run(d.shell, d.parse(a.Command, fill)...).code == 0
+}
+
+// promoteNamed keeps the history in --backup-history, if that is production's.
+func (d *drill) promoteNamed(a advice) bool {
+	a.Command = stepOf(a.steps, remedy.PromoteHistory).Command
+	return a.History == d.history && d.promote(a) && d.restartExited(a)
 }
 
 // retrieveIfUnclaimed ends cold storage if the archive has lost all claims. With one, old histories must block nothing.
@@ -421,14 +447,14 @@ func (d *drill) abandonRestore(a advice) bool {
 	}
 	h := a.about[0]
 	d.stop(h)
-	d.logf("  delete %s on %s", a.match[1], h)
-	must(os.RemoveAll(filepath.Join(h.data(), a.match[1])))
+	d.logf("  delete %s on %s", a.File, h)
+	must(os.RemoveAll(filepath.Join(h.data(), a.File)))
 	d.start(h)
 	return true
 }
 
 func (d *drill) disableAutoRestore(a advice) bool {
-	if len(d.claimed) > 0 || len(a.about) == 0 || a.text != a.about[0].exit {
+	if len(d.claimed) > 0 || !a.isFromExit {
 		return false
 	}
 	d.mayFork()

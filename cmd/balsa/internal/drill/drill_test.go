@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
@@ -31,9 +32,9 @@ type drill struct {
 
 	random    *rand.Rand // the current step's
 	crashIn   *atomic.Int64
-	crashedAt time.Time // when a server last crashed because of it
-	preface   string    // is printed before the next line of the story
-	advised   string    // the text that the operator is carrying out, if any
+	crashedAt time.Time   // when a server last crashed because of it
+	preface   string      // is printed before the next line of the story
+	advised   remedy.Step // what the operator is carrying out, if anything
 
 	network   *memnet.Network
 	disks     *disks

@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -36,7 +37,8 @@ type host struct {
 
 	server     *process // nil unless it runs
 	restartAt  time.Time
-	exit       string // the error with which the server has stopped by itself
+	exit       string        // the error with which the server has stopped by itself
+	exitSteps  remedy.Remedy // those in exit
 	off, cut   bool
 	untrusted  bool // its peer certificate is from another CA
 	full       atomic.Bool
@@ -266,7 +268,7 @@ func (d *drill) collectExit(h *host) {
 		h.restartAt = time.Now().Add(restartDelay)
 	}
 	if exit := p.failure(); exit != h.exit {
-		h.exit = exit
+		h.exit, h.exitSteps = exit, p.advice()
 		d.logf("  %s exits with %d: %s", h, p.code, exit)
 	}
 	d.checkExit(h)
@@ -288,7 +290,7 @@ func (d *drill) run(h *host, args ...string) *process {
 	p := d.runSilently(h, args...)
 	if p.killed.Load() {
 		d.logf("  the command crashes while it changes its files")
-		if p = d.run(h, args...); strings.Contains(p.failure(), "move that one away") { // it had just completed
+		if p = d.run(h, args...); advises(p.advice(), remedy.ClearTarget) { // it had just completed
 			d.moveAside(h)
 			return d.run(h, args...)
 		}

@@ -3,7 +3,6 @@ package drill
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -195,8 +194,6 @@ func (d *drill) verifyArchive() {
 	}
 }
 
-var suggestedUndo = regexp.MustCompile(`run\n  (balsa undo .*)`)
-
 // undoMistake deletes keys one at a time, as kube-apiserver does, and runs the command that undo suggests.
 func (d *drill) undoMistake() {
 	if d.faulty || d.hasCorrupted() || d.crashIn != nil {
@@ -216,8 +213,8 @@ func (d *drill) undoMistake() {
 	if d.Backup && d.random.IntN(2) == 0 {
 		d.succeeds("undo", "--prefix", prefix, "--yes", "--from", archiveURL, "--identity", d.identityFile,
 			"--time", before.Format(time.RFC3339Nano))
-	} else if m := suggestedUndo.FindStringSubmatch(d.command("undo", "--prefix", prefix).String()); m != nil {
-		d.runPrinted(d.shell, m[1]+" --yes")
+	} else if printed := commandsIn(d.command("undo", "--prefix", prefix).String(), "balsa undo"); printed != nil {
+		d.runPrinted(d.shell, printed[0]+" --yes")
 	}
 	if got := d.command("get", "--prefix", prefix).stdout.String(); strings.Count(got, "value") != 3 {
 		d.fail(adviceWorks, "undo has not restored all three keys:\n%s", got)

@@ -1,11 +1,12 @@
 package drill
 
 import (
-	"regexp"
+	"encoding/json"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 )
 
@@ -166,20 +167,18 @@ func (d *drill) startStaging(h *host) {
 	}
 }
 
-var separation = regexp.MustCompile(`balsa snapshot restore \S+ --data-dir (\S+).*`)
-
 // separate makes a cluster of its own from a copy, if the copy's error says how.
 func (d *drill) separate(c *host) {
-	m := separation.FindStringSubmatch(c.exit)
-	if m == nil {
+	step := stepOf(c.exitSteps, remedy.SeparateCopy)
+	if step.Command == "" {
 		return
 	}
 	defer d.postponeCrash()()
 	d.stop(c)
-	if p := d.runPrinted(c, m[0]); p.code != 0 {
+	if p := d.runPrinted(c, step.Command); p.code != 0 {
 		d.fail(adviceWorks, "the command that %s has printed fails: %s", c, p.failure())
 	}
-	c.flags = []string{"--data-dir", m[1]}
+	c.flags = []string{"--data-dir", d.withRoot(step.NewDir, hostRoot)}
 	d.start(c)
 	if !d.await(reactionTime, func() bool { return d.write(c) != nil }) {
 		d.fail(adviceWorks, "%s does not serve as a separate cluster: %s", c, c.exit)
@@ -215,15 +214,16 @@ func (d *drill) replaceHost(h *host) {
 	}
 }
 
-var loggedRemoval = regexp.MustCompile(`balsa members remove \w+ --endpoints [^\s"]+`)
-
 // removalIn returns the command with which a server's log says to end its wait.
 func (d *drill) removalIn(h *host) []string {
-	line := loggedRemoval.FindString(h.server.stderr.String())
-	if line == "" {
-		d.fail(adviceWorks, "%s does not log how to remove its namesake: %s", h, h.server)
+	var logged string
+	for line := range strings.Lines(h.server.stderr.String()) {
+		var entry struct{ Advice string }
+		if json.Unmarshal([]byte(line), &entry) == nil && entry.Advice != "" {
+			logged += entry.Advice + "\n"
+		}
 	}
-	return d.parse(line, nil)
+	return d.parse(d.commandIn(logged, "balsa members remove"), nil)
 }
 
 // rebootBesideSuccessor starts a host's successor while that host reboots. Both must end up as members.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 )
 
@@ -85,19 +86,16 @@ func withoutFlag(args []string, flag string) []string {
 	return args
 }
 
-var joinStep = regexp.MustCompile(`--join (http\S+) in place of --initial-cluster.*`)
-
-// joinFlags returns a server's flags after the change that the steps ask for, or nil if they have no URL to join.
-func (d *drill) joinFlags(h *host, steps string) []string {
-	m := joinStep.FindStringSubmatch(steps)
-	if m == nil {
+// joinFlags returns a server's flags after the change that a step asks for, or nil if it has no URL to join.
+func (d *drill) joinFlags(h *host, join remedy.Step) []string {
+	if join.Endpoints == "" || placeholder.MatchString(join.Endpoints) {
 		return nil
 	}
-	if d.AutoRestore && !strings.Contains(m[0], "with --backup-auto-restore, set both") {
-		d.fail(adviceWorks, "this step turns off the automatic restore: %s", m[0])
-	}
-	return append(withoutFlag(d.serverFlags(h), "--join"), "--join", m[1])
+	return append(withoutFlag(d.serverFlags(h), "--join"), d.flagsIn(join)...)
 }
+
+// flagsIn returns the words of a step whose command is flags.
+func (d *drill) flagsIn(s remedy.Step) []string { return d.parse("balsa "+s.Command, nil) }
 
 var eviction = regexp.MustCompile(`balsa members? (?:replace|remove) (\w+)|[Mm]ember (\w+) belongs to the old cluster`)
 

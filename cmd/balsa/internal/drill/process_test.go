@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/buildinfo"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/transport"
 )
@@ -43,6 +44,7 @@ type process struct {
 
 	mu    sync.Mutex
 	owned []io.Closer
+	steps remedy.Remedy
 }
 
 // hostRoot stands for the directory with a host's files, in arguments and in output.
@@ -66,7 +68,7 @@ func (d *drill) spawn(h *host, args ...string) *process {
 		Version: buildinfo.DevVersion, Program: "balsa", Stdin: strings.NewReader(""),
 		Stdout: &p.stdout, Stderr: slowLog{p},
 		Getenv: func(name string) string { return env[name] }, Environ: func() []string { return nil },
-		IsTerminal: func(io.Writer) bool { return false },
+		IsTerminal: func(io.Writer) bool { return false }, OnAdvice: p.record,
 	}
 	var own []string
 	for _, arg := range args {
@@ -162,6 +164,19 @@ func (l listener) Accept() (net.Conn, error) {
 func (p *process) failure() string {
 	_, text, _ := strings.Cut("\n"+p.stderr.String(), "\nError: ")
 	return strings.TrimSpace(text)
+}
+
+func (p *process) record(steps remedy.Remedy) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.steps = remedy.Join(p.steps, steps)
+}
+
+// advice returns the steps in the output and the error of the process.
+func (p *process) advice() remedy.Remedy {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.steps
 }
 
 func (p *process) String() string {

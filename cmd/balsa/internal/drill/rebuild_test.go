@@ -5,12 +5,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The procedures of the manual that make a new cluster. Hosts that are off miss them, and return with their old data.
@@ -131,8 +131,8 @@ func (d *drill) restoreFileBy(command string, s saved) bool {
 		if strings.Contains(p.stderr.String(), "cannot read the archive") {
 			d.mayLowerRevision = true
 		}
-		if m := sameState.FindStringSubmatch(p.stdout.String()); m != nil {
-			bump = strings.Fields(m[1])
+		if same := stepOf(p.advice(), remedy.RestoreOthers); same.Command != "" {
+			bump = d.flagsIn(same)
 		}
 		return true
 	})
@@ -188,9 +188,6 @@ func (d *drill) restoreByEtcdutl() {
 	})
 }
 
-// sameState is the flags that the other members need.
-var sameState = regexp.MustCompile(`with (--[-\w ]+),? first`)
-
 // target is the point that a restore of the archive asks for.
 type target int
 
@@ -238,7 +235,7 @@ func (d *drill) restoreArchiveBy(command string, choice target) bool {
 			d.throttleS3(h)
 		}
 		p := d.run(h, append(args, point...)...)
-		if strings.Contains(p.failure(), "--history") && d.history != "" && !slices.Contains(point, "--history") {
+		if advises(p.advice(), remedy.NameHistory) && d.history != "" && !slices.Contains(point, "--history") {
 			p = d.run(h, slices.Concat(args, point, []string{"--history", d.history})...)
 		}
 		if p.code != 0 && isCertain {
@@ -247,8 +244,8 @@ func (d *drill) restoreArchiveBy(command string, choice target) bool {
 			return false
 		}
 		d.usePrintedServer(p)
-		if m := sameState.FindStringSubmatch(p.stdout.String()); m != nil {
-			point = strings.Fields(m[1])
+		if same := stepOf(p.advice(), remedy.RestoreOthers); same.Command != "" {
+			point = d.flagsIn(same)
 		}
 		if len(later) > 0 {
 			if kept := d.contentsOf(h.data()).among(later); len(kept) > 0 {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 )
 
@@ -74,12 +75,14 @@ func (d *drill) recoverOrRestore(chosen *host, mayRestore bool) bool {
 
 // reportCommand returns the first command of a recovery. If the advice only names another one, that must lead to it.
 func (d *drill) reportCommand() string {
-	const report = "balsa recover report"
-	if printed := commandsIn(d.advised, report); len(printed) > 0 {
-		return printed[0]
+	named := "balsa recover"
+	switch d.advised.Action {
+	case remedy.StartRecovery, remedy.RecoverReadable:
+		return d.advised.Command
+	case remedy.PlanRecovery, remedy.RecoverLastCopy, remedy.CompareHistories:
+		named = cmp.Or(d.advised.Command, named)
 	}
-	named := append(commandsIn(d.advised, "balsa recover plan"), "balsa recover")[0]
-	return d.commandIn(d.runSilently(d.shell, d.parse(named, nil)...).String(), report)
+	return d.commandIn(d.runSilently(d.shell, d.parse(named, nil)...).String(), "balsa recover report")
 }
 
 func (d *drill) reportSurvivors(hosts []*host) (survivors []survivor) {
@@ -100,8 +103,8 @@ func (d *drill) reportSurvivors(hosts []*host) (survivors []survivor) {
 // isFor reports whether the comment of a command names a member.
 func isFor(line, member string) bool { return strings.HasSuffix(line, "(member "+member+")") }
 
-// applyPlan runs the commands that a plan has printed, and returns the output of the last one.
-func (d *drill) applyPlan(plan *process, survivors []survivor) (steps string) {
+// applyPlan runs the commands that a plan has printed, and returns the last one.
+func (d *drill) applyPlan(plan *process, survivors []survivor) (last *process) {
 	commands := commandsIn(plan.stdout.String(), "balsa recover apply")
 	if len(commands) != len(survivors) {
 		d.fail(adviceWorks, "there are %d survivors, but the plan says: %s", len(survivors), plan)
@@ -116,25 +119,29 @@ func (d *drill) applyPlan(plan *process, survivors []survivor) (steps string) {
 			d.fail(adviceWorks, "the plan cannot be applied on %s: %s", on[0], p.failure())
 		}
 		d.checkServerCommands(p)
-		steps = p.stdout.String()
+		last = p
 	}
-	return steps
+	return last
 }
 
 var clientAddress = regexp.MustCompile(`[\d.]+:2379`)
 
 // startRecovered follows the steps that "balsa recover apply" has printed.
-func (d *drill) startRecovered(steps string, kept survivor, reachable []*host, promised []*write) {
+func (d *drill) startRecovered(apply *process, kept survivor, reachable []*host, promised []*write) {
 	// The survivor may have moved since it published its URL, or never have published one.
-	steps = clientAddress.ReplaceAllString(steps, kept.ip+":2379")
-	steps = strings.ReplaceAll(steps, "CLIENT-URL", kept.clientURL())
-	join := joinStep.FindString(steps)
-	if join != "" && kept.report.Store.Auth && !strings.Contains(join, "BALSA_USER") {
-		d.fail(adviceWorks, "a member needs a login to join, but the step is: %s", join)
+	update := func(text string) string {
+		return strings.ReplaceAll(clientAddress.ReplaceAllString(text, kept.ip+":2379"), "CLIENT-URL", kept.clientURL())
+	}
+	steps, join := update(apply.stdout.String()), stepOf(apply.advice(), remedy.JoinAt)
+	if join.Command != "" {
+		join.Command, join.Endpoints = update(join.Command), kept.clientURL()
+		if kept.report.Store.Auth && !strings.Contains(steps, "BALSA_USER") {
+			d.fail(adviceWorks, "a member needs a login to join, but the steps are: %s", steps)
+		}
 	}
 	kept.printedFlags = d.serverFlags(kept.host) // its usual configuration, which may have --join
 	others := d.startInitial([]*host{kept.host}, reachable, promised, "the recovery")
-	d.joinBy(steps, others...)
+	d.joinBy(join, commandsIn(steps, `\(cd `), others...)
 
 	defer d.postponeCrash()()
 	d.runSilently(d.laptop, d.parse(d.commandIn(steps, "balsa doctor"), nil)...) // check follows its advice
@@ -186,8 +193,6 @@ func (d *drill) recoverIdle(h *host) {
 	}
 }
 
-var deadFlag = regexp.MustCompile(`add (--dead) (\S+)`)
-
 // planRecovery runs "balsa recover plan" again and again, and does what it says.
 func (d *drill) planRecovery(flags []string, survivors []survivor, best survivor) (*process, []survivor) {
 	for {
@@ -196,18 +201,21 @@ func (d *drill) planRecovery(flags []string, survivors []survivor, best survivor
 			args = append(args, s.path)
 		}
 		p := d.run(d.laptop, append(args, flags...)...)
-		asks := func(flag string) bool { return strings.Contains(p.failure(), flag) && !slices.Contains(flags, flag) }
+		flagsOf := func(action remedy.Action) []string { return d.flagsIn(stepOf(p.advice(), action)) }
+		asks := func(action remedy.Action) bool {
+			return advises(p.advice(), action) && !slices.Contains(flags, flagsOf(action)[0])
+		}
 		switch fewer := onePerMember(survivors, best); {
-		case asks("--survivor"):
-			flags = append(flags, "--survivor", best.report.Member.String())
-		case asks("--dead"):
-			flags = append(flags, deadFlag.FindStringSubmatch(p.failure())[1:]...)
-		case asks("--force"):
-			flags = append(flags, "--force")
-		case asks("pass only") && len(fewer) < len(survivors):
+		case asks(remedy.ChooseSurvivor):
+			flags = append(flags, flagsOf(remedy.ChooseSurvivor)[0], best.report.Member.String())
+		case asks(remedy.DeclareDead):
+			flags = append(flags, flagsOf(remedy.DeclareDead)...)
+		case asks(remedy.ForceRecovery):
+			flags = append(flags, flagsOf(remedy.ForceRecovery)...)
+		case advises(p.advice(), remedy.DropReports) && len(fewer) < len(survivors):
 			survivors = fewer
-		case d.Backup && strings.Contains(p.stdout.String(), "pass --backup-url"):
-			flags = append(flags, "--backup-url", archiveURL)
+		case d.Backup && asks(remedy.CompareArchive):
+			flags = append(flags, flagsOf(remedy.CompareArchive)[0], archiveURL)
 		default:
 			return p, survivors
 		}

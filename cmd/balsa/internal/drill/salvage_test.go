@@ -16,6 +16,10 @@ func (d *drill) salvageLastCopy(a advice) bool {
 	return d.isAboutLastCopy(a) && d.salvageAndRestore(a.about[0])
 }
 
+func (d *drill) salvageSuccessor(a advice) bool {
+	return d.salvageLastCopy(a) || len(a.about) == 1 && d.salvageAndRestore(a.about[0])
+}
+
 // recoverIfRepairFails gives the members time to repair each other's stores.
 func (d *drill) recoverIfRepairFails(a advice) bool {
 	cannotRebuild := func(h *host) bool {
@@ -34,7 +38,7 @@ func (d *drill) salvageAndRestore(h *host) bool {
 	d.stop(h)
 	s := saved{path: d.newPath("salvaged") + ".db"}
 	fill := values{"DATA-DIR": {dataDir}, "FILE": {s.path}}
-	p := d.run(h, d.parse(d.commandIn(d.advised, "balsa data salvage"), fill)...)
+	p := d.run(h, d.parse(d.advised.Command, fill)...)
 	if !exists(s.path) {
 		return d.restoreAnything()
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/undo"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/users"
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/serverlog"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/grpclog"
@@ -46,6 +47,7 @@ func Run(ctx context.Context, a *cli.App, args []string) int {
 	if errors.As(err, &ended) {
 		return ended.Code
 	}
+	a.Advise(remedy.Of(err))
 	if a.AsEtcd { // includes an invalid setting, which is found before the server has a logger
 		err = logging.Fatal(serverlog.New(a.Stderr, slog.LevelInfo, "json"), err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 )
@@ -151,8 +152,8 @@ func ExplainArchive(a *cli.App, err error) error {
 	case errors.Is(err, balsa.ErrArchiveEncrypted):
 		return cli.InputError("%w: set --identity to a file with the private key of one of --backup-recipients", err)
 	case errors.Is(err, balsa.ErrAmbiguousHistory):
-		return cli.InputError(`%w; pass its ID as --history, or make it current with "%s backup promote"`, err,
-			a.Program)
+		name := remedy.Do(remedy.NameHistory, "pass its ID as --history")
+		return cli.InputError(`%w; %w, or make it current with "%s backup promote"`, err, name.Err(), a.Program)
 	case errors.Is(err, balsa.ErrNotArchived):
 		return fmt.Errorf(`%w; "%s backup list" shows the restorable ranges`, err, a.Program)
 	case errors.Is(err, balsa.ErrArchiveEmpty):

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/restore"
@@ -100,7 +101,8 @@ func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags,
 	at := result.From
 	fmt.Fprintf(a.Stdout, "That is the state of %s.\n", describePoint(at))
 	// A revision or a time is not enough: leases and users change without a revision, and the archive may grow.
-	m.printNextSteps(a, cmd, result.Cluster, fmt.Sprintf("with --history %s --index %d --bump-revision %d",
-		at.History, at.Index, result.Raised))
+	same := remedy.Args{Flags: fmt.Sprintf("--history %s --index %d --bump-revision %d", at.History, at.Index,
+		result.Raised)}
+	m.printNextSteps(a, cmd, result.Cluster, same.Do(remedy.RestoreOthers, "with {command}"))
 	return nil
 }

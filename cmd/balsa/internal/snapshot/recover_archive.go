@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 )
@@ -21,8 +22,8 @@ func compareArchive(cmd *cobra.Command, a *cli.App, p *recovery.Plan, url string
 		return ""
 	}
 	if url == "" {
-		return "\nIf the cluster has continuous backup, the archive may have newer writes: pass --backup-url to " +
-			"compare.\n"
+		return a.Advise(remedy.Do(remedy.CompareArchive,
+			"\nIf the cluster has continuous backup, the archive may have newer writes: pass {command} to compare.\n"))
 	}
 	highest := archivedRevision(cmd.Context(), a, url)
 	if highest > store.Revision && !cmd.Flags().Changed("bump-revision") {

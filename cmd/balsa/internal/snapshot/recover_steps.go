@@ -41,7 +41,7 @@ func printApplied(a *cli.App, p *recovery.Plan, member recovery.ID, dir string) 
 		"Start "+self.Label()+" as its usual user, and with its usual configuration, which has its settings for TLS "+
 			"and backups.",
 		emptyStep(p),
-		joinStep(p, urls),
+		joinStep(a, p, self.ClientURLs),
 		shell.Step(check, a.Program+" doctor --endpoints "+urls,
 			a.Program+" snapshot save recovered.db --endpoints "+urls)))
 }
@@ -75,7 +75,7 @@ func moveCommand(dir, name string) string {
 	return fmt.Sprintf(format, shell.Path(dir), name, datadir.WALDir, strings.Join(files, " "))
 }
 
-func joinStep(p *recovery.Plan, urls string) string {
+func joinStep(a *cli.App, p *recovery.Plan, urls []string) string {
 	var names []string
 	for _, m := range p.Others() {
 		names = append(names, m.Label())
@@ -86,7 +86,7 @@ func joinStep(p *recovery.Plan, urls string) string {
 	step := fmt.Sprintf("Start each other member (%s) as its usual user, with its usual configuration, and with %s. "+
 		"If the client URL of %s has changed, use the new one. A member that was declared dead needs an empty data "+
 		"directory that its user owns. If its configuration is lost, copy that of %[3]s, and change the name, the "+
-		"URLs and the certificates.", strings.Join(names, ", "), condition.JoinFlags(urls),
+		"URLs and the certificates.", strings.Join(names, ", "), a.Advise(condition.JoinFlags(strings.Join(urls, ","))),
 		p.Member(p.Survivor).Label())
 	if p.Chosen().Store.Auth {
 		step += " Authentication is on: set BALSA_USER and BALSA_PASSWORD to a user with the root role."

@@ -20,6 +20,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/restore"
@@ -179,8 +180,8 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 	if mayHaveWrites && !r.drill {
 		warnOfArchivedWrites(cmd.Context(), a, url, source, result.Revision-result.Raised)
 	}
-	same := fmt.Sprintf("from the same backup, with --bump-revision %d,", result.Raised)
-	m.printNextSteps(a, cmd, result.Cluster, same)
+	same := remedy.Args{Flags: fmt.Sprintf("--bump-revision %d", result.Raised)}
+	m.printNextSteps(a, cmd, result.Cluster, same.Do(remedy.RestoreOthers, "from the same backup, with {command},"))
 	return nil
 }
 
@@ -240,8 +241,9 @@ func describeContent(c detach.Content) string {
 }
 
 func dirInUse(err error) error {
-	return cli.InputError("%w: choose a new directory with --data-dir, or move that one away. Of a mount point or a "+
-		"symbolic link, move only the contents", err)
+	move := remedy.Do(remedy.ClearTarget,
+		"move that one away. Of a mount point or a symbolic link, move only the contents")
+	return cli.InputError("%w: choose a new directory with --data-dir, or %w", err, move.Err())
 }
 
 // chownCommand also names the targets of symbolic links, which "chown -R" does not follow.
@@ -260,7 +262,7 @@ func chownCommand(dir string) string {
 }
 
 // printNextSteps prints how to start the cluster. same says how the other members get the same state.
-func (m *newMember) printNextSteps(a *cli.App, cmd *cobra.Command, cluster uint64, same string) {
+func (m *newMember) printNextSteps(a *cli.App, cmd *cobra.Command, cluster uint64, same remedy.Remedy) {
 	c := m.server
 	words := append([]string{a.Program, "server"}, serverflags.ServerFlags(cmd)...)
 	if urls := c.MissingListenPeerURLs(); urls != "" {
@@ -285,6 +287,6 @@ func (m *newMember) printNextSteps(a *cli.App, cmd *cobra.Command, cluster uint6
 		}
 	}
 	restoreOthers := fmt.Sprintf("Restore %s %s first. Each must report cluster %x, as %s does, or the others reject "+
-		"it.", strings.Join(others, " and "), same, cluster, c.Config.Name)
+		"it.", strings.Join(others, " and "), a.Advise(same), cluster, c.Config.Name)
 	fmt.Fprintln(a.Stdout, shell.Steps(restoreOthers, chown, start))
 }
