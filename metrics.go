@@ -11,7 +11,7 @@ import (
 //
 // Package balsaprom, a separate module, exports both to Prometheus.
 func (n *Node[C, R]) Metrics(to trace.Sink) {
-	s := sample{n.Status(), n.Connections()}
+	s := sample{n.Status(), n.Connections(), n.Err()}
 	for _, m := range metrics {
 		m.read(&s, func(label string, value float64) { to.Value(m.Metric, label, value) })
 	}
@@ -30,6 +30,7 @@ func Metrics() []trace.Metric {
 type sample struct {
 	Status
 	connections []Connection
+	err         error // of Node.Err
 }
 
 // metric is a Metric and the function that reads its values.
@@ -80,7 +81,7 @@ var metrics = []metric{
 	gauge("balsa_groups_lagging", "Groups whose commands this member applies more than an election timeout late.",
 		func(s *sample) float64 { return boolValue(s.Lag != "") }),
 	gauge("balsa_groups_stopped", "Groups that have stopped on this member, after a failure or its removal.",
-		func(s *sample) float64 { return boolValue(s.Stopped != "" && s.Stopped != ErrClosed.Error()) }),
+		func(s *sample) float64 { return boolValue(s.err != nil && s.err != ErrClosed) }),
 	gauge("balsa_groups_repairing", "Groups whose corrupt data this member is repairing.",
 		func(s *sample) float64 { return boolValue(s.Repair != "") }),
 	gauge("balsa_groups_backup_overdue",

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/hosterr"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 )
@@ -38,8 +39,8 @@ func (g *applierGroup) checkRecoverable(s *raft.LogState) error {
 		lost = errorf("%w (%s)", lost, d.Diagnosis())
 	}
 	if !slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID != g.host.config.ID }) {
-		return errorf("balsa: %s: %w, and there is no other member: put the state machine's files back, or "+
-			"restore a backup", g.host.config.Dir, lost)
+		return errorf("balsa: %s: %w, and %w: put the state machine's files back, or "+
+			"restore a backup", g.host.config.Dir, lost, hosterr.ErrNoOtherMember)
 	}
 	g.host.logger.Error("the state machine has lost its state, and applies nothing until it has received a snapshot",
 		"group", uint64(g.id), "had", uint64(g.shared.recovery.minIndex), "error", lost)

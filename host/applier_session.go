@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa/host/internal/session"
+	"github.com/balsa-raft/balsa/internal/hosterr"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -49,8 +50,7 @@ func rejection(v session.Verdict) error {
 	case session.Expired:
 		return errorf("%w: %w", ErrNotCommitted, ErrSessionExpired)
 	case session.WindowFull:
-		return errorf("%w: %w: the session still has an open command too far back; complete or release it first",
-			ErrNotCommitted, ErrOverloaded)
+		return errorf("%w: %w: %w", ErrNotCommitted, ErrOverloaded, hosterr.ErrSessionWindow)
 	}
 	return errorf("%w: the session has released the command", ErrUnknownOutcome)
 }

@@ -1,9 +1,8 @@
 package host
 
 import (
-	"fmt"
-
 	"github.com/balsa-raft/balsa/host/internal/session"
+	"github.com/balsa-raft/balsa/internal/hosterr"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -42,6 +41,6 @@ func checkVersion(m Machine, version uint32, i raft.Index) error {
 	if version <= supported {
 		return nil
 	}
-	return fmt.Errorf("at entry %d the cluster uses commands of version %d, and this binary supports version %d: "+
-		"start this member with the newer binary", i, version, supported)
+	return errorf("at entry %d the cluster uses commands of version %d, and this binary supports version %d: %w",
+		i, version, supported, hosterr.ErrOldBinary)
 }

@@ -57,7 +57,7 @@ func currentTerm(stable raft.StableStore) (uint64, error) {
 		return math.MaxUint64, nil
 	}
 	term, err := stable.GetUint64([]byte("CurrentTerm"))
-	if err != nil && err.Error() != "not found" { // hashicorp/raft compares the text too
+	if err != nil && !isNotFound(err) {
 		return 0, err
 	}
 	if term == 0 {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -81,7 +82,7 @@ func (p Program) call(t testing.TB, name, path string, request keyValue) (respon
 	var err error
 	proctest.Await(t, name+" to serve "+path, func() bool {
 		response, err = p.request(name, http.MethodPost, path, body)
-		return err == nil || !strings.HasPrefix(err.Error(), "503 ")
+		return !errors.Is(err, errUnavailable)
 	})
 	if err != nil {
 		t.Fatalf("%s of %s: %v", path, name, err)
@@ -91,6 +92,8 @@ func (p Program) call(t testing.TB, name, path string, request keyValue) (respon
 
 // ClientSocket returns the file name of a member's client socket. etcd requires the form of a host and a port.
 func ClientSocket(name string) string { return name + ":2379" }
+
+var errUnavailable = errors.New("503 Service Unavailable")
 
 func (p Program) request(name, method, path string, body []byte) ([]byte, error) {
 	client := http.Client{Timeout: proctest.Timeout, Transport: &http.Transport{
@@ -108,7 +111,12 @@ func (p Program) request(name, method, path string, body []byte) ([]byte, error)
 		return nil, err
 	}
 	defer r.Body.Close()
-	if body, err = io.ReadAll(r.Body); err == nil && r.StatusCode != http.StatusOK {
+	body, err = io.ReadAll(r.Body)
+	switch {
+	case err != nil:
+	case r.StatusCode == http.StatusServiceUnavailable:
+		err = fmt.Errorf("%w: %s", errUnavailable, body)
+	case r.StatusCode != http.StatusOK:
 		err = fmt.Errorf("%s: %s", r.Status, body)
 	}
 	return body, err

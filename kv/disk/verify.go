@@ -130,11 +130,8 @@ func (s *store) verifyFiles(files pebblevfs.FS, dir, manifest string) (live map[
 
 // corruptTable adds the file's path to Pebble's error about a table, which has only its number.
 func corruptTable(dir string, err error) error {
-	var number int
-	if _, rest, ok := strings.Cut(err.Error(), "backing file "); ok {
-		if _, notNumber := fmt.Sscanf(rest, "%d", &number); notNumber == nil {
-			dir = path.Join(dir, fmt.Sprintf("%06d%s", number, tableSuffix))
-		}
+	if number, ok := tableOf(err); ok {
+		dir = path.Join(dir, fmt.Sprintf("%06d%s", number, tableSuffix))
 	}
 	return unreadable(dir, err)
 }

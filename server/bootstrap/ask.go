@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 )
 
 const (
@@ -205,7 +206,8 @@ func (s *starter) failedCall(err error) (response, error) {
 	if errors.As(err, new(*unreachableError)) {
 		return response{peers: startup.Silent, cause: err}, nil
 	}
-	if isOneOf(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound, rpctypes.ErrGRPCPermissionDenied,
+	if etcderr.IsOrExtends(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound,
+		rpctypes.ErrGRPCPermissionDenied,
 		rpctypes.ErrGRPCAuthFailed) {
 		err = fmt.Errorf("%w: authentication is on, so set BALSA_USER and BALSA_PASSWORD to a user with the root role"+
 			" (in package embed, Config.JoinUser and JoinPassword)", err)

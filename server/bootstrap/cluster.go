@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/server/dial"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/internal/diagnostics"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -77,7 +78,7 @@ func (c cluster) members(ctx context.Context) (_ Roster, endpoint string, _ erro
 			failures = append(failures, failed.failures...)
 		case isTransient(l.err):
 			transient = l.err
-		case isOneOf(l.err, rpctypes.ErrGRPCNotSupportedForLearner):
+		case etcderr.IsOrExtends(l.err, rpctypes.ErrGRPCNotSupportedForLearner):
 			notSupported = l.err
 		default:
 			return l.Roster, c.endpoints[i], l.err
@@ -164,15 +165,6 @@ func (c cluster) call(ctx context.Context, endpoint string, do func(context.Cont
 	return do(ctx, conn)
 }
 
-// isOneOf reports whether err came from a server and has the text of one of these etcd errors.
-func isOneOf(err error, of ...error) bool {
-	if err == nil {
-		return false
-	}
-	message := status.Convert(err).Message()
-	return slices.ContainsFunc(of, func(e error) bool { return strings.HasPrefix(message, rpctypes.ErrorDesc(e)) })
-}
-
 // isTransient reports whether a call's error is temporary, or the call may have succeeded.
 func isTransient(err error) bool {
 	var none *unreachableError
@@ -181,7 +173,8 @@ func isTransient(err error) bool {
 	}
 	code := status.Code(err)
 	return code == codes.Unavailable || code == codes.DeadlineExceeded ||
-		isOneOf(err, rpctypes.ErrGRPCMemberNotEnoughStarted, rpctypes.ErrGRPCUnhealthy, rpctypes.ErrGRPCPeerURLExist)
+		etcderr.IsOrExtends(err, rpctypes.ErrGRPCMemberNotEnoughStarted, rpctypes.ErrGRPCUnhealthy,
+			rpctypes.ErrGRPCPeerURLExist)
 }
 
 // memberAt returns the member that has one of the peer URLs, or nil.

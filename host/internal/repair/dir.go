@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/hosterr"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/remedy"
@@ -140,8 +141,8 @@ func (d *Dir) isAlone(c raft.Configuration) bool {
 // errLastCopy is the error of a member that has lost data, and has no peer.
 func errLastCopy(cause error) error {
 	return condition.New(condition.Corrupt,
-		errorf("%w: %w; there is no other member to repair it from, and nothing was changed",
-			datadir.ErrCorrupt, cause),
+		errorf("%w: %w; %w to repair it from, and nothing was changed",
+			datadir.ErrCorrupt, cause, hosterr.ErrNoOtherMember),
 		remedy.Join(
 			remedy.Do(remedy.Salvage, "Salvage what is readable, "),
 			remedy.Do(remedy.RestoreBackup, "or restore a backup")))

@@ -9,3 +9,11 @@ func releasedDetail(kind Kind, text string) Detail {
 	}
 	return Detail{Kind: kind}
 }
+
+// OfDiskTrouble returns DiskStalled or "", for a member that runs 0.4.0 or older, whose report has only this text.
+func OfDiskTrouble(text string) Kind {
+	if strings.Contains(text, "the disk is stalled") { // as opposed to full
+		return DiskStalled
+	}
+	return ""
+}

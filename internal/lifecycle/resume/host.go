@@ -12,6 +12,3 @@ type Options struct {
 
 // ErrCatchingUp is the pending repair of a member that has resumed. Nothing is corrupt.
 var ErrCatchingUp = errors.New("this member has resumed with a reverted data directory, and is fetching the newest log")
-
-// IsCatchingUp reports whether the Repair of a node's status is ErrCatchingUp.
-func IsCatchingUp(repair string) bool { return repair == ErrCatchingUp.Error() }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
@@ -139,7 +140,7 @@ func describeDelays(m *member) string {
 
 func (r *Report) hasStalledWAL() bool {
 	if r.Health == nil {
-		return strings.Contains(r.DiskTrouble, "the disk is stalled") // as opposed to full
+		return condition.OfDiskTrouble(r.DiskTrouble) == condition.DiskStalled
 	}
 	return r.Health.isStalled(health.WAL) || r.Fsync.Unfinished >= stallMin
 }

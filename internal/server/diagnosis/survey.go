@@ -5,11 +5,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/network/tlserr"
 )
 
 // Now is the wall clock of reports and surveys. Tests replace it, because they cannot set the clock of one process.
@@ -69,9 +69,7 @@ func (f Failure) Responded() bool { return f != "" && f != Refused && f != BadTL
 // KindOf returns the kind of the error of a connection, or "".
 func KindOf(err error) condition.Kind {
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
-	// Package tls has no type for the alert of the other side.
-	if ok && invalid.Reason == x509.Expired || err != nil &&
-		strings.HasSuffix(err.Error(), "tls: expired certificate") {
+	if ok && invalid.Reason == x509.Expired || tlserr.Is(err, tlserr.CertificateExpired) {
 		return condition.CertificateExpired
 	}
 	return condition.Of(err)

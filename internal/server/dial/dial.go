@@ -10,11 +10,11 @@ import (
 	"io"
 	"net"
 	"os"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/tlserr"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
@@ -136,12 +136,11 @@ func explain(err error) error {
 	if r := (tls.RecordHeaderError{}); errors.As(err, &r) {
 		return errors.New("the server does not use TLS: use http://")
 	}
-	switch text := err.Error(); {
-	case strings.HasSuffix(text, "tls: certificate required"):
+	switch alert := tlserr.AlertOf(err); {
+	case alert == tlserr.CertificateRequired:
 		return errors.New("the server requires a client certificate")
-	case strings.HasPrefix(text, "remote error: "):
-		return fmt.Errorf("the server rejected the client certificate: %s",
-			strings.TrimPrefix(text, "remote error: "))
+	case alert != "":
+		return fmt.Errorf("the server rejected the client certificate: tls: %s", alert)
 	}
 	return err
 }

@@ -3,7 +3,6 @@ package dial
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -11,6 +10,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 )
 
 // Login holds a client's credentials, and its token.
@@ -49,7 +50,7 @@ func (l *Login) call(ctx context.Context, method string, request, response any, 
 			return err
 		}
 		err = invoke(authenticated, method, request, response, conn, options...)
-		if retried || l.JWT != "" || !isAny(err, rpctypes.ErrGRPCInvalidAuthToken,
+		if retried || l.JWT != "" || !etcderr.Is(err, rpctypes.ErrGRPCInvalidAuthToken,
 			rpctypes.ErrGRPCAuthOldRevision, rpctypes.ErrGRPCUserEmpty) {
 			return err
 		}
@@ -81,7 +82,7 @@ func (l *Login) withToken(ctx context.Context, conn *grpc.ClientConn, refresh bo
 	l.mu.Unlock()
 	if l.JWT == "" && (refresh || !known) {
 		r, err := pb.NewAuthClient(conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: l.User, Password: l.Password})
-		if err != nil && !isAny(err, rpctypes.ErrGRPCAuthNotEnabled) {
+		if err != nil && !etcderr.Is(err, rpctypes.ErrGRPCAuthNotEnabled) {
 			return nil, err
 		}
 		token = r.GetToken()
@@ -93,10 +94,4 @@ func (l *Login) withToken(ctx context.Context, conn *grpc.ClientConn, refresh bo
 		return ctx, nil
 	}
 	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, token), nil
-}
-
-// isAny reports whether err is one of etcd's errors in known.
-func isAny(err error, known ...error) bool {
-	message := status.Convert(err).Message()
-	return slices.ContainsFunc(known, func(e error) bool { return message == rpctypes.ErrorDesc(e) })
 }

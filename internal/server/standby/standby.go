@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"regexp"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/network/tlserr"
 	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/raft"
@@ -73,7 +73,8 @@ func (s *Standby) WaitFor(kind condition.Kind, cause error) (shouldLog bool) {
 		cause = fmt.Errorf("%w. TLS handshakes with its peers fail: it or a peer may have a peer certificate that "+
 			"the other side does not trust. %w", cause, check.Err())
 	}
-	if s.reason != nil && s.reason.Error() == cause.Error() && time.Since(s.loggedAt) < reminderInterval {
+	text := cause.Error()
+	if s.reason != nil && s.reason.Error() == text && time.Since(s.loggedAt) < reminderInterval {
 		return false
 	}
 	s.reason, s.loggedAt = condition.Waiting(kind, cause), time.Now()
@@ -141,19 +142,12 @@ func (s *Standby) serve(conn net.Conn, serve func(net.Conn)) {
 // ObservePeerError records err for Wait, if a certificate has caused it. A server that no member dials learns of that
 // only from its own queries.
 func (s *Standby) ObservePeerError(err error) {
-	if err != nil && isUntrusted(err) {
+	if err != nil && tlserr.IsUntrusted(err) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.untrustedAt = time.Now()
 	}
 }
-
-// isUntrusted reports whether either side of a TLS handshake has rejected the other's certificate. The transport keeps
-// only the text of such an error, and crypto/tls has no type for a received alert.
-func isUntrusted(err error) bool { return certificateWord.MatchString(err.Error()) }
-
-// certificateWord matches no part of a host name, which errors also contain.
-var certificateWord = regexp.MustCompile(` certificate[:,;]?( |$)`)
 
 // Reject serves a peer connection. It records the member that dialed, and rejects it with the reason. A query gets no
 // response, because its sender would mistake that for a running cluster's.

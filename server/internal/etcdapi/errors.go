@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -170,7 +170,7 @@ func IsDropped(err error) bool { return IsShortOfMemory(err) || err == memory.Er
 
 // IsMemoryError reports whether a call failed because of the memory limit, which etcd does not have.
 func IsMemoryError(err error) bool {
-	return IsShortOfMemory(err) || strings.HasPrefix(status.Convert(err).Message(), "balsa: memory limit")
+	return IsShortOfMemory(err) || etcderr.IsOrExtends(err, etcderr.ErrMemoryLimit)
 }
 
 // ErrWatchReauth ends a stream whose client must authenticate again. On this code etcd's clients resume their watches

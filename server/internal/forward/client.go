@@ -5,8 +5,6 @@ package forward
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -17,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/internal/server/priority"
 	"github.com/balsa-raft/balsa/server/internal/authn"
@@ -148,16 +147,15 @@ func Classify(upstream grpc.ClientStream, err error) error {
 	if err == nil {
 		return nil
 	}
-	st := status.Convert(err)
-	startsWith := func(e error) bool { return strings.HasPrefix(st.Message(), rpctypes.ErrorDesc(e)) }
-	code, isOwn := st.Code(), strings.HasPrefix(st.Message(), "balsa: ")
+	code, isOwn := status.Code(err), etcderr.IsBalsaOnly(err)
+	timedOut := code == codes.DeadlineExceeded || etcderr.IsOrExtends(err, rpctypes.ErrGRPCTimeout)
 	wasHandled := valueOf(upstream.Trailer(), metadataNote) != ""
 	switch {
 	case code == codes.ResourceExhausted && isOwn: // also before the handler
 		return ErrUnserved
-	case !wasHandled, code == codes.Canceled, code == codes.DeadlineExceeded, startsWith(rpctypes.ErrGRPCTimeout):
+	case !wasHandled, code == codes.Canceled, timedOut:
 		return ErrInterrupted
-	case slices.ContainsFunc(memberErrors, startsWith):
+	case etcderr.IsOrExtends(err, memberErrors...):
 		return ErrUnserved
 	case code == codes.Unavailable && isOwn && !errors.Is(err, etcdapi.ErrWatchReauth):
 		return ErrUnserved

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/balsa-raft/balsa/internal/network/tlserr"
 	"github.com/balsa-raft/balsa/internal/ratelog"
 )
 
@@ -40,9 +41,9 @@ func (s *Rejections) record(from string, err error) {
 func handshakeError(err error) string {
 	text := err.Error()
 	switch {
-	case strings.Contains(text, "remote error: tls: "):
+	case tlserr.AlertOf(err) != "":
 		return "the client does not trust this member's certificate, or its own was rejected: " + text
-	case strings.Contains(text, "client didn't provide a certificate"):
+	case tlserr.LacksClientCertificate(err):
 		return "the client presented no certificate"
 	}
 	return text

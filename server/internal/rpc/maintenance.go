@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -11,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
@@ -88,7 +88,7 @@ func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*
 	s.levels.SetHeader(ctx)
 	var active []string
 	for _, a := range alarms.Active(s.store, pb.AlarmType_NONE) {
-		active = append(active, fmt.Sprintf("%s%d alarm:%s", alarmPrefix, a.MemberID, a.Alarm))
+		active = append(active, etcderr.Alarm{Member: a.MemberID, Type: a.Alarm.String()}.String())
 	}
 	revision, _ := s.store.Revision()
 	return s.status.build(ctx, revision, active, s.levels.DowngradeInfo()), nil

@@ -3,11 +3,11 @@ package rpc
 import (
 	"context"
 	"slices"
-	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/member/backups"
@@ -36,12 +36,13 @@ func newStatusBuilder(m *member.Member) *statusBuilder {
 	}
 }
 
-// alarmPrefix starts an alarm among the errors of a status.
-const alarmPrefix = "memberID:"
-
 // fromProxy returns this member's status, with the revision and the alarms that its clients see at the proxy.
 func (s *statusBuilder) fromProxy(ctx context.Context, ofProxy *pb.StatusResponse) *pb.StatusResponse {
-	alarms := slices.DeleteFunc(ofProxy.Errors, func(e string) bool { return !strings.HasPrefix(e, alarmPrefix) })
+	var alarms []string
+	reported, _ := etcderr.SplitStatus(ofProxy.Errors)
+	for _, a := range reported {
+		alarms = append(alarms, a.String())
+	}
 	return s.build(ctx, ofProxy.Header.GetRevision(), alarms, ofProxy.DowngradeInfo)
 }
 

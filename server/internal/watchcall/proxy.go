@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/forward"
@@ -121,13 +121,14 @@ func (p *proxyFeed) receiveNext(ctx context.Context) error {
 }
 
 func (p *proxyFeed) reportFailure(r *pb.WatchResponse) error {
-	is := func(err error) bool { return r.CancelReason == err.Error() }
+	cause := etcderr.FromCancelReason(r.CancelReason)
+	is := func(err error) bool { return errors.Is(cause, err) }
 	isStaleLogin := is(rpctypes.ErrGRPCUserEmpty) || is(rpctypes.ErrGRPCInvalidAuthToken) ||
 		is(rpctypes.ErrGRPCAuthOldRevision)
 	switch isNew := p.feed.isCreating(r.WatchId); {
 	case isStaleLogin && !isNew:
 		return etcdapi.ErrWatchReauth
-	case isNew && strings.HasPrefix(r.CancelReason, "balsa: memory limit"): // the local feed may have the memory
+	case isNew && is(etcderr.ErrMemoryLimit): // the local feed may have the memory
 		return forward.ErrUnserved
 	}
 	p.feed.failed(r.WatchId, r.CancelReason, r.CompactRevision, is(rpctypes.ErrGRPCPermissionDenied))

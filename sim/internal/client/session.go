@@ -5,10 +5,10 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/hosterr"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/check"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
@@ -287,7 +287,7 @@ func (cmd *Command) proposeLateDuplicate() {
 		op.Write, op.Control, op.Value, op.Proposal = true, true, cmd.Value, &host.Proposal{Data: cmd.data(), Owner: op}
 		op.Proposal.InSession(host.SessionCommand{Session: cmd.Session, Serial: cmd.serial, Wanted: cmd.lowest})
 		op.Done = func(op *Operation) {
-			if op.Err != nil && strings.Contains(op.Err.Error(), "too far back") {
+			if errors.Is(op.Err, hosterr.ErrSessionWindow) {
 				w.Fail("Session", "%v is number %d of session %d and has completed,"+
 					" but a late duplicate is rejected as too far ahead: %v", op, cmd.serial, cmd.Session, op.Err)
 			}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/hosterr"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/check"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
@@ -159,7 +160,7 @@ func StartsDamaged(m *cluster.Member, err error) bool {
 	}
 	_, cfg := check.CheckerOf(m.W).ConfigurationOnDisk(m)
 	isAlone := func(c raft.Configuration) bool { return len(c.Members) == 1 && c.Members[0].ID == m.ID }
-	lastCopy := strings.Contains(err.Error(), "no other member") &&
+	lastCopy := errors.Is(err, hosterr.ErrNoOtherMember) &&
 		(isAlone(cfg) || slices.ContainsFunc(check.CheckerOf(m.W).MayBeInForce(), isAlone))
 	lostDisk := errors.Is(err, host.ErrReplaced) && m.Disk.RottenLog && !check.HasSummary(m)
 	if !lastCopy && !lostDisk {

@@ -3,11 +3,11 @@ package groups
 import (
 	"errors"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/hosterr"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/plan"
@@ -142,7 +142,7 @@ func (p *replica) checkStopped(err error) {
 	case errors.Is(err, errInjected), errors.Is(err, syscall.EIO), errors.Is(err, syscall.ENOSPC):
 	case errors.Is(err, host.ErrCorrupt) && p.m.Disk.Rotten: // it must heal when it is joined again
 	case errors.Is(err, host.ErrRemoved) && (p.wasRemoved || p.additionUncommitted()):
-	case p.maxVersion < p.version && strings.Contains(err.Error(), "with the newer binary"):
+	case p.maxVersion < p.version && errors.Is(err, hosterr.ErrOldBinary):
 		p.upgrade = p.w.Chance(300) // an operator needs a while to notice
 	default:
 		p.violates("Fail Stop", "it fails without a cause: %v", err)

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/dial"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -221,23 +222,24 @@ func (c *Client) HintFor(failures []error) string {
 // tryNext reports whether a request that failed with err should be retried at another endpoint.
 func tryNext(err error, repeatable bool) bool {
 	s := status.Convert(err)
-	if IsMessage(s.Message(), rpctypes.ErrGRPCNotSupportedForLearner) {
+	if etcderr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner) {
 		return true
 	}
 	if s.Code() != codes.Unavailable {
 		return false
 	}
-	return repeatable || IsMessage(s.Message(), rpctypes.ErrGRPCNoLeader)
+	return repeatable || etcderr.Is(err, rpctypes.ErrGRPCNoLeader)
 }
 
-// IsMessage reports whether a server's message is the text of one of etcd's errors.
-func IsMessage(message string, errs ...error) bool {
-	return slices.ContainsFunc(errs, func(e error) bool { return message == rpctypes.ErrorDesc(e) })
+// FailedWith reports whether err has a CallFailure with one of etcd's errors.
+func FailedWith(err error, known ...error) bool {
+	f, ok := errors.AsType[*CallFailure](err)
+	return ok && etcderr.Is(f.cause, known...)
 }
 
 // CallFailure is the error of a request, without gRPC's prefix.
 type CallFailure struct {
-	Message string // the server's message
+	cause   error  // the server's
 	text    string // with advice
 	unknown bool   // the request may have been applied
 }
@@ -246,24 +248,24 @@ func (e *CallFailure) Error() string { return e.text }
 
 func CallError(err error, repeatable bool) error {
 	s := status.Convert(err)
-	f := &CallFailure{Message: s.Message(), text: s.Message()}
+	f := &CallFailure{cause: err, text: s.Message()}
 	// Only the command itself cancels its requests.
 	if s.Code() == codes.Canceled {
 		f.text = "interrupted"
 	}
 	f.unknown = !repeatable && (s.Code() == codes.DeadlineExceeded || s.Code() == codes.Canceled ||
-		s.Code() == codes.Unavailable && !rejected(s.Message()))
+		s.Code() == codes.Unavailable && !rejected(err))
 	var change *ChangeError
 	var other *checkedError
 	switch {
-	case IsMessage(s.Message(), rpctypes.ErrGRPCNotSupportedForLearner):
+	case etcderr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner):
 		f.text = "this member is a learner and does not serve this request: pass a voting member in --endpoints"
-	case IsMessage(s.Message(), rpctypes.ErrGRPCStopped):
+	case etcderr.Is(err, rpctypes.ErrGRPCStopped):
 		f.text = "this member has stopped, possibly because it was removed: see its log, and pass another member in " +
 			"--endpoints"
-	case IsMessage(s.Message(), rpctypes.ErrGRPCLeaseNotFound):
+	case etcderr.Is(err, rpctypes.ErrGRPCLeaseNotFound):
 		f.text = `lease not found: it has expired or never existed; "balsa lease list" lists the leases`
-	case IsMessage(s.Message(), rpctypes.ErrGRPCUserEmpty):
+	case etcderr.Is(err, rpctypes.ErrGRPCUserEmpty):
 		f.text += ": authentication is enabled, log in with --user NAME"
 	case errors.As(err, &change):
 		f.text = change.text(f.text, f.unknown)
@@ -289,8 +291,8 @@ type checkedError struct {
 func (e *checkedError) GRPCStatus() *status.Status { return status.Convert(e.error) }
 
 // rejected reports whether a write was certainly not applied, although its code is Unavailable.
-func rejected(message string) bool {
-	return IsMessage(message, rpctypes.ErrGRPCNoLeader, rpctypes.ErrGRPCStopped, rpctypes.ErrGRPCLeaderChanged,
+func rejected(err error) bool {
+	return etcderr.Is(err, rpctypes.ErrGRPCNoLeader, rpctypes.ErrGRPCStopped, rpctypes.ErrGRPCLeaderChanged,
 		rpctypes.ErrGRPCUnhealthy)
 }
 

@@ -1,16 +1,13 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"net/http"
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/server"
 )
 
 // Get sends one HTTP request without a login, on a connection of its own. It reads at most limit bytes of the body.
@@ -42,12 +39,5 @@ func (c *Client) standbyReason(ctx context.Context, endpoint string) error {
 	if err != nil {
 		return nil
 	}
-	kind := condition.Kind(resp.Header.Get(condition.Header))
-	if bytes.HasPrefix(text, []byte(server.WaitsForRoom)) { // 0.3.0 has no header
-		kind = condition.DiskFull
-	}
-	if _, reason, _ := bytes.Cut(bytes.TrimSpace(text), []byte(": ")); kind != "" {
-		return condition.FromProbe(kind, resp.Header.Get(condition.DetailHeader), string(reason))
-	}
-	return nil
+	return probeCondition(resp.Header, text)
 }

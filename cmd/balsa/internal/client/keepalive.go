@@ -72,8 +72,7 @@ func (k *KeepAliveLoop) renew(ctx context.Context) (r *pb.LeaseKeepAliveResponse
 		r, err = RenewLease(ctx, conn, k.ID)
 		return err
 	})
-	var resp *CallFailure
-	if errors.As(err, &resp) && IsMessage(resp.Message, rpctypes.ErrGRPCLeaseNotFound) {
+	if FailedWith(err, rpctypes.ErrGRPCLeaseNotFound) {
 		return nil, ErrLeaseExpired
 	}
 	if err != nil {

@@ -8,6 +8,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 )
 
 // ChangeError is a membership change that was rejected, or whose outcome is unknown.
@@ -32,26 +34,26 @@ func (e *ChangeError) text(message string, unknown bool) string {
 	switch {
 	case unknown:
 		return message + `: the change may or may not have been applied; check "balsa members" before you retry`
-	case IsMessage(message, rpctypes.ErrGRPCUnhealthy):
+	case etcderr.Is(e, rpctypes.ErrGRPCUnhealthy):
 		return "membership change rejected: " + reasonOr("the reachable voters would not form a quorum") +
 			`. Start those members, or first remove the ones that are permanently lost (see "balsa status"). --force ` +
 			`applies the change anyway, and writes then fail until there is a quorum`
-	case IsMessage(message, rpctypes.ErrGRPCMemberNotEnoughStarted):
-		if e.Reason == "there would be no voter" { // this text is part of the protocol since 0.1.0
+	case etcderr.Is(e, rpctypes.ErrGRPCMemberNotEnoughStarted):
+		if e.leavesNoVoter() {
 			return "membership change rejected: " + e.Reason
 		}
 		return "membership change rejected: " + reasonOr("too few voters would have started") +
 			`. Start them first, or remove them with "balsa members remove"; --force applies the change ` +
 			`anyway`
-	case IsMessage(message, rpctypes.ErrGRPCLearnerNotReady):
+	case etcderr.Is(e, rpctypes.ErrGRPCLearnerNotReady):
 		return "the learner has not caught up yet" + strings.TrimSuffix(" ("+e.Reason+")", " ()") +
 			`: try again later; "balsa status" shows its progress`
-	case IsMessage(message, rpctypes.ErrGRPCPeerURLExist):
+	case etcderr.Is(e, rpctypes.ErrGRPCPeerURLExist):
 		return `a member already has that peer URL: see "balsa members"; if it has lost its data directory, use ` +
 			`"balsa members replace"`
-	case IsMessage(message, rpctypes.ErrGRPCTooManyLearners):
+	case etcderr.Is(e, rpctypes.ErrGRPCTooManyLearners):
 		return "too many learners: promote or remove one first, or restart the servers with a larger --max-learners"
-	case IsMessage(message, rpctypes.ErrGRPCMemberNotLearner):
+	case etcderr.Is(e, rpctypes.ErrGRPCMemberNotLearner):
 		return "this member is already a voter, or will be promoted automatically once it has caught up"
 	}
 	return message + strings.TrimSuffix(": "+e.Reason, ": ")

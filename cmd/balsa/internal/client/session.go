@@ -63,8 +63,7 @@ func (h *Session) Release() error {
 		_, err := pb.NewLeaseClient(conn).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: h.LeaseID})
 		return err
 	})
-	var resp *CallFailure
-	if err == nil || errors.As(err, &resp) && IsMessage(resp.Message, rpctypes.ErrGRPCLeaseNotFound) {
+	if err == nil || FailedWith(err, rpctypes.ErrGRPCLeaseNotFound) {
 		return nil
 	}
 	return fmt.Errorf("release failed: other clients wait until lease %s expires: %w", LeaseID(h.LeaseID), err)

@@ -2,11 +2,12 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/server"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -18,17 +19,17 @@ import (
 // trailer. If it is far too large, gRPC rejects it at its own, slightly higher limit. The user gets the same message in
 // both cases.
 
-// tooLargeForGRPC matches gRPC's error, which has the message's size and the limit.
-var tooLargeForGRPC = regexp.MustCompile(`message larger than max \((\d+) vs\. (\d+)\)`)
-
 // grpcOverheadBytes is the margin by which gRPC's message limit exceeds the request limit, in both Balsa and etcd.
 const grpcOverheadBytes = 512 << 10
 
-const tooLargeText = "the request is too large"
+type tooLargeError struct{ error }
+
+// GRPCStatus lets package status find the status in the error.
+func (e tooLargeError) GRPCStatus() *status.Status { return status.Convert(e.error) }
 
 // IsTooLarge reports whether a call on a connection from Dial failed because the request was oversized.
 func IsTooLarge(err error) bool {
-	return strings.HasPrefix(status.Convert(err).Message(), tooLargeText)
+	return errors.As(err, new(tooLargeError))
 }
 
 // explainTooLarge is a unary interceptor that rewrites the error for an oversized request.
@@ -40,15 +41,14 @@ func explainTooLarge(ctx context.Context, method string, request, response any, 
 		return nil
 	}
 	s, reason := status.Convert(err), ""
-	if found := tooLargeForGRPC.FindStringSubmatch(s.Message()); found != nil {
-		limit, _ := strconv.Atoi(found[2]) // the expression matches only digits
-		reason = fmt.Sprintf(server.TooLarge, found[1], strconv.Itoa(limit-grpcOverheadBytes))
-	} else if IsMessage(s.Message(), rpctypes.ErrGRPCRequestTooLarge) {
+	if size, limit, ok := exceededGRPCLimit(err); ok {
+		reason = fmt.Sprintf(server.TooLarge, strconv.Itoa(size), strconv.Itoa(limit-grpcOverheadBytes))
+	} else if etcderr.Is(err, rpctypes.ErrGRPCRequestTooLarge) {
 		reason = strings.Join(trailer.Get(server.MetadataReason), "; ") // etcd gives no reason
 	} else {
 		return err
 	}
-	text := strings.TrimSuffix(tooLargeText+": "+reason, ": ")
-	return status.Error(s.Code(), text+". Send a smaller request, or restart the servers with a larger "+
-		"--max-request-bytes")
+	text := strings.TrimSuffix("the request is too large: "+reason, ": ")
+	text += ". Send a smaller request, or restart the servers with a larger --max-request-bytes"
+	return tooLargeError{status.Error(s.Code(), text)}
 }

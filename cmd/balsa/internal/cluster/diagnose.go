@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/internal/server/grpcjson"
 )
 
@@ -150,13 +150,10 @@ func partialReport(m *memberStatus, members []*memberStatus) *diagnosis.Report {
 		Commit: s.RaftIndex, Applied: s.RaftAppliedIndex, Pending: m.Pending,
 		Store: diagnosis.Store{Revision: s.GetHeader().GetRevision(), Bytes: s.DbSize},
 	}
-	for _, text := range s.Errors {
-		var a diagnosis.Alarm
-		if n, _ := fmt.Sscanf(text, "memberID:%d alarm:%s", (*uint64)(&a.Member), &a.Type); n == 2 {
-			r.Alarms = append(r.Alarms, a)
-		} else if text != noLeaderText {
-			r.Errors = append(r.Errors, text)
-		}
+	alarms, others := etcderr.SplitStatus(s.Errors)
+	r.Errors = others
+	for _, a := range alarms {
+		r.Alarms = append(r.Alarms, diagnosis.Alarm{Member: diagnosis.ID(a.Member), Type: a.Type})
 	}
 	if !slices.ContainsFunc(members, func(o *memberStatus) bool { return o.member.GetID() == uint64(r.ID) }) {
 		return r // the list is another cluster's
@@ -171,9 +168,6 @@ func partialReport(m *memberStatus, members []*memberStatus) *diagnosis.Report {
 	}
 	return r
 }
-
-// noLeaderText is the status error of a member without a leader.
-const noLeaderText = "etcdserver: no leader"
 
 // hasNoReports reports whether no member has sent a report.
 func (e *examination) hasNoReports() bool {

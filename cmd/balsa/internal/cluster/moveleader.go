@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -57,13 +56,11 @@ func moveLeader(ctx context.Context, a *cli.App, c *client.Client, nameOrID stri
 			_, err := pb.NewMaintenanceClient(conn).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: target.ID})
 			return err
 		})
-		var failure *client.CallFailure
 		switch {
 		case err == nil:
 		// Another member has become the leader meanwhile.
-		case errors.As(err, &failure) && client.IsMessage(failure.Message, rpctypes.ErrGRPCNotLeader) &&
-			time.Now().Before(end):
-		case errors.As(err, &failure) && client.IsMessage(failure.Message, rpctypes.ErrGRPCBadLeaderTransferee):
+		case client.FailedWith(err, rpctypes.ErrGRPCNotLeader) && time.Now().Before(end):
+		case client.FailedWith(err, rpctypes.ErrGRPCBadLeaderTransferee):
 			return fmt.Errorf("cannot transfer leadership to %s: it is a learner, or has not caught up yet",
 				memberText(target))
 		default:

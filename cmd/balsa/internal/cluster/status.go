@@ -26,6 +26,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/server/dial"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/server"
 )
 
@@ -176,7 +177,7 @@ func anyMemberList(ctx context.Context, c *client.Client) ([]*pb.Member, error) 
 		lists[i] = r.GetMembers()
 		code := status.Code(err)
 		responses[i] = err == nil || code == codes.Unavailable || code == codes.FailedPrecondition ||
-			client.IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCNotSupportedForLearner)
+			etcderr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner)
 		return err
 	})
 	for _, list := range lists {
@@ -231,13 +232,13 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 
 // callFailure classifies the error of a request on an established connection.
 func callFailure(err error) diagnosis.Failure {
-	switch message := status.Convert(err).Message(); {
+	switch {
 	case err == nil:
 		return ""
-	case client.IsMessage(message, rpctypes.ErrGRPCAuthFailed, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound,
+	case etcderr.Is(err, rpctypes.ErrGRPCAuthFailed, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound,
 		rpctypes.ErrGRPCInvalidAuthToken):
 		return diagnosis.Denied
-	case client.IsMessage(message, rpctypes.ErrGRPCNotSupportedForLearner):
+	case etcderr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner):
 		return diagnosis.Learner
 	}
 	return diagnosis.Connected

@@ -203,3 +203,6 @@ n2    leader  70       2.0 kB
 		}
 	}
 }
+
+// noLeaderText is the status error of a member without a leader.
+const noLeaderText = "etcdserver: no leader"

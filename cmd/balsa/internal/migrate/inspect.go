@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -57,7 +58,7 @@ func authEnabled(ctx context.Context, conn *grpc.ClientConn) (bool, error) {
 	r, err := auth.AuthStatus(ctx, &pb.AuthStatusRequest{})
 	if status.Code(err) == codes.Unimplemented { // etcd 3.4
 		_, err = auth.Authenticate(ctx, &pb.AuthenticateRequest{})
-		return !client.IsMessage(status.Convert(err).Message(), rpctypes.ErrGRPCAuthNotEnabled), nil
+		return !etcderr.Is(err, rpctypes.ErrGRPCAuthNotEnabled), nil
 	}
 	return r.GetEnabled(), err
 }

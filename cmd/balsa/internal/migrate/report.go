@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 )
 
 // The inputs of the estimates. The times are from BenchmarkMigratePause in conformance, and the rates are per byte of
@@ -90,13 +91,12 @@ func minorVersion(m cluster.Member) string {
 }
 
 func (r *report) checkCluster(members []cluster.Member) {
-	var versions []string
-	var alarms string
+	var versions, problems []string
 	downgrade := false
 	for _, m := range members {
 		if m.Status != nil {
 			versions = append(versions, minorVersion(m))
-			alarms += strings.Join(m.Status.Errors, " ")
+			problems = append(problems, m.Status.Errors...)
 			downgrade = downgrade || m.Status.GetDowngradeInfo().GetEnabled()
 		}
 	}
@@ -108,11 +108,11 @@ func (r *report) checkCluster(members []cluster.Member) {
 	if downgrade {
 		r.block("downgrade", `a downgrade is in progress: finish it, or run "etcdctl downgrade cancel"`)
 	}
-	if strings.Contains(alarms, "CORRUPT") {
+	if etcderr.HasAlarm(problems, "CORRUPT") {
 		r.block("corrupt", `the CORRUPT alarm is active: replace the member that "etcdctl alarm list" names, and `+
 			"disarm the alarm")
 	}
-	if strings.Contains(alarms, "NOSPACE") {
+	if etcderr.HasAlarm(problems, "NOSPACE") {
 		r.note("nospace", "the NOSPACE alarm is not migrated: Balsa raises it again if its own quota is exceeded")
 	}
 	if len(versions) > 0 && versions[0] != "3.7" {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/internal/network/tlserr"
 	"github.com/balsa-raft/balsa/internal/server/rehearsal"
 )
 
@@ -49,7 +50,7 @@ func (f certFile) verifyKey(warnings io.Writer) error {
 	_, err := certs.Load(certs.Config{Cert: f.path, Key: strings.TrimSuffix(f.path, filepath.Ext(f.path)) + ".key"})
 	switch {
 	case err == nil, errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission):
-	case strings.Contains(err.Error(), "does not match public key"): // crypto/tls has no sentinel for it
+	case tlserr.IsKeyMismatch(err):
 		return err
 	default: // a key with a password, or in a hardware token, may be meant for another program
 		fmt.Fprintf(warnings, "Warning: failed to verify the key of %s: %v\n", f.path, err)

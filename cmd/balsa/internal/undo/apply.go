@@ -9,6 +9,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 )
 
 // A transaction has at most this size, which fits a server's defaults. Servers do not report their limits, so the
@@ -78,7 +80,7 @@ func (w *writer) write(ctx context.Context, batch []*change) (err error) {
 func (w *writer) split(ctx context.Context, batch []*change, err error) error {
 	half := len(batch) / 2
 	switch {
-	case rejected(err, rpctypes.ErrGRPCLeaseNotFound):
+	case client.FailedWith(err, rpctypes.ErrGRPCLeaseNotFound):
 		if half == 0 {
 			return w.skip(batch[0], actionSkip, reasonExpired)
 		}
@@ -87,7 +89,7 @@ func (w *writer) split(ctx context.Context, batch []*change, err error) error {
 			return w.skip(batch[0], actionTooLarge, "with its compare, it exceeds --max-request-bytes")
 		}
 		w.bytesMax = min(w.bytesMax, sizeOf(batch...)/2)
-	case rejected(err, rpctypes.ErrGRPCTooManyOps) && half > 0:
+	case client.FailedWith(err, rpctypes.ErrGRPCTooManyOps) && half > 0:
 		w.opsMax = min(w.opsMax, half)
 	default:
 		return err

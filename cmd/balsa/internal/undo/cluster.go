@@ -55,12 +55,6 @@ func (c *cluster) call(ctx context.Context, do func(context.Context, *grpc.Clien
 	return cmp.Or(err, oversized)
 }
 
-// rejected reports whether a call failed with one of etcd's errors.
-func rejected(err, with error) bool {
-	var failure *client.CallFailure
-	return errors.As(err, &failure) && client.IsMessage(failure.Message, with)
-}
-
 // header returns the cluster's ID and current revision. It needs no permission outside the range.
 func (c *cluster) header(ctx context.Context, keys keyRange) (*pb.ResponseHeader, error) {
 	response, err := c.get(ctx, &pb.RangeRequest{Key: keys.key, CountOnly: true})

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -32,13 +33,14 @@ func (u *undo) checkOrigin(ctx context.Context, b *backupState, now *pb.Response
 	verified := b.cluster != 0
 	for _, keys := range []keyRange{u.keys, {[]byte{0}, []byte{0}}} {
 		matched, differs, err := u.compareKeys(ctx, b, keys, b.revision)
-		if rejected(err, rpctypes.ErrGRPCCompacted) {
+		if client.FailedWith(err, rpctypes.ErrGRPCCompacted) {
 			matched, differs, err = u.compareKeys(ctx, b, keys, 0)
 		}
 		if differs != nil {
 			return u.foreign("its key %q differs from this cluster's at revision %d", differs, b.revision)
 		}
-		if err != nil && !rejected(err, rpctypes.ErrGRPCPermissionDenied) && !rejected(err, rpctypes.ErrGRPCCompacted) {
+		if err != nil && !client.FailedWith(err, rpctypes.ErrGRPCPermissionDenied) &&
+			!client.FailedWith(err, rpctypes.ErrGRPCCompacted) {
 			return err
 		}
 		verified = verified || matched

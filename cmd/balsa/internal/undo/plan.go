@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -93,7 +94,7 @@ func (u *undo) readCurrent(ctx context.Context, to *spool[kv.KeyValue]) error {
 		}
 		u.report.PreviewRevision = now.GetRevision()
 		err = u.cluster.scan(ctx, u.keys, now.GetRevision(), u.addSelected(to))
-		if !rejected(err, rpctypes.ErrGRPCCompacted) {
+		if !client.FailedWith(err, rpctypes.ErrGRPCCompacted) {
 			return err
 		}
 		to.reset()

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/server/revtime"
 )
 
@@ -35,9 +36,9 @@ func (u *undo) readSource(ctx context.Context) error {
 	}
 	u.report.Revision = revision
 	switch err = u.cluster.scan(ctx, u.keys, revision, u.addSelected(&u.old)); {
-	case rejected(err, rpctypes.ErrGRPCCompacted):
+	case client.FailedWith(err, rpctypes.ErrGRPCCompacted):
 		return fmt.Errorf("revision %d has been compacted, and nothing was changed: %s", revision, backupAdvice)
-	case rejected(err, rpctypes.ErrGRPCFutureRev):
+	case client.FailedWith(err, rpctypes.ErrGRPCFutureRev):
 		return cli.InputError("the cluster is only at revision %d: omit --revision to list the recent deletes",
 			now.GetRevision())
 	}

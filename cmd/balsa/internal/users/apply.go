@@ -182,7 +182,7 @@ func (x applier) setPassword(ctx context.Context, name, password string, exists 
 	}
 	// Setting the same password again would invalidate the user's tokens.
 	_, err := query(ctx, x.client, pb.AuthClient.Authenticate, &pb.AuthenticateRequest{Name: name, Password: password})
-	if !failedWith(err, rpctypes.ErrGRPCAuthFailed, rpctypes.ErrGRPCAuthNotEnabled) {
+	if !client.FailedWith(err, rpctypes.ErrGRPCAuthFailed, rpctypes.ErrGRPCAuthNotEnabled) {
 		return err
 	}
 	return mutate(ctx, x.app, x.client, pb.AuthClient.UserChangePassword,

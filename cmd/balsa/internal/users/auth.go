@@ -3,7 +3,6 @@ package users
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -80,13 +79,13 @@ func authEnableCommand(a *cli.App) *cobra.Command {
 	return newCommand(a, "auth", "enable", "Enable authentication", func(ctx context.Context, c *client.Client,
 		_ []string) error {
 		_, err := query(ctx, c, pb.AuthClient.AuthEnable, &pb.AuthEnableRequest{})
-		if failedWith(err, rpctypes.ErrGRPCRootRoleNotExist) {
+		if client.FailedWith(err, rpctypes.ErrGRPCRootRoleNotExist) {
 			if err := grantRootRole(ctx, a, c); err != nil {
 				return err
 			}
 			_, err = query(ctx, c, pb.AuthClient.AuthEnable, &pb.AuthEnableRequest{})
 		}
-		if failedWith(err, rpctypes.ErrGRPCRootUserNotExist) {
+		if client.FailedWith(err, rpctypes.ErrGRPCRootUserNotExist) {
 			return fmt.Errorf(`%w: create it first with "balsa user add root"`, err)
 		}
 		if err != nil {
@@ -100,17 +99,11 @@ func authEnableCommand(a *cli.App) *cobra.Command {
 // grantRootRole grants the role root to the user root, and creates the role if needed.
 func grantRootRole(ctx context.Context, a *cli.App, c *client.Client) error {
 	_, err := query(ctx, c, pb.AuthClient.RoleAdd, &pb.AuthRoleAddRequest{Name: "root"})
-	if err != nil && !failedWith(err, rpctypes.ErrGRPCRoleAlreadyExist) {
+	if err != nil && !client.FailedWith(err, rpctypes.ErrGRPCRoleAlreadyExist) {
 		return err
 	}
 	_, err = query(ctx, c, pb.AuthClient.UserGrantRole, &pb.AuthUserGrantRoleRequest{User: "root", Role: "root"})
 	return err
-}
-
-// failedWith reports whether a call has failed with one of etcd's errors.
-func failedWith(err error, errs ...error) bool {
-	var f *client.CallFailure
-	return errors.As(err, &f) && client.IsMessage(f.Message, errs...)
 }
 
 func authDisableCommand(a *cli.App) *cobra.Command {

@@ -1,4 +1,4 @@
-package standby
+package tlserr
 
 import (
 	"errors"
@@ -15,7 +15,7 @@ func TestIsUntrusted(t *testing.T) {
 		"transport: ask certificate:2380: connection refused":                     false,
 		"transport: ask n1.certificate:2380: lookup n1.certificate: no such host": false,
 	} {
-		if got := isUntrusted(errors.New(text)); got != want {
+		if got := IsUntrusted(errors.New(text)); got != want {
 			t.Errorf("%s: got %v, want %v", text, got, want)
 		}
 	}

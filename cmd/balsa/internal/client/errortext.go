@@ -1,0 +1,43 @@
+package client
+
+import (
+	"bytes"
+	"net/http"
+	"regexp"
+	"strconv"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/server"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+)
+
+// tooLargeForGRPC matches gRPC's error, which has the message's size and the limit.
+var tooLargeForGRPC = regexp.MustCompile(`message larger than max \((\d+) vs\. (\d+)\)`)
+
+// exceededGRPCLimit returns the size of a message that gRPC has rejected, and gRPC's limit.
+func exceededGRPCLimit(err error) (size, limit int, ok bool) {
+	found := tooLargeForGRPC.FindStringSubmatch(status.Convert(err).Message())
+	if found == nil {
+		return 0, 0, false
+	}
+	size, _ = strconv.Atoi(found[1]) // the expression matches only digits
+	limit, _ = strconv.Atoi(found[2])
+	return size, limit, true
+}
+
+// leavesNoVoter relies on a text that is part of the protocol since 0.1.0.
+func (e *ChangeError) leavesNoVoter() bool { return e.Reason == "there would be no voter" }
+
+// probeCondition returns the condition in a response of /readyz, or nil.
+func probeCondition(header http.Header, text []byte) error {
+	kind := condition.Kind(header.Get(condition.Header))
+	if bytes.HasPrefix(text, []byte(server.WaitsForRoom)) { // 0.3.0 has no header
+		kind = condition.DiskFull
+	}
+	if _, reason, _ := bytes.Cut(bytes.TrimSpace(text), []byte(": ")); kind != "" {
+		return condition.FromProbe(kind, header.Get(condition.DetailHeader), string(reason))
+	}
+	return nil
+}

@@ -1,0 +1,3 @@
+package retry
+
+func isNotFound(err error) bool { return err.Error() == "not found" }
