@@ -241,6 +241,10 @@ func checkDown(c *cluster) (found []Finding) {
 		if c.leader != nil && !m.Learner && len(c.runningVoters()) == c.quorum() && len(c.blockingWrites()) == 0 {
 			f.Problem += " One more failure would lose the quorum."
 		}
+		if c.hasNeverJoined(m) {
+			f.Problem += " It is " + neverStarted + "."
+			explainNeverJoined(&f, m)
+		}
 		found = append(found, f)
 	}
 	return found
@@ -265,6 +269,10 @@ func checkMembership(c *cluster) (found []Finding) {
 		}
 		if pending != "" {
 			f.Evidence = append(f.Evidence, "the membership change waits: "+pending)
+		}
+		if c.hasNeverJoined(m) { // it has no name after a restore, or if the leader runs without --initial-cluster
+			f.Problem = sprintf("%s (%s) is %s.", m.title, strings.Join(m.PeerURLs, ","), neverStarted)
+			explainNeverJoined(&f, m)
 		}
 		found = append(found, f)
 	}
