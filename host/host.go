@@ -117,6 +117,7 @@ func (h *Host) Err() error {
 // sendUnlessFailed sends a packet that is not one of the core's. The WAL can fail while its sender waits for the disk,
 // so a check at the start of the step is not enough.
 func (h *Host) sendUnlessFailed(to raft.NodeID, p wire.Packet) {
+	//mutant:true failed-host-sends
 	if h.Err() == nil {
 		h.transport.Send(to, p)
 	}
