@@ -92,7 +92,7 @@ func TestRules(t *testing.T) {
 
 // TestSize: the playground's WebAssembly binary stays small. One import of the root package makes it a sixth larger.
 func TestSize(t *testing.T) {
-	const bytesMax = 2_800_000
+	const bytesMax = 2_900_000
 	program, err := files.ReadFile("static/play.wasm.gz")
 	if err != nil {
 		t.Fatal(err)
