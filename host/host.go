@@ -80,8 +80,7 @@ type Host struct {
 	closing  sync.Once
 	closeErr error // what the first Close returned
 
-	mu  sync.Mutex
-	err error // why the host has stopped
+	err atomic.Pointer[error] // why the host has stopped
 }
 
 // stamps is what stamp.TrackerOf finds in a Host.
@@ -108,11 +107,7 @@ func (h *Host) Former() []uint64 { return h.previousIDs }
 func (h *Host) LogStats() wal.Stats { return h.log.Stats() }
 
 // Err returns the reason why the host has stopped, or nil.
-func (h *Host) Err() error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.err
-}
+func (h *Host) Err() error { return valueOf(h.err.Load()) }
 
 // sendUnlessFailed sends a packet that is not one of the core's. The WAL can fail while its sender waits for the disk,
 // so a check at the start of the step is not enough.
@@ -130,12 +125,7 @@ func (h *Host) fail(err error) {
 
 // halt stops the host, and logs that. It reports whether the host was running.
 func (h *Host) halt(message string, err error) (first bool) {
-	h.mu.Lock()
-	first = h.err == nil
-	if first {
-		h.err = errorf("%w: %w", ErrFailed, err)
-	}
-	h.mu.Unlock()
+	first = h.err.CompareAndSwap(nil, new(errorf("%w: %w", ErrFailed, err)))
 	if first {
 		h.logger.Error(message, "error", err)
 		h.shard.inbox.Put(input{kind: inputFailed, err: err}, 0, 0)

@@ -23,6 +23,10 @@ func (s *Shard) send(g *shardGroup, m raft.Envelope) {
 }
 
 func (s *Shard) sendPacket(to raft.NodeID, p wire.Packet) {
+	//mutant:false failed-shard-sends
+	if s.host.Err() != nil { // the groups stop only after the inputs that were queued before the failure
+		return
+	}
 	if s.flusher == nil {
 		s.host.transport.Send(to, p)
 		return

@@ -14,13 +14,15 @@ type sendCounter struct {
 
 func (c *sendCounter) Send(raft.NodeID, wire.Packet) { c.packets++ }
 
-// TestWorkersSendNothingAfterFailure: the WAL can fail in the middle of a step of the receiver or the sender.
-func TestWorkersSendNothingAfterFailure(t *testing.T) {
-	for failure, want := range map[error]int{nil: 2, ErrFailed: 0} {
+// TestNothingIsSentAfterFailure: the WAL can fail in the middle of another part's step, or while that has inputs.
+func TestNothingIsSentAfterFailure(t *testing.T) {
+	for failure, want := range map[error]int{nil: 3, ErrFailed: 0} {
 		sent := &sendCounter{}
-		h := &Host{transport: sent, err: failure}
+		h := &Host{transport: sent}
+		h.err.Store(&failure)
 		receiverLink{h}.Send(2, wire.Packet{})
 		senderLink{h}.Send(2, wire.Packet{})
+		(&Shard{host: h}).sendPacket(2, wire.Packet{})
 		expect(t, "packets", sent.packets, want)
 	}
 }
