@@ -57,8 +57,8 @@ func (h *Host) mayFindGroups() bool {
 		return false
 	}
 	h.mu.Lock()
-	empty := len(h.numbers) == 0
+	hasNoGroups := len(h.numbers) == 0
 	h.mu.Unlock()
-	// Replacing is read last: it becomes true only while the log is empty.
-	return empty && h.hosts.runtime.Members.Status().LastIndex == 0 || h.hosts.runtime.Host.Replacing()
+	isEmpty, isReplacing := h.hosts.runtime.LossState()
+	return hasNoGroups && isEmpty || isReplacing
 }

@@ -98,6 +98,7 @@ func (p *Process) setDown(peer transport.PeerStats, down bool) {
 // admit implements transport.Config.Admit. A failed member rejects its peers. Otherwise its keepalives would make it
 // look healthy until the application closes it.
 func (p *Process) admit(peer raft.NodeID, incarnation uint64) error {
+	//mutant:later failed-member-hides-a-lost-disk
 	if err := p.Host.Admit(peer, incarnation); err != nil { // first, because it stops a peer that has lost its disk
 		return err
 	}

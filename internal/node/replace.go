@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -55,12 +56,24 @@ func (p *Process) ReplaceSelf(admitted func() error) {
 // Replaced is closed when ReplaceSelf returns.
 func (p *Process) Replaced() <-chan struct{} { return p.replacer.done }
 
+// LossState reports whether the log is empty, and whether this member is replacing a lost data directory. If neither
+// holds, it will not learn of a loss any more.
+func (p *Process) LossState() (isEmpty, isReplacing bool) {
+	return readLossState(p.Members.Status, p.Host.Replacing)
+}
+
+func readLossState(status func() host.Status, replacing func() bool) (isEmpty, isReplacing bool) {
+	//mutant:later replacement-read-before-the-log
+	isEmpty = status().LastIndex == 0 // first: Replacing becomes true only while the log is empty
+	isReplacing = replacing()
+	return isEmpty, isReplacing
+}
+
 // awaitLost returns true once this member is known to have lost its data directory, and false once it has a log.
 func (p *Process) awaitLost() bool {
 	for {
-		empty := p.Members.Status().LastIndex == 0 // first: Replacing becomes true only while the log is empty
-		switch {
-		case p.Host.Replacing():
+		switch empty, replacing := p.LossState(); {
+		case replacing:
 			return true
 		case !empty || !p.config.AutoReplace:
 			return false

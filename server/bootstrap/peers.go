@@ -74,15 +74,19 @@ func (s *starter) askReplaceState(ctx context.Context, peer string) (peerquery.R
 func (s *starter) isConnectedElsewhere(ctx context.Context, peer string) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+	return isConnectedElsewhere(s.peerAt(ctx, peer), s.step.State.Identity, addressesOf(s.PeerURLs))
+}
+
+func isConnectedElsewhere(peer peerquery.Peer, own datadir.Identity, addresses []string) bool {
 	// This comes first, because a connection to this server's previous process may time out between the queries.
-	for _, own := range addressesOf(s.PeerURLs) {
-		a, err := s.peerAt(ctx, peer).FindConnected(own)
-		if err != nil || a.Member != 0 {
+	//mutant:later previous-process-taken-for-a-successor
+	for _, address := range addresses {
+		if a, err := peer.FindConnected(address); err != nil || a.Member != 0 {
 			return false
 		}
 	}
-	state, err := s.askReplaceState(ctx, peer)
-	return err == nil && state == peerquery.Connected
+	a, _ := peer.Replace(peerquery.Replace{Member: own.Member, Cluster: own.ClusterID})
+	return a.State == peerquery.Connected
 }
 
 // askAll queries all peers concurrently.

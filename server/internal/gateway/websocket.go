@@ -22,6 +22,7 @@ func overWebsocket(h http.Handler, messageMax int, open *sync.WaitGroup) http.Ha
 			h.ServeHTTP(w, r)
 			return
 		}
+		//mutant:later 4 shutdown-misses-a-websocket
 		open.Add(1) // before Upgrade: until then http.Server.Shutdown waits
 		defer open.Done()
 		header := http.Header{}
