@@ -9,7 +9,8 @@ import (
 // Two bootstraps record different data directories for the same members. So does one cluster before and after a
 // replacement. Each rule below says what tells the two apart.
 //
-// No rule concludes the opposite: the leader of a second cluster records a survivor of the first as soon as that dials.
+// A shared directory does not prove a shared bootstrap: the leader of a second cluster records a survivor of the first
+// as soon as that dials.
 
 func compareBootstraps(own, other Record) Result {
 	switch {
@@ -91,4 +92,19 @@ func shareNoDirectory(a, b Membership) bool {
 func isSuperseded(own, other Record) bool {
 	isLater := other.Membership.Index > own.Membership.Index
 	return own.listing(other) == thisDirectory && other.listing(own) == otherDirectory && isLater
+}
+
+// IsSecondBootstrap reports whether r was created empty, and has bootstrapped the cluster of first again. That then has
+// another directory for r's member, while r has no other for first's.
+func (r Record) IsSecondBootstrap(first Record) bool {
+	isLater := r.Contradicts(first, r.Member) && !r.Contradicts(first, first.Member)
+	return r.Membership.Change == 0 && isLater && Compare(r, first).Proves(OtherBootstrap)
+}
+
+// MayBeSecondBootstrap reports the weakest signs, which a lagging member shows too. A recovery then does not prefer r
+// to the other for its term, and asks the operator.
+func (r Record) MayBeSecondBootstrap(other Record) bool {
+	lacksChange := r.Membership.Change == 0 && other.Membership.Change != 0
+	differs := func(m raft.Member) bool { return r.Contradicts(other, m.ID) }
+	return lacksChange || slices.ContainsFunc(other.Membership.Members, differs)
 }

@@ -227,3 +227,26 @@ func TestJointQuorum(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichBootstrapIsSecond(t *testing.T) {
+	for _, test := range []struct {
+		own, theirs            string
+		ownChange, theirChange uint64
+		is, mayBe              bool
+	}{
+		{"a0c", "xby", 0, 0, true, true},
+		{"a0c", "xby", 1, 0, false, true},
+		{"azc", "xby", 0, 0, false, true},
+		{"abc", "xbc", 0, 0, false, true},
+		{"abcde", "abxyz", 0, 0, false, true},
+		{"abc", "abc", 0, 1, false, true},
+		{"abc", "abc", 1, 1, false, false},
+		{"abc", "abc", 0, 0, false, false},
+	} {
+		own, other := listed(1, 5, test.own), listed(2, 5, test.theirs)
+		own.Membership.Change, other.Membership.Change = test.ownChange, test.theirChange
+		if own.IsSecondBootstrap(other) != test.is || own.MayBeSecondBootstrap(other) != test.mayBe {
+			t.Errorf("want %+v", test)
+		}
+	}
+}

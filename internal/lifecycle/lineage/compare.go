@@ -8,7 +8,7 @@ type Relation string
 // The relations, from the point of view of Compare's first argument.
 const (
 	Fenced    Relation = "fenced off" // the other cluster was recovered from this one
-	Successor Relation = "successor"  // this cluster was restored, recovered or forced from the other
+	Successor Relation = "successor"  // the other cluster is among the Previous ones
 	Unrelated Relation = "unrelated"  // the cluster IDs differ otherwise
 
 	OtherBootstrap Relation = "other bootstrap" // there are two clusters with this ID
@@ -25,7 +25,8 @@ const (
 // Result is the result of Compare.
 type Result struct {
 	Relation Relation
-	// Conclusive is false if the evidence has a second, less likely explanation. Each rule says which.
+	// Conclusive is false if the evidence has another explanation, which the rule names. Two rules are conclusive
+	// despite one, because no further evidence exists: differInQuorum, and Log.contains for an old archive.
 	Conclusive bool
 }
 

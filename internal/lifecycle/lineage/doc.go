@@ -22,8 +22,11 @@
 //	                --survivor, a salvage does not replay the log, and the uploader starts a new history.
 //	Same, Behind    A reverted member may resume, and a recovery may give up its directory.
 //	Same, Ahead     The uploader continues the archived history, if the result is conclusive.
-//	Unknown         The handshake succeeds, and a salvage replays the log. All that could give up data treat it as
-//	                Forked.
+//	Unknown         The handshake succeeds, and a salvage replays the log. The uploader continues only a history whose
+//	                end it has written itself. Resumption and recovery treat it as Forked.
+//
+// A handshake compares twice: the configurations (internal/node/handshake), and then the fingerprints
+// (host/internal/history). It looks only for differences, so its usual result is Unknown. Raft does the rest.
 //
 // Whether a directory is an older copy of itself is a question about one member: see package stamp.
 package lineage

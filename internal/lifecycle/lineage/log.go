@@ -10,25 +10,30 @@ import (
 // command have that term from the same election, and agree for as long as both stay in that term (§3.5).
 
 func compareLogs(own, other Log) Result {
-	switch {
-	// The entries outrank the fingerprints, which may include a commit that the log has lost.
-	case own.hasLastCommandOf(other) || other.hasLastCommandOf(own):
-	case own.contradicts(other.end()) || other.contradicts(own.end()) || haveConflict(own, other):
+	if areForked(own, other) {
 		return conclusive(Forked)
 	}
-	relation := Same
+	relation, shorter, longer := Same, own, other
 	if order := own.Last.Compare(other.Last); order < 0 {
 		relation = Behind
 	} else if order > 0 {
-		relation = Ahead
+		relation, shorter, longer = Ahead, other, own
 	}
 	switch {
 	case own.contains(other) || other.contains(own):
 		return conclusive(relation)
-	case own.hasTermsOf(other) || other.hasTermsOf(own):
+	// With equal ends, the terms of own count: it is the log that a caller may give up, and the other may know fewer.
+	case longer.hasTermsOf(shorter):
 		return presumed(relation) // a fingerprint that one of them lacks could show a fork
 	}
 	return unknown
+}
+
+func areForked(a, b Log) bool {
+	if a.hasLastCommandOf(b) || b.hasLastCommandOf(a) {
+		return false // the entries outrank the fingerprints, which may include a commit that the log has lost
+	}
+	return a.contradicts(b.end()) || b.contradicts(a.end()) || haveConflict(a, b)
 }
 
 // hasLastCommandOf reports whether l has the last entry of prefix, and the same command at or before it.

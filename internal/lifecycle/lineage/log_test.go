@@ -121,9 +121,30 @@ func TestConclusiveIsTrue(t *testing.T) {
 					if !mayErr && !got.Is(exact, byData, Unknown) {
 						t.Fatalf("%v, want %s, for\n%+v of %v\n%+v of %v", got, exact, x, a, y, b)
 					}
-					if reverse != (Result{mirror[got.Relation], got.Conclusive}) {
+					isOneSided := x.Last == y.Last && !got.Conclusive && !reverse.Conclusive // see TestPresumedPrefix
+					if !isOneSided && reverse != (Result{mirror[got.Relation], got.Conclusive}) {
 						t.Fatalf("%v, but %v in reverse, for\n%+v\n%+v", got, reverse, x, y)
 					}
+				}
+			}
+		}
+	}
+}
+
+// TestPresumedPrefix: a log is not given up for one that knows nothing about the term of its last command.
+func TestPresumedPrefix(t *testing.T) {
+	logs := allLogs(5)
+	for _, a := range logs {
+		var term raft.Term
+		for _, e := range a {
+			if e.Type == raft.EntryCommand {
+				term = e.Term
+			}
+		}
+		for _, b := range logs {
+			for i, snapshot := range b {
+				if got := relationOf(a.member(0), b.member(i+1)); snapshot.Term > term && got.Is(Same, Behind) {
+					t.Fatalf("%v for\n%v\n%v after %d", got, a, b, snapshot.Index)
 				}
 			}
 		}

@@ -53,7 +53,7 @@ func OfDirectories(incarnations []uint64) Record {
 // Log is what is known about the entries of a log.
 type Log struct {
 	Group        raft.GroupID // of Last and Entries
-	Last         Position     // if it is zero, the log counts as empty beside one that has an end
+	Last         Position     // zero means empty if there are Fingerprints, and otherwise not known
 	Fingerprints []Fingerprint
 	Entries      []Entry
 }

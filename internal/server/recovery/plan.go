@@ -141,22 +141,8 @@ func (p *Plan) isNamed(id ID, name string) bool {
 	return name == p.label(id) || strings.EqualFold(strings.TrimLeft(name, "0"), id.String())
 }
 
-// isRebootstrap reports whether r was created empty, and has bootstrapped the cluster a second time. Another survivor
-// then records a different directory for its member. A member that was replaced alone does not count.
 func (p *Plan) isRebootstrap(r Report) bool {
-	return !r.main().Reconfigured && slices.ContainsFunc(p.Reports, func(o Report) bool {
-		return o.contradicts(r, r.Member) && !o.contradicts(r, o.Member) && areForeign(r, o)
-	})
-}
-
-// mayDiffer reports whether two directories may be from different bootstraps, whose terms cannot be compared.
-func mayDiffer(chosen, o Report) bool {
-	return o.main().Reconfigured && !chosen.main().Reconfigured ||
-		slices.ContainsFunc(o.main().Members, func(m Member) bool { return o.contradicts(chosen, m.ID) })
-}
-
-func areForeign(a, b Report) bool {
-	return lineage.Compare(a.record(), b.record()).Proves(lineage.OtherBootstrap)
+	return slices.ContainsFunc(p.Reports, func(o Report) bool { return r.record().IsSecondBootstrap(o.record()) })
 }
 
 func (p *Plan) choose(wanted string) error {
@@ -180,7 +166,7 @@ func (p *Plan) choose(wanted string) error {
 	})
 	for _, r := range candidates {
 		switch a, b := p.label(best.Member), p.label(r.Member); {
-		case mayDiffer(best, r):
+		case best.record().MayBeSecondBootstrap(r.record()):
 			return p.undecided(fmt.Sprintf("%s and %s disagree about the membership, so one of them may have "+
 				"bootstrapped a second cluster from an empty directory", a, b))
 		case best.Diverged && !r.Diverged:
@@ -194,7 +180,7 @@ func (p *Plan) choose(wanted string) error {
 	}
 	p.Survivor = best.Member
 	for _, r := range p.Reports {
-		if areForeign(best, r) {
+		if lineage.Compare(best.record(), r.record()).Proves(lineage.OtherBootstrap) {
 			p.Foreign = append(p.Foreign, r.Member)
 		}
 	}

@@ -67,6 +67,9 @@ func (r Report) record() lineage.Record {
 }
 
 func (g Group) configuration() (c raft.Configuration) {
+	if g.Reconfigured {
+		c.Change = 1 // a report does not say which change it was
+	}
 	suffrage := map[bool]raft.Suffrage{true: raft.Voter, false: raft.NonMember}
 	for _, m := range g.Members {
 		c.Members = append(c.Members, raft.Member{
