@@ -35,7 +35,8 @@ func (r *Raft) replicate(p *peer) {
 	p.heartbeatDue = false
 }
 
-// probeBytesMax bounds the entry in a probe, which is often rejected, and repeated with each heartbeat.
+// probeBytesMax bounds the entry in a probe, which is often rejected, and repeated with each heartbeat. A
+// configuration that follows a no-op is exempt.
 const probeBytesMax = 1 << 10
 
 // probeEntries returns the next entry if it is small. That saves a new leader a round trip for its first commit.

@@ -45,10 +45,11 @@ const neverStarted = "an initial member that has never started, or has never rea
 func explainNeverJoined(f *Finding, m *member) {
 	f.Evidence = append(f.Evidence, sprintf("the cluster has recorded no data directory for %s since it was "+
 		"bootstrapped, restored or migrated", m.title))
-	f.advise(
-		remedy.Do(remedy.StartMembers, "\nStart %s soon, while the others are running. Until it has joined, it "+
+	f.advice = remedy.Join(
+		remedy.Do(remedy.StartMembers, "Start %s soon, while the others are running. Until it has joined, it "+
 			"cannot tell if another member loses its disk, and may form a quorum with it that lacks acknowledged "+
 			"writes. ", m.title),
-		remedy.Do(remedy.FixSettings,
-			"Switch the members that have started to --join: see docs/operate/duplicate-bootstrap.md."))
+		remedy.Do(remedy.FixSettings, "Change the settings of the others to --join, but restart none of them until "+
+			"then: see docs/operate/duplicate-bootstrap.md.\n"),
+		f.advice)
 }
