@@ -520,6 +520,9 @@ func (w *world) checkLiveness() {
 		}
 		s.raft.Wake(w.silence(s))
 		s.raft.ReportMachine(MachineReport{ID: s.id})
+		for _, of := range w.servers { // a reported stall is a fault too, for which a membership change waits
+			s.raft.ReportHealth(Health{ID: of.id})
+		}
 		w.settle(s)
 	}
 	last, given := "", Term(0)
