@@ -66,7 +66,7 @@ type Config struct {
 	// InflightBytesMax bounds the entries sent to one peer and not yet acknowledged, and the commands forwarded to
 	// a leader and not yet acknowledged, up to one message more; 4 MiB by default.
 	InflightBytesMax uint64
-	// UncommittedBytesMax bounds a leader's accepted but uncommitted entries; 64 MiB by default.
+	// UncommittedBytesMax bounds a leader's accepted but uncommitted commands; 64 MiB by default.
 	UncommittedBytesMax uint64
 	// ApplyBytesMax bounds the entries returned in Effects.Apply and not yet reported as Applied. One entry may exceed
 	// it. 16 MiB by default.

@@ -316,7 +316,6 @@ func (r *Raft) isActive(p *peer) bool {
 // appendConfiguration appends the entry that puts c in force.
 func (r *Raft) appendConfiguration(c Configuration) {
 	e := Entry{Term: r.currentTerm, Index: r.log.last + 1, Type: EntryConfiguration, Data: AppendConfiguration(nil, c)}
-	r.proposals.uncommitted += e.Size()
 	r.append(e)
 }
 

@@ -6,10 +6,11 @@ package raft
 // the log. So when a server applies an entry of a later term, it knows that older proposals that have not been applied
 // by then never will be.
 
-// proposals tracks the size of a leader's accepted but uncommitted entries.
+// proposals tracks the size of a leader's accepted but uncommitted commands. If its own entries counted, a command as
+// large as the limit would be rejected right after the first election.
 type proposals struct {
 	termFirst   Index  // the first entry of the term
-	uncommitted uint64 // bytes of the term's entries that are not committed, or not durable here
+	uncommitted uint64 // bytes of the term's commands that are not committed, or not durable here
 	released    Index  // the entries up to here no longer count
 }
 
@@ -27,7 +28,9 @@ func (s *proposals) release(l *log, i Index) {
 	}
 	es, _ := l.cached(from+1, i, ^uint64(0))
 	for k := range es {
-		s.uncommitted -= es[k].Size()
+		if es[k].Type == EntryCommand {
+			s.uncommitted -= es[k].Size()
+		}
 	}
 	s.released = i
 }

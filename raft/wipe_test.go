@@ -207,3 +207,18 @@ func TestDeposedLeaderReplaces(t *testing.T) {
 		c.n[2].want(c.n[2].log.last == c.n[1].log.last, "n2 to catch up")
 	})
 }
+
+// TestRecordDisplacesNoCommand: a leader accepts one command of any size, also while its first record is uncommitted.
+func TestRecordDisplacesNoCommand(t *testing.T) {
+	eachStart(t, func(c *trio) {
+		if !c.elects(1, 2) {
+			c.t.Fatal("there is no leader")
+		}
+		c.n[1].LimitUncommitted(1)
+		for _, want := range []error{nil, ErrOverloaded} {
+			if _, err := c.n[1].Propose(Proposal{Data: []byte("command")}); err != want {
+				c.t.Errorf("got %v, want %v", err, want)
+			}
+		}
+	})
+}
