@@ -13,6 +13,7 @@ import (
 
 // Node is the application's handle on one member of a Raft group. It is safe for concurrent use.
 type Node[C, R any] struct {
+	//lint:ignore U1000 other packages reach it through private.FuncsOf
 	offersFuncs[internalFuncs[C, R]]
 	*process
 	replica

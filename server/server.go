@@ -32,6 +32,7 @@ const closeGrace = time.Second
 
 // Server is one running member. It is safe for concurrent use.
 type Server struct {
+	//lint:ignore U1000 other packages reach it through private.FuncsOf
 	offersFuncs
 	offersDialer
 

@@ -15,6 +15,7 @@ import (
 
 // Member is a server that runs as a member of its cluster.
 type Member struct {
+	//lint:ignore U1000 other packages reach it through private.FuncsOf
 	offersFuncs
 	*server.Server
 	start    *starter
