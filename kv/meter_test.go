@@ -19,7 +19,7 @@ import (
 func accountOf(t *testing.T, capacity int64) (context.Context, func() (charged int64)) {
 	const first = 1 << 20
 	budget, account := &memory.Budget{}, &memory.Account{}
-	budget.SetRoom(first + capacity)
+	budget.SetCapacity(first + capacity)
 	account.Open(budget)
 	if err := account.Take(first); err != nil {
 		t.Fatal(err)

@@ -53,10 +53,10 @@ func testEmbeddedMemoryIsBounded(t *testing.T) {
 		"connection": func() { caller{t, dial(t, s.address())}.mustCall("Range", `key:"a"`) },
 	} {
 		time.Sleep(time.Second)
-		before := s.Budget.Room()
+		before := s.Budget.Capacity()
 		add()
 		time.Sleep(time.Second)
-		if s.Budget.Room() >= before {
+		if s.Budget.Capacity() >= before {
 			t.Errorf("a %s is not counted", what)
 		}
 	}

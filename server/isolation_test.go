@@ -207,7 +207,7 @@ func testUnreadHTTP2ResponsesAreCharged(t *testing.T) {
 func TestRejectionsThroughTheRelay(t *testing.T) {
 	t.Parallel()
 	s, client := startTLS(t)
-	s.Budget.Meter.Streams.SetRoom(0)
+	s.Budget.Meter.Streams.SetCapacity(0)
 	conn := dial(t, s.address(),
 		grpc.WithTransportCredentials(credentials.NewTLS(offeringBoth(client.Dial("127.0.0.1")))))
 	kv, put := pb.NewKVClient(conn), &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 300<<10)}

@@ -24,8 +24,8 @@ import (
 // setCapacity gives the budget a fixed capacity, independent of the test process's heap.
 func (s *testServer) setCapacity(bytes int64) {
 	s.Budget.CapacityMax.Store(bytes)
-	for s.Budget.Room() != bytes { // a measurement may be in progress
-		s.Budget.SetRoom(bytes)
+	for s.Budget.Capacity() != bytes { // a measurement may be in progress
+		s.Budget.SetCapacity(bytes)
 		time.Sleep(time.Millisecond)
 	}
 }
@@ -219,7 +219,7 @@ func TestStreamsAreBounded(t *testing.T) { simulate(t, testStreamsAreBounded) }
 
 func testStreamsAreBounded(t *testing.T) {
 	s := start(t, nil)
-	s.Budget.Meter.Streams.SetRoom(1 << 20)
+	s.Budget.Meter.Streams.SetCapacity(1 << 20)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var err error

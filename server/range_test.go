@@ -165,7 +165,7 @@ func testResponsesAreRejectedEarly(t *testing.T) {
 			return nil
 		},
 	}
-	taken := s.Budget.Room() + s.Budget.Room()/8 // small calls may exceed the capacity by a quarter
+	taken := s.Budget.Capacity() + s.Budget.Capacity()/8 // small calls may exceed the capacity by a quarter
 	s.Budget.Force(taken)
 	for name, call := range large {
 		if err := call(); status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "balsa: ") {

@@ -49,7 +49,7 @@ func (s *testServer) withCapacityOver(
 	m.Responses, m.Writes = responses.New(m.Responses.Config), writes.New(m.Writes.Config)
 	m.Responses.Budget, m.Responses.Store = m.Budget, st
 	m.Writes.Budget, m.Writes.Responses = m.Budget, m.Responses
-	m.Budget.SetRoom(capacity)
+	m.Budget.SetCapacity(capacity)
 	account.Open(&m.Budget.Budget)
 	return rpc.NewKVService(&m), memory.With(t.Context(), account)
 }

@@ -68,7 +68,7 @@ func (a *Account) Take(bytes int64) error {
 
 // HasRoom reports whether Take would leave the reserve for small requests alone.
 func (a *Account) HasRoom(bytes int64) bool {
-	return a == nil || a.budget == nil || a.budget.Held()+bytes <= a.budget.Room()
+	return a == nil || a.budget == nil || a.budget.Held()+bytes <= a.budget.Capacity()
 }
 
 // cover makes sure that bytes are reserved. The caller holds the mutex.
@@ -81,11 +81,11 @@ func (a *Account) cover(bytes int64) error {
 		return nil
 	}
 	if more := need - a.taken; !a.budget.Take(more) && (need > smallBytes || !a.overdraw(more)) {
-		capacity := a.budget.Room()
+		capacity := a.budget.Capacity()
 		if need <= smallBytes {
 			capacity += overdraftMax(capacity)
 		}
-		return &Error{Need: need, Free: max(0, capacity-a.budget.Held()+a.taken), Room: capacity}
+		return &Error{Need: need, Free: max(0, capacity-a.budget.Held()+a.taken), Capacity: capacity}
 	}
 	a.taken = need
 	return nil
@@ -94,7 +94,7 @@ func (a *Account) cover(bytes int64) error {
 func overdraftMax(capacity int64) int64 { return max(capacity/4, overdraftMin) }
 
 func (a *Account) overdraw(bytes int64) bool {
-	if a.budget.overdraft.Add(bytes) > overdraftMax(a.budget.Room()) {
+	if a.budget.overdraft.Add(bytes) > overdraftMax(a.budget.Capacity()) {
 		a.budget.overdraft.Add(-bytes)
 		a.budget.shortages.Add(1)
 		return false

@@ -33,17 +33,17 @@ type Budget struct {
 	holders holders
 }
 
-// SetRoom sets the capacity in bytes. It may be less than what is held.
-func (b *Budget) SetRoom(bytes int64) { b.capacity.Store(bytes) }
+// SetCapacity sets the capacity in bytes. It may be less than what is held.
+func (b *Budget) SetCapacity(bytes int64) { b.capacity.Store(bytes) }
 
-// Room returns the capacity in bytes.
-func (b *Budget) Room() int64 { return b.capacity.Load() }
+// Capacity returns the capacity in bytes.
+func (b *Budget) Capacity() int64 { return b.capacity.Load() }
 
 // Held returns the number of bytes acquired.
 func (b *Budget) Held() int64 { return b.held.Load() }
 
 // Take acquires bytes if they are free. The caller releases them with Give.
-func (b *Budget) Take(bytes int64) bool { return b.TakeWithin(bytes, b.Room()) }
+func (b *Budget) Take(bytes int64) bool { return b.TakeWithin(bytes, b.Capacity()) }
 
 // TakeWithin is Take with another capacity.
 func (b *Budget) TakeWithin(bytes, capacity int64) bool {
@@ -101,21 +101,21 @@ func Temporary(err error) bool {
 
 // Error reports a charge that did not fit. All numbers are bytes.
 type Error struct {
-	Need int64 // the total that the call would have held
-	Free int64 // what other calls left for it
-	Room int64 // the capacity of the budget
+	Need     int64 // the total that the call would have held
+	Free     int64 // what other calls left for it
+	Capacity int64 // of the budget
 }
 
 // Temporary reports whether the charge can succeed once other calls have finished.
-func (e *Error) Temporary() bool { return e.Need <= e.Room }
+func (e *Error) Temporary() bool { return e.Need <= e.Capacity }
 
 func (e *Error) Error() string {
 	if !e.Temporary() {
 		return fmt.Sprintf("the call needs at least %s of memory, and all calls together may have %s",
-			Text(e.Need), Text(e.Room))
+			Text(e.Need), Text(e.Capacity))
 	}
 	return fmt.Sprintf("the call needs at least %s of memory, and %s of the %s for calls are free",
-		Text(e.Need), Text(e.Free), Text(e.Room))
+		Text(e.Need), Text(e.Free), Text(e.Capacity))
 }
 
 // Text formats a number of bytes for a message.

@@ -18,7 +18,7 @@ func open(b *Budget) *Account {
 func TestAccounts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b, forced := &Budget{}, false
-		b.SetRoom(1 << 20)
+		b.SetCapacity(1 << 20)
 		all := []*Account{open(b), open(b), open(b)}
 		for range rapid.IntRange(0, 40).Draw(t, "steps") {
 			a, n := all[rapid.IntRange(0, 2).Draw(t, "account")], rapid.Int64Range(0, 1<<20).Draw(t, "bytes")
@@ -41,8 +41,8 @@ func TestAccounts(t *testing.T) {
 				a.Close()
 			}
 			if sum := all[0].taken + all[1].taken + all[2].taken; b.Held() != sum ||
-				!forced && sum > b.Room()+3*smallBytes {
-				t.Fatalf("the accounts have %d, and the budget says %d of %d", sum, b.Held(), b.Room())
+				!forced && sum > b.Capacity()+3*smallBytes {
+				t.Fatalf("the accounts have %d, and the budget says %d of %d", sum, b.Held(), b.Capacity())
 			}
 		}
 		for _, a := range all {
@@ -60,7 +60,7 @@ func TestAccounts(t *testing.T) {
 // TestOverdraft: a bounded number of small calls proceed while large ones hold more than the capacity.
 func TestOverdraft(t *testing.T) {
 	b := &Budget{}
-	b.SetRoom(1 << 20)
+	b.SetCapacity(1 << 20)
 	b.Force(1 << 30)
 	if err := open(b).Take(smallBytes + 1); !Temporary(err) {
 		t.Errorf("a large charge: %v", err)
@@ -76,12 +76,12 @@ func TestOverdraft(t *testing.T) {
 // TestReserve: what is reserved can be charged even if the budget is used up by then.
 func TestReserve(t *testing.T) {
 	b := &Budget{}
-	b.SetRoom(1 << 20)
+	b.SetCapacity(1 << 20)
 	a := open(b)
 	if err := a.Reserve(t.Context(), 1<<20); err != nil {
 		t.Fatal(err)
 	}
-	b.SetRoom(0)
+	b.SetCapacity(0)
 	if first, second := a.Take(1<<20), a.Take(1); first != nil || second == nil || Temporary(second) {
 		t.Errorf("what was reserved: %v; a byte more: %v", first, second)
 	}
@@ -94,7 +94,7 @@ func (s stalled) EvictIfStalled() string { return string(s) }
 // TestEvictsOnlyInShortage: a stalled client stays until another call fails to get memory that it might hold.
 func TestEvictsOnlyInShortage(t *testing.T) {
 	b := &Budget{}
-	b.SetRoom(100)
+	b.SetCapacity(100)
 	b.Register(stalled("a"))
 	b.Take(100)
 	b.Take(101) // no eviction would make this fit

@@ -33,8 +33,8 @@ func (w *wire) SetDeadline(time.Time) error { w.evicted = true; return nil }
 
 func newWire(capacity int64) *wire {
 	w := &wire{meter: &Meter{Budget: &memory.Budget{}, MessageBytesMax: 2 << 20}}
-	w.meter.Budget.SetRoom(capacity)
-	w.meter.Streams.SetRoom(capacity)
+	w.meter.Budget.SetCapacity(capacity)
+	w.meter.Streams.SetCapacity(capacity)
 	w.conn = w.meter.Wrap(w).(*Conn)
 	w.Buffer.Write(make([]byte, prefaceBytes))
 	io.ReadFull(w.conn, make([]byte, prefaceBytes))

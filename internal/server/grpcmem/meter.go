@@ -56,12 +56,12 @@ func (m *Meter) Options() []grpc.ServerOption {
 
 // TakeStream takes bytes from Streams for a call of the class, or fails with a *memory.Error.
 func (m *Meter) TakeStream(class Class, bytes int64) error {
-	capacity := m.Streams.Room()
+	capacity := m.Streams.Capacity()
 	if class != Vital {
 		capacity -= capacity / 4
 	}
 	if !m.Streams.TakeWithin(bytes, capacity) {
-		return &memory.Error{Need: bytes, Free: max(0, capacity-m.Streams.Held()), Room: capacity}
+		return &memory.Error{Need: bytes, Free: max(0, capacity-m.Streams.Held()), Capacity: capacity}
 	}
 	return nil
 }

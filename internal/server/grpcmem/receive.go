@@ -89,9 +89,9 @@ func (c *Call) buffer(bytes int64) error {
 	}
 	r, meter := &c.requests[len(c.requests)-1], c.conn.meter
 	if r.claim == 0 && r.length >= queuedFrom {
-		capacity := max(meter.Budget.Room()/2, 4*StreamWindowBytes)
+		capacity := max(meter.Budget.Capacity()/2, 4*StreamWindowBytes)
 		if !meter.queued.TakeWithin(bytes, capacity) {
-			return &memory.Error{Need: r.frames + bytes, Free: max(0, capacity-meter.queued.Held()), Room: capacity}
+			return &memory.Error{Need: r.frames + bytes, Free: max(0, capacity-meter.queued.Held()), Capacity: capacity}
 		}
 		r.queued += bytes
 	}

@@ -102,13 +102,13 @@ func New(c Config) *Budget {
 	}
 	b.Meter.Budget, b.Meter.MessageBytesMax = &b.Budget, c.MaxRequestBytes+etcdapi.GRPCOverheadBytes
 	b.Meter.ClientStreams = map[string]bool{}
-	b.Meter.Streams.SetRoom(b.Limit / streamsShare)
+	b.Meter.Streams.SetCapacity(b.Limit / streamsShare)
 	b.Meter.Received = func(n int) { c.Received.Add(float64(n)) }
 	b.Meter.Sent = func(n int) { c.Sent.Add(float64(n)) }
 	b.updateCapacity(b.read())
-	if need := grpcmem.RequestCopies * int64(c.MaxRequestBytes); need > b.Room() {
+	if need := grpcmem.RequestCopies * int64(c.MaxRequestBytes); need > b.Capacity() {
 		c.Logger.Warn("the largest requests will be rejected at the memory limit", "max-request-bytes",
-			c.MaxRequestBytes, "request-bytes-that-fit", b.Room()/grpcmem.RequestCopies, "advice", "raise --memory")
+			c.MaxRequestBytes, "request-bytes-that-fit", b.Capacity()/grpcmem.RequestCopies, "advice", "raise --memory")
 	}
 	return b
 }
@@ -122,7 +122,7 @@ func (b *Budget) useEstimate(c Config) {
 
 // isOvercommitted reports whether requests and responses hold all the memory that the rest of the process leaves free.
 // That happens when the store grows, and through charges that cannot be rejected, such as watch events.
-func (b *Budget) isOvercommitted() bool { return b.Held() > 2*b.Room() }
+func (b *Budget) isOvercommitted() bool { return b.Held() > 2*b.Capacity() }
 
 // ClientError turns a failed charge into the client's error, which names the limit. Other errors pass unchanged.
 func (b *Budget) ClientError(err error) error { return b.ClientErrorAs(RejectedResponse, err) }
@@ -183,7 +183,7 @@ func readHeap() heap {
 // garbage: the smaller it is, the more often the collector must run.
 func (b *Budget) updateCapacity(h heap) {
 	rest := max(0, h.live-b.Allocated()) // the store, and everything else that no budget covers
-	b.SetRoom(min(max(0, b.Limit-rest)/2, cmp.Or(b.CapacityMax.Load(), b.Limit)))
+	b.SetCapacity(min(max(0, b.Limit-rest)/2, cmp.Or(b.CapacityMax.Load(), b.Limit)))
 	b.Shedding.Store(int32(sheddingAt(h.live, b.Limit)))
 }
 
@@ -221,7 +221,7 @@ func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
 		if _, ok := logged.Allow(); ok {
 			log.Warn("rejected calls at the memory limit", "calls", all-reported,
 				"limit-bytes", b.Limit, "live-bytes", now.live, "held-bytes", b.Held(),
-				"room-bytes", b.Room(), "refuses", shedding(b.Shedding.Load()).String())
+				"room-bytes", b.Capacity(), "refuses", shedding(b.Shedding.Load()).String())
 			reported = all
 		}
 	}

@@ -28,25 +28,25 @@ func fakeBudget(now *heap) *Budget {
 func TestBudget(t *testing.T) {
 	b := fakeBudget(&heap{live: 600})
 	if !b.Take(150) || !b.Take(50) || b.Take(1) {
-		t.Errorf("%d of %d are held", b.Held(), b.Room())
+		t.Errorf("%d of %d are held", b.Held(), b.Capacity())
 	}
 	b.updateCapacity(heap{live: 600}) // the held bytes are not allocated yet
 	if b.Take(1) {
-		t.Errorf("unallocated charges increased the capacity to %d", b.Room())
+		t.Errorf("unallocated charges increased the capacity to %d", b.Capacity())
 	}
 	b.MarkAllocated(200)
 	b.updateCapacity(heap{live: 800})
-	if b.Room() != 200 || b.isOvercommitted() {
-		t.Errorf("held bytes are counted twice: the capacity is %d", b.Room())
+	if b.Capacity() != 200 || b.isOvercommitted() {
+		t.Errorf("held bytes are counted twice: the capacity is %d", b.Capacity())
 	}
 	b.updateCapacity(heap{live: 1050})
 	if !b.isOvercommitted() {
-		t.Errorf("the process has grown, but the capacity is %d", b.Room())
+		t.Errorf("the process has grown, but the capacity is %d", b.Capacity())
 	}
 	b.MarkAllocated(-200)
 	b.Give(200)
 	if b.Held() != 0 || b.Allocated() != 0 || !b.Take(75) || b.Take(1) {
-		t.Errorf("%d of %d are held", b.Held(), b.Room())
+		t.Errorf("%d of %d are held", b.Held(), b.Capacity())
 	}
 }
 
@@ -55,7 +55,7 @@ func TestAwait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const capacity = 200 << 20
 		var b memory.Budget
-		b.SetRoom(capacity)
+		b.SetCapacity(capacity)
 		await := func(bytes int64) bool {
 			var a memory.Account
 			a.Open(&b)

@@ -56,7 +56,7 @@ func eventsCapacity(capacity int64) int64 { return capacity / 3 * 2 }
 // Take implements watch.Budget.
 func (m *WatchMemory) Take(bytes int64) bool {
 	// Keep half of the events' total size free: see eventsCapacity.
-	if events := m.Events.Add(bytes); !m.Budget.TakeWithin(bytes, m.Budget.Room()-events/2) {
+	if events := m.Events.Add(bytes); !m.Budget.TakeWithin(bytes, m.Budget.Capacity()-events/2) {
 		m.Events.Add(-bytes)
 		return false
 	}
@@ -74,12 +74,12 @@ func (m *WatchMemory) Give(bytes int64) {
 
 // Room returns the capacity for events, and implements watch.Budget. It uses the recent peak: a large delete lowers the
 // capacity just when watchers read it, and they would be canceled for events that fit a moment later.
-func (m *WatchMemory) Room() int64 { return eventsCapacity(max(m.Budget.Room(), m.peak.Load())) }
+func (m *WatchMemory) Room() int64 { return eventsCapacity(max(m.Budget.Capacity(), m.peak.Load())) }
 
 // Sample records the budget's capacity. One goroutine calls it once per second.
 func (m *WatchMemory) Sample() {
 	copy(m.capacities[1:], m.capacities[:])
-	m.capacities[0] = m.Budget.Room()
+	m.capacities[0] = m.Budget.Capacity()
 	m.peak.Store(slices.Max(m.capacities[:]))
 }
 
@@ -88,7 +88,7 @@ func WatcherCost(key, end []byte) int64 { return watcherBytes + 2*int64(len(key)
 
 // AddWatcher charges for a watcher or its stream, or returns the client's error.
 func (m *WatchMemory) AddWatcher(bytes int64) error {
-	capacity := max(m.Budget.Room(), watchersBytesMin)
+	capacity := max(m.Budget.Capacity(), watchersBytesMin)
 	if bytes >= largeWatcherBytes {
 		capacity /= 2
 	}

@@ -32,7 +32,7 @@ func TestStallEnds(t *testing.T) {
 // TestWatchersAreBounded: watchers with long keys leave memory for ordinary ones, and those are bounded too.
 func TestWatchersAreBounded(t *testing.T) {
 	m := &WatchMemory{Budget: &Budget{}}
-	m.Budget.SetRoom(40 << 20)
+	m.Budget.SetCapacity(40 << 20)
 	fill := func(key []byte) (n int) {
 		for m.AddWatcher(WatcherCost(key, nil)) == nil {
 			n++
@@ -51,12 +51,12 @@ func TestWatchersAreBounded(t *testing.T) {
 // watcher.
 func TestEventsLeaveBudgetForResponses(t *testing.T) {
 	m := &WatchMemory{Budget: &Budget{}}
-	m.Budget.SetRoom(30 << 20)
+	m.Budget.SetCapacity(30 << 20)
 	m.Sample()
 	if !m.Take(20<<20) || m.Take(1<<20) || !m.Budget.Take(10<<20) {
 		t.Errorf("events take %d of %d bytes", m.Events.Load(), m.Budget.Held())
 	}
-	m.Budget.SetRoom(3 << 20)
+	m.Budget.SetCapacity(3 << 20)
 	for i := range capacitySamples {
 		if m.Room() != 20<<20 {
 			t.Errorf("%d s after the capacity has dropped, Room is %d", i, m.Room())

@@ -82,7 +82,7 @@ func (s *Interceptor) extraUnreadBytes(request any) int64 {
 	case r.CountOnly:
 		return math.MaxInt64
 	case len(r.RangeEnd) == 0:
-		return s.budget.Room()
+		return s.budget.Capacity()
 	}
 	return 0
 }

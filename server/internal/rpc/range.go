@@ -32,12 +32,12 @@ func (s *KVService) rangeInOrder(c *callctx.Unary, r kv.RangeRequest) (*pb.Range
 
 func (s *KVService) readList(ctx context.Context, pages *ranges.Pager, out *ranges.Response) error {
 	needsNoReservation := func(bytes int64) bool {
-		return out.Bytes()+bytes <= ranges.PageBytes || s.budget.Held()+bytes <= s.budget.Room()/unreservedShare
+		return out.Bytes()+bytes <= ranges.PageBytes || s.budget.Held()+bytes <= s.budget.Capacity()/unreservedShare
 	}
 	if err := pages.Read(out, needsNoReservation); err != nil && !etcdapi.IsShortOfMemory(err) {
 		return err
 	}
-	total, err := pages.Measure(out, s.budget.Room())
+	total, err := pages.Measure(out, s.budget.Capacity())
 	if err != nil {
 		return err
 	}

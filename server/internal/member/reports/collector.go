@@ -299,7 +299,7 @@ var collected = []gaugeSpec{
 	gauge("balsa_memory_held_bytes", "Bytes of memory held by in-flight requests and responses.",
 		func(s *state) float64 { return float64(s.Budget.Held()) }),
 	gauge("balsa_memory_room_bytes", "Bytes of memory that in-flight requests and responses may hold.",
-		func(s *state) float64 { return float64(s.Budget.Room()) }),
+		func(s *state) float64 { return float64(s.Budget.Capacity()) }),
 	readEach(prometheus.CounterValue, "balsa_memory_refused_total",
 		"Total number of calls rejected at the memory limit, by what the memory was needed for.",
 		func(s *state, emit sink) {

@@ -26,7 +26,7 @@ import (
 // Reserve reserves the memory for the response to an operation and for its encoding, and takes the client's share of
 // unread responses. It waits briefly for both. The caller calls done at the end.
 func (s *Reserver) Reserve(ctx context.Context, op kv.Op) (done func(), err error) {
-	built, encoded := s.Store.Measure(ctx, op, max(s.Budget.Room(), ranges.PageBytes))
+	built, encoded := s.Store.Measure(ctx, op, max(s.Budget.Capacity(), ranges.PageBytes))
 	return s.ReserveBytes(ctx, built, encoded)
 }
 
@@ -54,7 +54,7 @@ func (s *Reserver) ReserveList(ctx context.Context, charged, total int64) (done 
 // reserveLarge reserves bytes in the call's account, and takes unread bytes of its client's share.
 func (s *Reserver) reserveLarge(ctx context.Context, bytes, unread int64) (done func(), err error) {
 	done = NothingHeld
-	if max(bytes, unread) <= s.Budget.Room() { // otherwise waiting for the client would only delay the rejection
+	if max(bytes, unread) <= s.Budget.Capacity() { // otherwise waiting for the client would only delay the rejection
 		client := s.Clients.ResponseOwner(ctx)
 		if err := s.acquireResponseBytes(ctx, client, unread); err != nil {
 			return nil, err
@@ -92,7 +92,7 @@ func (s *Reserver) UnreadBytesMax() int64 {
 	if limit := s.Clients.Limits[clientlimit.ResponseBytes]; limit != 0 {
 		return limit
 	}
-	return s.Budget.Room() / 2
+	return s.Budget.Capacity() / 2
 }
 
 // acquireResponseBytes charges a response to a client. It waits briefly for the client to read other responses. A

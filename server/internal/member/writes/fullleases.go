@@ -60,7 +60,7 @@ func (s *Proposer) checkLeaseSize(op kv.Op) error {
 func (s *Proposer) checkLeaseSizeOf(lease int64) error {
 	keys, count := s.FullLeases.lookup(lease, time.Now())
 	if count {
-		if keys = s.Store.CountLeaseKeys(lease); keys <= ManyKeys || keys*tombstoneBytes <= s.Budget.Room() {
+		if keys = s.Store.CountLeaseKeys(lease); keys <= ManyKeys || keys*tombstoneBytes <= s.Budget.Capacity() {
 			keys = 0
 		}
 		s.FullLeases.Note(lease, keys, time.Now())

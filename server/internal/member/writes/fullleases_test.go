@@ -16,7 +16,7 @@ func TestLeasesGetFull(t *testing.T) {
 	const fitting, late = 2 * ManyKeys, 25 * putsPerCount // odds of no count in late puts: 1 in 70 billion
 	st := kv.New()
 	s := New(Config{Store: st, Budget: &membudget.Budget{}})
-	s.Budget.SetRoom(fitting * tombstoneBytes)
+	s.Budget.SetCapacity(fitting * tombstoneBytes)
 	apply := func(c kv.Command) {
 		if err := st.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{{Command: c}})); err != nil {
 			t.Fatal(err)
