@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -80,14 +80,15 @@ func (r *rejectedError) isFinal() bool { return r.isFromPeer() && r.verdict != w
 // newer than this member's, or this member may be new and have none.
 func (t *Transport) checkHello(h wire.Hello) (wire.Verdict, error) {
 	c, cluster := &t.config, t.cluster.Load()
+	relation := lineage.Compare(lineage.Record{Previous: c.Former}, lineage.Record{Cluster: h.ClusterID})
 	switch {
-	case slices.Contains(c.Former, h.ClusterID):
+	case relation.Is(lineage.Successor):
 		return wire.WrongCluster, fmt.Errorf("member %x of cluster %x was forced into a new cluster, %x, from its "+
 			"own data or a backup, and member %x was not. Each cluster may have writes that the other lacks: keep all "+
 			`data directories, and compare the members, for servers with "balsa doctor"`,
 			uint64(c.ID), h.ClusterID, cluster, uint64(h.From))
 	//mutant:false peer-of-another-cluster-admitted
-	case h.ClusterID != cluster:
+	case h.ClusterID != cluster: // also if one is zero, which Compare would take for unknown
 		hint := ""
 		if len(c.Former) > 0 {
 			hint = ". If both were restored, they used different backups or member lists"

@@ -80,5 +80,5 @@ func (h *history) isInferred() bool { return !h.fulls[0].Recorded }
 // the other's yet.
 func (h *header) isTwinOf(o *header) bool {
 	oneReplacesOther := slices.Contains(h.Replaces, o.History) || slices.Contains(o.Replaces, h.History)
-	return h.Cluster == o.Cluster && h.hasMemberOf(o.Incarnations) && !oneReplacesOther
+	return isOneCluster(h.writtenBy(), o.writtenBy()) && !oneReplacesOther
 }

@@ -47,8 +47,7 @@ func (w lastWrite) after(entries []raft.Entry, isWrite func(raft.Entry) bool) *l
 
 // decideLoss compares the origin of a cluster that had the previous IDs with the end of another cluster's history.
 func decideLoss(o datadir.Origin, previous []uint64, history string, cluster uint64, end position) lineage.Loss {
-	own, theirs := lineage.Record{Previous: previous}, lineage.Record{Cluster: cluster}
-	isSuccessor := lineage.Compare(own, theirs).Is(lineage.Successor)
+	isSuccessor := succeeds(previous, cluster)
 	wasMember := isSuccessor && cluster == previous[len(previous)-1] // otherwise another recovery lies in between
 	fromArchive, recovered := o.History != 0, o.Kind == datadir.Recovered
 	switch {

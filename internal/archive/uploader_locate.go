@@ -130,9 +130,9 @@ func (c *catalog) hasEncrypted(ctx context.Context) (bool, error) {
 // cluster that is bootstrapped or restored again has the same ID, but other incarnations. A clone has the same
 // incarnations too.
 func (u *Uploader) candidates(ctx context.Context, c *catalog) (own []candidate, err error) {
-	members, addresses := u.source.Incarnations(), u.addresses
+	self, addresses := clusterRecord(u.options.Cluster, u.source.Incarnations()), u.addresses
 	for _, h := range c.intact() {
-		if h.newest().Cluster != u.options.Cluster || h.unreadable != nil {
+		if lineage.Compare(self, lineage.Record{Cluster: h.newest().Cluster}).IsOtherCluster() || h.unreadable != nil {
 			continue
 		}
 		head, err := c.loadHead(ctx, h)
@@ -142,7 +142,7 @@ func (u *Uploader) candidates(ctx context.Context, c *catalog) (own []candidate,
 		if err != nil {
 			return nil, err
 		}
-		if head.hasMemberOf(members) {
+		if h.isFrom(self, head) {
 			own = append(own, candidate{history: h, head: head.Last, encrypted: head.Encrypted})
 		}
 	}
@@ -288,7 +288,7 @@ func (u *Uploader) predecessors(all []*history, reverted []candidate) (ids []str
 			m := h.newest()
 			isSource := h.id == hexID(o.History) || fromFile && h.hadAnyOf(addresses)
 			isLinked := isKnown(h.id) || slices.ContainsFunc(m.Replaces, isKnown)
-			if isSource || isLinked || slices.Contains(previousIDs, m.Cluster) {
+			if isSource || isLinked || succeeds(previousIDs, m.Cluster) {
 				ids = append(append(ids, h.id), m.Replaces...)
 			}
 		}

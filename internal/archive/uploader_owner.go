@@ -229,8 +229,8 @@ func (c *catalog) isOwn(ctx context.Context, h *history, m *header) (bool, error
 	if len(h.fulls) == 0 { // without an intact claim either, nothing shows that it is foreign
 		return c.claim.History != h.id || c.claim.isTwinOf(m), nil
 	}
-	end, err := c.loadHead(ctx, h) // the members may all have been replaced since the manifest
-	return h.newest().isTwinOf(m) && end.hasMemberOf(m.Incarnations), err
+	end, err := c.loadHead(ctx, h)
+	return h.newest().isTwinOf(m) && h.isFrom(m.writtenBy(), end), err
 }
 
 // takeoverOf compares h with the history of m. It stops making requests once they cannot change the decision.
@@ -252,7 +252,7 @@ func (u *Uploader) takeoverOf(ctx context.Context, c *catalog, h *history, m hea
 	o := u.options.Origin
 	q, asked := u.ownership.asked[h.id]
 	source := c.find(hexID(o.History))
-	t.copied = h.newest().Cluster == m.Cluster && end.hasMemberOf(m.Incarnations)
+	t.copied = h.isFrom(m.writtenBy(), end)
 	t.continues = t.copied && u.continues(c.records, candidate{history: h, head: end.Last})
 	t.grew = asked && h.lastIndex() > q.last
 	t.recovered = o.Kind == datadir.Recovered
@@ -294,7 +294,7 @@ func (u *Uploader) lostIn(ctx context.Context, c *catalog, others []*history) st
 		if h.unreadable != nil {
 			return unchecked
 		}
-		if len(h.fulls) == 0 || !slices.Contains(u.options.Former, h.newest().Cluster) {
+		if len(h.fulls) == 0 || !succeeds(u.options.Former, h.newest().Cluster) {
 			continue
 		}
 		switch loss, end, err := c.lossIn(ctx, h, u.options.Origin, u.options.Former); {

@@ -41,6 +41,9 @@ func (r Result) Is(relations ...Relation) bool { return slices.Contains(relation
 // Proves reports whether the relation is conclusively one of these.
 func (r Result) Proves(relations ...Relation) bool { return r.Conclusive && r.Is(relations...) }
 
+// IsOtherCluster reports whether the two sides are from different clusters, with or without the same ID.
+func (r Result) IsOtherCluster() bool { return r.Is(Fenced, Successor, Unrelated, OtherBootstrap) }
+
 // Compare returns the relation of one history to another.
 func Compare(own, other Record) Result {
 	if own.Cluster != other.Cluster {

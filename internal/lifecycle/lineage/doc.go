@@ -13,7 +13,7 @@
 //
 //	Fenced          The member stops permanently, or a server is replaced in the recovered cluster.
 //	Successor       The member ignores the old cluster. Its uploader may take over the old archive: see Loss.
-//	Unrelated       The handshake fails. A server does not join, and a recovery makes no plan.
+//	Unrelated       The handshake fails. A server does not join, a recovery makes no plan, and undo rejects the backup.
 //	OtherBootstrap  The handshake fails, the peer repairs no WAL, the uploader leaves that history alone, and the
 //	                doctor reports two clusters. Only if it is conclusive does the newer cluster's member stop, and a
 //	                recovery pass over its directory.
@@ -28,5 +28,15 @@
 // A handshake compares twice: the configurations (internal/node/handshake), and then the fingerprints
 // (host/internal/history). It looks only for differences, so its usual result is Unknown. Raft does the rest.
 //
-// Whether a directory is an older copy of itself is a question about one member: see package stamp.
+// These checks look similar, but ask other questions:
+//
+//   - Package stamp: is a directory an older copy of itself? That concerns one member.
+//   - Packages transport and peerquery: is a hello or a response for this cluster? The IDs must be equal, whereas
+//     Compare takes zero for unknown.
+//   - Package autorestore: have all members staged the same state? The cluster ID is the value of its two-phase commit.
+//     Any other log prevents the restore, however the two are related.
+//   - Package migration: has etcd run after the point from which Balsa continues? That compares etcd's logs.
+//   - Package undo: does a backup have the cluster's keys? A client sees neither a log nor incarnations.
+//   - Package archive: is the uploader a clone? That has its original's record, so only the addresses and the
+//     original's objection show it.
 package lineage

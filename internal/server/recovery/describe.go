@@ -77,10 +77,10 @@ func (p *Plan) lost() []string {
 }
 
 func (p *Plan) uncertain() (lines []string) {
-	history := p.history()
+	history, chosen := p.history(), p.Chosen().record()
 	unknown := func(id ID) bool {
 		return !slices.ContainsFunc(history, func(r Report) bool {
-			return r.Member == id && !r.Corrupt && !r.contradicts(p.Chosen(), id)
+			return r.Member == id && !r.Corrupt && r.agreesWith(chosen)
 		})
 	}
 	for _, g := range p.Chosen().Groups {

@@ -262,11 +262,12 @@ func (p *Plan) history() []Report {
 
 // hasQuorum reports whether the intact survivors can elect a leader in every group.
 func (p *Plan) hasQuorum() bool {
+	chosen := p.Chosen().record()
 	intact := func(id ID) bool {
 		r, ok := p.report(id)
 		isMarked := r.Fenced || r.Diverged || r.Stopped
 		canStart := ok && !r.Corrupt && !isMarked
-		return canStart && !r.contradicts(p.Chosen(), id)
+		return canStart && r.agreesWith(chosen)
 	}
 	for _, r := range p.history() {
 		for _, g := range r.Groups {

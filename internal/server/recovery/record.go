@@ -84,8 +84,9 @@ func (g Group) isQuorum(has func(ID) bool) bool {
 	return lineage.IsQuorum(g.configuration(), func(m raft.Member) bool { return has(ID(m.ID)) })
 }
 
-func (r Report) contradicts(o Report, member ID) bool {
-	return r.record().Contradicts(o.record(), raft.NodeID(member))
+// agreesWith reports whether a record has no other data directory for r's member.
+func (r Report) agreesWith(chosen lineage.Record) bool {
+	return !r.record().Contradicts(chosen, raft.NodeID(r.Member))
 }
 
 // mayHaveForked reports whether a stopped member may have acknowledged writes that best lacks. After a revert, the

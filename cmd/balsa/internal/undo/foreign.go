@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -20,7 +21,8 @@ const sampleKeysMax = 500
 // checkOrigin rejects a backup of another cluster. Snapshot files have no cluster ID, and clusters with the same flags
 // may share one, so it also compares keys.
 func (u *undo) checkOrigin(ctx context.Context, b *backupState, now *pb.ResponseHeader) error {
-	if b.cluster != 0 && b.cluster != now.GetClusterId() {
+	saved, running := lineage.Record{Cluster: b.cluster}, lineage.Record{Cluster: now.GetClusterId()}
+	if lineage.Compare(saved, running).IsOtherCluster() {
 		return u.foreign("its cluster ID is %x, and this cluster's is %x", b.cluster, now.GetClusterId())
 	}
 	now, err := u.cluster.header(ctx, u.keys) // an archive may have advanced while it was read
