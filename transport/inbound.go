@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/wire"
 )
 
@@ -200,7 +201,7 @@ func (t *Transport) acceptHello(conn net.Conn, accepted *unidentifiedConn) (wire
 	case head.Len() == 0 && isClosedByPeer(err) && !isSecure(conn):
 		return h, errNoHandshake
 	}
-	if err == nil && h.Question() && h.Address == wire.AboutConversations {
+	if err == nil && peerquery.IsStreamSupport(h) {
 		h, accepted.group, err = t.negotiateStream(conn)
 	}
 	if errors.Is(err, wire.ErrVersion) {

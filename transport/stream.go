@@ -193,22 +193,23 @@ func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID, known bool) (*
 	if err := t.verify(conn, p.id); err != nil {
 		return nil, err
 	}
-	if _, err := conn.Write(wire.AppendHello(nil, wire.Hello{Address: wire.AboutConversations})); err != nil {
+	if _, err := conn.Write(wire.AppendHello(nil, peerquery.StreamSupport())); err != nil {
 		return nil, err
 	}
 	a, err := wire.ReadAnswer(conn)
+	hasStreams, hasGroups := peerquery.ParseStreamSupport(a)
 	switch {
 	case err != nil:
 		return nil, err
 	case a.Verdict != wire.Told:
 		return nil, &rejectedError{a.Verdict, a.Reason}
-	case a.Member == 0 && known:
+	case !hasStreams && known:
 		return nil, ErrNoConversation
-	case a.Member == 0:
+	case !hasStreams:
 		return nil, errors.New("the process at its address did not identify itself")
 	}
 	var hellos []byte
-	if group != 0 && a.At >= peerquery.RoutesStreams {
+	if group != 0 && hasGroups {
 		hellos = wire.AppendHello(nil, peerquery.StreamGroup(group))
 	}
 	if _, err := conn.Write(wire.AppendHello(hellos, t.hello(p.id, wire.Conversation))); err != nil {
@@ -234,10 +235,7 @@ func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID, known bool) (*
 
 // negotiateStream responds to the query that precedes a peer stream, and returns the following hello and its group.
 func (t *Transport) negotiateStream(conn net.Conn) (wire.Hello, raft.GroupID, error) {
-	a := wire.Answer{
-		Verdict: wire.Told, ClusterID: t.cluster.Load(), Member: t.config.ID, Incarnation: t.config.Incarnation,
-		At: peerquery.RoutesStreams,
-	}
+	a := peerquery.ServeStreamSupport(t.cluster.Load(), t.config.ID, t.config.Incarnation)
 	if _, err := conn.Write(wire.AppendAnswer(nil, a)); err != nil {
 		return wire.Hello{}, 0, errQueryServed
 	}

@@ -85,32 +85,20 @@ func (r *replacer) peers(ctx context.Context) []string {
 	})
 }
 
-// askAll sends a query to all peers at once. It returns the responses by address.
-func askAll[T any](ctx context.Context, c Config, peers []string, ask func(peerquery.Peer) (T, error)) map[string]T {
-	responses := map[string]T{}
-	var mu sync.Mutex
-	var asking sync.WaitGroup
-	for _, peer := range peers {
-		asking.Go(func() {
-			if a, err := ask(peerquery.At(ctx, c.Config, peer)); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				responses[peer] = a
-			}
-		})
-	}
-	asking.Wait()
-	return responses
-}
-
 // askToReplace returns the responses of the peers that list this member. With incarnation zero it changes nothing.
 func (r *replacer) askToReplace(
 	ctx context.Context, peers []string, incarnation uint64,
 ) map[string]peerquery.Replacement {
-	responses := askAll(ctx, r.config, peers, func(p peerquery.Peer) (peerquery.Replacement, error) {
-		return p.Replace(peerquery.Replace{Member: r.self.Member, Cluster: r.self.ClusterID, Incarnation: incarnation})
-	})
-	maps.DeleteFunc(responses, func(_ string, a peerquery.Replacement) bool { return a.State == peerquery.NotListed })
+	q := peerquery.Replace{Member: r.self.Member, Cluster: r.self.ClusterID, Incarnation: incarnation}
+	replace := func(peer string) (peerquery.Replacement, error) {
+		return peerquery.At(ctx, r.config.Config, peer).Replace(q)
+	}
+	responses := map[string]peerquery.Replacement{}
+	for _, reply := range peerquery.AskAll(peers, replace) {
+		if reply.Err == nil && reply.Value.State != peerquery.NotListed {
+			responses[reply.Address] = reply.Value
+		}
+	}
 	return responses
 }
 
@@ -120,8 +108,11 @@ func (r *replacer) isOtherDir(incarnation uint64) bool {
 
 // isLost reports whether a peer lists this member with a different data directory.
 func (r *replacer) isLost(ctx context.Context) bool {
-	findSelf := func(p peerquery.Peer) (peerquery.Lookup, error) { return p.FindID(r.self.Member) }
-	for _, a := range askAll(ctx, r.config, r.peers(ctx), findSelf) {
+	findSelf := func(peer string) (peerquery.Lookup, error) {
+		return peerquery.At(ctx, r.config.Config, peer).FindID(r.self.Member)
+	}
+	for _, reply := range peerquery.AskAll(r.peers(ctx), findSelf) {
+		a := reply.Value // zero after an error
 		if a.Cluster == r.self.ClusterID && a.Member == r.self.Member && r.isOtherDir(a.Incarnation) {
 			return true
 		}

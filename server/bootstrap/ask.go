@@ -98,7 +98,7 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 // askInitialMembers finds out whether the cluster that this server is about to bootstrap exists already.
 func (s *starter) askInitialMembers(ctx context.Context) response {
 	known, ok := newest(s.askAt(ctx, s.others(), askTimeout))
-	p, self := known.lookup, s.Server.ID
+	p, self := known.Value, s.Server.ID
 	member := uint64(p.Member)
 	mayBeRestored := s.Server.AutoReplace && member == self // a restored cluster has another ID, but the same members
 	switch {
@@ -106,18 +106,18 @@ func (s *starter) askInitialMembers(ctx context.Context) response {
 		return response{peers: startup.Silent}
 	case p.Incarnation != 0 && (s.isOwnCluster(p.Cluster) || mayBeRestored):
 		r := s.listed(p.Cluster, member, true)
-		r.responded = []string{known.peer}
+		r.responded = []string{known.Address}
 		return r
 	case p.Cluster != s.Server.Cluster() && p.Version == 0:
 		return negative(startup.OtherCluster, "the member at %s was started with a different member list or token, "+
 			"and its cluster has not bootstrapped: give all initial members exactly the same --initial-cluster and "+
-			"--initial-cluster-token", known.peer)
+			"--initial-cluster-token", known.Address)
 	case p.Cluster != s.Server.Cluster():
 		return negative(startup.OtherCluster, "the member at %s already belongs to cluster %x, but these settings "+
 			"bootstrap a different one: to add this server to that cluster, %w, or add it with \"balsa "+
 			"members add\" and set --initial-cluster-state existing; to bootstrap a new one, first stop all members "+
 			"of the old one, then start the new ones with the same --initial-cluster and --initial-cluster-token, "+
-			"and empty data directories", known.peer, p.Cluster, useJoin())
+			"and empty data directories", known.Address, p.Cluster, useJoin())
 	case p.Version > 0 && member == 0:
 		return negative(startup.Unlisted, "the cluster of --initial-cluster already exists and has no member at %s: "+
 			"this server was removed or never added", strings.Join(s.PeerURLs, ","))
@@ -144,24 +144,24 @@ func (s *starter) askExisting(ctx context.Context) response {
 	best, ok := newest(replies)
 	var failures []string
 	for _, a := range replies {
-		if a.err != nil {
-			failures = append(failures, a.err.Error())
-		} else if a.lookup.Cluster != best.lookup.Cluster {
+		if a.Err != nil {
+			failures = append(failures, a.Err.Error())
+		} else if a.Value.Cluster != best.Value.Cluster {
 			return negative(startup.OtherCluster, "--initial-cluster names members of two clusters: %s is in %x, %s "+
-				"in %x", best.peer, best.lookup.Cluster, a.peer, a.lookup.Cluster)
+				"in %x", best.Address, best.Value.Cluster, a.Address, a.Value.Cluster)
 		}
 	}
 	if slices.Sort(failures); !ok {
 		return negative(startup.Silent, "no other member of --initial-cluster is reachable: %s",
 			strings.Join(failures, "; "))
 	}
-	if best.lookup.Member == 0 {
+	if best.Value.Member == 0 {
 		return negative(startup.Unlisted, "cluster %x has no member at %s: add it with \"balsa members add\" or "+
-			"\"etcdctl member add\" first, or %w, which does that too", best.lookup.Cluster,
+			"\"etcdctl member add\" first, or %w, which does that too", best.Value.Cluster,
 			strings.Join(s.PeerURLs, ","), useJoin())
 	}
-	r := s.listed(best.lookup.Cluster, uint64(best.lookup.Member), best.lookup.Incarnation != 0)
-	r.responded = []string{best.peer}
+	r := s.listed(best.Value.Cluster, uint64(best.Value.Member), best.Value.Incarnation != 0)
+	r.responded = []string{best.Address}
 	return r
 }
 
@@ -179,7 +179,7 @@ func (s *starter) askByClient(ctx context.Context) (response, error) {
 		return s.listed(all.Cluster, m.ID, true), nil
 	case m != nil: // it may have run too briefly to publish its name
 		known, _ := newest(s.askAt(ctx, s.seek(ctx), askTimeout))
-		return s.listed(all.Cluster, m.ID, uint64(known.lookup.Member) == m.ID && known.lookup.Incarnation != 0), nil
+		return s.listed(all.Cluster, m.ID, uint64(known.Value.Member) == m.ID && known.Value.Incarnation != 0), nil
 	}
 	r := s.askAboutNamesakes(ctx, all, endpoint)
 	r.addAt = endpoint
@@ -258,39 +258,39 @@ func (s *starter) askForReplacement(ctx context.Context, also []string) response
 	}
 	replies := s.askAt(ctx, peers, askTimeout)
 	for _, a := range replies {
-		if s.compareCluster(a.lookup.Cluster).Is(lineage.Fenced) {
-			return response{peers: startup.Successor, cluster: a.lookup.Cluster}
+		if s.compareCluster(a.Value.Cluster).Is(lineage.Fenced) {
+			return response{peers: startup.Successor, cluster: a.Value.Cluster}
 		}
 	}
 	ofAnyCluster, _ := newest(replies)
 	known, ok := newest(slices.DeleteFunc(replies, func(a peerReply) bool {
-		return a.lookup.Version == 0 || a.lookup.Cluster != cmp.Or(own.ClusterID, a.lookup.Cluster)
+		return a.Value.Version == 0 || a.Value.Cluster != cmp.Or(own.ClusterID, a.Value.Cluster)
 	}))
-	switch p := known.lookup; {
+	switch p := known.Value; {
 	case len(peers)+len(s.Join) == 0:
 		return response{peers: startup.None}
-	case !ok && s.compareCluster(ofAnyCluster.lookup.Cluster).Is(lineage.Successor):
+	case !ok && s.compareCluster(ofAnyCluster.Value.Cluster).Is(lineage.Successor):
 		return negative(startup.Silent, "no other member of its cluster responds, and %s is in the cluster that this "+
-			"one has replaced. %w", ofAnyCluster.peer, s.salvageSuccessor())
-	case !ok && ofAnyCluster.lookup.Version > 0:
-		return unlisted("no other member of its cluster responds, and %s is in cluster %x", ofAnyCluster.peer,
-			ofAnyCluster.lookup.Cluster)
+			"one has replaced. %w", ofAnyCluster.Address, s.salvageSuccessor())
+	case !ok && ofAnyCluster.Value.Version > 0:
+		return unlisted("no other member of its cluster responds, and %s is in cluster %x", ofAnyCluster.Address,
+			ofAnyCluster.Value.Cluster)
 	case !ok:
 		return negative(startup.Silent, "no other member of its cluster responds")
 	//mutant:false clone-replaces-its-original
 	case p.Member == 0 || p.Member != cmp.Or(own.Member, p.Member):
 		// That peer may have missed this member's addition.
-		if listed, _ := s.findSelf(ctx, known.peer); own.Member == 0 || listed.Member != own.Member {
-			return unlisted("%s does not list this member", known.peer)
+		if listed, _ := s.findSelf(ctx, known.Address); own.Member == 0 || listed.Member != own.Member {
+			return unlisted("%s does not list this member", known.Address)
 		}
 		return s.listedElsewhere()
 	// The listed URL is updated late, and a host name never becomes an IP address. If this server waited instead, it
 	// would evict its successor at that one's next reboot.
-	case s.step.State.Kind == datadir.Superseded && s.isConnectedElsewhere(ctx, known.peer):
+	case s.step.State.Kind == datadir.Superseded && s.isConnectedElsewhere(ctx, known.Address):
 		return s.listedElsewhere()
 	default:
 		return response{
-			peers: startup.Known, cluster: p.Cluster, member: uint64(p.Member), responded: []string{known.peer},
+			peers: startup.Known, cluster: p.Cluster, member: uint64(p.Member), responded: []string{known.Address},
 		}
 	}
 }

@@ -35,7 +35,8 @@ func (s *starter) askForRepair(ctx context.Context) response {
 			err = errSecondCluster // the unmounted WAL may be the first cluster's only one
 		case !endKnown:
 			var state peerquery.ReplacementState
-			if state, err = s.askReplaceState(ctx, peer); err != nil || state == peerquery.NoLeader {
+			state, err = askReplaceState(s.peerAt(ctx, peer), s.step.State.Identity)
+			if err != nil || state == peerquery.NoLeader {
 				self.Version = 0
 			}
 		}
@@ -46,12 +47,12 @@ func (s *starter) askForRepair(ctx context.Context) response {
 	cause := noWAL
 	for _, a := range askAll(ctx, slices.Concat(s.seek(ctx), peers, s.callers()), askTimeout, ask) {
 		switch {
-		case errors.Is(a.err, errSecondCluster):
+		case errors.Is(a.Err, errSecondCluster):
 			cause = fmt.Errorf("%w: %w", condition.ErrNoWALSource, noWAL)
-		case a.lookup.Cluster == own.Cluster && a.lookup.Version > 0:
+		case a.Value.Cluster == own.Cluster && a.Value.Version > 0:
 			return response{peers: startup.Known}
-		case s.compareCluster(a.lookup.Cluster).Is(lineage.Fenced):
-			return response{peers: startup.Successor, cluster: a.lookup.Cluster}
+		case s.compareCluster(a.Value.Cluster).Is(lineage.Fenced):
+			return response{peers: startup.Successor, cluster: a.Value.Cluster}
 		}
 	}
 	if len(peers) == 0 {

@@ -96,8 +96,8 @@ func (m *Member) majoritySaysRemoved(ctx context.Context, st balsa.Status) bool 
 	}
 	removed := 0
 	for _, a := range askAll(ctx, peers, askTimeout, m.start.findSelf) {
-		knowsMembers := a.err == nil && a.lookup.Cluster == st.Cluster && a.lookup.Version > 0
-		if knowsMembers && a.lookup.Member != st.ID {
+		knowsMembers := a.Err == nil && a.Value.Cluster == st.Cluster && a.Value.Version > 0
+		if knowsMembers && a.Value.Member != st.ID {
 			removed++
 		}
 	}

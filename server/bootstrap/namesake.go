@@ -130,12 +130,12 @@ func (s *starter) inPlaceOf(all Roster, m *pb.Member) response {
 // waiting or paused responds to no query.
 func (s *starter) mayBeRunning(ctx context.Context, cluster uint64, m *pb.Member) bool {
 	return slices.ContainsFunc(askAll(ctx, addressesOf(m.PeerURLs), askTimeout, s.identify), func(a peerReply) bool {
-		if a.err == nil && a.lookup.Member != 0 {
-			return a.lookup.Cluster == cluster && uint64(a.lookup.Member) == m.ID
+		if a.Err == nil && a.Value.Member != 0 {
+			return a.Value.Cluster == cluster && uint64(a.Value.Member) == m.ID
 		}
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
-		conn, err := transport.Config{}.Connect(ctx, a.peer)
+		conn, err := transport.Config{}.Connect(ctx, a.Address)
 		if err == nil {
 			conn.Close()
 		}

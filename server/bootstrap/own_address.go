@@ -2,7 +2,6 @@ package bootstrap
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -16,15 +15,15 @@ import (
 // A server that has a member's peer address is evidence that the member is gone from there. Advertising that address
 // is not: the settings may be a copy.
 
-// probe is a query that a waiting server sends to itself. To a member it is a lookup of an unknown address.
+// probe is a nonce that a waiting server sends to itself.
 type probe struct {
-	query      string
+	nonce      peerquery.Nonce
 	hasArrived atomic.Bool
 }
 
 // observe is called with each query at the peer port. p may be nil.
 func (p *probe) observe(query string) {
-	if p != nil && query == p.query {
+	if p != nil && p.nonce.Is(query) {
 		p.hasArrived.Store(true)
 	}
 }
@@ -34,10 +33,10 @@ func (s *starter) listensAt(ctx context.Context, addresses []string) bool {
 	if s.standby.ServePeers(s.servePeer) != nil { // the next wait returns that error
 		return false
 	}
-	p := &probe{query: rand.Text()}
+	p := &probe{nonce: peerquery.NewNonce()}
 	s.probe.Store(p)
 	askAll(ctx, addresses, askTimeout, func(ctx context.Context, address string) (peerquery.Lookup, error) {
-		return s.peerAt(ctx, address).FindAddress(p.query)
+		return s.peerAt(ctx, address).SendNonce(p.nonce)
 	})
 	return p.hasArrived.Load()
 }
@@ -55,7 +54,7 @@ func (s *starter) isDialedAsMember() bool {
 func (s *starter) checkOwnAddress(ctx context.Context, dir datadir.Kind) error {
 	own := addressesOf(s.PeerURLs)
 	isMember := func(a peerReply) bool {
-		return a.err == nil && a.lookup.Cluster == s.Server.Join && uint64(a.lookup.Member) == s.Server.ID
+		return a.Err == nil && a.Value.Cluster == s.Server.Join && uint64(a.Value.Member) == s.Server.ID
 	}
 	switch {
 	case slices.ContainsFunc(askAll(ctx, own, askTimeout, s.identify), isMember):

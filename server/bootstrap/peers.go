@@ -14,11 +14,7 @@ import (
 )
 
 // peerReply is a peer's response to a membership lookup for this server, or the error of that lookup.
-type peerReply struct {
-	peer   string
-	lookup peerquery.Lookup
-	err    error
-}
+type peerReply = peerquery.Reply[peerquery.Lookup]
 
 // askAt asks each peer which member has this server's peer URLs.
 func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Duration) []peerReply {
@@ -53,7 +49,8 @@ func (s *starter) findSelf(ctx context.Context, peer string) (peerquery.Lookup, 
 	return self, err
 }
 
-// findPeerAndSelf asks a peer which member it is, and how it lists this one.
+// findPeerAndSelf asks a peer which member it is, and how it lists this one. Peer.Describe would not do: it skips the
+// second query for a peer without a log, and would miss a second bootstrap that has just started.
 func (s *starter) findPeerAndSelf(ctx context.Context, peer string) (other, self peerquery.Lookup, err error) {
 	other, err = s.identify(ctx, peer)
 	if err != nil {
@@ -64,9 +61,8 @@ func (s *starter) findPeerAndSelf(ctx context.Context, peer string) (other, self
 }
 
 // askReplaceState asks a peer what a replacement of the directory's member would wait for. It changes nothing.
-func (s *starter) askReplaceState(ctx context.Context, peer string) (peerquery.ReplacementState, error) {
-	own := s.step.State.Identity
-	a, err := s.peerAt(ctx, peer).Replace(peerquery.Replace{Member: own.Member, Cluster: own.ClusterID})
+func askReplaceState(peer peerquery.Peer, own datadir.Identity) (peerquery.ReplacementState, error) {
+	a, err := peer.Replace(peerquery.Replace{Member: own.Member, Cluster: own.ClusterID})
 	return a.State, err
 }
 
@@ -85,34 +81,24 @@ func isConnectedElsewhere(peer peerquery.Peer, own datadir.Identity, addresses [
 			return false
 		}
 	}
-	a, _ := peer.Replace(peerquery.Replace{Member: own.Member, Cluster: own.ClusterID})
-	return a.State == peerquery.Connected
+	state, _ := askReplaceState(peer, own)
+	return state == peerquery.Connected
 }
 
-// askAll queries all peers concurrently.
+// askAll is peerquery.AskAll with a timeout.
 func askAll(
 	ctx context.Context, peers []string, timeout time.Duration,
 	ask func(ctx context.Context, peer string) (peerquery.Lookup, error),
-) (all []peerReply) {
+) []peerReply {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	replies := make(chan peerReply, len(peers))
-	for _, peer := range peers {
-		go func() {
-			lookup, err := ask(ctx, peer)
-			replies <- peerReply{peer, lookup, err}
-		}()
-	}
-	for range peers {
-		all = append(all, <-replies)
-	}
-	return all
+	return peerquery.AskAll(peers, func(peer string) (peerquery.Lookup, error) { return ask(ctx, peer) })
 }
 
 // newest returns the reply with the latest configuration, which is authoritative if members disagree.
 func newest(replies []peerReply) (best peerReply, ok bool) {
 	for _, a := range replies {
-		if a.err == nil && (!ok || a.lookup.Version > best.lookup.Version) {
+		if a.Err == nil && (!ok || a.Value.Version > best.Value.Version) {
 			best, ok = a, true
 		}
 	}

@@ -1,6 +1,7 @@
 package peerquery
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -24,11 +25,12 @@ const (
 	entriesForm   = "!" // + group
 	nextGroupForm = "&%x.%x"
 	replaceForm   = wire.AsMember + "%x.%x.%x"
-	originForm    = "+origin" // a response has room for two numbers, so a Migration takes two queries
+	originForm    = "+origin" // a response holds only two numbers, so a Migration takes two queries
 	revisionForm  = "+origin.revision"
 	restoreForm   = "+restore"
 	logForm       = "+log"
-	streamForm    = "+group:" // + group; it follows wire.AboutConversations
+	streamsForm   = wire.AboutConversations
+	streamForm    = "+group:" // + group; it follows streamsForm
 )
 
 // The states of a replacement.
@@ -45,9 +47,8 @@ const ArchiveEmpty, ArchiveHasBackup ArchiveState = 1, 2
 
 const hasNoEntries, hasEntries raft.Index = 1, 2
 
-// RoutesStreams is the last field of the response to wire.AboutConversations, from a member that knows StreamGroup. A
-// member of 0.2.0 sends zero, and would close the connection on that query.
-const RoutesStreams raft.Index = 1
+// routesStreams is the last field of the response to StreamSupport, from a member that knows StreamGroup.
+const routesStreams raft.Index = 1
 
 // Serve returns the fields of a running member's response. It implements transport.Config.Find.
 func Serve(r Responder, form string) (member raft.NodeID, incarnation uint64, last raft.Index) {
@@ -237,6 +238,35 @@ func LogReport() wire.Hello { return wire.Hello{Address: logForm} }
 
 // IsLogReport reports whether a form is that of LogReport.
 func IsLogReport(form string) bool { return form == logForm }
+
+// Nonce is a query that a waiting server sends to an address, to see whether it arrives at its own peer port. To a
+// member it is a lookup of an unknown address.
+type Nonce struct{ form string }
+
+// NewNonce returns a query that no other server sends.
+func NewNonce() Nonce { return Nonce{rand.Text()} }
+
+// Is reports whether a form is that of this nonce.
+func (n Nonce) Is(form string) bool { return form == n.form }
+
+// SendNonce sends a nonce. Only another server than the sender responds.
+func (p Peer) SendNonce(n Nonce) (Lookup, error) { return p.FindAddress(n.form) }
+
+// StreamSupport returns the query that precedes a peer stream, on the same connection.
+func StreamSupport() wire.Hello { return wire.Hello{Address: streamsForm} }
+
+// IsStreamSupport reports whether h is the result of StreamSupport.
+func IsStreamSupport(h wire.Hello) bool { return h.Question() && h.Address == streamsForm }
+
+// ServeStreamSupport returns a member's response to StreamSupport.
+func ServeStreamSupport(cluster uint64, id raft.NodeID, incarnation uint64) wire.Answer {
+	return wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: id, Incarnation: incarnation, At: routesStreams}
+}
+
+// ParseStreamSupport decodes that response. 0.1.0 has no streams. 0.2.0 would close the connection on StreamGroup.
+func ParseStreamSupport(a wire.Answer) (hasStreams, hasGroups bool) {
+	return a.Member != 0, a.Member != 0 && a.At >= routesStreams
+}
 
 // StreamGroup returns the query that selects the group of the peer stream that follows. It gets no response.
 func StreamGroup(group raft.GroupID) wire.Hello { return wire.Hello{Address: streamForm + hex(group)} }

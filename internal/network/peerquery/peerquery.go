@@ -25,6 +25,28 @@ func At(ctx context.Context, t Transport, address string) Peer {
 	return func(form string) (wire.Answer, error) { return t.Ask(ctx, address, form) }
 }
 
+// Reply is the result of the queries at one address.
+type Reply[T any] struct {
+	Address string
+	Value   T
+	Err     error
+}
+
+// AskAll calls ask for all addresses concurrently. It returns the replies in the order of their arrival.
+func AskAll[T any](addresses []string, ask func(address string) (T, error)) (all []Reply[T]) {
+	replies := make(chan Reply[T], len(addresses))
+	for _, address := range addresses {
+		go func() {
+			value, err := ask(address)
+			replies <- Reply[T]{address, value, err}
+		}()
+	}
+	for range addresses {
+		all = append(all, <-replies)
+	}
+	return all
+}
+
 // IsWaiting reports whether a query failed because the server has not started its member. Such a server closes the
 // connection, because all releases would mistake a response for a running member's. A TCP proxy in front of a stopped
 // server does the same.

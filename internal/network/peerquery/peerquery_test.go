@@ -100,10 +100,22 @@ func TestReleasedForms(t *testing.T) {
 			t.Errorf("got %q, %q, %q; want %q, %q, %q", exchanged, result, old, test.wire, test.result, test.ofFirst)
 		}
 	}
-	got := show(NoLeader, Pending, Connected, Committed, ArchiveEmpty, ArchiveHasBackup, RoutesStreams,
-		LogReport().Address, StreamGroup(0xb).Address)
-	if want := "1 2 3 4 1 2 1 +log +group:b"; got != want {
+	got := show(NoLeader, Pending, Connected, Committed, ArchiveEmpty, ArchiveHasBackup, routesStreams,
+		LogReport().Address, StreamSupport().Address, StreamGroup(0xb).Address)
+	if want := "1 2 3 4 1 2 1 +log +conversation +group:b"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestStreamSupport(t *testing.T) {
+	for response, want := range map[wire.Answer]string{
+		{At: 7}:                           "false false", // 0.1.0
+		{Member: 1}:                       "true false",  // 0.2.0
+		ServeStreamSupport(cluster, 1, 2): "true true",
+	} {
+		if got := show(ParseStreamSupport(response)); got != want {
+			t.Errorf("%+v: got %s, want %s", response, got, want)
+		}
 	}
 }
 
