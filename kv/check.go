@@ -96,6 +96,7 @@ func (r *TxnRequest) Check(limits Limits) error {
 	if opsMax == 0 {
 		opsMax = 128
 	}
+	//mutant:later kv-duplicates-checked-before-the-limits
 	if err := r.check(opsMax, txnDepthMax); err != nil {
 		return err
 	}

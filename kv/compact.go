@@ -99,20 +99,22 @@ func (s *Store) TrimTo(revision int64) (done bool) {
 		return s.disk.debt.reached >= revision
 	}
 	//mutant:replace s.pins.floor(s.compacted) s.compacted kv-trim-done-despite-a-read
-	floor := s.pins.floor(s.compacted) // before the trim, during which a read may end
-	return !s.trim(trimPerBatch) && floor >= revision
+	floor := s.pins.floor(s.compacted)
+	return !s.trimUpTo(floor, trimPerBatch) && floor >= revision
 }
 
 // trim frees, in about n steps, versions that the last compaction made obsolete and that no read in progress still
 // needs. It reports whether more remain.
+func (s *Store) trim(n int) (more bool) { return s.trimUpTo(s.pins.floor(s.compacted), n) }
+
+// trimUpTo is trim for a caller that needs to know the floor, which rises whenever a read ends.
 //
 // Every change up to the floor is handled twice. First its chain is cut to what a read at the floor sees. Then, if the
 // change is older than the floor, it is removed from the log. For a delete, the tombstone is removed too; by then it is
 // the oldest version of its chain. A tombstone exactly at the floor stays, because a watch from that revision still
 // reports it.
-func (s *Store) trim(n int) (more bool) {
+func (s *Store) trimUpTo(floor int64, n int) (more bool) {
 	defer s.gauges.update(&s.state)
-	floor := s.pins.floor(s.compacted)
 	log := &s.changes
 	for n > 0 && log.trimmed < log.len {
 		c := log.at(log.trimmed)

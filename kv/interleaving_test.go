@@ -108,7 +108,19 @@ func TestKeyAddedDuringARenewersCheck(t *testing.T) {
 	expectDenied("before the check, and became visible after it")
 }
 
-// TestRevisionDuringCompactions is a stress test: nothing can pause Revision between its two loads.
+// risingRevision is the revision of a store that is written and compacted before each load.
+type risingRevision struct{ atomic.Int64 }
+
+func (r *risingRevision) Load() int64 { return r.Add(1) }
+
+func TestCompactionBetweenTheLoads(t *testing.T) {
+	var r risingRevision
+	if current, compacted := loadRevisions(&r, &r); compacted > current {
+		t.Errorf("revision %d is compacted at %d", current, compacted)
+	}
+}
+
+// TestRevisionDuringCompactions is a stress test: nothing can pause makeVisible between its two stores.
 func TestRevisionDuringCompactions(t *testing.T) {
 	s := New()
 	var stop atomic.Bool

@@ -289,8 +289,15 @@ func (s *Store) setPeerURLs(p *MemberPeerURLs) {
 // Revision returns the revision of the last command that changed something, 1 if there was none, and the revision
 // of the last compaction, -1 if there was none. It never waits.
 func (s *Store) Revision() (current, compacted int64) {
-	compacted = s.visibleCompacted.Load() // first, or it could be ahead of current
-	return s.visibleCurrent.Load(), compacted
+	return loadRevisions(&s.visibleCurrent, &s.visibleCompacted)
+}
+
+// loadRevisions takes interfaces, so that a test can compact between the two loads.
+func loadRevisions(current, compacted interface{ Load() int64 }) (int64, int64) {
+	//mutant:later kv-compaction-ahead-of-the-revision
+	oldest := compacted.Load() // first, or it could be ahead of current
+	newest := current.Load()
+	return newest, oldest
 }
 
 // Members returns the attributes of the members, sorted by ID.

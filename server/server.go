@@ -269,6 +269,7 @@ func (s *Server) stopAll() error {
 	if s.config.flushLog != nil {
 		defer s.config.flushLog()
 	}
+	//mutant:later healthy-during-the-leadership-transfer
 	s.health.Shutdown() // first, so that load balancers send no more clients here
 	s.transferLeadership()
 	s.member.Streams.End(rpctypes.ErrGRPCStopped, false)

@@ -110,8 +110,9 @@ func (h *Hub) advance() {
 			h.evict(h.tail.trim(h.firstUnread()))
 		}
 	}
-	h.published.Store(notified)
-	clear(h.fresh) // otherwise it would keep values alive
+	//mutant:earlier watch-restore-published-before-the-marks
+	h.published.Store(notified) // after the marks, or a stream with unread events would count as idle
+	clear(h.fresh)              // otherwise it would keep values alive
 	if h.fresh, h.freshBytes = h.fresh[:0], 0; cap(h.fresh) > freshCapMax {
 		h.fresh = nil
 	}

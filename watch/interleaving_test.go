@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/balsa-raft/balsa/kv"
@@ -109,4 +110,26 @@ func TestProgressDuringAnUnwatchedWrite(t *testing.T) {
 			t.Fatalf("got the responses %q", got)
 		}
 	})
+}
+
+// TestRestoreIsPublishedAfterTheMarks: a stream that is not woken yet would report progress past the restored events.
+func TestRestoreIsPublishedAfterTheMarks(t *testing.T) {
+	store, ahead := kv.New(), kv.New()
+	hub := NewHub(store)
+	s := hub.NewStream(1 << 20)
+	_, before, err := s.Create(Request{Key: []byte("a")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	apply(ahead, put("a", "1"))
+	if err := store.Restore(bytes.NewReader(snapshot(t, ahead))); err != nil {
+		t.Fatal(err)
+	}
+	close(s.wake) // the wake-up takes no lock at which to pause, so a panic stops Advance there
+	defer func() {
+		if woken, published := recover() != nil, hub.published.Load(); !woken || published > before {
+			t.Errorf("woken: %v, with revision %d published", woken, published)
+		}
+	}()
+	hub.Advance()
 }

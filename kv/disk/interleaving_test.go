@@ -1,12 +1,17 @@
 package disk
 
 import (
+	"bytes"
 	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/balsa-raft/balsa/internal/testkit/pause"
+	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
 func openEmptyStore(t *testing.T) *store {
@@ -35,6 +40,58 @@ func TestReaderDuringACommit(t *testing.T) {
 	part.State.Current--
 	noError(t, s.Commit(part))
 	expectReader("after a part of a command", 3, 4)
+}
+
+// TestCommitWhileAReaderOpens commits when Pebble inspects the bounds of an iterator, whose view is fixed by then.
+func TestCommitWhileAReaderOpens(t *testing.T) {
+	var meanwhile atomic.Pointer[func()]
+	original, pausing := comparer, *comparer
+	pausing.Split = func(key []byte) int {
+		if do := meanwhile.Load(); do != nil && bytes.Equal(key, endOfVersions) {
+			meanwhile.Store(nil)
+			(*do)()
+		}
+		return original.Split(key)
+	}
+	comparer = &pausing
+	t.Cleanup(func() { comparer = original })
+	s := openEmptyStore(t)
+	state := s.State()
+	batch := put(&state, nil)
+	meanwhile.Store(new(func() { noError(t, s.Commit(batch)) }))
+
+	r, err := s.newReader()
+	noError(t, err)
+	defer r.Close()
+	isCommitted := s.State() == state
+	_, found, err := r.Find(batch.Changes[0].Key, state.Current, false)
+	if !isCommitted || found || err != nil {
+		t.Fatalf("the commit has missed the moment: committed %v, found %v, %v", isCommitted, found, err)
+	}
+	if max(r.complete, r.current) >= state.Current {
+		t.Errorf("the reader is complete at %d of %d, but lacks revision %d", r.complete, r.current, state.Current)
+	}
+}
+
+// TestFailedTakeover: until the placeholder is the store in use, it is not written, and the corrupt store stays whole.
+func TestFailedTakeover(t *testing.T) {
+	s, fs := newModelTest(t, 0).markedClone()
+	noError(t, s.startWriting())
+	before, err := fs.List("d/store-1")
+	noError(t, err)
+	fs.SetHook(func(op memfs.Op, name string) error {
+		if op == memfs.OpRename && strings.HasPrefix(name, "d/"+currentFile) {
+			return errors.New("injected")
+		}
+		return nil
+	})
+	state := s.State()
+	if err := s.Commit(put(&state, nil)); err == nil || s.written.Load() == state.Current {
+		t.Errorf("revision %d is written: %v", s.written.Load(), err)
+	}
+	if after, _ := fs.List("d/store-1"); !slices.Equal(before, after) {
+		t.Errorf("the corrupt store had %v, and has %v", before, after)
+	}
 }
 
 // TestRestoreWhileARebuildWaits: the rebuilt store must not replace the restored one, which is newer.

@@ -36,7 +36,8 @@ func (s *store) newReader() (*reader, error) {
 		return nil, err
 	}
 	//mutant:replace s.complete.Load() s.written.Load() disk-batch-in-progress-counts-as-complete
-	complete, current := s.complete.Load(), s.written.Load()
+	//mutant:later disk-reader-dated-after-its-iterator
+	complete, current := s.complete.Load(), s.written.Load() // first, or the iterator could lack these revisions
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: firstVersion, UpperBound: endOfVersions})
 	if err != nil {
 		s.release()

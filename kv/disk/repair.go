@@ -188,7 +188,11 @@ func (s *store) takeOver(rebuilt bool) error {
 	if d == nil && rebuilt {
 		return errReplaced
 	}
-	if err := f.use(s.number); err != nil || d == nil {
+	if d == nil {
+		return f.use(s.number)
+	}
+	//mutant:later 2 disk-corrupt-store-moved-before-the-switch
+	if err := f.use(s.number); err != nil { // first, or a crash would leave a store in use that lacks files
 		return err
 	}
 	f.closeCorrupt()
