@@ -26,6 +26,10 @@ func (k Kind) Remedy(m Member) remedy.Remedy {
 			`"{command}", with the endpoints of this server and of all members, prints how to rejoin`))
 	case k == Namesake:
 		return remedy.Join(hint, remedy.Text(".\n"), m.removal())
+	case k == BootstrappedTwice:
+		// The members that this server knows are in the second cluster, where the doctor may well find a leader.
+		m.Endpoints = "CLIENT-URL-OF-THE-ORIGINAL-CLUSTER"
+		fallthrough
 	case k.MayNeedReplacement():
 		return remedy.Join(hint, remedy.Text(".\n"), m.replacement(k), recoverWithoutQuorum())
 	default:

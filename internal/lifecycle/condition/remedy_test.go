@@ -33,7 +33,11 @@ func TestRemedies(t *testing.T) {
 				t.Errorf("%s has %q:\n%s", kind, unwanted, text)
 			}
 		}
-		if kind.MayNeedReplacement() && !strings.Contains(text, "\n  balsa doctor --endpoints 'https://[::2]:2379'\n") {
+		endpoints := "'https://[::2]:2379'"
+		if kind == BootstrappedTwice { // the server knows only the second cluster's
+			endpoints = "CLIENT-URL-OF-THE-ORIGINAL-CLUSTER"
+		}
+		if kind.MayNeedReplacement() && !strings.Contains(text, "\n  balsa doctor --endpoints "+endpoints+"\n") {
 			t.Errorf("%s does not point to the doctor:\n%s", kind, text)
 		}
 	}
