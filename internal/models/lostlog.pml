@@ -6,17 +6,17 @@
 #include "common.pml"
 
 // A member votes as if its log still reached its lost log position.
-#define VOTE_BY_LOST_POSITION RULE(1) // raft TestVoteByLostLog
+#define VOTE_BY_LOST_POSITION RULE(1) // raft TestCorruptMemberElectsNobody
 // It does not campaign until its log does.
-#define NO_CAMPAIGN_WHILE_BEHIND RULE(2) // raft TestWhoMayVoteAndCampaign
+#define NO_CAMPAIGN_WHILE_BEHIND RULE(2) // raft TestCorruptMemberElectsNobody
 // It keeps the position until then, however many entries it receives.
-#define KEEP_UNTIL_REACHED RULE(3) // raft TestLostLogPositionIsKeptUntilReached
+#define KEEP_UNTIL_REACHED RULE(3) // raft TestHalfRepairedMemberElectsNobody
 // It takes entries from a peer that does not lead only if that peer has its last entry.
-#define REPAIR_CONTINUES_LOG RULE(4) // raft TestRepairExtendsTheLog
+#define REPAIR_CONTINUES_LOG RULE(4) // raft TestRepairOfADivergentLog
 // Only the leader of the lost position's term can bound an unknown end.
-#define BOUND_BY_SAME_TERM RULE(5) // raft TestRepairBoundsTheLostLog
+#define BOUND_BY_SAME_TERM RULE(5) // raft TestDeposedLeaderReportsItsEnd
 // It must have responded since the member last started.
-#define BOUND_BY_SAME_EPOCH RULE(6) // raft TestRepairBoundsTheLostLog
+#define BOUND_BY_SAME_EPOCH RULE(6) // raft TestReportFromBeforeARestart
 // A reverted member resumes only with the reports of all voters.
 #define RESUME_WITH_ALL_VOTERS RULE(7) // internal/lifecycle/resume TestMembers
 // The newest log must contain all others.

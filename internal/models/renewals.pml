@@ -19,17 +19,17 @@
 // A lessor that has proposed to revoke a lease does not renew it.
 #define NO_RENEWAL_WHILE_REVOKING RULE(5) // lease TestRenewalOfAnEndingLease
 // Only the lessor renews a lease whose grant it has not applied.
-#define UNAPPLIED_GRANT_BY_LESSOR RULE(6) // internal/server/renewal TestOnlyTheLessorRenewsAnUnappliedGrant
+#define UNAPPLIED_GRANT_BY_LESSOR RULE(6) // lease TestUnappliedGrantOfAnotherLessor
 // A result is confirmed after a linearizable read.
 #define CONFIRM_AFTER_READ RULE(7) // server TestUnconfirmedRenewals
 // The confirming state must have the result's token.
-#define CONFIRM_TOKEN RULE(8) // internal/server/renewal TestIsConfirmedBy
+#define CONFIRM_TOKEN RULE(8) // lease TestDeposedLessorRenews
 // It must have the lease too.
-#define CONFIRM_LEASE RULE(9) // internal/server/renewal TestIsConfirmedBy
+#define CONFIRM_LEASE RULE(9) // lease TestLessorRenewsARevokedLease
 // A lessor that is committed counts before it is applied.
-#define BACKLOG_HAS_LESSORS RULE(10) // internal/server/renewal TestConfirms
+#define BACKLOG_HAS_LESSORS RULE(10) // lease TestDeposedLessorRenews
 // A renewal waits while a revocation is committed, but not applied.
-#define BACKLOG_HAS_REVOCATIONS RULE(11) // internal/server/renewal TestConfirms
+#define BACKLOG_HAS_REVOCATIONS RULE(11) // lease TestLessorRenewsARevokedLease
 
 #define ENTRIES 4
 #define TOKENS 3
