@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/member/levels"
 )
@@ -47,12 +48,13 @@ func TestDowngradeToOldRelease(t *testing.T) {
 			t.Errorf("%s: status %v, %v", s.config.Name, r, err)
 		}
 	}
-	var last *releasedServer
+	var last *proctest.Member
 	for i, s := range all {
 		if err := s.Server.Close(); err != nil {
 			t.Fatal(err)
 		}
-		last = startReleased(t, old, s.config).awaitReady()
+		last = startReleased(t, old, s.config)
+		last.AwaitLog(t, proctest.Ready)
 		for _, left := range all[i+1:] {
 			left.mustAllowRollback(t)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -229,39 +228,22 @@ func testRaisedLevelIsInvisible(t *testing.T) {
 	}
 }
 
-// releasedServer is a member that runs the 0.1.0 binary in its own process.
-type releasedServer struct {
-	t *testing.T
-	*proctest.Process
-}
-
 // startReleased starts the member of a configuration of initialMembersOf from another binary.
-func startReleased(t *testing.T, binary string, c Config) *releasedServer {
+func startReleased(t *testing.T, binary string, c Config) *proctest.Member {
 	t.Helper()
 	var initial []string
 	for _, m := range c.Members {
 		initial = append(initial, m.Name+"="+m.PeerURLs[0])
 	}
 	self, _ := c.member(c.ID)
-	cmd := exec.Command(binary, "server", "--name", c.Name, "--data-dir", c.Dir,
-		"--listen-client-urls", "http://"+loopback.Address(t), "--listen-peer-urls", self.PeerURLs[0],
+	m := &proctest.Member{Name: c.Name, Binary: binary, Args: []string{
+		"server", "--name", c.Name, "--data-dir", c.Dir,
+		"--listen-client-urls", "http://" + loopback.Address(t), "--listen-peer-urls", self.PeerURLs[0],
 		"--initial-advertise-peer-urls", self.PeerURLs[0],
-		"--initial-cluster", strings.Join(initial, ","), "--initial-cluster-token", initialClusterToken)
-	return &releasedServer{t, proctest.Start(t, cmd)}
-}
-
-func (r *releasedServer) awaitReady() *releasedServer {
-	r.t.Helper()
-	r.AwaitLog(r.t, proctest.Ready)
-	return r
-}
-
-// stop stops the process as systemctl does.
-func (r *releasedServer) stop() {
-	r.t.Helper()
-	if err := r.Stop(); err != nil {
-		r.t.Fatal(err)
-	}
+		"--initial-cluster", strings.Join(initial, ","), "--initial-cluster-token", initialClusterToken,
+	}}
+	m.Start(t)
+	return m
 }
 
 // TestFirstUseWaitsForTheUpgrade: while one member runs 0.1.0, even an initial member of a new cluster, the cluster
@@ -278,20 +260,25 @@ func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 	three := startReleased(t, old, configs[2])
 	one := openReady(t, configs[0])[0]
 	two := openReady(t, configs[1])[0]
-	three.awaitReady()
+	three.AwaitLog(t, proctest.Ready)
 	one.mustReject(t, "upgrade "+id(2))
 	two.mustReject(t, "upgrade "+id(2))
 
 	if err := two.Server.Close(); err != nil {
 		t.Fatal(err)
 	}
-	back := startReleased(t, old, configs[1]).awaitReady()
+	back := startReleased(t, old, configs[1])
+	back.AwaitLog(t, proctest.Ready)
 	one.mustReject(t, "upgrade "+id(1))
-	three.stop()
+	if err := three.Stop(); err != nil {
+		t.Fatal(err)
+	}
 	upgraded := open(t, configs[2])
 	<-upgraded.Ready()
 	upgraded.mustReject(t, "upgrade "+id(1))
-	back.stop()
+	if err := back.Stop(); err != nil {
+		t.Fatal(err)
+	}
 	one.mustReject(t, "start "+id(1))
 	two = open(t, configs[1])
 	<-two.Ready()

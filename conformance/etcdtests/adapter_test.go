@@ -31,17 +31,18 @@ func runBalsa(folder string, args []string) int {
 	balsa.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
-	if err := balsa.Start(); err != nil {
+	p, err := proctest.StartShared(balsa)
+	if err != nil {
 		fmt.Println(err)
 		return 1
 	}
 	go func() {
 		for s := range signals {
-			balsa.Process.Signal(s)
+			p.Signal(s)
 		}
 	}()
-	balsa.Wait()
-	return balsa.ProcessState.ExitCode()
+	<-p.Done() // ExitCode alone would kill it after a minute
+	return p.ExitCode()
 }
 
 // withCA adds the CA next to the members' certificate, unless args name one. One test names none, and Balsa does not
