@@ -26,6 +26,7 @@ const httpHeadBytesMax = 16 << 10
 
 var (
 	errHTTP = errors.New("it sent an HTTP request to the peer port; clients must use a client URL")
+	errGRPC = errors.New("it speaks gRPC or HTTP/2 at the peer port; clients must use a client URL")
 	// errEtcd ends a connection from an etcd member, which serveHTTP has logged if the request named its sender.
 	errEtcd = errors.New("it is an etcd member")
 )
@@ -39,6 +40,9 @@ func isHTTP(head []byte) bool {
 	method, _, _ := bytes.Cut(head, []byte(" "))
 	return slices.Contains([]string{"GET", "HEAD", "POST", "PUT"}, string(method))
 }
+
+// isHTTP2 reports whether head is the start of HTTP/2's connection preface.
+func isHTTP2(head []byte) bool { return bytes.HasPrefix(head, []byte("PRI ")) }
 
 // httpRequest is the head of an HTTP/1 request.
 type httpRequest struct {

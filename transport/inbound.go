@@ -196,6 +196,8 @@ func (t *Transport) acceptHello(conn net.Conn, accepted *unidentifiedConn) (wire
 	switch {
 	case err != nil && bytes.HasPrefix(head.Bytes(), []byte{tlsHandshakeByte}):
 		return h, errTLSDisabled
+	case err != nil && isHTTP2(head.Bytes()):
+		return h, errGRPC
 	case err != nil && isHTTP(head.Bytes()):
 		return h, t.serveHTTP(conn, head.Bytes())
 	case head.Len() == 0 && isClosedByPeer(err) && !isSecure(conn):

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
@@ -205,7 +206,10 @@ func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 	default:
 		return conn, errTLSRequired
 	}
+	offersOnlyHTTP2 := false
 	config := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		offered := hello.SupportedProtos
+		offersOnlyHTTP2 = slices.Contains(offered, "h2") && !slices.Contains(offered, "http/1.1")
 		config := c.Accept
 		if config.GetConfigForClient != nil {
 			current, err := config.GetConfigForClient(hello)
@@ -220,6 +224,9 @@ func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 	}}
 	secure := &secureConn{tls.Server(conn, config)}
 	if err := secure.Handshake(); err != nil {
+		if offersOnlyHTTP2 {
+			err = fmt.Errorf("%w: %w", err, errGRPC)
+		}
 		return secure, fmt.Errorf("%w: %w", errTLSHandshake, normalizeTLSError(err))
 	}
 	if secure.ConnectionState().NegotiatedProtocol != tlsProtocol {
