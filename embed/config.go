@@ -4,17 +4,22 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"net/http"
 	"os"
+
+	"google.golang.org/grpc"
 
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/buildinfo"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/application"
 	"github.com/balsa-raft/balsa/internal/server/dial"
 	"github.com/balsa-raft/balsa/internal/server/serverlog"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/server/standby"
 	"github.com/balsa-raft/balsa/internal/server/supervisor"
+	"github.com/balsa-raft/balsa/server"
 )
 
 // Config configures one member. The zero value is a one-member cluster with etcd's default ports on localhost, and the
@@ -35,6 +40,17 @@ type Config struct {
 	Logger *slog.Logger
 	// JoinUser and JoinPassword authenticate at the servers in the setting "join". The user needs the role root.
 	JoinUser, JoinPassword string
+
+	// ServiceRegister registers the application's gRPC services on the client ports and for Server.Dial. It is called
+	// several times, each with a new server: by Start, which fails if Balsa has a service of the same name, and
+	// whenever the member starts. It must register the same services each time, and must not serve or stop the server.
+	//
+	// Calls wait for Ready. They have the client's certificate, but etcd's authentication does not protect them. Close
+	// cancels their contexts, and does not wait for their handlers beyond its grace period.
+	ServiceRegister func(*grpc.Server)
+	// UserHandlers are the application's HTTP handlers on the client ports, by their http.ServeMux pattern. They are
+	// served like its gRPC services. One may replace a route such as /metrics, but Start fails for "/" and "/v3/".
+	UserHandlers map[string]http.Handler
 }
 
 type binaryOption = private.Option[*supervisor.Binary]
@@ -57,6 +73,18 @@ func (c Config) load() (_ *settings.Server, warnings []string, _ error) {
 		Flags: flags, Embedded: true, Version: buildinfo.Version(buildinfo.DevVersion),
 		JoinLogin: &dial.Login{User: c.JoinUser, Password: c.JoinPassword},
 	})
+}
+
+// addServices adds the application's endpoints to the member's settings.
+func (c Config) addServices(s *settings.Server, ready <-chan struct{}) error {
+	err := private.FuncsOf[*server.Server]().SetApplication(&s.Config, application.Services{
+		Register: c.ServiceRegister, Handlers: maps.Clone(c.UserHandlers),
+		RequestBytesMax: s.UncappedRequestBytes, Ready: ready,
+	})
+	if err != nil {
+		return settings.Invalid("%w", err)
+	}
+	return nil
 }
 
 // openLog sets the member's logger.

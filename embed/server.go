@@ -65,6 +65,9 @@ func (s *Server) supervise(ctx context.Context, config Config) error {
 	if err != nil {
 		return err
 	}
+	if err := config.addServices(c, s.member.ready); err != nil {
+		return err
+	}
 	closeLog, err := config.openLog(c)
 	if err != nil {
 		return err
@@ -118,6 +121,11 @@ func (s *Server) Close() error {
 // ClientURLs returns the setting listen-client-urls, with each port 0 replaced by the actual port. Call it after Ready:
 // it returns nil until the member runs.
 func (s *Server) ClientURLs() []string { return s.member.clientURLs() }
+
+// Status returns this member's view of the cluster, without a request: its ID, the leader's, the term and more. The IDs
+// are those of etcd's API. Call it after Ready: all fields are zero until the member runs. While it restarts, and once
+// it has stopped, only ID and Cluster are set.
+func (s *Server) Status() balsa.Status { return s.member.status() }
 
 // Dial opens an in-process gRPC connection to the member, and ignores the address. With etcd's client:
 //

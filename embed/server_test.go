@@ -146,6 +146,7 @@ func TestFailedStart(t *testing.T) {
 func TestClientsSurviveAReplacement(t *testing.T) {
 	t.Parallel()
 	configs := three(t, "http", "auto-replace=true")
+	configs[2] = withServices(configs[2], caller)
 	members := run(t, configs...)
 	m, remote := members[2], members[2].overNetwork()
 	m.put("key")
@@ -161,6 +162,9 @@ func TestClientsSurviveAReplacement(t *testing.T) {
 	}
 	m.mustHave("key")
 	remote.mustHave("later")
+	expect(t, "anonymous")(ask(bounded(t), remote.conn, ""))
+	expect(t, "anonymous")(get(nil, m.ClientURLs()[0]+"/app/"))
+	proctest.Await(t, "a leader in the status", func() bool { return m.Status().Leader != 0 })
 }
 
 func TestErrorsThatNeedAnOperator(t *testing.T) {
@@ -176,6 +180,10 @@ func TestErrorsThatNeedAnOperator(t *testing.T) {
 	err := members[2].failure()
 	if !errors.Is(err, balsa.ErrRemoved) || !strings.Contains(err.Error(), "--join") || members[2].Close() != err {
 		t.Errorf("after a removal: %v", err)
+	}
+
+	if !strings.Contains(err.Error(), "Config.JoinUser") {
+		t.Errorf("the advice names only variables, which an embedded server ignores: %v", err)
 	}
 
 	noError(t, members[1].Close())

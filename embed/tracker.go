@@ -4,11 +4,13 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/server/supervisor"
+	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/bootstrap"
 )
 
@@ -23,9 +25,10 @@ type tracker struct {
 	watching             sync.WaitGroup
 
 	mu        sync.Mutex
-	dial      capability.InProcessDialer // nil while the member is not running
-	nextStart chan struct{}              // closed and replaced whenever it starts to run
+	running   *server.Server // nil while the member is not running
+	nextStart chan struct{}  // closed and replaced whenever it starts to run
 	urls      []string
+	identity  balsa.Status // ID and Cluster of the latest run
 }
 
 func newTracker() *tracker {
@@ -48,9 +51,11 @@ func (t *tracker) Waiting(reason error) {
 func (t *tracker) Follow(m supervisor.Monitored) {
 	t.Notifier.Follow(m)
 	running := m.(*bootstrap.Member).Server
+	status := running.Status()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.dial, t.urls = private.Of[capability.InProcessDialer](running), t.settings.PinClientPorts(running.Addrs())
+	t.running, t.urls = running, t.settings.PinClientPorts(running.Addrs())
+	t.identity = balsa.Status{ID: status.ID, Cluster: status.Cluster}
 	close(t.nextStart)
 	t.nextStart = make(chan struct{})
 	t.setStarted()
@@ -67,13 +72,26 @@ func (t *tracker) Stopping(cause error, restarts bool) {
 	t.Notifier.Stopping(cause, restarts)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.dial = nil // it would keep the stopped member's memory
+	t.running = nil // it would keep the stopped member's memory
 }
 
 func (t *tracker) dialer() (_ capability.InProcessDialer, nextStart <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.dial, t.nextStart
+	if t.running == nil {
+		return nil, t.nextStart
+	}
+	return private.Of[capability.InProcessDialer](t.running), t.nextStart
+}
+
+func (t *tracker) status() balsa.Status {
+	t.mu.Lock()
+	running, identity := t.running, t.identity
+	t.mu.Unlock()
+	if running == nil {
+		return identity
+	}
+	return running.Status()
 }
 
 func (t *tracker) clientURLs() []string {

@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/application"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/server/rehearsal"
 	"github.com/balsa-raft/balsa/internal/server/renewal"
@@ -253,6 +254,8 @@ type Config struct {
 	flushLog  func()               // likewise
 
 	leaseBacklog *renewal.Backlog // set by withDefaults
+
+	application application.Services // see SetApplication
 }
 
 // withDefaults returns the configuration with every default filled in, or an error that names the wrong field.

@@ -51,6 +51,7 @@ type Server struct {
 
 	ready   chan struct{} // closed once the member is published
 	done    chan struct{} // closed once the node has stopped, and that is in the log
+	cutOff  chan struct{} // closed once the connections of clients are
 	stop    context.CancelFunc
 	wait    sync.WaitGroup
 	history sync.WaitGroup // for the last write of the history
@@ -129,7 +130,7 @@ func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 	n = closedOnce{n, once(n.Close)}
 	s := &Server{
 		config: config, peerTransport: raftnode.NewPeerTransport(n), health: health.NewServer(), events: events,
-		ready: make(chan struct{}), done: make(chan struct{}),
+		ready: make(chan struct{}), done: make(chan struct{}), cutOff: make(chan struct{}),
 		rejections: &listener.Rejections{Logger: config.Logger, Total: config.metrics.RejectedConns},
 	}
 	s.close = once(s.stopAll)
@@ -145,13 +146,16 @@ func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 // serve starts the services for clients. It takes ownership of the listeners.
 func (s *Server) serve(ds listener.Set) *Server {
 	c := s.config
+	c.application.Stopped = s.cutOff
 	s.grpc = rpc.NewServer(s.member, rpc.Options{
 		KeepAliveMinTime: c.KeepAliveMinTime, KeepAliveInterval: c.KeepAliveInterval,
-		KeepAliveTimeout: c.KeepAliveTimeout, MaxConcurrentStreams: c.MaxConcurrentStreams,
+		KeepAliveTimeout: c.KeepAliveTimeout, MaxConcurrentStreams: c.MaxConcurrentStreams, Application: c.application,
 	}, s.health, s.start)
 	s.proxy = rpc.NewProxyServer(s.member, s.health, s.start)
 	s.start(func() { s.proxy.Serve(s.peerTransport.Forwarded()) })
-	options := httpapi.Options{Page: c.Page, NoGateway: c.NoGateway, Pprof: c.Pprof, Access: c.access()}
+	options := httpapi.Options{
+		Page: c.Page, NoGateway: c.NoGateway, Pprof: c.Pprof, Access: c.access(), Application: c.application,
+	}
 	clients, probes := httpapi.Handlers(s.member, s.gateway, options, ds.ClientHTTP)
 	s.http, s.probes = listener.NewHTTP(clients, s.rejections), listener.NewHTTP(probes, s.rejections)
 	s.start(func() { s.grpc.Serve(s.gateway.Listener) })
@@ -299,6 +303,7 @@ func (s *Server) stopAll() error {
 	// The node is closed before Stop. Calls that wait for the node then end, and Stop waits for the calls.
 	err := s.member.Node.Close()
 	s.member.Conns.CloseAll()
+	close(s.cutOff)
 	s.grpc.Stop()
 	s.proxy.Stop()
 	s.peerTransport.Close()

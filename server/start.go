@@ -23,7 +23,7 @@ var library = private.FuncsOf[*balsa.Node[kv.Command, kv.Response]]()
 
 type offersFuncs = private.Funcs[internalFuncs]
 
-// internalFuncs are for packages bootstrap and supervisor, which call them with the data directory locked.
+// internalFuncs are for packages embed, bootstrap and supervisor, which call Open with the data directory locked.
 type internalFuncs struct{}
 
 // Open is the package's Open, with options.

@@ -1,6 +1,8 @@
 package endpoint
 
 import (
+	"context"
+	"errors"
 	"net"
 	"sync"
 )
@@ -29,4 +31,15 @@ func (l *nowhere) Close() error {
 func (*nowhere) Addr() net.Addr {
 	network, path := Split(Nowhere)
 	return &net.UnixAddr{Net: network, Name: path}
+}
+
+// NoNetwork is the transport.Network of a member that has no peer port, and contacts no peer.
+type NoNetwork struct{}
+
+func (NoNetwork) Listen(context.Context, string, string) (net.Listener, error) {
+	return ListenNowhere(), nil
+}
+
+func (NoNetwork) DialContext(context.Context, string, string) (net.Conn, error) {
+	return nil, errors.New("this member has no peer port")
 }

@@ -19,5 +19,6 @@
 // A pooled buffer has one owner at a time: Parts, then Encoded, then grpc-go. Each transfer empties the previous owner,
 // and only sizes can be read from them. So nothing can read a buffer that is back in its pool, or free it twice.
 //
-// The server needs the options of Meter.Options, and credentials whose handshake returns Meter.Wrap.
+// The server needs the options of Meter.Options, and credentials whose handshake returns Meter.Wrap. The calls of an
+// embedding application bypass all this: see Conn.BeginUnmetered.
 package grpcmem

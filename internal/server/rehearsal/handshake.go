@@ -1,6 +1,7 @@
 package rehearsal
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -21,7 +22,7 @@ func handshake(ctx context.Context, base *tls.Config, address string) error {
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	config := base.Clone()
-	config.ServerName = endpoint.Endpoint{Network: network, Address: address}.ServerName()
+	config.ServerName = cmp.Or(base.ServerName, endpoint.Endpoint{Network: network, Address: address}.ServerName())
 	config.NextProtos = []string{"balsa-peer"}
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		state.ServerName = config.ServerName // crypto/tls leaves it empty if it is an IP address

@@ -29,7 +29,7 @@ const (
 // Loaded is what a restart would find.
 type Loaded struct {
 	diagnosis.Restart             // without handshakes
-	PeerTLS           *tls.Config // from certs.Files.Dial(""); nil without peer TLS, or if a file is invalid
+	PeerTLS           *tls.Config // from certs.Files.Dial; nil without peer TLS, or if a file is invalid
 }
 
 // Loader reads a member's files again. It changes nothing.

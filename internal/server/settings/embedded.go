@@ -82,7 +82,7 @@ func (c *Server) checkNoPeerListener() error {
 	}
 	hasPeers := len(c.Cluster) > 1 || c.join != nil || c.state == "existing" && !c.HasDataDir()
 	if dir, err := balsa.InspectDataDir(balsa.Config{Dir: c.Config.Dir}); err == nil && len(dir.Members) > 0 {
-		hasPeers = len(dir.Members) > 1
+		hasPeers = len(dir.Members) > 1 && !c.ForceNew // the supervisor checks that the flag has removed them
 	}
 	if hasPeers {
 		return Invalid("--listen-peer-urls is empty, but this cluster has other members: set it to a URL that they " +

@@ -103,7 +103,7 @@ func (c *Server) rehearseTLS(l *rehearsal.Loaded, started [2]rehearsal.Side) err
 	}
 	files, err := c.peer.load(slog.New(slog.DiscardHandler))
 	if err == nil {
-		l.PeerTLS = files.Dial("")
+		l.PeerTLS = files.Dial(c.peerServerName)
 	}
 	return err
 }
@@ -114,7 +114,11 @@ func (c *Server) readSides() (sides [2]rehearsal.Side) {
 		sides[0] = rehearsal.ReadSide("client", c.client.files, hostsOf(c.advertise))
 	}
 	if c.hasPeerTLS() {
-		sides[1] = rehearsal.ReadSide("peer", c.peer.files, hostsOf(c.PeerURLs))
+		names := hostsOf(c.PeerURLs)
+		if c.peerServerName != "" {
+			names = []string{c.peerServerName}
+		}
+		sides[1] = rehearsal.ReadSide("peer", c.peer.files, names)
 	}
 	return sides
 }

@@ -305,6 +305,11 @@ func applyStoreCache(c *Server, v string) error {
 }
 
 func applyMaxRequestBytes(c *Server, v string) error {
+	if n, err := strconv.ParseUint(v, 10, 64); err == nil {
+		const messageBytesMax = math.MaxInt32 - 1<<20 // protobuf's limit, less gRPC's overhead
+		// The maximum survives the second call, which has the substitute.
+		c.UncappedRequestBytes = max(c.UncappedRequestBytes, int(min(n, messageBytesMax)))
+	}
 	n, err := limit(v, server.MaxRequestBytesLimit)
 	c.Config.MaxRequestBytes = int(n)
 	return err
@@ -412,6 +417,7 @@ type Server struct {
 	token, state   string
 	join           []string    // host:port of servers of a cluster to join
 	client, peer   tlsSettings // TLS with clients, and between members
+	peerServerName string
 	tlsMin, tlsMax uint16
 	cipherSuites   []uint16
 	selfSigned     time.Duration // validity of the --auto-tls certificates
@@ -422,6 +428,9 @@ type Server struct {
 	LogLevel       slog.Level
 	LogFormat      string
 	LogOutputs     []string
+
+	// UncappedRequestBytes is --max-request-bytes, also above the maximum for writes.
+	UncappedRequestBytes int
 
 	etcdDirs         etcdDirs
 	compactionMode   string

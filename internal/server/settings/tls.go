@@ -68,6 +68,8 @@ var peerTLS = group{"Peer TLS, for https:// and unixs:// URLs", []Setting{
 		func(c *Server) *[]string { return &c.peer.files.CommonNames }),
 	namesSetting("peer-cert-allowed-hostname", "allowed host names (SANs) of those certificates",
 		func(c *Server) *[]string { return &c.peer.files.HostNames }),
+	textSetting("peer-server-name", "", "name that a dialed peer's certificate must have (default: its URL's host)",
+		func(c *Server) *string { return &c.peerServerName }),
 	fileSetting("peer-client-cert-file", "certificate for dialing peers (default: --peer-cert-file)",
 		func(c *Server) *string { return &c.peer.files.DialCert }),
 	fileSetting("peer-client-key-file", "private key of that certificate", func(c *Server) *string {
@@ -313,8 +315,8 @@ func (c *Server) ConfigureTLS() error {
 			return err
 		}
 		c.Config.PeerTLS = &balsa.TLS{
-			Accept: files.Accept(), Dial: files.Dial(""), OrClear: slices.ContainsFunc(c.listenPeer, isPlaintext),
-			Unverified: c.peer.files.TrustAnybody,
+			Accept: files.Accept(), Dial: files.Dial(c.peerServerName),
+			OrClear: slices.ContainsFunc(c.listenPeer, isPlaintext), Unverified: c.peer.files.TrustAnybody,
 		}
 		c.Config.PlainPeerURLs = c.peer.optional
 		c.Config.Certificates["peer"] = files.Certificates

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/server/standby"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
@@ -34,13 +35,30 @@ func forceNewCluster(ctx context.Context, c *settings.Server, dir *datadir.Locke
 		return err
 	}
 	dataDir := balsa.Config{FS: dir, Dir: c.Config.Dir, TLS: c.Config.PeerTLS, Logger: c.Config.Logger}
+	isIsolated := c.ForceNew && c.Config.ListenPeer == endpoint.Nowhere
+	if isIsolated { // an application reads a copy, whose cluster may be running
+		dataDir.Network = endpoint.NoNetwork{}
+	}
 	_, err := balsa.ForceNewCluster(ctx, dataDir, c.ForceNew)
+	if err == nil && isIsolated {
+		return checkSoleMember(dataDir)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return settings.Invalid("--force-new-cluster needs the data of a surviving member, and there is none in %s: "+
 			"set --data-dir to its data directory, or omit the flag", c.Config.Dir)
 	}
 	if err != nil && c.ForceNew {
 		return fmt.Errorf("--force-new-cluster: %w", err)
+	}
+	return err
+}
+
+// checkSoleMember keeps a copy from running as the original member, if --force-new-cluster was ignored.
+func checkSoleMember(dataDir balsa.Config) error {
+	info, err := balsa.InspectDataDir(dataDir)
+	if err == nil && len(info.Members) > 1 {
+		return settings.Invalid("--listen-peer-urls is empty, but this cluster has other members, and " +
+			"--force-new-cluster is ignored because the last start had it too: first restart the member without it")
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/server/application"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/gateway"
 	"github.com/balsa-raft/balsa/server/internal/listener"
@@ -21,6 +22,7 @@ type Options struct {
 	Page             func(calls http.Handler) http.Handler
 	NoGateway, Pprof bool
 	Access           *listener.AccessPolicy
+	Application      application.Services
 }
 
 // endpoints serves the HTTP endpoints of a member.
@@ -59,7 +61,7 @@ func (s *endpoints) clientHandler(probes *http.ServeMux) http.Handler {
 	if !s.options.NoGateway {
 		mux.Handle("/v3/", s.gateway.WithWebsockets())
 	}
-	return s.options.Access.Guard(listener.TimeBodies(mux, listener.BodyTimeout))
+	return s.options.Access.Guard(s.options.withApplication(listener.TimeBodies(mux, listener.BodyTimeout)))
 }
 
 // orPage routes the paths that probes does not serve to the web UI, if there is one.

@@ -110,6 +110,14 @@ func clientConnAt(remote net.Addr) *clientConn {
 	return at.conn
 }
 
+// SocketAddr returns a client's address as the socket has it.
+func SocketAddr(remote net.Addr) net.Addr {
+	if at, ok := remote.(clientAddr); ok {
+		return at.Addr
+	}
+	return remote
+}
+
 // ConnOf returns the connection of a gRPC call. It is nil for the gateway's calls.
 func ConnOf(ctx context.Context) *clientConn {
 	if p, ok := peer.FromContext(ctx); ok {

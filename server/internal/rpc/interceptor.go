@@ -132,6 +132,8 @@ type Interceptor struct {
 
 	status  *statusBuilder
 	isProxy bool // it serves the calls that other members forward
+
+	application applicationCalls
 }
 
 // NewInterceptor returns the interceptor of a member.
@@ -252,6 +254,9 @@ func putBytes(request any) (bytes int) {
 func (s *Interceptor) interceptStream(
 	srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler,
 ) error {
+	if s.application.methods[info.FullMethod] {
+		return s.application.interceptStream(srv, stream, handle)
+	}
 	metered := grpcmem.Of(stream.Context())
 	if !metered.Enter(stream) {
 		return rpctypes.ErrGRPCCanceled
@@ -320,6 +325,10 @@ func (s *Interceptor) Ended(c *rpcinfo.Call, counted *metrics.MethodMetrics) {
 
 // tap sees the header of each call before its request is read.
 func (s *Interceptor) tap(ctx context.Context, call *tap.Info) (context.Context, error) {
+	if s.application.methods[call.FullMethodName] {
+		grpcmem.ConnOf(ctx).BeginUnmetered()
+		return ctx, nil
+	}
 	if s.isProxy && !rpcinfo.IsForwardable(call.FullMethodName) {
 		return ctx, errNotForwardable
 	}

@@ -2,6 +2,7 @@
 package rpc
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -13,16 +14,20 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
+	"github.com/balsa-raft/balsa/internal/server/application"
 	"github.com/balsa-raft/balsa/server/internal/diagnostics"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/watchcall"
 )
 
-// Options are the transport settings of the gRPC server. server.Config documents them.
+// Options are the settings of the gRPC server. server.Config documents them.
 type Options struct {
 	KeepAliveMinTime, KeepAliveInterval, KeepAliveTimeout time.Duration
 	MaxConcurrentStreams                                  uint32
+
+	Application application.Services
 }
 
 // NewServer returns the gRPC server for clients. start runs a goroutine that the caller waits for at shutdown.
@@ -39,8 +44,14 @@ func NewServer(m *member.Member, c Options, h *health.Server, start func(func())
 	if c.MaxConcurrentStreams > 0 {
 		options = append(options, grpc.MaxConcurrentStreams(c.MaxConcurrentStreams))
 	}
-	g := newServer(m, NewInterceptor(m), options, h, start)
+	if meter := &m.Budget.Meter; c.Application.Register != nil { // grpc-go has one limit for all services
+		meter.MessageBytesMax = max(meter.MessageBytesMax, c.Application.RequestBytesMax+etcdapi.GRPCOverheadBytes)
+	}
+	s := NewInterceptor(m)
+	s.application.services = c.Application
+	g := newServer(m, s, options, h, start)
 	m.Metrics.Calls.Register(g)
+	s.application.register(g)
 	return g
 }
 
@@ -52,7 +63,7 @@ func newServer(
 		grpc.StreamInterceptor(s.interceptStream), grpc.InTapHandle(s.tap),
 		grpc.ConnectionTimeout(listener.HandshakeTimeout), grpc.Creds(listener.NewCredentials(&m.Budget.Meter)),
 	)
-	g := grpc.NewServer(append(options, m.Budget.Meter.Options()...)...)
+	g := grpc.NewServer(slices.Concat(options, m.Budget.Meter.Options(), s.application.options())...)
 	registerServices(meteredRegistrar{g, s}, m, h, start)
 	return g
 }
