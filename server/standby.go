@@ -42,16 +42,9 @@ func (p *probes) open(c Config) {
 	rejections, conns := listener.NewRejections(c.Logger), listener.NewConnBudget(c.memory(), c.Logger)
 	h := listener.NewHTTP(c.access().Guard(p.handler()), rejections)
 	p.stops = append(p.stops, h.Close)
-	start := func(f func()) { p.serving.Go(f) }
-	for _, d := range p.listen(c, c.ListenClients) {
-		sn := listener.NewMux(conns.Guard(d, nil), rejections)
-		p.stops = append(p.stops, sn.Close)
-		start(func() { sn.Serve() })
-		start(func() { h.Serve(sn.HTTP) })
-		start(func() { listener.CloseAccepted(sn.GRPC) })
-	}
-	for _, d := range p.listen(c, slices.Concat(c.ListenClientHTTP, c.ListenHTTP)) {
-		start(func() { h.Serve(conns.Guard(d, nil).HTTP(rejections)) })
+	httpOnly := slices.Concat(c.ListenClientHTTP, c.ListenHTTP)
+	for _, d := range slices.Concat(p.listen(c, c.ListenClients), p.listen(c, httpOnly)) {
+		p.serving.Go(func() { h.Serve(conns.Guard(d, nil).HTTP(rejections)) })
 	}
 }
 

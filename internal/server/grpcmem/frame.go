@@ -44,9 +44,11 @@ func (f frame) unpadded(payload []byte) []byte {
 	return payload[1 : len(payload)-int(payload[0])]
 }
 
-// discard makes grpc-go drop a DATA frame, by addressing it to a stream that no client can open. If the frame were
-// omitted, the client would never get its connection window back.
-func discard(header []byte) { binary.BigEndian.PutUint32(header[5:], 2) }
+// UnusedStream is a stream that no client can open.
+const UnusedStream = 2
+
+// discard makes grpc-go drop a DATA frame. If it were omitted, the client would never get its connection window back.
+func discard(header []byte) { binary.BigEndian.PutUint32(header[5:], UnusedStream) }
 
 // invalidFormat is a compression flag that makes grpc-go fail the call instead of decoding the message.
 const invalidFormat = 0xff

@@ -31,6 +31,9 @@ func (u *undecided) decide() {
 
 // awaitDecision waits until the previous stream is decided, and makes this one the undecided one.
 func (c *Conn) awaitDecision(stream uint32) error {
+	if stream == UnusedStream { // each request that is not gRPC causes a reset here, which must not delay the next call
+		return c.chargeControl(frame{})
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.last.stream != 0 && !c.closed && !c.last.noWait {

@@ -46,7 +46,7 @@ const (
 	tlsConnBytes    = 40 << 10 // in addition, from the first byte of a TLS handshake on: see also handshakeConn.Read
 	httpConnBytes   = 16 << 10 // in addition, by protocol
 	http2ConnBytes  = 64 << 10
-	GRPCConnBytes   = 48 << 10
+	GRPCConnBytes   = 52 << 10
 	relayConnBytes  = 136 << 10 // in addition to http2ConnBytes, from the first gRPC call on
 	// HTTP2StreamBytes is for each concurrent request on an HTTP/2 connection that net/http serves, after the first.
 	HTTP2StreamBytes = 64 << 10

@@ -33,14 +33,15 @@ func (d Listener) URLs() (all []string) {
 	return all
 }
 
-// HTTP returns a listener for an HTTP/1-only server.
+// HTTP returns a listener for a port without gRPC.
 func (d Listener) HTTP(rejections *Rejections) net.Listener {
 	if d.TLS != nil {
-		d.TLS = withProtocols(d.TLS, "http/1.1")
+		d.TLS = withProtocols(d.TLS, "http/1.1", "h2")
 	}
 	sn := NewMux(d, rejections)
+	sn.isHTTPOnly = true
+	sn.GRPC.Close()
 	sn.start(func() { sn.Serve() })
-	sn.start(func() { CloseAccepted(sn.GRPC) })
 	return onlyHTTP{sn}
 }
 
@@ -52,9 +53,9 @@ func (l onlyHTTP) Addr() net.Addr            { return l.Listener.Addr() }
 
 // Set is all listeners of a server, grouped by protocol.
 type Set struct {
-	Clients    []Listener // gRPC and HTTP/1
-	ClientHTTP []Listener // HTTP/1
-	Probes     []Listener // HTTP/1 without the API
+	Clients    []Listener // gRPC and HTTP
+	ClientHTTP []Listener // HTTP
+	Probes     []Listener // HTTP without the API
 }
 
 func (ds Set) Close() { closeAll(slices.Concat(ds.Clients, ds.ClientHTTP, ds.Probes)) }

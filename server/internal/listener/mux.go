@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/balsa-raft/balsa/server/internal/h2split"
 )
 
 // Preface is the start of an HTTP/2 connection (RFC 9113, section 3.4), and so of every gRPC connection. No HTTP/1
@@ -19,13 +21,17 @@ const (
 	HandshakeTimeout = 10 * time.Second
 	// acceptedMax bounds the connections that wait for their server to accept them.
 	acceptedMax = 64
+	// firstRequestWait is how long a port without gRPC waits for an HTTP/2 client to show that it wants something else.
+	firstRequestWait = 100 * time.Millisecond
 )
 
-// Mux splits the connections of one listener into those for the gRPC server and those for net/http.
+// Mux splits the connections of one listener into those for the gRPC server and those for net/http. Both kinds of
+// requests work on any HTTP/2 connection: see grpcRelay and package h2split.
 type Mux struct {
 	Listener   Listener
 	rejections *Rejections
 	GRPC, HTTP *Queue
+	isHTTPOnly bool
 
 	closed context.Context // done once Close has been called
 	cancel context.CancelFunc
@@ -88,29 +94,58 @@ func (s *Mux) route(c net.Conn) {
 		return
 	}
 	seen, isHTTP2, err := sniff(established)
+	if isHTTP2 && s.isHTTPOnly {
+		seen, err = sniffHTTPClient(established)
+	}
 	if !unhook() || err != nil {
 		c.Close()
 		return
 	}
 	c.SetDeadline(time.Time{})
-	sniffed := &sniffedConn{replayConn: replayConn{established, seen}}
-	mayBeHTTP := false
-	if secure, ok := established.(*tls.Conn); ok {
-		state := secure.ConnectionState()
-		sniffed.tls = &state
-		mayBeHTTP = state.NegotiatedProtocol == "h2" && secure.NetConn().(*handshakeConn).offersHTTP
+	s.push(established, seen, isHTTP2)
+}
+
+// push passes a connection to its server. seen has been read from it.
+func (s *Mux) push(c net.Conn, seen []byte, isHTTP2 bool) {
+	sniffed, counted := &sniffedConn{replayConn: replayConn{c, seen}}, clientConnAt(c.RemoteAddr())
+	if secure, ok := c.(*tls.Conn); ok {
+		sniffed.tls = new(secure.ConnectionState())
 	}
 	to, bytes := s.HTTP, int64(httpConnBytes)
 	switch {
-	case isHTTP2 && mayBeHTTP:
+	case !isHTTP2:
+		sniffed.headers.conn = counted
+	case s.isHTTPOnly || prefersNetHTTP(c):
 		sniffed.relay, bytes = newGRPCRelay(sniffed, s.GRPC), http2ConnBytes
-	case isHTTP2:
-		to, bytes = s.GRPC, GRPCConnBytes
 	default:
-		sniffed.headers.conn = clientConnAt(c.RemoteAddr())
+		to, bytes = s.GRPC, GRPCConnBytes
+		sniffed.Conn = h2split.New(c, h2split.Config{
+			Serve:  func(r net.Conn) { s.HTTP.Push(&sniffedConn{replayConn: replayConn{Conn: r}, tls: sniffed.tls}) },
+			Charge: counted.charge, RequestBytes: http2ConnBytes,
+			AllowsPings: sniffed.tls != nil, // as in etcd, where net/http serves TLS
+		})
 	}
-	clientConnAt(c.RemoteAddr()).charge(bytes)
+	counted.charge(bytes)
 	to.Push(sniffed)
+}
+
+// prefersNetHTTP reports whether an HTTP/2 client has also offered http/1.1, which few gRPC clients do.
+func prefersNetHTTP(c net.Conn) bool {
+	secure, ok := c.(*tls.Conn)
+	return ok && secure.ConnectionState().NegotiatedProtocol == "h2" && secure.NetConn().(*handshakeConn).offersHTTP
+}
+
+var errNoGRPC = errors.New("this port does not serve gRPC")
+
+// sniffHTTPClient returns all bytes read, or fails for a gRPC client. If that completed its handshake, it would send
+// its calls here instead of to another member.
+func sniffHTTPClient(c net.Conn) ([]byte, error) {
+	c.SetDeadline(time.Now().Add(firstRequestWait))
+	seen, isHTTP := h2split.SniffHTTPClient(c)
+	if !isHTTP {
+		return nil, errNoGRPC
+	}
+	return append([]byte(Preface), seen...), nil
 }
 
 // start runs f in a goroutine that Close waits for.
@@ -247,15 +282,4 @@ func (c *sniffedConn) Close() error {
 		c.relay.close()
 	}
 	return c.Conn.Close()
-}
-
-// CloseAccepted accepts and immediately closes connections, until Accept fails.
-func CloseAccepted(l net.Listener) {
-	for {
-		c, err := l.Accept()
-		if err != nil {
-			return
-		}
-		c.Close()
-	}
 }

@@ -13,18 +13,21 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 )
 
 // A TLS client that offers both h2 and http/1.1 may be curl, a browser, a gRPC client, or a proxy that sends both kinds
 // of requests on one connection. As in etcd, it gets HTTP/2, and each request is routed by its content type. net/http
 // serves the connection, and relays the gRPC calls. Clients that offer only h2, as most gRPC clients do, are served by
-// the gRPC server directly.
+// the gRPC server, and package h2split diverts their other requests.
 
 const (
 	// http2StreamsMax bounds the concurrent requests on such a connection.
 	http2StreamsMax = 1000
-	// http2WindowBytes is how much of a request or a response is buffered before it is read.
-	http2WindowBytes = 64 << 10
+	// http2WindowBytes is how much of a request or a response is buffered before it is read. Package h2split
+	// needs the same window as gRPC's.
+	http2WindowBytes = grpcmem.StreamWindowBytes
 	// http2FrameBytes is the smallest frame size that HTTP/2 allows. A connection keeps a buffer for its largest frame.
 	http2FrameBytes = 16 << 10
 )
