@@ -73,10 +73,11 @@ type httpCall struct {
 	writing     atomic.Bool  // a write is waiting for the client
 	transferred atomic.Int64 // bytes since the last EvictIfStalled
 	waited      bool         // owned by EvictIfStalled
-	evicted     bool         // likewise
 
-	mu    sync.Mutex
-	ended bool // the ResponseWriter must not be used any more
+	mu        sync.Mutex
+	ended     bool // the ResponseWriter must not be used any more
+	evicted   bool
+	isUntimed bool // a requestTimer has removed the read deadline
 }
 
 type httpCallKey struct{}
@@ -122,6 +123,9 @@ func httpHeaderBytes(h http.Header) (bytes int64) {
 
 func (c *httpCall) end() {
 	c.mu.Lock()
+	if c.isUntimed && !c.evicted { // net/http may still read the rest of an HTTP/1 body
+		http.NewResponseController(c.ResponseWriter).SetReadDeadline(time.Now().Add(listener.BodyTimeout))
+	}
 	c.ended = true
 	c.mu.Unlock()
 	c.gateway.budget.Unregister(c)

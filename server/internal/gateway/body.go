@@ -33,6 +33,7 @@ type chargedBody struct {
 	read          int64  // bytes of the current request
 	covered       int64  // how many of them are already charged
 	charged       int64
+	timer         requestTimer
 }
 
 func (b *chargedBody) Read(p []byte) (n int, err error) {
@@ -40,11 +41,13 @@ func (b *chargedBody) Read(p []byte) (n int, err error) {
 		n = copy(p, b.rest)
 		b.rest = b.rest[n:]
 	} else {
+		b.timer.beforeRead()
 		b.call.reading.Store(true)
 		n, err = b.ReadCloser.Read(p[:min(len(p), bodyReadBytes)])
 		b.call.reading.Store(false)
 		b.call.transferred.Add(int64(n))
 	}
+	b.timer.afterRead(p[:n], err)
 	limit := int64(b.call.gateway.BodyBytesMax)
 	if b.read += int64(n); b.read > limit {
 		return 0, b.call.reject(rpctypes.ErrGRPCRequestTooLarge)
@@ -93,7 +96,10 @@ func (j chargedJSON) NewDecoder(r io.Reader) runtime.Decoder {
 }
 
 func (j chargedJSON) decode(b *chargedBody, m proto.Message) error {
-	b.charge(0, 0) // the previous request has been sent
+	b.charge(0, 0)            // the previous request has been sent
+	if b.call.stream.Load() { // only a call with many requests starts before the first is decoded
+		b.timer = requestTimer{call: b.call}
+	}
 	var text json.RawMessage
 	values := json.NewDecoder(b) // a new one each time: it never shrinks its buffer
 	if err := values.Decode(&text); err != nil {

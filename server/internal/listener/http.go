@@ -17,7 +17,7 @@ func WriteJSON(w http.ResponseWriter, code int, v any) {
 	w.Write(b)
 }
 
-// BodyTimeout is the time limit for receiving a request body.
+// BodyTimeout is the time limit for receiving a request body, or one request of a JSON stream.
 const BodyTimeout = 2 * time.Minute
 
 // TimeBodies keeps clients from sending bodies to h too slowly. chargedBody bounds their size.
