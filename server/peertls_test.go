@@ -5,12 +5,15 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/internal/testkit/testcerts"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 )
 
 // TestServersSpeakTLS: a server joins over TLS, and the servers call each other. While they also accept plaintext,
-// Status reports that.
+// Status warns of that, but has no error.
 func TestServersSpeakTLS(t *testing.T) { simulate(t, testServersSpeakTLS) }
 
 func testServersSpeakTLS(t *testing.T) {
@@ -36,12 +39,14 @@ func testServersSpeakTLS(t *testing.T) {
 				t.Errorf("member %x is reached at %s", m.ID, m.PeerURLs)
 			}
 		}
-		status, err := pb.NewMaintenanceClient(two.conn).Status(t.Context(), &pb.StatusRequest{})
+		var header metadata.MD
+		status, err := pb.NewMaintenanceClient(two.conn).Status(t.Context(), &pb.StatusRequest{}, grpc.Header(&header))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if unsafe := strings.Contains(strings.Join(status.Errors, "\n"), "unsafe"); unsafe != orClear {
-			t.Errorf("OrClear: %v, errors in the status: %q", orClear, status.Errors)
+		warnings := strings.Join(header.Get(etcderr.MetadataWarnings), "\n")
+		if strings.Contains(warnings, "unsafe") != orClear || len(status.Errors) > 0 {
+			t.Errorf("OrClear: %v, errors: %q, warnings: %q", orClear, status.Errors, warnings)
 		}
 		plain := balsa.Config{Network: one.config.env.Network}
 		if _, err := plain.FindMemberByAddress(t.Context(), one.config.ListenPeer, ""); (err == nil) != orClear {

@@ -49,6 +49,10 @@ func FromCancelReason(reason string) error {
 	return nil
 }
 
+// MetadataWarnings in the header of Status has what an operator should fix at a member that is healthy. In the Errors,
+// it would make Cluster API and etcd-operator take the member for unhealthy.
+const MetadataWarnings = "balsa-warnings-bin"
+
 // Alarm is one of the Errors of a StatusResponse.
 type Alarm struct {
 	Member uint64

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/etcderr"
@@ -67,11 +69,17 @@ func (s *statusBuilder) build(
 		response.Errors = append(response.Errors, fault.Error())
 	}
 	response.Errors = append(response.Errors, alarms...)
+	grpc.SetHeader(ctx, metadata.MD{etcderr.MetadataWarnings: s.warnings(st)})
+	return response
+}
+
+// warnings are not faults. Low disk space becomes one when it raises the NOSPACE alarm.
+func (s *statusBuilder) warnings(st balsa.Status) (all []string) {
 	if r := s.config.Disk.Status(); r.IsInsufficient() {
-		response.Errors = append(response.Errors, "balsa: "+r.String())
+		all = append(all, "balsa: "+r.String())
 	}
 	if unsafe := s.reports.Unsafe(st); unsafe != "" {
-		response.Errors = append(response.Errors, "balsa: unsafe: "+unsafe)
+		all = append(all, "balsa: unsafe: "+unsafe)
 	}
-	return response
+	return all
 }

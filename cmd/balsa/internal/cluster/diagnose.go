@@ -73,6 +73,9 @@ func (e *examination) match(given []*memberStatus) {
 // fetchWithSurvey fetches a member's status and, unless it runs an older release, its survey.
 func fetchWithSurvey(ctx context.Context, c *client.Client, m *memberStatus) {
 	fetchStatus(ctx, c, m)
+	if m.Status != nil { // older releases send them there, and "balsa status" prints both as errors
+		m.Status.Errors = append(m.Status.Errors, m.warnings...)
+	}
 	one, method := *c, diagnosis.MethodSurvey
 	one.Endpoints, one.Timeout = []string{m.Endpoint}, c.Timeout+diagnosis.ReportTimeout
 	if m.Status == nil {

@@ -56,6 +56,7 @@ type memberStatus struct {
 	failure   diagnosis.Failure // how far the query has come, if Error is set
 	detail    condition.Detail  // of Condition
 	version   string            // Balsa's; empty for etcd
+	warnings  []string          // see etcderr.MetadataWarnings
 	survey    *diagnosis.Survey // nil unless it has sent one
 	lag       uint64            // number of entries that were committed some time ago and are not applied yet
 }
@@ -217,6 +218,7 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 		m.Status, m.CatchingUp, m.Pending = r, header.Get(server.MetadataCatchingUp),
 			strings.Join(header.Get(server.MetadataPending), "; ")
 		m.setLevels(header)
+		m.warnings = header.Get(etcderr.MetadataWarnings)
 		m.failure = callFailure(err)
 		m.version = strings.Join(header.Get(server.MetadataVersion), "")
 		m.BackupAge = strings.Join(header.Get(server.MetadataBackupAge), "")
