@@ -210,6 +210,27 @@ func TestUnappliedRevocation(t *testing.T) {
 	})
 }
 
+// TestUndecidedRenewalTimesOutAlone: its timeout does not end a stream that renews another lease.
+func TestUndecidedRenewalTimesOutAlone(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		members, id := newPausableCluster(t)
+		shared, alone := newHolder(t, members[0].testServer), newHolder(t, members[0].testServer)
+		revoked := shared.grant(5)
+		shared.renew(id, revoked)
+		alone.renew(revoked)
+		members.stallAppliers(t)
+		members.commitUnapplied(t, kv.Command{LeaseRevoke: &kv.LeaseRevokeRequest{ID: revoked}})
+		shared.stream.Send(&pb.LeaseKeepAliveRequest{ID: revoked})
+		alone.stream.Send(&pb.LeaseKeepAliveRequest{ID: revoked})
+		for range members[0].Config.Timeout/time.Second + 2 {
+			time.Sleep(time.Second)
+			shared.renew(id)
+		}
+		_, err := alone.stream.Recv()
+		expectText(t, fmt.Sprint(err), "request timed out")
+	})
+}
+
 // TestResentUndecidedRenewals: they do not block the stream, and each gets a response.
 func TestResentUndecidedRenewals(t *testing.T) {
 	simulate(t, func(t *testing.T) {

@@ -51,6 +51,8 @@ type keepAlive struct {
 	inFlight  []*keepAliveBatch // oldest first
 	renewing  sync.WaitGroup
 	undecided undecided
+	isOpen    bool // more renewals may come
+	renewed   renewedLeases
 }
 
 // renewFunc has the contract of renewer.renewFor. With an error, it may still return the first TTLs.
@@ -119,19 +121,19 @@ func (k *keepAlive) receive() error {
 
 // respond serves batches until no more renewals will come.
 func (k *keepAlive) respond() (err error) {
-	for isOpen := true; err == nil && (isOpen || len(k.inFlight) > 0 || !k.undecided.isEmpty()); {
+	for k.isOpen = true; err == nil && (k.isOpen || len(k.inFlight) > 0 || !k.undecided.isEmpty()); {
 		var oldestDone <-chan struct{}
 		if len(k.inFlight) > 0 {
 			oldestDone = k.inFlight[0].done
 		}
 		ids, retry := roundtrip.Admit(&k.window, k.pending)
-		if !isOpen || k.undecided.isFull() {
+		if !k.isReceiving() {
 			ids = nil
 		}
 		select {
 		case id, ok := <-ids:
-			isOpen = ok
-			if isOpen {
+			k.isOpen = ok
+			if ok {
 				err = k.startBatch(id)
 			}
 		case <-k.undecided.due:
@@ -145,6 +147,8 @@ func (k *keepAlive) respond() (err error) {
 	}
 	return err
 }
+
+func (k *keepAlive) isReceiving() bool { return k.isOpen && !k.undecided.isFull() }
 
 // startBatch starts to renew a lease, and those whose IDs have arrived since.
 func (k *keepAlive) startBatch(first int64) error {
@@ -177,7 +181,9 @@ func (k *keepAlive) retryUndecided() error {
 		return err
 	}
 	err := k.drain()
-	if err == nil && k.undecided.hasTimedOut(k.config.Timeout) { // only now, or decided responses would be lost
+	// The timeout ends the stream. So it comes after the decided responses, and not while other leases need the stream.
+	servesOthers := k.isReceiving() && k.renewed.hasAnyBut(&k.undecided)
+	if err == nil && !servesOthers && k.undecided.hasTimedOut(k.config.Timeout) {
 		return rpctypes.ErrGRPCTimeout
 	}
 	return err
@@ -248,6 +254,9 @@ func (k *keepAlive) finishOldest() error {
 // sendOrQueue sends a response, unless the renewal must be retried for a client.
 func (k *keepAlive) sendOrQueue(b *keepAliveBatch, r *pb.LeaseKeepAliveResponse) (err error) {
 	isFinal := r.TTL != renewal.TTLNotYet || k.isPeer
+	if r.TTL > 0 {
+		k.renewed.add(r.ID)
+	}
 	switch {
 	case isFinal && b.isRetry:
 		for owed := k.undecided.remove(r.ID); owed > 0 && err == nil; owed-- {

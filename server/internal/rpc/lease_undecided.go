@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa/server/internal/member/leases"
@@ -85,4 +86,17 @@ func (u *undecided) take() *keepAliveBatch {
 		u.due = time.After(undecidedRetry)
 	}
 	return b
+}
+
+// renewedLeases are the last two different leases that a stream has renewed. No lease has the ID 0.
+type renewedLeases [2]int64
+
+func (r *renewedLeases) add(id int64) {
+	if id != r[0] {
+		*r = renewedLeases{id, r[0]}
+	}
+}
+
+func (r *renewedLeases) hasAnyBut(u *undecided) bool {
+	return slices.ContainsFunc(r[:], func(id int64) bool { return id != 0 && u.leases[id].requests == 0 })
 }
