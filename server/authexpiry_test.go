@@ -12,10 +12,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/server/internal/authn"
-	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 
 // startWithJWT starts a member with an HS256 secret. sign returns a token for root with one more claim.
@@ -75,7 +73,8 @@ func (s *testServer) expire(t *testing.T, token string) {
 	cached.SetExpiry(time.Now().Add(-time.Second))
 }
 
-// TestExpiredTokenOnOpenStream: a stream that was opened with a valid token accepts no request once that has expired.
+// TestExpiredTokenOnOpenStream: an expired token renews no lease, and an expired JWT creates no watcher. A watch stream
+// keeps the login of its simple token. Existing watchers continue.
 func TestExpiredTokenOnOpenStream(t *testing.T) { simulate(t, testExpiredTokenOnOpenStream) }
 
 func testExpiredTokenOnOpenStream(t *testing.T) {
@@ -117,8 +116,15 @@ func testExpiredTokenOnOpenStream(t *testing.T) {
 			CreateRequest: &pb.WatchCreateRequest{Key: []byte("b")}}})
 		r, err := watches.Recv()
 		if kind == "jwt" && r.GetCancelReason() != rpctypes.ErrGRPCInvalidAuthToken.Error() ||
-			kind == "simple" && status.Code(err) != status.Code(etcdapi.ErrWatchReauth) {
+			kind == "simple" && (!r.GetCreated() || r.GetCanceled()) {
 			t.Errorf("%s: a new watcher: %v, %v", kind, r, err)
+		}
+		c.mustCall("Put", `key:"a"`, "token", root)
+		if r, err := watches.Recv(); len(r.GetEvents()) != 1 {
+			t.Fatalf("%s: the existing watcher, after a new one: %v, %v", kind, r, err)
+		}
+		if _, r := c.watch("a", ann); !r.Canceled {
+			t.Errorf("%s: a new stream: %v", kind, r)
 		}
 		if got := c.call("Range", `key:"a"`, "token", ann); got != old {
 			t.Errorf("%s: the streams have revived the token: %s", kind, got)

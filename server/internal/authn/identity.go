@@ -15,6 +15,16 @@ type Identity struct {
 	Caller auth.Caller  // the zero value is an anonymous client
 	Token  *cachedToken // nil unless the client authenticated with a token
 	Err    error        // why the token is invalid; ignored by methods that need no authentication
+	// ByCertificate is set if the client's certificate names the user.
+	ByCertificate bool
+}
+
+// CallerAt returns the caller to authorize against a. A new password invalidates a token, but not a certificate.
+func (i *Identity) CallerAt(a *auth.State) auth.Caller {
+	if i.ByCertificate {
+		return auth.Caller{User: i.Caller.User, Revision: a.Revision()}
+	}
+	return i.Caller
 }
 
 // IdentityKey is the key of the *Identity in a call's context.

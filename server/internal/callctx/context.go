@@ -73,6 +73,12 @@ func WantsLeader(ctx context.Context) bool {
 	return len(wanted) > 0 && wanted[0] == rpctypes.MetadataHasLeader
 }
 
+// ResumesWatches reports whether the client is etcd's Go client, which sends its API version. When a watch stream ends
+// with Unavailable, it logs in again and resumes all watchers. Other clients may lose them.
+func ResumesWatches(ctx context.Context) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataClientAPIVersionKey)) > 0
+}
+
 // EndWith returns a child of ctx that also ends with other.
 func EndWith(ctx, other context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)

@@ -173,7 +173,7 @@ func IsMemoryError(err error) bool {
 	return IsShortOfMemory(err) || etcderr.IsOrExtends(err, etcderr.ErrMemoryLimit)
 }
 
-// ErrWatchReauth ends a stream whose client must authenticate again. On this code etcd's clients resume their watches
-// without missing events.
+// ErrWatchReauth ends a stream whose login was revoked, which affects all its watchers. Canceling them one by one would
+// be worse: python-etcd3 ignores that, and on this code other clients resume them with a new token.
 var ErrWatchReauth = status.Error(codes.Unavailable,
 	"balsa: the user or password changed, or authentication was enabled: watch again")

@@ -6,8 +6,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/server/internal/authn"
@@ -64,19 +62,10 @@ func (u *userStream) authorize(m any) error {
 	return err
 }
 
-// errWatchExpired has the code of etcdapi.ErrWatchReauth, for the same reason.
-var errWatchExpired = status.Error(codes.Unavailable, "balsa: invalid auth token: log in and watch again")
-
-// checkToken ends the stream if a request arrives after its token has expired.
+// checkToken ends the stream if a request arrives after its token has expired. A watch rejects only the request.
 func (u *userStream) checkToken(request any) error {
-	if r, ok := request.(*pb.WatchRequest); ok {
-		// A simple token comes from a login, which etcd's client repeats for a new stream. A JWT may be the only one
-		// that the client has: its watchers stay, and the handler rejects new ones.
-		isSimple := u.interceptor.tokens.Signer.UsesClusterKey()
-		if r.GetCreateRequest() != nil && isSimple && u.interceptor.access.TokenExpired(u.ctx) {
-			return errWatchExpired
-		}
-	} else if u.method.Permission != rpcinfo.Anyone && u.interceptor.access.TokenExpired(u.ctx) {
+	_, isWatch := request.(*pb.WatchRequest)
+	if !isWatch && u.method.Permission != rpcinfo.Anyone && u.interceptor.access.TokenExpired(u.ctx) {
 		return rpctypes.ErrGRPCInvalidAuthToken
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/member/access"
@@ -110,7 +111,8 @@ func (c *call) receive() {
 		if errors.Is(err, io.EOF) {
 			return
 		}
-		if err == nil && c.forwarder.RouteOf(c.ctx) == nil {
+		// The error sends a new client to another member. With watchers, the feed waits instead, or they would end.
+		if err == nil && c.forwarder.RouteOf(c.ctx) == nil && c.table.isEmpty() {
 			err = c.reads.AwaitCaughtUp(c.ctx)
 		}
 		if err != nil {
@@ -131,9 +133,18 @@ func (c *call) handle(r *pb.WatchRequest) {
 	case create == nil:
 	case create.StartRevision < 0:
 		c.table.reject(rpctypes.ErrCompacted)
-	case c.access.TokenExpired(c.ctx):
-		c.table.reject(rpctypes.ErrGRPCInvalidAuthToken)
 	default:
-		c.table.create(create)
+		c.createWatcher(create)
+	}
+}
+
+func (c *call) createWatcher(r *pb.WatchCreateRequest) {
+	switch err := c.access.CheckWatchToken(c.ctx); err {
+	case nil:
+		c.table.create(r)
+	case etcdapi.ErrWatchReauth:
+		c.fail(err)
+	default:
+		c.table.reject(err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/membudget"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
@@ -132,8 +133,11 @@ func (l *localFeed) subscribe(w work) error {
 		l.feed.postpone(r.WatchId)
 		return nil
 	}
-	if err := l.cancelForbidden(); err != nil {
-		return err
+	// Otherwise a revoked login costs the client only the new watcher, until the others have a response.
+	if w.isResumed || callctx.ResumesWatches(l.ctx) {
+		if err := l.cancelForbidden(); err != nil {
+			return err
+		}
 	}
 	revision, err := l.create(r)
 	if err != nil {
@@ -169,8 +173,11 @@ func (l *localFeed) cancelForbidden() error {
 		return nil
 	}
 	who := authn.IdentityOf(l.ctx)
-	if who == nil {
-		return etcdapi.ErrWatchReauth
+	if who == nil { // authentication was off when the stream started
+		who = l.access.Identify(l.ctx, a)
+		if !who.ByCertificate || callctx.ResumesWatches(l.ctx) { // that may have a password for another user
+			return etcdapi.ErrWatchReauth
+		}
 	}
 	for id, r := range l.feed.requests() {
 		switch err := l.access.Permits(a, who, rpcinfo.PerMessage, r); err {

@@ -79,6 +79,12 @@ func (t *table) close() {
 	t.watchers, t.creating = nil, nil
 }
 
+func (t *table) isEmpty() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.watchers) == 0
+}
+
 // create returns once the client has its response.
 func (t *table) create(r *pb.WatchCreateRequest) {
 	t.mu.Lock()

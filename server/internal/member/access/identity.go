@@ -5,11 +5,14 @@ import (
 	"context"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
 
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/callctx"
+	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
@@ -52,9 +55,29 @@ func (s *Checker) Identify(ctx context.Context, a *auth.State) *authn.Identity {
 		return &authn.Identity{Caller: seen.Caller, Token: seen}
 	}
 	if name := s.CertificateUser(ctx); name != "" {
-		return &authn.Identity{Caller: auth.Caller{User: name, Revision: a.Revision()}}
+		return &authn.Identity{Caller: auth.Caller{User: name, Revision: a.Revision()}, ByCertificate: true}
 	}
 	return &authn.Identity{}
+}
+
+// CheckWatchToken returns an error if the token of a watch stream admits no new watcher. A simple token expires only
+// from disuse, so it stays valid for the stream that uses it: a client cannot replace it without ending its watchers.
+// For other calls it still expires.
+func (s *Checker) CheckWatchToken(ctx context.Context) error {
+	who, a, isSimple := authn.IdentityOf(ctx), s.Store.Auth(), s.Tokens.Signer.UsesClusterKey()
+	switch {
+	case who == nil || who.Token == nil:
+	case isSimple && bytes.Equal(who.Token.Key, s.Tokens.Signer.ClusterKey(a)):
+		if who.Token.Valid(time.Now()) {
+			s.Tokens.Touch(who.Token)
+		}
+	case !s.TokenExpired(ctx):
+	case isSimple && callctx.ResumesWatches(ctx): // a JWT may be the only one that the client has
+		return etcdapi.ErrWatchReauth
+	default:
+		return rpctypes.ErrGRPCInvalidAuthToken
+	}
+	return nil
 }
 
 // TokenExpired reports whether the token with which a stream was opened is no longer valid. If it is still valid, this

@@ -99,13 +99,13 @@ func (s *Checker) Permits(a *auth.State, who *authn.Identity, needed rpcinfo.Per
 		return who.Err
 	}
 	var err error
-	switch needed {
+	switch caller := who.CallerAt(a); needed {
 	case rpcinfo.AnyUser:
-		err = a.Authenticated(who.Caller)
+		err = a.Authenticated(caller)
 	case rpcinfo.Admin:
-		err = a.MayAdminister(who.Caller)
+		err = a.MayAdminister(caller)
 	default:
-		err = s.permitsMessage(a, &who.Caller, request)
+		err = s.permitsMessage(a, &caller, request)
 	}
 	if err == auth.ErrAuthOldRevision && who.Token != nil && s.Tokens.Signer.UsesClusterKey() {
 		return auth.ErrInvalidAuthToken // etcd invalidates such a token immediately

@@ -32,9 +32,9 @@ func (s *Checker) IsKnownToRenew(ctx context.Context, ids []int64) bool {
 	switch {
 	case !a.Enabled():
 		return true
-	case who == nil || who.Err != nil || a.Authenticated(who.Caller) != nil:
+	case who == nil || who.Err != nil || a.Authenticated(who.CallerAt(a)) != nil:
 		return false
-	case a.MayAdminister(who.Caller) == nil:
+	case a.MayAdminister(who.CallerAt(a)) == nil:
 		return true
 	}
 	store, uncached := private.Of[capability.Store](s.Store), func() error { return auth.ErrPermissionDenied }
