@@ -255,28 +255,39 @@ func CallError(err error, repeatable bool) error {
 	}
 	f.unknown = !repeatable && (s.Code() == codes.DeadlineExceeded || s.Code() == codes.Canceled ||
 		s.Code() == codes.Unavailable && !rejected(err))
-	var change *ChangeError
-	var other *checkedError
-	switch {
-	case etcderr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner):
-		f.text = "this member is a learner and does not serve this request: pass a voting member in --endpoints"
-	case etcderr.Is(err, rpctypes.ErrGRPCStopped):
-		f.text = "this member has stopped, possibly because it was removed: see its log, and pass another member in " +
-			"--endpoints"
-	case etcderr.Is(err, rpctypes.ErrGRPCLeaseNotFound):
-		f.text = `lease not found: it has expired or never existed; "balsa lease list" lists the leases`
-	case etcderr.Is(err, rpctypes.ErrGRPCUserEmpty):
-		f.text += ": authentication is enabled, log in with --user NAME"
-	case errors.As(err, &change):
-		f.text = change.text(f.text, f.unknown)
-	case s.Code() == codes.DeadlineExceeded && repeatable:
-		f.text = `request timed out: check "balsa status", or raise --command-timeout`
-	case f.unknown && errors.As(err, &other):
-		f.text += fmt.Sprintf(": the change may or may not have been applied; check %s before you retry", other.check)
-	case f.unknown:
-		f.text += ": the write may or may not have been applied, read the key before you retry"
+	switch advice := f.advice(); {
+	case s.Code() == codes.DeadlineExceeded && repeatable && !isFromServer(err):
+		f.text = advice // gRPC words a timeout in several ways
+	case advice != "":
+		f.text += ": " + advice
 	}
 	return f
+}
+
+// advice says what to do next, or is empty. It follows the server's text, which scripts match.
+func (e *CallFailure) advice() string {
+	var change *ChangeError
+	var other *checkedError
+	switch err := e.cause; {
+	case etcderr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner):
+		return "this member is a learner and does not serve this request: pass a voting member in --endpoints"
+	case etcderr.Is(err, rpctypes.ErrGRPCStopped):
+		return "this member has stopped, possibly because it was removed: see its log, and pass another member in " +
+			"--endpoints"
+	case etcderr.Is(err, rpctypes.ErrGRPCLeaseNotFound):
+		return `it has expired or never existed; "balsa lease list" lists the leases`
+	case etcderr.Is(err, rpctypes.ErrGRPCUserEmpty):
+		return "authentication is enabled, log in with --user NAME"
+	case errors.As(err, &change):
+		return change.advice(e.unknown)
+	case e.unknown && errors.As(err, &other):
+		return fmt.Sprintf("the change may or may not have been applied; check %s before you retry", other.check)
+	case e.unknown:
+		return "the write may or may not have been applied, read the key before you retry"
+	case status.Code(err) == codes.DeadlineExceeded:
+		return `request timed out: check "balsa status", or raise --command-timeout`
+	}
+	return ""
 }
 
 // CheckWith marks the error of a request that writes no key. check names the commands that show its outcome.

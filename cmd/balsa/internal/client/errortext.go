@@ -5,12 +5,12 @@ import (
 	"net/http"
 	"regexp"
 	"strconv"
-
-	"google.golang.org/grpc/status"
-
-	"github.com/balsa-raft/balsa/server"
+	"strings"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
+	"github.com/balsa-raft/balsa/server"
+	"google.golang.org/grpc/status"
 )
 
 // tooLargeForGRPC matches gRPC's error, which has the message's size and the limit.
@@ -40,4 +40,9 @@ func probeCondition(header http.Header, text []byte) error {
 		return condition.FromProbe(kind, header.Get(condition.DetailHeader), string(reason))
 	}
 	return nil
+}
+
+// isFromServer reports whether a server has worded the error, and not gRPC.
+func isFromServer(err error) bool {
+	return etcderr.IsBalsaOnly(err) || strings.HasPrefix(status.Convert(err).Message(), "etcdserver: ")
 }

@@ -23,8 +23,8 @@ func (e *ChangeError) Error() string { return e.Status.Message() }
 // GRPCStatus lets package status find the status in the error.
 func (e *ChangeError) GRPCStatus() *status.Status { return e.Status }
 
-// text explains the failure and gives advice.
-func (e *ChangeError) text(message string, unknown bool) string {
+// advice explains the failure. It may be empty.
+func (e *ChangeError) advice(unknown bool) string {
 	reasonOr := func(fallback string) string {
 		if e.Reason == "" {
 			return fallback
@@ -33,7 +33,7 @@ func (e *ChangeError) text(message string, unknown bool) string {
 	}
 	switch {
 	case unknown:
-		return message + `: the change may or may not have been applied; check "balsa members" before you retry`
+		return `the change may or may not have been applied; check "balsa members" before you retry`
 	case etcderr.Is(e, rpctypes.ErrGRPCUnhealthy):
 		return "membership change rejected: " + reasonOr("the reachable voters would not form a quorum") +
 			`. Start those members, or first remove the ones that are permanently lost (see "balsa status"). --force ` +
@@ -56,7 +56,7 @@ func (e *ChangeError) text(message string, unknown bool) string {
 	case etcderr.Is(e, rpctypes.ErrGRPCMemberNotLearner):
 		return "this member is already a voter, or will be promoted automatically once it has caught up"
 	}
-	return message + strings.TrimSuffix(": "+e.Reason, ": ")
+	return e.Reason
 }
 
 // MemberList is etcd's member list with Balsa's additions.

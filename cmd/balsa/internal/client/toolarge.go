@@ -16,7 +16,7 @@ import (
 )
 
 // An oversized request is rejected in one of two ways. Usually the server rejects it, and puts the limit in the
-// trailer. If it is far too large, gRPC rejects it at its own, slightly higher limit. The user gets the same message in
+// trailer. If it is far too large, gRPC rejects it at its own, slightly higher limit. The user gets the same advice in
 // both cases.
 
 // grpcOverheadBytes is the margin by which gRPC's message limit exceeds the request limit, in both Balsa and etcd.
@@ -32,7 +32,7 @@ func IsTooLarge(err error) bool {
 	return errors.As(err, new(tooLargeError))
 }
 
-// explainTooLarge is a unary interceptor that rewrites the error for an oversized request.
+// explainTooLarge is a unary interceptor that adds advice to the error for an oversized request.
 func explainTooLarge(ctx context.Context, method string, request, response any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	var trailer metadata.MD
@@ -48,7 +48,7 @@ func explainTooLarge(ctx context.Context, method string, request, response any, 
 	} else {
 		return err
 	}
-	text := strings.TrimSuffix("the request is too large: "+reason, ": ")
+	text := strings.TrimSuffix(s.Message()+": the request is too large: "+reason, ": ")
 	text += ". Send a smaller request, or restart the servers with a larger --max-request-bytes"
 	return tooLargeError{status.Error(s.Code(), text)}
 }

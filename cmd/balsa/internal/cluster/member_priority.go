@@ -36,7 +36,7 @@ to the healthy voter with the highest priority. A member that has the setting
 				func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (any, error) {
 					r, err := cluster.MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: m.ID}, reason)
 					if etcderr.Is(err, rpctypes.ErrGRPCMemberBadURLs) {
-						return nil, errNoPriorities
+						return nil, fmt.Errorf("%s: %w", rpctypes.ErrorDesc(err), errNoPriorities)
 					}
 					return r, err
 				})

@@ -61,8 +61,8 @@ func moveLeader(ctx context.Context, a *cli.App, c *client.Client, nameOrID stri
 		// Another member has become the leader meanwhile.
 		case client.FailedWith(err, rpctypes.ErrGRPCNotLeader) && time.Now().Before(end):
 		case client.FailedWith(err, rpctypes.ErrGRPCBadLeaderTransferee):
-			return fmt.Errorf("cannot transfer leadership to %s: it is a learner, or has not caught up yet",
-				memberText(target))
+			return fmt.Errorf("%w: cannot transfer leadership to %s: it is a learner, or has not caught up yet",
+				err, memberText(target))
 		default:
 			return err
 		}

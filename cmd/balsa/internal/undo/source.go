@@ -37,10 +37,11 @@ func (u *undo) readSource(ctx context.Context) error {
 	u.report.Revision = revision
 	switch err = u.cluster.scan(ctx, u.keys, revision, u.addSelected(&u.old)); {
 	case client.FailedWith(err, rpctypes.ErrGRPCCompacted):
-		return fmt.Errorf("revision %d has been compacted, and nothing was changed: %s", revision, backupAdvice)
+		return fmt.Errorf("%w: revision %d has been compacted, and nothing was changed: %s", err, revision,
+			backupAdvice)
 	case client.FailedWith(err, rpctypes.ErrGRPCFutureRev):
-		return cli.InputError("the cluster is only at revision %d: omit --revision to list the recent deletes",
-			now.GetRevision())
+		return cli.InputError("%w: the cluster is only at revision %d: omit --revision to list the recent deletes",
+			err, now.GetRevision())
 	}
 	return err
 }

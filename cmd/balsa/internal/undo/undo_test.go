@@ -40,15 +40,16 @@ func TestNothingIsWritten(t *testing.T) {
 	f := start(t)
 	f.write("p\x1b=\x9b\u202e -p")
 	for args, want := range map[string]string{
-		"--prefix p --rev 2":                   "Error: nothing was changed",
-		"--prefix p --rev 2 --dry-run --yes":   `"p\x1b"  "\x9b\u202e"`,
-		"--prefix p":                           `"p\x1b"`,
-		"p --rev 2":                            "add --prefix",
-		"":                                     "Error: usage",
-		"p --yes":                              "Error: --yes needs",
-		"p a --rev 2":                          "Error: the range is empty",
-		"p --rev 0":                            "Error: --revision must",
-		"p --rev 9":                            "Error: the cluster is only at revision 3",
+		"--prefix p --rev 2":                 "Error: nothing was changed",
+		"--prefix p --rev 2 --dry-run --yes": `"p\x1b"  "\x9b\u202e"`,
+		"--prefix p":                         `"p\x1b"`,
+		"p --rev 2":                          "add --prefix",
+		"":                                   "Error: usage",
+		"p --yes":                            "Error: --yes needs",
+		"p a --rev 2":                        "Error: the range is empty",
+		"p --rev 0":                          "Error: --revision must",
+		"p --rev 9": "Error: etcdserver: mvcc: required revision is a future revision: " +
+			"the cluster is only at revision 3",
 		"p --rev 2 --time now":                 "Error: --revision and --time",
 		"p --time 2999-01-01":                  "Error: --time",
 		"p --time -1h":                         "Error: the revision at",
@@ -60,7 +61,8 @@ func TestNothingIsWritten(t *testing.T) {
 	f.prompt = func() string { return "" }
 	f.undo("--prefix p --rev 2", "Error: not confirmed")
 	f.compact()
-	f.undo("--prefix p --rev 2", "Error: revision 2 has been compacted", "--from")
+	f.undo("--prefix p --rev 2",
+		"Error: etcdserver: mvcc: required revision has been compacted: revision 2 has been compacted", "--from")
 	f.expect("")
 }
 
