@@ -19,6 +19,8 @@ type Input struct {
 	Embedded bool
 	// Offline means that nothing will listen, as in a restore. An https:// peer URL then needs no certificates.
 	Offline bool
+	// AsEtcd means that the binary was invoked as etcd, whose scripts expect a new data directory at NAME.etcd.
+	AsEtcd bool
 }
 
 func (in Input) getenv(variable string) string {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strings"
 
@@ -72,7 +73,7 @@ func (in Input) configFile() string {
 // combine merges the file with the other sources, and validates the result.
 func combine(in Input, f *configFile, fileErr error, compare func(*loadResult)) *loadResult {
 	r := &loadResult{
-		settings: &Server{Config: server.Config{Version: in.Version}, joinUser: in.JoinLogin},
+		settings: &Server{Config: server.Config{Version: in.Version}, joinUser: in.JoinLogin, asEtcd: in.AsEtcd},
 		warnings: slices.Concat(f.warnings, f.addedWarnings()), ambiguities: slices.Clone(f.ambiguities),
 		offline: in.Offline,
 	}
@@ -201,7 +202,9 @@ func ignoredAtRestart(err error) string {
 func (c *Server) defaultDataDir() {
 	if c.Config.Dir == "" {
 		c.Config.Dir = c.Config.Name + ".balsa"
-		if etcds := c.Config.Name + ".etcd"; !c.HasDataDir() && hasData(etcds, c.etcdDirs.wal) {
+		_, err := os.Lstat(c.Config.Dir) // an empty one may be the volume that is meant for the data
+		prefersEtcds := c.asEtcd && errors.Is(err, os.ErrNotExist)
+		if etcds := c.Config.Name + ".etcd"; prefersEtcds || !c.HasDataDir() && hasData(etcds, c.etcdDirs.wal) {
 			c.Config.Dir = etcds
 		}
 	}
@@ -272,7 +275,7 @@ func (c *Server) finish(values map[string]sourcedValue) error {
 }
 
 func (c *Server) readCluster(values map[string]sourcedValue) (err error) {
-	if c.Cluster, err = parseCluster(c.clusterText); err != nil {
+	if c.Cluster, err = parseCluster(c.clusterText, c.state == "existing"); err != nil {
 		return Invalid("%s %w", values["initial-cluster"].where, err)
 	}
 	return nil

@@ -114,6 +114,9 @@ func TestSettings(t *testing.T) {
 		{name: "an even cluster that this one joins",
 			args: "--initial-cluster-state existing --initial-cluster default=http://localhost:2380,b=http://b:2380",
 			want: "default"},
+		{name: "what etcdctl member add prints", args: "--initial-cluster-state existing --initial-cluster " +
+			"=http://u:1,b=http://b:1,=http://v:1,default=http://localhost:2380,default=http://localhost:2380",
+			want: "join [] others [b:1]"},
 		{name: "join", args: "--join http://a:2379,b:2379 --listen-peer-urls http://c:2380",
 			want: "peer c:2380 join [a:2379 b:2379] others [] at [http://c:2380]"},
 		{name: "join in the environment", env: "BALSA_JOIN=a:2379 BALSA_INITIAL_ADVERTISE_PEER_URLS=http://c:1",
@@ -290,6 +293,7 @@ func TestSettingsWrong(t *testing.T) {
 			want: `--initial-cluster gives the name "default" to http://a:1 and http://localhost:2380`},
 		{args: "--initial-cluster x", want: `--initial-cluster contains "x": use NAME=http://HOST:PORT, separated by ` +
 			`commas`},
+		{args: "--initial-cluster =http://a:1", want: `--initial-cluster contains "=http://a:1"`},
 		{args: "--initial-cluster a=http://a:1,b=http://a:1",
 			want: "--initial-cluster assigns http://a:1 to both a and b: each member needs its own URL"},
 		{args: "--initial-cluster a=http://a:1",

@@ -423,6 +423,7 @@ type Server struct {
 	selfSigned     time.Duration // validity of the --auto-tls certificates
 	joinTLS        func(host string) *tls.Config
 	joinUser       *dial.Login // credentials for the servers in join
+	asEtcd         bool        // see Input
 	ForceNew       bool        // --force-new-cluster
 	Backup         Backup
 	LogLevel       slog.Level

@@ -63,13 +63,19 @@ func uniqueAddresses(urls []string) (all []string) {
 
 // parseCluster parses etcd's --initial-cluster: comma-separated NAME=URL pairs. A member with several URLs appears once
 // for each.
-func parseCluster(value string) (members []server.Member, err error) {
+//
+// For a server that joins, "etcdctl member add" prints a URL as often as it was given, and the members that have not
+// started without a name. Those are dropped: the list only says whom to ask.
+func parseCluster(value string, joins bool) (members []server.Member, err error) {
 	if value == "" {
 		return nil, nil
 	}
 	seen := map[string]string{}
 	for _, pair := range strings.Split(value, ",") {
 		name, text, ok := strings.Cut(strings.TrimSpace(pair), "=")
+		if isUnstarted := ok && name == ""; joins && isUnstarted {
+			continue
+		}
 		if !ok || name == "" {
 			return nil, fmt.Errorf("contains %q: use NAME=http://HOST:PORT, separated by commas", pair)
 		}
@@ -77,7 +83,9 @@ func parseCluster(value string) (members []server.Member, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("contains %w", err)
 		}
-		if other, ok := seen[peerURL]; ok {
+		if other, ok := seen[peerURL]; ok && joins && other == name {
+			continue
+		} else if ok {
 			return nil, fmt.Errorf("assigns %s to both %s and %s: each member needs its own URL", peerURL, other, name)
 		}
 		seen[peerURL] = name

@@ -141,7 +141,7 @@ func Input(a *cli.App, cmd *cobra.Command) settings.Input {
 	})
 	return settings.Input{
 		Flags: flags, Environ: a.Environ(), ClientFlags: client.EnvFlags, JoinLogin: client.JoinLogin(a),
-		Version: a.Version,
+		Version: a.Version, AsEtcd: a.AsEtcd,
 	}
 }
 
