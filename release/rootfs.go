@@ -41,7 +41,7 @@ func rootFS(binary, docs string) ([]byte, error) {
 		addFile(w, "etc/ssl/certs/ca-certificates.crt", 0o644, caCertificates()),
 		addFile(w, "usr/local/bin/balsa", 0o755, program),
 		addTree(w, "usr/share/doc/balsa", docs))
-	// Health checks and runbooks call etcdctl and etcdutl. Under these names the binary is the client.
+	// Health checks and runbooks call etcdctl and etcdutl. Under these names the binary stands in for them.
 	for _, name := range []string{"etcd", "etcdctl", "etcdutl"} {
 		err = errors.Join(err, w.WriteHeader(&tar.Header{
 			Typeflag: tar.TypeSymlink, Name: "usr/local/bin/" + name, Linkname: "balsa", Mode: 0o777,

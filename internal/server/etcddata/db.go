@@ -21,6 +21,9 @@ type DB struct {
 	Summary
 	Version string
 	Bytes   int64
+	// What etcdutl reports: the version of the schema, which is empty before etcd 3.6, and the newest version of a key.
+	StorageVersion  string
+	LastKeyRevision int64
 	alarms
 	bolt   *bbolt.DB
 	mapped int64 // bytes that are certainly mapped: in a corrupt file, Bytes can be more
@@ -147,6 +150,7 @@ func (db *DB) readMeta(tx *bbolt.Tx) error {
 	}
 	if last, _ := tx.Bucket([]byte(bucketKey)).Cursor().Last(); len(last) >= revisionBytes {
 		db.Revision = int64(binary.BigEndian.Uint64(last))
+		db.LastKeyRevision = db.Revision
 	}
 	db.Revision = max(db.Revision, db.Compacted)
 	if b := tx.Bucket([]byte(bucketAuth)); b != nil && len(b.Get([]byte(authRevision))) == 8 {
@@ -157,7 +161,8 @@ func (db *DB) readMeta(tx *bbolt.Tx) error {
 }
 
 func (db *DB) readVersion(tx *bbolt.Tx, meta *bbolt.Bucket) {
-	db.Version = string(meta.Get([]byte(metaStorageVersion)))
+	db.StorageVersion = string(meta.Get([]byte(metaStorageVersion)))
+	db.Version = db.StorageVersion
 	if b := tx.Bucket([]byte(bucketCluster)); b != nil && db.Version == "" {
 		db.Version = string(b.Get([]byte(clusterVersion)))
 	}

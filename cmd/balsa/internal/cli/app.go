@@ -68,7 +68,12 @@ type App struct {
 	// Program is the program's name in command lines that are printed for the user to copy.
 	Program string
 	// AsEtcd is set if the binary was invoked as etcd.
-	AsEtcd         bool
+	AsEtcd bool
+	// Tool is Etcdctl or Etcdutl while the binary stands in for that tool.
+	Tool string
+	// Encode, if set, replaces the encoder of the format "json". It provides a tool's other formats.
+	Encode func(response any) ([]byte, error)
+
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
 	Getenv         func(string) string

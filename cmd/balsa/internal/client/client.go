@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -36,6 +37,9 @@ type Client struct {
 	Login                *dial.Login // nil: anonymous
 	// Hint is the advice if no server is reachable. The default is startHint.
 	Hint string
+
+	asEtcdctl bool
+	limits    grpc.DialOption // of message sizes, as etcdctl
 }
 
 const startHint = `is it running? "balsa dev" starts a local cluster, --endpoints selects another`
@@ -52,9 +56,10 @@ func AddFlags(a *cli.App, cmd *cobra.Command, c *Client) {
 	c.TLS.addFlags(fs)
 	c.Login = &dial.Login{}
 	addLoginFlags(fs, c.Login)
-	addEtcdctlFlags(fs)
+	addEtcdctlFlags(a, fs)
+	c.asEtcdctl = a.Tool != ""
 	inner := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		if err := applyEnvironment(a, cmd.Flags()); err != nil {
 			return err
 		}
@@ -63,6 +68,11 @@ func AddFlags(a *cli.App, cmd *cobra.Command, c *Client) {
 		}
 		if err := c.check(); err != nil {
 			return err
+		}
+		if c.asEtcdctl {
+			if c.limits, err = etcdctlLimits(cmd.Flags()); err != nil {
+				return err
+			}
 		}
 		if err := completeLogin(cmd.Context(), a, c.Login); err != nil {
 			return err
@@ -84,7 +94,7 @@ func AddParentFlags(a *cli.App, cmd *cobra.Command) {
 
 // NewPrinter returns a Printer for the format that the flags select.
 func NewPrinter(a *cli.App, c *Client) *Printer {
-	return &Printer{W: a.Stdout, Format: c.Format, Hex: c.hex}
+	return &Printer{W: a.Stdout, Format: c.Format, Hex: c.hex, AsTool: a.Tool != "", encode: a.Encode}
 }
 
 // EnvFlags are the shared flags that can also be set in the environment.
@@ -120,6 +130,9 @@ func LookupEnv(a *cli.App, name string) (variable, value string) {
 	return "ETCDCTL_" + suffix, a.Getenv("ETCDCTL_" + suffix)
 }
 
+// missingHost matches an endpoint such as ":2379".
+var missingHost = regexp.MustCompile(`^(https?://)?:`)
+
 func (c *Client) check() error {
 	switch {
 	case slices.Contains([]string{"simple", "json", "fields", "table"}, c.Format), c.hasText && c.Format == "text":
@@ -137,7 +150,10 @@ func (c *Client) check() error {
 	var checked []string
 	c.Endpoints = slices.DeleteFunc(c.Endpoints, func(e string) bool { return strings.TrimSpace(e) == "" })
 	for _, e := range c.Endpoints {
-		address, err := endpoint.Normalize(strings.TrimSpace(e), c.TLS.enabled())
+		if e = strings.TrimSpace(e); c.asEtcdctl {
+			e = missingHost.ReplaceAllString(e, "${1}localhost:")
+		}
+		address, err := endpoint.Normalize(e, c.TLS.enabled())
 		if err != nil {
 			return cli.InputError("--endpoints: %w", err)
 		}
@@ -159,7 +175,7 @@ type ConnectError = dial.Error
 // Dial connects to one endpoint.
 func (c *Client) Dial(ctx context.Context, endpoint string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	d := dial.Dialer{Timeout: c.dialTimeout, TLS: c.TLS.Config}
-	options = append(options, grpc.WithChainUnaryInterceptor(explainTooLarge))
+	options = append(options, cmp.Or(c.limits, grpc.WithChainUnaryInterceptor(explainTooLarge)))
 	conn, err := d.Endpoint(ctx, endpoint, append(c.Login.DialOptions(), options...)...)
 	if errors.Is(err, dial.ErrNoGRPC) {
 		if reason := c.standbyReason(ctx, endpoint); reason != nil {
@@ -175,6 +191,15 @@ func (c *Client) Call(ctx context.Context, repeatable bool,
 	do func(ctx context.Context, conn *grpc.ClientConn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
+	if c.asEtcdctl {
+		return c.retry(ctx, func() error { return c.tryEach(ctx, repeatable, do) })
+	}
+	return c.tryEach(ctx, repeatable, do)
+}
+
+// tryEach makes one round over the endpoints. Its error has a *ConnectError only if the request may be sent again.
+func (c *Client) tryEach(ctx context.Context, repeatable bool,
+	do func(ctx context.Context, conn *grpc.ClientConn) error) error {
 	var failures []error
 	reached := false
 	if len(c.Endpoints) == 0 {
@@ -192,8 +217,8 @@ func (c *Client) Call(ctx context.Context, repeatable bool,
 		reached = true
 		err = do(ctx, conn)
 		conn.Close()
-		if err == nil {
-			return nil
+		if err == nil || errors.As(err, new(*cli.ToolError)) {
+			return err
 		}
 		if !tryNext(err, repeatable) {
 			return CallError(err, repeatable)

@@ -49,10 +49,18 @@ func checkEtcdctlFlags(fs *pflag.FlagSet) (err error) {
 	return err
 }
 
-// addEtcdctlFlags adds all these flags. The help does not list them.
-func addEtcdctlFlags(fs *pflag.FlagSet) {
-	for i := range etcdctlFlags {
-		f := etcdctlFlags[i]
+// addEtcdctlFlags adds all these flags. The help of balsa does not list them.
+func addEtcdctlFlags(a *cli.App, fs *pflag.FlagSet) {
+	if a.Tool != "" {
+		fs.Int("max-request-bytes", 0, "size limit of a request (default: 2 MiB)")
+		fs.Int("max-recv-bytes", 0, "size limit of a response (default: 2 GiB)")
+		fs.Duration("keepalive-time", 0, "ignored")
+		fs.Duration("keepalive-timeout", 0, "ignored")
+	}
+	for _, f := range etcdctlFlags {
+		if fs.Lookup(f.name) != nil {
+			continue
+		}
 		added := fs.VarPF(&f, f.name, f.shorthand, "as in etcdctl")
 		added.Hidden = true
 		if f.isBool {

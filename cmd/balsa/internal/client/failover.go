@@ -51,9 +51,14 @@ const (
 )
 
 func NewFailover(a *cli.App, c *Client) *Failover {
-	return &Failover{client: c, errs: make([]error, len(c.Endpoints)), onWaiting: func(err error) {
+	r := &Failover{client: c, errs: make([]error, len(c.Endpoints)), onWaiting: func(err error) {
 		fmt.Fprintf(a.Stderr, "Still waiting: %v\n", err)
 	}}
+	if c.asEtcdctl { // it waits for a server that is still starting
+		r.Established = true
+		r.onWaiting = func(err error) { a.ToolLog("warn", "waiting for a server", err) }
+	}
+	return r
 }
 
 // connect returns the connection, or makes a new one.

@@ -1,16 +1,32 @@
 package client
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
+	"github.com/balsa-raft/balsa/server"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-
-	"github.com/balsa-raft/balsa/internal/server/etcderr"
 )
+
+// Change sends one membership change. call passes the option reason on, which receives the details of a rejection.
+func (c *Client) Change(ctx context.Context,
+	call func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) error) error {
+	return c.Call(ctx, false, func(ctx context.Context, conn *grpc.ClientConn) error {
+		var trailer metadata.MD
+		err := call(ctx, pb.NewClusterClient(conn), grpc.Trailer(&trailer))
+		if err == nil {
+			return nil
+		}
+		return &ChangeError{Status: status.Convert(err), Reason: strings.Join(trailer.Get(server.MetadataReason), "; ")}
+	})
+}
 
 // ChangeError is a membership change that was rejected, or whose outcome is unknown.
 type ChangeError struct {

@@ -21,9 +21,19 @@ type Printer struct {
 	KeysOnly  bool
 	ValueOnly bool
 	CountOnly bool
+	// AsTool selects the output of etcd's tools where that of balsa differs.
+	AsTool bool
+	encode func(any) ([]byte, error) // see cli.App.Encode
 }
 
 func (p *Printer) JSON(v any) error {
+	if p.encode != nil {
+		b, err := p.encode(v)
+		if err == nil {
+			_, err = p.W.Write(b)
+		}
+		return err
+	}
 	if p.Hex {
 		v = withHexIDs(v)
 	}
@@ -97,7 +107,7 @@ func (p *Printer) Del(r *pb.DeleteRangeResponse) error {
 func (p *Printer) Txn(r *pb.TxnResponse) error {
 	switch p.Format {
 	case "json":
-		return p.JSON(txnJSON(r))
+		return p.JSON(txnJSON(r, !p.AsTool))
 	case "fields":
 		p.txnFields(r)
 		return nil
@@ -132,7 +142,7 @@ func (p *Printer) KeyValues(kvs []*mvccpb.KeyValue) {
 		if !p.ValueOnly {
 			fmt.Fprintf(p.W, "%s\n", p.bytes(kv.Key))
 		}
-		if !p.KeysOnly {
+		if !p.KeysOnly || p.AsTool {
 			fmt.Fprintf(p.W, "%s\n", p.bytes(kv.Value))
 		}
 	}
@@ -176,7 +186,7 @@ func CellText(b []byte) string {
 	return strconv.Quote(s)
 }
 
-// Table writes rows in a frame, as etcdctl does.
+// Table writes rows in a frame.
 func (p *Printer) Table(head []string, rows [][]string) {
 	widths := make([]int, len(head))
 	for i, h := range head {
@@ -186,6 +196,10 @@ func (p *Printer) Table(head []string, rows [][]string) {
 		for i, cell := range row {
 			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
 		}
+	}
+	if p.AsTool {
+		p.boxTable(widths, head, rows)
+		return
 	}
 	var rule strings.Builder
 	for _, w := range widths {

@@ -1,9 +1,14 @@
 package client
 
-import pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+import (
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/proto"
+)
 
 // txnResponseJSON is a transaction's response in etcdctl's JSON.
 type txnResponseJSON struct {
+	proto.Message `json:"-"` // for the format "protobuf"
+
 	Header    *pb.ResponseHeader `json:"header,omitempty"`
 	Succeeded bool               `json:"succeeded,omitempty"`
 	Responses []txnOpJSON        `json:"responses,omitempty"`
@@ -22,13 +27,16 @@ type txnOpJSON struct {
 	}
 }
 
-func txnJSON(r *pb.TxnResponse) txnResponseJSON {
-	all := txnResponseJSON{Header: r.Header, Succeeded: r.Succeeded}
+func txnJSON(r *pb.TxnResponse, withOldNames bool) txnResponseJSON {
+	all := txnResponseJSON{Message: r, Header: r.Header, Succeeded: r.Succeeded}
 	for _, op := range r.Responses {
 		var a txnOpJSON
 		a.Response.Range, a.Response.OldRange = op.GetResponseRange(), op.GetResponseRange()
 		a.Response.Put, a.Response.OldPut = op.GetResponsePut(), op.GetResponsePut()
 		a.Response.DeleteRange, a.Response.OldDeleteRange = op.GetResponseDeleteRange(), op.GetResponseDeleteRange()
+		if !withOldNames {
+			a.Response.OldRange, a.Response.OldPut, a.Response.OldDeleteRange = nil, nil, nil
+		}
 		all.Responses = append(all.Responses, a)
 	}
 	return all

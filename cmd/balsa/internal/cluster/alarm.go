@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -80,7 +81,9 @@ func printAlarms(p *client.Printer, r *pb.AlarmResponse) error {
 	var rows [][]string
 	for _, alarm := range r.Alarms {
 		rows = append(rows, []string{fmt.Sprintf("%x", alarm.MemberID), alarm.Alarm.String()})
-		if p.Format == "simple" {
+		if p.AsTool {
+			fmt.Fprintln(p.W, etcderr.Alarm{Member: alarm.MemberID, Type: alarm.Alarm.String()})
+		} else if p.Format == "simple" {
 			fmt.Fprintf(p.W, "memberID:%d alarm:%s \n", alarm.MemberID, alarm.Alarm)
 		}
 	}

@@ -22,13 +22,9 @@ func DefragCommand(a *cli.App) *cobra.Command {
 reclaims disk space automatically, so the request returns at once.`,
 		Args: cli.ArgCount(0, 0, "defrag [flags]"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all := givenTargets(c)
-			if cluster {
-				members, err := fetchRoster(cmd.Context(), c)
-				if err != nil {
-					return err
-				}
-				all = members.endpoints(c)
+			all, err := selectTargets(cmd.Context(), a, c, cluster)
+			if err != nil {
+				return err
 			}
 			return defrag(cmd.Context(), a, c, all)
 		},
@@ -39,6 +35,7 @@ reclaims disk space automatically, so the request returns at once.`,
 }
 
 func defrag(ctx context.Context, a *cli.App, c *client.Client, all []target) error {
+	started := time.Now()
 	took := make([]time.Duration, len(all))
 	errs := callEach(ctx, c, all, func(ctx context.Context, i int, conn *grpc.ClientConn) error {
 		start := time.Now()
@@ -50,6 +47,10 @@ func defrag(ctx context.Context, a *cli.App, c *client.Client, all []target) err
 		if err == nil {
 			fmt.Fprintf(a.Stdout, "Finished defragmenting etcd member[%s]. took %s\n", all[i].name, took[i])
 		}
+	}
+	if a.Tool != "" {
+		format := "Failed to defragment etcd member[%s]. took " + time.Since(started).String() + ". (%s)"
+		return alreadyReported(reportEach(a, format, all, errs))
 	}
 	return errors.Join(errs...)
 }

@@ -12,9 +12,11 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 )
 
@@ -61,19 +63,27 @@ func eachEndpointCommand(a *cli.App, verb, short string, cluster *bool,
 	cmd := &cobra.Command{
 		Use: verb, Short: short, Args: cli.ArgCount(0, 0, "endpoint "+verb+" [flags]"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			all := givenTargets(c)
-			if *cluster {
-				members, err := fetchRoster(cmd.Context(), c)
-				if err != nil {
-					return err
-				}
-				all = members.endpoints(c)
+			all, err := selectTargets(cmd.Context(), a, c, *cluster)
+			if err != nil {
+				return err
 			}
 			return run(cmd.Context(), a, c, all)
 		},
 	}
 	client.AddFlags(a, cmd, c)
 	return cmd
+}
+
+// selectTargets returns the servers of --endpoints, or with --cluster all members.
+func selectTargets(ctx context.Context, a *cli.App, c *client.Client, cluster bool) ([]target, error) {
+	if !cluster {
+		return givenTargets(c), nil
+	}
+	members, err := fetchRoster(ctx, c)
+	if err != nil && a.Tool != "" {
+		return nil, rosterError(err)
+	}
+	return members.endpoints(c), err
 }
 
 // givenTargets returns the servers of --endpoints.
@@ -153,6 +163,8 @@ type endpointHealth struct {
 	Error    string `json:"error,omitempty"`
 
 	readFailed bool // on an established connection
+	err        error
+	elapsed    time.Duration // including the attempts to connect
 }
 
 // retryInterval is the pause between the attempts of a command that waits for the cluster.
@@ -160,22 +172,28 @@ const retryInterval = 250 * time.Millisecond
 
 func runEndpointHealth(ctx context.Context, a *cli.App, c *client.Client, all []target, wait time.Duration) error {
 	deadline := time.Now().Add(wait)
-	health, unhealthy := checkHealth(ctx, c, all)
+	health, unhealthy := checkHealth(ctx, a, c, all)
 	for unhealthy && time.Now().Before(deadline) && wakeup.Sleep(ctx, retryInterval) {
-		health, unhealthy = checkHealth(ctx, c, all)
+		health, unhealthy = checkHealth(ctx, a, c, all)
 	}
 	addStatusErrors(ctx, c, all, health)
+	if a.Tool != "" {
+		rewordHealth(a, health)
+	}
 	if err := printHealth(a, client.NewPrinter(a, c), health); err != nil || !unhealthy {
 		return err
 	}
 	return errors.New("unhealthy cluster")
 }
 
-func checkHealth(ctx context.Context, c *client.Client, all []target) (_ []endpointHealth, unhealthy bool) {
-	health := make([]endpointHealth, len(all))
+func checkHealth(ctx context.Context, a *cli.App, c *client.Client, all []target) (_ []endpointHealth, unhealthy bool) {
+	health, started := make([]endpointHealth, len(all)), time.Now()
 	errs := callEach(ctx, c, all, func(ctx context.Context, i int, conn *grpc.ClientConn) error {
 		start := time.Now()
 		_, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("health")})
+		if a.Tool != "" && etcderr.Is(err, rpctypes.ErrGRPCPermissionDenied) {
+			err = nil // a probe's user often has no roles
+		}
 		health[i].Took, health[i].readFailed = time.Since(start).String(), err != nil
 		if err != nil {
 			return err
@@ -190,7 +208,7 @@ func checkHealth(ctx context.Context, c *client.Client, all []target) (_ []endpo
 		return err
 	})
 	for i, err := range errs {
-		health[i].Endpoint = all[i].name
+		health[i].Endpoint, health[i].err, health[i].elapsed = all[i].name, err, time.Since(started)
 		if err != nil {
 			health[i].Error = reason(err)
 		}
@@ -277,6 +295,9 @@ func runEndpointStatus(ctx context.Context, a *cli.App, c *client.Client, all []
 		return err
 	})
 	states, missing := collectResponses("status", all, states, errs)
+	if a.Tool != "" {
+		missing = alreadyReported(reportEach(a, "Failed to get the status of endpoint %s (%s)", all, errs))
+	}
 	return errors.Join(printEndpointStatus(client.NewPrinter(a, c), states), missing)
 }
 
@@ -326,6 +347,9 @@ func runEndpointHashKV(ctx context.Context, a *cli.App, c *client.Client, all []
 		return err
 	})
 	hashes, missing := collectResponses("hash", all, hashes, errs)
+	if a.Tool != "" {
+		missing = reportEach(a, "Failed to get the hash of endpoint %s (%s)", all, errs)
+	}
 	return errors.Join(printEndpointHashKV(client.NewPrinter(a, c), hashes), missing)
 }
 

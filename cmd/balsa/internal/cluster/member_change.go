@@ -19,7 +19,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 )
 
 // changeTimeout is the default timeout of a membership change. It allows for a removed leader to transfer leadership
@@ -58,16 +57,7 @@ func (c *memberChange) do(ctx context.Context, call func(ctx context.Context, cl
 	if c.force {
 		pairs = append(pairs, server.MetadataForce, "true")
 	}
-	return c.Call(metadata.AppendToOutgoingContext(ctx, pairs...), false,
-		func(ctx context.Context, conn *grpc.ClientConn) error {
-			var trailer metadata.MD
-			err := call(ctx, pb.NewClusterClient(conn), grpc.Trailer(&trailer))
-			if err == nil {
-				return nil
-			}
-			return &client.ChangeError{Status: status.Convert(err),
-				Reason: strings.Join(trailer.Get(server.MetadataReason), "; ")}
-		})
+	return c.Change(metadata.AppendToOutgoingContext(ctx, pairs...), call)
 }
 
 // roster is a cluster's member list, with lookups for the commands.
@@ -163,7 +153,7 @@ variables for the new member.`, 1, func(ctx context.Context, c *memberChange, ar
 				return client.NewPrinter(a, &c.Client).JSON(r)
 			}
 			if peerURLsFlag != "" {
-				printAdded(a, r, args[0], peerURLsFlag)
+				PrintAdded(a, r, args[0], peerURLsFlag)
 				return nil
 			}
 			promotion := "It is promoted to a voter automatically once it has caught up."
@@ -182,8 +172,8 @@ variables for the new member.`, 1, func(ctx context.Context, c *memberChange, ar
 	return cmd
 }
 
-// printAdded prints what etcdctl prints: the environment variables that start the new server.
-func printAdded(a *cli.App, r *pb.MemberAddResponse, name, peerURLs string) {
+// PrintAdded prints what etcdctl prints: the environment variables that start the new server.
+func PrintAdded(a *cli.App, r *pb.MemberAddResponse, name, peerURLs string) {
 	as := ""
 	if r.Member.IsLearner {
 		as = "as learner "

@@ -112,19 +112,29 @@ func printMembers(p *client.Printer, l client.MemberList) error {
 	}
 	var rows [][]string
 	for _, m := range l.Members {
-		state := "started"
-		if m.Name == "" {
-			state = "unstarted"
-		}
-		rows = append(rows, []string{fmt.Sprintf("%x", m.ID), state, m.Name, strings.Join(m.PeerURLs, ","),
-			strings.Join(m.ClientURLs, ","), fmt.Sprint(m.IsLearner), l.Role(m)})
+		rows = append(rows, append(MemberRow(m), l.Role(m)))
 	}
-	header := []string{"id", "status", "name", "peer addrs", "client addrs", "is learner", "role"}
+	header := append(MemberColumns(), "role")
 	p.Rows(withPriorities(l, "priority", header, rows))
 	if l.Pending != "" && p.Format == "table" {
 		fmt.Fprintf(p.W, "A membership change is pending: %s\n", l.Pending)
 	}
 	return nil
+}
+
+// MemberColumns returns the titles of etcdctl's member list.
+func MemberColumns() []string {
+	return []string{"id", "status", "name", "peer addrs", "client addrs", "is learner"}
+}
+
+// MemberRow returns the cells for MemberColumns.
+func MemberRow(m *pb.Member) []string {
+	state := "started"
+	if m.Name == "" {
+		state = "unstarted"
+	}
+	return []string{fmt.Sprintf("%x", m.ID), state, m.Name, strings.Join(m.PeerURLs, ","),
+		strings.Join(m.ClientURLs, ","), fmt.Sprint(m.IsLearner)}
 }
 
 // withPriorities adds a last column, but only if a member has a priority: scripts parse these tables.

@@ -2,6 +2,8 @@ package keys
 
 import (
 	"context"
+	"errors"
+	"io"
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
@@ -10,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 )
 
 // getFlags are the flags of get, on the command line and in a transaction.
@@ -93,7 +96,7 @@ func (f *getFlags) sort(r *pb.RangeRequest) error {
 
 // GetCommand returns "balsa get".
 func GetCommand(a *cli.App) *cobra.Command {
-	c, f, valueOnly := &client.Client{}, &getFlags{}, false
+	c, f, valueOnly, stream := &client.Client{}, &getFlags{}, false, false
 	cmd := &cobra.Command{
 		Use:   getUsage,
 		Short: "Read a key or a range of keys",
@@ -102,8 +105,11 @@ func GetCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if a.Tool != "" && f.order == "" {
+				r.SortOrder = pb.RangeRequest_NONE // etcdctl lets the server apply the limit first
+			}
 			return c.Call(cmd.Context(), true, func(ctx context.Context, conn *grpc.ClientConn) error {
-				response, err := pb.NewKVClient(conn).Range(ctx, r)
+				response, err := readRange(ctx, pb.NewKVClient(conn), r, stream && a.Tool != "")
 				if err != nil {
 					return err
 				}
@@ -114,9 +120,30 @@ func GetCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	f.register(cmd.Flags())
-	cmd.Flags().Bool("stream", false, "accepted for compatibility with etcdctl")
+	cmd.Flags().BoolVar(&stream, "stream", false, "accepted for compatibility with etcdctl")
 	cmd.Flags().MarkHidden("stream")
 	cmd.Flags().BoolVar(&valueOnly, "print-value-only", false, "print only the values")
 	client.AddFlags(a, cmd, c)
 	return cmd
+}
+
+// readRange reads a range in one response, or merges the responses of a stream.
+func readRange(ctx context.Context, from pb.KVClient, r *pb.RangeRequest, stream bool) (*pb.RangeResponse, error) {
+	if !stream {
+		return from.Range(ctx, r)
+	}
+	parts, err := from.RangeStream(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	for all := new(pb.RangeResponse); ; {
+		part, err := parts.Recv()
+		if errors.Is(err, io.EOF) {
+			return all, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		proto.Merge(all, part.RangeResponse)
+	}
 }

@@ -44,9 +44,9 @@ func parseTTL(s string) (int64, error) {
 	return ttl, nil
 }
 
-func parseLeaseID(s string) (int64, error) {
+func parseLeaseID(a *cli.App, s string) (int64, error) {
 	id, err := strconv.ParseInt(s, 16, 64)
-	if err != nil || id == 0 {
+	if err != nil || id == 0 && a.Tool == "" {
 		return 0, cli.InputError(`%q is not a lease ID: use the hexadecimal ID that "balsa lease list" prints`, s)
 	}
 	return id, nil
@@ -95,7 +95,7 @@ func oneLeaseCommand(a *cli.App, verb, short, long string,
 	cmd := &cobra.Command{
 		Use: verb + " ID", Short: short, Long: long, Args: cli.ArgCount(1, 1, "lease "+verb+" ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := parseLeaseID(args[0])
+			id, err := parseLeaseID(a, args[0])
 			if err != nil {
 				return err
 			}

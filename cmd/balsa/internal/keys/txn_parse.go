@@ -24,7 +24,7 @@ func readTxn(in io.Reader, prompt func(string)) (*pb.TxnRequest, error) {
 	r := &pb.TxnRequest{}
 	prompt("compares:")
 	err := lines.section(func(line string) error {
-		c, err := parseCompare(line)
+		c, err := ParseCompare(line)
 		r.Compare = append(r.Compare, c)
 		return err
 	})
@@ -79,8 +79,8 @@ func (l *lineReader) section(parse func(string) error) error {
 	return nil
 }
 
-// parseCompare parses a comparison such as mod("key") > "0".
-func parseCompare(line string) (*pb.Compare, error) {
+// ParseCompare parses a comparison such as mod("key") > "0".
+func ParseCompare(line string) (*pb.Compare, error) {
 	target, rest, ok := strings.Cut(line, "(")
 	if !ok {
 		return nil, errors.New(`expected a comparison, such as mod("key") > "0"`)
@@ -155,10 +155,15 @@ func quoted(s string) (value, rest string, err error) {
 
 // parseOp parses an operation such as put key "value". It accepts the flags of the command with the same name.
 func parseOp(line string) (*pb.RequestOp, error) {
-	words, err := splitWords(line)
+	words, err := SplitWords(line)
 	if err != nil {
 		return nil, err
 	}
+	return ParseOp(words)
+}
+
+// ParseOp parses an operation that is already split into words.
+func ParseOp(words []string) (*pb.RequestOp, error) {
 	fs := pflag.NewFlagSet(words[0], pflag.ContinueOnError)
 	fs.Usage = func() {}
 	switch words[0] {
@@ -190,9 +195,9 @@ func parseOp(line string) (*pb.RequestOp, error) {
 	return nil, errors.New("expected get, put or del")
 }
 
-// splitWords splits a line at spaces. A word in double quotes is a Go string literal; a word in single quotes is
+// SplitWords splits a line at spaces. A word in double quotes is a Go string literal; a word in single quotes is
 // taken as it is.
-func splitWords(line string) ([]string, error) {
+func SplitWords(line string) ([]string, error) {
 	var words []string
 	for rest := strings.TrimSpace(line); rest != ""; rest = strings.TrimSpace(rest) {
 		switch rest[0] {

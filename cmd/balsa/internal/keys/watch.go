@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -148,7 +149,7 @@ func runWatch(ctx context.Context, a *cli.App, c *client.Client, job *watchJob, 
 	case ctx.Err() != nil:
 		return nil
 	case errors.As(err, &canceled):
-		if c.Format == "json" {
+		if c.Format == "json" || a.Tool != "" {
 			printWatch(client.NewPrinter(a, c), canceled.Response)
 		}
 		return &cli.ExitError{Code: cli.ExitCanceled, Err: err}
@@ -166,6 +167,10 @@ func runForEvent(ctx context.Context, a *cli.App, command []string, r *pb.WatchR
 		fmt.Sprintf("ETCD_WATCH_KEY=%q", e.GetKv().GetKey()),
 		fmt.Sprintf("ETCD_WATCH_VALUE=%q", e.GetKv().GetValue()),
 	})
+	if failed := err != nil || code != 0; failed && a.Tool != "" {
+		fmt.Fprintf(a.Stderr, "command %q error (%v)\n", command, cmp.Or(err, fmt.Errorf("exit status %d", code)))
+		return &cli.ToolError{Code: cli.ExitFailure}
+	}
 	if err == nil && code != 0 {
 		err = &cli.CommandExitError{Code: code}
 	}

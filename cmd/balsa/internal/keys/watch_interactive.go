@@ -40,8 +40,11 @@ func watchInteractive(ctx context.Context, a *cli.App, c *client.Client, args, f
 	case err != nil:
 		return cli.InputError("cannot read standard input: %w", err)
 	}
-	return cli.InputError("end of input: all watches stopped")
+	return ErrEndOfInput
 }
+
+// ErrEndOfInput ends an interactive watch.
+var ErrEndOfInput = cli.InputError("end of input: all watches stopped")
 
 // interactiveWatches are the watches that are running. They belong to the goroutine that reads the lines.
 type interactiveWatches struct {
@@ -53,7 +56,11 @@ type interactiveWatches struct {
 }
 
 func (all *interactiveWatches) line(ctx context.Context, line string) error {
-	words, err := splitWords(line)
+	words, err := SplitWords(line)
+	if complaint := all.etcdctlComplaint(words); complaint != "" {
+		fmt.Fprintf(all.app.Stderr, complaint+"\n", line)
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -88,4 +95,19 @@ func (all *interactiveWatches) line(ctx context.Context, line string) error {
 		}
 	})
 	return nil
+}
+
+// etcdctlComplaint returns the format of etcdctl's message for an invalid line, or "".
+func (all *interactiveWatches) etcdctlComplaint(words []string) string {
+	switch {
+	case all.app.Tool == "":
+	case len(words) == 0:
+		return "Invalid command: %s (watch and progress supported)"
+	case words[0] == "progress":
+	case words[0] != "watch":
+		return "Invalid command %s (only support watch)"
+	case len(words) == 1 && len(all.fromEnvironment) == 0:
+		return "Invalid command %s (command type or key is not provided)"
+	}
+	return ""
 }

@@ -8,10 +8,13 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // watchJSON is a watch response in etcdctl's JSON.
 type watchJSON struct {
+	proto.Message `json:"-"` // for the format "protobuf"
+
 	Header          *pb.ResponseHeader
 	Events          []*mvccpb.Event
 	CompactRevision int64
@@ -26,9 +29,13 @@ func printWatch(p *client.Printer, r *pb.WatchResponse) error {
 	var b bytes.Buffer
 	all := new(*p)
 	all.W = &b
+	isText := p.Format == "simple" || p.Format == "table"
+	if isProgress := len(r.Events) == 0 && !r.Canceled; isProgress && (isText || p.AsTool) {
+		fmt.Fprintf(&b, "progress notify: %d\n", r.GetHeader().GetRevision())
+	}
 	switch p.Format {
 	case "json":
-		if err := all.JSON(watchJSON{r.Header, r.Events, r.CompactRevision, r.Canceled, r.Created,
+		if err := all.JSON(watchJSON{r, r.Header, r.Events, r.CompactRevision, r.Canceled, r.Created,
 			r.CancelReason}); err != nil {
 			return err
 		}
@@ -43,7 +50,6 @@ func printWatch(p *client.Printer, r *pb.WatchResponse) error {
 
 func printWatchText(p *client.Printer, r *pb.WatchResponse) {
 	if len(r.Events) == 0 {
-		fmt.Fprintf(p.W, "progress notify: %d\n", r.GetHeader().GetRevision())
 		return
 	}
 	var rows [][]string

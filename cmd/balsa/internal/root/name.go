@@ -4,16 +4,24 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/spf13/cobra"
 )
 
-// etcdName matches the file names of etcd's server: etcd, etcd.exe, etcd3, etcd-3.7, etcd-v3.5.21-linux-amd64. It must
-// not match etcdctl or etcdutl, or a script that calls a client would start a server.
-var etcdName = regexp.MustCompile(`(?i)^etcd([-_.]?v?[0-9].*|\.exe)?$`)
+// etcdName matches the file names of etcd's binaries: etcd, etcd.exe, etcd3, etcdctl-3.7, etcdutl-v3.5.21-linux-amd64.
+var etcdName = regexp.MustCompile(`^(etcd|etcdctl|etcdutl)([-_.]?v?[0-9].*|\.exe)?$`)
 
-func isEtcd(program string) bool { return etcdName.MatchString(filepath.Base(program)) }
+// standsInFor returns which of etcd's binaries the program is named after, or "".
+func standsInFor(program string) string {
+	if found := etcdName.FindStringSubmatch(strings.ToLower(filepath.Base(program))); found != nil {
+		return found[1]
+	}
+	return ""
+}
+
+func isEtcd(program string) bool { return standsInFor(program) == "etcd" }
 
 // arguments returns the arguments for Run, given those of the process. Called as etcd, the program is "balsa server".
 func arguments(argv []string) []string {

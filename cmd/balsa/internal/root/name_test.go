@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/etcdtool"
 )
 
 func TestCalledAsEtcdIsTheServer(t *testing.T) {
@@ -44,6 +45,44 @@ func TestCommandLine(t *testing.T) {
 	} {
 		if got := strings.Join(commandLine(Command(clitest.NewApp(nil)), strings.Fields(line)), " "); got != want {
 			t.Errorf("%s: got %q, want %q", line, got, want)
+		}
+	}
+}
+
+func TestToolNames(t *testing.T) {
+	for program, want := range map[string]string{
+		"/bin/etcdctl": "etcdctl", "etcdctl3": "etcdctl", "ETCDUTL.EXE": "etcdutl", "etcdutl-v3.5.21-linux": "etcdutl",
+		"etcdctl/balsa": "", "etcdctld": "",
+	} {
+		if got := standsInFor(program); got != want {
+			t.Errorf("%s stands in for %q, want %q", program, got, want)
+		}
+	}
+}
+
+// TestToolsKeepBalsasCommands: under a tool's name, what only balsa has still runs as balsa.
+func TestToolsKeepBalsasCommands(t *testing.T) {
+	for isTools, lines := range map[bool][]string{
+		true: {
+			"etcdctl", "etcdctl typo", "etcdctl member", "etcdctl member list", "etcdctl compact 1",
+			"etcdctl get a --typo", "etcdctl get a -w text", "etcdctl --user status get status",
+			"etcdctl --data-dir d snapshot restore f --cacert c", "etcdctl defrag --data-dir d", "etcdutl defrag",
+			"etcdutl migrate --data-dir d", "etcdctl endpoint --cluster health", "etcdutl version",
+		},
+		false: {
+			"etcdctl status", "etcdctl --endpoints a doctor", "etcdctl members", "etcdctl member replace a b",
+			"etcdctl member remove a --if-exists", "etcdctl member list -w text", "etcdctl delete a",
+			"etcdctl --version", "etcdctl auth apply f", "etcdutl get a", "etcdutl snapshot save f",
+			"etcdutl snapshot restore f --drill", "etcdutl snapshot restore f -name a", "etcdutl migrate check",
+			"etcdutl defrag --cluster", "etcdutl snapshot status f -w text",
+		},
+	} {
+		for _, line := range lines {
+			words := strings.Fields(line)
+			tool := etcdtool.Tool{Name: words[0], App: clitest.NewApp(nil), Balsa: Command}
+			if got := tool.Handles(words[1:]); got != isTools {
+				t.Errorf("%s: handled by the tool: %v, want %v", line, got, isTools)
+			}
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/dev"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/etcdtool"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/keys"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/migrate"
@@ -125,5 +126,11 @@ func Main(version string) int {
 	go func() { stop(cli.StopSignal{Signal: <-signals}) }()
 	a := cli.New(version)
 	a.AsEtcd = isEtcd(os.Args[0])
+	if tool := standsInFor(os.Args[0]); tool == cli.Etcdctl || tool == cli.Etcdutl {
+		a.Program = "balsa" // a printed command may mean something else to the tool
+		if t := (etcdtool.Tool{Name: tool, App: a, Balsa: Command}); t.Handles(os.Args[1:]) {
+			return t.Run(ctx, os.Args[1:])
+		}
+	}
 	return Run(ctx, a, arguments(os.Args))
 }

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 )
@@ -40,10 +42,11 @@ verified and synced to disk. It has etcd's format, so etcdutl reads it too.`,
 
 func saveSnapshot(ctx context.Context, a *cli.App, c *client.Client, path string) error {
 	var info backup.Info
+	var version string
 	err := c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		progress := newByteProgress(a, "saving "+path)
 		defer progress.Clear()
-		info, err = backup.Save(ctx, conn, path, progress.update)
+		info, err = backup.Save(ctx, versionConn{conn, &version}, path, progress.update)
 		var serverErr interface{ GRPCStatus() *status.Status }
 		if errors.As(err, &serverErr) {
 			return serverErr.GRPCStatus().Err() // unwrapped, because callers match its message
@@ -53,8 +56,41 @@ func saveSnapshot(ctx context.Context, a *cli.App, c *client.Client, path string
 	if err != nil {
 		return err
 	}
+	if a.Tool != "" {
+		a.ToolLog("info", "saved", nil)
+		fmt.Fprintf(a.Stdout, "Snapshot saved at %s\n", path)
+		if version != "" {
+			fmt.Fprintln(a.Stdout, "Server version", version)
+		}
+		return nil
+	}
 	// The first line is etcdctl's.
 	fmt.Fprintf(a.Stdout, "Snapshot saved at %s\nRevision %d, %s, verified. \"%s snapshot restore\" creates a "+
 		"cluster from it.\n", path, info.Revision, humanize.Bytes(uint64(info.Bytes)), a.Program)
 	return nil
+}
+
+// versionConn records the server's version from a snapshot stream. The version in the file may be lower.
+type versionConn struct {
+	*grpc.ClientConn
+	version *string
+}
+
+func (c versionConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string,
+	options ...grpc.CallOption) (grpc.ClientStream, error) {
+	stream, err := c.ClientConn.NewStream(ctx, desc, method, options...)
+	return versionStream{stream, c.version}, err
+}
+
+type versionStream struct {
+	grpc.ClientStream
+	version *string
+}
+
+func (s versionStream) RecvMsg(m any) error {
+	err := s.ClientStream.RecvMsg(m)
+	if r, ok := m.(*pb.SnapshotResponse); ok {
+		*s.version = cmp.Or(*s.version, r.Version)
+	}
+	return err
 }

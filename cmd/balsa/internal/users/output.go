@@ -84,6 +84,9 @@ func printRole(p *client.Printer, name string, r *pb.AuthRoleGetResponse) error 
 		}
 		p.Table([]string{"may", "keys"}, rows)
 	default:
+		if p.AsTool && name == "root" && len(r.Perm) == 0 {
+			r.Perm = []*authpb.Permission{{PermType: authpb.Permission_READWRITE, RangeEnd: []byte{0}}}
+		}
 		fmt.Fprintf(p.W, "Role %s\nKV Read:\n", name)
 		printPermissions(p, r.Perm, authpb.Permission_WRITE)
 		fmt.Fprintln(p.W, "KV Write:")
