@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/remedy"
@@ -26,6 +27,7 @@ type advice struct {
 	isFromExit  bool
 	hasLeader   bool
 	found       diagnosis.Diagnosis
+	waited      time.Duration // since the last step
 }
 
 // procedures carry out the actions. Each returns false if its premise is false, such as "if its volume is not mounted".
@@ -87,9 +89,9 @@ func advises(steps remedy.Remedy, action remedy.Action) bool {
 }
 
 // follow carries out one step, and reports whether there was one.
-func (d *drill) follow(found diagnosis.Diagnosis) bool {
+func (d *drill) follow(found diagnosis.Diagnosis, waited time.Duration) bool {
 	for _, a := range d.gatherAdvice(found) {
-		a.hasLeader, a.found = found.Cluster.Leader != "", found
+		a.hasLeader, a.found, a.waited = found.Cluster.Leader != "", found, waited
 		for _, a.Step = range a.steps {
 			if d.carryOut(a) {
 				return true
@@ -128,7 +130,7 @@ func (d *drill) hasCurrentError(h *host) bool {
 	if h.exit == "" || d.read(h, true) != nil {
 		return false
 	}
-	return !isRunning(h) || !strings.Contains(h.server.String(), "serving client traffic")
+	return !isRunning(h) || !d.hasStarted(h)
 }
 
 // isAbout matches by address, because a moved disk takes its member's name to another host.

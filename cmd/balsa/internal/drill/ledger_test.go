@@ -15,6 +15,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/balsa-raft/balsa/internal/server/dial"
 	"github.com/balsa-raft/balsa/internal/server/serverenv"
@@ -117,15 +118,32 @@ func (d *drill) connect(h *host) pb.KVClient {
 		c.conn = nil
 	}
 	if c.conn == nil && isRunning(h) {
-		ctx := serverenv.With(context.Background(), serverenv.Env{Network: d.network.Host(d.laptop.ip)})
 		c.to = h.server
-		dialer := dial.Dialer{Timeout: tick, TLS: d.pki.clientConfig}
-		c.conn, _ = dialer.Endpoint(ctx, strings.TrimPrefix(h.clientURL(), "http://"))
+		c.conn, _ = d.dialFrom(d.laptop, h)
 	}
 	if c.conn == nil {
 		return nil
 	}
 	return pb.NewKVClient(c.conn)
+}
+
+func (d *drill) dialFrom(from, to *host) (*grpc.ClientConn, error) {
+	ctx := serverenv.With(context.Background(), serverenv.Env{Network: d.network.Host(from.ip)})
+	dialer := dial.Dialer{Timeout: tick, TLS: d.pki.clientConfig}
+	return dialer.Endpoint(ctx, strings.TrimPrefix(to.clientURL(), "http://"))
+}
+
+// hasStarted reports whether a server runs its member, with or without a leader. A waiting one has no health service.
+func (d *drill) hasStarted(h *host) bool {
+	conn, err := d.dialFrom(h, h) // it may be partitioned
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_, err = grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
+	return err == nil
 }
 
 func (d *drill) recordAcks() {

@@ -128,6 +128,8 @@ func summarize(found diagnosis.Diagnosis) (text string) {
 const (
 	// reactionTime is how long the operator waits before each check.
 	reactionTime = 10 * time.Second
+	// repairTime is how long the operator lets members repair each other: twice the longest backoff of a rebuild.
+	repairTime = time.Minute
 	// auditTime is how long a leader may take to notice corruption in the archive.
 	auditTime = 2*time.Minute + reactionTime
 	// adviceTimeout is how long a condition may last when no advice applies to it.
@@ -188,7 +190,7 @@ func (d *drill) followAdvice() {
 			d.fail(quiet, "the doctor reports:%s", summarize(found))
 		case remedies == remediesMax:
 			d.fail(adviceWorks, "after %d remedies, the doctor reports:%s", remedies, summarize(found))
-		case d.follow(found):
+		case d.follow(found, time.Since(since)):
 			remedies, since = remedies+1, time.Now()
 		case time.Since(since) > adviceTimeout:
 			d.fail(adviceWorks, "no advice applies, and the doctor reports:%s", summarize(found))

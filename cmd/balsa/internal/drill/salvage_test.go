@@ -2,7 +2,8 @@ package drill
 
 import (
 	"slices"
-	"strings"
+
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 )
 
 func (d *drill) isAboutLastCopy(a advice) bool {
@@ -20,10 +21,16 @@ func (d *drill) salvageSuccessor(a advice) bool {
 	return d.salvageLastCopy(a) || len(a.about) == 1 && d.salvageAndRestore(a.about[0])
 }
 
+func needsRepair(found diagnosis.Diagnosis, h *host) bool {
+	return slices.ContainsFunc(found.Findings, func(f diagnosis.Finding) bool {
+		return f.Check == "corruption" && f.Severity != diagnosis.Notice && isAbout(found, f, h)
+	})
+}
+
 // recoverIfRepairFails gives the members time to repair each other's stores.
 func (d *drill) recoverIfRepairFails(a advice) bool {
 	cannotRebuild := func(h *host) bool {
-		return isRunning(h) && strings.Count(h.server.String(), "failed to rebuild the store") > 5
+		return isRunning(h) && a.waited > repairTime && needsRepair(a.found, h)
 	}
 	mayBeSource := func(h *host) bool {
 		has := d.read(h, true)
