@@ -117,3 +117,14 @@ func testLoginWithAnOldToken(t *testing.T) {
 		t.Errorf("%s; they were asked %d times", got, asked)
 	}
 }
+
+// TestUserIsValidatedBeforeTheHash: bcrypt would reject this password, with another error.
+func TestUserIsValidatedBeforeTheHash(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c, root, _ := start(t, nil).withUsers(t)
+		got := c.call("UserAdd", `password:"`+strings.Repeat("x", 100)+`"`, "token", root)
+		if !strings.Contains(got, "user name is empty") {
+			t.Errorf("got %s", got)
+		}
+	})
+}

@@ -121,7 +121,8 @@ func TestRestoreIsPublishedAfterTheMarks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	apply(ahead, put("a", "1"))
+	// Without the compaction, the hub would read the restored events like any others.
+	apply(ahead, put("a", "1"), put("a", "2"), compact(3))
 	if err := store.Restore(bytes.NewReader(snapshot(t, ahead))); err != nil {
 		t.Fatal(err)
 	}

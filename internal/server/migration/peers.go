@@ -181,6 +181,7 @@ func (m *member) pollAt(ctx context.Context, id uint64, at string) poll {
 		}
 		return poll{running: &membership, origin: datadir.OriginOf(end), at: at}
 	}
+	//mutant:earlier 3 migration-request-sent-to-a-running-member
 	s, err := m.call(ctx, at, request{Op: opStatus, To: id}, nil)
 	if err != nil {
 		return poll{err: err}

@@ -163,6 +163,7 @@ func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 
 func (s *AuthService) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {
 	c := auth.Change{Op: auth.UserAdd, User: r.Name, NoPassword: r.Options.GetNoPassword()}
+	//mutant:later password-hashed-before-the-validation
 	if err := c.Check(); err != nil { // validate first, because hashing is slow
 		return nil, etcdapi.ClientError(err)
 	}
