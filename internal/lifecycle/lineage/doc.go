@@ -13,7 +13,7 @@
 //
 //	Fenced          The member stops permanently, or a server is replaced in the recovered cluster.
 //	Successor       The member ignores the old cluster. Its uploader may take over the old archive: see Loss.
-//	Unrelated       The handshake fails. A server does not join, a recovery makes no plan, and undo rejects the backup.
+//	Unrelated       The handshake fails. A server does not join, a recovery makes no plan, and undo fails.
 //	OtherBootstrap  The handshake fails, the peer repairs no WAL, the uploader leaves that history alone, and the
 //	                doctor reports two clusters. Only if it is conclusive does the newer cluster's member stop, and a
 //	                recovery pass over its directory.
