@@ -213,7 +213,7 @@ type Config struct {
 	// by default, at least 100 ms.
 	WatchProgressInterval time.Duration
 
-	// KeepAliveMinTime is the shortest time between two pings of a client; 5 s by default.
+	// KeepAliveMinTime is the shortest time between two pings of a client without TLS; 5 s by default.
 	KeepAliveMinTime time.Duration
 	// KeepAliveInterval is the idle time after which a client is pinged; 2 h by default. A negative value disables
 	// pings. KeepAliveTimeout is how long to wait for the response before closing the connection; 20 s by default.

@@ -149,7 +149,7 @@ var groups = []group{
 		timeSetting("watch-progress-notify-interval", "10m0s",
 			"interval of progress notifications for idle watches that request them", kindDuration,
 			func(c *Server) *time.Duration { return &c.Config.WatchProgressInterval }),
-		timeSetting("grpc-keepalive-min-time", "5s", "minimum interval between a client's keepalive pings",
+		timeSetting("grpc-keepalive-min-time", "5s", "minimum interval between a client's pings, without TLS",
 			kindDuration,
 			func(c *Server) *time.Duration { return &c.Config.KeepAliveMinTime }),
 		{"grpc-keepalive-interval", "2h", "interval at which the server pings an idle client; 0: never", kindDuration,
