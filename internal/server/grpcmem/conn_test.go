@@ -251,3 +251,23 @@ func TestReservedHeadersAreCharged(t *testing.T) {
 		t.Errorf("%d bytes are held", w.held())
 	}
 }
+
+// TestSmallRequestOnBusyStream: it is admitted although unsent responses have the allowance, and the budget is used up.
+func TestSmallRequestOnBusyStream(t *testing.T) {
+	w := newWire(64 << 20)
+	w.meter.ClientStreams = map[string]bool{"": true}
+	w.deliver(frameOf(frameHeaders, flagEndHeaders, 3, nil))
+	if err := w.calls[0].queue(2 << 20); err != nil {
+		t.Fatal(err)
+	}
+	w.meter.Budget.SetCapacity(1)
+	request, before := frameOf(frameData, 0, 3, append(prefixOf(200), make([]byte, 200)...)), w.held()
+	w.deliver(request)
+	if err := w.calls[0].admit(); err != nil {
+		t.Error(err)
+	}
+	w.deliver(bytes.Repeat(request, 1000))
+	if more := w.held() - before; more > allowanceBytes {
+		t.Errorf("requests hold %d bytes beyond the budget", more)
+	}
+}

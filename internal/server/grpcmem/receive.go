@@ -95,10 +95,28 @@ func (c *Call) buffer(bytes int64) error {
 		}
 		r.queued += bytes
 	}
-	if err := c.charge(max(r.frames+bytes, r.claim) - r.held()); err != nil {
+	if err := c.chargeRequest(max(r.frames+bytes, r.claim) - r.held()); err != nil {
 		return err
 	}
 	r.frames += bytes
+	return nil
+}
+
+// chargeRequest is charge, but a stream's requests keep the allowance while its responses are unsent. Otherwise a small
+// request would end a busy stream, with all its watchers or leases.
+func (c *Call) chargeRequest(bytes int64) error {
+	err := c.charge(bytes)
+	if err == nil || c.single || len(c.responses) == 0 {
+		return err
+	}
+	held := c.current + bytes
+	for i := range c.requests {
+		held += c.requests[i].held()
+	}
+	if held > allowanceBytes {
+		return err
+	}
+	c.force(bytes)
 	return nil
 }
 
@@ -225,7 +243,7 @@ func (c *Call) claimOldest() error {
 
 func (c *Call) claim(bytes int64) error {
 	r := &c.requests[0]
-	if err := c.charge(max(r.frames, bytes) - r.held()); err != nil {
+	if err := c.chargeRequest(max(r.frames, bytes) - r.held()); err != nil {
 		return err
 	}
 	r.claim = bytes
