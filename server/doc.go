@@ -27,7 +27,8 @@
 // The implementation is in the packages under server/internal. A put passes through them in this order:
 //
 //  1. listener accepts the connection, does the TLS handshake, and routes the connection by its first bytes to gRPC or
-//     to net/http. A put over HTTP goes through httpapi to gateway, which turns it into a gRPC call.
+//     to net/http. h2split diverts the other requests of a gRPC connection. A put over HTTP goes through httpapi to
+//     gateway, which turns it into a gRPC call.
 //  2. The interceptor in rpc admits and authorizes the call by the table in rpcinfo, using member/access, clientlimit
 //     and membudget. The handler converts the request to a kv.Command.
 //  3. member/writes validates the command, and rejects it if member/quota or member/levels forbids it. It then proposes

@@ -33,7 +33,7 @@ var (
 	serverModules = slices.Concat(etcdModules, []string{
 		"github.com/KimMachineGun/automemlimit", "github.com/dustin/go-humanize", "github.com/golang-jwt/jwt/v5",
 		"github.com/google/pprof/profile", "github.com/gorilla/websocket", "github.com/grpc-ecosystem/grpc-gateway",
-		"github.com/prometheus", "golang.org/x/crypto/bcrypt", bbolt,
+		"github.com/prometheus", "golang.org/x/crypto/bcrypt", "golang.org/x/net/http2", bbolt,
 	})
 	embedModules = slices.Concat(serverModules, []string{
 		"filippo.io/age", "github.com/klauspost/compress/zstd", "github.com/minio/minio-go/v7", "go.yaml.in/yaml",
