@@ -76,8 +76,10 @@ func noDataDir(dir string, err error) error {
 // dirInfo converts the host's description of a data directory. Call it before withDefaults, which sets c.FS.
 func (c Config) dirInfo(data host.Folder) (DataDirInfo, error) {
 	f := DataDirInfo{Dir: c.Dir, Cluster: data.ClusterID, Former: data.Former, Member: data.Member}
+	fsys := c.withDefaults().FS
+	dir := datadir.Find(fsys, c.Dir)
 	if c.FS == nil {
-		f.Written = lastWritten(c.Dir)
+		f.Written = lastWritten(dir)
 	}
 	var stored []raft.GroupID
 	for _, g := range data.Groups {
@@ -85,7 +87,7 @@ func (c Config) dirInfo(data host.Folder) (DataDirInfo, error) {
 			stored = append(stored, g.ID)
 		}
 	}
-	kinds, err := node.KindsOf(c.withDefaults().FS, c.Dir, stored)
+	kinds, err := node.KindsOf(fsys, dir, stored)
 	own := raft.GroupID(node.SoleGroup)
 	// If the directory has both kinds, treat it as a Host's if it has a group, or it could be mistaken for an empty
 	// one.

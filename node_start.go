@@ -28,6 +28,7 @@ func (internalFuncs[C, R]) Open(
 
 // Replace is the package's Replace for a server. It keeps the operator's files, such as certificates.
 func (internalFuncs[C, R]) Replace(ctx context.Context, config Config, dir *datadir.Locked) error {
+	config.Dir = dir.Dir
 	return replace(ctx, config.withDefaults(), dir, datadir.OfOperator)
 }
 
@@ -84,7 +85,7 @@ func (s *starter[C, R]) validate(ctx context.Context) error {
 }
 
 func (s *starter[C, R]) open(ctx context.Context, step startup.Step) (err error) {
-	s.options.Locked = step.Locked
+	s.options.Locked, s.config.Dir = step.Locked, step.Locked.Dir
 	s.node, err = open(ctx, s.config, s.id, s.user, s.options)
 	return err
 }

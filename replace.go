@@ -31,6 +31,7 @@ func replace(ctx context.Context, config Config, locking vfs.FS, others datadir.
 	if err := errors.Join(ctx.Err(), config.validate()); err != nil {
 		return err
 	}
+	config.Dir = datadir.Find(config.FS, config.Dir)
 	if config.anyCluster() {
 		stored, err := host.ReadIdentity(config.FS, config.Dir)
 		if err != nil {

@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,11 +11,13 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // readBalsaDir reads the data directory of a stopped Balsa server: its newest snapshot, and the log after it. If that
 // snapshot does not contain the keys, they are read from the server's on-disk store.
 func readBalsaDir(path string, o Options) (*kv.Store, Info, error) {
+	path = datadir.Find(vfs.OS(), path)
 	store, dir, err := loadDataDir(path, "", o)
 	if errors.Is(err, balsa.ErrExternalState) && o.OpenDisk != nil {
 		if store, dir, err = loadDataDir(path, path, o); err != nil {
@@ -33,6 +36,19 @@ func readBalsaDir(path string, o Options) (*kv.Store, Info, error) {
 	info := Info{Kind: BalsaFolder, Entries: int(dir.LastIndex - dir.SnapshotIndex), Bytes: dirBytes(path)}
 	return o.finishRead(store, info, nil)
 }
+
+func isPlaceholder(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	start, _ := io.ReadAll(io.LimitReader(f, 512))
+	return datadir.IsPlaceholder(string(start))
+}
+
+var errPlaceholder = errors.New("it is Balsa's placeholder for etcd's db, and has no data: use a snapshot, or the " +
+	"whole directory member/")
 
 // loadDataDir reads a data directory into a store that starts with the contents of source.
 func loadDataDir(path, source string, o Options) (*kv.Store, balsa.DataDirInfo, error) {

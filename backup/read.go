@@ -54,6 +54,8 @@ func read(path string, o Options) (*kv.Store, Info, error) {
 	switch {
 	case err != nil:
 		return nil, Info{}, err
+	case at.Mode().IsRegular() && isPlaceholder(path):
+		return nil, Info{}, errPlaceholder
 	case !at.IsDir():
 		return readEtcdFile(path, o)
 	case etcddata.IsDir(path):

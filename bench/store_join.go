@@ -59,9 +59,9 @@ func (r *storeRun) join(ctx context.Context) error {
 // timeJoin measures how long the new member takes to become a voter under a fixed-rate load, and compares that with a
 // plain copy of the same files. Then it removes the member again.
 func (j *joinRun) timeJoin(ctx context.Context) error {
-	store := filepath.Join(j.cluster.members[0].dir, "store")
+	store := filepath.Join(j.cluster.members[0].dir, "member", "store")
 	if _, err := os.Stat(store); err != nil { // the keys are in memory
-		store = filepath.Join(j.cluster.members[0].dir, "snapshots")
+		store = filepath.Join(j.cluster.members[0].dir, "member", "snapshots")
 	}
 	bytes, copied, err := plainCopy(store, j.empty.dir+".copy")
 	if err != nil {

@@ -22,6 +22,7 @@ func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell 
 			tell(Progress{phase, done, total})
 		}
 	}
+	dir = datadir.Find(fsys, dir)
 	err = directory.WithDir(fsys, dir, func(o datadir.Manifest) error {
 		f = Folder{Identity: Identity(o.Identity), Former: o.Former}
 		c, err := directory.OpenStored(fsys, dir, o, func(done, total int64) { progress(ReadingLog, done, total) })

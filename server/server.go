@@ -65,6 +65,9 @@ func Open(ctx context.Context, config Config) (*Server, error) {
 }
 
 func openServer(ctx context.Context, config Config, options startup.Options) (*Server, error) {
+	if options.Locked != nil {
+		config.Dir = options.Locked.Dir
+	}
 	config, err := config.withDefaults()
 	if err != nil {
 		return nil, err
@@ -103,6 +106,7 @@ func openServer(ctx context.Context, config Config, options startup.Options) (*S
 		ds.Close()
 		return nil, errors.Join(err, n.Close())
 	}
+	config.stampPlaceholder()
 	s := newServer(config, n, st)
 	if options.Resume.Floor != nil {
 		s.member.History.Record(history.Event{Kind: history.Resumed})
@@ -299,6 +303,7 @@ func (s *Server) stopAll() error {
 	case <-ended:
 	case <-grace.Done():
 	}
+	s.stampAtStop()
 	s.history.Wait() // while the node still locks the data directory
 	// The node is closed before Stop. Calls that wait for the node then end, and Stop waits for the calls.
 	err := s.member.Node.Close()

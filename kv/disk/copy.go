@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -23,6 +24,7 @@ import (
 // nil.
 func OpenCopy(o Options, source string) (kv.Disk, error) {
 	o.Dir = path.Clean(filepath.ToSlash(o.Dir))
+	source = datadir.FindStore(vfs.OS(), source)
 	o.FS = &overlay{FS: vfs.OS(), dir: o.Dir, source: source, hidden: map[string]bool{}}
 	return Open(o)
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/kv"
@@ -120,6 +122,9 @@ func Open(o Options) (kv.Disk, error) {
 	o.recentBytesMax = orDefault(o.recentBytesMax, min(recentBytesMax, o.CacheBytes/16))
 	if o.Logger == nil {
 		o.Logger = slog.Default()
+	}
+	if o.FS == nil {
+		o.Dir = datadir.FindStore(vfs.OS(), o.Dir)
 	}
 	opener := open
 	if o.EvidenceDir != "" {

@@ -43,7 +43,7 @@ func (s *starter) askForRepair(ctx context.Context) response {
 		return self, err
 	}
 	noWAL := fmt.Errorf("%s has no WAL segments, and the running members cannot repair it; nothing was changed",
-		filepath.Join(s.Server.Dir, datadir.WALDir))
+		filepath.Join(s.step.State.Dir, datadir.WALDir))
 	cause := noWAL
 	for _, a := range askAll(ctx, slices.Concat(s.seek(ctx), peers, s.callers()), askTimeout, ask) {
 		switch {
@@ -64,8 +64,8 @@ func (s *starter) askForRepair(ctx context.Context) response {
 // readSummary returns the members according to the WAL's summary, and whether that is complete.
 func (s *starter) readSummary() (c raft.Configuration, complete bool) {
 	const group = 1 // of balsa.Open
-	log, err := wal.Salvage(vfs.OS(), filepath.Join(s.Server.Dir, datadir.WALDir), wal.Options{
-		ID: s.step.State.Incarnation, Summary: filepath.Join(s.Server.Dir, datadir.SummaryName),
+	log, err := wal.Salvage(vfs.OS(), filepath.Join(s.step.State.Dir, datadir.WALDir), wal.Options{
+		ID: s.step.State.Incarnation, Summary: filepath.Join(s.step.State.Dir, datadir.SummaryName),
 	})
 	if err != nil {
 		return c, false

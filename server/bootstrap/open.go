@@ -219,7 +219,11 @@ func (s *starter) inheritOrigin(ctx context.Context, dir *datadir.Locked) {
 	if !migrated {
 		return
 	}
-	if err := errors.Join(datadir.BlockEtcd(dir, dir.Dir), origin.Write(dir, dir.Dir, s.Server.Join)); err != nil {
+	err := origin.Write(dir, dir.Dir, s.Server.Join)
+	if !datadir.IsNested(dir, dir.Dir) { // deployers would take its placeholders for a member that has joined
+		err = errors.Join(err, datadir.BlockEtcd(dir, dir.Dir))
+	}
+	if err != nil {
 		s.log.Warn("failed to keep etcd from starting on the data directory", "error", err)
 	}
 }

@@ -8,10 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // putLarge writes the given number of incompressible 1 MiB values.
@@ -77,7 +78,7 @@ func TestJoinFromCheckpoint(t *testing.T) {
 	if files == 0 || full < 2 {
 		t.Errorf("%d checkpoints and %d full snapshots were sent:\n%s", files, full, logs)
 	}
-	if left, _ := filepath.Glob(filepath.Join(disk.Dir, "snapshots", "ckpt-*")); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(disk.Dir, "member/snapshots", "ckpt-*")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
 }
@@ -93,12 +94,12 @@ func TestRecoverFromReceivedCheckpoint(t *testing.T) {
 
 	survivor := n.make()
 	own := survivor.Args
-	successor := filepath.Join(survivor.Dir, "store", "store-2")
+	successor := filepath.Join(survivor.Dir, "member/store", "store-2")
 	noError(t, os.MkdirAll(filepath.Dir(successor), 0o700))
 	noError(t, os.Symlink("missing", successor)) // the restore cannot create its directory
 	survivor.Args = append(own, "--join", first.Client)
 	code := survivor.end(t)
-	if files, _ := filepath.Glob(filepath.Join(survivor.Dir, "snapshots", "ckpt-*")); len(files) == 0 {
+	if files, _ := filepath.Glob(filepath.Join(survivor.Dir, "member/snapshots", "ckpt-*")); len(files) == 0 {
 		t.Fatalf("it exited with %d, and has no checkpoint:\n%s", code, survivor.Log)
 	}
 	first.Kill()

@@ -8,10 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // readFiles returns the contents of the files in a directory.
@@ -79,7 +80,7 @@ func TestDataDirWithoutKeysInSnapshots(t *testing.T) {
 		t.Helper()
 		files := readFiles(t, dir)
 		if got := try(t, "", "folder", dir); got.code != cli.ExitOK ||
-			!strings.Contains(got.out, "The keys are in "+filepath.Join(dir, "store")) {
+			!strings.Contains(got.out, "The keys are in "+filepath.Join(dir, "member/store")) {
 			t.Fatalf("%s: balsa folder returns %+v", when, got)
 		}
 		if st := statusOf(t, dir); st.HashKV != hash.Hash || st.Leases != 1 || st.TotalKey != int64(len(want)) {
@@ -102,7 +103,7 @@ func TestDataDirWithoutKeysInSnapshots(t *testing.T) {
 	noError(t, p.Stop())
 	read("stopped")
 
-	if err := os.Rename(filepath.Join(dir, "store"), filepath.Join(n.servers.Dir, "away")); err != nil {
+	if err := os.Rename(filepath.Join(dir, "member/store"), filepath.Join(n.servers.Dir, "away")); err != nil {
 		t.Fatal(err)
 	}
 	if got := try(t, "", "snapshot", "status", dir); got.code != cli.ExitFailure ||

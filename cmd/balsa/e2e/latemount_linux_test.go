@@ -83,15 +83,15 @@ func (m mounts) restartToggled(below string, all ...*process) {
 func TestLateWALDisks(t *testing.T) {
 	long.Test(t)
 	m := newMounts(t)
-	m.restartToggled("wal", m.all...)
+	m.restartToggled("member/wal", m.all...)
 	for _, p := range m.all {
 		m.awaitReadyz(p, condition.NoWAL)
 	}
 	m.awaitOutput(m.all[0], "Mount the disk", "doctor")
-	m.toggle(m.all[0], "wal")
+	m.toggle(m.all[0], "member/wal")
 	m.awaitOutput(m.all[0], "There is no quorum", "doctor")
 	for _, p := range m.all[1:] {
-		m.toggle(p, "wal")
+		m.toggle(p, "member/wal")
 	}
 	m.awaitKey(m.all...)
 }
@@ -100,11 +100,11 @@ func TestLateWALDisks(t *testing.T) {
 func TestReturnedWALIsSalvaged(t *testing.T) {
 	long.Test(t)
 	m := newMounts(t)
-	p, dir := m.all[0], filepath.Join(m.dir, m.all[0].Name)
+	p, dir := m.all[0], filepath.Join(m.dir, m.all[0].Name, "member")
 	for _, p := range m.all {
 		p.Kill()
 	}
-	m.toggle(p, "wal")
+	m.toggle(p, "member/wal")
 	id, err := host.ReadIdentity(vfs.OS(), dir)
 	noError(t, err)
 	h, err := host.Open(host.Config{
@@ -112,7 +112,7 @@ func TestReturnedWALIsSalvaged(t *testing.T) {
 	})
 	noError(t, err)
 	noError(t, errors.Join(h.Close(), os.RemoveAll(filepath.Join(dir, "store"))))
-	m.toggle(p, "wal")
+	m.toggle(p, "member/wal")
 	r := try(t, "", "data", "salvage", dir, filepath.Join(m.dir, "salvaged.db"), "-w", "json")
 	if !strings.Contains(r.out, `"keys":1,`) {
 		t.Errorf("%+v", r)
@@ -143,7 +143,7 @@ func TestOnlyCopyLacksItsWAL(t *testing.T) {
 	noError(t, p.Stop())
 	m.restartToggled("", m.all[1:]...)
 	m.awaitReadyz(m.all[1], "")
-	m.restartToggled("wal", p)
+	m.restartToggled("member/wal", p)
 	await(t, "the advice", func() bool { return strings.Contains(p.Log.String(), "the only copy of your data") })
 	m.awaitReadyz(p, condition.NoWAL)
 	out := try(t, "", "doctor", "--endpoints", p.Client+","+m.all[1].Client+","+m.all[2].Client).out
@@ -185,7 +185,7 @@ func TestCloneReplacesNoMember(t *testing.T) {
 	if err := os.CopyFS(dir, os.DirFS(filepath.Join(m.dir, original.Name))); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"wal", "wal-summary"} { // so it is to be replaced
+	for _, name := range []string{"member/wal", "wal-summary"} { // so it is to be replaced
 		os.RemoveAll(filepath.Join(dir, name))
 	}
 	if clone.start(t); clone.ExitCode() != cli.ExitReplaced ||

@@ -173,7 +173,7 @@ func TestReleasedSettings(t *testing.T) {
 func etcdDataDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "member"), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, "member", "wal", "0-0.wal"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	return dir

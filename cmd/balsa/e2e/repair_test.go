@@ -21,10 +21,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
-	"github.com/balsa-raft/balsa/internal/testkit/long"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 var (
@@ -88,7 +89,7 @@ func TestDoctorWithoutAnIntactStore(t *testing.T) {
 
 // corruptValue flips a bit of a cold key's value at a stopped member, and returns the names of the changed files.
 func (c *repairCluster) corruptValue(member int, key string) (what string) {
-	names, _ := filepath.Glob(filepath.Join(c.dir, c.processes[member].Name, "store/*/*.blob"))
+	names, _ := filepath.Glob(filepath.Join(c.dir, c.processes[member].Name, "member/store/*/*.blob"))
 	for _, name := range names {
 		b, _ := os.ReadFile(name)
 		if at := bytes.Index(b, repairValue(key)[:32]); at >= 0 {
@@ -295,7 +296,7 @@ var dataFile = regexp.MustCompile(`^wal/|^snapshots/|/MANIFEST|\.sst$|\.blob$`)
 
 // corruptAny picks a kind of file first, so that each gets its share. All small files are one kind.
 func (c *repairCluster) corruptAny(i int) (what string) {
-	dir, wanted := filepath.Join(c.dir, c.processes[i].Name), regexp.MustCompile(*repairFiles)
+	dir, wanted := filepath.Join(c.dir, c.processes[i].Name, "member"), regexp.MustCompile(*repairFiles)
 	c.retry("a file to corrupt", func(context.Context) (err error) {
 		fault, kinds := c.pick(strings.Split(*repairFaults, ",")), map[string][]string{}
 		_ = fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {

@@ -38,7 +38,7 @@ func TestRestoreInPlace(t *testing.T) {
 		p.Args = append(p.Args, "--initial-advertise-peer-urls", p.Peer,
 			"--initial-cluster", all[0].Name+"="+all[0].Peer+","+all[1].Name+"="+all[1].Peer)
 		c.restore(p, file, "--skip-hash-check")
-		if _, err := os.Stat(filepath.Join(p.Dir, "store")); err != nil {
+		if _, err := os.Stat(filepath.Join(p.Dir, "member/store")); err != nil {
 			t.Errorf("--store %s: the disk store: %v", store, err)
 		}
 		p.Args = append(p.Args, "--store", store)

@@ -28,9 +28,22 @@ func Contents(fsys vfs.FS, dir string) ([]string, error) {
 		case errors.Is(err, fs.ErrNotExist): // the missing disk may have newer data than the backup
 			return nil, errorf("%s is a symbolic link whose target is missing, so mount its disk first: %w",
 				path.Join(dir, name), ErrNotEmpty)
-		case err == nil && (len(files) == 0 || slices.Equal(files, []string{LostAndFound})):
+		case err == nil && !slices.ContainsFunc(files, isVolumeData):
 			unused = append(unused, name)
 		}
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(unused, name) }), err
+}
+
+// IsEmptyVolume reports whether one of the Volumes is missing, or has no data.
+func IsEmptyVolume(fsys vfs.FS, dir string) (bool, error) {
+	files, err := List(fsys, dir)
+	return err == nil && !slices.ContainsFunc(files, isVolumeData), err
+}
+
+// isVolumeData is false for the entries that outlast a member, and for etcd's preallocated segments.
+func isVolumeData(name string) bool {
+	return !slices.Contains([]string{
+		LostAndFound, WALPlaceholderName, WALOwnerName, EtcdFenceName, EtcdFilesDir, "0.tmp", "1.tmp",
+	}, name)
 }

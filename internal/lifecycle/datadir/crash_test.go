@@ -137,7 +137,7 @@ func TestBlockEtcdCrashes(t *testing.T) {
 		dir, budget := t.TempDir(), n
 		err = BlockEtcd(crashFS{nosyncfs.OS(), &budget}, dir)
 		has, _ := exists(nosyncfs.OS(), path.Join(dir, EtcdDir))
-		if (has || budget >= 0) && !blocksEtcd(nosyncfs.OS(), dir) {
+		if (has || budget >= 0) && findPlaceholder(nosyncfs.OS(), dir) == "" {
 			t.Fatalf("crash %d: got %v and the files %q", n, err, contents(dir))
 		}
 	}

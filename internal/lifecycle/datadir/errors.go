@@ -43,9 +43,9 @@ func (s State) Condition() error {
 	case Etcd:
 		return invalid(`%s has etcd's data, which only "balsa server" and package embed convert: start one of them `+
 			"on it, or use another data directory", s.Dir)
-	case Mixed:
-		return invalid("%s has both Balsa's data and etcd's, which is in member/: to keep Balsa's, move member/ "+
-			"away; to convert etcd's, move everything else out of the directory", s.Dir)
+	case Moving, Swapped:
+		return invalid(`the files in %s have to be rearranged around member/, which only "balsa server" and package `+
+			"embed do: start one of them on it", s.Dir)
 	case Unidentified:
 		if errors.Is(s.Err, ErrCorrupt) {
 			return condition.New(condition.Unusable, s.Err, nil, ErrReplaced)
@@ -62,7 +62,7 @@ func (s State) Condition() error {
 		return s.Reverts[0].Err(s.Dir, s.Member)
 	case Diverged:
 		return s.Divergences[0].Err(s.Dir)
-	case Unreadable, Unusable, ForeignFiles, StrayEtcd:
+	case Unreadable, Unusable, ForeignFiles, Mixed, StrayEtcd:
 		return s.Err
 	}
 	return nil

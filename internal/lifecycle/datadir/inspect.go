@@ -22,9 +22,12 @@ type Kind string
 const (
 	// RollingBack is in the middle of "balsa migrate rollback", which has to be run again.
 	RollingBack Kind = "rolling back"
-	// Etcd has etcd's files, or an incomplete migration. Mixed has Balsa's files too. StrayEtcd would start empty
-	// although etcd has left data. Inspect returns none of them: see InspectWithEtcd.
-	Etcd, Mixed, StrayEtcd Kind = "etcd", "mixed", "stray etcd"
+	// Etcd has etcd's files, or an incomplete migration. Mixed has a member, and also files of etcd, another member or
+	// another placeholder. StrayEtcd would start empty although etcd has left data. Swapped is flat, and has a restore
+	// in EtcdDir. Inspect returns none of them: see InspectWithEtcd.
+	Etcd, Mixed, StrayEtcd, Swapped Kind = "etcd", "mixed", "stray etcd", "swapped"
+	// Moving is flat, and its files move to EtcdDir. Inspect returns it once the identity has moved.
+	Moving Kind = "moving"
 	// Forked has committed entries that the leader is missing. It may be the only copy, so nothing may replace it.
 	Forked Kind = "lost write"
 	// Discarding is in the middle of Replace, which has to be called again.
@@ -63,11 +66,11 @@ const (
 
 // State is the result of Inspect.
 type State struct {
-	Dir  string
+	Dir  string // the member directory
 	Kind Kind
 	Manifest
 	Stopped
-	Err       error       // from ReadManifest, or why it is StrayEtcd, Unusable or ForeignFiles
+	Err       error       // from ReadManifest, or why it is Mixed, StrayEtcd, Unusable or ForeignFiles
 	Replacing bool        // see ReplacingName
 	Plan      string      // if Recovering: the path of the plan
 	Successor uint64      // if Fenced: the new cluster
@@ -101,7 +104,7 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 			return s, err
 		}
 	}
-	if has(StoreDir) || has(EtcdDir) {
+	if has(StoreDir) || has(EtcdDir) || has(SnapDir) {
 		s.readServerFiles(fsys)
 	}
 	if has(originFile.Name) || has(archiveOriginName) {
@@ -110,6 +113,8 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	switch {
 	case has(Rollback.Clearing):
 		s.Kind = RollingBack
+	case has(MoveName) && !has(IdentityName) && !has(MirrorDir) && !has(Replacement.Clearing):
+		s.Kind = Moving
 	case len(s.LostWrites) > 0:
 		s.Kind = Forked
 	case has(Replacement.Clearing):
@@ -132,7 +137,7 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 
 // Is reports whether two inspections have found the same directory, in the same state.
 func (s State) Is(o State) bool {
-	return s.Kind == o.Kind && s.Identity == o.Identity && s.HasEtcdDir == o.HasEtcdDir
+	return s.Dir == o.Dir && s.Kind == o.Kind && s.Identity == o.Identity && s.HasEtcdDir == o.HasEtcdDir
 }
 
 // isAlmostRestored reports whether a committed Restore has moved its identity into place.

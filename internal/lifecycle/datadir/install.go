@@ -123,8 +123,10 @@ func (in Install) Clear(also ...string) error {
 			err = Copy(in.FS, from, to)
 		case name == WALDir: // it may be a mount point, or have etcd's WAL too
 			err = MoveFiles(in.FS, from, to, segmentPrefix+"*")
+		case slices.Contains(Volumes(), name) && IsLink(from): // the next member uses the same disk
+			err = MoveFiles(in.FS, from, to, "*")
 		// These were moved, and then recreated before a crash.
-		case slices.Contains(moved, name) && !in.isDir(from),
+		case slices.Contains(moved, name) && !isDir(in.FS, from),
 			name == MirrorDir && len(in.Stay) == 0 && slices.Contains(moved, IdentityName):
 			err = RemoveAll(in.FS, from)
 		default:
@@ -132,11 +134,6 @@ func (in Install) Clear(also ...string) error {
 		}
 	}
 	return err
-}
-
-func (in Install) isDir(name string) bool {
-	_, err := in.FS.List(name)
-	return err == nil
 }
 
 // fill moves the identity and its mirror last, because either makes the directory a member's.
@@ -219,7 +216,7 @@ func (in Install) discard(all bool) error {
 	}
 	return in.Clear(slices.DeleteFunc(names, func(name string) bool {
 		// A migration and a recovery keep these for a rollback. The next replacement would delete them.
-		kept := name == EtcdFilesDir || strings.HasPrefix(name, "before-") || strings.HasPrefix(name, "replaced-")
+		kept := name == EtcdFilesDir || strings.HasPrefix(name, "before-") || strings.HasPrefix(name, ReplacedPrefix)
 		isKnown := name == LockName || name == LostAndFound || slices.Contains(Entries(), name)
 		//mutant:false 1 replacement-moves-other-files
 		return !all || kept || isKnown

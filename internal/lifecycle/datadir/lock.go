@@ -15,7 +15,7 @@ import (
 func Lock(fsys vfs.FS, dir string) (io.Closer, error) {
 	lock, err := fsys.Lock(path.Join(dir, LockName))
 	if errors.Is(err, vfs.ErrLocked) {
-		return nil, errorf("balsa: the data directory %s is in use: %w", dir, vfs.ErrLocked)
+		return nil, errorf("balsa: the data directory %s is in use: %w", dataDirOf(fsys, dir), vfs.ErrLocked)
 	}
 	if err != nil {
 		return nil, errorf("balsa: lock the data directory %s: %w", dir, err)

@@ -24,6 +24,11 @@ func exists(fsys vfs.FS, name string) (bool, error) {
 	return slices.Contains(names, path.Base(name)), err
 }
 
+func isDir(fsys vfs.FS, name string) bool {
+	_, err := fsys.List(name)
+	return err == nil
+}
+
 // Rename renames a file or a directory atomically.
 func Rename(fsys vfs.FS, from, to string) error {
 	if err := fsys.Rename(from, to); err != nil {

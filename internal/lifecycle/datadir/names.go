@@ -25,10 +25,20 @@ const (
 	TimelineName       = "timeline"
 	DowngradeName      = "downgrade"
 	ClientSnapshotName = "client-snapshot.tmp"
-	CertsDir           = "fixtures"         // of --auto-tls
-	EtcdDir            = "member"           // etcd's files, or the placeholders that keep etcd from starting
-	etcdTempDir        = "member.tmp"       // becomes EtcdDir once it has the placeholder
-	EtcdFilesDir       = "member.pre-balsa" // where a migration keeps etcd's files
+	// SnapDir has etcd's db, or a placeholder for it. StampName has the placeholder's stamp.
+	SnapDir, dbName, StampName = "snap", SnapDir + "/db", "placeholder-stamp"
+	// WALPlaceholderName and WALOwnerName are in WALDir.
+	WALPlaceholderName, WALOwnerName = "placeholder.wal", "member-dir"
+	// EtcdFenceName is a directory that keeps etcd from starting if it is among the WAL files. etcd treats it as the
+	// newest file that starts at entry 0, and cannot open it. A regular file would not work: etcd repairs it.
+	EtcdFenceName = "ffffffffffffffff-0000000000000000.wal"
+
+	// Beside a server's member directory.
+	CertsDir       = "fixtures"         // of --auto-tls
+	EtcdDir        = "member"           // the member directory or etcd's files; in a flat directory, at most a placeholder
+	EtcdFilesDir   = "member.pre-balsa" // where a migration keeps etcd's files
+	MoveName       = "move-to-member"   // empty; the files of a flat directory are to move to EtcdDir
+	ReplacedPrefix = "replaced-"        // with a time: the files of a member that a restore has displaced
 
 	// Temporary.
 	ProbeName, RestoreScratchDir, RecoveryScratchDir = "probe", "restore.tmp", "recovery.tmp"

@@ -16,6 +16,9 @@ type Actions struct {
 	// safe, with a warning to Logger.
 	Inspect func() (datadir.State, error)
 	Logger  *slog.Logger
+	// Link is for a caller that creates its files in datadir.Nested. It points the locked member directory to other
+	// disks, which changes what an inspection finds.
+	Link func(*datadir.Locked) error
 	// Begin precedes each action, also an exit.
 	Begin func(Step)
 
@@ -24,8 +27,8 @@ type Actions struct {
 	AskPeers, Add func(context.Context, Step) (Response, error)
 	Wait          func(_ context.Context, _ Step, cause error) error
 
-	// Without Migrate or Install, a directory that needs them is rejected. The others go with their Settings.
-	Migrate, Install, Force, Replace func(context.Context, Step) error
+	// Without Migrate, Move or Install, a directory that needs them is rejected. The others go with their Settings.
+	Migrate, Move, Install, Force, Replace func(context.Context, Step) error
 	// Restore returns a Survivor if it has restored nothing because the cluster still has its data. It locks the
 	// directory only while it writes there: if a peer is permanently lost, an operator has to restore it meanwhile.
 	Restore func(context.Context, Step) (*Survivor, error)
@@ -41,6 +44,8 @@ func (a Actions) has(action Action) bool {
 	switch action {
 	case Migrate:
 		return a.Migrate != nil
+	case Move:
+		return a.Move != nil
 	case Install:
 		return a.Install != nil
 	case Wait:

@@ -15,6 +15,8 @@ type Settings struct {
 	WasMember bool
 	// ManyGroups is for balsa.OpenHost, where a lost write or a divergence stops only its own group.
 	ManyGroups bool
+	// HasPlaceholder means that the directory has a placeholder for etcd's db, and so has had a member.
+	HasPlaceholder bool
 }
 
 // Mode says how a server without data gets a cluster.
@@ -54,6 +56,7 @@ const (
 	Ask       Action = "ask"       // query the peers, and decide again
 	Wait      Action = "wait"      // wait a moment, and start over
 	Migrate   Action = "migrate"   // convert etcd's files
+	Move      Action = "move"      // move files into or out of the way of member/
 	Force     Action = "force"     // force a new cluster
 	Restore   Action = "restore"   // restore the backup archive, unless a peer has data
 	Install   Action = "install"   // install the files that a restore has committed
@@ -98,6 +101,8 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 	switch stop, stopped := stops[dir]; {
 	case dir == datadir.Etcd:
 		return Decision{Action: Migrate}
+	case dir == datadir.Moving, dir == datadir.Swapped:
+		return Decision{Action: Move}
 	case dir == datadir.Restored:
 		return Decision{Action: Install}
 	case dir == datadir.Unreadable:
@@ -190,6 +195,9 @@ func decideEmpty(s Settings, peers Peers) Decision {
 		return exit(condition.Removed)
 	case s.Mode == ModeNew && s.WasMember: // its volume was unmounted, and it would serve an empty cluster
 		return Decision{Wait, condition.Replacing, 0}
+	//mutant:false lone-placeholder-bootstraps
+	case s.Mode == ModeNew && s.HasPlaceholder:
+		return exit(condition.Invalid)
 	case s.Mode == ModeNew:
 		return Decision{Action: Bootstrap}
 	case peers == Expected:

@@ -40,15 +40,15 @@ func firstColumn(rows [][]string) (all []string) {
 func allSettings() map[Settings][]string {
 	all := map[Settings][]string{}
 	for _, mode := range []Mode{ModeNew, ModeExisting, ModeJoin} {
-		for bits := range 32 {
+		for bits := range 64 {
 			words := []string{"", string(mode)}
 			for i, flag := range []string{"--force-new-cluster", "--backup-auto-restore", "--auto-replace",
-				"restarted", "OpenHost"} {
+				"restarted", "OpenHost", "placeholder"} {
 				if bits>>i&1 == 1 {
 					words = append(words, flag)
 				}
 			}
-			all[Settings{mode, bits&1 != 0, bits&2 != 0, bits&4 != 0, bits&8 != 0, bits&16 != 0}] = words
+			all[Settings{mode, bits&1 != 0, bits&2 != 0, bits&4 != 0, bits&8 != 0, bits&16 != 0, bits&32 != 0}] = words
 		}
 	}
 	return all

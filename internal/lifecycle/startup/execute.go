@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
@@ -19,7 +18,7 @@ import (
 // Every action that changes a member's files is decided and carried out under one hold of its lock. The lock is free
 // while the start waits for peers, so that an operator can examine, unmount or restore the directory.
 func Execute(ctx context.Context, fsys vfs.FS, dir string, settings Settings, actions Actions) error {
-	e := &executor{fs: fsys, dir: dir, settings: settings, actions: actions}
+	e := &executor{fs: fsys, dataDir: dir, settings: settings, actions: actions}
 	if actions.Inspect == nil {
 		e.actions.Inspect = e.inspectBesideEtcd
 	}
@@ -27,7 +26,7 @@ func Execute(ctx context.Context, fsys vfs.FS, dir string, settings Settings, ac
 		e.actions.Begin = func(Step) {}
 	}
 	// Nobody uses a directory that has no lock file, and a start that is rejected there must not create one.
-	e.needsLock = datadir.HasLockFile(fsys, dir)
+	e.needsLock = datadir.HasLockFile(fsys, e.memberDir())
 	for !e.isOpen {
 		if err := e.step(ctx); err != nil {
 			return err
@@ -38,7 +37,7 @@ func Execute(ctx context.Context, fsys vfs.FS, dir string, settings Settings, ac
 
 type executor struct {
 	fs       vfs.FS
-	dir      string
+	dataDir  string
 	settings Settings
 	actions  Actions
 
@@ -75,6 +74,13 @@ func (e *executor) step(ctx context.Context) error {
 	if err := e.inspect(); err != nil {
 		return e.retryOrFail(ctx, err)
 	}
+	if err := e.link(); err != nil {
+		return e.retryOrFail(ctx, err)
+	}
+	//mutant:false start-locks-another-directory
+	if e.locked != nil && e.locked.Dir != e.known.state.Dir { // another process has moved the files
+		return ctx.Err()
+	}
 	s := e.decide()
 	e.needsLock = s.Action.needsLock()
 	if !e.needsLock {
@@ -93,9 +99,32 @@ func (e *executor) step(ctx context.Context) error {
 
 func (a Action) needsLock() bool { return !slices.Contains([]Action{Ask, Add, Wait, Restore, Exit}, a) }
 
+// memberDir returns where the member's files are now. The inspection reports an I/O error.
+func (e *executor) memberDir() string {
+	if e.actions.Link == nil {
+		return datadir.Find(e.fs, e.dataDir)
+	}
+	dir, _ := datadir.MemberDir(e.fs, e.dataDir)
+	return dir
+}
+
+// link calls Actions.Link, unless the locked directory is not, or not only, the member's.
+func (e *executor) link() error {
+	s := e.known.state
+	isUnsettled := conflictsWithEtcd(s.Kind) ||
+		slices.Contains([]datadir.Kind{datadir.Etcd, datadir.Moving, datadir.Swapped}, s.Kind)
+	if e.actions.Link == nil || e.locked == nil || e.locked.Dir != s.Dir || isUnsettled {
+		return nil
+	}
+	if err := e.actions.Link(e.locked); err != nil {
+		return err
+	}
+	return e.inspect()
+}
+
 func (e *executor) lock() (err error) {
 	if e.needsLock {
-		e.locked, err = datadir.Acquire(e.fs, e.dir)
+		e.locked, err = datadir.Acquire(e.fs, e.memberDir())
 	}
 	return err
 }
@@ -125,8 +154,10 @@ func (e *executor) inspect() error {
 		e.known = findings{since: time.Now()}
 	}
 	e.known.state = state
+	mayBeNew := state.Kind == datadir.Empty || state.Kind == datadir.Restoring ||
+		state.Kind == datadir.Moving && !state.BlocksEtcd && state.Member == 0
 	//mutant:false unmount-during-a-start-bootstraps
-	if state.Kind != datadir.Empty && state.Kind != datadir.Restoring { // if it is empty later, it was unmounted
+	if !mayBeNew { // if it is empty later, it was unmounted
 		e.settings.WasMember = true
 	}
 	return nil
@@ -135,24 +166,30 @@ func (e *executor) inspect() error {
 // inspectBesideEtcd is the inspection of a caller that never reads etcd's files. They stop it only if it would start an
 // empty cluster in their place, or if a migration has begun to move them.
 func (e *executor) inspectBesideEtcd() (datadir.State, error) {
-	own, err := datadir.Inspect(e.fs, e.dir)
+	own, err := datadir.Inspect(e.fs, e.memberDir())
+	if err != nil || own.Kind == datadir.RollingBack {
+		return own, err
+	}
+	own.DetectSwap(e.fs)
 	wouldBootstrap := own.Kind == datadir.Empty && e.settings.Mode == ModeNew
 	//mutant:false bootstrap-ignores-etcd
-	if wouldBootstrap || own.Member == 0 && datadir.IsMigrating(e.fs, e.dir) {
-		return datadir.InspectWithEtcd(e.fs, e.dir)
+	if wouldBootstrap || own.Member == 0 && datadir.IsMigrating(e.fs, e.dataDir) {
+		own.DetectEtcd(e.fs, e.dataDir)
+		return own, nil
 	}
 	if own.HasEtcdDir && !e.ignoresEtcd {
 		e.ignoresEtcd = true
-		e.actions.Logger.Warn("ignoring etcd's data in the data directory", "path", path.Join(e.dir, datadir.EtcdDir),
+		e.actions.Logger.Warn("ignoring etcd's data in the data directory", "path", datadir.Nested(e.dataDir),
 			"advice", `move it away if it is no longer needed; "balsa server" and package embed do not start beside it`)
 	}
-	return own, err
+	return own, nil
 }
 
 // decide applies the table to the inspection and the findings.
 func (e *executor) decide() Step {
 	k := e.known
 	s := Step{State: k.state, Settings: e.settings, Survivor: k.survivor}
+	s.Settings.HasPlaceholder = k.state.BlocksEtcd
 	if k.failure != nil {
 		s.State.Kind, s.State.Err = failedAs(k.failure), k.failure
 	}
@@ -213,6 +250,8 @@ func (e *executor) change(ctx context.Context, s Step) (err error) {
 	switch s.Action {
 	case Migrate:
 		return e.actions.Migrate(ctx, s)
+	case Move:
+		return e.actions.Move(ctx, s)
 	case Install:
 		return e.actions.Install(ctx, s)
 	case Force:
@@ -221,7 +260,7 @@ func (e *executor) change(ctx context.Context, s Step) (err error) {
 		return err
 	case Fence:
 		own, successor := s.State.ClusterID, e.known.response.Cluster
-		return cmp.Or(datadir.Fence(e.fs, e.dir, own, successor), datadir.FencedError(e.dir, own, successor))
+		return cmp.Or(datadir.Fence(e.fs, s.State.Dir, own, successor), datadir.FencedError(e.dataDir, own, successor))
 	case Replace:
 		return e.replace(ctx, s)
 	}
@@ -315,6 +354,10 @@ func (e *executor) waitCause(s Step) error {
 }
 
 func (e *executor) exitError(s Step) error {
+	isLonePlaceholder := s.State.Kind == datadir.Empty && s.Settings.HasPlaceholder && s.Settings.Mode == ModeNew
+	if isLonePlaceholder && s.Condition == condition.Invalid {
+		return s.State.LonePlaceholderError()
+	}
 	cause := e.cause(s)
 	if condition.Of(cause) != s.Condition {
 		return condition.New(s.Condition, cause, nil)

@@ -13,7 +13,9 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
 	"github.com/balsa-raft/balsa/internal/server/standby"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server"
@@ -123,7 +125,7 @@ func TestInterruptedCommit(t *testing.T) {
 		s := staging(dir)
 		check(t, s.prepare("outdated", restoreEmpty))
 		check(t, s.prepare("plan", restoreEmpty))
-		if check(t, s.install().Finish()); !hasNoIdentity(dir) || !s.has("plan") {
+		if check(t, (datadir.Install{FS: vfs.OS(), Dir: string(s), Layout: datadir.Restore}).Finish()); !hasNoIdentity(dir) || !s.has("plan") {
 			t.Fatal("a restart has not kept the prepared directory staged")
 		}
 		want := s.cluster()
@@ -133,7 +135,7 @@ func TestInterruptedCommit(t *testing.T) {
 		for _, name := range names[:moved] {
 			check(t, os.Rename(filepath.Join(s.path("committed"), name), filepath.Join(dir, name)))
 		}
-		check(t, s.install().Finish())
+		check(t, (datadir.Install{FS: vfs.OS(), Dir: string(s), Layout: datadir.Restore}).Finish())
 		got, _ := vfs.OS().List(dir)
 		if cluster, _, err := balsa.DataDirOwner(dir); cluster != want || !slices.Equal(got, names) {
 			t.Errorf("after %d renames: %q, %v", moved, got, err)
@@ -165,7 +167,7 @@ func TestEmptySubdirectory(t *testing.T) {
 		dir := t.TempDir()
 		check(t, os.MkdirAll(filepath.Join(dir, left), 0o700))
 		check(t, staging(dir).prepare("plan", restoreEmpty))
-		if check(t, staging(dir).commit()); hasNoIdentity(dir) {
+		if check(t, staging(dir).commit(memberdir.Dirs{FS: vfs.OS(), Data: dir})); hasNoIdentity(dir) {
 			t.Errorf("nothing was restored beside %s", left)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
 	"github.com/balsa-raft/balsa/internal/server/restore"
 	"github.com/balsa-raft/balsa/internal/server/standby"
 	"github.com/balsa-raft/balsa/internal/wakeup"
@@ -38,6 +39,7 @@ type restorer struct {
 	log          *slog.Logger
 	self         balsa.Config    // this member's configuration in the restored cluster
 	members      []server.Member // including this one
+	dirs         memberdir.Dirs
 	staging      staging
 	standby      *standby.Standby
 	prepared     atomic.Uint64 // the cluster ID to report
@@ -51,8 +53,12 @@ func newRestorer(ctx context.Context, c Config) (*restorer, error) {
 	fresh.Join, fresh.Existing = nil, false
 	self, err := fresh.Founder()
 	members, _ := fresh.Members()
+	dirs := memberdir.Dirs{FS: vfs.OS(), Data: self.Dir, WAL: c.WALDir}
+	if err == nil {
+		self.Dir, err = datadir.MemberDir(dirs.FS, dirs.Data)
+	}
 	return &restorer{
-		Config: c, log: c.Start.Server.Logger, self: self, members: members, staging: staging(self.Dir),
+		Config: c, log: c.Start.Server.Logger, self: self, members: members, dirs: dirs, staging: staging(self.Dir),
 		standby: standby.New(ctx, c.Start.Server, c.Waiting),
 	}, err
 }
@@ -109,7 +115,8 @@ func (r *restorer) hasBootstrappedSince(ctx context.Context, before []peer) bool
 }
 
 func (r *restorer) checkEmpty() error {
-	if s, err := datadir.Inspect(vfs.OS(), r.self.Dir); s.Kind != datadir.Empty && s.Kind != datadir.Restoring {
+	s, err := datadir.InspectWithEtcd(vfs.OS(), r.dirs.Data)
+	if s.Dir != r.self.Dir || s.Kind != datadir.Empty && s.Kind != datadir.Restoring {
 		return cmp.Or(err, startup.ErrRetry)
 	}
 	return nil
@@ -161,7 +168,7 @@ func (r *restorer) mayCommit(peers []peer, staged uint64) bool {
 }
 
 func (r *restorer) commit(cluster uint64) error {
-	if err := r.whileLocked(r.staging.commit); err != nil {
+	if err := r.whileLocked(func() error { return r.staging.commit(r.dirs) }); err != nil {
 		return err
 	}
 	r.log.Warn("restored the data directory from the backup archive; writes that were not archived are lost",

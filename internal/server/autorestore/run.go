@@ -10,7 +10,8 @@ import (
 // Config configures Run.
 type Config struct {
 	// Start needs Server.Archive and Server.Logger. Its InitialCluster lists all members, even with Join or Existing.
-	Start bootstrap.Config
+	Start  bootstrap.Config
+	WALDir string // --wal-dir
 	// History is the one to restore: see archive.Restorer.
 	History string
 	// Waiting, if set, gets each new reason for which Run waits.

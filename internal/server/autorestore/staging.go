@@ -10,10 +10,12 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
+	"github.com/balsa-raft/balsa/internal/server/restore"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// staging is the path of a data directory into which another one is restored. The data directory may be a mount point,
+// staging is the path of a member directory into which another one is restored. It may be a mount point,
 // so the restored one is a subdirectory. Each change of state is one rename:
 //
 //	auto-restore/partial         being written or deleted; a restart deletes it
@@ -85,15 +87,8 @@ func (s staging) discard() error {
 	return os.RemoveAll(s.path(""))
 }
 
-func (s staging) install() datadir.Install {
-	return datadir.Install{FS: vfs.OS(), Dir: string(s), Layout: datadir.Restore}
-}
-
-func (s staging) commit() error {
-	if err := s.install().Commit(s.path(s.prepared())); err != nil {
-		return err
-	}
-	return s.install().Finish()
+func (s staging) commit(dirs memberdir.Dirs) error {
+	return restore.Install(dirs, string(s), s.path(s.prepared()))
 }
 
 func (s staging) rename(from, to string) error {

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
-// FenceName is the name of a directory that keeps etcd from starting if it is among the WAL files. etcd treats it as
-// the newest file that starts at entry 0, and cannot open it. A regular file would not work: etcd repairs it.
-const FenceName = "ffffffffffffffff-0000000000000000.wal"
+// FenceName keeps etcd from starting.
+const FenceName = datadir.EtcdFenceName
 
 // SnapDir returns the directory with the db of a data directory.
 func SnapDir(dataDir string) string { return filepath.Join(dataDir, "member", "snap") }
@@ -22,10 +23,7 @@ func WALDir(dataDir, walDir string) string {
 }
 
 // IsDir reports whether etcd has its data in a directory.
-func IsDir(dataDir string) bool {
-	info, err := os.Stat(SnapDir(dataDir))
-	return err == nil && info.IsDir()
-}
+func IsDir(dataDir string) bool { return datadir.HasEtcdDB(vfs.OS(), dataDir) }
 
 // Dir is the data directory of a stopped etcd, which cannot start until Close. Dir modifies no file.
 type Dir struct {

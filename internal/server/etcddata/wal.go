@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
 // etcd's WAL is a sequence of files, and each file is a sequence of records:
@@ -87,7 +89,7 @@ func etcdLogFiles(dir string, after uint64) ([]string, error) {
 	}
 	var names []string
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), ".wal") && e.Name() != FenceName {
+		if strings.HasSuffix(e.Name(), ".wal") && e.Name() != FenceName && e.Name() != datadir.WALPlaceholderName {
 			names = append(names, filepath.Join(dir, e.Name()))
 		}
 	}

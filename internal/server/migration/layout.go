@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -83,7 +84,11 @@ func (l layout) install(as datadir.Layout) datadir.Install {
 	return datadir.Install{FS: vfs.OS(), Dir: l.dir, Layout: as}
 }
 
-// finish moves etcd's files aside, and Balsa's into place.
+func (l layout) dirs() memberdir.Dirs {
+	return memberdir.Dirs{FS: vfs.OS(), Data: l.dir, WAL: l.walDir}
+}
+
+// finish moves etcd's files aside, and Balsa's into the data directory. The start then moves them into member/.
 func (l layout) finish() error {
 	snap := etcddata.SnapDir(l.dir)
 	if err := errors.Join(vfs.OS().MkdirAll(filepath.Dir(l.keptSnap())), vfs.OS().MkdirAll(l.keptWAL())); err != nil {
@@ -102,6 +107,9 @@ func (l layout) finish() error {
 		return err
 	}
 	if err := moveWAL(l.wal(), l.keptWAL()); err != nil {
+		return err
+	}
+	if err := datadir.SetMarker(vfs.OS(), filepath.Join(l.dir, datadir.MoveName), true); err != nil {
 		return err
 	}
 	return l.install(datadir.Migration).Finish()

@@ -18,7 +18,7 @@ func TestSetAsideMovesMarkers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	aside, err := layout{dir: dir}.setAside()
+	aside, err := layout{dir: dir}.dirs().SetAsideAll()
 	if err != nil {
 		t.Fatal(err)
 	}

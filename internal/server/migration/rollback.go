@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -70,6 +71,9 @@ func (l layout) stageRollback(in datadir.Install, build func(dir string) (string
 }
 
 func (l layout) checkRollback(builds bool) error {
+	if err := memberdir.CheckOwnWAL(datadir.Nested(l.dir)); err != nil {
+		return err
+	}
 	d, err := etcddata.OpenDir(l.dir, l.walDir)
 	if err == nil {
 		d.Close()
@@ -108,7 +112,12 @@ func (l layout) finishRollback(in datadir.Install, old string) error {
 		}
 		return ifExists(from, to)
 	}
-	steps := []func() error{l.fence, func() error { return in.Clear() }}
+	steps := []func() error{
+		l.fence,
+		func() error { return l.dirs().ClearNested(in.Layout) },
+		func() error { return in.Clear() },
+		func() error { return datadir.SetMarker(fsys, filepath.Join(l.dir, datadir.MoveName), false) },
+	}
 	if exists(built) { // move etcd's old files aside
 		steps = append(steps,
 			func() error { return setAside(snap, filepath.Join(aside, datadir.EtcdDir, "snap")) },

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"os"
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
@@ -67,7 +66,7 @@ func Run(ctx context.Context, c Config) error {
 	}
 	defer lock.Close()
 	if !files.isCommitted() {
-		if name, err := files.setAside(); err != nil {
+		if name, err := files.dirs().SetAsideAll(); err != nil {
 			return err
 		} else if name != "" {
 			c.Logger.Warn("found a restored snapshot in member/; moved the previous data aside", "directory", name)
@@ -146,12 +145,9 @@ func (m *member) read() (err error) {
 		m.log.Members, m.log.Voters = m.log.Members[self:self+1], [][]uint64{{m.log.Member}}
 		m.log.Members[0].IsLearner = false
 	}
-	switch kept, _ := os.ReadDir(m.files.keptWAL()); {
+	switch {
 	case m.etcd.Corrupt():
 		return errCorruptAlarm
-	case exists(m.files.keptSnap()) || len(kept) > 0:
-		return fatal("%s has etcd's files from an earlier migration: move every %s away",
-			m.Dir, KeptName)
 	case len(m.log.Members) == 0 || m.log.Cluster == 0:
 		return fatal("etcd has not stored any members in %s: empty that directory, and start "+
 			"again", m.Dir)

@@ -14,17 +14,21 @@ import (
 )
 
 // RestoreOwner gives the files that root has created to the user of the server, which could not read them otherwise.
-// walDir is etcd's --wal-dir, or empty.
+// walDir is --wal-dir, or empty.
 func RestoreOwner(dir, walDir string) error {
-	d := &Dir{path: dir}
-	for _, path := range []string{d.join(datadir.LockName), dir} { // a volume's top directory often belongs to root
+	member := datadir.Find(readOnly, dir)
+	// A volume's top directory often belongs to root.
+	for _, path := range []string{
+		filepath.Join(datadir.Nested(dir), datadir.LockName), filepath.Join(dir, datadir.LockName), member, dir,
+	} {
 		info, _ := os.Stat(path)
 		if info == nil || os.Geteuid() != 0 || info.Sys().(*syscall.Stat_t).Uid == 0 {
 			continue
 		}
 		owner := info.Sys().(*syscall.Stat_t)
 		patterns := append(datadir.Entries(), datadir.LockName, datadir.EtcdDir, "before-*")
-		return errors.Join(chownEntries(dir, owner, patterns...), chownEntries(walDir, owner, "*.wal"))
+		return errors.Join(chownEntries(dir, owner, patterns...),
+			chownEntries(walDir, owner, "*.wal", datadir.WALOwnerName))
 	}
 	return nil
 }

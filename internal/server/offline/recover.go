@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 	"github.com/balsa-raft/balsa/internal/server/restore"
 	"github.com/balsa-raft/balsa/raft"
@@ -95,6 +96,9 @@ func (d *Dir) snapshotMembers() (c raft.Configuration) {
 // Apply carries out a plan on this directory, and returns its member. It calls confirm before the first change. After a
 // crash it is called again.
 func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member recovery.ID, err error) {
+	if err := memberdir.CheckOwnWAL(d.path); err != nil {
+		return 0, err
+	}
 	if d.lock == nil {
 		if d.lock, err = vfs.OS().Lock(d.join(datadir.LockName)); err != nil {
 			return 0, err

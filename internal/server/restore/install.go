@@ -1,14 +1,17 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -29,9 +32,14 @@ func run(ctx context.Context, config balsa.Config, o Options, load source) (Resu
 	if o.Staged {
 		return build(ctx, config, o, load)
 	}
-	in := datadir.Install{FS: vfs.OS(), Dir: config.Dir, Layout: datadir.Restore}
+	dirs := memberdir.Dirs{FS: vfs.OS(), Data: config.Dir, WAL: o.WALDir}
+	dir, err := datadir.MemberDir(dirs.FS, dirs.Data)
+	if err != nil {
+		return Result{}, err
+	}
+	in := datadir.Install{FS: dirs.FS, Dir: dir, Layout: datadir.Restore}
 	undo := prepareUndo(in.Dir)
-	if err := checkEmpty(in); err != nil { // locking would create a file
+	if err := cmp.Or(checkEmpty(in), checkEmptyBeside(dirs, dir)); err != nil { // locking would create a file
 		return Result{}, err
 	}
 	if err := in.FS.MkdirAll(in.Dir); err != nil {
@@ -54,10 +62,22 @@ func run(ctx context.Context, config balsa.Config, o Options, load source) (Resu
 		}
 		return Result{}, err
 	}
-	if err := in.Commit(config.Dir); err != nil {
-		return Result{}, err
+	return result, Install(dirs, dir, config.Dir)
+}
+
+// Install makes the restored directory built the contents of the member directory dir, which the caller has locked.
+func Install(dirs memberdir.Dirs, dir, built string) error {
+	in := datadir.Install{FS: dirs.FS, Dir: dir, Layout: datadir.Restore}
+	if err := dirs.Link(dir); err != nil {
+		return err
 	}
-	return result, in.Finish()
+	if err := in.Commit(built); err != nil {
+		return err
+	}
+	if err := in.Finish(); err != nil {
+		return err
+	}
+	return errors.Join(datadir.BlockEtcd(in.FS, dir), datadir.StampPlaceholder(in.FS, dir))
 }
 
 // markStarted marks the directory as being restored, and removes what an earlier attempt has left.
@@ -91,10 +111,31 @@ func checkEmpty(in datadir.Install) error {
 		return fmt.Errorf("%s is the data directory of member %s of cluster %x, and was not changed: %w",
 			in.Dir, member.Hex(), cluster, balsa.ErrDataDirNotEmpty)
 	}
-	names, err := datadir.Contents(in.FS, in.Dir)
+	isPlaceholder := func(name string) bool {
+		return datadir.IsNested(in.FS, in.Dir) && (name == datadir.SnapDir || name == datadir.StampName)
+	}
+	return checkOnly(in.Dir, func(name string) bool { return name == in.Work || isPlaceholder(name) })
+}
+
+// checkEmptyBeside checks the data directory around the member directory dir. It accepts the old files that Balsa keeps
+// there, because etcd's directory is empty once member/ is deleted.
+func checkEmptyBeside(dirs memberdir.Dirs, dir string) error {
+	if dir == dirs.Data {
+		return nil
+	}
+	return checkOnly(dirs.Data, func(name string) bool {
+		isKept := name == datadir.EtcdFilesDir || strings.HasPrefix(name, datadir.ReplacedPrefix)
+		isLinked := datadir.IsSameDir(filepath.Join(dirs.Data, name), filepath.Join(dir, name))
+		return name == datadir.EtcdDir || isKept || isLinked ||
+			datadir.IsSameDir(filepath.Join(dirs.Data, name), dirs.WAL)
+	})
+}
+
+func checkOnly(dir string, isAllowed func(name string) bool) error {
+	names, err := datadir.Contents(vfs.OS(), dir)
 	for _, name := range names {
-		if name != in.Work {
-			return fmt.Errorf("%s contains %q: %w", in.Dir, name, balsa.ErrDataDirNotEmpty)
+		if !isAllowed(name) {
+			return fmt.Errorf("%s contains %q: %w", dir, name, balsa.ErrDataDirNotEmpty)
 		}
 	}
 	return err

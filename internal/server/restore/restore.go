@@ -47,6 +47,8 @@ type Options struct {
 	Drill bool
 	// Named: see datadir.RestoredByName.
 	Named bool
+	// WALDir is the server's --wal-dir. It must not have a WAL.
+	WALDir string
 	// Staged means that config.Dir is the caller's own temporary directory, which the caller installs.
 	Staged bool
 
@@ -113,9 +115,6 @@ func (j *job) identify() (err error) {
 	}
 	if j.Named {
 		j.origin.Kind = datadir.RestoredByName
-	}
-	if j.origin.Kind != datadir.Recovered { // a survivor keeps its existing origin
-		err = errors.Join(err, datadir.BlockEtcd(vfs.OS(), j.dir))
 	}
 	return errors.Join(err, j.origin.Write(vfs.OS(), j.dir, r.Cluster))
 }

@@ -117,15 +117,16 @@ func TestInterruptedRestore(t *testing.T) {
 		t.Fatal(err)
 	}
 	rejected()
-	s, err := datadir.Inspect(vfs.OS(), config.Dir)
-	if s.Kind != datadir.Restoring || CheckNoManual(config.Dir) == nil {
+	s, err := datadir.InspectWithEtcd(vfs.OS(), config.Dir)
+	if s.Kind != datadir.Restoring || CheckNoManual(s.Dir) == nil {
 		t.Errorf("the directory is not marked: %v, %v", s.Kind, err)
 	}
 	// 0.3.0 restores in place. A kill before its last step leaves everything but the final identity.
+	check(t, os.RemoveAll(s.Dir))
 	killed := member(t, 1)
 	_, err = run(t.Context(), killed, o, applying(put("a"), put("a")))
 	for _, name := range []string{storeDir, "wal", "snapshots"} {
-		check(t, err, os.Rename(filepath.Join(killed.Dir, name), filepath.Join(config.Dir, name)))
+		check(t, err, os.Rename(filepath.Join(killed.Dir, "member", name), filepath.Join(config.Dir, name)))
 	}
 	partial := datadir.Manifest{
 		Identity: datadir.Identity{ClusterID: 1, Member: 1}, Former: []uint64{1}, Restoring: true,
@@ -185,7 +186,7 @@ func TestOriginAndDrill(t *testing.T) {
 		config := member(t, 1)
 		r, err := run(t.Context(), config, Options{Drill: drill, soleCopy: true}, applying(put("a")))
 		check(t, err)
-		s, err := datadir.Inspect(vfs.OS(), config.Dir)
+		s, err := datadir.InspectWithEtcd(vfs.OS(), config.Dir)
 		want := datadir.Origin{Kind: datadir.FromBackup, Revision: 2}
 		if s.Origin != want || s.ClusterID != r.Cluster ||
 			lineage.IsDrill(s.ClusterID) != drill || s.Kind != datadir.Usable {

@@ -35,9 +35,13 @@ func TestStoreWithAnotherName(t *testing.T) {
 			t.Fatalf("with %s: got %v, want %q", store, err, advice)
 		}
 	}
-	standard, other := filepath.Join(c.Dir, "store"), filepath.Join(c.Dir, "keys")
+	standard, other := filepath.Join(c.Dir, "member", "store"), filepath.Join(c.Dir, "keys")
 	expectAdvice(other, "has not opened the disk store in "+standard)
-	check(t, os.Rename(standard, other))
+	flat, err := disk.Open(disk.Options{Dir: filepath.Join(c.Dir, "store"), Logger: c.Logger})
+	if check(t, err); flat.State().Index != 1 {
+		t.Error("a program that expects a flat directory has not found the store")
+	}
+	check(t, flat.Close(), os.Rename(standard, other))
 	expectAdvice(standard, "rename it to "+standard)
 	second, err := FromSnapshot(t.Context(), member(t, 1), Snapshot{Path: c.Dir}, Options{})
 	if err != nil || second.Keys == 0 || second.Keys != first.Keys {

@@ -59,6 +59,9 @@ func (r *loadResult) anchorFiles() {
 // anchorDirs is anchorFiles for the directories, once their defaults are known.
 func (c *Server) anchorDirs() {
 	c.Config.Dir = absPath(c.Config.Dir)
+	if c.walDir != "" {
+		c.walDir = absPath(c.walDir)
+	}
 	if c.etcdDirs.wal != "" {
 		c.etcdDirs.wal = absPath(c.etcdDirs.wal)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/migration"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // etcdDirs are the directories that may hold a member's data, other than the one that Balsa opens.
@@ -45,7 +46,9 @@ func findEtcdDirs(values, file map[string]sourcedValue, getenv func(string) stri
 // hasData reports whether a directory is the data directory of Balsa or of etcd.
 func hasData(dir, walDir string) bool {
 	s, _ := migration.Inspect(dir, walDir)
-	return s.Member != 0 || s.Kind == datadir.Etcd || s.Kind == datadir.RollingBack
+	return s.Member != 0 || slices.Contains([]datadir.Kind{
+		datadir.Etcd, datadir.RollingBack, datadir.Moving, datadir.Swapped,
+	}, s.Kind)
 }
 
 // EtcdWALDir returns etcd's --wal-dir, or "".
@@ -66,7 +69,14 @@ func (c *Server) InspectDataDir() (datadir.State, error) {
 	if cause := c.checkStrayEtcd(state.Kind); cause != nil {
 		state.Kind, state.Err = datadir.StrayEtcd, cause
 	}
-	return state, nil
+	if state.Kind == datadir.Empty && c.walDir != "" { // without its link, the inspection has not seen it
+		var hasWAL bool
+		//mutant:false wal-without-its-member-taken-for-empty
+		if hasWAL, err = datadir.HasWAL(vfs.OS(), c.walDir); hasWAL {
+			state.Kind = datadir.Unidentified
+		}
+	}
+	return state, err
 }
 
 func (c *Server) checkStrayEtcd(kind datadir.Kind) error {
@@ -77,11 +87,6 @@ func (c *Server) checkStrayEtcd(kind datadir.Kind) error {
 	}
 	if kind != datadir.Empty {
 		return nil
-	}
-	_, member := os.Stat(filepath.Join(dir, datadir.EtcdDir))
-	if _, snap := os.Stat(etcddata.SnapDir(dir)); member == nil && snap != nil {
-		return Invalid("%s is etcd's data directory, but its db cannot be read: %v; put it back, or empty "+
-			"the directory", dir, snap)
 	}
 	if found, remedy := c.etcdDirs.find(); found != "" && !c.joins() {
 		return Invalid("%s, and this member would start empty in %s: %s, or move that directory away", found, dir,

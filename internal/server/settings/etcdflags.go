@@ -14,9 +14,8 @@ const (
 	unsupported                 // a warning: the feature is missing, but the cluster is as safe without it
 	// rejection is an error: the cluster would be less safe than configured, or would be a different cluster.
 	rejection
-	migrationOnly // a warning: only a migration and a rollback use it
-	silent        // nothing
-	renamedFlag   // no message: renamed maps it to the equivalent setting
+	silent      // nothing
+	renamedFlag // no message: renamed maps it to the equivalent setting
 )
 
 // etcdFlag is a flag that Balsa lacks, from etcd 3.7 or from an older version whose files and scripts are still in use.
@@ -60,7 +59,6 @@ var etcdFlags = func() map[string]etcdFlag {
 		experimental-txn-mode-write-with-shared-buffer experimental-bootstrap-defrag-threshold-megabytes
 		experimental-stop-grpc-service-on-defrag experimental-snapshot-catchup-entries
 		experimental-snapshot-catch-up-entries`)
-	add(etcdFlag{reaction: migrationOnly}, "wal-dir")
 	add(etcdFlag{reaction: unsupported}, `
 		socket-reuse-port socket-reuse-address
 		enable-log-rotation log-rotation-config-json enable-distributed-tracing distributed-tracing-address

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strings"
 
@@ -198,18 +197,6 @@ func ignoredAtRestart(err error) string {
 	return err.Error() + "; ignored, because the data directory already identifies this member"
 }
 
-// defaultDataDir sets the data directory if no setting does.
-func (c *Server) defaultDataDir() {
-	if c.Config.Dir == "" {
-		c.Config.Dir = c.Config.Name + ".balsa"
-		_, err := os.Lstat(c.Config.Dir) // an empty one may be the volume that is meant for the data
-		prefersEtcds := c.asEtcd && errors.Is(err, os.ErrNotExist)
-		if etcds := c.Config.Name + ".etcd"; prefersEtcds || !c.HasDataDir() && hasData(etcds, c.etcdDirs.wal) {
-			c.Config.Dir = etcds
-		}
-	}
-}
-
 // warnings returns warnings about settings that are valid, but probably unintended.
 func (c *Server) warnings() (warnings []string) {
 	if c.Config.UnsafeNoFsync {
@@ -234,6 +221,9 @@ func (c *Server) finishMember(values map[string]sourcedValue) error {
 		return Invalid("%s must not be empty", values["name"].where)
 	}
 	c.defaultDataDir()
+	if err := c.checkWALDir(); err != nil {
+		return err
+	}
 	if c.Config.HeartbeatInterval <= 0 || c.Config.ElectionTimeout < 5*c.Config.HeartbeatInterval {
 		return Invalid("--election-timeout (%v) must be at least five times --heartbeat-interval (%v)",
 			c.Config.ElectionTimeout, c.Config.HeartbeatInterval)

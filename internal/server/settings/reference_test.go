@@ -74,9 +74,8 @@ func etcdTable() string {
 		f := etcdFlags[name]
 		text := map[reaction]string{
 			noEffect: "warning: no effect in Balsa", unsupported: "warning: not supported yet",
-			migrationOnly: "warning: used only in a migration or a rollback",
-			rejection:     "error: " + f.advice,
-			renamedFlag:   "alias of the setting or feature gate in etcd 3.7",
+			rejection:   "error: " + f.advice,
+			renamedFlag: "alias of the setting or feature gate in etcd 3.7",
 		}[f.reaction]
 		names[text] = append(names[text], code(name))
 	}

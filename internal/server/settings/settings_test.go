@@ -101,9 +101,7 @@ func TestSettings(t *testing.T) {
 		{name: "etcd's flags", args: "--snapshot-count=5 --pre-vote --strict-reconfig-check=false " +
 			"--feature-gates=InitialCorruptCheck=true",
 			warn: "--pre-vote has no effect in Balsa: ignored; --snapshot-count has no effect in Balsa: ignored"},
-		{name: "etcd's variables", env: "ETCD_WAL_DIR=x ETCD_PORT_2379_TCP=x ETCDCTL_API=3",
-			warn: "ETCD_WAL_DIR is used only to find etcd's WAL, in a migration or a rollback: " +
-				"Balsa's WAL is in the data directory"},
+		{name: "etcd's variables", env: "ETCD_WAL_DIR=x ETCD_PORT_2379_TCP=x ETCDCTL_API=3"},
 		{name: "a variable that is misspelt", env: "BALSA_NAMEE=x",
 			warn: "BALSA_NAMEE is not a known setting (did you mean BALSA_NAME?): ignored"},
 		{name: "a wildcard address", args: "--listen-client-urls http://0.0.0.0:2379",
@@ -384,7 +382,7 @@ func TestEtcdFlags(t *testing.T) {
 
 func TestCheckDataDir(t *testing.T) {
 	etcd, empty, used := t.TempDir(), t.TempDir(), t.TempDir()
-	if err := os.MkdirAll(filepath.Join(etcd, "member", "wal"), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(etcd, "member", "wal", "0-0.wal"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(used, "x"), nil, 0o600); err != nil {

@@ -155,9 +155,6 @@ func checkEtcdFlags(values map[string]sourcedValue, bootstrapped bool) (warnings
 		switch f.reactionTo(g.value) {
 		case noEffect:
 			warnings = append(warnings, fmt.Sprintf("%s has no effect in Balsa: ignored", g.where))
-		case migrationOnly:
-			warnings = append(warnings, g.where+" is used only to find etcd's WAL, in a migration or a rollback: "+
-				"Balsa's WAL is in the data directory")
 		case unsupported:
 			warnings = append(warnings, fmt.Sprintf("%s is not supported yet: ignored", g.where))
 		case rejection:

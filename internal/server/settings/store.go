@@ -9,6 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // StoreDir is the subdirectory of the data directory that holds the disk store.
@@ -24,7 +25,8 @@ func (c *Server) ConfigureStore() (heapBytes int64) {
 	if c.storeCache == 0 {
 		c.storeCache = min(memory/8, storeCacheMax)
 	}
-	UseDiskStore(&c.Config, c.storeCache, c.memtableBytes())
+	useDiskStore(&c.Config, c.storeCache, c.memtableBytes(),
+		func() (string, error) { return datadir.MemberDir(vfs.OS(), c.Config.Dir) })
 	return max(c.storeCache/2+memtables*c.memtableBytes()-c.Config.OutsideBytes, 0)
 }
 
@@ -45,15 +47,27 @@ func (c *Server) openStoreAt(dir string) (kv.Disk, error) {
 // UseDiskStore configures a server for the disk store. cache and memtable are the sizes in bytes of the cache and of
 // each memtable.
 func UseDiskStore(c *server.Config, cache, memtable int64) {
+	dir := c.Dir
+	useDiskStore(c, cache, memtable, func() (string, error) { return datadir.Find(vfs.OS(), dir), nil })
+}
+
+// useDiskStore calls memberDir at each start, because the member's files may have moved.
+func useDiskStore(c *server.Config, cache, memtable int64, memberDir func() (string, error)) {
 	// The cache is split in half: cached keys give the fastest point reads, and cached blocks also serve ranges.
 	c.StoreCacheBytes = max(cache/2, 1)
 	options := disk.Options{
-		Dir: filepath.Join(c.Dir, StoreDir), EvidenceDir: filepath.Join(c.Dir, datadir.EvidenceDir,
-			StoreDir), Logger: c.Logger,
-		CacheBytes: max(cache/2, 1), MemtableBytes: memtable, UnsafeNoFsync: c.UnsafeNoFsync,
+		Logger: c.Logger, CacheBytes: max(cache/2, 1), MemtableBytes: memtable, UnsafeNoFsync: c.UnsafeNoFsync,
 	}
 	c.OutsideBytes = options.OutsideBytes()
-	c.OpenStore = func() (kv.Disk, error) { return disk.Open(options) }
+	c.OpenStore = func() (kv.Disk, error) {
+		dir, err := memberDir()
+		if err != nil {
+			return nil, err
+		}
+		o := options
+		o.Dir, o.EvidenceDir = filepath.Join(dir, StoreDir), filepath.Join(dir, datadir.EvidenceDir, StoreDir)
+		return disk.Open(o)
+	}
 }
 
 const (

@@ -43,6 +43,8 @@ var groups = []group{
 		textSetting("name", "default", "name of this member", func(c *Server) *string { return &c.Config.Name }),
 		textSetting("data-dir", "", "data directory (default NAME.balsa)",
 			func(c *Server) *string { return &c.Config.Dir }),
+		textSetting("wal-dir", "", "directory for the WAL, usually on its own disk (default: member/wal in --data-dir)",
+			func(c *Server) *string { return &c.walDir }),
 		wordSetting("store", "disk", "storage engine for the keys: disk or memory", []string{"disk", "memory"},
 			func(c *Server) *string { return &c.store }),
 		boolSetting("unsafe-no-fsync", "disable fsync, for tests only: a crash of the host loses acknowledged writes",
@@ -433,6 +435,7 @@ type Server struct {
 	// UncappedRequestBytes is --max-request-bytes, also above the maximum for writes.
 	UncappedRequestBytes int
 
+	walDir           string
 	etcdDirs         etcdDirs
 	compactionMode   string
 	compactHashCheck time.Duration // interval, if CompactHashCheck is on

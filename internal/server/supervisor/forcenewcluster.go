@@ -34,7 +34,7 @@ func forceNewCluster(ctx context.Context, c *settings.Server, dir *datadir.Locke
 	if err := dryRun(ctx, c, dir); err != nil {
 		return err
 	}
-	dataDir := balsa.Config{FS: dir, Dir: c.Config.Dir, TLS: c.Config.PeerTLS, Logger: c.Config.Logger}
+	dataDir := balsa.Config{FS: dir, Dir: dir.Dir, TLS: c.Config.PeerTLS, Logger: c.Config.Logger}
 	isIsolated := c.ForceNew && c.Config.ListenPeer == endpoint.Nowhere
 	if isIsolated { // an application reads a copy, whose cluster may be running
 		dataDir.Network = endpoint.NoNetwork{}
@@ -69,25 +69,25 @@ func dryRun(ctx context.Context, c *settings.Server, dir *datadir.Locked) (err e
 	stage := stagefs.New(cancelfs.New(ctx, dir))
 	defer stage.Discard()
 	if c.ForceNew {
-		_, err = host.ForceNewCluster(stage, c.Config.Dir, rand.Uint64()|1, func(host.Folder) error { return nil })
+		_, err = host.ForceNewCluster(stage, dir.Dir, rand.Uint64()|1, func(host.Folder) error { return nil })
 	} else {
-		err = host.ForgetNewCluster(stage, c.Config.Dir)
+		err = host.ForgetNewCluster(stage, dir.Dir)
 	}
 	if err != nil || !stage.Changed() {
 		return nil // forceNewCluster has the same error, or changes nothing
 	}
-	if f, err := balsa.InspectDataDir(balsa.Config{FS: dir, Dir: c.Config.Dir}); err == nil && f.Groups != nil {
+	if f, err := balsa.InspectDataDir(balsa.Config{FS: dir, Dir: dir.Dir}); err == nil && f.Groups != nil {
 		return fmt.Errorf("%s is the data directory of a host with many groups, not of a server: choose another with "+
 			"--data-dir", c.Config.Dir)
 	}
-	if err := dryRunRecovery(c, stage); err != nil {
+	if err := dryRunRecovery(c, stage, dir.Dir); err != nil {
 		return err
 	}
 	return dryRunListeners(ctx, c, dir)
 }
 
 // dryRunRecovery recovers the log, the snapshot and the store.
-func dryRunRecovery(c *settings.Server, stage vfs.FS) error {
+func dryRunRecovery(c *settings.Server, stage vfs.FS, dir string) error {
 	var machine host.Machine = nopStateMachine{}
 	if c.Config.OpenStore != nil {
 		disk, err := c.Config.OpenStore()
@@ -100,12 +100,12 @@ func dryRunRecovery(c *settings.Server, stage vfs.FS) error {
 		}
 		machine = nopDurableStateMachine{disk: disk}
 	}
-	id, err := host.ReadIdentity(stage, c.Config.Dir)
+	id, err := host.ReadIdentity(stage, dir)
 	if err != nil {
 		return err
 	}
 	h, err := host.Open(host.Config{
-		FS: stage, Dir: c.Config.Dir, ID: id.Member, ClusterID: id.ClusterID, Rand: rand.New(rand.NewPCG(1, 1)),
+		FS: stage, Dir: dir, ID: id.Member, ClusterID: id.ClusterID, Rand: rand.New(rand.NewPCG(1, 1)),
 	})
 	if err != nil {
 		return err

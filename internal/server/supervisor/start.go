@@ -39,6 +39,7 @@ func (s *starter) start(ctx context.Context) (Member, error) {
 	o.Settings = startup.Settings{Force: s.force, AutoRestore: s.Backup.AutoRestore && !onlyJoins, WasMember: s.hasRun}
 	o.Actions = startup.Actions{
 		Inspect: s.InspectDataDir, Migrate: s.migrate, Force: s.forceOnce, Restore: s.restore, Prepare: s.prepare,
+		Link: s.link, Move: s.move,
 	}
 	member, err := private.FuncsOf[*bootstrap.Member]().Open(ctx, c, o)
 	if err != nil {
@@ -56,19 +57,20 @@ func (s *starter) forceOnce(ctx context.Context, step startup.Step) error {
 
 func (s *starter) restore(ctx context.Context, _ startup.Step) (*startup.Survivor, error) {
 	return autorestore.Run(ctx, autorestore.Config{
-		Start: s.Bootstrap(), History: s.Backup.History, Waiting: s.notifier.Waiting,
+		Start: s.Bootstrap(), WALDir: s.Dirs().WAL, History: s.Backup.History, Waiting: s.notifier.Waiting,
 	})
 }
 
 // prepare brings a member's directory in line with the flags.
 func (s *starter) prepare(ctx context.Context, step startup.Step) error {
+	s.describeLayout(step.State.Dir)
 	if step.State.Forced && !s.ForceNew { // the flag works again after a start without it
 		if err := forceNewCluster(ctx, s.Server, step.Locked); err != nil {
 			return err
 		}
 	}
 	if s.InMemory() {
-		return restore.ForMemory(ctx, step.Locked, s.Config.Dir)
+		return restore.ForMemory(ctx, step.Locked, step.Locked.Dir)
 	}
 	return nil
 }

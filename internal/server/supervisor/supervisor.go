@@ -73,7 +73,7 @@ func (s *Supervisor) mayRestart(err error) bool {
 	switch kind := condition.Of(err); {
 	case kind == condition.Reverted || kind == condition.Superseded:
 		// If the mark could not be written, the member would run, and vote.
-		state, _ := datadir.Inspect(vfs.OS(), s.Config.Dir)
+		state, _ := datadir.Inspect(vfs.OS(), datadir.Find(vfs.OS(), s.Config.Dir))
 		return len(state.Reverts) > 0 && (kind == condition.Reverted || s.Config.AutoReplace)
 	case server.IsDiskFull(err), kind == condition.Corrupt, kind == condition.Unusable:
 		return true

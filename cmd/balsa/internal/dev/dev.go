@@ -16,6 +16,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
@@ -182,8 +185,9 @@ func (d *Cluster) Configs(logger *slog.Logger) []server.Config {
 		if d.removed(m.Name) {
 			continue // it stays in the list of initial members
 		}
+		dir, _ := datadir.MemberDir(vfs.OS(), filepath.Join(d.Dir, m.Name)) // the start reports an I/O error
 		c := server.Config{
-			Name: m.Name, Dir: filepath.Join(d.Dir, m.Name), ID: m.ID, ClusterID: server.ClusterID(ids),
+			Name: m.Name, Dir: dir, ID: m.ID, ClusterID: server.ClusterID(ids),
 			Members: members, Moved: true, ClusterName: "dev",
 			ListenClients: []string{d.clientAddress(i)}, Version: d.version, Logger: logger.With("member", m.Name),
 		}

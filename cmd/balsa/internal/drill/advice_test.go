@@ -322,7 +322,7 @@ func (d *drill) joinBy(join remedy.Step, moves []string, hosts ...*host) {
 
 // emptyBy runs the command for a fenced survivor, if there is one.
 func (d *drill) emptyBy(moves []string, h *host) {
-	state, _ := datadir.Inspect(vfs.OS(), h.data()) // it may have none
+	state, _ := datadir.Inspect(vfs.OS(), h.member()) // it may have none
 	commands := filter(moves, func(line string) bool { return isFor(line, h.memberID()) })
 	if len(commands) == 0 || state.Successor == 0 {
 		d.moveAside(h)
@@ -450,7 +450,7 @@ func (d *drill) abandonRestore(a advice) bool {
 	h := a.about[0]
 	d.stop(h)
 	d.logf("  delete %s on %s", a.File, h)
-	must(os.RemoveAll(filepath.Join(h.data(), a.File)))
+	must(os.RemoveAll(filepath.Join(h.member(), a.File)))
 	d.start(h)
 	return true
 }

@@ -91,7 +91,7 @@ func (d *drill) wipeRunning(h *host) {
 		d.destroy(func() {
 			// With --backup-auto-restore, the same process may have stopped the member and restored a new directory.
 			if d.sleep(3 * time.Second); h.server == h.wipedUnder && d.write(h) != nil &&
-				len(filesIn(filepath.Join(h.data(), datadir.WALDir))) == 0 {
+				len(filesIn(filepath.Join(h.member(), datadir.WALDir))) == 0 {
 				d.fail(nothingLost, "%s still acknowledges writes, which go to deleted files", h)
 			}
 		})
@@ -99,7 +99,7 @@ func (d *drill) wipeRunning(h *host) {
 }
 
 // The mount points, relative to the data directory.
-const dataMount, walMount = ".", datadir.WALDir
+const dataMount, walMount = ".", datadir.EtcdDir + "/" + datadir.WALDir
 
 func (d *drill) unmount(h *host, mountPoint string) {
 	at := filepath.Join(h.data(), mountPoint)
@@ -121,7 +121,7 @@ func (d *drill) mountOver(h *host) {
 		at := filepath.Join(h.data(), mountPoint)
 		d.reverted = d.reverted || d.hasServed(h)
 		_ = os.Rename(at, volume+".hidden") // a wipe may have removed it
-		must(os.Rename(volume, at))
+		must(os.MkdirAll(filepath.Dir(at), 0o700), os.Rename(volume, at))
 		h.intact, h.disturbed, h.hasFile = false, true, exists(filepath.Join(h.data(), operatorFile))
 		clear(h.unmounted)
 	}
@@ -129,7 +129,7 @@ func (d *drill) mountOver(h *host) {
 
 // hasServed reports whether a host has been a member with the directory that it has now.
 func (d *drill) hasServed(h *host) bool {
-	return d.mayFork() || len(filesIn(filepath.Join(h.data(), datadir.WALDir))) > 0
+	return d.mayFork() || len(filesIn(filepath.Join(h.member(), datadir.WALDir))) > 0
 }
 
 // mount mounts what is missing on the hosts, and restarts them.
@@ -234,7 +234,7 @@ func (d *drill) corrupt(h *host) {
 		case 4:
 			d.logf("  run rm -r wal/* wal-summary on %s", h)
 			for _, path := range files {
-				if strings.HasPrefix(path, filepath.Join(h.data(), datadir.WALDir)) {
+				if strings.HasPrefix(path, filepath.Join(h.member(), datadir.WALDir)) {
 					must(os.Remove(path))
 				}
 			}
@@ -256,13 +256,13 @@ func (d *drill) corrupt(h *host) {
 // foreignStore gives a member the store of another one, or an old one of its own.
 func (d *drill) foreignStore(h *host) {
 	from := pick(d, d.members)
-	if len(from.copies) == 0 || from == h || !exists(filepath.Join(h.data(), datadir.StoreDir)) {
+	if len(from.copies) == 0 || from == h || !exists(filepath.Join(h.member(), datadir.StoreDir)) {
 		return
 	}
 	d.logf("  give %s the store of a disk snapshot of %s", h, from)
-	store := filepath.Join(h.data(), datadir.StoreDir)
+	store := filepath.Join(h.member(), datadir.StoreDir)
 	d.destroy(func() {
-		must(os.RemoveAll(store), copyTree(filepath.Join(from.copies[0].dir, datadir.StoreDir), store))
+		must(os.RemoveAll(store), copyTree(filepath.Join(from.copies[0].dir, datadir.EtcdDir, datadir.StoreDir), store))
 	})
 	h.corrupted, d.everCorrupted = true, true
 }

@@ -68,12 +68,17 @@ type diskSnapshot struct {
 }
 
 func (h *host) identity() []byte {
-	b, _ := os.ReadFile(filepath.Join(h.data(), datadir.IdentityName)) // it may have none
+	b, _ := os.ReadFile(filepath.Join(h.member(), datadir.IdentityName)) // it may have none
 	return b
 }
 
+func (h *host) member() string {
+	dir, _ := datadir.MemberDir(vfs.OS(), h.data())
+	return dir
+}
+
 func (h *host) memberID() string {
-	state, _ := datadir.Inspect(vfs.OS(), h.data()) // it may have none
+	state, _ := datadir.Inspect(vfs.OS(), h.member()) // it may have none
 	return state.Member.Hex()
 }
 

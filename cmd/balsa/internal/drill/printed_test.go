@@ -70,7 +70,7 @@ func (d *drill) runInShell(h *host, line string) {
 	d.logf("  %s$ %s", h, line)
 	sh := exec.Command("/bin/sh", "-c", d.withRoot(line, h.dir))
 	sh.Env = []string{"PATH=/usr/bin:/bin"}
-	if !strings.Contains(sh.Args[2], "cd "+h.data()+" ") { // this shell is not simulated
+	if !strings.Contains(sh.Args[2], "cd "+h.member()+" ") { // this shell is not simulated
 		d.fail(adviceWorks, "the command is not for the data directory of %s", h)
 	}
 	if out, err := sh.CombinedOutput(); err != nil {

@@ -234,7 +234,7 @@ func (d *drill) checkMembers() {
 		if bytes.Equal(h.identity(), h.revertedTo) && !d.mayFork() && !hadToResume {
 			d.fail(greenIsTrue, "%s serves from a reverted directory", h)
 		}
-		if state, _ := datadir.Inspect(vfs.OS(), h.data()); d.isFromEtcd && !h.corrupted && !state.BlocksEtcd {
+		if state, _ := datadir.Inspect(vfs.OS(), h.member()); d.isFromEtcd && !h.corrupted && !state.BlocksEtcd {
 			d.fail(nothingLost, "etcd would bootstrap an empty cluster in the data directory of %s", h)
 		}
 	}

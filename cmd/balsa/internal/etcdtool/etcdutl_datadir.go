@@ -11,12 +11,13 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/vfs"
-	"github.com/spf13/cobra"
 )
 
 func dbOf(dataDir string) string { return filepath.Join(etcddata.SnapDir(dataDir), "db") }
@@ -37,7 +38,7 @@ func sourceOf(path string) string {
 }
 
 func checkStopped(dir string) error {
-	lock, err := datadir.Lock(vfs.OS(), dir)
+	lock, err := datadir.Lock(vfs.OS(), datadir.Find(vfs.OS(), dir))
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func isSnapshot(source string) bool {
 		return err == nil
 	}
 	return !info.IsDir() || etcddata.IsDir(source) ||
-		slices.ContainsFunc([]string{datadir.IdentityName, datadir.WALDir}, has)
+		slices.ContainsFunc([]string{datadir.IdentityName, datadir.WALDir, datadir.EtcdDir}, has)
 }
 
 func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags, f *archiveFlags) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // printApplied prints no server command. A data directory does not record the settings for TLS, authentication and
@@ -31,7 +32,7 @@ func printApplied(a *cli.App, p *recovery.Plan, member recovery.ID, dir string) 
 		return
 	}
 	fmt.Fprintf(a.Stdout, "It has %s at revision %d. Its old files are in %s.\n\n", counted(store.Keys, "key"),
-		p.Revision, filepath.Join(dir, offline.OldFiles(p)))
+		p.Revision, filepath.Join(datadir.Find(vfs.OS(), dir), offline.OldFiles(p)))
 	urls := shell.Quote(cmp.Or(strings.Join(self.ClientURLs, ","), "CLIENT-URL"))
 	check := "Check the cluster, and take a backup"
 	if store.Auth || strings.Contains(urls, "s://") {
@@ -69,7 +70,8 @@ func emptyStep(p *recovery.Plan) string {
 // vanish with a container. Certificates and configuration files stay, or the member could not start as usual. So does
 // the WAL's directory, which may be a mount point or a link to another disk.
 func moveCommand(dir, name string) string {
-	files := append(datadir.Entries(), datadir.EtcdDir, datadir.EtcdFilesDir, datadir.Restore.Work)
+	files := append(datadir.Entries(), datadir.EtcdDir, datadir.EtcdFilesDir, datadir.Restore.Work,
+		datadir.SnapDir, datadir.StampName)
 	files[slices.Index(files, datadir.WALDir)] = datadir.Segments
 	const format = `(cd %s && mkdir -m 700 %s %[2]s/%s && for f in %s; do [ ! -e $f ] || mv $f %[2]s/$f || exit; done)`
 	return fmt.Sprintf(format, shell.Path(dir), name, datadir.WALDir, strings.Join(files, " "))

@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/balsa-raft/balsa/vfs"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
@@ -29,7 +31,7 @@ import (
 )
 
 // restoreSettings are the server settings that identify the member and the new cluster.
-var restoreSettings = []string{"name", "data-dir", "initial-cluster", "initial-cluster-token",
+var restoreSettings = []string{"name", "data-dir", "wal-dir", "initial-cluster", "initial-cluster-token",
 	"initial-advertise-peer-urls", "store", "config-file"}
 
 // restoreFlags has the flags of a restore that are not server settings.
@@ -144,8 +146,22 @@ func (r *restoreFlags) newMember(a *cli.App, cmd *cobra.Command) (*newMember, er
 	if err != nil {
 		return nil, cli.WithExitCode(err)
 	}
-	options.Memory = c.InMemory()
+	options.Memory, options.WALDir = c.InMemory(), unusedWALDir(a, c)
 	return &newMember{c, config, options}, nil
+}
+
+// unusedWALDir returns --wal-dir, unless it has a WAL. The settings may be those of a server that is still running.
+func unusedWALDir(a *cli.App, c *settings.Server) string {
+	dir := c.Dirs().WAL
+	if dir == "" {
+		return ""
+	}
+	if isEmpty, _ := datadir.IsEmptyVolume(vfs.OS(), dir); !isEmpty {
+		fmt.Fprintf(a.Stderr, "Warning: --wal-dir %s is not empty: move its files away before the restored member "+
+			"starts with it\n", dir)
+		return ""
+	}
+	return dir
 }
 
 func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFlags) error {
@@ -221,7 +237,7 @@ func (m *newMember) create(ctx context.Context, a *cli.App, progress *byteProgre
 	if err != nil {
 		return restore.Result{}, err
 	}
-	if err := offline.RestoreOwner(m.config.Dir, ""); err != nil { // a container's root may lack CAP_CHOWN
+	if err := offline.RestoreOwner(m.config.Dir, o.WALDir); err != nil { // a container's root may lack CAP_CHOWN
 		first, _, _ := strings.Cut(err.Error(), "\n") // there is one line for each file
 		fmt.Fprintf(a.Stderr, "Warning: failed to give the restored files to the directory's owner: %s\n", first)
 	}
@@ -250,7 +266,7 @@ func dirInUse(err error) error {
 func chownCommand(dir string) string {
 	command := "chown -R USER: " + shell.Path(dir)
 	for _, name := range datadir.Volumes() {
-		link := filepath.Join(dir, name)
+		link := filepath.Join(datadir.Find(vfs.OS(), dir), name)
 		if _, notLink := os.Readlink(link); notLink != nil {
 			continue
 		}

@@ -140,7 +140,8 @@ func (r *rollback) install(ctx context.Context, d *offline.Dir, state datadir.St
 	}
 	var build func(dir string) (string, error)
 	// A quorum with identical data has every acknowledged write, but only if none of its members has lost data.
-	switch intact := err == nil && state.Kind == datadir.Usable && !state.Replacing; {
+	isUsable := state.Kind == datadir.Usable || state.Kind == datadir.Moving
+	switch intact := err == nil && isUsable && !state.Replacing; {
 	case r.from != "":
 		build = func(dir string) (string, error) { return r.buildFromFile(ctx, dir) }
 	case d == nil, intact && report.Migrated: // it has never served as Balsa
@@ -150,9 +151,9 @@ func (r *rollback) install(ctx context.Context, d *offline.Dir, state datadir.St
 		return errors.Join(err, cli.InputError("%s may lack acknowledged writes: save another member's data with "+
 			`"balsa data salvage", and pass that file in --from on all hosts`, state.Dir))
 	}
-	result, err := migration.RollBack(state.Dir, r.server.EtcdWALDir(), build)
+	result, err := migration.RollBack(r.server.Config.Dir, r.server.EtcdWALDir(), build)
 	if err == nil {
-		err = offline.RestoreOwner(state.Dir, r.server.EtcdWALDir())
+		err = offline.RestoreOwner(r.server.Config.Dir, r.server.EtcdWALDir())
 	}
 	if err == nil {
 		fmt.Fprintf(r.Stdout, "%s\nStart etcd once all hosts are rolled back.\n", result)
@@ -271,6 +272,10 @@ func (r *rollback) build(
 		"--initial-cluster", strings.Join(cluster, ","), "--initial-cluster-token", token).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w\n%s", r.etcdutl, err, output)
+	}
+	if !etcddata.IsDir(restored) {
+		return "", cli.InputError("%s has not created etcd's files, and may be a link to Balsa: pass etcd's own "+
+			"program in --etcdutl", r.etcdutl)
 	}
 	result := fmt.Sprintf("etcd starts at revision %d, with the token %s. All hosts must print the same token.",
 		revision, token)

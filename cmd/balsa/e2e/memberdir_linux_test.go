@@ -1,0 +1,178 @@
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
+)
+
+// runbook is a single server whose directory is changed between its runs.
+type runbook struct {
+	t *testing.T
+	*process
+}
+
+func newRunbook(t *testing.T) runbook {
+	t.Parallel()
+	p := newTestCluster(t).make("--unsafe-no-fsync")
+	p.SetFlag("--initial-advertise-peer-urls", p.Peer)
+	return runbook{t, p}
+}
+
+func (r runbook) path(name string) string { return filepath.Join(filepath.Dir(r.Dir), name) }
+
+// sh runs a script beside the data directory, which is m0.
+func (r runbook) sh(script string) {
+	r.t.Helper()
+	cmd := exec.Command("sh", "-exc", script)
+	cmd.Dir = r.path("")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		r.t.Fatalf("%v: %s", err, out)
+	}
+}
+
+func (r runbook) balsa(args ...string) string {
+	r.t.Helper()
+	got := try(r.t, "", args...)
+	if got.code != cli.ExitOK {
+		r.t.Fatalf("%q: %+v", args, got)
+	}
+	return strings.TrimSpace(got.out)
+}
+
+// run starts the server, expects a value, writes the next, saves the snapshot NEXT.db, and stops the server.
+func (r runbook) run(want, next string) {
+	r.t.Helper()
+	r.start(r.t)
+	r.awaitReady(r.t)
+	if got := r.balsa("--endpoints", r.Client, "get", "k", "--print-value-only"); got != want {
+		r.t.Fatalf("got the value %q, want %q", got, want)
+	}
+	r.balsa("--endpoints", r.Client, "put", "k", next)
+	r.balsa("--endpoints", r.Client, "snapshot", "save", r.path(next+".db"))
+	noError(r.t, r.Stop())
+}
+
+func (r runbook) fails(code int, text string) {
+	r.t.Helper()
+	if got := r.end(r.t); got != code || !strings.Contains(r.Log.String(), text) {
+		r.t.Fatalf("got exit code %d, want %d and %q:\n%s", got, code, text, r.Log.Tail())
+	}
+}
+
+func (r runbook) restore(from, to string, more ...string) {
+	r.t.Helper()
+	r.balsa(append([]string{"snapshot", "restore", r.path(from), "--data-dir", r.path(to), "--name", r.Name,
+		"--initial-advertise-peer-urls", r.Peer}, more...)...)
+}
+
+const looksLikeEtcd = `[ "$(ls -A m0)" = member ]; [ -f m0/member/snap/db ]; [ -f m0/member/wal/*.wal ]`
+
+func TestMemberDirIsTheMember(t *testing.T) {
+	r := newRunbook(t)
+	r.run("", "a")
+	r.sh(looksLikeEtcd + "; mv m0/member a")
+	r.run("", "b")
+	r.sh("rm -r m0/member; cp -r a m0/member")
+	r.run("a", "c")
+	r.restore("b.db", "new")
+	r.restore("m0/member", "from-dir")
+	r.sh("rm -r m0/member; mv new/member m0;" + looksLikeEtcd)
+	r.run("b", "d")
+	r.sh("rm -r m0/member/*; mv from-dir/member/* m0/member")
+	r.run("c", "e")
+}
+
+func TestPlaceholderIsNoBackup(t *testing.T) {
+	r := newRunbook(t)
+	r.run("", "a")
+	r.start(t)
+	r.awaitReady(t)
+	r.sh("cp m0/member/snap/db copy")
+	noError(t, r.Stop())
+	if got := try(t, "", "snapshot", "status", r.path("copy")); !strings.Contains(got.err, "has no data") {
+		t.Errorf("the status of a placeholder: %+v", got)
+	}
+	r.sh("cp copy m0/member/snap/db")
+	r.fails(cli.ExitInput, "nothing was restored")
+	r.sh("cp a.db m0/member/snap/db")
+	r.fails(cli.ExitInput, "a db of etcd")
+	r.sh("rm m0/member/snap/db")
+	r.run("a", "b")
+	r.sh(looksLikeEtcd + "; rm -r m0; mkdir -p m0/member/snap; cp copy m0/member/snap/db")
+	r.fails(cli.ExitInput, "not the member's data")
+}
+
+func TestWALDir(t *testing.T) {
+	r := newRunbook(t)
+	r.SetFlag("--wal-dir", r.path("disk/wal"))
+	r.run("", "a")
+	r.sh(`ls disk/wal/wal-0*; [ -z "$(find m0 -name 'wal-0*')" ]; mv disk other`)
+	r.SetFlag("--wal-dir", r.path("other/wal"))
+	r.run("a", "b")
+	r.balsa("data", "check", r.Dir)
+	r.sh("rm -r m0/member")
+	r.fails(22, "no identity")
+	r.restore("a.db", "new", "--wal-dir", r.path("new-wal"))
+	r.sh("mv new/member m0")
+	r.fails(22, "another member's data directory")
+	r.sh("rm -r other/wal; mv new-wal other/wal")
+	r.run("a", "c")
+}
+
+// TestFlatDirectory starts on a restored directory of 0.5.0, whose WAL is on another disk.
+func TestFlatDirectory(t *testing.T) {
+	long.Test(t)
+	r := newRunbook(t)
+	old, today := released.Named(t, "0.5.0").Build(t, "./cmd/balsa"), r.Binary
+	r.run("", "a")
+	r.sh("rm -r m0; mkdir m0 disk; ln -s ../disk m0/wal; " + old +
+		" snapshot restore a.db --data-dir m0 --name m0 --initial-advertise-peer-urls " + r.Peer)
+	for _, r.Binary = range []string{old, today, old, today} {
+		r.sh("rm -rf stale; cp -r m0/member stale")
+		r.run("a", "a")
+	}
+	r.sh("cp -rL m0 flat; rm -r m0/member; cp -r stale m0/member")
+	r.fails(cli.ExitInput, "nothing was restored")
+	r.sh("rm m0/member/snap; touch m0/move-to-member")
+	r.run("a", "b")
+	r.sh(`[ "$(echo m0/*)" = "m0/member m0/wal" ]; ls disk/wal-0*`)
+
+	r.Binary = old
+	r.fails(cli.ExitInput, "etcd's data directory")
+	r.SetFlag("--data-dir", r.path("m0/member"))
+	r.run("b", "c")
+	r.Binary = today
+	r.run("c", "d")
+	r.SetFlag("--data-dir", r.path("m0"))
+	r.run("d", "e")
+
+	r.sh("rm -r m0; mkdir m0; cp -r stale m0/member")
+	r.fails(cli.ExitInput, "not the member's data")
+	r.restore("c.db", "new")
+	r.sh("rm -r m0 flat/member; mv flat m0; mv new/member m0")
+	r.run("c", "f")
+	r.sh("mv m0/replaced-* old;" + looksLikeEtcd)
+	r.balsa("data", "check", r.path("old"))
+}
+
+// TestReplacedFlatDirectory: the new member is in member/.
+func TestReplacedFlatDirectory(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := startClusterOf(t, released.Named(t, "0.5.0").Build(t, "./cmd/balsa"), "--auto-replace")
+	r := runbook{t, c.processes[0]}
+	c.do("put", "k", "a")
+	noError(t, r.Stop())
+	noError(t, os.Remove(r.path("m0/identity")))
+	noError(t, os.RemoveAll(r.path("m0/mirror")))
+	r.Binary = binary(t)
+	r.run("a", "b")
+	r.sh(looksLikeEtcd + "; ls m0/member/corrupt/replaced/wal/wal-0*")
+}

@@ -1,0 +1,112 @@
+package datadir
+
+import (
+	"path"
+
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+const etcdSegments = EtcdDir + "/wal/[0-9]*.wal"
+
+func (s *State) readServerFiles(fsys vfs.FS) {
+	if body, err := ownerFile.Read(fsys, path.Join(s.Dir, StoreDir)); err == nil {
+		s.StoreOwner = identityOf(body)
+	}
+	dataDir := dataDirOf(fsys, s.Dir)
+	s.BlocksEtcd = findPlaceholder(fsys, dataDir) != ""
+	s.HasEtcdDir = HasEtcdDB(fsys, dataDir)
+	s.HasEtcdFiles = s.HasEtcdFiles || isPresent(fsys, path.Join(dataDir, EtcdFilesDir))
+}
+
+// InspectWithEtcd inspects the MemberDir of a server's data directory, and compares it with the rest. The kinds that
+// this adds hide the state of Balsa's own files, which the tools for a stopped member need.
+func InspectWithEtcd(fsys vfs.FS, dataDir string) (State, error) {
+	dir, err := MemberDir(fsys, dataDir)
+	if err != nil {
+		return State{}, err
+	}
+	s, err := Inspect(fsys, dir)
+	if err != nil || s.Kind == RollingBack {
+		return s, err
+	}
+	s.DetectEtcd(fsys, dataDir)
+	s.DetectSwap(fsys)
+	if s.Kind == Usable && dir == dataDir && s.isDueToMove(fsys) {
+		s.Kind = Moving
+	}
+	return s, nil
+}
+
+// DetectEtcd sets the kinds Etcd, Mixed and StrayEtcd.
+func (s *State) DetectEtcd(fsys vfs.FS, dataDir string) {
+	// An application may have files of its own with the names of these directories, so not every error counts.
+	_, errSnap := fsys.List(path.Join(Nested(dataDir), SnapDir))
+	hasEtcdWAL, _ := hasFile(fsys, dataDir, etcdSegments)
+	isHalfMigrated := s.HasEtcdFiles && IsMigrating(fsys, dataDir)
+	switch {
+	//mutant:false etcd-directory-taken-for-empty
+	case s.Member == 0 && (s.HasEtcdDir || isHalfMigrated):
+		s.Kind = Etcd
+	case s.HasEtcdDir && s.Dir != dataDir:
+		s.Kind = Mixed
+		s.Err = invalid("%s has both Balsa's data and a db of etcd, in %s: to keep Balsa's, move that file away; to "+
+			`use the db, restore it into a new directory with "balsa snapshot restore"`, s.Dir, dbName)
+	case s.HasEtcdDir:
+		s.Kind = Mixed
+		s.Err = invalid("%s has both Balsa's data and etcd's, which is in member/: to keep Balsa's, move member/ "+
+			"away; to convert etcd's, move everything else out of the directory", s.Dir)
+	//mutant:false unreadable-etcd-directory-taken-for-empty
+	case s.Kind == Empty && isHidden(errSnap):
+		s.Kind = StrayEtcd
+		s.Err = invalid("%s is etcd's data directory, but its db cannot be read: %v; give this user access to all "+
+			"of its files", dataDir, errSnap)
+	case s.Kind == Empty && hasEtcdWAL:
+		s.Kind = StrayEtcd
+		s.Err = invalid("%s is etcd's data directory, but its db cannot be read: put member/snap back, or empty the "+
+			"directory", dataDir)
+	}
+}
+
+// DetectSwap sets the kinds Swapped and Mixed if an operator has replaced EtcdDir or its placeholder, and a start of
+// the inspected member would ignore that.
+func (s *State) DetectSwap(fsys vfs.FS) {
+	if s.HasEtcdDir || s.Kind == Etcd || s.Kind == Moving {
+		return
+	}
+	nested := Nested(s.Dir)
+	switch hasOther := s.hasSecondMember(fsys); {
+	//mutant:true 2 old-copy-of-member-displaces-the-data
+	case hasOther && isFreshRestore(fsys, nested):
+		s.Kind = Swapped
+	case hasOther:
+		s.Kind = Mixed
+		s.Err = invalid("%s has the data of two members, one of them in member/: to use that one, move everything "+
+			"else out of the directory; to use the other, move member/ away", s.Dir)
+	case s.BlocksEtcd && HasRun(fsys, s.Dir) && !isPresent(fsys, path.Join(s.Dir, MoveName)):
+		if err := checkPlaceholder(fsys, s.Dir); err != nil {
+			s.Kind, s.Err = Mixed, err
+		}
+	}
+}
+
+// hasSecondMember reports whether a flat directory has another server's files in its EtcdDir.
+func (s State) hasSecondMember(fsys vfs.FS) bool {
+	nested := Nested(s.Dir)
+	inner, _ := fsys.List(nested)
+	if !hasAny(inner, IdentityName, MirrorDir, Restore.Work) || !hasAny(inner, SnapDir, StampName, Restore.Work) {
+		return false
+	}
+	other, _ := ReadManifest(fsys, nested)
+	isOwn := other.Member == 0 || other.Identity == s.Identity
+	return !isOwn || !isPresent(fsys, path.Join(s.Dir, MoveName))
+}
+
+// isDueToMove reports whether a flat directory is marked, or has a new member, which no older release has run.
+func (s State) isDueToMove(fsys vfs.FS) bool {
+	return isPresent(fsys, path.Join(s.Dir, MoveName)) || isUnstarted(fsys, s.Dir) && !IsNested(fsys, s.Dir)
+}
+
+// IsMigrating reports whether a migration from etcd is committed, and has not moved all files into place.
+func IsMigrating(fsys vfs.FS, dir string) bool {
+	return isPresent(fsys, path.Join(dir, Migration.Filling))
+}

@@ -1,0 +1,207 @@
+package datadir
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"path"
+	"strings"
+
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// A placeholder is a text file at the path of etcd's db or, in a flat directory, of the db's directory. Without it, an
+// etcd that is started there by mistake bootstraps an empty cluster. 0.1.0 and 0.2.0 do not start there either.
+
+const (
+	placeholderStart = "This data directory belongs to Balsa."
+	placeholderText  = placeholderStart + " This file keeps etcd from starting an empty cluster here.\n" +
+		"To return to etcd, see docs/operate/migrate-from-etcd.md.\n"
+	stampPrefix = "This file has no data, and a copy of it is not a backup.\nStamp: "
+
+	// dbBytesMin is one page. Every db of etcd is larger, and every placeholder smaller.
+	dbBytesMin = 4096
+)
+
+// placeholderStamp tells a placeholder from its earlier copies, and from those of other members. Releases up to 0.5.0
+// write none, which counts as zero.
+type placeholderStamp struct {
+	owner uint64 // the incarnation that has written the first stamp
+	count uint64
+}
+
+// stampFile has the last stamp that is known to be in the placeholder: its fields, u64 each. Like the placeholder, it
+// stays when the member is replaced.
+var stampFile = File{Name: StampName, Noun: "a stamp", Magic: "BALSAPS1", BodyBytes: 16}
+
+func (s placeholderStamp) body() []byte {
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, s.owner), s.count)
+}
+
+func stampOf(body []byte) placeholderStamp {
+	return placeholderStamp{binary.LittleEndian.Uint64(body), binary.LittleEndian.Uint64(body[8:])}
+}
+
+func (s placeholderStamp) text() string {
+	return placeholderText + stampPrefix + hex.EncodeToString(stampFile.Encode(s.body())) + "\n"
+}
+
+// parseStamp fails for a placeholder that is corrupt.
+func parseStamp(text string) (_ placeholderStamp, ok bool) {
+	_, digits, _ := strings.Cut(text, stampPrefix)
+	content, _ := hex.DecodeString(strings.TrimSpace(digits)) // the checksum fails too
+	body, err := stampFile.decode(content)
+	if err != nil {
+		return placeholderStamp{}, text == placeholderText
+	}
+	return stampOf(body), true
+}
+
+// readStart returns the start of a file, which is longer than dbBytesMin if the file is, or "" after any error.
+func readStart(fsys vfs.FS, name string) string {
+	content, _ := (&File{Name: name, BodyBytes: dbBytesMin}).readIn(fsys, "")
+	return string(content)
+}
+
+// IsPlaceholder reports whether a file that starts with this text is a placeholder.
+func IsPlaceholder(start string) bool { return strings.HasPrefix(start, placeholderStart) }
+
+// HasEtcdDB reports whether a data directory has the directory of etcd's db, and not only Balsa's placeholder there.
+func HasEtcdDB(fsys vfs.FS, dataDir string) bool {
+	nested := Nested(dataDir)
+	if !isDir(fsys, path.Join(nested, SnapDir)) {
+		return false
+	}
+	db := readStart(fsys, path.Join(nested, dbName))
+	if names, _ := fsys.List(nested); hasAny(names, IdentityName, MirrorDir) { // its placeholder may be corrupt
+		return len(db) >= dbBytesMin
+	}
+	return !IsPlaceholder(db)
+}
+
+// findPlaceholder returns the path of a data directory's placeholder, or "".
+func findPlaceholder(fsys vfs.FS, dataDir string) string {
+	name := path.Join(Nested(dataDir), SnapDir)
+	if isDir(fsys, name) {
+		name = path.Join(Nested(dataDir), dbName)
+	} else if !IsPlaceholder(readStart(fsys, name)) && !isPresent(fsys, path.Join(dataDir, StampName)) {
+		return "" // an application may have a file of its own with this name
+	}
+	if !isPresent(fsys, name) || HasEtcdDB(fsys, dataDir) {
+		return ""
+	}
+	return name
+}
+
+// BlockEtcd creates the placeholders for a member directory that has none.
+func BlockEtcd(fsys vfs.FS, dir string) error {
+	text := placeholderText
+	if last, _ := lastStamp(fsys, dir); last.count > 0 { // otherwise the new placeholder would be stale
+		text = last.text()
+	}
+	if IsNested(fsys, dir) {
+		return createPlaceholders(fsys, dir, text)
+	}
+	if findPlaceholder(fsys, dir) != "" {
+		return nil
+	}
+	return createInDir(fsys, Nested(dir), SnapDir, text)
+}
+
+// createPlaceholders creates the files by which deployers recognize a member of etcd.
+func createPlaceholders(fsys vfs.FS, dir, text string) error {
+	// First, because only this file stops etcd while the placeholder of a flat directory is replaced.
+	if err := createInDir(fsys, path.Join(dir, WALDir), WALPlaceholderName, placeholderText); err != nil {
+		return err
+	}
+	snap := path.Join(dir, SnapDir)
+	if IsPlaceholder(readStart(fsys, snap)) {
+		if err := RemoveAll(fsys, snap); err != nil {
+			return err
+		}
+	}
+	return createInDir(fsys, snap, path.Base(dbName), text)
+}
+
+// createInDir creates a placeholder and its directory in one step. After a crash, the directory alone would look like
+// etcd's, with a lost db.
+func createInDir(fsys vfs.FS, dir, name, text string) error {
+	if has, err := exists(fsys, path.Join(dir, name)); has || err != nil {
+		return err
+	}
+	write := func(in string) error {
+		return errors.Join(fsys.MkdirAll(in), WriteFile(fsys, path.Join(in, name), strings.NewReader(text)))
+	}
+	if isPresent(fsys, dir) {
+		return write(dir)
+	}
+	if err := write(dir + ".tmp"); err != nil {
+		return err
+	}
+	return Move(fsys, dir+".tmp", dir)
+}
+
+// lastStamp returns what a member directory has recorded. Without a record, only its own incarnation is known.
+func lastStamp(fsys vfs.FS, dir string) (placeholderStamp, error) {
+	if body, err := stampFile.Read(fsys, dir); err == nil {
+		return stampOf(body), nil
+	}
+	m, err := ReadManifest(fsys, dir)
+	return placeholderStamp{owner: m.Incarnation}, err
+}
+
+// StampPlaceholder makes all copies of a member's placeholder stale. It creates one that is missing, unless the
+// directory is flat and has never had one.
+func StampPlaceholder(fsys vfs.FS, dir string) error {
+	dataDir := dataDirOf(fsys, dir)
+	needsOne := dataDir != dir || isPresent(fsys, path.Join(dir, StampName))
+	if needsOne && !HasEtcdDB(fsys, dataDir) {
+		if err := BlockEtcd(fsys, dir); err != nil {
+			return err
+		}
+	}
+	name := findPlaceholder(fsys, dataDir)
+	if name == "" {
+		return nil
+	}
+	s, err := lastStamp(fsys, dir)
+	if err != nil {
+		return err
+	}
+	s.count++
+	if err := WriteFile(fsys, name, strings.NewReader(s.text())); err != nil {
+		return err
+	}
+	return stampFile.Write(fsys, dir, s.body())
+}
+
+// checkPlaceholder fails if a member's placeholder was overwritten with an earlier copy, or with another member's.
+func checkPlaceholder(fsys vfs.FS, dir string) error {
+	name := findPlaceholder(fsys, dataDirOf(fsys, dir))
+	if name == "" {
+		return nil
+	}
+	found, isIntact := parseStamp(readStart(fsys, name))
+	last, err := lastStamp(fsys, dir)
+	isForeign := found != placeholderStamp{} && found.owner != last.owner
+	isStale := found.count < last.count
+	//mutant:true swapped-placeholder-hides-a-restore
+	if err != nil || !isIntact || !isForeign && !isStale {
+		return nil
+	}
+	return invalid("%s was replaced with an earlier copy or with another member's, but it is only a placeholder, so "+
+		"nothing was restored. The member's data is in %s: to start with that, delete the placeholder; to restore a "+
+		`snapshot, move that directory away, and run "balsa snapshot restore"`, name, dir)
+}
+
+// HasOwnPlaceholder reports whether a member's placeholder is in place.
+func HasOwnPlaceholder(fsys vfs.FS, dir string) bool {
+	return findPlaceholder(fsys, dataDirOf(fsys, dir)) != "" && checkPlaceholder(fsys, dir) == nil
+}
+
+// LonePlaceholderError is the error for a server that would bootstrap a cluster beside a placeholder.
+func (s State) LonePlaceholderError() error {
+	return invalid("%s has Balsa's placeholder, but not the member's data. A copy of member/snap/db, or of a member/ "+
+		"from Balsa 0.5.0 or earlier, is not a backup: restore a snapshot or a copy of the whole data directory. To "+
+		"start an empty cluster, delete member/", s.Dir)
+}

@@ -1,0 +1,96 @@
+package memberdir
+
+import (
+	"errors"
+	"path"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+)
+
+// SetAsideFlat makes way for a restore that was swapped into a flat directory. It returns where the old files are.
+func (d Dirs) SetAsideFlat() (name string, err error) {
+	if err := d.aside().Clear(); err != nil {
+		return "", err
+	}
+	if err := d.removeFlatFiles(); err != nil {
+		return "", err
+	}
+	name, err = d.nameOldFiles()
+	_ = d.FS.Remove(d.flat(datadir.Migration.Work)) // it is harmless if it stays
+	return name, err
+}
+
+// SetAsideAll makes way for the migration of etcd's files, if an earlier member or migration has left any of its own.
+// It returns where those are, or "".
+func (d Dirs) SetAsideAll() (name string, err error) {
+	if has, err := d.hasOldFiles(); !has || err != nil {
+		return "", err
+	}
+	err = inOrder(
+		func() error { return d.ClearNested(datadir.EtcdRestore) },
+		func() error { return d.aside().Clear(datadir.EtcdFilesDir) },
+		d.setAsideEtcdWAL)
+	if err != nil {
+		return "", err
+	}
+	return d.nameOldFiles()
+}
+
+func (d Dirs) hasOldFiles() (bool, error) {
+	has, err := datadir.HasFlatData(d.FS, d.Data)
+	has = has || d.has(d.nested(datadir.IdentityName)) || d.has(d.flat(datadir.EtcdFilesDir))
+	if has || err != nil || d.WAL == "" {
+		return has, err
+	}
+	has, err = datadir.HasWAL(d.FS, d.WAL)
+	return has || d.has(path.Join(d.WAL, datadir.EtcdFilesDir)), err
+}
+
+func (d Dirs) aside() datadir.Install {
+	return datadir.Install{FS: d.FS, Dir: d.Data, Layout: datadir.EtcdRestore}
+}
+
+// ClearNested moves Balsa's files from the member directory and --wal-dir to l.Old in the data directory.
+func (d Dirs) ClearNested(l datadir.Layout) error {
+	dir, old := d.nested(""), d.flat(l.Old)
+	wals := []string{d.nested(datadir.WALDir)}
+	if d.WAL != "" {
+		wals = append(wals, d.WAL)
+	}
+	for _, wal := range wals {
+		if err := d.checkWALFree(dir, wal); err != nil {
+			return err
+		}
+	}
+	in := datadir.Install{FS: d.FS, Dir: dir, Layout: datadir.Layout{Old: path.Join("..", l.Old)}}
+	if err := errors.Join(d.FS.MkdirAll(dir), in.Clear()); err != nil {
+		return err
+	}
+	for _, wal := range wals {
+		err := errors.Join(datadir.MoveFiles(d.FS, wal, path.Join(old, datadir.WALDir), path.Base(datadir.Segments)),
+			datadir.RemoveAll(d.FS, path.Join(wal, datadir.WALPlaceholderName)),
+			datadir.RemoveAll(d.FS, path.Join(wal, datadir.WALOwnerName)))
+		if err != nil {
+			return err
+		}
+	}
+	return errors.Join(datadir.RemoveAll(d.FS, d.nested(datadir.StampName)),
+		datadir.RemoveAll(d.FS, d.flat(datadir.StampName)))
+}
+
+// setAsideEtcdWAL moves what an earlier migration has kept in --wal-dir.
+func (d Dirs) setAsideEtcdWAL() error {
+	kept := path.Join(d.WAL, datadir.EtcdFilesDir)
+	if d.WAL == "" || !d.has(kept) {
+		return nil
+	}
+	return datadir.Move(d.FS, kept, d.flat(path.Join(datadir.EtcdRestore.Old, datadir.EtcdFilesDir, datadir.WALDir)))
+}
+
+func (d Dirs) nameOldFiles() (name string, err error) {
+	old := d.flat(datadir.EtcdRestore.Old)
+	d.removeFlatWAL(path.Join(old, datadir.WALDir))
+	name = datadir.ReplacedPrefix + time.Now().UTC().Format("20060102-150405.000")
+	return name, datadir.Rename(d.FS, old, d.flat(name))
+}

@@ -1,0 +1,127 @@
+package memberdir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/storage/dirpin"
+)
+
+// Link points the member directory dir to --wal-dir, and to the volumes in the data directory. Data that is somewhere
+// else already stays there.
+func (d Dirs) Link(dir string) error {
+	if err := d.linkWAL(dir); err != nil || dir == d.Data {
+		return err
+	}
+	if err := d.linkVolumes(); err != nil {
+		return err
+	}
+	return d.claimWAL(dir)
+}
+
+// IgnoresWAL reports whether the WAL of the member directory dir is not in --wal-dir.
+func (d Dirs) IgnoresWAL(dir string) bool {
+	return d.WAL != "" && !datadir.IsSameDir(path.Join(dir, datadir.WALDir), d.WAL)
+}
+
+func (d Dirs) linkWAL(dir string) error {
+	if !d.IgnoresWAL(dir) {
+		return nil
+	}
+	own := path.Join(dir, datadir.WALDir)
+	hasOwn, err := datadir.HasWAL(d.FS, own)
+	hasGiven, errGiven := datadir.HasWAL(d.FS, d.WAL)
+	// A flat directory without segments may only wait for their disk, and its --wal-dir may no longer be usable.
+	if dir == d.Data && (hasOwn || !hasGiven) {
+		return err
+	}
+	switch {
+	case err != nil || errGiven != nil:
+		return errors.Join(err, errGiven)
+	case hasOwn && hasGiven && !datadir.IsLink(own):
+		return invalid("both %s and --wal-dir %s have a WAL: move the outdated files wal-* away", own, d.WAL)
+	//mutant:false wal-dir-hides-the-wal
+	case hasOwn && !hasGiven, dirpin.IsMountPoint(own):
+		return nil
+	}
+	if err := d.checkWALFree(dir, d.WAL); err != nil {
+		return err
+	}
+	if err := d.FS.MkdirAll(d.WAL); err != nil {
+		return fmt.Errorf("create --wal-dir: %w", err)
+	}
+	return d.link(own, d.WAL)
+}
+
+func invalid(format string, args ...any) error {
+	return condition.New(condition.Invalid, fmt.Errorf(format, args...), nil)
+}
+
+func (d Dirs) linkVolumes() error {
+	for _, name := range datadir.Volumes() {
+		if !isVolume(d.flat(name)) || isVolume(d.nested(name)) {
+			continue
+		}
+		isEmpty, err := datadir.IsEmptyVolume(d.FS, d.nested(name))
+		if isEmpty {
+			err = d.link(d.nested(name), d.flat(name))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isVolume(dir string) bool { return datadir.IsLink(dir) || dirpin.IsMountPoint(dir) }
+
+// link makes name a symbolic link to target. If it is a directory, its placeholders move there.
+func (d Dirs) link(name, target string) error {
+	if datadir.IsSameDir(name, target) {
+		return nil
+	}
+	temp := name + ".new"
+	err := inOrder(
+		func() error { return datadir.RemoveAll(d.FS, temp) },
+		func() error { return os.Symlink(d.linkText(name, target), temp) },
+		func() error { return d.dissolve(name, target) },
+		func() error { return datadir.Rename(d.FS, temp, name) })
+	if err != nil {
+		return fmt.Errorf("link %s to %s: %w", name, target, err)
+	}
+	return nil
+}
+
+// dissolve moves the contents of a directory to another, and removes it.
+func (d Dirs) dissolve(dir, into string) error {
+	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
+		return nil
+	}
+	if err := datadir.MoveFiles(d.FS, dir, into, "*"); err != nil {
+		return err
+	}
+	return d.FS.Remove(dir)
+}
+
+// linkText is relative within the data directory. Otherwise a copy of that would use the original's files.
+func (d Dirs) linkText(name, target string) string {
+	from, to := absolute(path.Dir(name)), absolute(target)
+	isInside := strings.HasPrefix(to, absolute(d.Data)+string(filepath.Separator))
+	if relative, err := filepath.Rel(from, to); err == nil && isInside && !datadir.IsLink(d.nested("")) {
+		return relative
+	}
+	return to
+}
+
+func absolute(name string) string {
+	if abs, err := filepath.Abs(name); err == nil {
+		return abs
+	}
+	return name
+}

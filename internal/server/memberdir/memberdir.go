@@ -1,0 +1,38 @@
+// Package memberdir keeps a server's files in the subdirectory member of its data directory: it moves them there, links
+// to those on other disks, and sets aside the files of a member that a restore has displaced. See docs/adr/0039.
+//
+// The caller holds the lock of datadir.MemberDir. Every function can be repeated after a crash.
+package memberdir
+
+import (
+	"path"
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// Dirs are the directories of a server.
+type Dirs struct {
+	FS   vfs.FS // on the operating system's files, because it has no symbolic links
+	Data string // --data-dir
+	WAL  string // --wal-dir, or empty
+}
+
+func (d Dirs) flat(name string) string   { return path.Join(d.Data, name) }
+func (d Dirs) nested(name string) string { return path.Join(datadir.Nested(d.Data), name) }
+
+func (d Dirs) has(name string) bool {
+	names, _ := d.FS.List(path.Dir(name)) // the next change of that directory reports an error
+	return slices.Contains(names, path.Base(name))
+}
+
+// inOrder stops at the first error.
+func inOrder(steps ...func() error) error {
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}

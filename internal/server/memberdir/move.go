@@ -1,0 +1,110 @@
+package memberdir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path"
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+)
+
+// Move moves the files of a flat data directory into its member directory. Volumes stay where they are.
+func (d Dirs) Move() error {
+	nested, err := datadir.Acquire(d.FS, d.nested(""))
+	if err != nil {
+		return err
+	}
+	defer nested.Release()
+	err = inOrder(
+		func() error { return datadir.SetMarker(d.FS, d.flat(datadir.MoveName), true) },
+		datadir.Install{FS: d.FS, Dir: d.Data, Layout: datadir.Migration}.Finish,
+		d.prepareMove,
+		d.moveEntries,
+		d.stamp,
+		d.removeFlatFiles,
+		func() error { return datadir.SetMarker(d.FS, d.flat(datadir.MoveName), false) })
+	if err != nil {
+		return fmt.Errorf("move the member's files to %s, which the next start continues: %w", nested.Dir, err)
+	}
+	return nil
+}
+
+// prepareMove creates the links and the placeholders. Without those, an older release would take a directory whose
+// identity has moved for an empty one.
+func (d Dirs) prepareMove() error {
+	if _, err := datadir.ReadManifest(d.FS, d.Data); errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return inOrder(d.checkOneWAL, d.linkVolumes,
+		func() error { return d.Link(d.nested("")) },
+		func() error { return datadir.BlockEtcd(d.FS, d.nested("")) })
+}
+
+// checkOneWAL keeps the segments that are about to move from overwriting others with the same names.
+func (d Dirs) checkOneWAL() error {
+	own := d.flat(datadir.WALDir)
+	for _, target := range []string{d.WAL, d.nested(datadir.WALDir)} {
+		if target == "" || datadir.IsSameDir(own, target) {
+			continue
+		}
+		if has, err := datadir.HasWAL(d.FS, target); err != nil {
+			return err
+		} else if has {
+			return invalid("%s has another WAL than this member's: move its files wal-* away", target)
+		}
+	}
+	return nil
+}
+
+func (d Dirs) moveEntries() error {
+	present, err := d.FS.List(d.Data)
+	for _, name := range datadir.Entries() {
+		from, to := d.flat(name), d.nested(name)
+		switch {
+		case err != nil, !slices.Contains(present, name), datadir.IsSameDir(from, to):
+		case name == datadir.WALDir:
+			err = d.moveWAL()
+		case slices.Contains(datadir.Volumes(), name) && isVolume(from):
+			err = datadir.MoveFiles(d.FS, from, to, "*")
+		default:
+			err = datadir.Move(d.FS, from, to)
+		}
+	}
+	return err
+}
+
+// moveWAL moves only the segments, because the directory may have etcd's WAL too.
+func (d Dirs) moveWAL() error {
+	to := d.nested(datadir.WALDir)
+	if err := datadir.MoveFiles(d.FS, d.flat(datadir.WALDir), to, path.Base(datadir.Segments)); err != nil {
+		return err
+	}
+	d.removeFlatWAL(to)
+	d.removeFlatWAL(d.nested(path.Join(datadir.Replacement.Old, datadir.WALDir)))
+	return nil
+}
+
+// removeFlatWAL removes the flat WAL directory if its segments are in movedTo. One that had none may be the mount point
+// of a disk that is not mounted.
+func (d Dirs) removeFlatWAL(movedTo string) {
+	wal := d.flat(datadir.WALDir)
+	if had, _ := datadir.HasWAL(d.FS, movedTo); had && !isVolume(wal) && !datadir.IsSameDir(wal, d.WAL) {
+		_ = d.FS.Remove(wal) // anything else in it is etcd's or the operator's
+	}
+}
+
+// stamp makes the placeholder the moved member's own.
+func (d Dirs) stamp() error {
+	if !d.has(d.nested(datadir.IdentityName)) { // an operator has marked an empty directory
+		return nil
+	}
+	return datadir.StampPlaceholder(d.FS, d.nested(""))
+}
+
+// removeFlatFiles leaves nothing beside the member directory: deployers take only an empty directory for a new one.
+func (d Dirs) removeFlatFiles() error {
+	_ = d.FS.Remove(d.flat(datadir.LockName)) // Windows keeps a file that is open
+	return datadir.RemoveAll(d.FS, d.flat(datadir.StampName))
+}

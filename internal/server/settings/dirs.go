@@ -1,0 +1,47 @@
+package settings
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// Dirs returns --data-dir and --wal-dir.
+func (c *Server) Dirs() memberdir.Dirs {
+	return memberdir.Dirs{FS: vfs.OS(), Data: c.Config.Dir, WAL: c.walDir}
+}
+
+// defaultDataDir sets the data directory if no setting does.
+func (c *Server) defaultDataDir() {
+	if c.Config.Dir == "" {
+		c.Config.Dir = c.Config.Name + ".balsa"
+		_, err := os.Lstat(c.Config.Dir) // an empty one may be the volume that is meant for the data
+		prefersEtcds := c.asEtcd && errors.Is(err, os.ErrNotExist)
+		if etcds := c.Config.Name + ".etcd"; prefersEtcds || !c.HasDataDir() && hasData(etcds, c.etcdDirs.wal) {
+			c.Config.Dir = etcds
+		}
+	}
+}
+
+// checkWALDir rejects a directory in which the WAL would mix with the member's other files. Earlier releases have
+// ignored it, so a member that has data still does.
+func (c *Server) checkWALDir() error {
+	wal, nested := absPath(c.walDir), absPath(datadir.Nested(c.Config.Dir))
+	isShared := wal == absPath(c.Config.Dir) || wal == nested
+	for _, name := range append(datadir.Entries(), datadir.SnapDir) {
+		isShared = isShared || isWithin(wal, filepath.Join(nested, name))
+	}
+	if c.walDir == "" || !isShared || wal == filepath.Join(nested, datadir.WALDir) {
+		return nil
+	}
+	err := Invalid("--wal-dir %s is also used for other files of the member: choose a separate directory", c.walDir)
+	if !c.HasDataDir() {
+		return err
+	}
+	c.walDir, c.notes = "", append(c.notes, err.Error()+"; ignored")
+	return nil
+}

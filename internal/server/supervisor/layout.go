@@ -1,0 +1,40 @@
+package supervisor
+
+import (
+	"context"
+	"path"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+)
+
+func (s *starter) link(dir *datadir.Locked) error { return s.Dirs().Link(dir.Dir) }
+
+func (s *starter) move(_ context.Context, step startup.Step) error {
+	log := s.Config.Logger
+	if step.State.Kind == datadir.Swapped {
+		name, err := s.Dirs().SetAsideFlat()
+		if err == nil {
+			log.Warn("found a restored snapshot in member/; moved the previous data aside", "directory", name)
+		}
+		return err
+	}
+	err := s.Dirs().Move()
+	if err == nil {
+		log.Info("moved the member's files into member/", "data-dir", s.Config.Dir)
+	}
+	return err
+}
+
+// describeLayout logs where the files of the member directory dir are, if etcd would have them elsewhere.
+func (s *starter) describeLayout(dir string) {
+	dirs, log := s.Dirs(), s.Config.Logger
+	if dir == dirs.Data && !datadir.IsNested(dirs.FS, dir) {
+		log.Info("the member's files are directly in the data directory, so a copy of member/ is not a backup",
+			"advice", "to move them into member/, create the file "+path.Join(dir, datadir.MoveName)+", and restart")
+	}
+	if dirs.IgnoresWAL(dir) {
+		log.Warn("ignoring --wal-dir: this member already has its WAL elsewhere", "wal", path.Join(dir, datadir.WALDir),
+			"advice", "stop the member, move the files wal-* from there to "+dirs.WAL+", and start it")
+	}
+}

@@ -1,0 +1,18 @@
+package server
+
+import "github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+
+// stampPlaceholder lets the next start notice if a copy of the placeholder is put back in place of a restore.
+func (c Config) stampPlaceholder() {
+	if err := datadir.StampPlaceholder(c.files()); err != nil {
+		c.Logger.Warn("failed to write the placeholder for etcd's db; the next start tries again", "error", err)
+	}
+}
+
+// stampAtStop makes the copies stale that were taken while the member ran. It keeps a placeholder that was swapped
+// meanwhile, which the next start has to see.
+func (s *Server) stampAtStop() {
+	if s.member.Node.Err() == nil && datadir.HasOwnPlaceholder(s.config.files()) {
+		s.config.stampPlaceholder()
+	}
+}
