@@ -11,6 +11,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Fixture is a data directory in a state that a start must recognize: it has a marker file, or a directory swap was
@@ -56,7 +59,7 @@ func (m Marker) holds(dir string) bool {
 	var pattern, digits string
 	var offset int
 	fmt.Sscan(string(m), &pattern, &offset, &digits)
-	names, _ := filepath.Glob(filepath.Join(dir, pattern))
+	names := matches(dir, pattern)
 	if digits == "" {
 		return len(names) > 0
 	}
@@ -67,6 +70,17 @@ func (m Marker) holds(dir string) bool {
 		}
 	}
 	return false
+}
+
+// matches also searches the member directory, to which a server may have moved the files of a release. A placeholder
+// does not count as etcd's db.
+func matches(dir, pattern string) []string {
+	if pattern == "member/snap/db" && !datadir.HasEtcdDB(vfs.OS(), dir) {
+		return nil
+	}
+	flat, _ := filepath.Glob(filepath.Join(dir, pattern))
+	nested, _ := filepath.Glob(filepath.Join(datadir.Nested(dir), pattern))
+	return append(flat, nested...)
 }
 
 // Unmet returns the markers that are false for Subject in a working directory.

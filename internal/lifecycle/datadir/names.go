@@ -35,7 +35,7 @@ const (
 
 	// Beside a server's member directory.
 	CertsDir       = "fixtures"         // of --auto-tls
-	EtcdDir        = "member"           // the member directory or etcd's files; in a flat directory, at most a placeholder
+	EtcdDir        = "member"           // the member directory, etcd's files, or a flat directory's placeholder
 	EtcdFilesDir   = "member.pre-balsa" // where a migration keeps etcd's files
 	MoveName       = "move-to-member"   // empty; the files of a flat directory are to move to EtcdDir
 	ReplacedPrefix = "replaced-"        // with a time: the files of a member that a restore has displaced

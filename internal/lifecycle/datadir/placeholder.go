@@ -111,6 +111,7 @@ func BlockEtcd(fsys vfs.FS, dir string) error {
 // createPlaceholders creates the files by which deployers recognize a member of etcd.
 func createPlaceholders(fsys vfs.FS, dir, text string) error {
 	// First, because only this file stops etcd while the placeholder of a flat directory is replaced.
+	//mutant:later 2 etcd-unblocked-during-a-move
 	if err := createInDir(fsys, path.Join(dir, WALDir), WALPlaceholderName, placeholderText); err != nil {
 		return err
 	}
@@ -169,10 +170,12 @@ func StampPlaceholder(fsys vfs.FS, dir string) error {
 		return err
 	}
 	s.count++
-	if err := WriteFile(fsys, name, strings.NewReader(s.text())); err != nil {
-		return err
+	//mutant:later stamp-recorded-before-its-placeholder
+	err = WriteFile(fsys, name, strings.NewReader(s.text()))
+	if err == nil {
+		err = stampFile.Write(fsys, dir, s.body())
 	}
-	return stampFile.Write(fsys, dir, s.body())
+	return err
 }
 
 // checkPlaceholder fails if a member's placeholder was overwritten with an earlier copy, or with another member's.

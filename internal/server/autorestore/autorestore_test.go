@@ -125,7 +125,8 @@ func TestInterruptedCommit(t *testing.T) {
 		s := staging(dir)
 		check(t, s.prepare("outdated", restoreEmpty))
 		check(t, s.prepare("plan", restoreEmpty))
-		if check(t, (datadir.Install{FS: vfs.OS(), Dir: string(s), Layout: datadir.Restore}).Finish()); !hasNoIdentity(dir) || !s.has("plan") {
+		in := datadir.Install{FS: vfs.OS(), Dir: string(s), Layout: datadir.Restore}
+		if check(t, in.Finish()); !hasNoIdentity(dir) || !s.has("plan") {
 			t.Fatal("a restart has not kept the prepared directory staged")
 		}
 		want := s.cluster()
@@ -135,7 +136,7 @@ func TestInterruptedCommit(t *testing.T) {
 		for _, name := range names[:moved] {
 			check(t, os.Rename(filepath.Join(s.path("committed"), name), filepath.Join(dir, name)))
 		}
-		check(t, (datadir.Install{FS: vfs.OS(), Dir: string(s), Layout: datadir.Restore}).Finish())
+		check(t, in.Finish())
 		got, _ := vfs.OS().List(dir)
 		if cluster, _, err := balsa.DataDirOwner(dir); cluster != want || !slices.Equal(got, names) {
 			t.Errorf("after %d renames: %q, %v", moved, got, err)

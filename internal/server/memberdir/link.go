@@ -47,7 +47,7 @@ func (d Dirs) linkWAL(dir string) error {
 	case hasOwn && hasGiven && !datadir.IsLink(own):
 		return invalid("both %s and --wal-dir %s have a WAL: move the outdated files wal-* away", own, d.WAL)
 	//mutant:false wal-dir-hides-the-wal
-	case hasOwn && !hasGiven, dirpin.IsMountPoint(own):
+	case hasOwn && !hasGiven || dirpin.IsMountPoint(own):
 		return nil
 	}
 	if err := d.checkWALFree(dir, d.WAL); err != nil {

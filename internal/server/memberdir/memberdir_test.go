@@ -121,6 +121,9 @@ func TestMoveIsKilled(t *testing.T) {
 				if !d.has(d.flat("identity")) && !d.has(d.nested("snap/db")) {
 					t.Fatal("an older release would find an empty directory")
 				}
+				if !d.has(d.nested("snap")) && !d.has(d.nested("wal/placeholder.wal")) {
+					t.Fatal("etcd would start")
+				}
 				d.FS = files
 				expectFiles(t, files, settle(t, d).Dir)
 				if !d.has(path.Join(disk, "wal-2")) {

@@ -64,24 +64,18 @@ func (d Dirs) moveEntries() error {
 		from, to := d.flat(name), d.nested(name)
 		switch {
 		case err != nil, !slices.Contains(present, name), datadir.IsSameDir(from, to):
-		case name == datadir.WALDir:
-			err = d.moveWAL()
+		case name == datadir.WALDir: // it may have etcd's WAL too
+			err = datadir.MoveFiles(d.FS, from, to, path.Base(datadir.Segments))
 		case slices.Contains(datadir.Volumes(), name) && isVolume(from):
 			err = datadir.MoveFiles(d.FS, from, to, "*")
 		default:
 			err = datadir.Move(d.FS, from, to)
 		}
 	}
-	return err
-}
-
-// moveWAL moves only the segments, because the directory may have etcd's WAL too.
-func (d Dirs) moveWAL() error {
-	to := d.nested(datadir.WALDir)
-	if err := datadir.MoveFiles(d.FS, d.flat(datadir.WALDir), to, path.Base(datadir.Segments)); err != nil {
+	if err != nil {
 		return err
 	}
-	d.removeFlatWAL(to)
+	d.removeFlatWAL(d.nested(datadir.WALDir))
 	d.removeFlatWAL(d.nested(path.Join(datadir.Replacement.Old, datadir.WALDir)))
 	return nil
 }

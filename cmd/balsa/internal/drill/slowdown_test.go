@@ -116,7 +116,7 @@ func (p *process) waitForDisk(a access, path string, normal time.Duration) {
 }
 
 func componentOf(a access, path string) component {
-	isIn := func(dir string) bool { return strings.Contains(path+"/", "/data/"+dir+"/") }
+	isIn := func(dir string) bool { return strings.Contains(path+"/", "/data/member/"+dir+"/") }
 	switch {
 	case isIn("wal"):
 		return walDisk
