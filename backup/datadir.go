@@ -17,7 +17,10 @@ import (
 // readBalsaDir reads the data directory of a stopped Balsa server: its newest snapshot, and the log after it. If that
 // snapshot does not contain the keys, they are read from the server's on-disk store.
 func readBalsaDir(path string, o Options) (*kv.Store, Info, error) {
-	path = datadir.Find(vfs.OS(), path)
+	path, err := memberDir(path)
+	if err != nil {
+		return nil, Info{}, err
+	}
 	store, dir, err := loadDataDir(path, "", o)
 	if errors.Is(err, balsa.ErrExternalState) && o.OpenDisk != nil {
 		if store, dir, err = loadDataDir(path, path, o); err != nil {
@@ -35,6 +38,22 @@ func readBalsaDir(path string, o Options) (*kv.Store, Info, error) {
 	}
 	info := Info{Kind: BalsaFolder, Entries: int(dir.LastIndex - dir.SnapshotIndex), Bytes: dirBytes(path)}
 	return o.finishRead(store, info, nil)
+}
+
+// memberDir returns the directory whose data a server would start with.
+func memberDir(dataDir string) (string, error) {
+	dir := datadir.Find(vfs.OS(), dataDir)
+	s, err := datadir.Inspect(vfs.OS(), dir)
+	if err != nil { // loading it explains the error
+		return dir, nil
+	}
+	switch s.DetectSwap(vfs.OS(), dataDir); s.Kind {
+	case datadir.Swapped:
+		return datadir.Nested(dataDir), nil
+	case datadir.Mixed, datadir.Moving:
+		return "", s.Condition()
+	}
+	return dir, nil
 }
 
 func isPlaceholder(path string) bool {

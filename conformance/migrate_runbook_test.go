@@ -11,7 +11,12 @@ import (
 
 // TestMigrateRestoreRunbook restores a migrated cluster with etcdutl, and replaces only the subdirectory member.
 func TestMigrateRestoreRunbook(t *testing.T) {
-	s := newMigration(t, "3.7", 3, false)
+	t.Run("default", func(t *testing.T) { restoreRunbook(t, false) })
+	t.Run("wal-dir", func(t *testing.T) { restoreRunbook(t, true) }) // only the servers get the flag
+}
+
+func restoreRunbook(t *testing.T, walDir bool) {
+	s := newMigration(t, "3.7", 3, walDir)
 	startAll := func() {
 		for _, m := range s.members {
 			s.restart(t, m, true, balsaServer()...)
@@ -29,7 +34,9 @@ func TestMigrateRestoreRunbook(t *testing.T) {
 		s.running[m].Kill()
 		restored, member := filepath.Join(t.TempDir(), "restored"), filepath.Join(s.running[m].Dir, "member")
 		restoreByEtcdutl(t, s.running[m], file, restored)
-		if err := errors.Join(os.RemoveAll(member), os.Rename(filepath.Join(restored, "member"), member)); err != nil {
+		err := errors.Join(os.RemoveAll(member), os.RemoveAll(s.running[m].Flag("--wal-dir")),
+			os.Rename(filepath.Join(restored, "member"), member))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -11,9 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Fixture is a data directory in a state that a start must recognize: it has a marker file, or a directory swap was
@@ -75,11 +72,12 @@ func (m Marker) holds(dir string) bool {
 // matches also searches the member directory, to which a server may have moved the files of a release. A placeholder
 // does not count as etcd's db.
 func matches(dir, pattern string) []string {
-	if pattern == "member/snap/db" && !datadir.HasEtcdDB(vfs.OS(), dir) {
+	const db, dbBytesMin = "member/snap/db", 4096
+	if info, err := os.Stat(filepath.Join(dir, db)); pattern == db && err == nil && info.Size() < dbBytesMin {
 		return nil
 	}
 	flat, _ := filepath.Glob(filepath.Join(dir, pattern))
-	nested, _ := filepath.Glob(filepath.Join(datadir.Nested(dir), pattern))
+	nested, _ := filepath.Glob(filepath.Join(dir, "member", pattern))
 	return append(flat, nested...)
 }
 

@@ -101,11 +101,16 @@ func TestPlaceholderIsNoBackup(t *testing.T) {
 	}
 	r.sh("cp copy m0/member/snap/db")
 	r.fails(cli.ExitInput, "nothing was restored")
+	if got := try(t, "", "snapshot", "status", r.Dir); !strings.Contains(got.err, "nothing was restored") {
+		t.Errorf("the status of its directory: %+v", got)
+	}
 	r.sh("cp a.db m0/member/snap/db")
 	r.fails(cli.ExitInput, "a db of etcd")
 	r.sh("rm m0/member/snap/db")
 	r.run("a", "b")
 	r.sh(looksLikeEtcd + "; rm -r m0; mkdir -p m0/member/snap; cp copy m0/member/snap/db")
+	r.fails(cli.ExitInput, "not the member's data")
+	r.sh("mv m0/member/snap m0/member/wal; mv m0/member/wal/db m0/member/wal/placeholder.wal")
 	r.fails(cli.ExitInput, "not the member's data")
 }
 
@@ -124,6 +129,10 @@ func TestWALDir(t *testing.T) {
 	r.fails(22, "another member's data directory")
 	r.sh("rm -r other/wal; mv new-wal other/wal")
 	r.run("a", "c")
+	r.sh("cp -a m0 copy")
+	r.SetFlag("--data-dir", r.path("copy"))
+	runbook{t, r.withFlags("--force-new-cluster")}.fails(cli.ExitInput, "its own WAL")
+	r.run("c", "d")
 }
 
 // TestFlatDirectory starts on a restored directory of 0.5.0, whose WAL is on another disk.

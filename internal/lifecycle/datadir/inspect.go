@@ -104,7 +104,7 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 			return s, err
 		}
 	}
-	if has(StoreDir) || has(EtcdDir) || has(SnapDir) {
+	if has(StoreDir) || has(EtcdDir) || path.Base(dir) == EtcdDir {
 		s.readServerFiles(fsys)
 	}
 	if has(originFile.Name) || has(archiveOriginName) {

@@ -13,7 +13,9 @@ func (s *State) readServerFiles(fsys vfs.FS) {
 		s.StoreOwner = identityOf(body)
 	}
 	dataDir := dataDirOf(fsys, s.Dir)
-	s.BlocksEtcd = findPlaceholder(fsys, dataDir) != ""
+	wal := path.Join(Nested(dataDir), WALDir) // if it is a link, its placeholder outlasts the member
+	s.BlocksEtcd = findPlaceholder(fsys, dataDir) != "" ||
+		isPresent(fsys, path.Join(wal, WALPlaceholderName)) && !IsLink(wal)
 	s.HasEtcdDir = HasEtcdDB(fsys, dataDir)
 	s.HasEtcdFiles = s.HasEtcdFiles || isPresent(fsys, path.Join(dataDir, EtcdFilesDir))
 }
@@ -30,7 +32,7 @@ func InspectWithEtcd(fsys vfs.FS, dataDir string) (State, error) {
 		return s, err
 	}
 	s.DetectEtcd(fsys, dataDir)
-	s.DetectSwap(fsys)
+	s.DetectSwap(fsys, dataDir)
 	if s.Kind == Usable && dir == dataDir && s.isDueToMove(fsys) {
 		s.Kind = Moving
 	}
@@ -69,16 +71,20 @@ func (s *State) DetectEtcd(fsys vfs.FS, dataDir string) {
 
 // DetectSwap sets the kinds Swapped and Mixed if an operator has replaced EtcdDir or its placeholder, and a start of
 // the inspected member would ignore that.
-func (s *State) DetectSwap(fsys vfs.FS) {
+func (s *State) DetectSwap(fsys vfs.FS, dataDir string) {
 	if s.HasEtcdDir || s.Kind == Etcd || s.Kind == Moving {
 		return
 	}
 	nested := Nested(s.Dir)
-	switch hasOther := s.hasSecondMember(fsys); {
+	switch hasOther, isFlat := s.hasSecondMember(fsys), s.Dir == dataDir; {
+	case hasOther && !isFlat && (s.Member == 0 || isFreshRestore(fsys, nested)):
+		s.Kind = Mixed
+		s.Err = invalid("%s has a member's data, which a server would ignore: put that directory in the place of %s, "+
+			"or move it away", nested, s.Dir)
 	//mutant:true 2 old-copy-of-member-displaces-the-data
 	case hasOther && isFreshRestore(fsys, nested):
 		s.Kind = Swapped
-	case hasOther:
+	case hasOther && isFlat:
 		s.Kind = Mixed
 		s.Err = invalid("%s has the data of two members, one of them in member/: to use that one, move everything "+
 			"else out of the directory; to use the other, move member/ away", s.Dir)
@@ -89,7 +95,7 @@ func (s *State) DetectSwap(fsys vfs.FS) {
 	}
 }
 
-// hasSecondMember reports whether a flat directory has another server's files in its EtcdDir.
+// hasSecondMember reports whether a member directory has another server's files in its EtcdDir.
 func (s State) hasSecondMember(fsys vfs.FS) bool {
 	nested := Nested(s.Dir)
 	inner, _ := fsys.List(nested)

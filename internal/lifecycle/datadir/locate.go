@@ -19,7 +19,12 @@ func Nested(dataDir string) string { return path.Join(dataDir, EtcdDir) }
 
 // IsNested reports whether a member directory is the EtcdDir of a data directory.
 func IsNested(fsys vfs.FS, dir string) bool {
-	return path.Base(dir) == EtcdDir && !isPresent(fsys, Nested(dir))
+	if path.Base(dir) != EtcdDir {
+		return false
+	}
+	// A data directory may have this name too, and a member directory may contain a stray copy of another.
+	return !isPresent(fsys, Nested(dir)) || isPresent(fsys, path.Join(dir, SnapDir)) ||
+		isPresent(fsys, path.Join(dir, WALDir, WALPlaceholderName))
 }
 
 // dataDirOf returns the data directory of a member directory.

@@ -38,6 +38,7 @@ type Locked struct {
 	lock    io.Closer
 	mu      sync.Mutex
 	holders int
+	extra   io.Closer // see Extend
 }
 
 // Acquire creates a data directory if necessary, and locks it.
@@ -84,11 +85,17 @@ func (d *Locked) Release() error {
 	d.holders--
 	isLast := d.holders == 0
 	d.mu.Unlock()
-	if isLast {
-		return d.lock.Close()
+	switch {
+	case !isLast:
+		return nil
+	case d.extra != nil:
+		return errors.Join(d.extra.Close(), d.lock.Close())
 	}
-	return nil
+	return d.lock.Close()
 }
+
+// Extend keeps another lock until this one is released. Call it at most once, and before sharing the lock.
+func (d *Locked) Extend(lock io.Closer) { d.extra = lock }
 
 // IsExchanged reports whether the path no longer leads to the locked directory, as after a mount or an unmount.
 func (d *Locked) IsExchanged() bool {

@@ -170,7 +170,7 @@ func (e *executor) inspectBesideEtcd() (datadir.State, error) {
 	if err != nil || own.Kind == datadir.RollingBack {
 		return own, err
 	}
-	own.DetectSwap(e.fs)
+	own.DetectSwap(e.fs, e.dataDir)
 	wouldBootstrap := own.Kind == datadir.Empty && e.settings.Mode == ModeNew
 	//mutant:false bootstrap-ignores-etcd
 	if wouldBootstrap || own.Member == 0 && datadir.IsMigrating(e.fs, e.dataDir) {

@@ -16,11 +16,13 @@ import (
 // Link points the member directory dir to --wal-dir, and to the volumes in the data directory. Data that is somewhere
 // else already stays there.
 func (d Dirs) Link(dir string) error {
-	if err := d.linkWAL(dir); err != nil || dir == d.Data {
+	if err := d.linkWAL(dir); err != nil {
 		return err
 	}
-	if err := d.linkVolumes(); err != nil {
-		return err
+	if dir != d.Data {
+		if err := d.linkVolumes(); err != nil {
+			return err
+		}
 	}
 	return d.claimWAL(dir)
 }
@@ -45,7 +47,8 @@ func (d Dirs) linkWAL(dir string) error {
 	case err != nil || errGiven != nil:
 		return errors.Join(err, errGiven)
 	case hasOwn && hasGiven && !datadir.IsLink(own):
-		return invalid("both %s and --wal-dir %s have a WAL: move the outdated files wal-* away", own, d.WAL)
+		return invalid("both %s and --wal-dir %s have a WAL: keep the newer one, and move the files wal-* of "+
+			"the other away", own, d.WAL)
 	//mutant:false wal-dir-hides-the-wal
 	case hasOwn && !hasGiven || dirpin.IsMountPoint(own):
 		return nil

@@ -14,7 +14,7 @@ import (
 
 // Dirs are the directories of a server.
 type Dirs struct {
-	FS   vfs.FS // on the operating system's files, because it has no symbolic links
+	FS   vfs.FS // symbolic links are read and created with package os instead
 	Data string // --data-dir
 	WAL  string // --wal-dir, or empty
 }

@@ -248,3 +248,42 @@ func TestCopyDoesNotShareTheWAL(t *testing.T) {
 		t.Error("the original still owns the WAL")
 	}
 }
+
+func TestFlatCopyDoesNotShareTheWAL(t *testing.T) {
+	d, copied := Dirs{FS: files, Data: t.TempDir(), WAL: t.TempDir()}, Dirs{FS: files, Data: t.TempDir()}
+	putMember(t, files, d.Data, 1, dataFiles...)
+	check(t, datadir.MoveFiles(files, d.flat("wal"), d.WAL, "*"), d.Link(d.Data))
+	expectFiles(t, files, d.Data)
+	if check(t, os.CopyFS(copied.Data, os.DirFS(d.Data))); copied.Link(copied.Data) == nil {
+		t.Error("the copy uses the WAL of its original")
+	}
+}
+
+// TestWALIsLocked has no record of an owner, as if two containers had the same path.
+func TestWALIsLocked(t *testing.T) {
+	wal := t.TempDir()
+	start := func() (*datadir.Locked, error) {
+		dir, err := datadir.Acquire(files, t.TempDir())
+		check(t, err, os.Symlink(wal, path.Join(dir.Dir, "wal")))
+		return dir, LockWAL(dir)
+	}
+	first, err := start()
+	check(t, err)
+	second, err := start()
+	if !errors.Is(err, vfs.ErrLocked) || CheckOwnWAL(second.Dir) == nil {
+		t.Errorf("a second process may write the WAL: %v", err)
+	}
+	check(t, first.Release(), LockWAL(second), second.Release())
+}
+
+// TestMemberInMember is the result of "mv restored/member data/member" where that exists.
+func TestMemberInMember(t *testing.T) {
+	for want, names := range map[datadir.Kind][]string{datadir.Mixed: nil, datadir.Usable: dataFiles} {
+		data := t.TempDir()
+		check(t, datadir.BlockEtcd(files, datadir.Nested(data)))
+		swap(t, Dirs{FS: files, Data: datadir.Nested(data)}, names...)
+		if s, err := datadir.InspectWithEtcd(files, data); s.Kind != want || s.Incarnation != 1 {
+			t.Errorf("got %+v, %v, want %s", s, err, want)
+		}
+	}
+}

@@ -26,7 +26,7 @@ func (d Dirs) Move() error {
 		d.removeFlatFiles,
 		func() error { return datadir.SetMarker(d.FS, d.flat(datadir.MoveName), false) })
 	if err != nil {
-		return fmt.Errorf("move the member's files to %s, which the next start continues: %w", nested.Dir, err)
+		return fmt.Errorf("move the member's files to %s: %w; the next start resumes the move", nested.Dir, err)
 	}
 	return nil
 }

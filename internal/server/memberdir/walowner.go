@@ -10,7 +10,7 @@ import (
 )
 
 // A copy of a member directory has the same link to the WAL, and a lock of its own. So the WAL's directory has the path
-// of the member directory that may write there.
+// of the member directory that may write there. A server also locks it, because containers can have the same paths.
 
 func readOwner(wal string) string {
 	text, _ := os.ReadFile(path.Join(wal, datadir.WALOwnerName)) // a WAL without an owner is free
@@ -22,10 +22,29 @@ func CheckOwnWAL(dir string) error {
 	return Dirs{FS: vfs.OS()}.checkWALFree(dir, path.Join(dir, datadir.WALDir))
 }
 
-// checkWALFree fails if another member directory than dir has its segments in wal.
+// LockWAL extends the lock of a member directory to a WAL that is outside it.
+func LockWAL(dir *datadir.Locked) error {
+	wal := path.Join(dir.Dir, datadir.WALDir)
+	//mutant:true two-servers-write-one-wal
+	if !isVolume(wal) {
+		return nil
+	}
+	lock, err := lockWAL(wal)
+	if err == nil {
+		dir.Extend(lock)
+	}
+	return err
+}
+
+// checkWALFree fails if wal is in use, or has the segments of another member directory than dir.
 func (d Dirs) checkWALFree(dir, wal string) error {
+	lock, err := lockWAL(wal)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
 	owner := readOwner(wal)
-	isOthers := owner != "" && !datadir.IsSameDir(owner, dir) &&
+	isOthers := owner != "" && !datadir.IsSameDir(owner, dir) && d.has(path.Join(owner, datadir.IdentityName)) &&
 		datadir.IsSameDir(path.Join(owner, datadir.WALDir), wal)
 	//mutant:true copy-writes-to-the-wal-of-its-original
 	if !isOthers {
@@ -35,9 +54,8 @@ func (d Dirs) checkWALFree(dir, wal string) error {
 	if has, err := datadir.HasWAL(d.FS, wal); !has || isRequested && d.isStoppedOriginal(owner, dir) {
 		return err
 	}
-	return invalid("%s has the WAL of %s, so %s cannot use it: give this member its own WAL directory, or its own "+
-		"copy of that one, with --wal-dir or in place of the link; if the other is no longer used, rename it",
-		wal, owner, dir)
+	return invalid("%s has the WAL of %s, so %s cannot use it: give each member, and each copy, its own WAL "+
+		"directory. If %[2]s is no longer used, rename it", wal, owner, dir)
 }
 
 // isStoppedOriginal reports whether dir is a copy of a member directory that is not in use, as after a change of disks.
@@ -58,7 +76,8 @@ func (d Dirs) claimWAL(dir string) error {
 	if !datadir.IsLink(wal) || unmounted != nil || datadir.IsSameDir(readOwner(wal), dir) {
 		return nil
 	}
-	if err := d.checkWALFree(dir, wal); err != nil {
+	isOperatorsLink := dir == d.Data && d.WAL == "" // older releases expect only segments there
+	if err := d.checkWALFree(dir, wal); err != nil || isOperatorsLink {
 		return err
 	}
 	return datadir.WriteFile(d.FS, path.Join(wal, datadir.WALOwnerName), strings.NewReader(absolute(dir)+"\n"))

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
@@ -31,10 +32,11 @@ func (l layout) keptSnap() string        { return filepath.Join(l.dir, KeptName,
 
 // keptWAL is on the WAL's file system, because a rename cannot cross file systems.
 func (l layout) keptWAL() string {
-	if l.walDir != "" {
+	inside := filepath.Join(l.dir, KeptName, datadir.WALDir)
+	if l.walDir != "" && !exists(inside) {
 		return filepath.Join(l.walDir, KeptName)
 	}
-	return filepath.Join(l.dir, KeptName, filepath.Base(l.wal()))
+	return inside
 }
 
 func exists(path string) bool {
@@ -95,7 +97,7 @@ func (l layout) finish() error {
 		return err
 	}
 	if !exists(l.keptSnap()) {
-		if err := datadir.Rename(vfs.OS(), snap, l.keptSnap()); err != nil {
+		if err := moveDir(snap, l.keptSnap()); err != nil {
 			return err
 		}
 	}
@@ -116,7 +118,31 @@ func (l layout) finish() error {
 }
 
 // moveWAL moves etcd's segments, but not the fence, whose name starts with a letter.
-func moveWAL(from, to string) error { return datadir.MoveFiles(vfs.OS(), from, to, "[0-9]*.wal") }
+func moveWAL(from, to string) error { return datadir.MoveFiles(vfs.OS(), from, to, segmentPattern) }
+
+const segmentPattern = "[0-9]*.wal"
+
+// moveDir renames a directory of files, also if member/ is a mount point. Neither name ever has only some files.
+func moveDir(from, to string) error {
+	fsys, copied, spent := vfs.OS(), to+".tmp", from+".old"
+	if err := datadir.Rename(fsys, from, to); !errors.Is(err, syscall.EXDEV) {
+		return err
+	}
+	names, err := fsys.List(from)
+	err = errors.Join(err, os.RemoveAll(copied), os.RemoveAll(spent), fsys.MkdirAll(copied))
+	for _, name := range names {
+		if err == nil {
+			err = datadir.Copy(fsys, filepath.Join(from, name), filepath.Join(copied, name))
+		}
+	}
+	if err == nil {
+		err = datadir.Rename(fsys, copied, to)
+	}
+	if err == nil {
+		err = datadir.Rename(fsys, from, spent)
+	}
+	return errors.Join(err, os.RemoveAll(spent))
+}
 
 // lock excludes another migration or rollback.
 func (l layout) lock() (io.Closer, error) {

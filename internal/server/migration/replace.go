@@ -1,6 +1,9 @@
 package migration
 
 import (
+	"io/fs"
+	"os"
+
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
 )
 
@@ -16,4 +19,17 @@ func (l layout) isRestored() bool {
 	defer d.Close()
 	log, err := d.Log()
 	return err == nil && log.Restored
+}
+
+// withRestoredWAL ignores an unused --wal-dir if etcdutl was called without it, and has put the WAL into member/.
+func (l layout) withRestoredWAL() layout {
+	if l.walDir == "" {
+		return l
+	}
+	inside := layout{dir: l.dir}
+	segments, _ := fs.Glob(os.DirFS(l.walDir), segmentPattern)
+	if len(segments) == 0 && !l.isFenced() && (inside.isFenced() || inside.isRestored()) {
+		return inside
+	}
+	return l
 }

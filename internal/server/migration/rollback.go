@@ -103,7 +103,7 @@ func (l layout) finishRollback(in datadir.Install, old string) error {
 		if !exists(from) {
 			return nil
 		}
-		return errors.Join(fsys.MkdirAll(filepath.Dir(to)), os.RemoveAll(to), datadir.Rename(fsys, from, to))
+		return errors.Join(fsys.MkdirAll(filepath.Dir(to)), os.RemoveAll(to), moveDir(from, to))
 	}
 	// setAside keeps an existing destination: after a crash, an etcd that failed to start may have created an empty db.
 	setAside := func(from, to string) error {

@@ -50,7 +50,7 @@ func (m *member) report(message, members string) {
 // others stay Mixed: an etcd that was started there by mistake must not replace Balsa's data.
 func Inspect(dir, walDir string) (datadir.State, error) {
 	s, err := datadir.InspectWithEtcd(vfs.OS(), dir)
-	if s.Kind == datadir.Mixed && (layout{dir, walDir}).isRestored() {
+	if s.Kind == datadir.Mixed && (layout{dir, walDir}).withRestoredWAL().isRestored() {
 		s.Kind = datadir.Etcd
 	}
 	return s, err
@@ -59,14 +59,16 @@ func Inspect(dir, walDir string) (datadir.State, error) {
 // Run makes c.Dir a Balsa data directory. It waits for the other members as long as it takes. Until a majority of them
 // is swapped, it modifies none of etcd's files. The caller holds the directory's lock.
 func Run(ctx context.Context, c Config) error {
-	files := layout{c.Dir, c.WALDir}
+	given := layout{c.Dir, c.WALDir}
+	files := given.withRestoredWAL()
+	c.WALDir = files.walDir
 	lock, err := files.lock()
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
 	if !files.isCommitted() {
-		if name, err := files.dirs().SetAsideAll(); err != nil {
+		if name, err := given.dirs().SetAsideAll(); err != nil {
 			return err
 		} else if name != "" {
 			c.Logger.Warn("found a restored snapshot in member/; moved the previous data aside", "directory", name)

@@ -42,15 +42,15 @@ type Dir struct {
 }
 
 // Open locks a data directory. temp is an empty directory, which the caller removes after Close.
-func Open(path, temp string) (*Dir, error) {
-	path = datadir.Find(readOnly, path)
+func Open(dataDir, temp string) (*Dir, error) {
+	path := datadir.Find(readOnly, dataDir)
 	d := &Dir{path: path, temp: temp, Progress: func(string, int64, int64) {}}
 	if _, err := os.ReadDir(path); err != nil {
 		return nil, err
 	}
 	// The flat files are only a part of the member, or no longer the member.
 	state, _ := datadir.Inspect(readOnly, path)
-	if state.DetectSwap(readOnly); state.Kind == datadir.Moving || state.Kind == datadir.Swapped {
+	if state.DetectSwap(readOnly, dataDir); state.Kind == datadir.Moving || state.Kind == datadir.Swapped {
 		return nil, state.Condition()
 	}
 	mirrored := datadir.MirrorDir + "/" + datadir.IdentityName

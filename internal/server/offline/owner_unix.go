@@ -28,9 +28,18 @@ func RestoreOwner(dir, walDir string) error {
 		owner := info.Sys().(*syscall.Stat_t)
 		patterns := append(datadir.Entries(), datadir.LockName, datadir.EtcdDir, "before-*")
 		return errors.Join(chownEntries(dir, owner, patterns...),
-			chownEntries(walDir, owner, "*.wal", datadir.WALOwnerName))
+			chownWAL(walDir, owner))
 	}
 	return nil
+}
+
+// chownWAL includes the directory if it has nothing else, as when a restore has created it.
+func chownWAL(dir string, owner *syscall.Stat_t) error {
+	err := chownEntries(dir, owner, "*.wal", datadir.WALOwnerName)
+	if isEmpty, _ := datadir.IsEmptyVolume(readOnly, dir); isEmpty && exists(dir) {
+		err = errors.Join(err, os.Lchown(dir, int(owner.Uid), int(owner.Gid)))
+	}
+	return err
 }
 
 // chownEntries changes the owner of the entries of dir that match a pattern, and of their contents. Without os.Root,

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/memberdir"
@@ -31,9 +32,10 @@ func (c *Server) defaultDataDir() {
 // ignored it, so a member that has data still does.
 func (c *Server) checkWALDir() error {
 	wal, nested := absPath(c.walDir), absPath(datadir.Nested(c.Config.Dir))
+	const separator = string(filepath.Separator) // links are not resolved, because member/wal leads to --wal-dir
 	isShared := wal == absPath(c.Config.Dir) || wal == nested
 	for _, name := range append(datadir.Entries(), datadir.SnapDir) {
-		isShared = isShared || isWithin(wal, filepath.Join(nested, name))
+		isShared = isShared || strings.HasPrefix(wal+separator, filepath.Join(nested, name)+separator)
 	}
 	if c.walDir == "" || !isShared || wal == filepath.Join(nested, datadir.WALDir) {
 		return nil

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -22,6 +23,11 @@ func TestWALWithoutItsMember(t *testing.T) {
 
 func TestCheckWALDir(t *testing.T) {
 	data := t.TempDir()
+	err := errors.Join(os.Mkdir(data+"/member", 0o700), os.Mkdir(data+"/wal", 0o700),
+		os.Symlink("../wal", data+"/member/wal"))
+	if err != nil {
+		t.Fatal(err)
+	}
 	for name, isValid := range map[string]bool{
 		"../other": true, "wal": true, "member/wal/": true,
 		".": false, "member": false, "member/store": false, "member/wal/inner": false,

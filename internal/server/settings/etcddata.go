@@ -3,6 +3,7 @@ package settings
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -69,11 +70,14 @@ func (c *Server) InspectDataDir() (datadir.State, error) {
 	if cause := c.checkStrayEtcd(state.Kind); cause != nil {
 		state.Kind, state.Err = datadir.StrayEtcd, cause
 	}
-	if state.Kind == datadir.Empty && c.walDir != "" { // without its link, the inspection has not seen it
+	hasNoMember := state.Kind == datadir.Empty || state.Kind == datadir.Unidentified
+	if hasNoMember && c.walDir != "" && errors.Is(state.Err, fs.ErrNotExist) { // the link to it may be gone too
 		var hasWAL bool
 		//mutant:false wal-without-its-member-taken-for-empty
 		if hasWAL, err = datadir.HasWAL(vfs.OS(), c.walDir); hasWAL {
 			state.Kind = datadir.Unidentified
+			state.Err = datadir.Corrupt(fmt.Errorf("--wal-dir %s has a WAL, but %s has no identity file: put the "+
+				"member's files back or, if they were deleted on purpose, empty --wal-dir too", c.walDir, state.Dir))
 		}
 	}
 	return state, err

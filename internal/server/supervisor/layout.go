@@ -6,9 +6,20 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
 )
 
-func (s *starter) link(dir *datadir.Locked) error { return s.Dirs().Link(dir.Dir) }
+func (s *starter) link(dir *datadir.Locked) error {
+	if s.force && !s.Dirs().IgnoresWAL(dir.Dir) { // a copy would rewrite the log of its original
+		if err := memberdir.CheckOwnWAL(dir.Dir); err != nil {
+			return err
+		}
+	}
+	if err := s.Dirs().Link(dir.Dir); err != nil {
+		return err
+	}
+	return memberdir.LockWAL(dir)
+}
 
 func (s *starter) move(_ context.Context, step startup.Step) error {
 	log := s.Config.Logger

@@ -115,6 +115,8 @@ func (r *rollback) run(ctx context.Context) error {
 		return err
 	case state.Kind == datadir.Empty && r.from == "":
 		return cli.InputError("%s has no data of a member: pass the member's --data-dir, or --from", dir)
+	case datadir.IsNested(vfs.OS(), dir) && state.Dir == dir && state.BlocksEtcd:
+		return cli.InputError("%s is the member/ of a data directory: pass its parent, as etcd needs it", dir)
 	case r.bump <= 0:
 		return cli.InputError("--bump-revision must be positive")
 	case state.Kind == datadir.Empty, state.Kind == datadir.Etcd, state.Kind == datadir.RollingBack:
