@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -233,4 +234,26 @@ func testRangeStream(t *testing.T) {
 	if text != "rpc error: code = Unimplemented desc = RangeStream does not support custom sort orders" {
 		t.Error(text)
 	}
+}
+
+// TestWatchRequestWhileCatchingUp: a stream with watchers waits. One without fails, so its client tries another member.
+func TestWatchRequestWhileCatchingUp(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s := start(t, nil)
+		used, unused := newWatcher(t, pb.NewWatchClient(s.conn)), newWatcher(t, pb.NewWatchClient(s.conn))
+		used.create(&pb.WatchCreateRequest{Key: []byte("a")})
+		used.expect("0 @1 created")
+		time.Sleep(time.Second) // both calls have started
+		s.node.read.Store(new(func(context.Context) error { return context.DeadlineExceeded }))
+		s.node.behind.Store(new(errors.New("catching up")))
+		used.create(&pb.WatchCreateRequest{Key: []byte("b")})
+		unused.create(&pb.WatchCreateRequest{Key: []byte("b")})
+		expectText(t, unused.next(), "Unavailable desc = catching up")
+		time.Sleep(time.Second)
+		s.node.behind.Store(nil)
+		s.node.read.Store(nil)
+		used.expect("1 @1 created")
+		caller{t, s.conn}.mustCall("Put", `key:"a" value:"1"`)
+		used.expect("0 @2 PUT a=1")
+	})
 }

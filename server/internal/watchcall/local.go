@@ -133,7 +133,8 @@ func (l *localFeed) subscribe(w work) error {
 		l.feed.postpone(r.WatchId)
 		return nil
 	}
-	// Otherwise a revoked login costs the client only the new watcher, until the others have a response.
+	// If the login was revoked, end the stream now, so that the client logs in again. Without this, create would cancel
+	// the watcher for good. Clients that cannot resume keep the stream, and only their new watcher is rejected.
 	if w.isResumed || callctx.ResumesWatches(l.ctx) {
 		if err := l.cancelForbidden(); err != nil {
 			return err
@@ -175,7 +176,9 @@ func (l *localFeed) cancelForbidden() error {
 	who := authn.IdentityOf(l.ctx)
 	if who == nil { // authentication was off when the stream started
 		who = l.access.Identify(l.ctx, a)
-		if !who.ByCertificate || callctx.ResumesWatches(l.ctx) { // that may have a password for another user
+		// etcd's Go client may have both a certificate and a password. Unless it logs in, its watchers would have the
+		// permissions of the certificate's user, and its other calls those of the password's.
+		if !who.ByCertificate || callctx.ResumesWatches(l.ctx) {
 			return etcdapi.ErrWatchReauth
 		}
 	}
