@@ -5,12 +5,15 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/net/http2"
 
 	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/server/internal/listener"
@@ -163,4 +166,81 @@ func testHTTP2WithoutGRPC(t *testing.T) {
 	if got, _ := io.ReadAll(waits); len(got) > 0 || time.Since(started) >= time.Second {
 		t.Errorf("a gRPC client got %q after %v", got, time.Since(started))
 	}
+}
+
+// dialFrames starts an h2c connection that ignores the server's settings.
+func dialFrames(t *testing.T, address string) *http2.Framer {
+	conn := dialTCP(t, address)
+	io.WriteString(conn, listener.Preface)
+	c := http2.NewFramer(conn, conn)
+	c.WriteSettings()
+	return c
+}
+
+// startPost leaves the request's body open.
+func startPost(c *http2.Framer, stream uint32, path string) {
+	block := append([]byte{0x83, 0x86, 0x04, byte(len(path))}, path...) // POST, http, :path
+	c.WriteHeaders(http2.HeadersFrameParam{StreamID: stream, BlockFragment: block, EndHeaders: true})
+}
+
+// nextOutcome describes the next response or reset.
+func nextOutcome(c *http2.Framer) string {
+	for {
+		switch f, err := c.ReadFrame(); f := f.(type) {
+		case nil:
+			return err.Error()
+		case *http2.RSTStreamFrame:
+			return fmt.Sprint(f.StreamID, " ", f.ErrCode)
+		case *http2.DataFrame:
+			if f.StreamEnded() {
+				return fmt.Sprint(f.StreamID, " served")
+			}
+		}
+	}
+}
+
+// TestIdleHTTP2AtHTTPPorts: a proxy connects long before its first request.
+func TestIdleHTTP2AtHTTPPorts(t *testing.T) {
+	simulateEach(t, map[string]bool{"running": false, "waiting": true}, func(t *testing.T, waits bool) {
+		config := testConfig(t)
+		clients, metrics := freeAddress(t), freeAddress(t)
+		config.ListenClientHTTP, config.ListenHTTP = []string{clients}, []string{metrics}
+		ctx := serverenv.With(t.Context(), config.env)
+		if waits {
+			defer Standby(ctx, config, func() error { return errors.New("it waits") })()
+		} else {
+			s, err := Open(ctx, config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer s.Close()
+		}
+		for _, address := range []string{clients, metrics} {
+			c := dialAsProxy(t, address, nil)
+			time.Sleep(2 * listener.HandshakeTimeout)
+			expectText(t, c.get("/livez"), "ok")
+			r := c.open("/etcdserverpb.KV/Put", http.NoBody, http.Header{"Content-Type": {"application/grpc"}})
+			expectText(t, r.Header.Get("Grpc-Message"), "does not serve gRPC")
+		}
+	})
+}
+
+// TestDivertedStreamLimit: the request beyond the limit is rejected, and one that has ended no longer counts.
+func TestDivertedStreamLimit(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s := start(t, func(c *Config) { c.MaxConcurrentStreams = 2 })
+		c := dialFrames(t, s.address())
+		request := func(stream uint32) string {
+			startPost(c, stream, "/v3/kv/range")
+			c.WriteData(stream, true, []byte(`{"key":"aw=="}`))
+			return nextOutcome(c)
+		}
+		startPost(c, 1, "/v3/kv/range")
+		startPost(c, 3, "/v3/kv/range")
+		expectText(t, request(5), "5 REFUSED_STREAM")
+		c.WriteRSTStream(3, http2.ErrCodeCancel)
+		for stream := uint32(7); stream < 200; stream += 2 {
+			expectText(t, request(stream), fmt.Sprint(stream, " served"))
+		}
+	})
 }

@@ -188,6 +188,7 @@ func (s *Server) serve(ds listener.Set) *Server {
 
 func (s *Server) serveClients(d listener.Listener) {
 	sn := listener.NewMux(d, s.rejections)
+	sn.StreamsMax = s.config.MaxConcurrentStreams
 	s.muxes = append(s.muxes, sn)
 	s.start(func() { s.grpc.Serve(sn.GRPC) })
 	s.start(func() { s.http.Serve(sn.HTTP) })

@@ -42,8 +42,11 @@ func (p *probes) open(c Config) {
 	rejections, conns := listener.NewRejections(c.Logger), listener.NewConnBudget(c.memory(), c.Logger)
 	h := listener.NewHTTP(c.access().Guard(p.handler()), rejections)
 	p.stops = append(p.stops, h.Close)
-	httpOnly := slices.Concat(c.ListenClientHTTP, c.ListenHTTP)
-	for _, d := range slices.Concat(p.listen(c, c.ListenClients), p.listen(c, httpOnly)) {
+	clients, httpOnly := p.listen(c, c.ListenClients), p.listen(c, slices.Concat(c.ListenClientHTTP, c.ListenHTTP))
+	for i := range clients {
+		clients[i].DropsGRPC = true
+	}
+	for _, d := range slices.Concat(clients, httpOnly) {
 		p.serving.Go(func() { h.Serve(conns.Guard(d, nil).HTTP(rejections)) })
 	}
 }

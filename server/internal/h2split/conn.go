@@ -29,6 +29,8 @@ type Config struct {
 	Charge func(bytes int64)
 	// RequestBytes is charged for the connection of each diverted request.
 	RequestBytes int64
+	// StreamsMax bounds the diverted requests in flight, apart from gRPC calls. With 0, only the memory budget does.
+	StreamsMax uint32
 	// AllowsPings exempts the client from grpc-go's limit on pings. A diverted request does so too, since grpc-go takes
 	// a connection without calls for idle.
 	AllowsPings bool
@@ -43,12 +45,16 @@ type Conn struct {
 	out    output        // owned by Write
 	socket chan struct{} // the lock for writes to Conn; never released within a frame or a header block
 	closed chan struct{}
+	// ackedTableBytes is tableBytes as grpc-go has acknowledged it. It needs the socket.
+	ackedTableBytes uint32
 
 	mu             sync.Mutex
 	requests       map[uint32]*request // the diverted ones in flight, by stream
+	openStreams    uint32              // those of them that count toward StreamsMax
 	lastDiverted   uint32              // 0 while the connection has had only gRPC calls
 	isDraining     bool                // grpc-go has sent GOAWAY, or has closed the connection
 	hasResponded   bool                // grpc-go has sent HEADERS or DATA since the last ping
+	tableBytes     uint32              // the client's HPACK table; it only shrinks, as grpc-go's does
 	window         int64               // the client's window for the connection
 	grpcWindow     int64               // the same as grpc-go counts it; never smaller
 	unacknowledged int                 // SETTINGS frames of the client
@@ -61,6 +67,7 @@ func New(conn net.Conn, config Config) *Conn {
 	c := &Conn{
 		Conn: conn, config: config, socket: make(chan struct{}, 1), closed: make(chan struct{}),
 		window: defaultWindowBytes, grpcWindow: defaultWindowBytes,
+		tableBytes: defaultTableBytes, ackedTableBytes: defaultTableBytes,
 	}
 	c.in.init(c)
 	c.socket <- struct{}{} // grpc-go's SETTINGS must be the first frame

@@ -213,10 +213,11 @@ func (f *fixture) raw(t *testing.T, settings ...http2.Setting) rawClient {
 	return c
 }
 
-func post(stream uint32, path string) []byte {
+func post(stream uint32, path string, more ...hpack.HeaderField) []byte {
 	h := headers{fields: []hpack.HeaderField{
 		{Name: ":method", Value: "POST"}, {Name: ":scheme", Value: "http"}, {Name: ":path", Value: path},
 	}}
+	h.fields = append(h.fields, more...)
 	return appendHeaders(nil, 0, stream, h.encode())
 }
 
@@ -304,6 +305,25 @@ func TestSettingsApplyToDivertedRequests(t *testing.T) {
 			c.WriteSettings(window(3))
 		}
 	})
+}
+
+// TestTableShrinksDuringRequest: the next header block has the update, even if it is not the response's first.
+func TestTableShrinksDuringRequest(t *testing.T) {
+	for _, expect := range []string{"", "100-continue"} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFixture(t, false)
+			c := f.raw(t)
+			f.client.Write(post(1, "/", hpack.HeaderField{Name: "expect", Value: expect}))
+			if expect != "" {
+				next[*http2.HeadersFrame](c)
+			}
+			c.WriteSettings(http2.Setting{ID: http2.SettingHeaderTableSize, Val: 5})
+			c.WriteData(1, true, nil)
+			if block := next[*http2.HeadersFrame](c).HeaderBlockFragment(); block[0] != 0x25 {
+				t.Errorf("expect %q: no table size update: %x", expect, block)
+			}
+		})
+	}
 }
 
 func TestPings(t *testing.T) {

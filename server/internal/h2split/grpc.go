@@ -72,7 +72,7 @@ func (c *Conn) directBytes(b []byte) (direct int) {
 	return direct
 }
 
-// noteFromGRPC needs the mutex.
+// noteFromGRPC needs the mutex and the socket.
 func (c *Conn) noteFromGRPC(header frame) {
 	switch {
 	case header.isMessagePart():
@@ -81,6 +81,9 @@ func (c *Conn) noteFromGRPC(header frame) {
 		c.isDraining = true
 	case header.kind() == http2.FrameSettings && header.has(http2.FlagSettingsAck):
 		c.unacknowledged--
+		if c.unacknowledged == 0 {
+			c.ackedTableBytes = c.tableBytes
+		}
 		c.wakeWriters()
 	}
 }

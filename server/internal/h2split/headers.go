@@ -69,9 +69,10 @@ func appendIgnored(b, block []byte) []byte {
 
 // withTableSize replaces the table size update with which net/http starts its first block. That sets the size to 0, and
 // would evict grpc-go's entries. But a client that has lowered the size demands an update (RFC 7541, section 4.2).
+// Any block may be the first after that, so each gets one.
 func withTableSize(block []byte, size uint32) []byte {
-	block, hasUpdate := bytes.CutPrefix(block, []byte{0x20})
-	if !hasUpdate || size == defaultTableBytes {
+	block = bytes.TrimPrefix(block, []byte{0x20})
+	if size == defaultTableBytes {
 		return block
 	}
 	var update bytes.Buffer

@@ -21,12 +21,12 @@ type input struct {
 	err     error  // follows them
 	charged int
 
-	lastStream              uint32
-	windowBytes, tableBytes uint32 // the client's settings; the table only shrinks, as grpc-go's does
+	lastStream  uint32
+	windowBytes uint32 // the client's setting
 }
 
 func (in *input) init(c *Conn) {
-	in.conn, in.windowBytes, in.tableBytes = c, defaultWindowBytes, defaultTableBytes
+	in.conn, in.windowBytes = c, defaultWindowBytes
 	in.headers.init()
 }
 
@@ -166,16 +166,16 @@ func (in *input) routePing(f frame) {
 func (in *input) applySettings(f frame) {
 	in.conn.mu.Lock()
 	in.conn.unacknowledged++
-	in.conn.mu.Unlock()
 	before := in.windowBytes
 	for id, value := range f.settings {
 		switch id {
 		case http2.SettingHeaderTableSize:
-			in.tableBytes = min(in.tableBytes, value)
+			in.conn.tableBytes = min(in.conn.tableBytes, value)
 		case http2.SettingInitialWindowSize:
 			in.windowBytes = value
 		}
 	}
+	in.conn.mu.Unlock()
 	if in.windowBytes != before {
 		for _, r := range in.conn.allRequests() {
 			r.receive(appendSetting(nil, http2.SettingInitialWindowSize, in.windowBytes))

@@ -13,13 +13,13 @@ const headerCopies = 4
 // request is the connection on which net/http serves one diverted request. If requests shared one, net/http's receive
 // window, stream limit and idle timeout for it would have to agree with what grpc-go has told the client.
 type request struct {
-	net.Conn            // net/http's end of the pipe, for reads and deadlines
-	pipe       net.Conn // the other end
-	conn       *Conn
-	stream     uint32
-	tableBytes uint32
-	charged    int64
-	done       chan struct{}
+	net.Conn          // net/http's end of the pipe, for reads and deadlines
+	pipe     net.Conn // the other end
+	conn     *Conn
+	stream   uint32
+	charged  int64
+	done     chan struct{}
+	isOpen   bool // it counts in Conn.openStreams; needs the connection's mutex
 
 	hasStarted atomic.Bool  // net/http may have seen the request
 	isReceived atomic.Bool  // the client has sent all of it
@@ -30,10 +30,10 @@ type request struct {
 	hasResponded, isReset bool
 }
 
-// divert starts the request whose headers Read has just decoded. It returns nil if it has refused the stream.
+// divert starts the request whose headers Read has just decoded. It returns nil if it has rejected the stream.
 func (c *Conn) divert(stream uint32) *request {
 	r := &request{
-		conn: c, stream: stream, tableBytes: c.in.tableBytes, done: make(chan struct{}),
+		conn: c, stream: stream, done: make(chan struct{}),
 		charged: c.config.RequestBytes + headerCopies*c.in.headers.bytes,
 	}
 	r.Conn, r.pipe = net.Pipe()
@@ -56,14 +56,26 @@ func (c *Conn) register(r *request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lastDiverted = r.stream
-	if c.isDraining {
+	isFull := c.config.StreamsMax > 0 && c.openStreams >= c.config.StreamsMax
+	if c.isDraining || isFull {
 		return false
 	}
 	if c.requests == nil {
 		c.requests = map[uint32]*request{}
 	}
-	c.requests[r.stream] = r
+	c.requests[r.stream], r.isOpen = r, true
+	c.openStreams++
 	return true
+}
+
+// releaseStream lets the client start another request.
+func (r *request) releaseStream() {
+	r.conn.mu.Lock()
+	defer r.conn.mu.Unlock()
+	if r.isOpen {
+		r.isOpen = false
+		r.conn.openStreams--
+	}
 }
 
 // receive passes a frame to net/http, which keeps reading while its handler or its writes are blocked. A write to the
@@ -96,22 +108,36 @@ func (r *request) Write(b []byte) (int, error) {
 }
 
 func (r *request) send(f frame) error {
+	send := r.out.send
 	switch {
 	case f.stream() != r.stream:
 		return nil
 	case f.kind() == http2.FrameHeaders:
-		block, err := f.block()
-		if err != nil {
-			return err
-		}
-		f = appendHeaders(nil, f.flags(), r.stream, withTableSize(block, r.tableBytes))
+		send = r.sendHeaders
 	case f.kind() == http2.FrameData:
 		r.sent.Add(int64(f.length()))
 	case f.kind() == http2.FrameRSTStream:
 		r.isReset = true
 	}
 	r.hasResponded = r.hasResponded || f.endsStream()
-	return r.out.send(f)
+	err := send(f)
+	if r.hasResponded || r.isReset { // after the flush, the client's next request could arrive first, and be rejected
+		r.releaseStream()
+	}
+	return err
+}
+
+// sendHeaders takes the socket first, or grpc-go could acknowledge a smaller table ahead of the block.
+func (r *request) sendHeaders(f frame) error {
+	block, err := f.block()
+	if err != nil {
+		return err
+	}
+	if _, err := r.out.reserve(0); err != nil {
+		return err
+	}
+	*r.out.batch = appendHeaders(*r.out.batch, f.flags(), r.stream, withTableSize(block, r.conn.ackedTableBytes))
+	return nil
 }
 
 // Close resets the stream, unless the request has ended.
@@ -133,6 +159,7 @@ func (r *request) reset(code http2.ErrCode) {
 
 // end makes net/http cancel the handler, and close the connection. It reports whether the request was in flight.
 func (r *request) end() bool {
+	r.releaseStream()
 	c := r.conn
 	c.mu.Lock()
 	isInFlight := c.requests[r.stream] == r

@@ -19,6 +19,8 @@ type Listener struct {
 	net.Listener
 	TLS       *tls.Config // nil without TLS
 	plaintext bool        // plaintext connections are accepted even with TLS
+	// DropsGRPC closes the connections of gRPC clients, and of the idle HTTP/2 clients that look like them.
+	DropsGRPC bool
 }
 
 // URLs returns the URLs at which clients reach this listener.

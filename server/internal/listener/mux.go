@@ -21,7 +21,7 @@ const (
 	HandshakeTimeout = 10 * time.Second
 	// acceptedMax bounds the connections that wait for their server to accept them.
 	acceptedMax = 64
-	// firstRequestWait is how long a port without gRPC waits for an HTTP/2 client to show that it wants something else.
+	// firstRequestWait is how long an HTTP/2 client has to show that it is not a gRPC client: see Listener.DropsGRPC.
 	firstRequestWait = 100 * time.Millisecond
 )
 
@@ -31,6 +31,7 @@ type Mux struct {
 	Listener   Listener
 	rejections *Rejections
 	GRPC, HTTP *Queue
+	StreamsMax uint32 // see h2split.Config
 	isHTTPOnly bool
 
 	closed context.Context // done once Close has been called
@@ -94,7 +95,7 @@ func (s *Mux) route(c net.Conn) {
 		return
 	}
 	seen, isHTTP2, err := sniff(established)
-	if isHTTP2 && s.isHTTPOnly {
+	if isHTTP2 && s.Listener.DropsGRPC {
 		seen, err = sniffHTTPClient(established)
 	}
 	if !unhook() || err != nil {
@@ -115,13 +116,15 @@ func (s *Mux) push(c net.Conn, seen []byte, isHTTP2 bool) {
 	switch {
 	case !isHTTP2:
 		sniffed.headers.conn = counted
-	case s.isHTTPOnly || prefersNetHTTP(c):
+	case s.isHTTPOnly:
+		sniffed.relay, bytes = newGRPCRelay(sniffed, nil), http2ConnBytes
+	case prefersNetHTTP(c):
 		sniffed.relay, bytes = newGRPCRelay(sniffed, s.GRPC), http2ConnBytes
 	default:
 		to, bytes = s.GRPC, GRPCConnBytes
 		sniffed.Conn = h2split.New(c, h2split.Config{
 			Serve:  func(r net.Conn) { s.HTTP.Push(&sniffedConn{replayConn: replayConn{Conn: r}, tls: sniffed.tls}) },
-			Charge: counted.charge, RequestBytes: http2ConnBytes,
+			Charge: counted.charge, RequestBytes: http2ConnBytes, StreamsMax: s.StreamsMax,
 			AllowsPings: sniffed.tls != nil, // as in etcd, where net/http serves TLS
 		})
 	}
@@ -135,7 +138,7 @@ func prefersNetHTTP(c net.Conn) bool {
 	return ok && secure.ConnectionState().NegotiatedProtocol == "h2" && secure.NetConn().(*handshakeConn).offersHTTP
 }
 
-var errNoGRPC = errors.New("this port does not serve gRPC")
+var errNoGRPC = errors.New("balsa: this port does not serve gRPC: use the --listen-client-urls of a running member")
 
 // sniffHTTPClient returns all bytes read, or fails for a gRPC client. If that completed its handshake, it would send
 // its calls here instead of to another member.

@@ -49,7 +49,7 @@ func isGRPC(r *http.Request) bool {
 // thus pass through gRPC's own transport, with all its limits, and have the client's address and certificate.
 type grpcRelay struct {
 	from *sniffedConn
-	to   *Queue
+	to   *Queue // nil at a port without gRPC
 
 	transport *http.Transport
 	charged   sync.Once
@@ -74,6 +74,10 @@ func newGRPCRelay(from *sniffedConn, to *Queue) *grpcRelay {
 
 // ServeHTTP relays one call.
 func (g *grpcRelay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if g.to == nil {
+		writeGRPCStatus(w, "", codes.Unavailable, errNoGRPC.Error())
+		return
+	}
 	call := r.Clone(r.Context())
 	call.URL.Scheme, call.URL.Host, call.RequestURI = "http", "relay", ""
 	response, err := g.transport.RoundTrip(call)
