@@ -58,7 +58,8 @@ func checkSoleMember(dataDir balsa.Config) error {
 	info, err := balsa.InspectDataDir(dataDir)
 	if err == nil && len(info.Members) > 1 {
 		return settings.Invalid("--listen-peer-urls is empty, but this cluster has other members, and " +
-			"--force-new-cluster is ignored because the last start had it too: first restart the member without it")
+			"--force-new-cluster is ignored because the last start had it too: restart the original member " +
+			"without it, and copy its data directory again")
 	}
 	return err
 }
