@@ -77,12 +77,12 @@ func (s *State) DetectSwap(fsys vfs.FS, dataDir string) {
 	}
 	nested := Nested(s.Dir)
 	switch hasOther, isFlat := s.hasSecondMember(fsys), s.Dir == dataDir; {
-	case hasOther && !isFlat && (s.Member == 0 || isFreshRestore(fsys, nested)):
+	case hasOther && !isFlat && (s.Member == 0 || IsFreshRestore(fsys, nested)):
 		s.Kind = Mixed
 		s.Err = invalid("%s has a member's data, which a server would ignore: put that directory in the place of %s, "+
 			"or move it away", nested, s.Dir)
 	//mutant:true 2 old-copy-of-member-displaces-the-data
-	case hasOther && isFreshRestore(fsys, nested):
+	case hasOther && IsFreshRestore(fsys, nested):
 		s.Kind = Swapped
 	case hasOther && isFlat:
 		s.Kind = Mixed

@@ -48,7 +48,7 @@ func MemberDir(fsys vfs.FS, dataDir string) (string, error) {
 		return dataDir, nil
 	}
 	hasMember := hasAny(inner, IdentityName, MirrorDir, Replacement.Clearing)
-	if err != nil || hasMember && !isFreshRestore(fsys, nested) {
+	if err != nil || hasMember && !IsFreshRestore(fsys, nested) {
 		return nested, err
 	}
 	isEtcds := !hasMember && (HasEtcdDB(fsys, dataDir) || IsMigrating(fsys, dataDir))
@@ -99,8 +99,8 @@ func HasFlatData(fsys vfs.FS, dataDir string) (bool, error) {
 	return false, nil
 }
 
-// isFreshRestore reports whether a member directory was restored from a backup, and has never run.
-func isFreshRestore(fsys vfs.FS, dir string) bool {
+// IsFreshRestore reports whether a member directory was restored from a backup, and has never run.
+func IsFreshRestore(fsys vfs.FS, dir string) bool {
 	if !isUnstarted(fsys, dir) {
 		return false
 	}

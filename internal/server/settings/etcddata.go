@@ -19,8 +19,9 @@ import (
 
 // etcdDirs are the directories that may hold a member's data, other than the one that Balsa opens.
 type etcdDirs struct {
-	data []string
-	wal  string
+	data     []string
+	wal      string
+	restores []string // where etcdutl restores by default, although ETCD_DATA_DIR is set
 }
 
 // findEtcdDirs returns the directories that etcd would open with these settings. With a configuration file, etcd
@@ -40,6 +41,9 @@ func findEtcdDirs(values, file map[string]sourcedValue, getenv func(string) stri
 	d.wal = setting("wal-dir", "ETCD_WAL_DIR")
 	if values["data-dir"].value == "" {
 		d.data = slices.Insert(d.data, 0, values["name"].value+".etcd")
+	}
+	if values["data-dir"].where == "ETCD_DATA_DIR" {
+		d.restores = []string{values["name"].value + ".etcd", "default.etcd"}
 	}
 	return d
 }
@@ -122,6 +126,12 @@ func (d etcdDirs) find() (found, remedy string) {
 		// etcd makes its directory unreadable to other users.
 		if _, exists := os.Stat(dir); exists == nil && errors.Is(err, fs.ErrPermission) {
 			return dir + " may be etcd's data directory (permission denied)", "run as its owner"
+		}
+	}
+	for _, dir := range d.restores {
+		if datadir.IsFreshRestore(vfs.OS(), datadir.Find(vfs.OS(), dir)) {
+			return dir + " has a restored snapshot that has never run",
+				`restore it again with --data-dir "$ETCD_DATA_DIR"`
 		}
 	}
 	files, _ := os.ReadDir(d.wal) // none if there is no such setting

@@ -13,9 +13,12 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -55,9 +58,6 @@ func (u *etcdutl) restore(ctx context.Context, fs *pflag.FlagSet, source string)
 	err := u.runRestore(ctx, fs, source)
 	if err != nil && ctx.Err() == nil {
 		err = u.restoreFailed(ctx, fs, source, err)
-	}
-	if err == nil {
-		u.app.ToolLog("info", "restored snapshot", nil)
 	}
 	return err
 }
@@ -128,14 +128,40 @@ func (u *etcdutl) runRestore(ctx context.Context, fs *pflag.FlagSet, source stri
 	a.Tool, a.Stdout, a.Stderr = "", io.Discard, logWriter{u.app}
 	a.Environ = func() []string { // etcdutl ignores the server's variables, such as ETCD_DATA_DIR in its container
 		isEtcds := func(pair string) bool { return strings.HasPrefix(pair, "ETCD_") }
-		return slices.DeleteFunc(u.app.Environ(), isEtcds)
+		return slices.DeleteFunc(slices.Clone(u.app.Environ()), isEtcds)
 	}
 	return u.whenStopped(ctx, func() error {
 		cmd := snapshot.Command(&a)
 		cmd.SilenceErrors, cmd.SilenceUsage = true, true
 		cmd.SetArgs(slices.Concat([]string{"restore"}, changedFlags(fs), []string{"--", source}))
-		return cmd.ExecuteContext(ctx)
+		restore, err := cmd.ExecuteContextC(ctx)
+		if err == nil {
+			u.logRestore(fs, restoredDir(&a, restore))
+		}
+		return err
 	})
+}
+
+// restoredDir returns the directory that a restore has created. Without the flag, BALSA_ variables have chosen it.
+func restoredDir(a *cli.App, restore *cobra.Command) string {
+	in := serverflags.Input(a, restore)
+	in.Offline = true
+	if c, _, err := settings.Load(in); err == nil {
+		return c.Config.Dir
+	}
+	return text(restore.Flags(), "data-dir")
+}
+
+func (u *etcdutl) logRestore(fs *pflag.FlagSet, dir string) {
+	u.app.ToolLog("info", "restored snapshot into "+dir, nil)
+	if !isOn(fs, "mark-compacted") {
+		u.app.ToolLog("info", "the revision was not bumped: for Kubernetes and other clients with caches, restore "+
+			"with --bump-revision 1000000000 --mark-compacted", nil)
+	}
+	if other := u.app.Getenv("ETCD_DATA_DIR"); other != "" && !datadir.IsSameDir(dir, other) {
+		u.app.ToolLog("warn", fmt.Sprintf("ignored ETCD_DATA_DIR: a server in %s will not have the restored data; "+
+			"move it there from %s, or restore with --data-dir %[1]s", other, dir), nil)
+	}
 }
 
 // logWriter turns each write into a line of the log.

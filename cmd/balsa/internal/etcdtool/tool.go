@@ -42,7 +42,7 @@ func (t Tool) Handles(args []string) bool {
 	defer matchPrefixes()()
 	cmd, cmdArgs, _ := t.command().Find(args)
 	if depth(own) != depth(cmd) {
-		return depth(own) < depth(cmd)
+		return depth(own) < depth(cmd) || isRemovedCommand(own)
 	}
 	if cmd.ParseFlags(cmdArgs) == nil {
 		format := own.Flag("write-out")
@@ -50,6 +50,12 @@ func (t Tool) Handles(args []string) bool {
 		return !hasText || text(cmd.Flags(), "write-out") != "text"
 	}
 	return !lacksFlag(cmd, cmdArgs) || own.ParseFlags(serverflags.Normalize(own, ownArgs)) != nil
+}
+
+// isRemovedCommand reports whether cmd is a command group of balsa with the name of a command that etcd's tools have
+// dropped. Without a subcommand, the line comes from an old script, which expects the tool's error.
+func isRemovedCommand(cmd *cobra.Command) bool {
+	return depth(cmd) == 1 && (cmd.Name() == "backup" || cmd.Name() == "migrate")
 }
 
 func lacksFlag(cmd *cobra.Command, args []string) bool {

@@ -68,13 +68,15 @@ func TestToolsKeepBalsasCommands(t *testing.T) {
 			"etcdctl get a --typo", "etcdctl get a -w text", "etcdctl --user status get status",
 			"etcdctl --data-dir d snapshot restore f --cacert c", "etcdctl defrag --data-dir d", "etcdutl defrag",
 			"etcdutl migrate --data-dir d", "etcdctl endpoint --cluster health", "etcdutl version",
+			"etcdctl backup --data-dir x --backup-dir y", "etcdutl backup --data-dir=x", "etcdctl backup",
+			"etcdctl migrate --data-dir x",
 		},
 		false: {
 			"etcdctl status", "etcdctl --endpoints a doctor", "etcdctl members", "etcdctl member replace a b",
 			"etcdctl member remove a --if-exists", "etcdctl member list -w text", "etcdctl delete a",
 			"etcdctl --version", "etcdctl auth apply f", "etcdutl get a", "etcdutl snapshot save f",
 			"etcdutl snapshot restore f --drill", "etcdutl snapshot restore f -name a", "etcdutl migrate check",
-			"etcdutl defrag --cluster", "etcdutl snapshot status f -w text",
+			"etcdutl defrag --cluster", "etcdutl snapshot status f -w text", "etcdctl backup list u",
 		},
 	} {
 		for _, line := range lines {
