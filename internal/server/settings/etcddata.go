@@ -21,7 +21,7 @@ import (
 type etcdDirs struct {
 	data     []string
 	wal      string
-	restores []string // where etcdutl restores by default, although ETCD_DATA_DIR is set
+	restores []string // where etcdutl restores by default, whatever the server's variables and file say
 }
 
 // findEtcdDirs returns the directories that etcd would open with these settings. With a configuration file, etcd
@@ -42,7 +42,7 @@ func findEtcdDirs(values, file map[string]sourcedValue, getenv func(string) stri
 	if values["data-dir"].value == "" {
 		d.data = slices.Insert(d.data, 0, values["name"].value+".etcd")
 	}
-	if values["data-dir"].where == "ETCD_DATA_DIR" {
+	if values["data-dir"].origin != fromFlag {
 		d.restores = []string{values["name"].value + ".etcd", "default.etcd"}
 	}
 	return d
@@ -130,8 +130,7 @@ func (d etcdDirs) find() (found, remedy string) {
 	}
 	for _, dir := range d.restores {
 		if datadir.IsFreshRestore(vfs.OS(), datadir.Find(vfs.OS(), dir)) {
-			return dir + " has a restored snapshot that has never run",
-				`restore it again with --data-dir "$ETCD_DATA_DIR"`
+			return dir + " has a restored snapshot that has never run", "restore it again with this --data-dir"
 		}
 	}
 	files, _ := os.ReadDir(d.wal) // none if there is no such setting
