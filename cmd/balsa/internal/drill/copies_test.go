@@ -94,7 +94,7 @@ func (d *drill) directories(h *host) (dirs []string) {
 	})
 	if volume := h.unmounted[walMount]; volume != "" {
 		whole := d.copyOf(h.data())
-		wal := filepath.Join(whole, walMount)
+		wal := filepath.Join(whole, h.mountPoint)
 		must(os.RemoveAll(wal), copyTree(volume, wal))
 		dirs = append(dirs, whole)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Platform faults and operator mistakes. A fault lasts until the operator fixes it by following advice.
@@ -98,17 +99,26 @@ func (d *drill) wipeRunning(h *host) {
 	}
 }
 
-// The mount points, relative to the data directory.
-const dataMount, walMount = ".", datadir.EtcdDir + "/" + datadir.WALDir
+// The volumes of a host.
+const dataMount, walMount = ".", datadir.WALDir
 
-func (d *drill) unmount(h *host, mountPoint string) {
+// mountPointOf returns the path of a volume, relative to the data directory.
+func (h *host) mountPointOf(volume string) string {
+	if volume == walMount && h.member() != h.data() {
+		return filepath.Join(datadir.EtcdDir, volume)
+	}
+	return volume
+}
+
+func (d *drill) unmount(h *host, volume string) {
+	mountPoint := h.mountPointOf(volume)
 	at := filepath.Join(h.data(), mountPoint)
 	if len(h.unmounted) > 0 || len(filesIn(at)) == 0 {
 		return
 	}
 	d.logf("  %s fails to mount %s", h, filepath.Join(dataDir, mountPoint))
-	h.unmounted[mountPoint] = filepath.Join(h.dir, filepath.Base(d.newPath("volume")))
-	must(os.Rename(at, h.unmounted[mountPoint]), os.Mkdir(at, 0o700))
+	h.mountPoint, h.unmounted[volume] = mountPoint, filepath.Join(h.dir, filepath.Base(d.newPath("volume")))
+	must(os.Rename(at, h.unmounted[volume]), os.Mkdir(at, 0o700))
 	if mountPoint == dataMount {
 		h.emptied, h.hasFile = true, false
 	}
@@ -116,9 +126,9 @@ func (d *drill) unmount(h *host, mountPoint string) {
 
 // mountOver mounts a host's volume. What was written to the mount point is hidden, and still exists.
 func (d *drill) mountOver(h *host) {
-	for mountPoint, volume := range h.unmounted {
-		d.logf("  mount %s on %s", filepath.Join(dataDir, mountPoint), h)
-		at := filepath.Join(h.data(), mountPoint)
+	for _, volume := range h.unmounted {
+		d.logf("  mount %s on %s", filepath.Join(dataDir, h.mountPoint), h)
+		at := filepath.Join(h.data(), h.mountPoint)
 		d.reverted = d.reverted || d.hasServed(h)
 		_ = os.Rename(at, volume+".hidden") // a wipe may have removed it
 		must(os.MkdirAll(filepath.Dir(at), 0o700), os.Rename(volume, at))
@@ -262,7 +272,7 @@ func (d *drill) foreignStore(h *host) {
 	d.logf("  give %s the store of a disk snapshot of %s", h, from)
 	store := filepath.Join(h.member(), datadir.StoreDir)
 	d.destroy(func() {
-		must(os.RemoveAll(store), copyTree(filepath.Join(from.copies[0].dir, datadir.EtcdDir, datadir.StoreDir), store))
+		must(os.RemoveAll(store), copyTree(datadir.StorePath(vfs.OS(), from.copies[0].dir), store))
 	})
 	h.corrupted, d.everCorrupted = true, true
 }

@@ -51,7 +51,8 @@ type host struct {
 
 // disk is what the model knows about a host's data directory.
 type disk struct {
-	unmounted  map[string]string // where each volume is, by its mount point
+	unmounted  map[string]string // where each volume is
+	mountPoint string            // of the unmounted volume
 	copies     []diskSnapshot    // the oldest first
 	revertedTo []byte            // the identity of a directory that its peers must reject
 
@@ -319,6 +320,12 @@ func (d *drill) runSilently(h *host, args ...string) *process {
 // command runs a client command against production.
 func (d *drill) command(args ...string) *process {
 	return d.run(d.laptop, append(args, "--endpoints", endpoints(d.members))...)
+}
+
+// requestMove also marks directories that are not flat, as an operator would who does not check.
+func (d *drill) requestMove(h *host) {
+	d.logf("  create %s on %s", datadir.MoveName, h)
+	must(os.WriteFile(filepath.Join(h.data(), datadir.MoveName), nil, 0o600))
 }
 
 // moveAside gives a stopped server an empty directory, and keeps the old one.

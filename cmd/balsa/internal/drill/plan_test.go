@@ -75,6 +75,7 @@ var ordinary = []action{
 	{changeAction, 3, (*drill).changeUsersAndLeases},
 	{"power failure during an fsync", 4, all((*drill).powerFailureInSync)},
 	{"apply a policy with --prune", 1, (*drill).pruneUsers},
+	{"move the files into member/", 2, whileDown((*drill).requestMove)},
 	{"renew the certificates", 1, func(d *drill, _ *host) { d.renewCertificates(d.members...) }},
 }
 

@@ -116,7 +116,8 @@ func (p *process) waitForDisk(a access, path string, normal time.Duration) {
 }
 
 func componentOf(a access, path string) component {
-	isIn := func(dir string) bool { return strings.Contains(path+"/", "/data/member/"+dir+"/") }
+	path = strings.Replace(path, "/data/member/", "/data/", 1)
+	isIn := func(dir string) bool { return strings.Contains(path+"/", "/data/"+dir+"/") }
 	switch {
 	case isIn("wal"):
 		return walDisk
