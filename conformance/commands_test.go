@@ -85,6 +85,9 @@ func withoutOldNames(t *testing.T, args []string, out string) string {
 // hexIDs and durations match output that differs between calls.
 var hexIDs, durations = regexp.MustCompile(` *\b[0-9a-f]{12,16}\b`), regexp.MustCompile(`\b[0-9.]+(µs|ms|s)\b`)
 
+// quotas matches the default quota, which follows the free space of the disk.
+var quotas = regexp.MustCompile(`(SizeQuota" ?: ?)[1-9][0-9]*`)
+
 // lists matches lists that are ordered by member ID, which is random.
 var lists = regexp.MustCompile(`"[^"\n]*,[^"\n]*"`)
 
@@ -134,6 +137,7 @@ func TestClusterCommands(t *testing.T) {
 // printed returns a command's output, with the parts that differ between calls masked.
 func printed(r result) string {
 	text := durations.ReplaceAllString(hexIDs.ReplaceAllString(r.stdout, " ID"), "TIME")
+	text = quotas.ReplaceAllString(text, "${1}BYTES")
 	return lists.ReplaceAllStringFunc(text, func(list string) string {
 		all := strings.Split(strings.Trim(list, `"`), ",")
 		slices.Sort(all)

@@ -253,6 +253,11 @@ func (ws *watches) send(t testing.TB, request *pb.WatchRequest) *disagreement {
 			return ws.disagreement(w)
 		}
 	}
+	if request.GetProgressRequest() != nil && !expectProgress {
+		// A stream's requests are handled in order. Without a response, the next write could overtake this one.
+		rejected := &pb.WatchCreateRequest{Key: []byte(fence), StartRevision: -1}
+		return ws.send(t, &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: rejected}})
+	}
 	if create.GetWatchId() != 0 && ws.behind {
 		// If the revision is compacted, etcd keeps the watch's ID until it is released, which affects the IDs that it
 		// assigns next.
