@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/server/renewal"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
@@ -126,7 +127,7 @@ func (c Config) newDisk() *resources.Disk {
 	if c.InMemory || c.env.FS != nil {
 		return resources.NoDisk()
 	}
-	return resources.NewDisk(c.Dir)
+	return resources.NewDisk(datadir.Find(vfs.OS(), c.Dir))
 }
 
 // openStore returns the store, and the state machine that wraps it for the node.

@@ -240,18 +240,20 @@ func TestAutoRestoreLateMember(t *testing.T) {
 	archive := t.TempDir()
 	n := newBackedUpCluster(t, 3, nil, "--backup-url", archive)
 	all, late := n.processes, n.processes[2]
+	staging := filepath.Join(late.Dir, "member", "auto-restore")
 	for _, want := range []string{"restored the data directory", "another member has data"} {
 		n.awaitArchived()
 		n.wipe(all...)
 		for _, p := range all {
 			args := append([]string{"backup", "restore", archive}, p.Args[1:]...)
 			if p == late {
-				args = append(args, "--data-dir", filepath.Join(p.Dir, "auto-restore", "prepared-0"))
+				args = append(args, "--data-dir", staging)
 			}
 			if got := try(t, "", args...); got.code != cli.ExitOK {
 				t.Fatalf("%+v", got)
 			}
 		}
+		noError(t, os.Rename(filepath.Join(staging, "member"), filepath.Join(staging, "prepared-0")))
 		if want == "another member has data" {
 			n.wipe(late)
 		}

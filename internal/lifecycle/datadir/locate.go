@@ -66,7 +66,9 @@ func Find(fsys vfs.FS, dir string) string {
 	}
 	// An application may have a directory of its own with this name.
 	inner, _ := fsys.List(Nested(dir))
-	if !hasAny(inner, stampFile.Name, OriginName, Restore.Work, ReplacingName, StoreDir) {
+	isServers := hasAny(inner, StampName, OriginName, Restore.Work, ReplacingName, StoreDir) ||
+		hasAny(inner, WALDir) && isPresent(fsys, path.Join(Nested(dir), WALDir, WALPlaceholderName))
+	if !isServers {
 		return dir
 	}
 	found, _ := MemberDir(fsys, dir)
