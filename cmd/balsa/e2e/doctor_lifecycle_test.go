@@ -34,10 +34,10 @@ func testDoctorLostDirectories(t *testing.T) {
 	m.restartToggled("", m.all[1:]...)
 	doctor.awaitHealthy()
 
-	m.restartToggled("wal", m.all...)
+	m.restartToggled("member/wal", m.all...)
 	doctor.first("data-directory", "has no WAL")
 	for _, p := range m.all {
-		m.toggle(p, "wal")
+		m.toggle(p, "member/wal")
 	}
 	doctor.awaitHealthy()
 }

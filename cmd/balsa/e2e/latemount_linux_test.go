@@ -185,7 +185,7 @@ func TestCloneReplacesNoMember(t *testing.T) {
 	if err := os.CopyFS(dir, os.DirFS(filepath.Join(m.dir, original.Name))); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"member/wal", "wal-summary"} { // so it is to be replaced
+	for _, name := range []string{"member/wal", "member/wal-summary"} { // so it is to be replaced
 		os.RemoveAll(filepath.Join(dir, name))
 	}
 	if clone.start(t); clone.ExitCode() != cli.ExitReplaced ||
