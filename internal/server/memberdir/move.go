@@ -31,6 +31,14 @@ func (d Dirs) Move() error {
 	return nil
 }
 
+// MoveDowngradeFile moves the file that an operator has created in the data directory to the member directory dir.
+func (d Dirs) MoveDowngradeFile(dir string) error {
+	if dir == d.Data || !d.has(d.flat(datadir.DowngradeName)) {
+		return nil
+	}
+	return datadir.Move(d.FS, d.flat(datadir.DowngradeName), d.nested(datadir.DowngradeName))
+}
+
 // prepareMove creates the links and the placeholders. Without those, an older release would take a directory whose
 // identity has moved for an empty one.
 func (d Dirs) prepareMove() error {

@@ -9,6 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/memberdir"
 )
 
+// link connects a member directory to the files that belong to it, and are outside.
 func (s *starter) link(dir *datadir.Locked) error {
 	if s.force && !s.Dirs().IgnoresWAL(dir.Dir) { // a copy would rewrite the log of its original
 		if err := memberdir.CheckOwnWAL(dir.Dir); err != nil {
@@ -16,6 +17,9 @@ func (s *starter) link(dir *datadir.Locked) error {
 		}
 	}
 	if err := s.Dirs().Link(dir.Dir); err != nil {
+		return err
+	}
+	if err := s.Dirs().MoveDowngradeFile(dir.Dir); err != nil {
 		return err
 	}
 	return memberdir.LockWAL(dir)
