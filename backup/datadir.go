@@ -3,7 +3,6 @@ package backup
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -54,16 +53,6 @@ func memberDir(dataDir string) (string, error) {
 		return "", s.Condition()
 	}
 	return dir, nil
-}
-
-func isPlaceholder(path string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	start, _ := io.ReadAll(io.LimitReader(f, 512))
-	return datadir.IsPlaceholder(string(start))
 }
 
 var errPlaceholder = errors.New("it is Balsa's placeholder for etcd's db, and has no data: use a snapshot, or the " +

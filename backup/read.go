@@ -54,7 +54,7 @@ func read(path string, o Options) (*kv.Store, Info, error) {
 	switch {
 	case err != nil:
 		return nil, Info{}, err
-	case at.Mode().IsRegular() && isPlaceholder(path):
+	case at.Mode().IsRegular() && etcddata.IsPlaceholder(path):
 		return nil, Info{}, errPlaceholder
 	case !at.IsDir():
 		return readEtcdFile(path, o)

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -24,6 +26,17 @@ func WALDir(dataDir, walDir string) string {
 
 // IsDir reports whether etcd has its data in a directory.
 func IsDir(dataDir string) bool { return datadir.HasEtcdDB(vfs.OS(), dataDir) }
+
+// IsPlaceholder reports whether a file is what Balsa has in place of etcd's db.
+func IsPlaceholder(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	start, _ := io.ReadAll(io.LimitReader(f, 512))
+	return datadir.IsPlaceholder(string(start))
+}
 
 // Dir is the data directory of a stopped etcd, which cannot start until Close. Dir modifies no file.
 type Dir struct {

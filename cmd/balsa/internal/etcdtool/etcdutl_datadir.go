@@ -31,8 +31,13 @@ func isBalsaDir(dir string) bool {
 // the directories of 0.5.0 lack it.
 func sourceOf(path string) string {
 	file, err := filepath.Abs(path)
-	if dir := filepath.Join(file, "..", "..", ".."); err == nil && file == dbOf(dir) && isBalsaDir(dir) {
+	member := filepath.Join(file, "..", "..")
+	if dir := filepath.Dir(member); err == nil && file == dbOf(dir) && isBalsaDir(dir) {
 		return dir
+	}
+	isRenamed := file == filepath.Join(member, datadir.SnapDir, "db") && isBalsaDir(member) // as in member.bak
+	if isRenamed && etcddata.IsPlaceholder(file) {
+		return member
 	}
 	return path
 }
