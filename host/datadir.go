@@ -1,7 +1,9 @@
 package host
 
 import (
+	"errors"
 	"io"
+	"io/fs"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -73,7 +75,12 @@ func Succeed(fsys vfs.FS, dir string, former []uint64, cluster uint64) error {
 
 // ForceNewCluster turns the data directory dir into a single-member cluster with the given ID, if check passes.
 func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folder) error) (done bool, err error) {
-	return directory.ForceNewCluster(fsys, datadir.Find(fsys, dir), clusterID, check)
+	if _, err := datadir.ReadManifest(fsys, dir); errors.Is(err, fs.ErrNotExist) {
+		dir = datadir.Find(fsys, dir)
+	} else if err != nil {
+		return false, err
+	}
+	return directory.ForceNewCluster(fsys, dir, clusterID, check)
 }
 
 // ForgetNewCluster records that this start does not force a new cluster, so that the next start that does takes effect.

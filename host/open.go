@@ -104,7 +104,7 @@ func (h *Host) openMetadata(incarnation uint64) error {
 	if err != nil {
 		return err
 	}
-	if err := CheckFence(fsys, dir, identity.ClusterID); err != nil {
+	if err := datadir.CheckFence(fsys, dir, identity.ClusterID); err != nil {
 		return err
 	}
 	h.identity.Store((*Identity)(&identity.Identity))
