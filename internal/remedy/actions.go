@@ -92,7 +92,8 @@ const (
 
 // These choose which data survives, and may lose writes.
 const (
-	AbandonRestore     Action = "abandon-restore"    // by deleting File in Dir
+	AbandonRestore     Action = "abandon-restore" // by deleting File in Dir
+	ChooseMember       Action = "choose-member"
 	ChooseNewHistory   Action = "choose-new-history" // instead of History, or promote that
 	ChooseCluster      Action = "choose-cluster"     // among those that the endpoints belong to
 	CompareHistories   Action = "compare-histories"

@@ -113,7 +113,7 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	switch {
 	case has(Rollback.Clearing):
 		s.Kind = RollingBack
-	case has(MoveName) && !has(IdentityName) && !has(MirrorDir) && !has(Replacement.Clearing):
+	case has(MoveName) && !hasMember(names):
 		s.Kind = Moving
 	case len(s.LostWrites) > 0:
 		s.Kind = Forked

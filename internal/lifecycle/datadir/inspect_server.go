@@ -3,6 +3,7 @@ package datadir
 import (
 	"path"
 
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -86,8 +87,9 @@ func (s *State) DetectSwap(fsys vfs.FS, dataDir string) {
 		s.Kind = Swapped
 	case hasOther && isFlat:
 		s.Kind = Mixed
-		s.Err = invalid("%s has the data of two members, one of them in member/: to use that one, move everything "+
-			"else out of the directory; to use the other, move member/ away", s.Dir)
+		choose := remedy.Args{Dir: s.Dir}.Do(remedy.ChooseMember,
+			"to use that one, move everything else out of the directory; to use the other, move member/ away")
+		s.Err = invalid("%s has the data of two members, one of them in member/: %w", s.Dir, choose.Err())
 	case s.BlocksEtcd && HasRun(fsys, s.Dir) && !isPresent(fsys, path.Join(s.Dir, MoveName)):
 		if err := checkPlaceholder(fsys, s.Dir); err != nil {
 			s.Kind, s.Err = Mixed, err

@@ -39,7 +39,7 @@ func dataDirOf(fsys vfs.FS, dir string) string {
 // while that has etcd's files, and while files move in or out of EtcdDir.
 func MemberDir(fsys vfs.FS, dataDir string) (string, error) {
 	outer, err := List(fsys, dataDir)
-	if err != nil || hasAny(outer, IdentityName, MirrorDir, Replacement.Clearing, Rollback.Clearing, MoveName) {
+	if err != nil || hasMember(outer) || hasAny(outer, Rollback.Clearing, MoveName) {
 		return dataDir, err
 	}
 	nested := Nested(dataDir)
@@ -47,11 +47,10 @@ func MemberDir(fsys vfs.FS, dataDir string) (string, error) {
 	if isHidden(err) { // InspectWithEtcd explains it
 		return dataDir, nil
 	}
-	hasMember := hasAny(inner, IdentityName, MirrorDir, Replacement.Clearing)
-	if err != nil || hasMember && !IsFreshRestore(fsys, nested) {
+	if err != nil || hasMember(inner) && !IsFreshRestore(fsys, nested) {
 		return nested, err
 	}
-	isEtcds := !hasMember && (HasEtcdDB(fsys, dataDir) || IsMigrating(fsys, dataDir))
+	isEtcds := !hasMember(inner) && (HasEtcdDB(fsys, dataDir) || IsMigrating(fsys, dataDir))
 	if isFlat, err := HasFlatData(fsys, dataDir); isFlat || isEtcds || err != nil {
 		return dataDir, err
 	}
@@ -133,6 +132,11 @@ func IsSameDir(a, b string) bool {
 func IsLink(name string) bool {
 	_, err := os.Readlink(name)
 	return err == nil
+}
+
+// hasMember reports whether these are the entries of a member directory.
+func hasMember(names []string) bool {
+	return hasAny(names, IdentityName, MirrorDir, Replacement.Clearing)
 }
 
 func hasAny(names []string, wanted ...string) bool {

@@ -26,7 +26,7 @@ const (
 // placeholderStamp tells a placeholder from its earlier copies, and from those of other members. Releases up to 0.5.0
 // write none, which counts as zero.
 type placeholderStamp struct {
-	owner uint64 // the incarnation that has written the first stamp
+	owner uint64 // the incarnation that has written it
 	count uint64
 }
 
@@ -43,7 +43,9 @@ func stampOf(body []byte) placeholderStamp {
 }
 
 func (s placeholderStamp) text() string {
-	return placeholderText + stampPrefix + hex.EncodeToString(stampFile.Encode(s.body())) + "\n"
+	// With the same start, a truncated placeholder could equal one without a stamp.
+	start := strings.Replace(placeholderText, ". ", ".\n", 1)
+	return start + stampPrefix + hex.EncodeToString(stampFile.Encode(s.body())) + "\n"
 }
 
 // parseStamp fails for a placeholder that is corrupt.
@@ -73,7 +75,7 @@ func HasEtcdDB(fsys vfs.FS, dataDir string) bool {
 		return false
 	}
 	db := readStart(fsys, path.Join(nested, dbName))
-	if names, _ := fsys.List(nested); hasAny(names, IdentityName, MirrorDir) { // its placeholder may be corrupt
+	if names, _ := fsys.List(nested); hasMember(names) { // its placeholder may be corrupt
 		return len(db) >= dbBytesMin
 	}
 	return !IsPlaceholder(db)
@@ -96,7 +98,7 @@ func findPlaceholder(fsys vfs.FS, dataDir string) string {
 // BlockEtcd creates the placeholders for a member directory that has none.
 func BlockEtcd(fsys vfs.FS, dir string) error {
 	text := placeholderText
-	if last, _ := lastStamp(fsys, dir); last.count > 0 { // otherwise the new placeholder would be stale
+	if last := lastStamp(fsys, dir); last.count > 0 { // otherwise the new placeholder would be stale
 		text = last.text()
 	}
 	if IsNested(fsys, dir) {
@@ -142,13 +144,12 @@ func createInDir(fsys vfs.FS, dir, name, text string) error {
 	return Move(fsys, dir+".tmp", dir)
 }
 
-// lastStamp returns what a member directory has recorded. Without a record, only its own incarnation is known.
-func lastStamp(fsys vfs.FS, dir string) (placeholderStamp, error) {
+// lastStamp returns what a member directory has recorded, or zero.
+func lastStamp(fsys vfs.FS, dir string) placeholderStamp {
 	if body, err := stampFile.Read(fsys, dir); err == nil {
-		return stampOf(body), nil
+		return stampOf(body)
 	}
-	m, err := ReadManifest(fsys, dir)
-	return placeholderStamp{owner: m.Incarnation}, err
+	return placeholderStamp{}
 }
 
 // StampPlaceholder makes all copies of a member's placeholder stale. It creates one that is missing, unless the
@@ -165,11 +166,11 @@ func StampPlaceholder(fsys vfs.FS, dir string) error {
 	if name == "" {
 		return nil
 	}
-	s, err := lastStamp(fsys, dir)
+	m, err := ReadManifest(fsys, dir)
 	if err != nil {
 		return err
 	}
-	s.count++
+	s := placeholderStamp{m.Incarnation, lastStamp(fsys, dir).count + 1}
 	//mutant:later stamp-recorded-before-its-placeholder
 	err = WriteFile(fsys, name, strings.NewReader(s.text()))
 	if err == nil {
@@ -185,8 +186,9 @@ func checkPlaceholder(fsys vfs.FS, dir string) error {
 		return nil
 	}
 	found, isIntact := parseStamp(readStart(fsys, name))
-	last, err := lastStamp(fsys, dir)
-	isForeign := found != placeholderStamp{} && found.owner != last.owner
+	last := lastStamp(fsys, dir)
+	m, err := ReadManifest(fsys, dir)
+	isForeign := found != placeholderStamp{} && found.owner != last.owner && found.owner != m.Incarnation
 	isStale := found.count < last.count
 	//mutant:true swapped-placeholder-hides-a-restore
 	if err != nil || !isIntact || !isForeign && !isStale {

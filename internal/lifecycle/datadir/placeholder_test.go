@@ -22,12 +22,13 @@ func TestSwappedPlaceholder(t *testing.T) {
 	current := placeholderStamp{7, 2}.text()
 	for _, dir := range []string{"data", "data/member"} {
 		for text, want := range map[string]Kind{
-			current:                       Usable,
-			current[:len(current)-5]:      Usable, // corrupt
-			"":                            Usable,
-			placeholderStamp{7, 1}.text(): Mixed,
-			placeholderStamp{8, 9}.text(): Mixed,
-			placeholderText:               Mixed, // from 0.5.0
+			current:                        Usable,
+			current[:len(current)-5]:       Usable, // corrupt
+			current[:len(placeholderText)]: Usable,
+			"":                             Usable,
+			placeholderStamp{7, 1}.text():  Mixed,
+			placeholderStamp{8, 9}.text():  Mixed,
+			placeholderText:                Mixed, // from 0.5.0
 		} {
 			disk := memberWithPlaceholder(t, dir)
 			check(t, StampPlaceholder(disk, dir), StampPlaceholder(disk, dir))
@@ -53,6 +54,14 @@ func TestStampAfterPowerFailure(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestLostStampOfReplacedMember: the loss of one small file must not need an operator.
+func TestLostStampOfReplacedMember(t *testing.T) {
+	const dir = "data/member"
+	disk := memberWithPlaceholder(t, dir)
+	check(t, stampFile.Write(disk, dir, placeholderStamp{6, 1}.body()), StampPlaceholder(disk, dir),
+		stampFile.Remove(disk, dir), checkPlaceholder(disk, dir))
 }
 
 func TestStampFormat(t *testing.T) {

@@ -68,6 +68,7 @@ var procedures = map[remedy.Action]func(*drill, advice) bool{
 	remedy.EmptyForRestore:    (*drill).emptyForRestore,
 	remedy.DisableAutoRestore: (*drill).disableAutoRestore,
 	remedy.AbandonRestore:     (*drill).abandonRestore,
+	remedy.ChooseMember:       (*drill).keepNestedMember,
 	remedy.ListAllMembers:     anywhere((*drill).listMembers),
 }
 
@@ -465,5 +466,19 @@ func (d *drill) disableAutoRestore(a advice) bool {
 		h.flags = nil
 		d.restart(h)
 	}
+	return true
+}
+
+// keepNestedMember undoes the extraction of a flat directory's backup beside member/.
+func (d *drill) keepNestedMember(a advice) bool {
+	if len(a.about) != 1 {
+		return false
+	}
+	h := a.about[0]
+	d.stop(h)
+	d.logf("  move the files beside member/ away on %s", h)
+	kept := datadir.Layout{Old: filepath.Join("..", filepath.Base(d.newPath("data")))}
+	must(datadir.Install{FS: vfs.OS(), Dir: h.data(), Layout: kept}.Clear())
+	d.start(h)
 	return true
 }

@@ -71,7 +71,7 @@ func emptyStep(p *recovery.Plan) string {
 // the WAL's directory, which may be a mount point or a link to another disk.
 func moveCommand(dir, name string) string {
 	files := append(datadir.Entries(), datadir.EtcdDir, datadir.EtcdFilesDir, datadir.Restore.Work,
-		datadir.SnapDir, datadir.StampName)
+		datadir.SnapDir, datadir.StampName, datadir.WALDir+"/"+datadir.WALPlaceholderName)
 	files[slices.Index(files, datadir.WALDir)] = datadir.Segments
 	const format = `(cd %s && mkdir -m 700 %s %[2]s/%s && for f in %s; do [ ! -e $f ] || mv $f %[2]s/$f || exit; done)`
 	return fmt.Sprintf(format, shell.Path(dir), name, datadir.WALDir, strings.Join(files, " "))
