@@ -12,7 +12,8 @@ import (
 
 // ObjectStore is where an Archive keeps its objects: a directory (DirStore), or a bucket. It must be safe for
 // concurrent use, and return when ctx ends. Balsa verifies all data, and retries failed requests with backoff, unless
-// their error wraps fs.ErrPermission. It needs no conditional writes.
+// their error wraps fs.ErrPermission. It needs no conditional writes. A call that is unusually slow is repeated while
+// it is still in flight, and the first result is used.
 //
 // Names consist of letters, digits, "-" and "/". An object has up to about 8 MiB, or one larger command.
 type ObjectStore interface {

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -8,8 +9,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
-	"time"
 
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -17,8 +18,8 @@ import (
 // Dir is a Store in a directory.
 type Dir struct {
 	root  string
-	calls chan struct{} // a semaphore
-	logs  sync.Map      // the set of directories that have received segments
+	calls *dirCalls
+	logs  sync.Map // the set of directories that have received segments
 }
 
 var _ VersionLister = (*Dir)(nil)
@@ -27,48 +28,20 @@ var _ VersionLister = (*Dir)(nil)
 // and report segments without a full backup as restorable.
 var errVanished = errors.New("the archive's directory has disappeared: check its mount")
 
-// dirCallsMax bounds the calls in flight, abandoned ones included. Further ones wait.
-const dirCallsMax = 16
+// writeBytes is the size of a write. A single one would show no progress on a slow mount.
+const writeBytes = 256 << 10
 
 // NewDir returns the Store in a directory, which the first Put creates.
-func NewDir(root string) *Dir { return &Dir{root: root, calls: make(chan struct{}, dirCallsMax)} }
-
-// interruptible abandons call when ctx is done. Otherwise an unreachable NFS server would block a shutdown.
-func interruptible[V any](ctx context.Context, d *Dir, name string, call func(path string) (V, error)) (v V, _ error) {
-	if name != "" && !filepath.IsLocal(name) {
-		return v, fmt.Errorf("invalid object name %q", name)
-	}
-	select {
-	case d.calls <- struct{}{}:
-	case <-ctx.Done():
-		return v, ctx.Err()
-	}
-	result := make(chan fetched[V], 1)
-	go func() {
-		value, err := call(filepath.Join(d.root, filepath.FromSlash(name)))
-		<-d.calls
-		result <- fetched[V]{value, err}
-	}()
-	select {
-	case got := <-result:
-		return got.value, got.err
-	case <-ctx.Done():
-	}
-	select { // let a healthy disk finish, so that no file appears after Close
-	case got := <-result:
-		return got.value, got.err
-	case <-time.After(time.Second):
-		return v, ctx.Err()
-	}
-}
+func NewDir(root string) *Dir { return &Dir{root: root, calls: newDirCalls()} }
 
 // Put implements Store.
 func (d *Dir) Put(ctx context.Context, name string, data []byte) error {
-	_, err := interruptible(ctx, d, name, func(path string) (any, error) { return nil, d.put(path, data) })
+	data = bytes.Clone(data) // an abandoned call may still store it after the caller has reused the buffer
+	_, err := interruptible(ctx, d, name, func(path string, m *Meter) (any, error) { return nil, d.put(path, data, m) })
 	return err
 }
 
-func (d *Dir) put(path string, data []byte) error {
+func (d *Dir) put(path string, data []byte, m *Meter) error {
 	dir := filepath.Dir(path)
 	if _, known := d.logs.Load(dir); known {
 		if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
@@ -76,7 +49,7 @@ func (d *Dir) put(path string, data []byte) error {
 			return errVanished
 		}
 	}
-	err := d.writeFile(path, data)
+	err := d.writeFile(path, data, m)
 	if err == nil && filepath.Base(filepath.Dir(dir)) == "log" {
 		d.logs.Store(dir, nil)
 	}
@@ -84,7 +57,7 @@ func (d *Dir) put(path string, data []byte) error {
 }
 
 // writeFile names its temporary file after the object, so that it is pruned with it if a crash leaves it behind.
-func (d *Dir) writeFile(path string, data []byte) error {
+func (d *Dir) writeFile(path string, data []byte, m *Meter) error {
 	dir := filepath.Dir(path)
 	create := func() (*os.File, error) { return os.CreateTemp(dir, filepath.Base(path)+".*.tmp") }
 	f, err := create()
@@ -97,7 +70,12 @@ func (d *Dir) writeFile(path string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(data)
+	for chunk := range slices.Chunk(data, writeBytes) {
+		if _, err = f.Write(chunk); err != nil {
+			break
+		}
+		m.Step()
+	}
 	if err == nil {
 		err = d.keepOwner(f)
 	}
@@ -117,12 +95,24 @@ func (d *Dir) writeFile(path string, data []byte) error {
 
 // Get implements Store.
 func (d *Dir) Get(ctx context.Context, name string) ([]byte, error) {
-	return interruptible(ctx, d, name, os.ReadFile)
+	return interruptible(ctx, d, name, func(path string, m *Meter) ([]byte, error) {
+		f, err := os.Open(path)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		var data bytes.Buffer
+		if info, err := f.Stat(); err == nil {
+			data.Grow(int(info.Size()))
+		}
+		_, err = io.Copy(io.MultiWriter(&data, m), f)
+		return data.Bytes(), err
+	})
 }
 
 // List implements Store. A missing root is an error: it may be a volume that is not mounted.
 func (d *Dir) List(ctx context.Context, prefix, after string) ([]string, error) {
-	return interruptible(ctx, d, prefix, func(path string) (names []string, err error) {
+	return interruptible(ctx, d, prefix, func(path string, m *Meter) (names []string, err error) {
 		f, err := os.Open(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			_, err = os.Stat(d.root)
@@ -139,6 +129,7 @@ func (d *Dir) List(ctx context.Context, prefix, after string) ([]string, error) 
 			} else if err != nil {
 				return nil, err
 			}
+			m.Step()
 			for _, name := range page {
 				if prefix+name > after {
 					names = append(names, prefix+name)
@@ -154,10 +145,11 @@ func (d *Dir) ListVersions(ctx context.Context, prefix, after string) (map[strin
 	if err != nil {
 		return nil, err
 	}
-	return interruptible(ctx, d, "", func(root string) (map[string]string, error) {
+	return interruptible(ctx, d, prefix, func(_ string, m *Meter) (map[string]string, error) {
 		versions := make(map[string]string, len(names))
 		for _, name := range names {
-			if info, err := os.Stat(filepath.Join(root, name)); err == nil { // or a later Get reports the cause
+			m.Step()
+			if info, err := os.Stat(filepath.Join(d.root, name)); err == nil { // or a later Get reports the cause
 				versions[name] = fmt.Sprint(info.Size(), info.Mode(), info.ModTime().UnixNano())
 			}
 		}
@@ -167,7 +159,7 @@ func (d *Dir) ListVersions(ctx context.Context, prefix, after string) (map[strin
 
 // Delete implements Store.
 func (d *Dir) Delete(ctx context.Context, name string) error {
-	_, err := interruptible(ctx, d, name, func(path string) (any, error) { return nil, os.Remove(path) })
+	_, err := interruptible(ctx, d, name, func(path string, _ *Meter) (any, error) { return nil, os.Remove(path) })
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

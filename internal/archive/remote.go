@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +18,8 @@ import (
 func New(
 	s Store, encrypt func(io.Writer) (io.WriteCloser, error), decrypt func(io.Reader) (io.Reader, error),
 ) *Archive {
-	a := &Archive{Store: &remote{s, outageMax, new(atomic.Uint64)}, Encrypt: encrypt, Decrypt: decrypt, Prefetch: true}
+	r := &remote{s, outageMax, new(atomic.Uint64), new(latencies)}
+	a := &Archive{Store: r, Encrypt: encrypt, Decrypt: decrypt, Prefetch: true}
 	a.Zstd, _ = s.(Zstd)
 	a.Settings = SettingsOf(s)
 	return a
@@ -27,7 +30,10 @@ type remote struct {
 	store        Store
 	retryTimeout time.Duration  // how long a failed request is retried
 	responses    *atomic.Uint64 // counts successes and ErrBusy responses
+	latencies    *latencies
 }
+
+type latencies struct{ put, get, list, delete latency }
 
 var _ IdleCloser = (*remote)(nil)
 
@@ -36,10 +42,13 @@ func (r *remote) CloseIdleArchiveConnections() { CloseIdle(r.store) }
 var _ VersionLister = (*remote)(nil)
 
 const (
-	requestTimeMax = 10 * time.Second // timeout of a Put or Delete
-	transferRate   = 128 << 10        // an upload gets one more second for every transferRate bytes
-	downloadMax    = 2 * time.Minute  // timeout of a Get
-	listTimeMax    = 5 * downloadMax  // a listing can take hundreds of requests
+	// An application's store reports no progress, so its whole calls have timeouts.
+	downloadMax = 4 * time.Minute
+	listTimeMax = 10 * time.Minute // a listing can take hundreds of requests
+
+	// Socket buffers and the page cache hide the progress of an upload. So it gets the time to send its bytes at these
+	// rates, per second, before it is hedged and before it fails.
+	uploadRateUsual, uploadRateMin = 1 << 20, 64 << 10
 
 	// The pause between two attempts doubles from pauseMin, and stays at pauseMax.
 	pauseMin, pauseMax = 100 * time.Millisecond, 5 * time.Second
@@ -57,7 +66,7 @@ var ErrBusy = errors.New("the store is temporarily unavailable")
 func (a *Archive) failFast() *Archive {
 	b := *a
 	if r, ok := a.Store.(*remote); ok {
-		b.Store = &remote{r.store, fastRetryMax, r.responses}
+		b.Store = &remote{r.store, fastRetryMax, r.responses, r.latencies}
 	}
 	return &b
 }
@@ -70,31 +79,38 @@ func (a *Archive) responses() uint64 {
 	return 0
 }
 
-func call[V any](ctx context.Context, r *remote, limit time.Duration, do func(context.Context) (V, error)) (V, error) {
+// isFinal reports whether a request with this result is not retried. A retry after errVanished would succeed, and hide
+// the error.
+func isFinal(err error) bool {
+	return err == nil || isMissing(err) || errors.Is(err, fs.ErrPermission) || errors.Is(err, errVanished)
+}
+
+// newRequest returns a request that an application's store must complete within limit.
+func newRequest[V any](l *latency, limit time.Duration, send func(context.Context) (V, error)) storeRequest[V] {
+	t := timeouts{hedge: l.hedgeDelay(), metered: progressTimeout, opaque: limit}
+	return storeRequest[V]{send: send, timeouts: t, latency: l}
+}
+
+func call[V any](ctx context.Context, r *remote, q storeRequest[V]) (V, error) {
 	var failedAt time.Time
 	for attempt, pause := 1, pauseMin; ; attempt, pause = attempt+1, min(2*pause, pauseMax) {
-		limited, cancel := context.WithTimeout(ctx, limit)
-		value, err := do(limited)
-		cancel()
-		if err == nil || errors.Is(err, fs.ErrNotExist) {
-			r.responses.Add(1)
-			return value, err
-		}
-		if errors.Is(err, ErrBusy) {
+		value, err := q.hedged(ctx, r.store)
+		if err == nil || isMissing(err) || errors.Is(err, ErrBusy) {
 			r.responses.Add(1)
 		}
+		hasStalled := err == ErrStalled // and so it has been repeated for progressTimeout already
 		if attempt == 1 {
-			failedAt = time.Now()
+			if failedAt = time.Now(); hasStalled {
+				failedAt = failedAt.Add(-progressTimeout)
+			}
 		}
 		timeout := r.retryTimeout
 		if r.responses.Load() == 0 {
 			timeout = fastRetryMax
 		}
-		// A retry after errVanished would succeed, and hide the error.
-		isPermanent := errors.Is(err, fs.ErrPermission) || errors.Is(err, errVanished)
-		hasTimedOut := attempt >= attemptsMax && time.Since(failedAt)+pause > timeout
+		hasTimedOut := (attempt >= attemptsMax || hasStalled) && time.Since(failedAt)+pause > timeout
 		//mutant:true archive-no-backoff
-		if isPermanent || hasTimedOut {
+		if isFinal(err) || hasTimedOut {
 			return value, err
 		}
 		if !wakeup.Sleep(ctx, pause/2+rand.N(pause/2)) {
@@ -104,30 +120,47 @@ func call[V any](ctx context.Context, r *remote, limit time.Duration, do func(co
 }
 
 func (r *remote) Put(ctx context.Context, name string, data []byte) error {
-	limit := requestTimeMax + time.Duration(len(data)/transferRate)*time.Second
-	_, err := call(ctx, r, limit, func(ctx context.Context) (any, error) { return nil, r.store.Put(ctx, name, data) })
+	limit := progressTimeout + time.Duration(len(data)/uploadRateMin)*time.Second
+	q := newRequest(&r.latencies.put, limit, func(ctx context.Context) (any, error) {
+		return nil, r.store.Put(ctx, name, data)
+	})
+	q.timeouts.hedge += time.Duration(len(data)/uploadRateUsual) * time.Second
+	q.timeouts.metered, q.isUpload = limit, true
+	_, err := call(ctx, r, q)
 	return err
 }
 
 func (r *remote) Get(ctx context.Context, name string) ([]byte, error) {
-	return call(ctx, r, downloadMax, func(ctx context.Context) ([]byte, error) { return r.store.Get(ctx, name) })
+	return call(ctx, r, newRequest(&r.latencies.get, downloadMax, func(ctx context.Context) ([]byte, error) {
+		return r.store.Get(ctx, name)
+	}))
 }
 
 func (r *remote) List(ctx context.Context, prefix, after string) ([]string, error) {
-	return call(ctx, r, listTimeMax, func(ctx context.Context) ([]string, error) {
+	if _, ok := r.store.(Pager); ok {
+		versions, err := r.ListVersions(ctx, prefix, after)
+		return slices.Sorted(maps.Keys(versions)), err
+	}
+	return call(ctx, r, newRequest(&r.latencies.list, listTimeMax, func(ctx context.Context) ([]string, error) {
 		return r.store.List(ctx, prefix, after)
-	})
+	}))
 }
 
 func (r *remote) ListVersions(ctx context.Context, prefix, after string) (map[string]string, error) {
-	return call(ctx, r, listTimeMax, func(ctx context.Context) (map[string]string, error) {
-		return ListVersions(ctx, r.store, prefix, after)
+	return JoinPages(func(cursor string) (Page, error) {
+		return call(ctx, r, newRequest(&r.latencies.list, listTimeMax, func(ctx context.Context) (Page, error) {
+			if pager, ok := r.store.(Pager); ok {
+				return pager.ListPage(ctx, prefix, after, cursor)
+			}
+			versions, err := ListVersions(ctx, r.store, prefix, after)
+			return Page{Versions: versions}, err
+		}))
 	})
 }
 
 func (r *remote) Delete(ctx context.Context, name string) error {
-	_, err := call(ctx, r, requestTimeMax, func(ctx context.Context) (any, error) {
+	_, err := call(ctx, r, newRequest(&r.latencies.delete, progressTimeout, func(ctx context.Context) (any, error) {
 		return nil, r.store.Delete(ctx, name)
-	})
+	}))
 	return err
 }
