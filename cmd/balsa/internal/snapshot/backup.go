@@ -164,7 +164,7 @@ func ExplainArchive(a *cli.App, err error) error {
 
 // replayProgress shows the phases of balsa.ReplayArchive.
 func replayProgress(p *byteProgress) func(balsa.Progress) {
-	return func(at balsa.Progress) { p.phase(fmt.Sprint(at.Phase))(at.Done, at.Total) }
+	return func(at balsa.Progress) { p.show(at.String) }
 }
 
 // formatTime has the archive's precision: --time would reject a rounded end of a range.

@@ -5,7 +5,18 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/host"
 )
+
+func TestReplayProgress(t *testing.T) {
+	var out strings.Builder
+	show := replayProgress(&byteProgress{ProgressLine: cli.ProgressLine{W: &out}})
+	show(balsa.Progress{Phase: host.ExecutingLog, Done: 69, Total: 100})
+	if want := "replaying the log: 69% of 100 entries\n"; out.String() != want {
+		t.Errorf("got %q, want %q", &out, want)
+	}
+}
 
 func TestWarnOfGaps(t *testing.T) {
 	var out strings.Builder
