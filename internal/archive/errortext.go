@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"errors"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/remedy"
@@ -12,6 +13,9 @@ var (
 	ErrRetrieve     = remedy.Do(remedy.RetrieveObject, "must be retrieved before it can be read").Err()
 	errUnsetHistory = remedy.Do(remedy.UnsetHistory, "remove that setting").Err()
 )
+
+// ErrExplained matches a store's error that has its own advice. Advice about files would be wrong for it.
+var ErrExplained = errors.New("the store has explained the error")
 
 // RemedyIn returns the steps in the Error of a Status.
 func RemedyIn(text string) (steps remedy.Remedy) {

@@ -119,7 +119,7 @@ func (h *header) appendTo(b []byte) ([]byte, error) {
 }
 
 func decodeObject(name string, data []byte) (object, error) {
-	if len(data) < preambleBytes || !bytes.HasPrefix(data, []byte(objectMagic)) {
+	if len(data) < preambleBytes || !HasMagic(data) {
 		return object{}, corrupt(name, "it has no header")
 	}
 	if f := data[len(objectMagic)]; f != objectFormat {
@@ -228,3 +228,6 @@ func (a *Archive) decrypt(o object) ([]byte, error) {
 	}
 	return packed.Bytes(), nil
 }
+
+// HasMagic reports whether data starts like an object of an archive.
+func HasMagic(data []byte) bool { return bytes.HasPrefix(data, []byte(objectMagic)) }

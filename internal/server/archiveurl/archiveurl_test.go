@@ -45,6 +45,8 @@ func TestParse(t *testing.T) {
 		"", "file://a/b", "file://", "s3:/bucket", "s3:bucket", "s3://localhost:9000/bucket", "gs://bucket",
 		"s3://id:hunter2@bucket", "s3://id:hunter2/x@bucket", "s3://bucket?secret=hunter2",
 		"s3://bucket?endpoint=http://id:hunter2@localhost", "s3://bucket?credentials=hunter2", "s3://bucket?endpoint=",
+		"s3://bucket?sse=hunter2", "s3://bucket?sse-kms-key-id=k", "s3://bucket?sse=aws:kms&sse-kms-key-id=",
+		"s3://bucket?dualstack=",
 	} {
 		if _, err := parse(url); err == nil || strings.Contains(err.Error()+Redact(url), "hunter2") {
 			t.Errorf("%s: %v", url, err)
@@ -165,7 +167,7 @@ func TestS3Responses(t *testing.T) {
 		{200, "application/xml", "<ListBucketResult><Name>other</Name></ListBucketResult>", errNotS3},
 		{200, "application/xml", "<ListBucketResult/>", errNotS3},
 		{200, "application/xml", "<ListBucketResult><Name>bucket</Name>", errNotS3},
-		{200, "application/xml", "<Error><Code>InternalError</Code></Error>", errNotS3},
+		{200, "application/xml", "<Error><Code>InternalError</Code></Error>", archive.ErrBusy},
 		{200, "text/plain", page, errNotS3},
 		{200, "text/plain", "", errNotS3},
 		{404, "text/html", page, errNotS3},
@@ -202,7 +204,7 @@ func TestEndpointFromEnvironment(t *testing.T) {
 		want := fmt.Sprintf("http://127.0.0.1:%d", i+1)
 		t.Setenv(name, want)
 		s, err := openS3(s3Location{bucket: "bucket"}, Options{})
-		if err != nil || s.client.EndpointURL().String() != want {
+		if err != nil || s.client.endpoint.url.String() != want {
 			t.Errorf("%s is not used: %v", name, err)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/http"
+	"net/http/cookiejar"
 	"net/url"
 	"os"
 	"path"
@@ -18,6 +20,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
@@ -26,9 +29,34 @@ type s3Location struct {
 	bucket                     string
 	prefix                     string // empty, or ends in a slash
 	endpoint, region, caBundle string
-	lookup                     minio.BucketLookupType
+	sse, kmsKeyID              string
+	pathStyle, dualStack       optionalBool
 	iam                        bool
 }
+
+// The values of the option sse.
+const sseS3, sseKMS = "AES256", "aws:kms"
+
+type optionalBool int
+
+const (
+	unset optionalBool = iota
+	setFalse
+	setTrue
+)
+
+func (b *optionalBool) parse(text string) error {
+	on, err := strconv.ParseBool(text)
+	if err != nil {
+		return errors.New("use true or false")
+	}
+	if *b = setFalse; on {
+		*b = setTrue
+	}
+	return nil
+}
+
+func (b optionalBool) or(fallback bool) bool { return b == setTrue || b == unset && fallback }
 
 func parseS3(u *url.URL) (s3Location, error) {
 	l := s3Location{bucket: u.Host, prefix: strings.TrimLeft(path.Clean("/"+u.Path)+"/", "/")}
@@ -45,6 +73,9 @@ func parseS3(u *url.URL) (s3Location, error) {
 			return l, fmt.Errorf("option %q of the archive URL: %w", name, err)
 		}
 	}
+	if l.kmsKeyID != "" && l.sse != sseKMS {
+		return l, errors.New(`option "sse-kms-key-id" of the archive URL needs SSE-KMS: add sse=` + sseKMS)
+	}
 	return l, nil
 }
 
@@ -59,19 +90,24 @@ func (l *s3Location) set(name, value string) error {
 	case "ca-bundle":
 		l.caBundle = value
 	case "path-style":
-		on, err := strconv.ParseBool(value)
-		if err != nil {
-			return errors.New("use true or false")
+		return l.pathStyle.parse(value)
+	case "dualstack":
+		return l.dualStack.parse(value)
+	case "sse":
+		if l.sse = value; value != sseS3 && value != sseKMS {
+			return errors.New("use " + sseS3 + " or " + sseKMS)
 		}
-		if l.lookup = minio.BucketLookupDNS; on {
-			l.lookup = minio.BucketLookupPath
+	case "sse-kms-key-id":
+		if l.kmsKeyID = value; value == "" { // an unset variable must not select the default key
+			return errors.New("use the ID, ARN or alias of a key")
 		}
 	case "credentials":
 		if l.iam = value == "iam"; !l.iam && value != "static" {
 			return errors.New("use static or iam")
 		}
 	default:
-		return errors.New("unknown option; use endpoint, region, ca-bundle, path-style or credentials")
+		return errors.New("unknown option; use endpoint, region, ca-bundle, path-style, dualstack, credentials, " +
+			"sse or sse-kms-key-id")
 	}
 	return nil
 }
@@ -89,35 +125,50 @@ func parseEndpoint(text string) (*url.URL, error) {
 }
 
 func openS3(l s3Location, o Options) (*s3Store, error) {
-	endpoint, err := parseEndpoint(cmp.Or(l.endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"),
-		"s3.amazonaws.com"))
+	endpoint, err := newEndpoint(cmp.Or(l.endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")), l)
 	if err != nil {
 		return nil, fmt.Errorf("AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL: %w", err)
 	}
+	inHost := s3utils.GetRegionFromURL(endpoint.url)
+	client := &s3Client{endpoint: endpoint, region: &s3Region{
+		configured: cmp.Or(l.region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), inHost),
+		isFixed:    l.region != "" || inHost != "",
+	}}
+	if client.http, err = newHTTPClient(l, o); err != nil {
+		return nil, err
+	}
+	if client.credentials, err = newCredentials(l.iam); err != nil {
+		return nil, err
+	}
+	s := &s3Store{client: client, prefix: l.prefix, failed: o.Failed}
+	switch l.sse {
+	case sseS3:
+		s.encryption = encrypt.NewSSE()
+	case sseKMS:
+		s.encryption, err = encrypt.NewSSEKMS(l.kmsKeyID, nil)
+	}
+	return s, err
+}
+
+func newHTTPClient(l s3Location, o Options) (*http.Client, error) {
 	transport, err := minio.DefaultTransport(true)
 	if err != nil {
 		return nil, err
 	}
 	transport.DialContext = dialer(o.Dial, transport.DialContext)
+	transport.ResponseHeaderTimeout = 0 // it would run while an upload is still in the socket's buffer
+	// With HTTP/2, the retry of a stalled request would use the same connection.
+	transport.Protocols = new(http.Protocols)
+	transport.Protocols.SetHTTP1(true)
 	if file := cmp.Or(l.caBundle, os.Getenv("AWS_CA_BUNDLE")); file != "" {
 		if transport.TLSClientConfig.RootCAs, err = readCABundle(file); err != nil {
 			return nil, err
 		}
 	}
-	creds, err := newCredentials(l.iam)
-	if err != nil {
-		return nil, err
-	}
-	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: creds, Secure: endpoint.Scheme == "https", BucketLookup: l.lookup,
-		Transport:  validating{transport, l.bucket},
-		Region:     cmp.Or(l.region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
-		MaxRetries: 1, // one attempt: package archive retries, with backoff
-	})
-	if err != nil {
-		return nil, fmt.Errorf("invalid S3 endpoint: %w", err)
-	}
-	return &s3Store{client, transport, l.bucket, l.prefix, o.Failed}, nil
+	jar, err := cookiejar.New(nil) // for a load balancer's sticky sessions
+	return &http.Client{Transport: transport, Jar: jar, CheckRedirect: func(*http.Request, []*http.Request) error {
+		return http.ErrUseLastResponse // a redirect would send the data and the session token to any host
+	}}, err
 }
 
 // dialer prefers a simulated network: that of a server, or that of a command's request.

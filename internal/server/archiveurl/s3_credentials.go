@@ -2,10 +2,13 @@ package archiveurl
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -20,14 +23,42 @@ const credentialsAdvice = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or A
 // credentialsTTL is how soon a rotated credentials file takes effect.
 const credentialsTTL = time.Minute
 
-func newCredentials(iam bool) (*credentials.Credentials, error) {
-	if iam {
-		return credentials.NewIAM(""), nil
-	}
-	creds := credentials.New(&staticProvider{})
-	_, err := creds.GetWithContext(nil)
-	return creds, err
+// credentialsCache holds no lock during a refresh. minio-go's does, so one stalled refresh would block its own retries.
+type credentialsCache struct {
+	iam     bool
+	current atomic.Pointer[retrievedCredentials]
 }
+
+type retrievedCredentials struct {
+	value    credentials.Value
+	provider credentials.Provider // knows when the value expires
+}
+
+func newCredentials(iam bool) (c *credentialsCache, err error) {
+	c = &credentialsCache{iam: iam}
+	if !iam {
+		_, err = c.get(context.Background(), nil)
+	}
+	return c, err
+}
+
+func (c *credentialsCache) get(ctx context.Context, client *http.Client) (credentials.Value, error) {
+	if current := c.current.Load(); current != nil && !current.provider.IsExpired() {
+		return current.value, nil
+	}
+	expiry := credentials.Expiry{CurrentTime: time.Now} // or concurrent calls of IsExpired would set the field
+	var provider credentials.Provider = &staticProvider{expiry}
+	if c.iam {
+		provider = &credentials.IAM{Expiry: expiry}
+	}
+	value, err := provider.RetrieveWithCredContext(&credentials.CredContext{Context: ctx, Client: client})
+	if err == nil {
+		c.current.Store(&retrievedCredentials{value, provider})
+	}
+	return value, err
+}
+
+func (c *credentialsCache) expire() { c.current.Store(nil) }
 
 // staticProvider reads the environment, or else the shared credentials file. minio-go's provider for that file would
 // also call SSO services and run programs, and its errors quote lines of the file.

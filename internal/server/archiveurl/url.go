@@ -39,6 +39,12 @@ type store struct {
 	zstdCodec
 }
 
+// pagedStore is a store in a bucket.
+type pagedStore struct {
+	store
+	archive.Pager
+}
+
 var (
 	_ archive.SettingsProvider = store{}
 	_ archive.VersionLister    = store{}
@@ -75,6 +81,9 @@ func Open(url string, o Options) (*balsa.Archive, error) {
 		return nil, err
 	}
 	a.Store = s
+	if pager, ok := s.ObjectStore.(archive.Pager); ok {
+		a.Store = pagedStore{s, pager}
+	}
 	if a.Decrypt, err = decrypter(o.IdentityFile); err != nil {
 		return nil, err
 	}

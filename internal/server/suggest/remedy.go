@@ -17,6 +17,8 @@ func Remedy(err error) error {
 	var path *fs.PathError
 	at := errors.As(err, &op) && op.Addr != nil
 	switch {
+	case errors.Is(err, archive.ErrExplained):
+		return err
 	case errors.Is(err, archive.ErrUnreadable) && errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("%w: give this user read access to the backup archive", err)
 	case errors.Is(err, archive.ErrUnreadable):
