@@ -103,16 +103,22 @@ func (r *Raft) announceApplied(before Index) {
 	}
 }
 
-// versionProblem returns a reason if a learner is too old for the entries in the log, or has stopped responding without
-// confirming its version. Otherwise it returns "".
+// versionProblem returns a reason if a learner is too old for the entries in the log, or does not respond and has not
+// confirmed its version. Otherwise it returns "".
 func (r *Raft) versionProblem(m Member, p *peer) string {
 	known, inUse := p.machine.version, r.machine.versionInUse
 	unconfirmed := known == 0 && inUse > 1
+	isUnreached := m.Incarnation != 0 && !p.heard && p.matchIndex == 0
+	const checkReachability = "check that it runs, and that the leader can connect to its peer address"
 	switch {
 	//mutant:false promotion-of-an-old-version
 	case known != 0 && known < inUse:
 		return fmt.Sprintf("supports command version %d, but the cluster uses %d (upgrade it, or remove it)",
 			known, inUse)
+	case isUnreached && r.members.inForce().labeled(): // such a release acknowledges no entry with labels
+		return "is not responding (" + checkReachability + "; if it runs Balsa 0.2.0 or older, upgrade it)"
+	case isUnreached: // an old version acknowledges an entry before it fails to apply it
+		return "is not responding (" + checkReachability + ")"
 	case unconfirmed && m.Incarnation != 0 && !r.isActive(p):
 		return fmt.Sprintf("is not responding (if it does not support command version %d, upgrade it or remove it)",
 			inUse)

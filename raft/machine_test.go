@@ -1,6 +1,9 @@
 package raft
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestLastStateStays: a leader without state removes n2 only once n3 is known to have the state and the log.
 func TestLastStateStays(t *testing.T) {
@@ -31,4 +34,15 @@ func TestStateHolder(t *testing.T) {
 	f.Unreachable(2)
 	f.receive(3, AppendEntriesReply{Term: 4, Success: true, CommandVersion: 1, Applied: 5, LacksState: true})
 	f.want(f.StateHolder(5) == 0, "no holder")
+}
+
+// TestUnreachedLearner: its version is suspected only once it has acknowledged an entry.
+func TestUnreachedLearner(t *testing.T) {
+	f := newFixture(t)
+	f.lead()
+	f.machine.versionInUse = 3
+	for match, want := range []string{"connect to its peer address)", "command version 3"} {
+		got := f.versionProblem(Member{ID: 4, Incarnation: 1}, &peer{matchIndex: Index(match)})
+		f.want(strings.Contains(got, want), "%q in %q", want, got)
+	}
 }
