@@ -156,8 +156,8 @@ func hostOf(conn net.Conn) string {
 	return address
 }
 
-// errNoHandshake reports a connection that was closed without sending anything. Port probes, such as a load balancer's
-// health checks, do that all the time.
+// errNoHandshake reports a connection that the dialer closed before its hello. This member has rejected nothing: port
+// probes do that all the time, and so does a peer whose dial is canceled or times out.
 var errNoHandshake = errors.New("it connected but sent no handshake")
 
 // recordRejection counts and logs a rejected connection.
@@ -200,7 +200,7 @@ func (t *Transport) acceptHello(conn net.Conn, accepted *unidentifiedConn) (wire
 		return h, errGRPC
 	case err != nil && isHTTP(head.Bytes()):
 		return h, t.serveHTTP(conn, head.Bytes())
-	case head.Len() == 0 && isClosedByPeer(err) && !isSecure(conn):
+	case head.Len() == 0 && isClosedByPeer(err):
 		return h, errNoHandshake
 	}
 	if err == nil && peerquery.IsStreamSupport(h) {

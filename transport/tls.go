@@ -226,6 +226,8 @@ func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 	if err := secure.Handshake(); err != nil {
 		if offersOnlyHTTP2 {
 			err = fmt.Errorf("%w: %w", err, errGRPC)
+		} else if isClosedByPeer(err) { // a dialer that rejects the certificate sends an alert instead
+			err = fmt.Errorf("%w: %w", errNoHandshake, unwrapOpError(err))
 		}
 		return secure, fmt.Errorf("%w: %w", errTLSHandshake, normalizeTLSError(err))
 	}
@@ -233,6 +235,9 @@ func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 		return secure, nil // an HTTP client would mistake the byte for the start of a response
 	}
 	_, err := secure.Write([]byte{certified})
+	if isClosedByPeer(err) {
+		err = errNoHandshake
+	}
 	return secure, err
 }
 

@@ -3,6 +3,7 @@ package transport
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -350,5 +351,28 @@ func TestSlowHandshakeOutlastsAFlood(t *testing.T) {
 	eventually(t, "the flood is accepted", func() bool { return m.Refused() > unidentifiedMax })
 	if !handshakeIsOldest() {
 		t.Error("the handshake was evicted")
+	}
+}
+
+// TestAbandonedHandshakeIsNoRejection: a peer gives up a dial, during the TLS handshake or after it.
+func TestAbandonedHandshakeIsNoRejection(t *testing.T) {
+	both := secured(t, testcerts.NewCA(t))
+	m := start1(t, 1, func(c *Config) { c.TLS = both })
+	for name, begin := range map[string]func(net.Conn) error{
+		"during": func(c net.Conn) error { _, err := c.Write([]byte{tlsHandshakeByte, 3, 1}); return err },
+		"after":  func(c net.Conn) error { return tls.Client(c, baseConfig(both.Dial)).Handshake() },
+	} {
+		conn, err := net.Dial("tcp", m.Addr())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if err := errors.Join(begin(conn), conn.(*net.TCPConn).CloseWrite()); err != nil {
+			t.Fatal(err)
+		}
+		io.Copy(io.Discard, conn) // the member counts a rejection before it closes the connection
+		if m.Refused() > 0 {
+			t.Errorf("%s the handshake: %s", name, m.logs.String())
+		}
 	}
 }
