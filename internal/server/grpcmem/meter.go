@@ -2,6 +2,7 @@ package grpcmem
 
 import (
 	"bufio"
+	"log/slog"
 	"net"
 	"sync"
 
@@ -34,11 +35,14 @@ type Meter struct {
 	ClientStreams map[string]bool
 	// Received and Sent are called with the size of each message.
 	Received, Sent func(bytes int)
+	Logger         *slog.Logger
 
 	// queued is the budget for the frames of large requests that are not admitted yet. They may take half of Budget:
 	// with all of it, none of them could ever be admitted.
 	queued memory.Budget
 	conns  sync.Map // the set of each open *Conn that has had a call
+
+	warnedOfNoTakeover sync.Once
 }
 
 // Options returns the options of a server whose connections are wrapped.

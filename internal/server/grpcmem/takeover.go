@@ -58,12 +58,24 @@ func (c *Call) Claim() bool {
 // TakeOver ends the call with the result of respond, which cancels its context. It does nothing if the call is claimed.
 func (c *Call) TakeOver(stream grpc.ServerStream, respond func() error) {
 	writer, ok := grpc.ServerTransportStreamFromContext(stream.Context()).(statusWriter)
+	if !ok {
+		c.conn.meter.warnOfNoTakeover()
+		return
+	}
 	done := make(chan struct{})
-	if !ok || !c.responder.CompareAndSwap(unclaimed, &done) {
+	if !c.responder.CompareAndSwap(unclaimed, &done) {
 		return
 	}
 	defer close(done)
 	writer.WriteStatus(status.Convert(respond())) // it fails only if the client has gone
+}
+
+func (m *Meter) warnOfNoTakeover() {
+	m.warnedOfNoTakeover.Do(func() {
+		m.Logger.Warn("failed to take over a blocked call: this version of grpc-go has no compatible WriteStatus, so "+
+			"calls in flight wait for a stalled disk", "grpc-version", grpc.Version,
+			"advice", "build with the version of google.golang.org/grpc in Balsa's go.mod, or upgrade Balsa")
+	})
 }
 
 // Unclaimed returns the tasks of the calls that can be taken over.

@@ -101,6 +101,7 @@ func New(c Config) *Budget {
 		b.useEstimate(c)
 	}
 	b.Meter.Budget, b.Meter.MessageBytesMax = &b.Budget, c.MaxRequestBytes+etcdapi.GRPCOverheadBytes
+	b.Meter.Logger = c.Logger
 	b.Meter.ClientStreams = map[string]bool{}
 	b.Meter.Streams.SetCapacity(b.Limit / streamsShare)
 	b.Meter.Received = func(n int) { c.Received.Add(float64(n)) }
