@@ -212,6 +212,7 @@ function newMember() {
 		"g",
 		{},
 		make("circle", { class: "chosen", r: radius + 13 }),
+		make("circle", { class: "track", r: radius + 5 }),
 		make("circle", { class: "wait", r: radius + 5, pathLength: 100, transform: "rotate(-90)" }),
 		make("line", { class: "due", y1: radius + 1, y2: radius + 10 }),
 		make("circle", { class: "body", r: radius }),
@@ -252,9 +253,10 @@ function drawMember(e, m, place, c, now, selected) {
 		"aria-pressed": selected,
 		"aria-label": `n${m.id} ${role}${m.up ? `, term ${m.term ?? 0}` : ""}${troubles && ", " + troubles}`,
 	});
-	const [, wait, due, , name, roleText, term, trouble] = e.children;
+	const [, track, wait, due, , name, roleText, term, trouble] = e.children;
 	const waits = m.up && m.role !== "leader";
 	const part = waits ? Math.min(100, ((now - m.heard) / c.timeout) * 50) : 0;
+	set(track, { visibility: waits ? "visible" : "hidden" }); // or a timer at zero would have no ring
 	set(wait, { "stroke-dasharray": `${part.toFixed(1)} 100`, visibility: part > 0.5 ? "visible" : "hidden" });
 	set(due, { visibility: waits && m.term > 0 ? "visible" : "hidden" });
 	text(name, `n${m.id}`);
