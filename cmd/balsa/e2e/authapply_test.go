@@ -60,3 +60,23 @@ func TestPruneLastOfAKind(t *testing.T) {
 		}
 	}
 }
+
+// TestBlankLinesInPasswordFile: they are no part of a new password, and a user whose password has them keeps it.
+func TestBlankLinesInPasswordFile(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
+	policy, password := filepath.Join(t.TempDir(), "policy.yaml"), filepath.Join(t.TempDir(), "password")
+	user := "{roles: [root], password-file: " + password + "}"
+	noError(t, os.WriteFile(policy, []byte("users: {root: "+user+", ann: "+user+"}"), 0o600))
+	noError(t, os.WriteFile(password, []byte("pw\n \n"), 0o600))
+	const root = "root:pw\n "
+	for _, args := range [][]string{
+		{"user", "add", root}, {"auth", "enable"}, {"auth", "apply", policy, "--user", root},
+		{"get", "k", "--user", root}, {"get", "k", "--user", "ann:pw"},
+	} {
+		r := try(t, "", append(args, "--endpoints", d.endpoints())...)
+		if r.code != cli.ExitOK || args[1] == "apply" && strings.Count(r.err, "blank lines") != 2 {
+			t.Fatalf("%q: %+v", args, r)
+		}
+	}
+}

@@ -11,9 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/spf13/cobra"
-	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
 func authApplyCommand(a *cli.App) *cobra.Command {
@@ -167,27 +165,6 @@ func (x applier) setPermissions(ctx context.Context, role string, permissions []
 		}
 	}
 	return nil
-}
-
-// setPassword creates the user if it does not exist.
-func (x applier) setPassword(ctx context.Context, name, password string, exists bool) error {
-	if !exists {
-		options := &authpb.UserAddOptions{NoPassword: password == ""}
-		return mutate(ctx, x.app, x.client, pb.AuthClient.UserAdd,
-			&pb.AuthUserAddRequest{Name: name, Password: password, Options: options},
-			fmt.Sprintf("User %s created", name))
-	}
-	if password == "" {
-		return nil
-	}
-	// Setting the same password again would invalidate the user's tokens.
-	_, err := query(ctx, x.client, pb.AuthClient.Authenticate, &pb.AuthenticateRequest{Name: name, Password: password})
-	if !client.FailedWith(err, rpctypes.ErrGRPCAuthFailed, rpctypes.ErrGRPCAuthNotEnabled) {
-		return err
-	}
-	return mutate(ctx, x.app, x.client, pb.AuthClient.UserChangePassword,
-		&pb.AuthUserChangePasswordRequest{Name: name, Password: password},
-		fmt.Sprintf("Password of user %s updated", name))
 }
 
 func (x applier) setRoles(ctx context.Context, name string, want []string) error {

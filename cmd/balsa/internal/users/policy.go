@@ -128,7 +128,7 @@ func sameRange(a *authpb.Permission) func(*authpb.Permission) bool {
 	}
 }
 
-// readPasswords returns the password of each user that has a password file.
+// readPasswords returns the text of each user's password file, without the final line breaks.
 func (p policy) readPasswords() (map[string]string, error) {
 	passwords := map[string]string{}
 	for name, u := range p.Users {
@@ -142,7 +142,7 @@ func (p policy) readPasswords() (map[string]string, error) {
 		if err := textfile.CheckUTF8(text); err != nil { // gRPC would reject it after other changes
 			return nil, fmt.Errorf("password of user %s: %s: %w", name, u.PasswordFile, err)
 		}
-		if passwords[name] = strings.TrimRight(string(text), "\r\n"); passwords[name] == "" {
+		if passwords[name] = strings.TrimRight(string(text), "\r\n"); passwordIn(passwords[name]) == "" {
 			return nil, fmt.Errorf("%s is empty: put the password of user %s there", u.PasswordFile, name)
 		}
 	}

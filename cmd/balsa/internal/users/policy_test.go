@@ -55,12 +55,13 @@ func TestReadPasswords(t *testing.T) {
 	for content, want := range map[string]string{
 		"pw\n": "pw", "\ufeffpw\r\n": "pw", "\xff\xfep\x00w\x00\r\x00\n\x00": "pw", " p w ": " p w ",
 		"p\x00w\x00": "", "p\xe4w": "", "\ufeff\r\n": "",
+		"pw\n \t\n": "pw", "pw \r\n\r\n ": "pw ", "p\n \nw\n": "p\n \nw", "\n \n": "",
 	} {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		got, err := policy{Users: map[string]user{"ann": {PasswordFile: path}}}.readPasswords()
-		if got["ann"] != want || (err != nil) != (want == "") {
+		if passwordIn(got["ann"]) != want || (err != nil) != (want == "") {
 			t.Errorf("%q: got %q (%v), want %q", content, got["ann"], err, want)
 		}
 	}
