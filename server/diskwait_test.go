@@ -185,3 +185,20 @@ const fakeReserve = 64 << 20
 func (f *fakeDisk) measure(string) (resources.DiskSpace, error) {
 	return resources.DiskSpace{Free: f.free.Load(), Total: 512 << 20}, nil
 }
+
+// TestDiskWaitReason: a member names the resource that it lacks, or else the error of its write.
+func TestDiskWaitReason(t *testing.T) {
+	w := newDiskWaiter(Config{}, &fs.PathError{Op: "write", Path: "wal-1", Err: syscall.EDQUOT})
+	for want, space := range map[string]resources.DiskSpace{
+		"has 0 MiB free":           {Total: 1 << 30, TotalInodes: 200},
+		"has 0 of 200 inodes free": {Free: 1 << 30, Total: 1 << 30, TotalInodes: 200},
+		syscall.EDQUOT.Error():     {Free: 1 << 30, Total: 1 << 30},
+	} {
+		w.disk.Measure = func(string) (resources.DiskSpace, error) { return space, nil }
+		r := httptest.NewRecorder()
+		w.probes().handler().ServeHTTP(r, httptest.NewRequest(http.MethodGet, "/readyz", nil))
+		if got := r.Body.String(); !strings.HasPrefix(got, WaitsForRoom) || !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

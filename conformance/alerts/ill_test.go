@@ -152,6 +152,11 @@ var faults = []fault{
 		fires:  []string{"BalsaDiskSpaceLow warning", "BalsaDiskFull critical"},
 	},
 	{
+		name:   "a disk is out of inodes",
+		change: setTo(map[string]float64{"balsa_disk_free_inodes": 0}),
+		fires:  []string{"BalsaInodesLow warning", "BalsaInodesExhausted critical"},
+	},
+	{
 		name:   "the archive is stale",
 		flags:  []string{backupFlag},
 		change: setTo(map[string]float64{"balsa_backup_age_seconds": 301}),

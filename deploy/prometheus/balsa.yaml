@@ -115,6 +115,28 @@ groups:
             Cluster {{ $labels.job }}: {{ $labels.instance }} has {{ $value | humanize1024 }}B free, so it rejects
             writes or suspends itself. Grow the disk, or take a backup, delete keys and compact. The member recovers by
             itself.
+      - alert: BalsaInodesLow
+        expr: |
+          balsa_disk_free_inodes < clamp_max(balsa_disk_inodes / 10, 100000)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A member's disk is low on inodes.
+          description: >-
+            Cluster {{ $labels.job }}: {{ $labels.instance }} has {{ $value }} free inodes, and stops when none is left.
+            Delete other programs' files from its disk, or grow the file system.
+      - alert: BalsaInodesExhausted
+        expr: |
+          balsa_disk_free_inodes < 16
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A member's disk is out of inodes.
+          description: >-
+            Cluster {{ $labels.job }}: {{ $labels.instance }} has {{ $value }} free inodes, and suspends itself when it
+            cannot create a file. Delete other programs' files from its disk. The member recovers by itself.
       - alert: BalsaAlarmRaised
         expr: |
           max by (job, server_id, alarm_type) (etcd_debugging_server_alarms) == 1

@@ -253,3 +253,45 @@ func TestFullLogs(t *testing.T) {
 	})
 	c.verify(t, l.acked)
 }
+
+// TestExhaustedInodes: the doctor names them before the member stops, and while it waits.
+func TestExhaustedInodes(t *testing.T) {
+	long.Test(t)
+	if !ownMounts(t) {
+		return
+	}
+	dir := t.TempDir()
+	small, others := filepath.Join(dir, "m2"), filepath.Join(dir, "m2", "others")
+	smallDisk(t, small, 1024)
+	noError(t, syscall.Mount("", small, "", syscall.MS_REMOUNT, "nr_inodes=200"))
+	c := startClusterIn(t, dir, binary(t))
+	m := c.processes[2]
+	c.say(t, cli.ExitOK, "m2", "move-leader", m.Name)
+	noError(t, os.Mkdir(others, 0o700))
+	files := 0
+	exhaust := func() {
+		for os.WriteFile(filepath.Join(others, fmt.Sprint(files)), nil, 0o600) == nil {
+			files++
+		}
+	}
+	expectFinding := func(problem string) {
+		await(t, problem, func() bool { // the member may be in a retry
+			exhaust()
+			out := try(t, "", "doctor", "-w", "json", "--endpoints", c.processes[0].Client+","+m.Client).out
+			return strings.Contains(out, problem) && strings.Contains(out, "df -i "+small)
+		})
+	}
+	await(t, "the metric", func() bool {
+		exhaust()
+		return strings.Contains(m.answer("/metrics"), "balsa_disk_free_inodes 0")
+	})
+	expectFinding("out of inodes")
+	await(t, "the member to wait for inodes", func() bool {
+		exhaust()
+		pb.NewKVClient(c.conn(0)).Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 1<<20)})
+		return strings.Contains(m.answer("/readyz"), "inodes free")
+	})
+	expectFinding("out of inodes, so it has suspended itself")
+	noError(t, os.RemoveAll(others))
+	await(t, "the member to come back", func() bool { return m.answer("/readyz") == "ok\n" })
+}

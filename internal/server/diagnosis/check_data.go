@@ -142,17 +142,7 @@ func checkSpace(c *cluster) (found []Finding) {
 		var f Finding
 		switch alarmed := slices.Contains(alarms, m.ID); {
 		case m.isDiskFull():
-			f = Finding{
-				Severity: Warning,
-				Problem:  sprintf("%s is unreachable: the disk is full, so it has suspended itself.", m.title),
-				Evidence: []string{c.describeDown(m)},
-				advice: remedy.Do(remedy.FreeSpace,
-					"Free space on its disk, or grow the disk. The member resumes by itself."),
-				commands: onHost(remedy.ShowDisks, m.title),
-			}
-			if c.newest == nil {
-				f.Severity = Critical
-			}
+			f = c.suspended(m)
 		case m.runs():
 			f = c.spaceOf(m.seen.Report, m.title, alarmed)
 		}
@@ -162,9 +152,31 @@ func checkSpace(c *cluster) (found []Finding) {
 		}
 	}
 	if len(alarms) > 0 {
-		return c.noSpaceAlarm(alarms, found)
+		found = c.noSpaceAlarm(alarms, found)
 	}
-	return found
+	return append(found, checkInodes(c)...)
+}
+
+// suspended returns the finding about a member that waits for space. Its own remedy shows what it lacks.
+func (c *cluster) suspended(m *member) Finding {
+	cause, advice := "the disk is full", "Free space on its disk, or grow the disk."
+	f := Finding{Severity: Warning, Evidence: []string{c.describeDown(m)}, commands: onHost(remedy.ShowDisks, m.title)}
+	for _, step := range m.failed.Detail.Remedy {
+		switch step.Action {
+		case remedy.ShowFreeInodes:
+			cause, advice = "the disk is out of inodes", freeInodesAdvice
+			f.commands = remedy.Args{Dir: step.Dir, Hosts: []string{m.title}}.Run(step.Action)
+		case remedy.ShowQuota:
+			cause, advice = "a write has failed", "Raise the disk quota of its user or volume, or delete other files."
+			f.commands = onHost(step.Action, m.title)
+		}
+	}
+	f.Problem = sprintf("%s is unreachable: %s, so it has suspended itself.", m.title, cause)
+	f.advice = remedy.Do(remedy.FreeSpace, "%s The member resumes by itself.", advice)
+	if c.newest == nil {
+		f.Severity = Critical
+	}
+	return f
 }
 
 // mergeQuota keeps one finding for a quota, because all members have the same data.

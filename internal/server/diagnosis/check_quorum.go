@@ -109,10 +109,13 @@ func checkQuorum(c *cluster) []Finding {
 			"clusters first, and do not delete any data directory.", quorums[0])
 		f.commands = c.command(remedy.RunDoctor)
 	}
-	if full := c.filter((*member).isDiskFull); len(full) >= needed {
+	if full := c.filter((*member).isDiskFull); len(full) >= max(needed, 1) {
 		f.advice = remedy.Do(remedy.FreeSpace, "Free space on the disk of %s. A suspended member resumes by itself.",
 			list(titles(full)))
 		f.commands = onHost(remedy.ShowDisks, titles(full)...)
+		if own := c.suspended(full[0]); own.commands[0].Action != remedy.ShowDisks { // it has free bytes
+			f.advice, f.commands = remedy.Join(remedy.Text("%s ", own.Problem), own.advice), own.commands
+		}
 	}
 	return []Finding{f}
 }

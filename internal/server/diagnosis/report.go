@@ -194,6 +194,7 @@ type Disk struct {
 	Needed  int64   `json:"needed"`  // the free space below which writes stop
 	Surplus int64   `json:"surplus"` // negative if they have stopped
 	Growth  []Trend `json:"growth,omitzero"`
+	Inodes  Inodes  `json:"inodes,omitzero"` // where they are scarcest, which may be another file system
 }
 
 // Backup is the state of continuous backup.

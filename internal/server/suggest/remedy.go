@@ -32,7 +32,16 @@ func Remedy(err error) error {
 	case errors.Is(err, vfs.ErrLocked):
 		return fmt.Errorf("%w: stop the Balsa process that uses this directory, or choose another with --data-dir", err)
 	case errors.Is(err, syscall.ENOSPC):
-		return fmt.Errorf("%w: free some space, or move this directory to a larger disk", err)
+		return fmt.Errorf("%w: free some space, or move this directory to a larger disk; if it has free bytes, check "+
+			"its inodes with df -i", err)
+	case errors.Is(err, syscall.EDQUOT):
+		return fmt.Errorf("%w: raise the disk quota of this user or volume, or delete other files", err)
+	case errors.Is(err, syscall.EFBIG):
+		return fmt.Errorf("%w: raise the file size limit (ulimit -f, or LimitFSIZE in the systemd unit)", err)
+	case errors.Is(err, syscall.EMFILE):
+		return fmt.Errorf("%w: raise the limit on open files (ulimit -n, or LimitNOFILE in the systemd unit)", err)
+	case errors.Is(err, syscall.ENFILE):
+		return fmt.Errorf("%w: raise the host's limit on open files (sysctl fs.file-max)", err)
 	case errors.Is(err, syscall.EROFS):
 		return fmt.Errorf("%w: if the kernel log (dmesg) shows disk errors, repair the file system or replace the "+
 			"disk; otherwise mount it read-write, or list it in the systemd unit's ReadWritePaths", err)

@@ -225,7 +225,7 @@ func StopReason(err error) string {
 	switch {
 	case errors.Is(err, balsa.ErrCorrupt):
 		return "its data is corrupt"
-	case errors.Is(err, resources.ErrDiskFull), errors.Is(err, syscall.ENOSPC):
+	case errors.Is(err, resources.ErrDiskFull), errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return "its disk is full"
 	case errors.Is(err, balsa.ErrRemoved):
 		return "it was removed from the cluster"

@@ -1,6 +1,7 @@
 package resources
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/storage/simdisk"
 )
 
@@ -37,7 +39,10 @@ const (
 )
 
 // DiskSpace is the free and total space of a file system that is available to this process.
-type DiskSpace struct{ Free, Total int64 }
+type DiskSpace struct {
+	Free, Total             int64
+	FreeInodes, TotalInodes int64 // both 0 if the file system reports no limit
+}
 
 func (s DiskSpace) Reserve() int64 { return min(ReserveBytesMax, s.Total/reserveShare) }
 
@@ -58,6 +63,10 @@ type DiskStatus struct {
 	transient int64 // bytes of a snapshot that is being written, or is about to be removed
 
 	fullSnapshots bool // snapshots contain the store
+
+	// Inodes are those of the disk where they are scarcest. They cause warnings, but reject no write and no start: some
+	// file systems report made-up counts.
+	Inodes diagnosis.Inodes
 }
 
 // Surplus is the free space beyond what is needed. A snapshot in progress has used part of the space reserved for it.
@@ -121,6 +130,7 @@ func (d *Disk) Refresh() DiskStatus {
 // Tightest measures all disks, and returns the one with the least surplus given a snapshot of about next bytes.
 func (d *Disk) Tightest(next int64) (tightest DiskStatus) {
 	var own DiskSpace // of the data directory itself
+	var scarcest diagnosis.Inodes
 	for _, name := range diskDirs {
 		dir := filepath.Join(d.Dir, name)
 		space, err := d.Measure(dir)
@@ -148,7 +158,16 @@ func (d *Disk) Tightest(next int64) (tightest DiskStatus) {
 		if !tightest.Known || r.Surplus() < tightest.Surplus() {
 			tightest = r
 		}
+		inodes := diagnosis.Inodes{Dir: dir, Total: space.TotalInodes, Free: space.FreeInodes}
+		if inodes.AreScarcerThan(scarcest) {
+			scarcest = inodes
+		}
 	}
+	if datadir.IsLink(scarcest.Dir) { // operators know --wal-dir, and not the link to it
+		target, _ := filepath.EvalSymlinks(scarcest.Dir)
+		scarcest.Dir = cmp.Or(target, scarcest.Dir)
+	}
+	tightest.Inodes = scarcest
 	return tightest
 }
 
@@ -236,16 +255,21 @@ func (d *Disk) checkOutgoingSnapshot(bytes int64) error {
 // DiskGauge is a metric of the disk.
 type DiskGauge struct {
 	Name, Help string
-	Value      func(DiskStatus) int64
+	Value      func(DiskStatus) (_ int64, known bool)
 }
 
 var (
 	DiskFreeGauge = DiskGauge{"balsa_disk_free_bytes",
 		"Free bytes on the disk of the data directory. With several disks, on the one with the least headroom.",
-		func(r DiskStatus) int64 { return r.Free }}
+		func(r DiskStatus) (int64, bool) { return r.Free, r.Known }}
 	DiskNeededGauge = DiskGauge{"balsa_disk_needed_bytes",
 		"Bytes that must be free on that disk. With less, the member raises the NOSPACE alarm.",
-		func(r DiskStatus) int64 { return r.Needs }}
+		func(r DiskStatus) (int64, bool) { return r.Needs, r.Known }}
+	FreeInodesGauge = DiskGauge{"balsa_disk_free_inodes",
+		"Free inodes on the disk of the data directory. With several disks, on the one where they are scarcest.",
+		func(r DiskStatus) (int64, bool) { return r.Inodes.Free, r.Inodes.Total > 0 }}
+	InodesGauge = DiskGauge{"balsa_disk_inodes", "Free and used inodes on that disk.",
+		func(r DiskStatus) (int64, bool) { return r.Inodes.Total, r.Inodes.Total > 0 }}
 )
 
 var errAuditSpace = errors.New("the remaining disk space is reserved for this member's data")

@@ -99,3 +99,19 @@ func TestRealDisk(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+// TestInodesOfEachDisk: the disk that is low on inodes has neither the fewest bytes nor the fewest inodes.
+func TestInodesOfEachDisk(t *testing.T) {
+	d := &Disk{Dir: "data", Measure: func(dir string) (DiskSpace, error) {
+		switch filepath.Base(dir) {
+		case "wal":
+			return DiskSpace{Free: 9 << 30, Total: 9 << 30, FreeInodes: 500, TotalInodes: 1e6}, nil
+		case "store":
+			return DiskSpace{Free: 1 << 30, Total: 1 << 30}, nil
+		}
+		return DiskSpace{Free: 1 << 30, Total: 1 << 30, FreeInodes: 100, TotalInodes: 200}, nil
+	}}
+	if n := d.Tightest(0).Inodes; !n.AreLow() || filepath.Base(n.Dir) != "wal" {
+		t.Error(n)
+	}
+}

@@ -15,5 +15,10 @@ func measureDisk(dir string) (DiskSpace, error) {
 
 func spaceOf(at *syscall.Statfs_t) DiskSpace {
 	size := blockBytes(at)
-	return DiskSpace{Free: int64(at.Bavail) * size, Total: int64(at.Blocks) * size}
+	s := DiskSpace{Free: int64(at.Bavail) * size, Total: int64(at.Blocks) * size}
+	// File systems without a limit report a total of 0 or -1, or more free inodes than the total.
+	if int64(at.Files) > 0 && at.Ffree <= at.Files {
+		s.FreeInodes, s.TotalInodes = int64(at.Ffree), int64(at.Files)
+	}
+	return s
 }

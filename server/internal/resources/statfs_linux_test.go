@@ -12,3 +12,11 @@ func TestSpaceIsCountedInFragments(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestUnlimitedInodes(t *testing.T) {
+	for _, at := range []syscall.Statfs_t{{}, {Files: 9, Ffree: 1<<64 - 1}, {Files: 1<<64 - 1}} {
+		if got := spaceOf(&at); got != (DiskSpace{}) {
+			t.Errorf("%d of %d inodes: %+v", at.Ffree, at.Files, got)
+		}
+	}
+}

@@ -20,6 +20,8 @@ const (
 	outgrownFactor, outgrownBytesMin = 8, 20 << 20
 	// transferRetryInterval is the delay after a failed leadership transfer.
 	transferRetryInterval = 5 * time.Second
+	// inodesReminder is the minimum time between two warnings about inodes.
+	inodesReminder = time.Hour
 )
 
 // These are logged when disk space is insufficient.
@@ -39,6 +41,7 @@ type diskMonitor struct {
 	writtenAtRequest int64       // the same at the last early snapshot, which may have compacted nothing
 	compactAfter     time.Time
 	transferAfter    time.Time
+	inodesWarnedAt   time.Time
 	fullSince        time.Time
 }
 
@@ -52,6 +55,11 @@ func (k *monitor) checkDisk() {
 		k.disk.warned = true
 		k.Logger.Warn("disk space is low. When the disk is full, the cluster rejects writes that add data. "+
 			"Free disk space, or delete keys and compact", r.LogAttrs()...)
+	}
+	if n := r.Inodes; n.AreLow() && time.Since(k.disk.inodesWarnedAt) >= inodesReminder {
+		k.disk.inodesWarnedAt = time.Now()
+		k.Logger.Warn("the disk is low on inodes, and this member stops when none is left. Delete other programs' "+
+			"files, or grow the file system", "directory", n.Dir, "free-inodes", n.Free, "inodes", n.Total)
 	}
 	// If another process fills the disk this fast, the flush of a compaction would fail. The member would stop with its
 	// alarm raised, and the cluster would reject writes for unreachableTimeout.

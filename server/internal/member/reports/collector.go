@@ -125,8 +125,8 @@ func readPeers(name, help string, value func(*state, balsa.PeerStatus) float64) 
 // readDisk returns a disk metric. It has no value if the system does not report disk space.
 func readDisk(g resources.DiskGauge) gaugeSpec {
 	return readEach(prometheus.GaugeValue, g.Name, g.Help, func(s *state, emit sink) {
-		if r := s.Disk.Status(); r.Known {
-			emit(float64(g.Value(r)))
+		if value, known := g.Value(s.Disk.Status()); known {
+			emit(float64(value))
 		}
 	})
 }
@@ -166,6 +166,8 @@ var collected = []gaugeSpec{
 		func(s *state) float64 { return float64(s.Quota.Effective(int64(s.size))) }),
 	readDisk(resources.DiskFreeGauge),
 	readDisk(resources.DiskNeededGauge),
+	readDisk(resources.FreeInodesGauge),
+	readDisk(resources.InodesGauge),
 	readEach(prometheus.GaugeValue, "etcd_debugging_server_alarms",
 		"Alarms for every member in cluster. 1 for 'server_id' label with current ID. "+
 			"2 for 'alarm_type' label with type of this alarm",

@@ -59,6 +59,7 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 	}
 	if d := s.Disk.Status(); d.Known {
 		r.Disk = diagnosis.Disk{Dir: d.Dir, Total: d.Total, Free: d.Free, Needed: d.Needs, Surplus: d.Surplus()}
+		r.Disk.Inodes = d.Inodes
 	}
 	if a := n.Archive; a.Enabled {
 		r.Backup = s.Backups.Report(a)
