@@ -23,8 +23,9 @@ type files struct {
 	fileBytesMax int64  // size limit of each file
 	checkSpace   func(bytes int64) error
 
-	file *os.File // nil after a failure
-	size int64
+	file      *os.File // nil after a failure
+	size      int64
+	reopenErr error // of the last attempt
 }
 
 func openFiles(path string, bytes int64, checkSpace func(int64) error) (*files, error) {
@@ -90,10 +91,12 @@ func (f *files) write(lines []byte) (int, error) {
 			return 0, err
 		}
 	}
-	if err := f.reopen(); err != nil {
-		return 0, err
+	f.follow()
+	left := f.fileBytesMax - f.size
+	if f.reopenErr != nil && (f.file == nil || int64(len(lines)) > left) { // a moved file cannot be rotated
+		return 0, f.reopenErr
 	}
-	if left := f.fileBytesMax - f.size; int64(len(lines)) > left {
+	if int64(len(lines)) > left {
 		lines = lines[:bytes.LastIndexByte(lines[:max(left, 0)], '\n')+1]
 		if len(lines) == 0 {
 			return 0, f.rotate()
@@ -110,17 +113,32 @@ func (f *files) write(lines []byte) (int, error) {
 	return n, err
 }
 
-// reopen opens the file if it is closed, or creates a new one if it was moved or removed.
+// reopen opens the file if it is closed, or creates a new one if it was moved or removed. If that fails, a moved file
+// stays open.
 func (f *files) reopen() error {
-	if f.file != nil {
-		there, err := os.Stat(f.path)
-		own, ownErr := f.file.Stat()
-		if err == nil && ownErr == nil && os.SameFile(there, own) {
-			return nil
-		}
+	own, err := f.file.Stat()
+	if err != nil || isDeleted(own) {
 		f.close()
+		return f.open()
 	}
-	return f.open()
+	f.size = own.Size() // logrotate's copytruncate changes it
+	if there, err := os.Stat(f.path); err == nil && os.SameFile(there, own) {
+		return nil
+	}
+	moved := f.file
+	if err := f.open(); err != nil {
+		f.size = own.Size()
+		return err
+	}
+	moved.Close()
+	return nil
+}
+
+// follow is reopen, and records its error.
+func (f *files) follow() {
+	if f.path != "" {
+		f.reopenErr = f.reopen()
+	}
 }
 
 // rotate increments each file's number, and starts a new file.

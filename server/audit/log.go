@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/server/reopen"
 )
 
 // Config sets the location and the size limit of the log.
@@ -41,9 +43,12 @@ type Log struct {
 	files  *files // owned by run
 	// dropped counts the lines lost to a closed pipe that no line has reported yet. It is owned by run.
 	dropped int64
+	// isStale is whether a failed reopen has been logged, and none has succeeded since. It is owned by run.
+	isStale bool
 
 	wake     chan struct{} // signaled by the first line in an empty queue
 	halfFull chan struct{} // signaled when the queue is half full
+	hangup   chan struct{} // signaled to reopen the file without waiting for a line
 	closing  chan struct{}
 	done     chan struct{}
 	once     sync.Once
@@ -65,7 +70,7 @@ func Open(config Config) (*Log, error) {
 	}
 	l := &Log{
 		config: config, files: f, wake: make(chan struct{}, 1), halfFull: make(chan struct{}, 1),
-		closing: make(chan struct{}), done: make(chan struct{}),
+		hangup: make(chan struct{}, 1), closing: make(chan struct{}), done: make(chan struct{}),
 	}
 	go l.run()
 	return l, nil
@@ -123,21 +128,36 @@ func (l *Log) Close() {
 func (l *Log) run() {
 	defer close(l.done)
 	defer l.files.close()
+	defer reopen.Register(func() { notify(l.hangup) })()
 	var batch []byte
 	for open := true; open; {
 		select {
 		case <-l.wake:
 			open = l.wait(flushInterval)
+		case <-l.hangup:
+			l.files.follow()
 		case <-l.closing:
 			open = false
 		}
 		var lines int64
 		batch, lines = l.take(batch[:0], !open)
-		l.write(batch, lines)
+		if len(batch) > 0 { // an empty write would reset dropped
+			l.write(batch, lines)
+		}
+		l.logFailedReopen()
 		if cap(batch) > 2*queueBytesMax { // do not retain the memory of one large entry forever
 			batch = nil
 		}
 	}
+}
+
+func (l *Log) logFailedReopen() {
+	err := l.files.reopenErr
+	if err != nil && !l.isStale {
+		l.config.Logger.Error("failed to reopen the audit log; retrying until this user can write to the path",
+			"file", l.config.File, "error", err)
+	}
+	l.isStale = err != nil
 }
 
 // wait returns after d, or earlier if the queue is half full. It returns false after Close.
@@ -165,7 +185,7 @@ func (l *Log) take(empty []byte, last bool) (batch []byte, lines int64) {
 
 // write writes complete lines. While the disk is full it retries, and the queue fills up.
 func (l *Log) write(batch []byte, lines int64) {
-	if l.dropped > 0 && len(batch) > 0 {
+	if l.dropped > 0 {
 		batch = append(appendMissing(nil, time.Now(), l.config.Member, l.dropped), batch...)
 	}
 	for failed := false; len(batch) > 0; {

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
@@ -42,4 +43,24 @@ func TestClosedPipes(t *testing.T) {
 	if log, _ := os.ReadFile(file); !strings.Contains(string(log), "broken pipe") {
 		t.Errorf("the log does not report the audit log's pipe: %s", log)
 	}
+}
+
+// TestHangupReopensLogs: both files reappear, even though the idle member has nothing to write.
+func TestHangupReopensLogs(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir, client, peer := t.TempDir(), "http://"+loopback.Address(t), "http://"+loopback.Address(t)
+	m := clitest.NewNotifyListener(t, clitest.SocketPath(t))
+	log, audit := filepath.Join(dir, "log"), filepath.Join(dir, "audit")
+	c := exec.Command(binary(t), "server", "--data-dir", filepath.Join(dir, "data"), "--listen-client-urls", client,
+		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--audit-log", audit, "--log-outputs", log)
+	c.Env = append(os.Environ(), "NOTIFY_SOCKET="+m.Socket)
+	p := proctest.Start(t, c)
+	m.Await("READY=1")
+	for _, file := range []string{log, audit} {
+		noError(t, os.Rename(file, file+".old"))
+		p.Signal(syscall.SIGHUP)
+		proctest.Await(t, "a new "+file, func() bool { _, err := os.Stat(file); return err == nil })
+	}
+	noError(t, p.Stop())
 }

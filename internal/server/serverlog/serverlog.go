@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"path"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/server/reopen"
 )
 
 // LevelFatal is the level of the error with which a server exits.
@@ -58,12 +58,10 @@ func etcdKeys(groups []string, a slog.Attr) slog.Attr {
 // Open returns a logger that never waits for its outputs. closeLog writes the queued lines, and closes the files.
 func Open(s Streams, outputs []string, level slog.Leveler, format string) (_ *slog.Logger, closeLog func(), _ error) {
 	var handlers []slog.Handler
-	var opened []io.Writer
+	var files []*file
 	closeFiles := func() {
-		for _, w := range opened {
-			if f, ok := w.(*os.File); ok && w != s.Stderr && w != s.Stdout {
-				f.Close()
-			}
+		for _, f := range files {
+			f.close()
 		}
 	}
 	for _, name := range outputs {
@@ -72,10 +70,19 @@ func Open(s Streams, outputs []string, level slog.Leveler, format string) (_ *sl
 			closeFiles()
 			return nil, nil, condition.New(condition.Invalid, fmt.Errorf("--log-outputs: %w", err), nil)
 		}
-		handlers, opened = append(handlers, New(w, level, format).Handler()), append(opened, w)
+		if f, ok := w.(*file); ok {
+			files = append(files, f)
+		}
+		handlers = append(handlers, New(w, level, format).Handler())
 	}
 	log, flush := asynclog.New(handlers...)
+	unregister := reopen.Register(func() {
+		for _, f := range files {
+			f.reopen(log)
+		}
+	})
 	return log, func() {
+		unregister()
 		flush()
 		closeFiles()
 	}, nil
@@ -95,5 +102,5 @@ func openOutput(s Streams, name string) (io.Writer, error) {
 		}
 		return s.OpenJournal()
 	}
-	return os.OpenFile(strings.TrimPrefix(name, "file://"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	return openFile(strings.TrimPrefix(name, "file://"))
 }

@@ -9,13 +9,16 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
 
@@ -67,7 +70,10 @@ The data is kept between runs. Delete the directory to start from scratch.`,
 		Args: cli.ArgCount(0, 0, "dev [flags]"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d.nodesGiven = cmd.Flags().Changed("nodes")
-			return runDev(cmd.Context(), a, d)
+			logging.IgnoreSIGPIPE()
+			ctx, stop := untilHangup(cmd.Context())
+			defer stop()
+			return runDev(ctx, a, d)
 		},
 	}
 	cmd.Flags().IntVar(&d.Nodes, "nodes", 3, "number of members")
@@ -78,6 +84,14 @@ The data is kept between runs. Delete the directory to start from scratch.`,
 	cmd.Flags().StringVar(&d.logLevel, "log-level", "",
 		"debug, info, warn or error (default: warn on a terminal, else info)")
 	return cmd
+}
+
+// untilHangup stops the cluster cleanly when its terminal closes, unless it runs under nohup.
+func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
+	if signal.Ignored(syscall.SIGHUP) {
+		return context.WithCancel(ctx)
+	}
+	return signal.NotifyContext(ctx, syscall.SIGHUP)
 }
 
 func (d *Cluster) name(i int) string { return fmt.Sprintf("n%d", i+1) }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
+	"github.com/balsa-raft/balsa/internal/server/reopen"
 	"github.com/balsa-raft/balsa/internal/server/serverlog"
 )
 
@@ -22,3 +23,21 @@ func Open(a *cli.App, outputs []string, level slog.Leveler, format string) (_ *s
 // IgnoreSIGPIPE makes a write to stdout or stderr fail with EPIPE when its reader has gone. By default Go kills the
 // process with SIGPIPE, so a log collector that restarts would take the member down.
 func IgnoreSIGPIPE() { signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) }
+
+// ReopenOnSIGHUP reopens the log files at each SIGHUP. After stop the signal is ignored, or it would kill a process
+// that is about to exit with a meaningful code.
+func ReopenOnSIGHUP() (stop func()) {
+	hangups, stopped := make(chan os.Signal, 1), make(chan struct{})
+	signal.Notify(hangups, syscall.SIGHUP)
+	go func() {
+		for {
+			select {
+			case <-hangups:
+				reopen.All()
+			case <-stopped:
+				return
+			}
+		}
+	}()
+	return func() { close(stopped) }
+}

@@ -37,7 +37,7 @@ check" shows the effective settings; see also docs/reference/settings.md.
 flags: its identity is in the data directory.
 
 If the disk is full, the server waits and resumes when space is free. It repairs
-corrupt files from the other members.
+corrupt files from the other members. SIGHUP reopens the log files.
 
 Exit codes: 1 failure, 2 cluster unreachable, 3 invalid setting, 20 member
 removed from the cluster, 21 data directory lost, 22 corrupt data that cannot be
@@ -48,6 +48,8 @@ the advice in the error: see docs/operate/member-stopped.md.`
 			PrintVersion(a)
 			return nil
 		}
+		logging.IgnoreSIGPIPE()
+		defer logging.ReopenOnSIGHUP()() // before the settings are loaded, which may wait for DNS
 		c, warnings, err := serverflags.Load(a, cmd)
 		if err != nil {
 			return err
@@ -60,7 +62,6 @@ the advice in the error: see docs/operate/member-stopped.md.`
 
 // runServer runs the member until ctx is done or the member fails.
 func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []string) (err error) {
-	logging.IgnoreSIGPIPE()
 	log, closeLog, err := logging.Open(a, c.LogOutputs, c.LogLevel, c.LogFormat)
 	if err != nil {
 		return err
