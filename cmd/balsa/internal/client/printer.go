@@ -237,3 +237,19 @@ func (p *Printer) Rows(head []string, rows [][]string) {
 		fmt.Fprintln(p.W, strings.Join(row, ", "))
 	}
 }
+
+// Response is any response of etcd's API.
+type Response interface{ GetHeader() *pb.ResponseHeader }
+
+// Changed prints the response to a change. The formats for people have only the text done.
+func (p *Printer) Changed(r Response, done string) error {
+	switch p.Format {
+	case "json":
+		return p.JSON(r)
+	case "fields":
+		p.HeaderFields(r.GetHeader())
+	default:
+		fmt.Fprintln(p.W, done)
+	}
+	return nil
+}

@@ -93,7 +93,7 @@ func passwdCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return printDone(client.NewPrinter(a, c), r, "Password updated")
+		return client.NewPrinter(a, c).Changed(r, "Password updated")
 	})
 	cmd.Flags().Bool("interactive", true, "prompt for the password; false: read it from standard input")
 	return cmd

@@ -172,7 +172,7 @@ func checkURLs(urls []string) error {
 
 // memberCommand returns a command that changes one member. done is the verb of its output.
 func memberCommand(a *cli.App, use, short, done string,
-	send func(ctx context.Context, c *client.Client, id uint64) (response, error)) *cobra.Command {
+	send func(ctx context.Context, c *client.Client, id uint64) (client.Response, error)) *cobra.Command {
 	return clientCommand(a, use, short, func(ctx context.Context, c *client.Client, args []string) error {
 		id, err := strconv.ParseUint(args[0], 16, 64)
 		if err != nil {
@@ -182,21 +182,21 @@ func memberCommand(a *cli.App, use, short, done string,
 		if err != nil {
 			return err
 		}
-		return printDone(client.NewPrinter(a, c), r,
+		return client.NewPrinter(a, c).Changed(r,
 			fmt.Sprintf("Member %16x %s cluster %16x", id, done, r.GetHeader().GetClusterId()))
 	})
 }
 
 func memberRemoveCommand(a *cli.App) *cobra.Command {
 	return memberCommand(a, "remove ID", "Remove a member", "removed from",
-		func(ctx context.Context, c *client.Client, id uint64) (response, error) {
+		func(ctx context.Context, c *client.Client, id uint64) (client.Response, error) {
 			return change(ctx, c, pb.ClusterClient.MemberRemove, &pb.MemberRemoveRequest{ID: id})
 		})
 }
 
 func memberPromoteCommand(a *cli.App) *cobra.Command {
 	return memberCommand(a, "promote ID", "Promote a learner to a voter", "promoted in",
-		func(ctx context.Context, c *client.Client, id uint64) (response, error) {
+		func(ctx context.Context, c *client.Client, id uint64) (client.Response, error) {
 			return change(ctx, c, pb.ClusterClient.MemberPromote, &pb.MemberPromoteRequest{ID: id})
 		})
 }
@@ -204,7 +204,7 @@ func memberPromoteCommand(a *cli.App) *cobra.Command {
 func memberUpdateCommand(a *cli.App) *cobra.Command {
 	var peerURLs string
 	cmd := memberCommand(a, "update ID", "Change a member's peer URLs", "updated in",
-		func(ctx context.Context, c *client.Client, id uint64) (response, error) {
+		func(ctx context.Context, c *client.Client, id uint64) (client.Response, error) {
 			urls, err := splitPeerURLs(peerURLs)
 			if err != nil {
 				return nil, err
@@ -232,7 +232,7 @@ func moveLeaderCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return printDone(client.NewPrinter(a, c), r, fmt.Sprintf("Leadership transferred from %x to %x", id, target))
+		return client.NewPrinter(a, c).Changed(r, fmt.Sprintf("Leadership transferred from %x to %x", id, target))
 	})
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 )
 
@@ -190,19 +189,4 @@ func call[Service, Request, Response any](ctx context.Context, c *client.Client,
 		return err
 	})
 	return response, err
-}
-
-type response interface{ GetHeader() *pb.ResponseHeader }
-
-// printDone prints the response to a change. The format "simple" has only the text done.
-func printDone(p *client.Printer, r response, done string) error {
-	switch p.Format {
-	case "json":
-		return p.JSON(r)
-	case "fields":
-		p.HeaderFields(r.GetHeader())
-	default:
-		fmt.Fprintln(p.W, done)
-	}
-	return nil
 }

@@ -63,7 +63,7 @@ func query[Request, Response any](
 }
 
 // mutate sends a request that changes something. The format simple prints done.
-func mutate[Request any, Response authResponse](
+func mutate[Request any, Response client.Response](
 	ctx context.Context, a *cli.App, c *client.Client, method authCall[Request, Response], request Request, done string,
 ) error {
 	return c.Call(ctx, false, func(ctx context.Context, conn *grpc.ClientConn) error {
@@ -71,7 +71,7 @@ func mutate[Request any, Response authResponse](
 		if err != nil {
 			return client.CheckWith(err, `"balsa user get" or "balsa role get"`)
 		}
-		return printChanged(client.NewPrinter(a, c), done, response)
+		return client.NewPrinter(a, c).Changed(response, done)
 	})
 }
 

@@ -10,24 +10,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// authResponse is a response of the Auth service.
-type authResponse interface{ GetHeader() *pb.ResponseHeader }
-
-// printChanged prints the response to a change, which has only a header.
-func printChanged(p *client.Printer, done string, r authResponse) error {
-	switch p.Format {
-	case "json":
-		return p.JSON(r)
-	case "fields":
-		p.HeaderFields(r.GetHeader())
-	default:
-		fmt.Fprintln(p.W, done)
-	}
-	return nil
-}
-
 // printNames writes the names of all users or roles.
-func printNames(p *client.Printer, kind string, names []string, r authResponse) error {
+func printNames(p *client.Printer, kind string, names []string, r client.Response) error {
 	switch p.Format {
 	case "json":
 		return p.JSON(r)
