@@ -77,7 +77,10 @@ func noDataDir(dir string, err error) error {
 func (c Config) dirInfo(data host.Folder) (DataDirInfo, error) {
 	f := DataDirInfo{Dir: c.Dir, Cluster: data.ClusterID, Former: data.Former, Member: data.Member}
 	fsys := c.withDefaults().FS
-	dir := datadir.Find(fsys, c.Dir)
+	dir, err := datadir.Find(fsys, c.Dir)
+	if err != nil {
+		return f, err
+	}
 	if c.FS == nil {
 		f.Written = lastWritten(dir)
 	}

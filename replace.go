@@ -31,7 +31,11 @@ func replace(ctx context.Context, config Config, locking vfs.FS, others datadir.
 	if err := errors.Join(ctx.Err(), config.validate()); err != nil {
 		return err
 	}
-	config.Dir = datadir.Find(config.FS, config.Dir)
+	dir, err := datadir.Find(config.FS, config.Dir)
+	if err != nil {
+		return errorf("balsa: %w", err)
+	}
+	config.Dir = dir
 	if config.anyCluster() {
 		stored, err := host.ReadIdentity(config.FS, config.Dir)
 		if err != nil {
@@ -45,7 +49,7 @@ func replace(ctx context.Context, config Config, locking vfs.FS, others datadir.
 		return fmt.Errorf("balsa: the cluster of %s was restored or forced, and has a new ID: to replace this member, "+
 			"set Config.Join instead of Config.Members", config.Dir)
 	}
-	err := datadir.Replace(locking, config.Dir, datadir.Identity(id), others,
+	err = datadir.Replace(locking, config.Dir, datadir.Identity(id), others,
 		func() error { return node.RequestReplacement(ctx, config.node(), id) })
 	if err == nil {
 		config.Logger.Warn("replaced the data directory; any former contents are in its subdirectory corrupt/replaced",

@@ -41,7 +41,10 @@ func readBalsaDir(path string, o Options) (*kv.Store, Info, error) {
 
 // memberDir returns the directory whose data a server would start with.
 func memberDir(dataDir string) (string, error) {
-	dir := datadir.Find(vfs.OS(), dataDir)
+	dir, err := datadir.Find(vfs.OS(), dataDir)
+	if err != nil {
+		return "", err
+	}
 	s, err := datadir.Inspect(vfs.OS(), dir)
 	if err != nil { // loading it explains the error
 		return dir, nil

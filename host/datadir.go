@@ -1,9 +1,7 @@
 package host
 
 import (
-	"errors"
 	"io"
-	"io/fs"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -13,14 +11,22 @@ import (
 
 // ReadIdentity returns the identity of the data directory dir. The error wraps fs.ErrNotExist if dir has none yet.
 func ReadIdentity(fsys vfs.FS, dir string) (Identity, error) {
-	m, err := datadir.ReadManifest(fsys, datadir.Find(fsys, dir))
+	m, err := findManifest(fsys, dir)
 	return Identity(m.Identity), err
 }
 
 // ReadFormer returns the previous cluster IDs of the data directory dir, oldest first.
 func ReadFormer(fsys vfs.FS, dir string) ([]uint64, error) {
-	m, err := datadir.ReadManifest(fsys, datadir.Find(fsys, dir))
+	m, err := findManifest(fsys, dir)
 	return m.Former, err
+}
+
+func findManifest(fsys vfs.FS, dir string) (datadir.Manifest, error) {
+	dir, err := datadir.Find(fsys, dir)
+	if err != nil {
+		return datadir.Manifest{}, err
+	}
+	return datadir.ReadManifest(fsys, dir)
 }
 
 // Founders returns the cluster's initial configuration: the given one or, if that is empty, the one that the data
@@ -52,7 +58,11 @@ var (
 
 // ReadFolder inspects the data directory dir, without modifying it.
 func ReadFolder(fsys vfs.FS, dir string) (Folder, error) {
-	return directory.ReadFolder(fsys, datadir.Find(fsys, dir))
+	dir, err := datadir.Find(fsys, dir)
+	if err != nil {
+		return Folder{}, err
+	}
+	return directory.ReadFolder(fsys, dir)
 }
 
 // Begin bootstraps an empty directory for a member with an initial state.
@@ -65,7 +75,11 @@ func Adopt(fsys vfs.FS, dir string, b Beginning) error { return directory.Adopt(
 
 // FillSnapshot gives a restored member that has never run a full snapshot, if it has only metadata.
 func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled bool, err error) {
-	return directory.FillSnapshot(fsys, datadir.Find(fsys, dir), state)
+	dir, err = datadir.Find(fsys, dir)
+	if err != nil {
+		return false, err
+	}
+	return directory.FillSnapshot(fsys, dir, state)
 }
 
 // Succeed sets the cluster ID of a directory that Begin has just created, and records its previous cluster IDs.
@@ -75,9 +89,8 @@ func Succeed(fsys vfs.FS, dir string, former []uint64, cluster uint64) error {
 
 // ForceNewCluster turns the data directory dir into a single-member cluster with the given ID, if check passes.
 func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folder) error) (done bool, err error) {
-	if _, err := datadir.ReadManifest(fsys, dir); errors.Is(err, fs.ErrNotExist) {
-		dir = datadir.Find(fsys, dir)
-	} else if err != nil {
+	dir, err = datadir.Find(fsys, dir)
+	if err != nil {
 		return false, err
 	}
 	return directory.ForceNewCluster(fsys, dir, clusterID, check)
@@ -85,12 +98,20 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 
 // ForgetNewCluster records that this start does not force a new cluster, so that the next start that does takes effect.
 func ForgetNewCluster(fsys vfs.FS, dir string) error {
-	return directory.ForgetNewCluster(fsys, datadir.Find(fsys, dir))
+	dir, err := datadir.Find(fsys, dir)
+	if err != nil {
+		return err
+	}
+	return directory.ForgetNewCluster(fsys, dir)
 }
 
 // ReadStopped reports why the member of a data directory has stopped permanently: because some member's directory was
 // reverted, or because its own state has diverged. Both are false if the marker is missing or unreadable.
 func ReadStopped(fsys vfs.FS, dir string, id Identity) (revert, diverged bool) {
-	s, _ := datadir.ReadStopped(fsys, datadir.Find(fsys, dir), datadir.Identity(id))
+	dir, err := datadir.Find(fsys, dir)
+	if err != nil {
+		return false, false
+	}
+	s, _ := datadir.ReadStopped(fsys, dir, datadir.Identity(id))
 	return len(s.Reverts)+len(s.LostWrites) > 0, len(s.Divergences) > 0
 }

@@ -22,7 +22,10 @@ func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell 
 			tell(Progress{phase, done, total})
 		}
 	}
-	dir = datadir.Find(fsys, dir)
+	dir, err = datadir.Find(fsys, dir)
+	if err != nil {
+		return f, err
+	}
 	err = directory.WithDir(fsys, dir, func(o datadir.Manifest) error {
 		f = Folder{Identity: Identity(o.Identity), Former: o.Former}
 		c, err := directory.OpenStored(fsys, dir, o, func(done, total int64) { progress(ReadingLog, done, total) })

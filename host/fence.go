@@ -9,7 +9,10 @@ import (
 
 // Fence keeps the data directory of a stopped member from starting in its cluster again.
 func Fence(fsys vfs.FS, dir string, successor uint64) error {
-	dir = datadir.Find(fsys, dir)
+	dir, err := datadir.Find(fsys, dir)
+	if err != nil {
+		return err
+	}
 	return directory.WithDir(fsys, dir, func(o datadir.Manifest) error {
 		return datadir.Fence(fsys, dir, o.ClusterID, successor)
 	})
@@ -17,7 +20,11 @@ func Fence(fsys vfs.FS, dir string, successor uint64) error {
 
 // CheckFence returns an error that wraps ErrFenced if dir is fenced in the given cluster.
 func CheckFence(fsys vfs.FS, dir string, cluster uint64) error {
-	return datadir.CheckFence(fsys, datadir.Find(fsys, dir), cluster)
+	dir, err := datadir.Find(fsys, dir)
+	if err != nil {
+		return err
+	}
+	return datadir.CheckFence(fsys, dir, cluster)
 }
 
 // MeetCluster is called when a server of another cluster responds at a peer's address. If that cluster has replaced

@@ -127,7 +127,8 @@ func (c Config) newDisk() *resources.Disk {
 	if c.InMemory || c.env.FS != nil {
 		return resources.NoDisk()
 	}
-	return resources.NewDisk(datadir.Find(vfs.OS(), c.Dir))
+	dir, _ := datadir.Find(vfs.OS(), c.Dir) // the start reports an error, and a wait still measures c.Dir
+	return resources.NewDisk(dir)
 }
 
 // openStore returns the store, and the state machine that wraps it for the node.

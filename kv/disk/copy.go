@@ -24,7 +24,10 @@ import (
 // nil.
 func OpenCopy(o Options, source string) (kv.Disk, error) {
 	o.Dir = path.Clean(filepath.ToSlash(o.Dir))
-	source = datadir.FindStore(vfs.OS(), source)
+	source, err := datadir.FindStore(vfs.OS(), source)
+	if err != nil {
+		return nil, &openError{source, err}
+	}
 	o.FS = &overlay{FS: vfs.OS(), dir: o.Dir, source: source, hidden: map[string]bool{}}
 	return Open(o)
 }

@@ -124,7 +124,11 @@ func Open(o Options) (kv.Disk, error) {
 		o.Logger = slog.Default()
 	}
 	if o.FS == nil {
-		o.Dir = datadir.FindStore(vfs.OS(), o.Dir)
+		dir, err := datadir.FindStore(vfs.OS(), o.Dir)
+		if err != nil {
+			return nil, &openError{o.Dir, err}
+		}
+		o.Dir = dir
 	}
 	opener := open
 	if o.EvidenceDir != "" {

@@ -42,7 +42,7 @@ func (e *Error) Error() string { return e.Unwrap().Error() }
 func (e *Error) Unwrap() error { return cmp.Or(e.cause, errors.New("")) }
 
 func invalid(format string, args ...any) error {
-	return &Error{Invalid, condition.New(condition.Invalid, fmt.Errorf(format, args...), nil)}
+	return &Error{Invalid, condition.Invalidf(format, args...)}
 }
 
 // explain gives an error its Reason, and the commands to run. others are client URLs of other members, if known.

@@ -4,6 +4,7 @@ package condition
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/remedy"
@@ -20,6 +21,11 @@ type Condition struct {
 // New returns a condition. It also wraps the errors in also, without showing them.
 func New(kind Kind, cause error, advice remedy.Remedy, also ...error) error {
 	return &Condition{kind, cause, advice, also}
+}
+
+// Invalidf is fmt.Errorf with the kind Invalid.
+func Invalidf(format string, args ...any) error {
+	return New(Invalid, fmt.Errorf(format, args...), nil)
 }
 
 // Sentinel is errors.New with a kind.

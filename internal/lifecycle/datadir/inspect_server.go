@@ -16,9 +16,9 @@ func (s *State) readServerFiles(fsys vfs.FS) {
 	dataDir := dataDirOf(fsys, s.Dir)
 	wal := path.Join(Nested(dataDir), WALDir) // if it is a link, its placeholder outlasts the member
 	s.BlocksEtcd = findPlaceholder(fsys, dataDir) != "" ||
-		isPresent(fsys, path.Join(wal, WALPlaceholderName)) && !IsLink(wal)
+		IsPresent(fsys, path.Join(wal, WALPlaceholderName)) && !IsLink(wal)
 	s.HasEtcdDir = HasEtcdDB(fsys, dataDir)
-	s.HasEtcdFiles = s.HasEtcdFiles || isPresent(fsys, path.Join(dataDir, EtcdFilesDir))
+	s.HasEtcdFiles = s.HasEtcdFiles || IsPresent(fsys, path.Join(dataDir, EtcdFilesDir))
 }
 
 // InspectWithEtcd inspects the MemberDir of a server's data directory, and compares it with the rest. The kinds that
@@ -90,7 +90,7 @@ func (s *State) DetectSwap(fsys vfs.FS, dataDir string) {
 		choose := remedy.Args{Dir: s.Dir}.Do(remedy.ChooseMember,
 			"to use that one, move everything else out of the directory; to use the other, move member/ away")
 		s.Err = invalid("%s has the data of two members, one of them in member/: %w", s.Dir, choose.Err())
-	case s.BlocksEtcd && HasRun(fsys, s.Dir) && !isPresent(fsys, path.Join(s.Dir, MoveName)):
+	case s.BlocksEtcd && HasRun(fsys, s.Dir) && !IsPresent(fsys, path.Join(s.Dir, MoveName)):
 		if err := checkPlaceholder(fsys, s.Dir); err != nil {
 			s.Kind, s.Err = Mixed, err
 		}
@@ -106,15 +106,15 @@ func (s State) hasSecondMember(fsys vfs.FS) bool {
 	}
 	other, _ := ReadManifest(fsys, nested)
 	isOwn := other.Member == 0 || other.Identity == s.Identity
-	return !isOwn || !isPresent(fsys, path.Join(s.Dir, MoveName))
+	return !isOwn || !IsPresent(fsys, path.Join(s.Dir, MoveName))
 }
 
 // isDueToMove reports whether a flat directory is marked, or has a new member, which no older release has run.
 func (s State) isDueToMove(fsys vfs.FS) bool {
-	return isPresent(fsys, path.Join(s.Dir, MoveName)) || isUnstarted(fsys, s.Dir) && !IsNested(fsys, s.Dir)
+	return IsPresent(fsys, path.Join(s.Dir, MoveName)) || isUnstarted(fsys, s.Dir) && !IsNested(fsys, s.Dir)
 }
 
 // IsMigrating reports whether a migration from etcd is committed, and has not moved all files into place.
 func IsMigrating(fsys vfs.FS, dir string) bool {
-	return isPresent(fsys, path.Join(dir, Migration.Filling))
+	return IsPresent(fsys, path.Join(dir, Migration.Filling))
 }

@@ -23,8 +23,8 @@ func IsNested(fsys vfs.FS, dir string) bool {
 		return false
 	}
 	// A data directory may have this name too, and a member directory may contain a stray copy of another.
-	return !isPresent(fsys, Nested(dir)) || isPresent(fsys, path.Join(dir, SnapDir)) ||
-		isPresent(fsys, path.Join(dir, WALDir, WALPlaceholderName))
+	return !IsPresent(fsys, Nested(dir)) || IsPresent(fsys, path.Join(dir, SnapDir)) ||
+		IsPresent(fsys, path.Join(dir, WALDir, WALPlaceholderName))
 }
 
 // dataDirOf returns the data directory of a member directory.
@@ -39,7 +39,7 @@ func dataDirOf(fsys vfs.FS, dir string) string {
 // while that has etcd's files, and while files move in or out of EtcdDir.
 func MemberDir(fsys vfs.FS, dataDir string) (string, error) {
 	outer, err := List(fsys, dataDir)
-	if err != nil || hasMember(outer) || hasAny(outer, Rollback.Clearing, MoveName) {
+	if err != nil || staysFlat(outer) {
 		return dataDir, err
 	}
 	nested := Nested(dataDir)
@@ -47,8 +47,22 @@ func MemberDir(fsys vfs.FS, dataDir string) (string, error) {
 	if isHidden(err) { // InspectWithEtcd explains it
 		return dataDir, nil
 	}
-	if err != nil || hasMember(inner) && !IsFreshRestore(fsys, nested) {
+	if err != nil {
 		return nested, err
+	}
+	return chooseMemberDir(fsys, dataDir, inner)
+}
+
+// staysFlat reports whether a data directory with these entries is the member directory, whatever EtcdDir has.
+func staysFlat(names []string) bool {
+	return hasMember(names) || hasAny(names, Rollback.Clearing, MoveName)
+}
+
+// chooseMemberDir is MemberDir for a data directory whose EtcdDir has the entries inner.
+func chooseMemberDir(fsys vfs.FS, dataDir string, inner []string) (string, error) {
+	nested := Nested(dataDir)
+	if hasMember(inner) && !IsFreshRestore(fsys, nested) {
+		return nested, nil
 	}
 	isEtcds := !hasMember(inner) && (HasEtcdDB(fsys, dataDir) || IsMigrating(fsys, dataDir))
 	if isFlat, err := HasFlatData(fsys, dataDir); isFlat || isEtcds || err != nil {
@@ -58,28 +72,49 @@ func MemberDir(fsys vfs.FS, dataDir string) (string, error) {
 }
 
 // Find is MemberDir for callers that create flat directories, or none. It returns dir unless a server has files in its
-// EtcdDir. The caller's next operation reports an I/O error.
-func Find(fsys vfs.FS, dir string) string {
+// EtcdDir, and also with an error.
+func Find(fsys vfs.FS, dir string) (string, error) {
 	if dir == "" {
-		return dir
+		return dir, nil
 	}
+	outer, err := listAccessible(fsys, dir)
+	if err != nil || len(outer) == 0 || staysFlat(outer) {
+		return dir, err
+	}
+	inner, err := listAccessible(fsys, Nested(dir))
 	// An application may have a directory of its own with this name.
-	inner, _ := fsys.List(Nested(dir))
-	isServers := hasAny(inner, StampName, OriginName, Restore.Work, ReplacingName, StoreDir) ||
-		hasAny(inner, WALDir) && isPresent(fsys, path.Join(Nested(dir), WALDir, WALPlaceholderName))
-	if !isServers {
-		return dir
+	isServers := hasAny(inner, StampName, OriginName, Restore.Work, ReplacingName, StoreDir)
+	if !isServers && hasAny(inner, WALDir) {
+		var wal []string
+		wal, err = listAccessible(fsys, path.Join(Nested(dir), WALDir))
+		isServers = hasAny(wal, WALPlaceholderName)
 	}
-	found, _ := MemberDir(fsys, dir)
-	return found
+	if err != nil || !isServers {
+		return dir, err
+	}
+	return chooseMemberDir(fsys, dir, inner)
+}
+
+// listAccessible is List without an error for a file, or for another user's directory. Otherwise an application could
+// not start beside its own file with the name EtcdDir, or beside etcd's data.
+func listAccessible(fsys vfs.FS, dir string) ([]string, error) {
+	names, err := List(fsys, dir)
+	if errors.Is(err, syscall.ENOTDIR) || errors.Is(err, fs.ErrPermission) {
+		return nil, nil
+	}
+	return names, err
 }
 
 // FindStore is Find for the path of a disk store, as programs spell it that expect a flat directory.
-func FindStore(fsys vfs.FS, store string) string {
-	if isEmpty, _ := IsEmptyVolume(fsys, store); !isEmpty || path.Base(store) != StoreDir {
-		return store
+func FindStore(fsys vfs.FS, store string) (string, error) {
+	if path.Base(store) != StoreDir {
+		return store, nil
 	}
-	return path.Join(Find(fsys, path.Dir(path.Clean(store))), StoreDir)
+	if names, err := listAccessible(fsys, store); err != nil || slices.ContainsFunc(names, isVolumeData) {
+		return store, err
+	}
+	dir, err := Find(fsys, path.Dir(path.Clean(store)))
+	return path.Join(dir, StoreDir), err
 }
 
 // HasFlatData reports whether a data directory has a member's data outside EtcdDir and the volumes that it links to.
@@ -143,7 +178,8 @@ func hasAny(names []string, wanted ...string) bool {
 	return slices.ContainsFunc(wanted, func(name string) bool { return slices.Contains(names, name) })
 }
 
-func isPresent(fsys vfs.FS, name string) bool {
+// IsPresent reports whether a file exists. It is false if its directory cannot be listed.
+func IsPresent(fsys vfs.FS, name string) bool {
 	has, _ := exists(fsys, name)
 	return has
 }

@@ -86,10 +86,10 @@ func findPlaceholder(fsys vfs.FS, dataDir string) string {
 	name := path.Join(Nested(dataDir), SnapDir)
 	if isDir(fsys, name) {
 		name = path.Join(Nested(dataDir), dbName)
-	} else if !IsPlaceholder(readStart(fsys, name)) && !isPresent(fsys, path.Join(dataDir, StampName)) {
+	} else if !IsPlaceholder(readStart(fsys, name)) && !IsPresent(fsys, path.Join(dataDir, StampName)) {
 		return "" // an application may have a file of its own with this name
 	}
-	if !isPresent(fsys, name) || HasEtcdDB(fsys, dataDir) {
+	if !IsPresent(fsys, name) || HasEtcdDB(fsys, dataDir) {
 		return ""
 	}
 	return name
@@ -135,7 +135,7 @@ func createInDir(fsys vfs.FS, dir, name, text string) error {
 	write := func(in string) error {
 		return errors.Join(fsys.MkdirAll(in), WriteFile(fsys, path.Join(in, name), strings.NewReader(text)))
 	}
-	if isPresent(fsys, dir) {
+	if IsPresent(fsys, dir) {
 		return write(dir)
 	}
 	if err := write(dir + ".tmp"); err != nil {
@@ -156,7 +156,7 @@ func lastStamp(fsys vfs.FS, dir string) placeholderStamp {
 // directory is flat and has never had one.
 func StampPlaceholder(fsys vfs.FS, dir string) error {
 	dataDir := dataDirOf(fsys, dir)
-	needsOne := dataDir != dir || isPresent(fsys, path.Join(dir, StampName))
+	needsOne := dataDir != dir || IsPresent(fsys, path.Join(dir, StampName))
 	if needsOne && !HasEtcdDB(fsys, dataDir) {
 		if err := BlockEtcd(fsys, dir); err != nil {
 			return err

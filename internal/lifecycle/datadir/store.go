@@ -46,14 +46,17 @@ func storesIn(fsys vfs.FS, dir string, own Manifest) (paths []string) {
 }
 
 // StorePath returns the disk store of a stopped member: StoreDir or, if that does not exist, the only other one.
-func StorePath(fsys vfs.FS, dir string) string {
-	dir = Find(fsys, dir)
+func StorePath(fsys vfs.FS, dir string) (string, error) {
+	dir, err := Find(fsys, dir)
 	standard := path.Join(dir, StoreDir)
+	if err != nil {
+		return standard, err
+	}
 	if has, err := exists(fsys, standard); has || err != nil {
-		return standard
+		return standard, err
 	}
 	if found := FindStores(fsys, dir); len(found) == 1 {
-		return found[0]
+		return found[0], nil
 	}
-	return standard
+	return standard, nil
 }

@@ -17,8 +17,8 @@ type Actions struct {
 	Inspect func() (datadir.State, error)
 	Logger  *slog.Logger
 	// Link is for a caller that creates its files in datadir.Nested. It points the locked member directory to other
-	// disks, which changes what an inspection finds.
-	Link func(*datadir.Locked) error
+	// disks. If a link has changed, the directory is inspected again.
+	Link func(*datadir.Locked) (changed bool, _ error)
 	// Begin precedes each action, also an exit.
 	Begin func(Step)
 

@@ -26,7 +26,8 @@ func Execute(ctx context.Context, fsys vfs.FS, dir string, settings Settings, ac
 		e.actions.Begin = func(Step) {}
 	}
 	// Nobody uses a directory that has no lock file, and a start that is rejected there must not create one.
-	e.needsLock = datadir.HasLockFile(fsys, e.memberDir())
+	memberDir, _ := e.memberDir() // the first step reports an error
+	e.needsLock = datadir.HasLockFile(fsys, memberDir)
 	for !e.isOpen {
 		if err := e.step(ctx); err != nil {
 			return err
@@ -99,13 +100,12 @@ func (e *executor) step(ctx context.Context) error {
 
 func (a Action) needsLock() bool { return !slices.Contains([]Action{Ask, Add, Wait, Restore, Exit}, a) }
 
-// memberDir returns where the member's files are now. The inspection reports an I/O error.
-func (e *executor) memberDir() string {
+// memberDir returns where the member's files are now.
+func (e *executor) memberDir() (string, error) {
 	if e.actions.Link == nil {
 		return datadir.Find(e.fs, e.dataDir)
 	}
-	dir, _ := datadir.MemberDir(e.fs, e.dataDir)
-	return dir
+	return datadir.MemberDir(e.fs, e.dataDir)
 }
 
 // link calls Actions.Link, unless the locked directory is not, or not only, the member's.
@@ -116,15 +116,19 @@ func (e *executor) link() error {
 	if e.actions.Link == nil || e.locked == nil || e.locked.Dir != s.Dir || isUnsettled {
 		return nil
 	}
-	if err := e.actions.Link(e.locked); err != nil {
+	if changed, err := e.actions.Link(e.locked); err != nil || !changed {
 		return err
 	}
 	return e.inspect()
 }
 
-func (e *executor) lock() (err error) {
-	if e.needsLock {
-		e.locked, err = datadir.Acquire(e.fs, e.memberDir())
+func (e *executor) lock() error {
+	if !e.needsLock {
+		return nil
+	}
+	dir, err := e.memberDir()
+	if err == nil {
+		e.locked, err = datadir.Acquire(e.fs, dir)
 	}
 	return err
 }
@@ -166,7 +170,11 @@ func (e *executor) inspect() error {
 // inspectBesideEtcd is the inspection of a caller that never reads etcd's files. They stop it only if it would start an
 // empty cluster in their place, or if a migration has begun to move them.
 func (e *executor) inspectBesideEtcd() (datadir.State, error) {
-	own, err := datadir.Inspect(e.fs, e.memberDir())
+	dir, err := e.memberDir()
+	if err != nil {
+		return datadir.State{}, err
+	}
+	own, err := datadir.Inspect(e.fs, dir)
 	if err != nil || own.Kind == datadir.RollingBack {
 		return own, err
 	}

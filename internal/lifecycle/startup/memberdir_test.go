@@ -16,9 +16,9 @@ func TestFilesAppearBesideTheLock(t *testing.T) {
 			dir, _ := datadir.MemberDir(disk, "data")
 			return datadir.Inspect(disk, dir)
 		},
-		Link: func(*datadir.Locked) error {
+		Link: func(*datadir.Locked) (bool, error) {
 			_, err := datadir.Open(disk, "data", datadir.Identity{ClusterID: 1, Member: 1, Incarnation: 1})
-			return err
+			return true, err
 		},
 		Open: func(_ context.Context, s Step) error { opened = s.Locked.Dir; return nil },
 	})

@@ -39,12 +39,13 @@ func (d Dirs) SetAsideAll() (name string, err error) {
 
 func (d Dirs) hasOldFiles() (bool, error) {
 	has, err := datadir.HasFlatData(d.FS, d.Data)
-	has = has || d.has(d.nested(datadir.IdentityName)) || d.has(d.flat(datadir.EtcdFilesDir))
+	has = has || datadir.IsPresent(d.FS, d.nested(datadir.IdentityName)) ||
+		datadir.IsPresent(d.FS, d.flat(datadir.EtcdFilesDir))
 	if has || err != nil || d.WAL == "" {
 		return has, err
 	}
 	has, err = datadir.HasWAL(d.FS, d.WAL)
-	return has || d.has(path.Join(d.WAL, datadir.EtcdFilesDir)), err
+	return has || datadir.IsPresent(d.FS, path.Join(d.WAL, datadir.EtcdFilesDir)), err
 }
 
 func (d Dirs) aside() datadir.Install {
@@ -82,7 +83,7 @@ func (d Dirs) ClearNested(l datadir.Layout) error {
 // setAsideEtcdWAL moves what an earlier migration has kept in --wal-dir.
 func (d Dirs) setAsideEtcdWAL() error {
 	kept := path.Join(d.WAL, datadir.EtcdFilesDir)
-	if d.WAL == "" || !d.has(kept) {
+	if d.WAL == "" || !datadir.IsPresent(d.FS, kept) {
 		return nil
 	}
 	return datadir.Move(d.FS, kept, d.flat(path.Join(datadir.EtcdRestore.Old, datadir.EtcdFilesDir, datadir.WALDir)))

@@ -27,6 +27,15 @@ func (d Dirs) Link(dir string) error {
 	return d.claimWAL(dir)
 }
 
+// Targets returns the path that each volume of the member directory dir resolves to, or "" if it does not exist.
+func Targets(dir string) (targets []string) {
+	for _, name := range datadir.Volumes() {
+		target, _ := filepath.EvalSymlinks(path.Join(dir, name))
+		targets = append(targets, target)
+	}
+	return targets
+}
+
 // IgnoresWAL reports whether the WAL of the member directory dir is not in --wal-dir.
 func (d Dirs) IgnoresWAL(dir string) bool {
 	return d.WAL != "" && !datadir.IsSameDir(path.Join(dir, datadir.WALDir), d.WAL)
@@ -47,8 +56,8 @@ func (d Dirs) linkWAL(dir string) error {
 	case err != nil || errGiven != nil:
 		return errors.Join(err, errGiven)
 	case hasOwn && hasGiven && !datadir.IsLink(own):
-		return invalid("both %s and --wal-dir %s have a WAL: keep the newer one, and move the files wal-* of "+
-			"the other away", own, d.WAL)
+		return condition.Invalidf("both %s and --wal-dir %s have a WAL: keep the newer one, and move the files "+
+			"wal-* of the other away", own, d.WAL)
 	//mutant:false wal-dir-hides-the-wal
 	case hasOwn && !hasGiven || dirpin.IsMountPoint(own):
 		return nil
@@ -60,10 +69,6 @@ func (d Dirs) linkWAL(dir string) error {
 		return fmt.Errorf("create --wal-dir: %w", err)
 	}
 	return d.link(own, d.WAL)
-}
-
-func invalid(format string, args ...any) error {
-	return condition.New(condition.Invalid, fmt.Errorf(format, args...), nil)
 }
 
 func (d Dirs) linkVolumes() error {
@@ -114,17 +119,10 @@ func (d Dirs) dissolve(dir, into string) error {
 
 // linkText is relative within the data directory. Otherwise a copy of that would use the original's files.
 func (d Dirs) linkText(name, target string) string {
-	from, to := absolute(path.Dir(name)), absolute(target)
-	isInside := strings.HasPrefix(to, absolute(d.Data)+string(filepath.Separator))
+	from, to := dirpin.Absolute(path.Dir(name)), dirpin.Absolute(target)
+	isInside := strings.HasPrefix(to, dirpin.Absolute(d.Data)+string(filepath.Separator))
 	if relative, err := filepath.Rel(from, to); err == nil && isInside && !datadir.IsLink(d.nested("")) {
 		return relative
 	}
 	return to
-}
-
-func absolute(name string) string {
-	if abs, err := filepath.Abs(name); err == nil {
-		return abs
-	}
-	return name
 }

@@ -6,7 +6,6 @@ package memberdir
 
 import (
 	"path"
-	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
@@ -21,11 +20,6 @@ type Dirs struct {
 
 func (d Dirs) flat(name string) string   { return path.Join(d.Data, name) }
 func (d Dirs) nested(name string) string { return path.Join(datadir.Nested(d.Data), name) }
-
-func (d Dirs) has(name string) bool {
-	names, _ := d.FS.List(path.Dir(name)) // the next change of that directory reports an error
-	return slices.Contains(names, path.Base(name))
-}
 
 // inOrder stops at the first error.
 func inOrder(steps ...func() error) error {

@@ -118,15 +118,16 @@ func TestMoveIsKilled(t *testing.T) {
 				putMember(t, files, d.Data, 1, append(dataFiles, datadir.MoveName)...)
 				check(t, datadir.BlockEtcd(files, d.Data), datadir.StampPlaceholder(files, d.Data))
 				d.Move()
-				if !d.has(d.flat("identity")) && !d.has(d.nested("snap/db")) {
+				if !datadir.IsPresent(d.FS, d.flat("identity")) && !datadir.IsPresent(d.FS, d.nested("snap/db")) {
 					t.Fatal("an older release would find an empty directory")
 				}
-				if !d.has(d.nested("snap")) && !d.has(d.nested("wal/placeholder.wal")) {
+				if !datadir.IsPresent(d.FS, d.nested("snap")) &&
+					!datadir.IsPresent(d.FS, d.nested("wal/placeholder.wal")) {
 					t.Fatal("etcd would start")
 				}
 				d.FS = files
 				expectFiles(t, files, settle(t, d).Dir)
-				if !d.has(path.Join(disk, "wal-2")) {
+				if !datadir.IsPresent(d.FS, path.Join(disk, "wal-2")) {
 					t.Fatalf("the WAL is not in %s", disk)
 				}
 				if left, _ := files.List(d.Data); wal == "inside" && !slices.Equal(left, []string{"member"}) {
@@ -208,7 +209,7 @@ func TestRestoreOnVolumeIsNoSwap(t *testing.T) {
 	putMember(t, files, d.nested(""), 2, "store/store-1/1.sst")
 	check(t, datadir.Origin{Kind: datadir.FromBackup}.Write(files, d.nested(""), 1),
 		datadir.StampPlaceholder(files, d.nested("")))
-	if settle(t, d); !d.has(d.flat("store/store-1")) {
+	if settle(t, d); !datadir.IsPresent(d.FS, d.flat("store/store-1")) {
 		t.Error("the store has left its volume")
 	}
 }

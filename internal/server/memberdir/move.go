@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
@@ -33,7 +34,7 @@ func (d Dirs) Move() error {
 
 // MoveDowngradeFile moves the file that an operator has created in the data directory to the member directory dir.
 func (d Dirs) MoveDowngradeFile(dir string) error {
-	if dir == d.Data || !d.has(d.flat(datadir.DowngradeName)) {
+	if dir == d.Data || !datadir.IsPresent(d.FS, d.flat(datadir.DowngradeName)) {
 		return nil
 	}
 	return datadir.Move(d.FS, d.flat(datadir.DowngradeName), d.nested(datadir.DowngradeName))
@@ -60,7 +61,7 @@ func (d Dirs) checkOneWAL() error {
 		if has, err := datadir.HasWAL(d.FS, target); err != nil {
 			return err
 		} else if has {
-			return invalid("%s has another WAL than this member's: move its files wal-* away", target)
+			return condition.Invalidf("%s has another WAL than this member's: move its files wal-* away", target)
 		}
 	}
 	return nil
@@ -99,7 +100,7 @@ func (d Dirs) removeFlatWAL(movedTo string) {
 
 // stamp makes the placeholder the moved member's own.
 func (d Dirs) stamp() error {
-	if !d.has(d.nested(datadir.IdentityName)) { // an operator has marked an empty directory
+	if !datadir.IsPresent(d.FS, d.nested(datadir.IdentityName)) { // an operator has marked an empty directory
 		return nil
 	}
 	return datadir.StampPlaceholder(d.FS, d.nested(""))

@@ -5,7 +5,9 @@ import (
 	"path"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/storage/dirpin"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -44,7 +46,8 @@ func (d Dirs) checkWALFree(dir, wal string) error {
 	}
 	defer lock.Close()
 	owner := readOwner(wal)
-	isOthers := owner != "" && !datadir.IsSameDir(owner, dir) && d.has(path.Join(owner, datadir.IdentityName)) &&
+	isOthers := owner != "" && !datadir.IsSameDir(owner, dir) &&
+		datadir.IsPresent(d.FS, path.Join(owner, datadir.IdentityName)) &&
 		datadir.IsSameDir(path.Join(owner, datadir.WALDir), wal)
 	//mutant:true copy-writes-to-the-wal-of-its-original
 	if !isOthers {
@@ -54,8 +57,8 @@ func (d Dirs) checkWALFree(dir, wal string) error {
 	if has, err := datadir.HasWAL(d.FS, wal); !has || isRequested && d.isStoppedOriginal(owner, dir) {
 		return err
 	}
-	return invalid("%s has the WAL of %s, so %s cannot use it: give each member, and each copy, its own WAL "+
-		"directory. If %[2]s is no longer used, rename it", wal, owner, dir)
+	return condition.Invalidf("%s has the WAL of %s, so %s cannot use it: give each member, and each copy, its "+
+		"own WAL directory. If %[2]s is no longer used, rename it", wal, owner, dir)
 }
 
 // isStoppedOriginal reports whether dir is a copy of a member directory that is not in use, as after a change of disks.
@@ -80,5 +83,5 @@ func (d Dirs) claimWAL(dir string) error {
 	if err := d.checkWALFree(dir, wal); err != nil || isOperatorsLink {
 		return err
 	}
-	return datadir.WriteFile(d.FS, path.Join(wal, datadir.WALOwnerName), strings.NewReader(absolute(dir)+"\n"))
+	return datadir.WriteFile(d.FS, path.Join(wal, datadir.WALOwnerName), strings.NewReader(dirpin.Absolute(dir)+"\n"))
 }

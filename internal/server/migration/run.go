@@ -32,7 +32,7 @@ type Config struct {
 
 // fatal returns an error that a restart does not fix. Its text says what does.
 func fatal(format string, args ...any) error {
-	return condition.New(condition.Invalid, fmt.Errorf(format, args...), nil)
+	return condition.Invalidf(format, args...)
 }
 
 // report publishes which members this member waits for.

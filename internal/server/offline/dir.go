@@ -43,7 +43,10 @@ type Dir struct {
 
 // Open locks a data directory. temp is an empty directory, which the caller removes after Close.
 func Open(dataDir, temp string) (*Dir, error) {
-	path := datadir.Find(readOnly, dataDir)
+	path, err := datadir.Find(readOnly, dataDir)
+	if err != nil {
+		return nil, err
+	}
 	d := &Dir{path: path, temp: temp, Progress: func(string, int64, int64) {}}
 	if _, err := os.ReadDir(path); err != nil {
 		return nil, err

@@ -16,7 +16,10 @@ import (
 // RestoreOwner gives the files that root has created to the user of the server, which could not read them otherwise.
 // walDir is --wal-dir, or empty.
 func RestoreOwner(dir, walDir string) error {
-	member := datadir.Find(readOnly, dir)
+	member, err := datadir.Find(readOnly, dir)
+	if err != nil {
+		return err
+	}
 	// A volume's top directory often belongs to root.
 	for _, path := range []string{
 		filepath.Join(datadir.Nested(dir), datadir.LockName), filepath.Join(dir, datadir.LockName), member, dir,

@@ -91,8 +91,11 @@ func (w *workspace) copy(from *kv.Store, progress func(done, total int64)) (kv.D
 
 // OpenCopy is disk.OpenCopy for the store in a data directory. It fails if that is missing.
 func OpenCopy(o disk.Options, dataDir string) (kv.Disk, error) {
-	store := datadir.StorePath(vfs.OS(), dataDir)
-	if _, err := os.Stat(store); err != nil {
+	store, err := datadir.StorePath(vfs.OS(), dataDir)
+	if err == nil {
+		_, err = os.Stat(store)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("the only copy of the keys is in %s, which cannot be read: %w: put that directory "+
 			"back, or use a backup or another member's data directory", store, err)
 	}

@@ -129,7 +129,7 @@ func (d etcdDirs) find() (found, remedy string) {
 		}
 	}
 	for _, dir := range d.restores {
-		if datadir.IsFreshRestore(vfs.OS(), datadir.Find(vfs.OS(), dir)) {
+		if member, err := datadir.Find(vfs.OS(), dir); err == nil && datadir.IsFreshRestore(vfs.OS(), member) {
 			return dir + " has a restored snapshot that has never run", "restore it again with this --data-dir"
 		}
 	}

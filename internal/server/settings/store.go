@@ -48,7 +48,7 @@ func (c *Server) openStoreAt(dir string) (kv.Disk, error) {
 // each memtable.
 func UseDiskStore(c *server.Config, cache, memtable int64) {
 	dir := c.Dir
-	useDiskStore(c, cache, memtable, func() (string, error) { return datadir.Find(vfs.OS(), dir), nil })
+	useDiskStore(c, cache, memtable, func() (string, error) { return datadir.Find(vfs.OS(), dir) })
 }
 
 // useDiskStore calls memberDir at each start, because the member's files may have moved.

@@ -3,6 +3,7 @@ package supervisor
 import (
 	"context"
 	"path"
+	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
@@ -10,19 +11,20 @@ import (
 )
 
 // link connects a member directory to the files that belong to it, and are outside.
-func (s *starter) link(dir *datadir.Locked) error {
+func (s *starter) link(dir *datadir.Locked) (changed bool, _ error) {
 	if s.force && !s.Dirs().IgnoresWAL(dir.Dir) { // a copy would rewrite the log of its original
 		if err := memberdir.CheckOwnWAL(dir.Dir); err != nil {
-			return err
+			return false, err
 		}
 	}
+	before := memberdir.Targets(dir.Dir)
 	if err := s.Dirs().Link(dir.Dir); err != nil {
-		return err
+		return false, err
 	}
 	if err := s.Dirs().MoveDowngradeFile(dir.Dir); err != nil {
-		return err
+		return false, err
 	}
-	return memberdir.LockWAL(dir)
+	return !slices.Equal(before, memberdir.Targets(dir.Dir)), memberdir.LockWAL(dir)
 }
 
 func (s *starter) move(_ context.Context, step startup.Step) error {

@@ -73,7 +73,11 @@ func (s *Supervisor) mayRestart(err error) bool {
 	switch kind := condition.Of(err); {
 	case kind == condition.Reverted || kind == condition.Superseded:
 		// If the mark could not be written, the member would run, and vote.
-		state, _ := datadir.Inspect(vfs.OS(), datadir.Find(vfs.OS(), s.Config.Dir))
+		dir, err := datadir.Find(vfs.OS(), s.Config.Dir)
+		if err != nil {
+			return false
+		}
+		state, _ := datadir.Inspect(vfs.OS(), dir)
 		return len(state.Reverts) > 0 && (kind == condition.Reverted || s.Config.AutoReplace)
 	case server.IsDiskFull(err), kind == condition.Corrupt, kind == condition.Unusable:
 		return true

@@ -51,7 +51,8 @@ var (
 	pins = map[string]pin{} // by directory
 )
 
-func absolute(name string) string {
+// Absolute returns the absolute path, or name if the working directory is gone.
+func Absolute(name string) string {
 	if abs, err := filepath.Abs(name); err == nil {
 		return abs
 	}
@@ -60,13 +61,13 @@ func absolute(name string) string {
 
 // Lock pins the directory of a lock file until held is closed.
 func Lock(name string, held io.Closer) Pinned {
-	l := &lock{held, absolute(name)}
+	l := &lock{held, Absolute(name)}
 	l.Pin(filepath.Dir(l.name))
 	return l
 }
 
 func (l *lock) Pin(dir string) {
-	dir = absolute(dir)
+	dir = Absolute(dir)
 	if info, err := os.Stat(dir); err == nil {
 		mu.Lock()
 		defer mu.Unlock()
@@ -91,7 +92,7 @@ func (l *lock) Verify() error { return verify(func(p pin) bool { return p.lock =
 
 // Check fails if name is in a pinned directory to which its path no longer leads.
 func Check(name string) error {
-	name = absolute(name) + string(filepath.Separator)
+	name = Absolute(name) + string(filepath.Separator)
 	return verify(func(p pin) bool { return strings.HasPrefix(name, p.dir+string(filepath.Separator)) })
 }
 
@@ -136,7 +137,7 @@ func (p pin) verify() error {
 // Created moves a pin to a subdirectory that this process has created again.
 func Created(dir string) {
 	mu.Lock()
-	p, pinned := pins[absolute(dir)]
+	p, pinned := pins[Absolute(dir)]
 	mu.Unlock()
 	if pinned {
 		p.lock.Pin(dir)

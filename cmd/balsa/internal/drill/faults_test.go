@@ -272,7 +272,8 @@ func (d *drill) foreignStore(h *host) {
 	d.logf("  give %s the store of a disk snapshot of %s", h, from)
 	store := filepath.Join(h.member(), datadir.StoreDir)
 	d.destroy(func() {
-		must(os.RemoveAll(store), copyTree(datadir.StorePath(vfs.OS(), from.copies[0].dir), store))
+		source, err := datadir.StorePath(vfs.OS(), from.copies[0].dir)
+		must(err, os.RemoveAll(store), copyTree(source, store))
 	})
 	h.corrupted, d.everCorrupted = true, true
 }

@@ -43,7 +43,11 @@ func sourceOf(path string) string {
 }
 
 func checkStopped(dir string) error {
-	lock, err := datadir.Lock(vfs.OS(), datadir.Find(vfs.OS(), dir))
+	dir, err := datadir.Find(vfs.OS(), dir)
+	if err != nil {
+		return err
+	}
+	lock, err := datadir.Lock(vfs.OS(), dir)
 	if err != nil {
 		return err
 	}

@@ -97,8 +97,11 @@ func newDataDirJSON(f balsa.DataDirInfo) DataDirJSON {
 
 // storeNote says where the keys are if the newest snapshot does not contain them.
 func storeNote(dir string) string {
-	store := datadir.StorePath(vfs.OS(), dir)
-	if _, err := os.Stat(store); err != nil {
+	store, err := datadir.StorePath(vfs.OS(), dir)
+	if err == nil {
+		_, err = os.Stat(store)
+	}
+	if err != nil {
 		return fmt.Sprintf("The only copy of the keys was in %s, which cannot be read: %v. This directory is "+
 			"unusable without them: use another survivor, or a backup.", store, err)
 	}

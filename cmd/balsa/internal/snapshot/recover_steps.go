@@ -31,8 +31,9 @@ func printApplied(a *cli.App, p *recovery.Plan, member recovery.ID, dir string) 
 			fmt.Sprintf("Add the other members, with empty data directories and Config.Join = 0x%v.", p.NewCluster)))
 		return
 	}
+	memberDir, _ := datadir.Find(vfs.OS(), dir) // the plan is applied, so the next steps must be printed anyway
 	fmt.Fprintf(a.Stdout, "It has %s at revision %d. Its old files are in %s.\n\n", counted(store.Keys, "key"),
-		p.Revision, filepath.Join(datadir.Find(vfs.OS(), dir), offline.OldFiles(p)))
+		p.Revision, filepath.Join(memberDir, offline.OldFiles(p)))
 	urls := shell.Quote(cmp.Or(strings.Join(self.ClientURLs, ","), "CLIENT-URL"))
 	check := "Check the cluster, and take a backup"
 	if store.Auth || strings.Contains(urls, "s://") {

@@ -265,8 +265,9 @@ func dirInUse(err error) error {
 // chownCommand also names the targets of symbolic links, which "chown -R" does not follow.
 func chownCommand(dir string) string {
 	command := "chown -R USER: " + shell.Path(dir)
+	memberDir, _ := datadir.Find(vfs.OS(), dir) // after an error, the command still covers dir
 	for _, name := range datadir.Volumes() {
-		link := filepath.Join(datadir.Find(vfs.OS(), dir), name)
+		link := filepath.Join(memberDir, name)
 		if _, notLink := os.Readlink(link); notLink != nil {
 			continue
 		}
