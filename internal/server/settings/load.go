@@ -38,7 +38,7 @@ func (r *loadResult) fail(err error) {
 
 // Invalid returns the error for an invalid setting.
 func Invalid(format string, args ...any) error {
-	return condition.New(condition.Invalid, fmt.Errorf(format, args...), nil)
+	return condition.Invalidf(format, args...)
 }
 
 // Load reads the configuration from flags, environment and file. If it is invalid, Load returns the first error.
@@ -112,6 +112,7 @@ func (r *loadResult) apply() {
 		cause := r.set(s, g)
 		if cause == nil {
 			r.checkUnit(s.Name, g)
+			r.checkQuotes(s, g)
 			continue
 		}
 		err := Invalid("%s %q %w", g.where, g.value, cause)
