@@ -117,7 +117,7 @@ func (r *Raft) versionProblem(m Member, p *peer) string {
 			known, inUse)
 	case isUnreached && r.members.inForce().labeled(): // such a release acknowledges no entry with labels
 		return "is not responding (" + checkReachability + "; if it runs Balsa 0.2.0 or older, upgrade it)"
-	case isUnreached: // an old version acknowledges an entry before it fails to apply it
+	case isUnreached && unconfirmed: // an old version acknowledges an entry before it fails to apply it
 		return "is not responding (" + checkReachability + ")"
 	case unconfirmed && m.Incarnation != 0 && !r.isActive(p):
 		return fmt.Sprintf("is not responding (if it does not support command version %d, upgrade it or remove it)",
