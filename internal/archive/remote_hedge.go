@@ -17,7 +17,7 @@ const hedgeDelayMin, hedgeDelayMax = 5 * time.Second, 15 * time.Second
 // slow would get every request twice.
 type latency struct{ pause atomic.Int64 }
 
-func (l *latency) observe(pause time.Duration) { l.pause.Store(max(int64(pause), l.pause.Load()/4*3)) }
+func (l *latency) observe(pause time.Duration) { l.pause.Store(max(int64(pause), l.pause.Load()/2)) }
 
 func (l *latency) hedgeDelay() time.Duration {
 	return max(hedgeDelayMin, 2*time.Duration(l.pause.Load()))

@@ -52,7 +52,7 @@ func (e *s3Error) Error() string {
 		text = fmt.Sprintf("the response (%s) is not from an S3 server", status)
 	}
 	if e.message != "" {
-		text += ": " + e.message
+		text += ": " + strings.TrimSuffix(e.message, ".")
 	}
 	return text
 }
@@ -98,7 +98,7 @@ func (e *s3Error) advice() string {
 	case e.isBusy():
 		return "the store is throttling requests or is unavailable; if that lasts, check its status and rate limits"
 	case e.otherRegion != "":
-		return fmt.Sprintf("set region=%s in the URL, and use that region's endpoint", e.otherRegion)
+		return fmt.Sprintf("set region=%s in the URL, and correct any region in the endpoint", e.otherRegion)
 	case e.isForeign:
 		return "check the endpoint, and any proxy"
 	case e.isRedirect():

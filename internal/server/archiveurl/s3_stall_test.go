@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -65,10 +66,11 @@ var secureURL = strings.Replace(mockURL, "http:", "https:", 1)
 
 func TestStalledResponse(t *testing.T) {
 	setCredentialsFile(t, credentialsFile)
+	ok := respond(200, listingOf(""), modified) // every operation accepts it
 	for name, fault := range map[string]http.HandlerFunc{"headers": hang, "body": stall, "trickle": sendAt(10)} {
 		t.Run(name, func(t *testing.T) {
 			for _, do := range []operation{put, get, list, remove} {
-				withMock(t, secureURL, script{fault, respond(200, listingOf(""), modified)}, func(t *testing.T, m *mock) {
+				withMock(t, secureURL, script{fault, ok}, func(t *testing.T, m *mock) {
 					succeedsWithin(t, 6*time.Second, do, m)
 					if used := slices.Compact(m.seen(connection)); len(used) != 2 {
 						t.Errorf("connections: %q", used)
@@ -84,6 +86,26 @@ func TestStalledResponse(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestDroppedConnections: after a firewall has dropped all connections, the retry uses none of the idle ones.
+func TestDroppedConnections(t *testing.T) {
+	setCredentialsFile(t, credentialsFile)
+	var used sync.Map
+	serveOnce := func(w http.ResponseWriter, r *http.Request) {
+		if _, again := used.LoadOrStore(connection(r), nil); again {
+			hang(w, r)
+		}
+		delayed(time.Second, respond(200, object))(w, r)
+	}
+	withMock(t, mockURL, script{serveOnce}, func(t *testing.T, m *mock) {
+		var downloads sync.WaitGroup
+		for range 8 {
+			downloads.Go(func() { succeedsWithin(t, time.Second, get, m) })
+		}
+		downloads.Wait()
+		succeedsWithin(t, 6*time.Second, get, m)
+	})
 }
 
 func TestStalledUpload(t *testing.T) {

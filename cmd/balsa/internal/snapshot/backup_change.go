@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/server/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/server/grpcjson"
@@ -60,13 +61,15 @@ this one. A cluster that writes another history keeps running, and reports that
 its history is not current.`,
 		Args: cli.ArgCount(2, 2, "backup promote URL HISTORY"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			archive, err := openArchive(a, args[0], "")
+			opened, err := openArchive(a, args[0], "")
 			if err != nil {
 				return err
 			}
-			id, err := archiveurl.Objects(archive).Promote(cmd.Context(), args[1], time.Now())
+			id, err := archiveurl.Objects(opened).Promote(cmd.Context(), args[1], time.Now())
 			if errors.Is(err, fs.ErrPermission) {
-				err = fmt.Errorf("%w: run the command with the servers' user or credentials", err)
+				if !errors.Is(err, archive.ErrExplained) {
+					err = fmt.Errorf("%w: run the command with the servers' user or credentials", err)
+				}
 				return &cli.ExitError{Code: cli.ExitFailure, Err: err}
 			}
 			if err != nil {
