@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"go.etcd.io/etcd/api/v3/authpb"
@@ -27,6 +28,10 @@ func (x applier) setPassword(ctx context.Context, name, text string, exists bool
 	if password != text {
 		fmt.Fprintf(x.app.Stderr, "Warning: the password file of user %s ends in blank lines, which are not part of "+
 			"the password. Remove them, also where clients read the password.\n", name)
+	}
+	if password != strings.TrimSpace(password) {
+		fmt.Fprintf(x.app.Stderr, "Warning: the password of user %s starts or ends with white space. If that is not "+
+			"intended, remove it from the password file, and apply again.\n", name)
 	}
 	if !exists {
 		options := &authpb.UserAddOptions{NoPassword: password == ""}
