@@ -18,6 +18,7 @@ func (c Config) archive() *balsa.Archive {
 	}
 	a := *c.Archive
 	a.FullInterval, a.Retention = c.backupInterval(), c.backupRetention()
+	setDefault(&a.LogInterval, 2*time.Second)
 	setDefault(&a.LogBytesMax, c.disk.Tightest(0).ArchiveLogBytes())
 	return &a
 }

@@ -466,7 +466,7 @@ func (c Config) memberConfig() member.Config {
 		CompactHashCheckInterval: c.CompactHashCheckInterval,
 		BackupInterval:           c.backupInterval(),
 		Backup:                   c.backupSettings(),
-		Archive:                  c.Archive,
+		Archive:                  c.archive(),
 		SlowRequest:              c.SlowRequest,
 		WatchProgressInterval:    c.WatchProgressInterval,
 		AuthTokenTTL:             c.AuthTokenTTL,

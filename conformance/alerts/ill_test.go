@@ -159,7 +159,7 @@ var faults = []fault{
 	{
 		name:   "the archive is stale",
 		flags:  []string{backupFlag},
-		change: setTo(map[string]float64{"balsa_backup_age_seconds": 301}),
+		change: setTo(map[string]float64{"balsa_backup_overdue": 1}),
 		fires:  []string{"BalsaBackupStale critical"},
 	},
 	{

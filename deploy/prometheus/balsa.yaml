@@ -149,29 +149,18 @@ groups:
             Cluster {{ $labels.job }}: member {{ $labels.server_id }} has the {{ $labels.alarm_type }} alarm. NOSPACE:
             take a backup, then delete keys and compact, or add space. CORRUPT: replace that member. "balsa status"
             shows its name.
-      - alert: BalsaBackupStale
-        expr: |
-          max by (job) (balsa_backup_age_seconds) > 300
-        for: 5m
-        labels:
-          severity: critical
-        annotations:
-          summary: Recent writes are not backed up.
-          description: >-
-            Cluster {{ $labels.job }}: the newest restorable moment is {{ $value | humanizeDuration }} old.
-            "balsa status" and the members' logs have the error. Check the archive's availability, free space and
-            credentials.
       - alert: BalsaBackupFailing
         expr: |
-          max by (job) (balsa_backup_failing) > 0
-        for: 10m
+          max by (job, instance) (balsa_backup_failing) > 0
+        for: 1m
         labels:
           severity: warning
         annotations:
           summary: The backup archive needs attention.
           description: >-
-            Cluster {{ $labels.job }}: uploads or pruning fail, a restore would fail, or another cluster uses the
-            archive. "balsa doctor" has the error and the remedy.
+            Cluster {{ $labels.job }}: on {{ $labels.instance }}, writes to the archive or pruning fail, a restore would
+            fail, or another cluster uses the archive. If it is a follower, backups would stop if it became the leader.
+            "balsa doctor" has the error and the remedy.
       - alert: BalsaFullBackupOverdue
         expr: |
           time() - max by (job) (balsa_backup_last_full_timestamp_seconds > 0)
@@ -195,3 +184,22 @@ groups:
             Cluster {{ $labels.job }}: log entries were discarded before they were archived, so that period cannot be
             restored. Check with "balsa backup list URL" that a new range has started, and find out why the archive was
             slow or unavailable.
+  # The leader has waited 22 seconds already. With a scrape every 30 seconds, a longer interval or a "for" clause would
+  # delay the alert beyond a minute.
+  - name: balsa-backup
+    interval: 5s
+    rules:
+      # The second clause is for a leader on 0.5.0 or older, and the third for one that alone lacks --backup-url.
+      - alert: BalsaBackupStale
+        expr: |
+          max by (job) (balsa_backup_overdue) > 0
+          or max by (job) ((balsa_backup_age_seconds > 600 and etcd_server_is_leader == 1) unless balsa_backup_overdue)
+          or max by (job) (etcd_server_is_leader == 1 unless balsa_backup_age_seconds)
+            and on (job) balsa_backup_age_seconds
+        labels:
+          severity: critical
+        annotations:
+          summary: Recent writes are not backed up.
+          description: >-
+            Cluster {{ $labels.job }}: the leader has not archived the writes in time. "balsa doctor" has their age and
+            any error. Check the archive's availability and free space, and the leader's credentials and --backup-url.

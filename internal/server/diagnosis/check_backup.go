@@ -9,8 +9,30 @@ import (
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
-// backupAgeMax is that of the alert BalsaBackupStale.
-const backupAgeMax = 5 * time.Minute
+const (
+	// backupAgeMax applies to a leader that does not report whether its backup is overdue.
+	backupAgeMax = 5 * time.Minute
+	// BackupViewLag is how far the view that a follower or a new leader has of a healthy archive may lag.
+	BackupViewLag = 15 * time.Minute
+)
+
+func (b *Backup) newestSeen() time.Time { return cmp.Or(b.Seen, b.Newest) }
+
+func (r *Report) backupAge() time.Duration {
+	return r.Time.Sub(cmp.Or(r.Backup.newestSeen(), r.Started))
+}
+
+func (r *Report) isBackupOverdue() bool {
+	return r.Backup.Overdue || r.Backup.LogInterval == 0 && r.backupAge() > backupAgeMax
+}
+
+func (r *Report) isFullBackupOverdue() bool {
+	b, slack := r.Backup, backupAgeMax
+	if b.Checking {
+		slack += BackupViewLag
+	}
+	return !b.LastFull.IsZero() && b.Interval > 0 && r.Time.Sub(b.LastFull) > 2*b.Interval+slack
+}
 
 func checkBackup(c *cluster) (found []Finding) {
 	with := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Backup != nil })
@@ -27,6 +49,7 @@ func checkBackup(c *cluster) (found []Finding) {
 	if f := c.splitBackup(with); f.Problem != "" {
 		found = append(found, f)
 	}
+	found = append(found, c.untriedBackup(with)...)
 	outdated := slices.DeleteFunc(slices.Clone(with),
 		func(m *member) bool { return m.seen.Report.Backup.Unlisted == nil })
 	if len(outdated) > 0 {
@@ -71,10 +94,9 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 			remedy.Do(remedy.SaveSnapshot, "Until then, take one by hand.")),
 		commands: c.saveSnapshot(),
 	}
-	since := func(t time.Time) time.Duration { return r.Time.Sub(cmp.Or(t, r.Started)) }
 	if !b.Newest.IsZero() {
-		f.Evidence[0] = sprintf("the newest restorable moment is %s, %s ago", moment(b.Newest),
-			duration(max(since(b.Newest), 0)))
+		f.Evidence[0] = sprintf("the newest restorable moment is %s, %s ago", moment(b.newestSeen()),
+			duration(max(r.backupAge(), 0)))
 	}
 	for _, m := range with {
 		if text := m.seen.Report.Backup.Error; text != "" {
@@ -96,14 +118,24 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 				"have the same --backup-url, and reach the same server."))
 		f.commands = remedy.Join(b.listCommand(),
 			remedy.Args{Archive: b.URL, History: b.History}.Run(remedy.PromoteHistory))
+	case len(f.Members) > 0 && uploader == c.leader && r.isArchiving():
+		f.Problem = sprintf("The backup archive is failing on %s, so backups would stop if %s became the leader.",
+			list(f.Members), pick(len(f.Members), "it", "one of them"))
+		f.advice = remedy.Do(remedy.FixArchive, "Fix the cause in the error. Every member needs a route or a mount to "+
+			"the archive, and permission to list, read, write and delete in it. The members retry by themselves.")
+		f.commands = onHost(remedy.ReadLog, f.Members...)
 	case len(f.Members) > 0:
 		f.Problem = sprintf("The backup archive is failing on %s.", list(f.Members))
-	case c.leader == nil: // no member uploads
-	case since(b.Newest) > backupAgeMax:
-		f.Problem = sprintf("The writes of the last %s are not backed up.", duration(since(b.Newest)))
-	case !b.LastFull.IsZero() && b.Interval > 0 && since(b.LastFull) > 2*b.Interval+backupAgeMax:
-		f.Problem = sprintf("The last full backup is %s old, but one is due every %s.", duration(since(b.LastFull)),
-			duration(b.Interval))
+	case uploader != c.leader: // no member uploads
+	case r.isBackupOverdue():
+		f.Problem = sprintf("The writes of the last %s are not backed up.", duration(r.backupAge()))
+		f.advice = remedy.Join(
+			remedy.Do(remedy.FixArchive, "The leader %s reports no error, so its requests hang or are too slow: check "+
+				"the archive's server or mount, and the network to it. Backups resume by themselves. ", uploader.title),
+			remedy.Do(remedy.SaveSnapshot, "Until then, take one by hand."))
+	case r.isFullBackupOverdue():
+		f.Problem = sprintf("The last full backup is %s old, but one is due every %s.",
+			duration(r.Time.Sub(b.LastFull)), duration(b.Interval))
 		f.advice = remedy.Join(
 			remedy.Do(remedy.ReadLog, "Read the leader's log. "),
 			remedy.Do(remedy.FixSettings, "If a full backup takes longer than --backup-interval, raise that."))
@@ -114,6 +146,27 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 		f.commands = c.command(remedy.RunDoctor)
 	}
 	return f
+}
+
+func (r *Report) isArchiving() bool { return r.Backup.Error == "" && !r.isBackupOverdue() }
+
+// untriedBackup is no mere notice, because the trial write may hang.
+func (c *cluster) untriedBackup(with []*member) []Finding {
+	names := titles(slices.DeleteFunc(slices.Clone(with), func(m *member) bool {
+		r := m.seen.Report
+		return r.leads() || !r.Backup.Checking || r.Backup.Error != ""
+	}))
+	if len(names) == 0 {
+		return nil
+	}
+	return []Finding{{
+		Severity: Warning, Members: names,
+		Problem:  sprintf("It is not known yet whether %s could write backups as the leader.", list(names)),
+		Evidence: []string{"the first trial write to the archive has not ended"},
+		advice: remedy.Join(remedy.Do(remedy.Wait, "After a start, that takes about a second: check again. "),
+			remedy.Do(remedy.FixArchive, "If it lasts, check the route or the mount to the archive.")),
+		commands: c.command(remedy.RunDoctor),
+	}}
 }
 
 // backupFollowMax is how long a follower may take to notice a history: several of its polls.
@@ -128,6 +181,9 @@ func (c *cluster) splitBackup(with []*member) Finding {
 	blind := slices.DeleteFunc(slices.Clone(with), func(m *member) bool {
 		r := m.seen.Report
 		b, age := r.Backup, r.Time.Sub(r.Backup.Newest)
+		if b.Checking {
+			return true
+		}
 		// Different URLs alone may be different paths to one archive.
 		if b.Error == "" && b.URL != leader.Backup.URL && b.History != leader.Backup.History {
 			return false
@@ -149,7 +205,7 @@ func (c *cluster) splitBackup(with []*member) Finding {
 		Problem: sprintf("%s %s not see the backups that %s uploads.", list(titles(blind)),
 			pick(len(blind), "does", "do"), c.leader.title),
 		Evidence: []string{sprintf("%s has archived history %s up to %s", c.leader.title, leader.Backup.History,
-			moment(leader.Backup.Newest))},
+			moment(leader.Backup.newestSeen()))},
 		advice: remedy.Join(
 			remedy.Do(remedy.FixArchive, "Give all members the same --backup-url. A directory must be the same "+
 				"shared storage on all of them: check that it is mounted. "),

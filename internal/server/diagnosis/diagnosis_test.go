@@ -65,6 +65,12 @@ func TestFindings(t *testing.T) {
 			}
 		}
 	}
+	backups := func(i int, odd Backup) func([]*Report) {
+		return func(all []*Report) {
+			each(func(r *Report) { r.Backup = &Backup{Newest: now, LogInterval: s} })(all)
+			all[i].Backup = &odd
+		}
+	}
 	for _, test := range []struct {
 		name   string
 		change func(r []*Report)
@@ -141,6 +147,18 @@ func TestFindings(t *testing.T) {
 		}, "warning lagging-member n3", ""},
 		{"an old backup", each(func(r *Report) { r.Backup = &Backup{Newest: now.Add(-6 * m)} }),
 			"warning backup", "last 6 minutes"},
+		{"a backup that hangs", backups(0, Backup{Newest: now.Add(-25 * s), LogInterval: s, Overdue: true}),
+			"warning backup", "last 25 s"},
+		{"a long log interval", backups(0, Backup{Newest: now.Add(-9 * m), LogInterval: h}), "", ""},
+		{"a long first backup", backups(0, Backup{LogInterval: s, Checking: true}), "notice backup", ""},
+		{"a new leader's view", backups(0, Backup{
+			Newest: now, Seen: now.Add(-14 * m), LastFull: now.Add(-14 * m), Interval: m, LogInterval: s,
+			Checking: true,
+		}), "notice backup", ""},
+		{"a follower's view", backups(2, Backup{Newest: now, Seen: now.Add(-14 * m)}), "", ""},
+		{"a follower that cannot write", backups(2, Backup{Newest: now, Error: "denied"}),
+			"warning backup n3", "would stop if it became the leader"},
+		{"a follower's first trial", backups(2, Backup{Checking: true}), "warning backup n3", "not known yet"},
 		{"no backup ever", each(func(r *Report) { r.Backup = &Backup{} }), "warning backup", "last 2 days"},
 		{"an overdue full backup", each(func(r *Report) {
 			r.Backup = &Backup{Newest: now, LastFull: now.Add(-3 * h), Interval: h}

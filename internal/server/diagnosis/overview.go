@@ -33,7 +33,7 @@ type BackupState struct {
 	Oldest   time.Time `json:"oldest,omitzero"`
 	Newest   time.Time `json:"newest,omitzero"`
 	LastFull time.Time `json:"lastFull,omitzero"`
-	// Confirmed means that the leader has checked that a restore reaches Newest, and reports no error.
+	// Confirmed means that the leader has checked that a restore reaches Newest, and reports no error or delay.
 	Confirmed bool `json:"confirmed"`
 }
 
@@ -57,12 +57,12 @@ func (c *cluster) backupState() (newest *BackupState) {
 		if b == nil {
 			continue
 		}
-		state := &BackupState{History: b.History, Newest: b.Newest, LastFull: b.LastFull}
+		state := &BackupState{History: b.History, Newest: b.newestSeen(), LastFull: b.LastFull}
 		if m == c.leader {
-			state.Confirmed = b.Error == "" && !b.Checking && !b.Newest.IsZero()
+			state.Confirmed = m.seen.Report.isArchiving() && !b.Checking && !b.Newest.IsZero()
 			return state
 		}
-		if newest == nil || b.Newest.After(newest.Newest) {
+		if newest == nil || state.Newest.After(newest.Newest) {
 			newest = state
 		}
 	}

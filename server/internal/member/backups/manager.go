@@ -3,6 +3,7 @@ package backups
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa"
@@ -40,7 +41,16 @@ type Manager struct {
 	Config
 
 	ranges archiveRanges
+
+	watchdog watchdog // owned by Observe
+	overdue  atomic.Bool
 }
 
 // New returns a Manager.
-func New(c Config) *Manager { return &Manager{Config: c} }
+func New(c Config) *Manager {
+	s := &Manager{Config: c}
+	if c.Archive != nil {
+		s.watchdog.logInterval = c.Archive.LogInterval
+	}
+	return s
+}

@@ -50,7 +50,9 @@ func (s *Reporter) sampleForReports(ctx context.Context) {
 	defer s.sampler.old.stop()
 	for measured := time.Now(); ; {
 		_, compacted := s.Store.Revision()
-		s.sampler.add(uint64(s.Node.Status().CommitIndex), compacted)
+		status := s.Node.Status()
+		s.sampler.add(uint64(status.CommitIndex), compacted)
+		s.Backups.Observe(status)
 		s.Backups.RefreshRanges(ctx)
 		if period := time.Since(measured); period >= loadPeriod-sampleInterval/2 {
 			measured = time.Now()
