@@ -258,8 +258,8 @@ type Config struct {
 	application application.Services // see SetApplication
 }
 
-// withDefaults returns the configuration with every default filled in, or an error that names the wrong field.
-func (c Config) withDefaults() (Config, error) {
+// fillDefaults sets the plain values. Rehearsals call it too, so it must create nothing.
+func (c *Config) fillDefaults() {
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
@@ -287,6 +287,11 @@ func (c Config) withDefaults() (Config, error) {
 	if c.AuditCalls == nil {
 		c.AuditCalls = []string{AuditWrites, AuditRefusals}
 	}
+}
+
+// withDefaults returns the configuration with every default filled in, or an error that names the wrong field.
+func (c Config) withDefaults() (Config, error) {
+	c.fillDefaults()
 	c.leaseBacklog = &renewal.Backlog{}
 	c.metrics = metrics.New(!c.BasicMetrics)
 	c.metrics.Health.NoReroute = c.NoAutoReroute

@@ -2,8 +2,6 @@ package server
 
 import (
 	"crypto/tls"
-	"fmt"
-	"math"
 	"net"
 	"slices"
 	"strings"
@@ -15,34 +13,6 @@ import (
 )
 
 type rehearsalOption = private.Option[rehearsal.Loader]
-
-// sharedSettings returns the settings that should be equal on all members, by flag name. None is a secret.
-func (c Config) sharedSettings() map[string]string {
-	retention := c.CompactionPeriod.String()
-	if c.CompactionRevisions > 0 {
-		retention = fmt.Sprint(c.CompactionRevisions, " revisions")
-	}
-	tokenType, _, _ := strings.Cut(c.AuthToken, ",")
-	setDefault(&tokenType, "simple")
-	shared := map[string]string{
-		"heartbeat-interval": c.HeartbeatInterval.String(), "election-timeout": c.ElectionTimeout.String(),
-		"auto-compaction-retention": retention, "quota-backend-bytes": fmt.Sprint(c.QuotaBackendBytes),
-		"max-request-bytes": fmt.Sprint(c.MaxRequestBytes), "max-txn-ops": fmt.Sprint(c.MaxTxnOps),
-		"max-learners": fmt.Sprint(c.MaxLearners), "clock-drift": fmt.Sprint(c.ClockDrift),
-		"auth-token": tokenType, "auth-token-ttl": c.AuthTokenTTL.String(),
-		"client-cert-auth": fmt.Sprint(c.ClientCertAuth), "unsafe-no-fsync": fmt.Sprint(c.UnsafeNoFsync),
-	}
-	if c.ClusterName != "" {
-		shared["cluster-name"] = c.ClusterName
-	}
-	switch kept := c.backupRetention(); { // each leader prunes by its own value, so the shortest wins
-	case kept == math.MaxInt64:
-		shared["backup-retention"] = "unlimited"
-	case kept > 0:
-		shared["backup-retention"] = kept.String()
-	}
-	return shared
-}
 
 // exposedListeners returns the listeners that other hosts may be able to reach.
 func (c Config) exposedListeners(ds listener.Set) (all []diagnosis.Listener) {

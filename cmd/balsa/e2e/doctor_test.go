@@ -509,3 +509,22 @@ func readBundle(t *testing.T, name string) string {
 		noError(t, err)
 	}
 }
+
+func TestDoctorTokenKeys(t *testing.T) {
+	long.Test(t)
+	key := filepath.Join(t.TempDir(), "key")
+	write := func(secret string) {
+		if err := os.WriteFile(key, []byte(secret), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("old")
+	flag := "--auth-token=jwt,sign-method=HS256,priv-key=" + key
+	c := startCluster(t, flag)
+	doctor := c.doctor(t)
+	doctor.awaitHealthy()
+	write("new")
+	doctor.first("mixed-settings", "after a restart", "m0", "m1", "m2")
+	c.members[2].restart(t, flag)
+	doctor.first("mixed-settings", "different JWT keys", "m2")
+}

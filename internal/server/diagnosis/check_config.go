@@ -115,15 +115,36 @@ func checkVersions(c *cluster) []Finding {
 }
 
 func checkSettings(c *cluster) []Finding {
-	f := Finding{
-		Severity: Warning,
-		advice: remedy.Do(remedy.FixSettings, "The cluster behaves differently depending on which member leads or "+
-			"serves a request. Give all members the same values, and restart them one at a time."),
+	inUse := func(r *Report) map[string]string { return r.Settings }
+	inFiles := func(r *Report) map[string]string { return cmp.Or(r.Restart, &Restart{}).Settings }
+	// A setting that no member would change is equal, or is in the first finding.
+	names, edited := map[string]bool{}, map[string]bool{}
+	for _, m := range c.reporting() {
+		for name, value := range inUse(m.seen.Report) {
+			names[name] = true
+			if next, known := inFiles(m.seen.Report)[name]; known && next != value {
+				edited[name] = true
+			}
+		}
 	}
+	return slices.Concat(checkTokenKeys(c), c.mixedSettings(names, inUse, Finding{
+		Problem: "The members have different values of %s.",
+		advice: remedy.Do(remedy.FixSettings, "The cluster behaves differently depending on which member leads or "+
+			"serves a request. Give all members the same values, and restart them one at a time. Changed CA and CRL "+
+			"files need no restart."),
+	}), c.mixedSettings(edited, inFiles, Finding{
+		Problem: "After a restart, the members would have different values of %s.",
+		advice: remedy.Do(remedy.FixSettings, "A configuration or key file has changed. Make the same change on all "+
+			"members, or put the previous file back."),
+	}))
+}
+
+// mixedSettings completes f with the named settings that differ. f.Problem has a %s for their flags.
+func (c *cluster) mixedSettings(names map[string]bool, valuesOf func(*Report) map[string]string, f Finding) []Finding {
 	var flags []string
-	for _, name := range slices.Sorted(maps.Keys(c.newest.Settings)) {
+	for _, name := range slices.Sorted(maps.Keys(names)) {
 		text, odd := differences(c.reporting(), func(r *Report) (string, bool) {
-			value, known := r.Settings[name]
+			value, known := valuesOf(r)[name]
 			return value, known
 		})
 		if text != "" {
@@ -136,7 +157,7 @@ func checkSettings(c *cluster) []Finding {
 	}
 	slices.Sort(f.Members)
 	f.Members = slices.Compact(f.Members)
-	f.Problem = sprintf("The members have different values of %s.", list(flags))
+	f.Severity, f.Problem = Warning, sprintf(f.Problem, list(flags))
 	f.commands = onHost(remedy.CheckConfig, f.Members...)
 	return []Finding{f}
 }

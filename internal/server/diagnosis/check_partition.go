@@ -113,7 +113,7 @@ func checkPartition(c *cluster) (found []Finding) {
 			found = append(found, f)
 		}
 	}
-	return found
+	return append(found, checkDials(c)...)
 }
 
 func (c *cluster) partition(broken []link) Finding {

@@ -17,11 +17,19 @@ type Restart struct {
 	Ambiguous []string `json:"ambiguous,omitzero"`
 	// Risks are the settings in use that are doubtful, but may be deliberate.
 	Risks []string `json:"risks,omitzero"`
+	// Dials replace Handshakes without peer TLS.
+	Dials []Handshake `json:"dials,omitzero"`
+	// Settings are what Report.Settings would be.
+	Settings map[string]string `json:"settings,omitzero"`
+	// InUse and TokenKey are reported in Report.Settings and Report.TokenKeys. InUse are the shared settings that
+	// server.Config does not show, such as the contents of the files that a running member reloads.
+	InUse    map[string]string `json:"-"`
+	TokenKey KeyDigest         `json:"-"`
 	// Issuers expire before the member's own certificates. It reports them in Report.Certificates, by side.
 	Issuers map[string]*x509.Certificate `json:"-"`
 }
 
-// Handshake is the result of a new TLS connection to a peer.
+// Handshake is the result of a new connection to a peer.
 type Handshake struct {
 	Peer         ID     `json:"peer"`
 	Error        string `json:"error,omitzero"`
@@ -60,15 +68,24 @@ func checkTLS(c *cluster) []Finding {
 	})
 	interrupted := c.restartFinding(Finding{
 		Problem: "New TLS connections from %s to a running member do not complete.",
-		advice: remedy.Do(remedy.FixNetwork, "Do not restart a member yet: open connections still work. Check that "+
-			"the peer URLs resolve, and that firewalls and proxies accept new connections to them."),
-	}, remedy.ProbePeerPort, c.interruptedHandshakes)
+		advice:  allowNewConnections,
+	}, remedy.ProbePeerPort, func(r *Restart) []string { return c.interruptedHandshakes(r.Handshakes) })
 	return slices.Concat(checkCertificates(c), failed, interrupted)
 }
 
+// checkDials finds what open connections hide. A leader needs a new one to send a snapshot.
+func checkDials(c *cluster) []Finding {
+	return c.restartFinding(Finding{
+		Problem: "New connections from %s to a running member fail.", advice: allowNewConnections,
+	}, remedy.ProbePeerPort, func(r *Restart) []string { return c.interruptedHandshakes(r.Dials) })
+}
+
+var allowNewConnections = remedy.Do(remedy.FixNetwork, "Do not restart a member yet: open connections still work. "+
+	"Check that the peer URLs resolve, and that firewalls and proxies accept new connections to them.")
+
 // interruptedHandshakes leaves out peers that are down, which other checks report.
-func (c *cluster) interruptedHandshakes(r *Restart) (all []string) {
-	for _, h := range r.Handshakes {
+func (c *cluster) interruptedHandshakes(tried []Handshake) (all []string) {
+	for _, h := range tried {
 		if peer := c.member(h.Peer); h.Inconclusive && peer != nil && peer.runs() {
 			all = append(all, sprintf("in a test handshake with %s, %s", peer.title, h.Error))
 		}

@@ -129,6 +129,22 @@ func TestFindings(t *testing.T) {
 		{"a client compacts", func(r []*Report) {
 			r[0].Store.Revision, r[0].Store.OldBytes, r[0].Store.Compacts = 2e5, 9e5, true
 		}, "", ""},
+		{"equal JWT keys beside an older member", func(r []*Report) { withKeys(r, "aa", "aa") }, "", ""},
+		{"another JWT key", func(r []*Report) { withKeys(r, "aab", "bbb") }, "warning mixed-settings n3", "JWT keys"},
+		{"a changed JWT key", func(r []*Report) { withKeys(r, "aaa", "aba") }, "warning mixed-settings n2", "restart"},
+		{"a setting that the leader lacks", func(r []*Report) {
+			r[1].Settings, r[2].Settings = map[string]string{"x": "1"}, map[string]string{"x": "2"}
+		}, "warning mixed-settings n3", "--x"},
+		{"a file that one member has changed", each(func(r *Report) {
+			r.Settings = map[string]string{"x": "0"}
+			r.Restart = &Restart{Settings: map[string]string{"x": (r.ID / 3).String()}}
+		}), "warning mixed-settings n3", "After a restart"},
+		{"a file that all members have changed", each(func(r *Report) {
+			r.Settings, r.Restart = map[string]string{"x": "0"}, &Restart{Settings: map[string]string{"x": "1"}}
+		}), "", ""},
+		{"only new connections fail", func(r []*Report) {
+			r[1].Restart = &Restart{Dials: []Handshake{{Peer: 1}, {Peer: 3, Error: "refused", Inconclusive: true}}}
+		}, "warning partition n2", "New connections"},
 		{"a current backup", each(func(r *Report) { r.Backup = &Backup{Newest: now, LastFull: now, Interval: h} }),
 			"", ""},
 		{"two paths to one archive", func(r []*Report) {

@@ -27,6 +27,7 @@ func (c *cluster) omissions(ignored []string) (all []Omission) {
 	ofMembers("no complete report was available, as when nobody can log in without a quorum or an intact store",
 		func(m *member) bool { return isPartial(m) && m.seen.Report.Version == "" })
 	all = append(all, c.restartOmissions()...)
+	all = append(all, c.tokenKeyOmissions()...)
 	if c.mayHaveQuorumElsewhere() {
 		all = append(all, Omission{"whether the other members have a quorum", "they were not reached from here"})
 	}

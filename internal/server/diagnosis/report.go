@@ -97,6 +97,8 @@ type Report struct {
 	Restart      *Restart      `json:"restart,omitzero"` // nil from 0.4.0 and older
 	// Settings are those that should be equal on all members, by flag name.
 	Settings map[string]string `json:"settings,omitzero"`
+	// TokenKeys must stay out of the JSON, which reaches clients and bundles.
+	TokenKeys KeyDigests `json:"-"`
 }
 
 // Member is an entry of the membership.

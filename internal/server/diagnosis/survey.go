@@ -46,6 +46,8 @@ type Observation struct {
 	// Skew is how far its clock is ahead of the median clock, give or take SkewError.
 	Skew      time.Duration `json:"skew,omitzero"`
 	SkewError time.Duration `json:"skewError,omitzero"`
+
+	TokenKeys KeyNumbers `json:"tokenKeys,omitzero"`
 }
 
 func (o Observation) kind() condition.Kind { return cmp.Or(o.Detail.Kind, o.Condition) }
@@ -107,6 +109,7 @@ func NewSurvey(all []Observation) Survey {
 			o.Skew, o.SkewError = o.Skew-median.Skew, o.SkewError+median.SkewError
 		}
 	}
+	numberKeys(all)
 	return Survey{Now(), all}
 }
 

@@ -1,5 +1,5 @@
 // Package rehearsal tests whether a running member could restart: it loads the files that a restart would load, and
-// makes new TLS handshakes with them. Open connections prove nothing, because they outlive their certificates.
+// makes new connections with them. Open connections prove nothing: they outlive certificates and firewall rules.
 package rehearsal
 
 import (
@@ -30,6 +30,7 @@ const (
 type Loaded struct {
 	diagnosis.Restart             // without handshakes
 	PeerTLS           *tls.Config // from certs.Files.Dial; nil without peer TLS, or if a file is invalid
+	Plaintext         bool        // the running member has no peer TLS
 }
 
 // Loader reads a member's files again. It changes nothing.
@@ -111,19 +112,30 @@ func (m *Monitor) rehearse(ctx context.Context) diagnosis.Restart {
 	case l = <-loaded:
 	case <-ctx.Done():
 	}
-	if l.PeerTLS == nil {
-		return l.Restart
-	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	switch {
+	case l.Plaintext:
+		l.Dials = m.withEachPeer(func(id diagnosis.ID, address string) diagnosis.Handshake {
+			return dial(ctx, id, address)
+		})
+	case l.PeerTLS != nil:
+		l.Handshakes = m.withEachPeer(func(id diagnosis.ID, address string) diagnosis.Handshake {
+			return classify(id, handshake(ctx, l.PeerTLS, address))
+		})
+	}
+	return l.Restart
+}
+
+func (m *Monitor) withEachPeer(connect func(diagnosis.ID, string) diagnosis.Handshake) []diagnosis.Handshake {
 	peers := m.peers()
-	l.Handshakes = make([]diagnosis.Handshake, len(peers))
+	all := make([]diagnosis.Handshake, len(peers))
 	var dialed sync.WaitGroup
 	for i, id := range slices.Sorted(maps.Keys(peers)) {
-		dialed.Go(func() { l.Handshakes[i] = classify(id, handshake(ctx, l.PeerTLS, peers[id])) })
+		dialed.Go(func() { all[i] = connect(id, peers[id]) })
 	}
 	dialed.Wait()
-	return l.Restart
+	return all
 }
 
 func (m *Monitor) logChanges(before, now diagnosis.Restart) {

@@ -25,6 +25,7 @@ func (c *Server) restartLoader(in Input) rehearsal.Loader {
 		next := started
 		next.notes, next.peer.optional = nil, false
 		l.Ambiguous, l.Risks, l.Issuers = started.concerns, started.risks, map[string]*x509.Certificate{}
+		l.InUse, l.Plaintext = started.shared(), !started.hasPeerTLS()
 		var invalid error
 		if rereads {
 			if r := loadWith(in, (*loadResult).checkRestart); len(r.errs) > 0 {
@@ -36,6 +37,8 @@ func (c *Server) restartLoader(in Input) rehearsal.Loader {
 		}
 		if err := cmp.Or(invalid, checkAuthToken(next.Config.AuthToken), next.rehearseBackup()); err != nil {
 			l.Error = err.Error()
+		} else {
+			next.rehearseShared(&l)
 		}
 		if err := next.rehearseTLS(&l, startedSides); err != nil {
 			l.TLS = append(l.TLS, err.Error())
@@ -64,13 +67,20 @@ func isSpecialFile(path string) bool {
 
 // checkAuthToken leaves a key in a special file for the server to read.
 func checkAuthToken(options string) error {
+	if hasSpecialKeyFile(options) {
+		return nil
+	}
+	return server.CheckAuthToken(options)
+}
+
+func hasSpecialKeyFile(options string) bool {
 	for option := range strings.SplitSeq(options, ",") {
 		name, path, _ := strings.Cut(strings.TrimSpace(option), "=")
 		if strings.HasSuffix(name, "-key") && isSpecialFile(path) {
-			return nil
+			return true
 		}
 	}
-	return server.CheckAuthToken(options)
+	return false
 }
 
 func (c *Server) rehearseBackup() error {

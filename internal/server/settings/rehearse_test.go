@@ -233,3 +233,18 @@ func rehearse(t *testing.T, s *Server, peer string) (result *diagnosis.Restart, 
 	m.Run(ctx)
 	return result, out.String()
 }
+
+// TestRehearsalDialsWithoutTLS: the port accepts connections, as a proxy does, but no member responds.
+func TestRehearsalDialsWithoutTLS(t *testing.T) {
+	t.Chdir(t.TempDir())
+	ca := issue("b-ca", nil)
+	issue("b", ca)
+	ca.revoke(big.NewInt(1))
+	s, _, err := read(t, nil, nil, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if result, _ := rehearse(t, s, listenAsPeer(t)); len(result.Dials) != 1 || result.Dials[0].Error == "" {
+		t.Errorf("got %+v, want a failed dial", result.Dials)
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/rsa"
+	"crypto/sha256"
+	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -37,6 +39,33 @@ func (s *Signer) ClusterKey(a *auth.State) []byte {
 		return a.TokenKey()
 	}
 	return nil
+}
+
+// Options returns the options of a JWT signer that are in effect, except for its keys.
+func (s *Signer) Options() map[string]string {
+	if s.UsesClusterKey() {
+		return nil
+	}
+	options := map[string]string{"sign-method": s.method.Alg()}
+	if s.sign != nil {
+		options["ttl"] = s.ttl.String()
+	}
+	return options
+}
+
+// KeyDigest identifies the key that verifies tokens, whatever the encoding of its file. It is nil for the cluster's
+// key. Like a token, it lets its holder test guesses of a shared secret.
+func (s *Signer) KeyDigest() []byte {
+	if s.UsesClusterKey() {
+		return nil
+	}
+	key, isSecret := s.verify.([]byte)
+	if !isSecret {
+		key, _ = x509.MarshalPKIXPublicKey(s.verify) // it supports every type that readKeys accepts
+	}
+	// Without the prefix, the digest of a long secret would be the very key that HMAC derives from it.
+	sum := sha256.Sum256(append([]byte("balsa token key\x00"), key...))
+	return sum[:]
 }
 
 func (s *Signer) signingKey(a *auth.State) (any, error) {

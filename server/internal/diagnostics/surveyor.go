@@ -26,9 +26,17 @@ const (
 	surveyAge = 300 * time.Millisecond
 )
 
+// peerReport is a report with what only peers may see. An older peer drops that when it decodes the report.
+type peerReport struct {
+	*diagnosis.Report
+	Digests *diagnosis.KeyDigests `json:"keyDigests"`
+}
+
+func forPeers(r *diagnosis.Report) *peerReport { return &peerReport{r, &r.TokenKeys} }
+
 // PeerService returns the service with which other members fetch this one's report.
 func PeerService(m *member.Member) *grpc.ServiceDesc {
-	own := func(ctx context.Context, _ *empty) (*diagnosis.Report, error) { return m.Reports.Report(ctx), nil }
+	own := func(ctx context.Context, _ *empty) (*peerReport, error) { return forPeers(m.Reports.Report(ctx)), nil }
 	return &grpc.ServiceDesc{ServiceName: reportService, Methods: []grpc.MethodDesc{
 		etcdapi.JSONMethod(reportService, "Own", own),
 	}}
@@ -101,7 +109,7 @@ func (s *surveyor) observe(ctx context.Context, id balsa.NodeID) diagnosis.Obser
 	conn, err := s.peers.Conn(id)
 	if err == nil {
 		sent, r := diagnosis.Now(), &diagnosis.Report{}
-		err = grpcjson.Call(ctx, conn, "/"+reportService+"/Own", empty{}, r)
+		err = grpcjson.Call(ctx, conn, "/"+reportService+"/Own", empty{}, forPeers(r))
 		if status.Code(err) == codes.Unimplemented {
 			r, err = olderReport(ctx, conn, id)
 		}

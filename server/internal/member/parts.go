@@ -104,7 +104,7 @@ func (s *Member) addReports(c Config, start func(func())) {
 		PlainPeerURLs: c.PlainPeerURLs, Certificates: c.Certificates, LoadRestart: c.LoadRestart,
 		HeartbeatInterval: c.HeartbeatInterval, Disk: c.Disk, Audit: c.Audit, BackupInterval: c.BackupInterval,
 		ClusterName: c.ClusterName, NoFsync: c.NoFsync, InitialNames: c.InitialNames, Shared: c.Shared,
-		Listeners: c.Listeners, StoreDisk: c.StoreDisk,
+		Listeners: c.Listeners, StoreDisk: c.StoreDisk, TokenKey: c.Signer.KeyDigest(),
 		Node: s.Node, Store: s.Store, View: s.View, Metrics: s.Metrics, Watches: s.Watches, Budget: s.Budget,
 		Clients: s.Clients, Conns: s.Conns, History: s.History, Quota: s.Quota, Compaction: s.Compaction,
 		Membership: s.Membership, Backups: s.Backups,

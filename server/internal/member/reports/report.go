@@ -43,7 +43,7 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 		Pending: etcdapi.WithMemberNames(s.Store, n.MembersPending), Health: diagnosis.HealthOf(st.health), Dir: s.Dir,
 		Stopped: n.Stopped, Repair: n.Repair, Divergence: etcdapi.WithMemberNames(s.Store, n.Divergence),
 		DiskTrouble: n.Disk, Unsafe: s.Unsafe(n), Heartbeat: s.HeartbeatInterval,
-		Store: st.store(), Auth: s.Store.Auth().Enabled(), Listeners: s.Listeners, Settings: s.Shared,
+		Store: st.store(), Auth: s.Store.Auth().Enabled(), Listeners: s.Listeners,
 	}
 	if resume.IsCatchingUp(n.Repair) {
 		r.Repair, r.Resuming = "", true
@@ -77,6 +77,7 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 	}
 	r.Restart = <-restart
 	s.addCertificates(r)
+	s.addShared(r)
 	return r
 }
 

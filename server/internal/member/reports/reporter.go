@@ -69,6 +69,7 @@ type Config struct {
 	NoFsync           bool
 	InitialNames      map[uint64]string
 	Shared            map[string]string
+	TokenKey          diagnosis.KeyDigest
 	Listeners         []diagnosis.Listener
 	StoreDisk         capability.RepairableDisk
 
@@ -98,7 +99,7 @@ type Reporter struct {
 // New returns a Reporter. start runs a goroutine that the caller waits for at shutdown.
 func New(c Config, start func(func())) *Reporter {
 	s := &Reporter{Config: c, sampler: newSampler(c.Dir, c.Store, start)}
-	s.rehearsal = rehearsal.NewMonitor(c.LoadRestart, s.tlsPeers, c.Logger)
+	s.rehearsal = rehearsal.NewMonitor(c.LoadRestart, s.connectedPeers, c.Logger)
 	return s
 }
 
