@@ -525,6 +525,6 @@ func TestDoctorTokenKeys(t *testing.T) {
 	doctor.awaitHealthy()
 	write("new")
 	doctor.first("mixed-settings", "after a restart", "m0", "m1", "m2")
-	c.members[2].restart(t, flag)
+	c.processes[2].restart(t, flag)
 	doctor.first("mixed-settings", "different JWT keys", "m2")
 }

@@ -49,7 +49,7 @@ func checkBackup(c *cluster) (found []Finding) {
 	if f := c.splitBackup(with); f.Problem != "" {
 		found = append(found, f)
 	}
-	found = append(found, c.untriedBackup(with)...)
+	found = append(found, c.untriedBackup(uploader.seen.Report)...)
 	outdated := slices.DeleteFunc(slices.Clone(with),
 		func(m *member) bool { return m.seen.Report.Backup.Unlisted == nil })
 	if len(outdated) > 0 {
@@ -150,20 +150,34 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 
 func (r *Report) isArchiving() bool { return r.Backup.Error == "" && !r.isBackupOverdue() }
 
-// untriedBackup is no mere notice, because the trial write may hang.
-func (c *cluster) untriedBackup(with []*member) []Finding {
-	names := titles(slices.DeleteFunc(slices.Clone(with), func(m *member) bool {
-		r := m.seen.Report
-		return r.leads() || !r.Backup.Checking || r.Backup.Error != ""
-	}))
-	if len(names) == 0 {
+// untried returns the followers whose first trial write has not ended.
+func (c *cluster) untried() []*member {
+	return c.filter(func(m *member) bool {
+		r := cmp.Or(m.seen.Report, &Report{})
+		b := cmp.Or(r.Backup, &Backup{})
+		return !r.leads() && b.Checking && b.Error == ""
+	})
+}
+
+// untriedBackup warns, because a trial write may hang. But a member cannot start one before it has found a full backup.
+func (c *cluster) untriedBackup(uploader *Report) []Finding {
+	untried, lastFull := c.untried(), uploader.Backup.LastFull
+	if len(untried) == 0 {
 		return nil
 	}
+	names, severity := titles(untried), Notice
+	isFindable := !lastFull.IsZero() && uploader.Time.Sub(lastFull) > backupFollowMax
+	for _, m := range untried {
+		if r := m.seen.Report; !r.Backup.LastFull.IsZero() || isFindable && r.Behind == "" {
+			severity = Warning
+		}
+	}
 	return []Finding{{
-		Severity: Warning, Members: names,
+		Severity: severity, Members: names,
 		Problem:  sprintf("It is not known yet whether %s could write backups as the leader.", list(names)),
 		Evidence: []string{"the first trial write to the archive has not ended"},
-		advice: remedy.Join(remedy.Do(remedy.Wait, "After a start, that takes about a second: check again. "),
+		advice: remedy.Join(
+			remedy.Do(remedy.Wait, "That takes a few seconds after a start, or after the first full backup. "),
 			remedy.Do(remedy.FixArchive, "If it lasts, check the route or the mount to the archive.")),
 		commands: c.command(remedy.RunDoctor),
 	}}
@@ -181,9 +195,6 @@ func (c *cluster) splitBackup(with []*member) Finding {
 	blind := slices.DeleteFunc(slices.Clone(with), func(m *member) bool {
 		r := m.seen.Report
 		b, age := r.Backup, r.Time.Sub(r.Backup.Newest)
-		if b.Checking {
-			return true
-		}
 		// Different URLs alone may be different paths to one archive.
 		if b.Error == "" && b.URL != leader.Backup.URL && b.History != leader.Backup.History {
 			return false

@@ -174,7 +174,12 @@ func TestFindings(t *testing.T) {
 		{"a follower's view", backups(2, Backup{Newest: now, Seen: now.Add(-14 * m)}), "", ""},
 		{"a follower that cannot write", backups(2, Backup{Newest: now, Error: "denied"}),
 			"warning backup n3", "would stop if it became the leader"},
-		{"a follower's first trial", backups(2, Backup{Checking: true}), "warning backup n3", "not known yet"},
+		{"a follower's first trial", backups(2, Backup{Newest: now, LastFull: now, Checking: true}),
+			"warning backup n3", "not known yet"},
+		{"a follower that has yet to find the first backup", func(r []*Report) {
+			backups(2, Backup{Checking: true})(r)
+			r[0].Backup.LastFull = now
+		}, "notice backup n3", "not known yet"},
 		{"no backup ever", each(func(r *Report) { r.Backup = &Backup{} }), "warning backup", "last 2 days"},
 		{"an overdue full backup", each(func(r *Report) {
 			r.Backup = &Backup{Newest: now, LastFull: now.Add(-3 * h), Interval: h}

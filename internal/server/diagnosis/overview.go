@@ -33,7 +33,8 @@ type BackupState struct {
 	Oldest   time.Time `json:"oldest,omitzero"`
 	Newest   time.Time `json:"newest,omitzero"`
 	LastFull time.Time `json:"lastFull,omitzero"`
-	// Confirmed means that the leader has checked that a restore reaches Newest, and reports no error or delay.
+	// Confirmed means that the leader has checked that a restore reaches Newest, and reports no error or delay,
+	// and that each follower's first trial write has ended.
 	Confirmed bool `json:"confirmed"`
 }
 
@@ -59,7 +60,8 @@ func (c *cluster) backupState() (newest *BackupState) {
 		}
 		state := &BackupState{History: b.History, Newest: b.newestSeen(), LastFull: b.LastFull}
 		if m == c.leader {
-			state.Confirmed = m.seen.Report.isArchiving() && !b.Checking && !b.Newest.IsZero()
+			isChecking := b.Checking || len(c.untried()) > 0
+			state.Confirmed = m.seen.Report.isArchiving() && !isChecking && !b.Newest.IsZero()
 			return state
 		}
 		if newest == nil || state.Newest.After(newest.Newest) {
