@@ -85,13 +85,9 @@ var metrics = []metric{
 	gauge("balsa_groups_repairing", "Groups whose corrupt data this member is repairing.",
 		func(s *sample) float64 { return boolValue(s.Repair != "") }),
 	gauge("balsa_groups_backup_overdue",
-		"Groups whose newest restorable moment is unknown, or more than 5 minutes old; 20 minutes on a follower.",
+		"Groups with an archive whose newest restorable moment is more than 5 minutes old, or unknown.",
 		func(s *sample) float64 {
-			ageMax := 5 * time.Minute
-			if s.Leader != s.ID || s.Archive.Checking { // its view of a healthy archive lags
-				ageMax = 20 * time.Minute
-			}
-			return boolValue(s.Archive.Enabled && time.Since(s.Archive.Newest) > ageMax)
+			return boolValue(s.Archive.Enabled && time.Since(s.Archive.Newest) > 5*time.Minute)
 		}),
 	gauge("balsa_corruptions_total", "Corrupt files that this member has found.",
 		func(s *sample) float64 { return float64(s.Corruptions) }).shared().counter(),

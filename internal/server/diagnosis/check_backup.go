@@ -12,14 +12,12 @@ import (
 const (
 	// backupAgeMax applies to a leader that does not report whether its backup is overdue.
 	backupAgeMax = 5 * time.Minute
-	// BackupViewLag is how far the view that a follower or a new leader has of a healthy archive may lag.
-	BackupViewLag = 15 * time.Minute
+	// lastFullLag is how late a follower may learn of a full backup. A new leader starts with that view.
+	lastFullLag = 15 * time.Minute
 )
 
-func (b *Backup) newestSeen() time.Time { return cmp.Or(b.Seen, b.Newest) }
-
 func (r *Report) backupAge() time.Duration {
-	return r.Time.Sub(cmp.Or(r.Backup.newestSeen(), r.Started))
+	return r.Time.Sub(cmp.Or(r.Backup.Newest, r.Started))
 }
 
 func (r *Report) isBackupOverdue() bool {
@@ -29,7 +27,7 @@ func (r *Report) isBackupOverdue() bool {
 func (r *Report) isFullBackupOverdue() bool {
 	b, slack := r.Backup, backupAgeMax
 	if b.Checking {
-		slack += BackupViewLag
+		slack += lastFullLag
 	}
 	return !b.LastFull.IsZero() && b.Interval > 0 && r.Time.Sub(b.LastFull) > 2*b.Interval+slack
 }
@@ -95,7 +93,7 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 		commands: c.saveSnapshot(),
 	}
 	if !b.Newest.IsZero() {
-		f.Evidence[0] = sprintf("the newest restorable moment is %s, %s ago", moment(b.newestSeen()),
+		f.Evidence[0] = sprintf("the newest restorable moment is %s, %s ago", moment(b.Newest),
 			duration(max(r.backupAge(), 0)))
 	}
 	for _, m := range with {
@@ -216,7 +214,7 @@ func (c *cluster) splitBackup(with []*member) Finding {
 		Problem: sprintf("%s %s not see the backups that %s uploads.", list(titles(blind)),
 			pick(len(blind), "does", "do"), c.leader.title),
 		Evidence: []string{sprintf("%s has archived history %s up to %s", c.leader.title, leader.Backup.History,
-			moment(leader.Backup.newestSeen()))},
+			moment(leader.Backup.Newest))},
 		advice: remedy.Join(
 			remedy.Do(remedy.FixArchive, "Give all members the same --backup-url. A directory must be the same "+
 				"shared storage on all of them: check that it is mounted. "),

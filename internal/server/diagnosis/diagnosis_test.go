@@ -168,10 +168,9 @@ func TestFindings(t *testing.T) {
 		{"a long log interval", backups(0, Backup{Newest: now.Add(-9 * m), LogInterval: h}), "", ""},
 		{"a long first backup", backups(0, Backup{LogInterval: s, Checking: true}), "notice backup", ""},
 		{"a new leader's view", backups(0, Backup{
-			Newest: now, Seen: now.Add(-14 * m), LastFull: now.Add(-14 * m), Interval: m, LogInterval: s,
+			Newest: now.Add(-14 * m), LastFull: now.Add(-14 * m), Interval: m, LogInterval: s,
 			Checking: true,
 		}), "notice backup", ""},
-		{"a follower's view", backups(2, Backup{Newest: now, Seen: now.Add(-14 * m)}), "", ""},
 		{"a follower that cannot write", backups(2, Backup{Newest: now, Error: "denied"}),
 			"warning backup n3", "would stop if it became the leader"},
 		{"a follower's first trial", backups(2, Backup{Newest: now, LastFull: now, Checking: true}),

@@ -58,7 +58,7 @@ func (c *cluster) backupState() (newest *BackupState) {
 		if b == nil {
 			continue
 		}
-		state := &BackupState{History: b.History, Newest: b.newestSeen(), LastFull: b.LastFull}
+		state := &BackupState{History: b.History, Newest: b.Newest, LastFull: b.LastFull}
 		if m == c.leader {
 			isChecking := b.Checking || len(c.untried()) > 0
 			state.Confirmed = m.seen.Report.isArchiving() && !isChecking && !b.Newest.IsZero()

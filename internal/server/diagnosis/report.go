@@ -203,15 +203,13 @@ type Disk struct {
 type Backup struct {
 	URL      string        `json:"url,omitzero"`
 	History  string        `json:"history,omitzero"`
-	Newest   time.Time     `json:"newest,omitzero"` // the newest restorable moment, at best: see Seen
+	Newest   time.Time     `json:"newest,omitzero"` // the newest restorable moment
 	LastFull time.Time     `json:"lastFull,omitzero"`
 	Interval time.Duration `json:"interval"`
 	Error    string        `json:"error,omitzero"`
 	Conflict bool          `json:"conflict,omitzero"` // Error is about another cluster's history
 	Checking bool          `json:"checking,omitzero"` // it has yet to confirm Newest or, as a follower, to try a write
-	// Seen is the newest restorable moment that the member knows of. If its view may lag, Newest is up to BackupViewLag
-	// later. 0.5.0 and older neither send nor relay this field and the next two.
-	Seen        time.Time     `json:"seen,omitzero"`
+	// 0.5.0 and older neither send nor relay LogInterval and Overdue.
 	LogInterval time.Duration `json:"logInterval,omitzero"`
 	Overdue     bool          `json:"overdue,omitzero"` // it leads, and has not archived the writes in time
 	// Unlisted are the members that would make this one's automatic restore fail, because --initial-cluster lacks them.

@@ -3,15 +3,12 @@ package cluster
 import "fmt"
 
 // backupText returns the age of the newest restorable moment, or "" without continuous backup. The leader's view wins,
-// because a follower's lags by minutes.
+// because it uploads.
 func backupText(all []*memberStatus) string {
-	age, bound := "", "at most "
+	age := ""
 	for _, m := range all {
 		if m.BackupAge != "" && (age == "" || m.isLeader()) {
 			age = m.BackupAge
-		}
-		if m.BackupAge != "" && m.isLeader() {
-			bound = ""
 		}
 	}
 	switch age {
@@ -20,5 +17,5 @@ func backupText(all []*memberStatus) string {
 	case "unknown":
 		return "Backup: no restorable moment is known yet."
 	}
-	return fmt.Sprintf("Backup: the newest restorable moment is %s%s old.", bound, age)
+	return fmt.Sprintf("Backup: the newest restorable moment is %s old.", age)
 }

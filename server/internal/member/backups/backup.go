@@ -24,22 +24,11 @@ var processStart = time.Now()
 
 // Age counts from the start of the process if no restorable moment is known, so that an alert also fires for an
 // archive that has never worked.
-func Age(newest time.Time) time.Duration {
-	if newest.IsZero() {
+func Age(a balsa.ArchiveStatus) time.Duration {
+	if a.Newest.IsZero() {
 		return time.Since(processStart)
 	}
-	return max(time.Since(newest), 0)
-}
-
-// presumedNewest adds the time by which this member's view may lag. Without it, the doctors and alert rules of older
-// releases would report a healthy cluster's followers, and each new leader.
-func (s *Manager) presumedNewest(st balsa.Status) time.Time {
-	a, now := st.Archive, time.Now()
-	isNewLeader := a.Checking && !s.overdue.Load() && now.Sub(a.Newest) > time.Minute
-	if a.Newest.IsZero() || st.Leader == st.ID && !isNewLeader {
-		return a.Newest
-	}
-	return a.Newest.Add(min(now.Sub(a.Newest), diagnosis.BackupViewLag))
+	return max(time.Since(a.Newest), 0)
 }
 
 // backupErrorBytesMax keeps the header small. The rest of an error is only in the log.
@@ -53,7 +42,7 @@ func SetHeader(ctx context.Context, a balsa.ArchiveStatus) {
 	}
 	md := metadata.Pairs(etcdapi.MetadataBackupAge, "unknown")
 	if !a.Newest.IsZero() {
-		md.Set(etcdapi.MetadataBackupAge, Age(a.Newest).Round(time.Second).String())
+		md.Set(etcdapi.MetadataBackupAge, Age(a).Round(time.Second).String())
 	}
 	if a.Error != "" {
 		text := a.Error[:min(len(a.Error), backupErrorBytesMax)]
@@ -99,22 +88,19 @@ func (s *Manager) backUpNow(ctx context.Context) (*diagnosis.Backup, error) {
 	case err != nil:
 		return nil, status.Error(codes.FailedPrecondition, err.Error())
 	}
-	b := s.Report(s.Node.Status())
-	b.Newest = b.Seen // the command prints it
-	return b, nil
+	return s.Report(s.Node.Status().Archive), nil
 }
 
 // Report describes the archive for the diagnosis.
-func (s *Manager) Report(st balsa.Status) *diagnosis.Backup {
-	a := st.Archive
+func (s *Manager) Report(a balsa.ArchiveStatus) *diagnosis.Backup {
 	b := &diagnosis.Backup{
-		URL: s.Backup.URL, History: a.History, Newest: s.presumedNewest(st), Seen: a.Newest, LastFull: a.LastFull,
+		URL: s.Backup.URL, History: a.History, Newest: a.Newest, LastFull: a.LastFull,
 		Interval: s.BackupInterval, Error: a.Error, Conflict: a.Conflict, Checking: a.Checking,
 		LogInterval: s.watchdog.logInterval, Overdue: s.overdue.Load(),
 	}
 	for _, m := range s.Store.Members() {
 		if listed := s.Backup.Listed; listed != nil && m.Name != "" && !slices.Contains(listed, m.Name) &&
-			slices.ContainsFunc(st.Members, func(o balsa.Member) bool { return uint64(o.ID) == m.ID }) {
+			slices.ContainsFunc(s.Node.Status().Members, func(o balsa.Member) bool { return uint64(o.ID) == m.ID }) {
 			b.Unlisted = append(b.Unlisted, m.Name)
 		}
 	}

@@ -68,22 +68,3 @@ func TestOverdue(t *testing.T) {
 		}
 	}
 }
-
-// TestOutdatedView: older doctors and alert rules take the age on any member for that of the backup.
-func TestOutdatedView(t *testing.T) {
-	const m = time.Minute
-	for name, c := range map[string]struct {
-		leader    balsa.NodeID
-		checking  bool
-		age, want time.Duration
-	}{
-		"the leader": {1, false, 14 * m, 14 * m}, "a new leader": {1, true, 14 * m, 0},
-		"a follower": {2, false, 14 * m, 0}, "a follower of another archive": {2, false, 25 * m, 10 * m},
-	} {
-		st := balsa.Status{ID: 1, Leader: c.leader}
-		st.Archive = balsa.ArchiveStatus{Newest: time.Now().Add(-c.age), Checking: c.checking}
-		if got := Age(New(Config{}).presumedNewest(st)).Round(m); got != c.want {
-			t.Errorf("%s reports an age of %v, want %v", name, got, c.want)
-		}
-	}
-}

@@ -339,15 +339,15 @@ var collected = []gaugeSpec{
 	counter("balsa_audit_missing_total", "Total number of entries dropped from the audit log.",
 		func(s *state) float64 { return float64(s.Audit.Missing()) }),
 	readBackup(prometheus.GaugeValue, "balsa_backup_age_seconds",
-		"Age of the newest restorable moment, or of this process if none is known. On a follower, a lower bound.",
-		func(s *state) float64 { return backups.Age(s.Backups.Report(s.node).Newest).Seconds() }),
+		"Age of the newest restorable moment in the archive, or of this process if none is known.",
+		func(s *state) float64 { return backups.Age(s.node.Archive).Seconds() }),
 	readBackup(prometheus.GaugeValue, "balsa_backup_overdue",
 		"1 if this member leads, and has not archived the writes in time.",
-		func(s *state) float64 { return metrics.BoolValue(s.Backups.Report(s.node).Overdue) }),
+		func(s *state) float64 { return metrics.BoolValue(s.Backups.Report(s.node.Archive).Overdue) }),
 	readBackup(prometheus.GaugeValue, "balsa_backup_failing",
 		"1 if uploads, trial writes or pruning fail, a restore would fail, or another cluster uses the archive.",
 		func(s *state) float64 {
-			b := s.Backups.Report(s.node)
+			b := s.Backups.Report(s.node.Archive)
 			return float64(min(len(b.Error)+len(b.Unlisted), 1))
 		}),
 	readBackup(prometheus.GaugeValue, "balsa_backup_last_full_timestamp_seconds",

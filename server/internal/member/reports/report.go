@@ -61,8 +61,8 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 		r.Disk = diagnosis.Disk{Dir: d.Dir, Total: d.Total, Free: d.Free, Needed: d.Needs, Surplus: d.Surplus()}
 		r.Disk.Inodes = d.Inodes
 	}
-	if n.Archive.Enabled {
-		r.Backup = s.Backups.Report(n)
+	if a := n.Archive; a.Enabled {
+		r.Backup = s.Backups.Report(a)
 	}
 	r.LogBlocked = asynclog.Blocked(s.Logger).Truncate(time.Second)
 	r.Memory.Used, r.Memory.Limit = s.Budget.Usage()
