@@ -73,7 +73,8 @@ type ArchiveStatus struct {
 	Gaps, Failures, UploadedBytes uint64
 	Error                         string // why backups currently fail, or empty
 	Conflict                      bool   // Error is about another cluster's history: see Archive.Promote
-	// Checking means that this member leads, and has yet to confirm that a restore reaches Newest.
+	// Checking means that the leader has yet to confirm that a restore reaches Newest, or a follower that it can write
+	// to the archive.
 	Checking bool
 	// Reverts counts how often this member has started a new history because an earlier one has entries that the
 	// cluster's log lacks, as after all disks were reverted. It counts since this member started.

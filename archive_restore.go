@@ -166,7 +166,9 @@ func RestoreArchive[C, R any](
 	if err != nil {
 		return r, err
 	}
-	restorer := archive.Restorer{History: t.History, Addresses: archive.Addresses(config.configuration())}
+	restorer := archive.Restorer{
+		History: t.History, Addresses: archive.Addresses(config.configuration()), HasTarget: true, OwnBump: true,
+	}
 	chosen, err := objects.Choose(ctx, restorer)
 	if t.History = chosen.History; err != nil {
 		return r, archiveError(err)

@@ -10,6 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/raft"
 )
 
 // revision returns a function that reads the current revision of the server's state machine. It returns nil for any
@@ -70,7 +72,8 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 		Advertise:    n.config.Advertise,
 		FullInterval: cmp.Or(a.FullInterval, 6*time.Hour), LogInterval: cmp.Or(a.LogInterval, 2*time.Second),
 		Retention: cmp.Or(a.Retention, 7*24*time.Hour), PartBytes: 8 << 20, Rand: newRand().Uint64,
-		Logger: n.config.Logger, IsWrite: n.machine.isClientWrite,
+		Logger: n.config.Logger, IsWrite: n.machine.isClientWrite, AskLeader: n.askArchived,
+		ScrubInterval: cmp.Or(n.config.ScrubInterval, 24*time.Hour),
 	}
 	if group != 0 {
 		o.Logger = o.Logger.With("group", uint64(group))
@@ -80,6 +83,27 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 	n.uploader.Store(r)
 	n.uploaders.Store(n.number, r)
 	r.Wake() // an election may have finished before the uploader was registered
+}
+
+// askArchived asks the leader how far it has archived the log.
+func (n *Node[C, R]) askArchived(ctx context.Context, q archive.ProgressQuery) archive.Progress {
+	address := n.runtime.Transport.ConnectedAt()[n.group.Status().Leader]
+	if address == "" {
+		return archive.Progress{}
+	}
+	// A member that is elected meanwhile would start to archive late.
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	return archive.Progress(n.runtime.PeerAt(ctx, address).Archived(n.cluster(), n.number, peerquery.ArchivedQuery(q)))
+}
+
+// archived responds to askArchived.
+func (p *process) archived(group raft.GroupID, q peerquery.ArchivedQuery) peerquery.Archived {
+	u, ok := p.uploaders.Load(group)
+	if !ok {
+		return peerquery.Archived{}
+	}
+	return peerquery.Archived(u.(*archive.Runner).Progress(archive.ProgressQuery(q)))
 }
 
 // ArchiveNow takes a full backup into Config.Archive, and returns when it is complete. Only the leader can: any other

@@ -147,6 +147,7 @@ type Config struct {
 	LogTailEntries uint64
 	// ScrubInterval is how often the member reads all files in Dir and verifies their checksums, so that it repairs
 	// corruption before the data is needed. The default is 24 hours. A negative value disables the scrubber.
+	// The leader also reads an Archive's newest backup again at that age.
 	ScrubInterval time.Duration
 	// Archive enables continuous backup. Set it on every member. On a Host it applies to all groups.
 	Archive *Archive

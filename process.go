@@ -31,7 +31,7 @@ type process struct {
 func openProcess(ctx context.Context, config Config, options startup.Options) (p *process, err error) {
 	p = &process{config: config, feed: newFeed(), fullBackups: make(chan struct{}, fullBackupsMax)}
 	nodeConfig, hostConfig := config.node(), config.host()
-	nodeConfig.OnPeer = p.onPeer
+	nodeConfig.OnPeer, nodeConfig.Archived = p.onPeer, p.archived
 	hostConfig.FS, hostConfig.Notify, hostConfig.Stray = options.Locked, p.onNotice, p.onStray
 	*private.OptionOf[resume.Options](&hostConfig) = options.Resume
 	p.runtime, err = node.Open(ctx, nodeConfig, hostConfig)

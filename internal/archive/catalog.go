@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,15 +17,21 @@ type catalog struct {
 	records records
 	pending string   // see read
 	claimed []string // the histories of the latest valid claims; several if they were made concurrently
-	claim   header   // one of these claims; empty if it is corrupt
+
+	claimName  string // of one of these claims
+	claim      header // empty until loadClaim, and if it is corrupt or unreadable
+	claimErr   error  // why it is unreadable
+	hasClaim   bool   // loadClaim has completed
+	isComplete bool   // so has loadAll
 }
 
-// read returns the catalog. pending, if not empty, is a history whose claim is valid although it has no manifest yet.
+// read returns the catalog, with what is needed to find the current history: see loadAll. pending, if not empty, is a
+// history whose claim is valid although it has no manifest yet.
 func (a *Archive) read(ctx context.Context, pending string) (c catalog, err error) {
 	c.Archive, c.pending = a, pending
 	// Manifests first: a history is claimed before it has one.
 	//mutant:later 2 archive-claims-read-before-manifests
-	c.all, err = a.histories(ctx)
+	c.all, err = a.listHistories(ctx)
 	if err != nil {
 		return c, err
 	}
@@ -32,26 +39,73 @@ func (a *Archive) read(ctx context.Context, pending string) (c catalog, err erro
 	if err != nil {
 		return c, err
 	}
-	if err := c.readClaim(ctx); err != nil {
-		return c, err
+	err = c.findClaims(ctx)
+	switch {
+	case err != nil:
+	case len(c.claimed) == 0:
+		err = c.loadUnclaimed(ctx)
+	case c.hasSeveralHistories():
+		err = c.loadClaim(ctx)
 	}
 	for _, h := range c.all {
-		if h.unreadable != nil && !c.maySkip(h.id, h.unreadable) {
-			return c, h.unreadable
+		if err == nil && !c.isRetired(h.id) {
+			err = c.loadNewest(ctx, h)
 		}
 	}
-	return c, nil
+	return c, err
+}
+
+// readAll returns the whole catalog.
+func (a *Archive) readAll(ctx context.Context) (catalog, error) {
+	c, err := a.read(ctx, "")
+	if err == nil {
+		err = c.loadAll(ctx)
+	}
+	return c, err
+}
+
+// loadAll reads what read leaves out: older manifests, retired histories, and the claim of an only history.
+func (c *catalog) loadAll(ctx context.Context) error {
+	err := c.loadClaim(ctx)
+	for _, h := range c.all {
+		if err == nil {
+			err = c.loadManifests(ctx, h)
+		}
+	}
+	c.isComplete = err == nil
+	return err
+}
+
+// loadUnclaimed loads an archive without claims, in which only the manifests show which history is current.
+func (c *catalog) loadUnclaimed(ctx context.Context) error {
+	err := c.loadAll(ctx)
+	for _, h := range c.all {
+		if len(c.all) > 1 || h.isUnreadable() {
+			err = cmp.Or(err, h.unreadable)
+		}
+	}
+	return err
+}
+
+func (c *catalog) hasSeveralHistories() bool {
+	isOther := func(id string) bool { return !c.isClaimed(id) }
+	return slices.ContainsFunc(c.all, func(h *history) bool { return isOther(h.id) }) ||
+		slices.ContainsFunc(c.records, func(r record) bool { return r.kind != kindSignal && isOther(r.history) })
+}
+
+// isRetired reports whether the claim's writer knew of a history, and has made another one current.
+func (c *catalog) isRetired(id string) bool {
+	_, listed := c.claim.entryFor(id)
+	deleted := c.find(id) == nil
+	return (listed || deleted) && !slices.Contains(c.claimed, id) && id != c.pending
 }
 
 // maySkip reports whether err only says that a retired history is unreadable, which must not block the current one.
 // Such histories are never pruned, so they may end up in cold storage.
 func (c *catalog) maySkip(id string, err error) bool {
-	_, listed := c.claim.entryFor(id)
-	deleted := c.find(id) == nil
-	retired := (listed || deleted) && !slices.Contains(c.claimed, id)
 	isOtherUnreadable := staysUnreadable(err) && id != c.pending
 	//mutant:false archive-retired-history-blocks
-	return isOtherUnreadable && (retired || c.hasUnrecordedSuccessor(id))
+	return isOtherUnreadable && (c.isRetired(id) || c.hasUnrecordedSuccessor(id))
 }
 
 // hasUnrecordedSuccessor reports whether a history has replaced id, and the claim has not retired that successor, as
@@ -63,9 +117,9 @@ func (c *catalog) hasUnrecordedSuccessor(id string) bool {
 	})
 }
 
-// readClaim finds the latest claim. It skips the claim of a history that has never had a full backup: until then, only
-// the previous history is restorable.
-func (c *catalog) readClaim(ctx context.Context) error {
+// findClaims finds the latest claims. It skips the claim of a history that has never had a full backup: until then,
+// only the previous history is restorable.
+func (c *catalog) findClaims(ctx context.Context) error {
 	var last record
 	for _, r := range slices.Backward(c.records) {
 		if r.kind != kindClaim || r.number < last.number || slices.Contains(c.claimed, r.history) {
@@ -82,15 +136,23 @@ func (c *catalog) readClaim(ctx context.Context) error {
 		}
 		last, c.claimed = r, append(c.claimed, r.history)
 	}
-	if last.name == "" {
+	c.claimName = last.name
+	return nil
+}
+
+// loadClaim tolerates a lost claim, whose name still says which history is current. All others then contend.
+func (c *catalog) loadClaim(ctx context.Context) error {
+	if c.claimName == "" || c.hasClaim {
 		return nil
 	}
-	o, err := c.get(ctx, last.name)
-	c.claim = o.header
-	if errors.Is(err, ErrCorrupt) { // its name still says which history is current
-		return nil
+	o, err := c.get(ctx, c.claimName)
+	if err != nil && !isLost(err) {
+		return err
 	}
-	return err
+	if c.claim, c.hasClaim = o.header, true; isUnreadableObject(err) {
+		c.claimErr = err
+	}
+	return nil
 }
 
 func (c *catalog) find(id string) *history {
@@ -138,7 +200,7 @@ func (c *catalog) match(ctx context.Context, id string) (*history, error) {
 	case len(found) > 1:
 		return nil, c.ambiguous(ctx, found)
 	}
-	return found[0], nil
+	return found[0], c.loadNewest(ctx, found[0])
 }
 
 // explainEmpty returns ErrEmpty only if there is no evidence that the archive ever had a backup.
@@ -170,7 +232,7 @@ func (c *catalog) contenders(ctx context.Context) (found []*history, _ error) {
 		s.listed, s.ended = listed, entry.End.Index != 0
 		s.newerFull = h.lastFull > entry.End.Index || h.lastFullAt.After(entry.End.Time)
 		if s.needsLog() {
-			log, err := c.listSegments(ctx, h.id, entry.End.Index)
+			log, err := c.segmentsAfter(ctx, h, entry.End.Index)
 			switch {
 			case err == nil:
 				s.newerLog = len(log) > 0
@@ -191,19 +253,19 @@ func (c *catalog) ambiguous(ctx context.Context, among []*history) error {
 	var texts []string
 	for _, h := range among {
 		text, err := c.describe(ctx, h)
-		if c.maySkip(h.id, err) {
+		if c.maySkip(h.id, err) || isUnreadableObject(err) {
 			text = "it may have the newest data, but cannot be checked: " + err.Error()
 		} else if err != nil {
 			return err
 		}
 		texts = append(texts, h.id+" ("+text+")")
 	}
-	return fmt.Errorf("%w: choose one of %s", ErrAmbiguous, strings.Join(texts, ", "))
+	return errors.Join(fmt.Errorf("%w: choose one of %s", ErrAmbiguous, strings.Join(texts, ", ")), c.claimErr)
 }
 
 func (c *catalog) describe(ctx context.Context, h *history) (string, error) {
-	if h.unreadable != nil {
-		return "", h.unreadable
+	if err := c.loadManifests(ctx, h); err != nil || h.isUnreadable() {
+		return "", cmp.Or(err, h.unreadable)
 	}
 	if len(h.fulls) == 0 {
 		return "no intact full backup", nil
@@ -256,11 +318,15 @@ func (a *Archive) Promote(ctx context.Context, id string, now time.Time) (string
 	}
 	m := h.newest()
 	claim := header{Cluster: m.Cluster, Incarnations: m.Incarnations, Encrypted: m.Encrypted, Reason: "promotion"}
+	claim.Addresses = h.addresses()
 	for _, s := range c.others(h.id) {
 		claim.Others = append(claim.Others, claimEntry{History: s.History, Retired: true})
 	}
 	claim.Ends = c.endsForClaim(ctx)
 	// Skip one generation, so that this claim wins over a leader's claim that is based on the same listing.
 	r := record{kind: kindClaim, history: h.id, number: c.records.nextGeneration() + 1, micros: now.UnixMicro()}
-	return h.id, a.putRecord(ctx, r, claim)
+	if err = a.putRecord(ctx, r, claim); err == nil {
+		a.signal(ctx) // without it, leaders notice the promotion later
+	}
+	return h.id, err
 }

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -18,6 +19,8 @@ type Restorer struct {
 	Automatic bool
 	// OwnBump means that the operator has chosen the new revision, so Choice.RevisionMax may be too low.
 	OwnBump bool
+	// HasTarget means that the restore may not need the history's end, so Choice.Newest may be too low.
+	HasTarget bool
 }
 
 // Choice is the result of Choose.
@@ -42,7 +45,7 @@ func (c *catalog) choice(ctx context.Context, r Restorer) (Choice, error) {
 		return Choice{}, err
 	}
 	end, err := c.loadHead(ctx, h)
-	if err != nil {
+	if err != nil && !(r.HasTarget && isUnreadableObject(err)) {
 		return Choice{}, err
 	}
 	highest, err := c.revisionMax(ctx)
@@ -100,9 +103,16 @@ func (s standing) contends() bool {
 // checkAddresses rejects the current history if another one was written from the restorer's addresses, and the current
 // one was not. A drill that starts while production is down is indistinguishable from a restore on other hosts.
 func (c *catalog) checkAddresses(ctx context.Context, current *history, addresses []string) error {
+	if len(c.all) == 1 || len(addresses) == 0 || current.hadAnyOf(addresses) {
+		return nil
+	}
+	if err := c.loadAll(ctx); err != nil {
+		return err
+	}
 	among := []*history{current}
-	for _, h := range c.intact() {
-		if s, _ := c.claim.entryFor(h.id); !s.Retired && h.hadAnyOf(addresses) {
+	for _, h := range c.all {
+		mayBeHere := h != current && h.isUnreadable() && errors.Is(h.unreadable, errIsolated) // unlike a cold one
+		if s, _ := c.claim.entryFor(h.id); !s.Retired && (h.hadAnyOf(addresses) || mayBeHere) {
 			among = append(among, h)
 		}
 	}
@@ -117,6 +127,9 @@ func (c *catalog) checkAddresses(ctx context.Context, current *history, addresse
 // that replaced it. Restoring the named one again would discard all later writes.
 func (c *catalog) ownSuccessor(ctx context.Context, named *history, addresses []string) (*history, error) {
 	contenders, err := c.contenders(ctx)
+	if err == nil && !slices.Equal(contenders, []*history{named}) {
+		err = c.loadAll(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +148,7 @@ func (c *catalog) decideSuccessor(named *history, contenders []*history, address
 		switch {
 		//mutant:true archive-setting-discards-successor
 		case !c.descends(h, named.id):
-		case !here && !mayHaveMoved: // another cluster's, such as a drill
+		case !here && !mayHaveMoved && h.unreadable == nil: // another cluster's, such as a drill
 		case here && bySetting && len(contenders) == 1:
 			return h, nil
 		default:

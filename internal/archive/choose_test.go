@@ -95,8 +95,7 @@ func TestUnreadableRetiredHistory(t *testing.T) {
 			return f.failing[prefix] != nil
 		}
 		manifest, reached := deny(fullDir+old), deny(recordDir+"reached-"+old)
-		deny(logDir(old))
-		deny(logDir(old) + "0")
+		listing, segment := deny(logDir(old)), deny(logDir(old)+"0")
 		f.History = oneOf(c, "", old)
 
 		got, err := f.Choose(ctx, Restorer{History: f.History, Automatic: true})
@@ -106,7 +105,8 @@ func TestUnreadableRetiredHistory(t *testing.T) {
 		if s := u.Status(); (s.Error == "") != (err == nil) {
 			t.Fatalf("with %v the restore returns %v, but the status is %+v", f.failing, err, s)
 		}
-		transient := failure != fs.ErrPermission && len(f.failing) > 0
+		isNeeded := listing || !hasEnds && (manifest || segment) || f.History != "" && manifest
+		transient := failure != fs.ErrPermission && isNeeded
 		_, bumpErr := f.Choose(ctx, Restorer{History: f.History, Automatic: true, OwnBump: true})
 		if (bumpErr != nil) != transient {
 			t.Fatalf("with %v and its own bump, the restore returns %v", f.failing, bumpErr)
@@ -120,6 +120,9 @@ func TestUnreadableRetiredHistory(t *testing.T) {
 		f.check(err)
 		if got.History != current || got.RevisionMax != 30 {
 			t.Fatalf("with %v it chose %+v", f.failing, got)
+		}
+		if failure != fs.ErrPermission && len(f.failing) > 0 { // the rest reads all histories
+			return
 		}
 		_, err = f.Ranges(ctx)
 		f.check(err)

@@ -136,7 +136,7 @@ func (f *fixture) addSegment(history string, after, last raft.Index) {
 }
 
 func (f *fixture) catalog() *catalog {
-	c, err := f.read(f.t.Context(), "")
+	c, err := f.readAll(f.t.Context())
 	f.check(err)
 	return &c
 }

@@ -137,3 +137,13 @@ func TestLateWriteIsNotRecent(t *testing.T) {
 		}
 	}
 }
+
+// TestSignalName: members of different releases must predict the same name.
+func TestSignalName(t *testing.T) {
+	const zero = "0000000000000000"
+	data := "BLSa\x01\x28\x00\x00\x00" + `{"bytes":0,"history":"` + zero + `"}`
+	want := "owner/signal-" + zero + "-0000000000000001-" + zero + "-" + zero + "-" + checksum([]byte(data))
+	if got := records(nil).nextSignal().name; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

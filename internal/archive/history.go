@@ -14,12 +14,24 @@ import (
 // history holds the backups of one continuous Raft log. A restore, a recovery and a disk revert each start a new one.
 type history struct {
 	id         string
-	fulls      []object      // intact manifests, by ascending index
-	lastFull   raft.Index    // highest index of any manifest, intact or not
-	lastFullAt time.Time     // time of that manifest
-	corrupt    error         // the error for its corrupt manifests
-	unreadable error         // the error for its unreadable manifests; only a retired or replaced history has any
-	segments   []segmentName // see loadLog
+	lastFull   raft.Index // highest index of any manifest, intact or not
+	lastFullAt time.Time  // time of that manifest
+
+	// See loadUntil.
+	unread     []manifestName // ascending, and older than all others
+	fulls      []object       // intact manifests, by ascending index
+	skipped    []manifestName // unreadable manifests, newest first
+	corrupt    error          // the error for its corrupt manifests
+	unreadable error          // the error for skipped
+
+	listing  *logListing   // see segmentsAfter
+	segments []segmentName // see loadLog
+}
+
+// logListing has the segments with entries after an index.
+type logListing struct {
+	after    raft.Index
+	segments []segmentName
 }
 
 const (
@@ -37,52 +49,21 @@ func backupID(p Point) string {
 
 func dataDir(history string) string { return partsDir + history + "/" }
 
-// histories reads all manifests.
-func (a *Archive) histories(ctx context.Context) (all []*history, err error) {
-	names, err := a.list(ctx, fullDir, "")
-	if err != nil {
-		return nil, err
-	}
-	names = slices.DeleteFunc(names, func(name string) bool {
-		_, ok := parseName(fullDir, name, 3)
-		return !ok
-	})
-	for name, got := range prefetch(ctx, a.Prefetch, smallAhead, names, a.get) {
-		n, _ := parseName(fullDir, name, 3)
-		if id := hexID(n[0]); len(all) == 0 || all[len(all)-1].id != id {
-			all = append(all, &history{id: id})
+// segmentsAfter is listSegments, but reuses the history's last listing if it can.
+func (a *Archive) segmentsAfter(ctx context.Context, h *history, after raft.Index) ([]segmentName, error) {
+	if h.listing == nil || after < h.listing.after {
+		all, err := a.listSegments(ctx, h.id, after)
+		if err != nil {
+			return nil, err
 		}
-		h := all[len(all)-1]
-		h.lastFull, h.lastFullAt = raft.Index(n[1]), time.UnixMicro(int64(n[2]))
-		switch {
-		case errors.Is(got.err, ErrCorrupt):
-			h.corrupt = got.err
-		case staysUnreadable(got.err):
-			h.unreadable = got.err
-		case got.err != nil:
-			return nil, got.err
-		case got.value.History != h.id || got.value.Last.Index != h.lastFull:
-			h.corrupt = corrupt(name, "its name does not match its content")
-		default:
-			h.fulls = append(h.fulls, got.value)
-		}
+		h.listing = &logListing{after, all}
 	}
-	return all, nil
-}
-
-func (h *history) newest() *object { return &h.fulls[len(h.fulls)-1] }
-
-// checkManifests returns an error if the history's manifests do not allow a restore.
-func (h *history) checkManifests() error {
-	if h.unreadable == nil && len(h.fulls) == 0 {
-		return h.corrupt
-	}
-	return h.unreadable
+	return slices.DeleteFunc(slices.Clone(h.listing.segments), func(s segmentName) bool { return s.last <= after }), nil
 }
 
 // loadLog lists the segments after a full backup.
 func (a *Archive) loadLog(ctx context.Context, h *history, full *object) (err error) {
-	h.segments, err = a.listSegments(ctx, h.id, full.Last.Index)
+	h.segments, err = a.segmentsAfter(ctx, h, full.Last.Index)
 	return err
 }
 
@@ -123,31 +104,46 @@ func (a *Archive) head(ctx context.Context, h *history) (header, error) {
 	return a.lastIntact(ctx, h, h.newest(), func() []segmentName { return h.segments })
 }
 
+// unreadableMax bounds the search for a readable segment, because all of them may be in cold storage.
+const unreadableMax = 8
+
 // lastIntact returns the header of the last intact object. It drops corrupt segments from the end: an uploader may have
-// crashed before it verified its last upload.
+// crashed before it verified its last upload. If later entries are in an unreadable object, it also returns its error.
 func (a *Archive) lastIntact(ctx context.Context, h *history, full *object, list func() []segmentName) (header, error) {
-	for all := list(); len(all) > 0; all = list() {
+	var unreadable error
+	var skipped []segmentName
+	for all := list(); len(all) > 0 && len(skipped) < unreadableMax; all = list() {
 		last := slices.MaxFunc(all, func(a, b segmentName) int { return cmp.Compare(a.last, b.last) })
 		if last.last <= full.Last.Index {
 			break
 		}
-		if o, err := a.getSegment(ctx, last); !errors.Is(err, ErrCorrupt) {
+		switch o, err := a.getSegment(ctx, last); {
+		case isUnreadableObject(err):
+			unreadable, skipped = cmp.Or(unreadable, err), append(skipped, last)
+		//mutant:false archive-unreadable-end-ignored
+		case err == nil && len(skipped) > 0 && skipped[0].last > last.last:
+			return o.header, unreadable
+		case !errors.Is(err, ErrCorrupt):
 			return o.header, err
 		}
 		h.drop(last)
 	}
-	return full.header, nil
+	return full.header, unreadable
 }
 
-// loadHead loads a history's log, and returns its head.
+// loadHead loads a history's log, and returns its head. See lastIntact for one that is unreadable.
 func (a *Archive) loadHead(ctx context.Context, h *history) (header, error) {
 	if err := a.loadLog(ctx, h, h.newest()); err != nil {
 		return header{}, err
 	}
-	return a.head(ctx, &history{fulls: h.fulls, segments: slices.Clone(h.segments)})
+	end, err := a.head(ctx, &history{fulls: h.fulls, segments: slices.Clone(h.segments)})
+	if err == nil && len(h.skipped) > 0 && h.skipped[0].index > end.Last.Index {
+		err = h.unreadable
+	}
+	return end, err
 }
 
-// addresses returns the peer addresses that the history's cluster had at its full backups.
+// addresses returns the peer addresses that the history's cluster had at the full backups that are loaded.
 func (h *history) addresses() (all []string) {
 	for _, m := range h.fulls {
 		c, _ := raft.DecodeConfiguration(m.Configuration) // an undecodable configuration has no addresses
@@ -183,6 +179,9 @@ func (h *header) hasMajorityOf(addresses []string) bool {
 // always true.
 func (h *history) hadAnyOf(addresses []string) bool {
 	own := h.addresses()
-	isShared := func(a string) bool { return slices.Contains(addresses, a) }
-	return len(own)+len(addresses) == 0 || slices.ContainsFunc(own, isShared)
+	return len(own)+len(addresses) == 0 || sharesAny(own, addresses)
+}
+
+func sharesAny(a, b []string) bool {
+	return slices.ContainsFunc(a, func(address string) bool { return slices.Contains(b, address) })
 }

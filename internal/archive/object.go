@@ -97,14 +97,16 @@ type header struct {
 	Named         bool        `json:"named,omitzero"`    // see datadir.RestoredByName
 
 	// Only in a claim.
-	Others []claimEntry     `json:"others,omitzero"`
-	Ends   map[string]Point `json:"ends,omitempty"` // by history: see endsForClaim
+	Addresses []string         `json:"addresses,omitzero"`
+	Others    []claimEntry     `json:"others,omitzero"`
+	Ends      map[string]Point `json:"ends,omitempty"` // by history: see endsForClaim
 }
 
 type object struct {
 	header
 	name    string
 	payload []byte // as stored
+	size    int    // with the header
 }
 
 func checksum(data []byte) string {
@@ -129,7 +131,7 @@ func decodeObject(name string, data []byte) (object, error) {
 	if uint64(n) > uint64(len(rest)) {
 		return object{}, corrupt(name, "its header is truncated")
 	}
-	o := object{name: name, payload: rest[n:]}
+	o := object{name: name, payload: rest[n:], size: len(data)}
 	if err := json.Unmarshal(rest[:n], &o.header); err != nil {
 		return object{}, corrupt(name, err)
 	}

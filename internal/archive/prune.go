@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"time"
 
@@ -44,15 +43,32 @@ func rangesBefore(history string, oldest Point) []nameRange {
 	}
 }
 
-// prune deletes what no restore within the retention needs. It never touches another history.
-func (u *Uploader) prune(ctx context.Context, h *history) error {
-	kept := planPrune(h.fulls, u.options.Retention, u.options.FullInterval, u.timeline.Now())
-	oldest := kept[0].Last.Point
+// keptFulls returns the full backups that stay, and whether anything is to be deleted.
+func (u *Uploader) keptFulls(h *history) (kept []object, isDue bool) {
+	all := h.listedFulls()
+	kept = planPrune(all, u.options.Retention, u.options.FullInterval, u.timeline.Now())
 	// The listing may be missing an older manifest, whose objects must stay.
 	//mutant:false archive-prune-trusts-listing
-	if len(kept) == len(h.fulls) && u.auditor.pruning != backupID(oldest) {
+	if len(kept) == len(all) && u.auditor.pruning != backupID(kept[0].Last.Point) {
+		return kept, false
+	}
+	return kept, true
+}
+
+// prune deletes what no restore within the retention needs. It never touches another history.
+func (u *Uploader) prune(ctx context.Context, h *history) error {
+	if _, isDue := u.keptFulls(h); !isDue {
 		return nil
 	}
+	// A corrupt manifest must not count as a backup. One in cold storage does.
+	if err := u.archive.loadManifests(ctx, h); err != nil {
+		return err
+	}
+	kept, isDue := u.keptFulls(h)
+	if !isDue {
+		return nil
+	}
+	oldest := kept[0].Last.Point
 	for _, m := range kept {
 		if !strings.HasPrefix(m.name, fullDir+h.id+"-"+backupID(m.Last.Point)) { // the ranges could include its objects
 			return fmt.Errorf("old backups are not pruned, because %s was renamed: restore its name", m.name)
@@ -61,17 +77,17 @@ func (u *Uploader) prune(ctx context.Context, h *history) error {
 	//mutant:later archive-interrupted-prune-forgotten
 	u.auditor.pruning = backupID(oldest)
 	for _, r := range rangesBefore(h.id, oldest) {
-		names, err := u.archive.list(ctx, r.dir, r.after)
+		names, err := u.archive.listRange(ctx, r)
 		if err != nil {
 			return err
 		}
-		n, _ := slices.BinarySearch(names, r.dir+r.before)
-		assertUnneeded(names[:n], h.id, kept)
-		if err := u.archive.delete(ctx, names[:n]...); err != nil {
+		assertUnneeded(names, h.id, kept)
+		if err := u.archive.deleteAll(ctx, names); err != nil {
 			return fmt.Errorf("old backups are not pruned, so the archive keeps growing: %w", err)
 		}
 	}
 	u.auditor.pruning = ""
+	h.forgetBefore(kept[0].name)
 	return nil
 }
 

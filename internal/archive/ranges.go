@@ -19,19 +19,19 @@ type Range struct {
 
 // Ranges returns the restorable ranges, oldest first.
 func (a *Archive) Ranges(ctx context.Context) (ranges []Range, err error) {
-	c, err := a.read(ctx, "")
+	c, err := a.readAll(ctx)
 	if err != nil || len(c.all) == 0 {
 		return nil, err
 	}
 	current, unusable := c.pick(ctx, "")
-	if unusable != nil && !errors.Is(unusable, ErrAmbiguous) && !errors.Is(unusable, ErrCorrupt) {
+	if unusable != nil && !errors.Is(unusable, ErrAmbiguous) && !isLost(unusable) {
 		return nil, unusable
 	}
 	all := c.intact()
 	slices.SortStableFunc(all, func(a, b *history) int { return a.newest().Started.Compare(b.newest().Started) })
 	for _, h := range all {
 		var more []Range
-		err := cmp.Or(h.unreadable, a.dropIncomplete(ctx, h))
+		err := a.dropIncomplete(ctx, h)
 		if err == nil {
 			more, err = a.rangesOf(ctx, h, h == current)
 		}
@@ -76,7 +76,7 @@ func (a *Archive) rangesOf(ctx context.Context, h *history, current bool) (range
 	for i, full := range h.fulls {
 		if i == 0 || full.Last.Index > ranges[len(ranges)-1].To.Index {
 			end, err := a.contiguousEnd(ctx, h, &full)
-			if err != nil {
+			if err != nil && !isUnreadableObject(err) {
 				return nil, err
 			}
 			ranges = append(ranges, Range{History: h.id, Cluster: full.Cluster, Current: current,

@@ -32,6 +32,9 @@ const (
 	// holder responds with an objection, which has the question's term and writer.
 	kindQuestion  recordKind = "asking"
 	kindObjection recordKind = "objection"
+
+	// A signal makes leaders list the records: see signal.go.
+	kindSignal recordKind = "signal"
 )
 
 // record is the parsed name of an ownership record.
@@ -58,17 +61,23 @@ func (a *Archive) listRecords(ctx context.Context) (all records, _ error) {
 	slices.SortStableFunc(all, func(a, b record) int {
 		return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(a.micros, b.micros))
 	})
+	a.isolator.setControls(all)
 	return all, err
 }
 
 func (a *Archive) putRecord(ctx context.Context, r record, h header) error {
-	h.History = r.history
-	data, err := h.appendTo(nil)
-	if err != nil {
-		return err
+	name, data, err := r.encode(h)
+	if err == nil {
+		_, err = a.put(ctx, name, data)
 	}
-	return a.put(ctx, fmt.Sprintf("%s%s-%s-%016x-%016x-%016x-%s",
-		recordDir, r.kind, r.history, r.number, r.writer, uint64(r.micros), checksum(data)), data)
+	return err
+}
+
+func (r record) encode(h header) (name string, data []byte, err error) {
+	h.History = r.history
+	data, err = h.appendTo(nil)
+	return fmt.Sprintf("%s%s-%s-%016x-%016x-%016x-%s",
+		recordDir, r.kind, r.history, r.number, r.writer, uint64(r.micros), checksum(data)), data, err
 }
 
 func (r record) time() time.Time { return time.UnixMicro(r.micros) }
@@ -103,9 +112,11 @@ func (all records) hasObjection(history string, term, writer uint64) bool {
 }
 
 // nextGeneration returns the number of a new claim.
-func (all records) nextGeneration() uint64 {
+func (all records) nextGeneration() uint64 { return all.next(kindClaim) }
+
+func (all records) next(kind recordKind) uint64 {
 	for _, r := range slices.Backward(all) {
-		if r.kind == kindClaim {
+		if r.kind == kind {
 			return r.number + 1
 		}
 	}

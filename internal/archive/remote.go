@@ -18,11 +18,20 @@ import (
 func New(
 	s Store, encrypt func(io.Writer) (io.WriteCloser, error), decrypt func(io.Reader) (io.Reader, error),
 ) *Archive {
-	r := &remote{s, outageMax, new(atomic.Uint64), new(latencies)}
-	a := &Archive{Store: r, Encrypt: encrypt, Decrypt: decrypt, Prefetch: true}
+	r := &remote{store: s, retryTimeout: outageMax, responses: new(atomic.Uint64), latencies: new(latencies)}
+	a := &Archive{Encrypt: encrypt, Decrypt: decrypt, Prefetch: true}
 	a.Zstd, _ = s.(Zstd)
-	a.Settings = SettingsOf(s)
-	return a
+	a.Settings, a.isolator = SettingsOf(s), &isolator{isolated: map[string]isolation{}}
+	return a.through(r)
+}
+
+// through returns a copy of the archive that makes its requests through r.
+func (a *Archive) through(r *remote) *Archive {
+	b := *a
+	if b.Store = r; b.Bucket != nil {
+		b.Bucket = remoteBucket{r, SettingsOf(r.store).Bucket}
+	}
+	return &b
 }
 
 // remote is a Store with deadlines and backoff. Without deadlines one lost response would stop the backups.
@@ -31,6 +40,7 @@ type remote struct {
 	retryTimeout time.Duration  // how long a failed request is retried
 	responses    *atomic.Uint64 // counts successes and ErrBusy responses
 	latencies    *latencies
+	isImpatient  bool
 }
 
 type latencies struct{ put, get, list, delete latency }
@@ -63,12 +73,19 @@ const (
 var ErrBusy = errors.New("the store is temporarily unavailable")
 
 // failFast returns the archive with a short retry timeout, for a caller that reports a failure and retries later.
-func (a *Archive) failFast() *Archive {
-	b := *a
-	if r, ok := a.Store.(*remote); ok {
-		b.Store = &remote{r.store, fastRetryMax, r.responses, r.latencies}
+func (a *Archive) failFast() *Archive { return a.withFastRetries(false) }
+
+// impatient is failFast, and also ends a stalled download early. It is for a caller that can do without the object.
+func (a *Archive) impatient() *Archive { return a.withFastRetries(true) }
+
+func (a *Archive) withFastRetries(isImpatient bool) *Archive {
+	r, ok := a.Store.(*remote)
+	if !ok {
+		return new(*a)
 	}
-	return &b
+	fast := *r
+	fast.retryTimeout, fast.isImpatient = fastRetryMax, isImpatient
+	return a.through(&fast)
 }
 
 // responses returns the number of responses from the store.
@@ -89,6 +106,14 @@ func isFinal(err error) bool {
 func newRequest[V any](l *latency, limit time.Duration, send func(context.Context) (V, error)) storeRequest[V] {
 	t := timeouts{hedge: l.hedgeDelay(), metered: progressTimeout, opaque: limit}
 	return storeRequest[V]{send: send, timeouts: t, latency: l}
+}
+
+func newDownload[V any](r *remote, send func(context.Context) (V, error)) storeRequest[V] {
+	q := newRequest(&r.latencies.get, downloadMax, send)
+	if r.isImpatient {
+		q.timeouts.metered = min(q.timeouts.metered, 2*q.timeouts.hedge)
+	}
+	return q
 }
 
 func call[V any](ctx context.Context, r *remote, q storeRequest[V]) (V, error) {
@@ -131,7 +156,7 @@ func (r *remote) Put(ctx context.Context, name string, data []byte) error {
 }
 
 func (r *remote) Get(ctx context.Context, name string) ([]byte, error) {
-	return call(ctx, r, newRequest(&r.latencies.get, downloadMax, func(ctx context.Context) ([]byte, error) {
+	return call(ctx, r, newDownload(r, func(ctx context.Context) ([]byte, error) {
 		return r.store.Get(ctx, name)
 	}))
 }

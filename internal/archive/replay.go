@@ -3,7 +3,6 @@ package archive
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -69,20 +68,27 @@ type replay struct {
 	compared uint64
 }
 
-// restoreBase restores the plan's full backup. If that is corrupt, it falls back to an earlier one and a longer log.
+// restoreBase restores the plan's full backup. If that is lost, it falls back to an earlier one and a longer log.
 func (r *replay) restoreBase(ctx context.Context) error {
 	planned := r.fulls[r.base].Last.Index
-	for {
+	for first := error(nil); ; {
 		err := r.restoreFull(ctx, &r.fulls[r.base])
-		if !errors.Is(err, ErrCorrupt) || r.base == 0 {
+		if !isLost(err) {
 			return err
 		}
-		r.base--
+		if isUnreadableObject(first) { // it is the one to retrieve
+			err = first
+		}
+		first = cmp.Or(first, err)
+		var failed error
+		if r.base, failed = r.fullBefore(ctx, r.history, r.base); failed != nil || r.base < 0 {
+			return cmp.Or(failed, err)
+		}
 		if err := r.loadLog(ctx, r.history, &r.fulls[r.base]); err != nil {
 			return err
 		}
 		end, failed := r.contiguousEnd(ctx, r.history, &r.fulls[r.base])
-		if failed != nil {
+		if failed != nil && !isUnreadableObject(failed) {
 			return failed
 		}
 		if end.Last.Index < planned {
@@ -148,7 +154,7 @@ func (r *replay) isDone() bool {
 	return r.at.Index >= r.last || r.revision != 0 && r.at.Revision >= r.revision
 }
 
-// applyLog applies the log up to the target. If a segment is corrupt, those of another uploader may overlap it.
+// applyLog applies the log up to the target. If a segment is lost, those of another uploader may overlap it.
 func (r *replay) applyLog(ctx context.Context) error {
 	from, cause := r.at.Index, ErrNotArchived
 	for !r.isDone() {
@@ -160,7 +166,7 @@ func (r *replay) applyLog(ctx context.Context) error {
 			if got.err == nil && !got.value.positionAt(r.at.Index).matches(r.at) {
 				got.err = corrupt(name.name, "it continues another log")
 			}
-			if errors.Is(got.err, ErrCorrupt) {
+			if isLost(got.err) {
 				cause = got.err
 				r.drop(name)
 				break

@@ -60,15 +60,20 @@ func (c *catalog) endsForClaim(ctx context.Context) map[string]Point {
 	return ends
 }
 
-// endOf returns the end of a history or, if that is retired and unreadable, an upper bound.
+// endOf returns the end of a history or, if that is unreadable, an upper bound.
 func (c *catalog) endOf(ctx context.Context, id string) (Point, error) {
-	h, reached := cmp.Or(c.find(id), &history{}), c.records.reached(id)
-	known, errs := []Point{c.claim.Ends[id]}, []error{h.unreadable}
+	h, reached := cmp.Or(c.find(id), &history{id: id}), c.records.reached(id)
+	if c.endsAsClaimed(ctx, h) {
+		return c.claim.Ends[id], nil
+	}
+	known, errs := []Point{c.claim.Ends[id]}, []error{c.loadNewest(ctx, h)}
 	if len(h.fulls) > 0 {
 		head, err := c.loadHead(ctx, h)
 		known, errs = append(known, h.newest().Last.Point, head.Last.Point), append(errs, err)
+	} else {
+		errs = append(errs, h.unreadable)
 	}
-	if reached.name != "" {
+	if reached.number > uint64(known[len(known)-1].Index) {
 		o, err := c.get(ctx, reached.name)
 		if !errors.Is(err, ErrCorrupt) {
 			known, errs = append(known, o.Last.Point), append(errs, err)
@@ -76,7 +81,7 @@ func (c *catalog) endOf(ctx context.Context, id string) (Point, error) {
 	}
 	end := slices.MaxFunc(known, func(a, b Point) int { return cmp.Compare(a.Revision, b.Revision) })
 	for _, err := range errs {
-		if err != nil && !c.maySkip(id, err) {
+		if err != nil && !c.maySkip(id, err) && !isUnreadableObject(err) {
 			return end, err
 		}
 	}
@@ -90,6 +95,17 @@ func (c *catalog) endOf(ctx context.Context, id string) (Point, error) {
 	}
 	entry, _ := c.claim.entryFor(id)
 	return extrapolate(end, max(h.lastIndex(), raft.Index(reached.number), entry.End.Index)), nil
+}
+
+// endsAsClaimed reports whether the claim has the end of a retired history. Then none of its objects is needed.
+func (c *catalog) endsAsClaimed(ctx context.Context, h *history) bool {
+	end := c.claim.Ends[h.id]
+	named := max(h.lastFull, raft.Index(c.records.reached(h.id).number))
+	if !c.isRetired(h.id) || end.Revision == 0 || named > end.Index {
+		return false
+	}
+	later, err := c.segmentsAfter(ctx, h, end.Index)
+	return err == nil && len(later) == 0
 }
 
 // extrapolate bounds the revision at a later index: an entry adds at most one. If the log cannot be listed, last may be

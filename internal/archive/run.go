@@ -51,7 +51,7 @@ func (r *Runner) run(ctx, steps context.Context, fulls chan struct{}) {
 			step(steps)
 		}
 		reason, audit := r.due()
-		isDue := reason != "" || audit
+		isDue := reason != "" || audit || r.isTrialDue()
 		if len(busy) == 0 && isDue && steps.Err() == nil {
 			busy <- struct{}{}
 			running.Go(func() { r.runFull(ctx, fulls); <-busy })
@@ -79,7 +79,7 @@ func (r *Runner) stepPoll(ctx context.Context) {
 	case 0:
 	case c.term:
 		if !r.options.Quiet {
-			r.poll(ctx) // the next StepLog reports an error
+			r.poll(ctx, false) // the next StepLog reports an error
 		}
 	default:
 		r.StepLog(ctx)

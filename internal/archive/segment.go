@@ -47,15 +47,19 @@ func gapName(history string, after, last raft.Index) string {
 }
 
 // listSegments lists the segments of a history that have entries after an index, by ascending first index.
-func (a *Archive) listSegments(ctx context.Context, history string, after raft.Index) (all []segmentName, err error) {
+func (a *Archive) listSegments(ctx context.Context, history string, after raft.Index) ([]segmentName, error) {
 	names, err := a.list(ctx, logDir(history), hexID(uint64(after+1)))
+	return parseSegments(history, names), err
+}
+
+func parseSegments(history string, names []string) (all []segmentName) {
 	for _, name := range names {
 		if n, ok := parseName(logDir(history), name, 3); ok && n[0] <= math.MaxInt64 {
 			all = append(all, segmentName{name, raft.Index(n[1]), raft.Index(n[0]), int64(n[2])})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b segmentName) int { return cmp.Compare(a.first, b.first) })
-	return all, err
+	return all
 }
 
 // chain returns segments that continue the log after an index without a gap, and the last index that they reach.

@@ -65,6 +65,8 @@ type Archive struct {
 	Decrypt  func(io.Reader) (io.Reader, error)
 	Prefetch bool // read ahead, on other goroutines
 	Settings
+
+	isolator *isolator
 }
 
 // Settings are what the server knows about its archive beyond the fields of balsa.Archive. Its Store carries them.
@@ -74,6 +76,9 @@ type Settings struct {
 	// With an automatic restore: the history that it names, if any, and the names of the members that it lists.
 	History string
 	Listed  []string
+
+	Bucket Bucket // may be nil
+	IsDir  bool   // requests cost nothing, so the uploader does not save them
 }
 
 // isServers reports whether the archive is a server's, whose restores call Choose and bump the revision.
@@ -82,12 +87,13 @@ func (s Settings) isServers() bool { return s.URL != "" || s.History != "" }
 // SettingsProvider is a Store that carries Settings.
 type SettingsProvider interface{ ArchiveSettings() Settings }
 
-// SettingsOf returns zero for an application's store.
+// SettingsOf returns zero for an application's own store.
 func SettingsOf(s Store) Settings {
 	if with, ok := s.(SettingsProvider); ok {
 		return with.ArchiveSettings()
 	}
-	return Settings{}
+	_, isDir := s.(*Dir)
+	return Settings{IsDir: isDir}
 }
 
 // The errors of reading an archive. Package balsa documents them.
@@ -112,13 +118,21 @@ func markUnreadable(err error) error {
 	return err
 }
 
-// staysUnreadable reports whether err lasts until an operator acts: access is denied, as to cold storage, or the file
-// system is corrupt. Skipping a history after any other error, such as EIO or ESTALE, could restore an older one.
+// staysUnreadable reports whether err lasts until an operator acts: access is denied, as to cold storage, the file
+// system is corrupt, or the object fails alone. Skipping a history after any other error could restore an older one.
 func staysUnreadable(err error) bool {
-	lasting := []error{fs.ErrPermission, syscall.EISDIR, syscall.ENOTDIR, syscall.ELOOP, syscall.EBADMSG}
+	lasting := []error{fs.ErrPermission, errIsolated, syscall.EISDIR, syscall.ENOTDIR, syscall.ELOOP, syscall.EBADMSG}
 	isCause := func(cause error) bool { return errors.Is(err, cause) }
 	return isCause(ErrUnreadable) && slices.ContainsFunc(lasting, isCause)
 }
+
+var errDownload = errors.New("download")
+
+// isUnreadableObject is staysUnreadable, but false for a listing. The name of an object still shows what it holds.
+func isUnreadableObject(err error) bool { return staysUnreadable(err) && errors.Is(err, errDownload) }
+
+// isLost reports whether a restore must do without an object.
+func isLost(err error) bool { return errors.Is(err, ErrCorrupt) || isUnreadableObject(err) }
 
 func corrupt(name string, cause any) error {
 	return fmt.Errorf("%w: object %s: %v", ErrCorrupt, name, cause)
@@ -149,33 +163,35 @@ func (a *Archive) retry(ctx context.Context, request func() error) (err error) {
 	return err
 }
 
-// put stores an object, and reads it back.
-func (a *Archive) put(ctx context.Context, name string, data []byte) error {
-	return a.retry(ctx, func() error {
+// put stores an object, and reads it back. It returns the version that it has read, if that is known.
+func (a *Archive) put(ctx context.Context, name string, data []byte) (version string, err error) {
+	err = a.retry(ctx, func() error {
 		if err := a.Store.Put(ctx, a.Prefix+name, data); err != nil {
 			return fmt.Errorf("upload %s: %w", name, err)
 		}
-		stored, err := a.Store.Get(ctx, a.Prefix+name)
+		stored, err := a.getVersion(ctx, name)
 		if err != nil {
 			return fmt.Errorf("read back %s: %w", name, err)
 		}
 		//mutant:false archive-upload-not-verified
-		if !bytes.Equal(stored, data) {
+		if !bytes.Equal(stored.Data, data) {
 			return corrupt(name, "it differs from what was uploaded")
 		}
+		version = stored.Version
 		return nil
 	})
+	return version, err
 }
 
 // get reads an object, and verifies it against the checksum in its name. A missing object counts as corrupt.
 func (a *Archive) get(ctx context.Context, name string) (object, error) {
 	var data []byte
 	err := a.retry(ctx, func() (err error) {
-		switch data, err = a.Store.Get(ctx, a.Prefix+name); {
+		switch data, err = a.download(ctx, name); {
 		case errors.Is(err, fs.ErrNotExist):
 			return corrupt(name, "it is missing, or was pruned meanwhile")
 		case err != nil:
-			return fmt.Errorf("download %s: %w", name, markUnreadable(err))
+			return fmt.Errorf("%w %s: %w", errDownload, name, err)
 		//mutant:false archive-checksum-ignored
 		case !strings.HasSuffix(name, checksum(data)):
 			return corrupt(name, "checksum mismatch")
@@ -198,14 +214,18 @@ func (a *Archive) list(ctx context.Context, dir, after string) (names []string, 
 	if err != nil {
 		return nil, fmt.Errorf("list the archive: %w", markUnreadable(err))
 	}
-	for _, name := range all {
-		name = strings.TrimPrefix(name, a.Prefix)
-		if name > dir+after {
+	return a.sortedAfter(all, dir+after), nil
+}
+
+// sortedAfter returns the names of a listing that come after a name, without the prefix.
+func (a *Archive) sortedAfter(listed []string, after string) (names []string) {
+	for _, name := range listed {
+		if name = strings.TrimPrefix(name, a.Prefix); name > after {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
-	return names, nil
+	return names
 }
 
 // versions returns the version of each object in dir that may come after dir+after.

@@ -35,7 +35,7 @@ func TestCorruptObject(t *testing.T) {
 	name := "object-" + checksum(data)
 	for mask, want := range []error{nil, ErrCorrupt} {
 		a := Archive{Store: &flippingStore{mask: byte(mask)}}
-		if err := a.put(t.Context(), name, data); !errors.Is(err, want) {
+		if _, err := a.put(t.Context(), name, data); !errors.Is(err, want) {
 			t.Errorf("upload with mask %d: got %v, want %v", mask, err, want)
 		}
 		if _, err := a.get(t.Context(), name); !errors.Is(err, want) {

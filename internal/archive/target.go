@@ -51,6 +51,9 @@ type plan struct {
 
 func (c *catalog) plan(ctx context.Context, t Target) (p plan, err error) {
 	p.history, err = c.pick(ctx, t.History)
+	if err == nil {
+		err = c.loadBase(ctx, p.history, t)
+	}
 	if err != nil {
 		return p, err
 	}
@@ -60,9 +63,11 @@ func (c *catalog) plan(ctx context.Context, t Target) (p plan, err error) {
 		if len(c.all) > 1 {
 			err = fmt.Errorf("%w; another history of the archive may have it", err)
 		}
-		return p, errors.Join(err, p.corrupt)
+		return p, errors.Join(err, p.corrupt, p.unreadable)
 	}
-	if err := c.resolve(ctx, &p, t); err != nil {
+	if err := c.resolve(ctx, &p, t); errors.Is(err, ErrNotArchived) {
+		return p, errors.Join(err, p.unreadable)
+	} else if err != nil {
 		return p, err
 	}
 	//mutant:false archive-lost-end-ignored
@@ -71,6 +76,15 @@ func (c *catalog) plan(ctx context.Context, t Target) (p plan, err error) {
 		return p, cmp.Or(err, p.gapAfter(end.Last.Point))
 	}
 	return p, nil
+}
+
+// loadBase reads the manifests that baseFor needs.
+func (a *Archive) loadBase(ctx context.Context, h *history, t Target) error {
+	byTime := func(a, b object) int { return a.Last.Time.Compare(b.Last.Time) }
+	if !t.Time.IsZero() && !slices.IsSortedFunc(h.listedFulls(), byTime) {
+		return a.loadManifests(ctx, h)
+	}
+	return a.loadUntil(ctx, h, smallAhead, func() bool { return !t.isBefore(h.fulls[0].Last.Point) })
 }
 
 // baseFor returns the last full backup that is not after the target, or -1.
@@ -88,15 +102,15 @@ func (h *history) baseFor(t Target) int {
 }
 
 // resolve sets p.last, or rejects a target that the log after the base does not reach.
-func (a *Archive) resolve(ctx context.Context, p *plan, t Target) error {
+func (a *Archive) resolve(ctx context.Context, p *plan, t Target) (err error) {
 	full := &p.fulls[p.base]
 	if err := a.loadLog(ctx, p.history, full); err != nil {
 		return err
 	}
 	named := p.lastIndex()
-	end, err := a.contiguousEnd(ctx, p.history, full)
-	if err != nil {
-		return err
+	end, unreadable := a.contiguousEnd(ctx, p.history, full)
+	if unreadable != nil && (t.isNewest() || !isUnreadableObject(unreadable) || t.isAfter(end.Last.Point)) {
+		return unreadable
 	}
 	for _, later := range p.fulls[p.base:] {
 		if later.Last.Index == end.Last.Index { // the cluster was idle until then
@@ -165,7 +179,7 @@ func (a *Archive) indexAt(ctx context.Context, h *history, full *object, at time
 			continue
 		}
 		s, err := a.readSegment(ctx, name)
-		if errors.Is(err, ErrCorrupt) { // other segments may have the same entries
+		if isLost(err) { // other segments may have the same entries
 			h.drop(name)
 			if _, end := chain(h.segments, full.Last.Index); end >= name.last {
 				return a.indexAt(ctx, h, full, at)

@@ -1,11 +1,13 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -59,8 +61,12 @@ type Options struct {
 	Quiet bool
 	// IsWrite is as capability.WriteClassifier. If it is nil, the archive does not record which entries are writes.
 	IsWrite func(command []byte, sameRevision bool) bool
+	// AskLeader returns the result of the leader's Uploader.Progress, or zero. It may be nil.
+	AskLeader func(context.Context, ProgressQuery) Progress
 
 	FullInterval, LogInterval, Retention time.Duration
+	// ScrubInterval is the age at which an unchanged object is downloaded again. It must be positive for that.
+	ScrubInterval time.Duration
 	// PartBytes is the size of a part of a full backup. A segment has up to half as much.
 	PartBytes int
 	Rand      func() uint64
@@ -78,17 +84,22 @@ type Uploader struct {
 	options   Options
 
 	// Owned by StepLog.
-	locatedAt           time.Time
-	stale               bool       // the cursor must be checked against the store
-	rounds              int        // steps as a follower
-	lastGap             raft.Index // the cursor's index when the last gap was reported
-	firstTerm, lastTerm raft.Term  // the first and last term in which this process saw a leader
-	addresses           []string   // read once per locate: an address change between two reads would go unnoticed
-	recordedAt          int64      // the time of its last ownership record
-	verified            position   // see evidence
-	ownership           ownership
+	locatedAt             time.Time
+	checkedAt, comparedAt time.Time  // see seesInStore
+	hasFailedRecord       bool       // see write
+	stale                 bool       // the cursor must be checked against the store
+	rounds                int        // steps as a follower
+	lastGap               raft.Index // the cursor's index when the last gap was reported
+	firstTerm, lastTerm   raft.Term  // the first and last term in which this process saw a leader
+	addresses             []string   // read once per locate: an address change between two reads would go unnoticed
+	recordedAt            int64      // the time of its last ownership record
+	verified              position   // see evidence
+	ownership             ownership
 
 	auditor auditor // owned by StepFull
+	uploads uploads
+	// isDoubted means that an audit has found something else in the store than the cursor says.
+	isDoubted atomic.Bool
 
 	mu sync.Mutex
 	cursor
@@ -98,6 +109,7 @@ type Uploader struct {
 	backoff                             time.Duration
 	status                              Status
 	conflict                            conflict
+	trial                               trialResult
 	audited                             auditResult
 	requested, served                   uint64 // counts of on-demand full backups
 	logErr, fullErr, auditErr, pruneErr error
@@ -105,11 +117,12 @@ type Uploader struct {
 
 // cursor is the position at which the uploader continues a history.
 type cursor struct {
-	term    raft.Term // the term in which this member located it as the leader
-	full    header    // the newest manifest; a template with index zero before the first
-	shipped position  // the log is archived up to here
-	key     string    // key ID of the last object that locate read
-	gapEnd  raft.Index
+	term     raft.Term // the term in which this member located it as the leader
+	full     header    // the newest manifest; a template with index zero before the first
+	manifest string    // its name
+	shipped  position  // the log is archived up to here
+	key      string    // key ID of the last object that locate read
+	gapEnd   raft.Index
 }
 
 // isRestorable reports whether the archived log continues a full backup.
@@ -131,7 +144,8 @@ type Status struct {
 func NewUploader(a *Archive, source Source, t *Timeline, o Options) *Uploader {
 	return &Uploader{
 		archive: a.failFast(), longRetry: a, id: o.Rand() | 1, source: source, timeline: t, options: o, stale: true,
-		auditor: auditor{verified: map[string]string{}, decrypts: a.DecryptsOwn()},
+		auditor: auditor{verified: map[string]verification{}, decrypts: a.DecryptsOwn()},
+		uploads: uploads{verified: map[string]verification{}},
 	}
 }
 
@@ -148,13 +162,17 @@ func (u *Uploader) Status() Status {
 	if u.audited.corrupt != nil {
 		s.Index, s.Newest = 0, time.Time{}
 	}
-	s.Checking = leads != 0 && (u.term != leads || u.audited.term != leads)
+	s.Checking = u.term != leads || u.audited.term != leads
+	if leads == 0 {
+		s.Checking = !u.options.Quiet && u.trial.at.IsZero()
+	}
 	s.Conflict = u.conflict.err != nil && u.logErr == nil // during an outage, the conflict may be out of date
 	unreadable := errors.Is(u.logErr, ErrUnreadable) || errors.Is(u.auditErr, ErrUnreadable)
 	if u.conflict.displaced || u.audited.choice != nil || unreadable {
 		s.Newest = time.Time{}
 	}
 	err := errors.Join(u.audited.choice, u.audited.corrupt, u.logErr, u.fullErr, u.auditErr, u.pruneErr)
+	err = cmp.Or(err, u.trial.err)
 	if s.Conflict {
 		err = errors.Join(u.conflict.err, err)
 	}
@@ -207,8 +225,9 @@ func (u *Uploader) report(ctx context.Context, operation string, last *error, er
 }
 
 func (u *Uploader) put(ctx context.Context, to *Archive, name string, data []byte) error {
-	err := to.put(ctx, name, data)
+	version, err := to.put(ctx, name, data)
 	if err == nil {
+		u.uploads.add(name, verification{version, len(data), u.timeline.Now()})
 		u.update(func() { u.status.UploadedBytes += uint64(len(data)) })
 	}
 	return err
@@ -216,3 +235,8 @@ func (u *Uploader) put(ctx context.Context, to *Archive, name string, data []byt
 
 // since is the absolute time since t. Otherwise a clock that was once far ahead would suspend a schedule until then.
 func (u *Uploader) since(t time.Time) time.Duration { return u.timeline.Now().Sub(t).Abs() }
+
+// hasPassed reports whether t is at least a number of LogIntervals ago. Their product could overflow.
+func (u *Uploader) hasPassed(t time.Time, rounds time.Duration) bool {
+	return t.IsZero() || u.since(t)/rounds >= u.options.LogInterval
+}

@@ -1,34 +1,29 @@
 package archive
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 )
 
 // A leader audits its history: it plans a restore of the newest point, and reads the objects that the restore would
-// read. It downloads each object when it first sees it, whenever its listed version changes, and periodically in a
-// round-robin scrub.
-
-// scrubObjectsMax bounds the objects that one audit scrubs. It also scrubs at most PartBytes.
-const scrubObjectsMax = 256
-
-// auditAhead is how many objects an audit downloads ahead.
-const auditAhead = 3
+// read.
 
 // auditor is the state between audits. StepFull owns it.
 type auditor struct {
-	verified   map[string]string // the version of each object
-	scrubbed   string            // the last name that was scrubbed
-	pruning    string            // the backupID before which a prune failed to delete
-	planFailed bool              // the last plan failed, perhaps because of a stale listing
-	decrypts   bool              // Decrypt is the inverse of Encrypt
+	verified   map[string]verification // the parts and segments of the last plan, and later uploads
+	baseline   *baseline               // may be nil
+	count      int                     // of audits
+	renewedAt  time.Time               // see renewClaim
+	pruning    string                  // the backupID before which a prune failed to delete
+	planFailed bool                    // the last plan failed, perhaps because of a stale listing
+	decrypts   bool                    // Decrypt is the inverse of Encrypt
 }
 
 // auditResult is guarded by Uploader.mu.
@@ -40,31 +35,30 @@ type auditResult struct {
 	choice  error // set if a restore would fail to choose this history
 	rekey   bool  // some objects are not encrypted with the current keys
 
+	isOutdated bool // locate has run since the start of the last whole audit
+
 	rehearsedAt time.Time
 	repairedAt  time.Time
 	repairPause time.Duration // keeps corruption that a full backup cannot fix from causing a backup loop
 }
-
-// errOtherKey counts as corruption: a common reason for changing the key is that the old one was lost.
-var errOtherKey = errors.New("it was encrypted for other keys")
 
 // errYielded interrupts an audit in favor of a full backup. The next audit resumes where it stopped.
 var errYielded = errors.New("a full backup is due")
 
 // isAuditDue reports whether StepFull would audit. The caller holds mu.
 func (u *Uploader) isAuditDue(term raft.Term) bool {
-	rehearsalDue := u.audited.choice != nil && u.since(u.audited.rehearsedAt)/followRounds >= u.options.LogInterval
+	rehearsalDue := u.audited.choice != nil && u.hasPassed(u.audited.rehearsedAt, followRounds)
 	isArchiving := u.hasAcquired(term) && u.isRestorable() && u.logErr == nil
 	return isArchiving && (u.isAuditStale() || rehearsalDue)
 }
 
-// isAuditStale reports whether the whole audit must be repeated. The caller holds mu.
+// isAuditStale reports whether more than the rehearsal must be repeated. The caller holds mu.
 func (u *Uploader) isAuditStale() bool {
-	rounds := u.relocateRounds()
+	rounds := u.checkRounds()
 	if u.audited.retry {
 		rounds = followRounds
 	}
-	return u.audited.term != u.term || u.since(u.audited.at)/rounds >= u.options.LogInterval
+	return u.audited.term != u.term || u.hasPassed(u.audited.at, rounds)
 }
 
 // startRehearsal reports whether only a failed rehearsal is to be repeated, and if so records the time.
@@ -78,12 +72,27 @@ func (u *Uploader) startRehearsal() bool {
 	return true
 }
 
-// audit verifies and prunes the archive. Pruning here lets a new leader report a prune failure as early as its
-// predecessor did.
 func (u *Uploader) audit(ctx context.Context) {
 	cursor, _ := u.snapshot()
+	u.auditor.count++
+	u.uploads.moveTo(u.auditor.verified)
+	if u.mayRecheck(cursor) && u.isUnchanged(ctx, cursor) {
+		u.update(func() { u.audited.at = u.timeline.Now() })
+		return
+	}
+	u.auditor.baseline = nil
+	u.update(func() { u.audited.isOutdated = false })
+	u.auditWhole(ctx, cursor)
+}
+
+// auditWhole verifies and prunes the archive. Pruning here lets a new leader report a prune failure as early as its
+// predecessor did.
+func (u *Uploader) auditWhole(ctx context.Context, cursor cursor) {
 	c, err := u.archive.read(ctx, "")
 	h := c.find(cursor.full.History)
+	if err == nil && h != nil {
+		err = c.loadNewest(ctx, h)
+	}
 	// A failed rehearsal may last for months, and each audit downloads up to PartBytes.
 	onlyRehearse := u.startRehearsal()
 	isListed := err == nil && h != nil
@@ -93,11 +102,13 @@ func (u *Uploader) audit(ctx context.Context) {
 	var found auditResult
 	switch {
 	case err != nil:
+	case h != nil && h.hasUnreadableNewest():
+		found.corrupt = needsFull(h.unreadable)
 	case h == nil || len(h.fulls) == 0 || h.newest().Last.Index < cursor.full.Last.Index:
 		u.auditor.planFailed = true // the listing is stale, or locate is about to find that the manifest is gone
 	default:
 		found, err = u.inspect(ctx, &c, h)
-		if err == nil {
+		if err == nil && !isUnreadableObject(found.corrupt) {
 			//mutant:skip archive-restore-not-rehearsed
 			found.choice = u.rehearse(ctx, &c, h)
 		}
@@ -106,6 +117,13 @@ func (u *Uploader) audit(ctx context.Context) {
 		return
 	}
 	isIntact := err == nil && found.corrupt == nil && !u.auditor.planFailed
+	if isExpected := isIntact && c.confirms(ctx, cursor); isExpected && found.choice == nil && !found.rekey {
+		u.auditor.baseline = &baseline{
+			at: u.timeline.Now(), history: h, claim: u.renewClaim(ctx, &c), listedAt: map[string]int{},
+		}
+	} else if err == nil && !isExpected {
+		u.isDoubted.Store(true)
+	}
 	if h != nil && isIntact { // otherwise only older backups may be left
 		u.report(ctx, "prune the archive", &u.pruneErr, u.prune(ctx, h))
 	}
@@ -115,6 +133,28 @@ func (u *Uploader) audit(ctx context.Context) {
 			u.finishAudit(cursor.term, found, err)
 		}
 	})
+}
+
+// confirms reports whether an inspected history has all that a cursor says, and is the current one.
+func (c *catalog) confirms(ctx context.Context, at cursor) bool {
+	h := c.find(at.full.History)
+	_, end := chain(h.segments, h.newest().Last.Index)
+	contenders, _ := c.contenders(ctx)
+	return h.newest().name == at.manifest && end >= at.shipped.Index && c.isClaimed(h.id) && len(contenders) == 1
+}
+
+// renewClaim returns the name of the claim if it is intact. It also uploads it again once per FullInterval. Otherwise
+// it would be the first object that a lifecycle rule moves to cold storage.
+func (u *Uploader) renewClaim(ctx context.Context, c *catalog) string {
+	data, err := u.archive.impatient().Store.Get(ctx, c.Prefix+c.claimName)
+	if err != nil || !strings.HasSuffix(c.claimName, checksum(data)) {
+		return ""
+	}
+	if !c.IsDir && len(c.all) > 1 && u.since(u.auditor.renewedAt) >= u.options.FullInterval {
+		u.auditor.renewedAt = u.timeline.Now()
+		u.archive.put(ctx, c.claimName, data) // a bucket may forbid that
+	}
+	return c.claimName
 }
 
 // finishAudit stores a result. The caller holds mu.
@@ -160,6 +200,10 @@ func (u *Uploader) rehearse(ctx context.Context, c *catalog, own *history) error
 
 // inspect checks that the history is restorable. It returns an error only if the check itself failed.
 func (u *Uploader) inspect(ctx context.Context, c *catalog, h *history) (found auditResult, _ error) {
+	versions, err := c.loadVersions(ctx, h)
+	if err != nil {
+		return found, err
+	}
 	p, err := c.plan(ctx, Target{History: h.id})
 	if errors.Is(err, ErrNotArchived) && !u.auditor.planFailed { // a listing can miss a segment that is being uploaded
 		u.auditor.planFailed = true
@@ -168,35 +212,50 @@ func (u *Uploader) inspect(ctx context.Context, c *catalog, h *history) (found a
 	u.auditor.planFailed = errors.Is(err, ErrNotArchived)
 	if err == nil {
 		//mutant:skip archive-audit-reads-nothing
-		found.rekey, err = u.readPlan(ctx, p)
+		found.rekey, err = u.readPlan(ctx, p, versions)
 	}
-	if errors.Is(err, ErrNotArchived) || errors.Is(err, ErrCorrupt) || errors.Is(err, errOtherKey) {
-		found.corrupt, err = fmt.Errorf("a restore would fail until a new full backup is complete: %w", err), nil
+	if errors.Is(err, ErrNotArchived) || isLost(err) || errors.Is(err, errOtherKey) {
+		found.corrupt, err = needsFull(err), nil
 	}
 	return found, err
 }
 
-// readPlan verifies the objects of a plan. Like a replay, it skips a corrupt segment that others overlap.
-func (u *Uploader) readPlan(ctx context.Context, p plan) (rekey bool, _ error) {
+func needsFull(cause error) error {
+	return fmt.Errorf("a restore would fail until a new full backup is complete: %w", cause)
+}
+
+// loadVersions lists the parts of the newest full backup and the log after it, and keeps the latter for segmentsAfter.
+func (a *Archive) loadVersions(ctx context.Context, h *history) (map[string]string, error) {
+	versions, full := map[string]string{}, h.newest().Last.Point
+	for _, r := range rangesFrom(h.id, full) {
+		more, err := a.versions(ctx, r.dir, r.after)
+		if err != nil {
+			return nil, err
+		}
+		maps.Copy(versions, more)
+	}
+	h.listing = &logListing{full.Index, parseSegments(h.id, slices.Sorted(maps.Keys(versions)))}
+	return versions, nil
+}
+
+// readPlan verifies the objects of a plan. Like a replay, it skips a lost segment that others overlap.
+func (u *Uploader) readPlan(ctx context.Context, p plan, versions map[string]string) (rekey bool, _ error) {
 	full := &p.fulls[p.base]
-	versions, err := u.archive.versions(ctx, dataDir(p.id), backupID(full.Last.Point))
-	if err != nil {
-		return false, err
-	}
-	log, err := u.archive.versions(ctx, logDir(p.id), hexID(uint64(full.Last.Index+1)))
-	if err != nil {
-		return false, err
-	}
-	maps.Copy(versions, log)
 	for {
 		linked, _ := chain(p.segments, full.Last.Index)
 		names := full.partNames()
 		for _, s := range linked {
 			names = append(names, s.name)
 		}
+		maps.DeleteFunc(u.auditor.verified, func(name string, _ verification) bool {
+			_, isNeeded := slices.BinarySearch(names, name)
+			return !isNeeded
+		})
+		u.peekAt(ctx, names[len(full.Parts):])
+		u.peekAt(ctx, names[:len(full.Parts)])
 		rekey, failed, err := u.readObjects(ctx, names, versions)
 		i := slices.IndexFunc(linked, func(s segmentName) bool { return s.name == failed })
-		if i < 0 || !errors.Is(err, ErrCorrupt) {
+		if i < 0 || !isLost(err) {
 			return rekey, err
 		}
 		p.drop(linked[i])
@@ -204,80 +263,4 @@ func (u *Uploader) readPlan(ctx context.Context, p plan) (rekey bool, _ error) {
 			return rekey, err
 		}
 	}
-}
-
-// readObjects verifies the objects, whose names ascend, and returns the first that fails.
-func (u *Uploader) readObjects(
-	ctx context.Context, names []string, versions map[string]string,
-) (rekey bool, failed string, _ error) {
-	a := &u.auditor
-	maps.DeleteFunc(a.verified, func(name, version string) bool {
-		listed, ok := versions[name]
-		return !ok || listed != version
-	})
-	due := slices.DeleteFunc(slices.Clone(names), func(name string) bool { _, ok := a.verified[name]; return ok })
-	unverified, budget := len(due), u.options.PartBytes
-	for _, name := range names {
-		if _, ok := a.verified[name]; ok && name > a.scrubbed && len(due) < unverified+scrubObjectsMax {
-			due = append(due, name)
-		}
-	}
-	if len(due) < unverified+scrubObjectsMax {
-		a.scrubbed = "" // the scrub wraps around, unless the budget runs out first
-	}
-	for name, got := range prefetch(ctx, u.archive.Prefetch, auditAhead, due, u.archive.get) {
-		_, isScrub := a.verified[name]
-		delete(a.verified, name)
-		o, err := got.value, got.err
-		if err == nil {
-			err = u.checkKey(o)
-		}
-		if err != nil {
-			return false, name, err
-		}
-		if u.archive.Encrypt != nil && (!o.Encrypted || o.Key != u.archive.KeyID) {
-			return true, "", nil // the full backup that follows makes the rest irrelevant
-		}
-		a.verified[name] = versions[name]
-		if isScrub {
-			budget -= len(o.payload)
-			if budget <= 0 || len(due) == unverified+scrubObjectsMax {
-				a.scrubbed = name
-			}
-		}
-		if reason, _ := u.due(); reason != "" {
-			return false, "", errYielded
-		} else if budget <= 0 {
-			break
-		}
-	}
-	return false, "", nil
-}
-
-// checkKey returns errOtherKey if the configured keys may not decrypt an object.
-func (u *Uploader) checkKey(o object) error {
-	other := o.Key != "" && u.archive.KeyID != "" && o.Key != u.archive.KeyID
-	if u.auditor.decrypts {
-		_, err := u.archive.decrypt(o)
-		other = err != nil
-	}
-	if other {
-		return fmt.Errorf("object %s: %w", o.name, errOtherKey)
-	}
-	return nil
-}
-
-// DecryptsOwn reports whether the archive has keys, and can decrypt what it encrypts.
-func (a *Archive) DecryptsOwn() bool {
-	if a.Encrypt == nil || a.Decrypt == nil {
-		return false
-	}
-	probe := []byte("balsa")
-	data, err := a.encode(header{}, probe)
-	if err != nil {
-		return false
-	}
-	o, _ := decodeObject("", data) // it was just encoded
-	plain, err := a.plain(o)
-	return err == nil && bytes.Equal(plain, probe)
 }

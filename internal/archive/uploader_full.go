@@ -21,8 +21,20 @@ const (
 // The reasons for a full backup that readers interpret.
 const reasonFirst, reasonGap, reasonRepair = "first", "gap", "repair"
 
-// StepFull audits and prunes the archive, and takes a full backup, if these are due.
+// restartsLog reports whether the log before a full backup may have a gap.
+func (h *header) restartsLog() bool {
+	return h.Reason == reasonFirst || h.Reason == reasonGap || h.Reason == reasonRepair
+}
+
+// StepFull audits and prunes the archive, takes a full backup, and writes a trial object, if these are due.
 func (u *Uploader) StepFull(ctx context.Context) {
+	u.backUp(ctx)
+	if u.isTrialDue() {
+		u.runTrial(ctx)
+	}
+}
+
+func (u *Uploader) backUp(ctx context.Context) {
 	reason, audit := u.due()
 	if reason == "" && audit {
 		u.audit(ctx)
@@ -132,13 +144,14 @@ func (u *Uploader) takeFull(ctx context.Context, previous header, reason string)
 	}
 	data, err := m.appendTo(nil)
 	if err == nil {
-		err = u.put(ctx, u.longRetry, fullDir+m.History+"-"+backupID(pinned.Point)+"-"+checksum(data), data)
+		m.name = fullDir + m.History + "-" + backupID(pinned.Point) + "-" + checksum(data)
+		err = u.put(ctx, u.longRetry, m.name, data)
 	}
 	if err != nil {
 		return err
 	}
 	//mutant:earlier 2 archive-backup-complete-before-its-manifest
-	u.update(func() { u.completed(m.header) })
+	u.update(func() { u.completed(m) })
 	u.options.Logger.Info("took a full backup", "history", m.History, "index", uint64(pinned.Index), "bytes", m.Bytes,
 		"reason", reason, "took", u.since(pinned.Time).Round(time.Millisecond).String())
 	return nil
@@ -180,14 +193,14 @@ func (u *Uploader) lastWriteAt(c cursor, p Point) *lastWrite {
 }
 
 // completed moves the cursor to a new manifest. The caller holds mu.
-func (u *Uploader) completed(m header) {
+func (u *Uploader) completed(m *object) {
 	if u.full.History != m.History || u.full.Last.Index > m.Last.Index {
 		return
 	}
 	if u.full.Last.Index == 0 {
 		u.shipped = m.Last
 	}
-	u.full, u.logBytes = m, 0
+	u.full, u.manifest, u.logBytes = m.header, m.name, 0
 }
 
 // partWriter uploads a stream in parts, and lists them in a manifest.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -21,6 +20,8 @@ type candidate struct {
 	replacedBy int  // number of candidates that replace it
 	passedOver bool // another candidate is the current history
 	encrypted  bool
+	// endErr is set if the history's end is unreadable. head is then an earlier entry, which proves nothing.
+	endErr error
 }
 
 var errNoRecipients = errors.New("the archive is encrypted, and this member has no encryption key: configure the " +
@@ -42,16 +43,12 @@ func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 	if err != nil && !isMissing(err) {
 		return err
 	}
-	own, err := u.candidates(ctx, &cat)
-	if err != nil {
-		return err
+	c, err := u.findCursor(ctx, &cat, term)
+	if err == errNeedsAll {
+		if err = cat.loadAll(ctx); err == nil {
+			c, err = u.findCursor(ctx, &cat, term)
+		}
 	}
-	// Confirm after the listing. Otherwise a deposed leader would mistake its successor's uploads for a revert.
-	//mutant:earlier 4 archive-leader-confirmed-before-the-listing
-	if term != 0 && !u.confirm(ctx, term) {
-		return errNoQuorum
-	}
-	c, err := u.cursorIn(ctx, &cat, own, term)
 	var found conflict
 	if err == nil && term != 0 {
 		found, err = u.acquire(ctx, &cat, readAt, c.full)
@@ -63,8 +60,12 @@ func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 		c.term = term
 	}
 	u.verify(c.shipped)
-	u.stale, u.locatedAt, u.ownership.seen, u.ownership.reached = false, u.timeline.Now(), cat.records, ""
+	now := u.timeline.Now()
+	u.stale, u.locatedAt, u.checkedAt, u.comparedAt = false, now, now, now
+	u.ownership.see(cat.records)
+	u.ownership.listedAt, u.ownership.reached = now, ""
 	u.update(func() {
+		u.audited.isOutdated = true
 		if c.full.History != was.full.History {
 			u.audited.term = 0 // or the audit of one history would count for another
 		}
@@ -75,6 +76,34 @@ func (u *Uploader) locate(ctx context.Context, term raft.Term) error {
 		u.setConflict(found)
 	})
 	return nil
+}
+
+// errNeedsAll means that the choice of a history needs catalog.loadAll.
+var errNeedsAll = errors.New("the catalog is incomplete")
+
+func (u *Uploader) findCursor(ctx context.Context, cat *catalog, term raft.Term) (cursor, error) {
+	own, err := u.candidates(ctx, cat)
+	if err != nil {
+		return cursor{}, err
+	}
+	// Confirm after the listing. Otherwise a deposed leader would mistake its successor's uploads for a revert.
+	//mutant:earlier 2 archive-leader-confirmed-before-the-listing
+	if term != 0 && !u.confirm(ctx, term) {
+		return cursor{}, errNoQuorum
+	}
+	if was, _ := u.snapshot(); term != 0 && was.term == term && u.holdsUnreadable(cat, own, was.full.History) {
+		return was, nil // the audit has a full backup taken
+	}
+	return u.cursorIn(ctx, cat, own, term)
+}
+
+// holdsUnreadable reports whether this leader still holds a history, and cannot read the end that it has written.
+func (u *Uploader) holdsUnreadable(c *catalog, own []candidate, id string) bool {
+	h := c.find(id)
+	if h == nil || c.records.holder(id).writer != u.id || u.isTaken(c.records, id) {
+		return false
+	}
+	return h.isUnreadable() || slices.ContainsFunc(own, func(o candidate) bool { return o.id == id && o.endErr != nil })
 }
 
 // setConflict logs when a conflict starts and ends. The caller holds mu.
@@ -93,8 +122,23 @@ func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, 
 		if term == 0 { // a follower would report the history that a revert has abandoned as its current backup
 			return !u.evidenceFor(cat.records, h).compare(h.head).Is(lineage.Forked)
 		}
+		//mutant:false archive-unreadable-end-continued
+		if h.endErr != nil {
+			return false
+		}
 		return u.continues(cat.records, h) && !u.isTaken(cat.records, h.id) && !u.hasMoved(cat.records, h.history)
 	})
+	if !cat.isComplete && (i < 0 || !u.isClearChoice(cat, own[i])) {
+		return c, errNeedsAll
+	}
+	if i < 0 {
+		err = u.checkUnreadable(cat, term)
+	} else {
+		err = own[i].endErr
+	}
+	if err != nil {
+		return c, err
+	}
 	encrypted := false
 	if i >= 0 {
 		c, err = u.resume(ctx, own[i].history, term)
@@ -113,10 +157,46 @@ func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, 
 	return c, err
 }
 
+// isClearChoice reports whether neither older manifests nor the predecessors of a history could change its choice.
+func (u *Uploader) isClearChoice(c *catalog, h candidate) bool {
+	return c.isClaimed(h.id) && h.hadAnyOf(u.addresses) && (len(c.all) == 1 || u.hasEntry(h.head))
+}
+
+// checkUnreadable fails if the current history has no readable manifest, unless the leader of its cluster replaces it.
+func (u *Uploader) checkUnreadable(c *catalog, term raft.Term) error {
+	for _, h := range c.all {
+		if h.isUnreadable() && !c.maySkip(h.id, h.unreadable) && (term == 0 || !u.hasClaimed(c, h)) {
+			return h.unreadable
+		}
+	}
+	return nil
+}
+
+// hasClaimed reports whether the claim is for a history of this cluster, or of its clone.
+func (u *Uploader) hasClaimed(c *catalog, h *history) bool {
+	self := clusterRecord(u.options.Cluster, u.source.Incarnations())
+	return c.claim.History == h.id && isOneCluster(c.claim.writtenBy(), self)
+}
+
+// loadRivals reads the newest manifest of each history that is not a predecessor of the current one. One of them may be
+// this cluster's, even if its log also continues the current one.
+func (c *catalog) loadRivals(ctx context.Context) error {
+	current := c.find(c.claim.History)
+	for _, h := range c.all {
+		if current != nil && len(current.fulls) > 0 && slices.Contains(current.newest().Replaces, h.id) {
+			continue
+		}
+		if err := c.loadNewest(ctx, h); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (c *catalog) hasEncrypted(ctx context.Context) (bool, error) {
 	for _, h := range c.intact() {
 		end, err := c.loadHead(ctx, h)
-		if c.maySkip(h.id, err) {
+		if c.maySkip(h.id, err) || isUnreadableObject(err) {
 			end, err = h.newest().header, nil
 		}
 		if err != nil || end.Encrypted {
@@ -130,20 +210,23 @@ func (c *catalog) hasEncrypted(ctx context.Context) (bool, error) {
 // cluster that is bootstrapped or restored again has the same ID, but other incarnations. A clone has the same
 // incarnations too.
 func (u *Uploader) candidates(ctx context.Context, c *catalog) (own []candidate, err error) {
+	if err := c.loadRivals(ctx); err != nil {
+		return nil, err
+	}
 	self, addresses := clusterRecord(u.options.Cluster, u.source.Incarnations()), u.addresses
 	for _, h := range c.intact() {
-		if lineage.Compare(self, lineage.Record{Cluster: h.newest().Cluster}).IsOtherCluster() || h.unreadable != nil {
+		if lineage.Compare(self, lineage.Record{Cluster: h.newest().Cluster}).IsOtherCluster() {
 			continue
 		}
 		head, err := c.loadHead(ctx, h)
 		if c.maySkip(h.id, err) {
 			continue
 		}
-		if err != nil {
+		if err != nil && !isUnreadableObject(err) {
 			return nil, err
 		}
 		if h.isFrom(self, head) {
-			own = append(own, candidate{history: h, head: head.Last, encrypted: head.Encrypted})
+			own = append(own, candidate{history: h, head: head.Last, encrypted: head.Encrypted, endErr: err})
 		}
 	}
 	for i := range own {
@@ -180,19 +263,30 @@ func prefer(a, b bool) int {
 func (u *Uploader) resume(ctx context.Context, h *history, term raft.Term) (cursor, error) {
 	full := h.newest()
 	end, err := u.archive.contiguousEnd(ctx, h, full)
-	if err != nil {
+	if err != nil && !isUnreadableObject(err) {
 		return cursor{}, err
 	}
-	c := cursor{full: full.header, shipped: end.Last, key: end.Key}
+	c := cursor{full: full.header, manifest: full.name, shipped: end.Last, key: end.Key}
 	if !u.hasEntry(end.Last) && end.Last.Index < u.timeline.Last().Index {
 		c.gapEnd = end.Last.Index + 1 // nothing proves that this log continues the archived one
 	}
 	if end.Last.Index > full.Last.Index {
 		return c, nil
 	}
-	// Several full backups may have overtaken the log, on this leader or on earlier ones.
-	for i := len(h.fulls) - 1; i > 0; i-- {
-		from, next := h.fulls[i-1].Last, &h.fulls[i]
+	c, err = u.resumeOvertaken(ctx, h, term, c)
+	if isUnreadableObject(err) { // new backups do not need it
+		err = nil
+	}
+	return c, err
+}
+
+// resumeOvertaken moves the cursor back if full backups have overtaken the log, on this leader or on earlier ones.
+func (u *Uploader) resumeOvertaken(ctx context.Context, h *history, term raft.Term, c cursor) (_ cursor, err error) {
+	for i := len(h.fulls) - 1; h.fulls[i].Archived < h.fulls[i].Last.Index; {
+		if i, err = u.archive.fullBefore(ctx, h, i); err != nil || i < 0 {
+			return c, err
+		}
+		from, next := h.fulls[i].Last, &h.fulls[i+1]
 		if from.Index == next.Last.Index {
 			continue
 		}
@@ -209,91 +303,4 @@ func (u *Uploader) resume(ctx context.Context, h *history, term raft.Term) (curs
 		}
 	}
 	return c, nil
-}
-
-// newHistory returns the template for the manifests of a new history.
-func (u *Uploader) newHistory(c *catalog, reverted []candidate) header {
-	all, t := c.intact(), &u.ownership
-	earlier := []header{t.proposed}
-	if was, _ := u.snapshot(); was.term != 0 {
-		earlier = append(earlier, was.full)
-	}
-	for _, h := range earlier {
-		// Its manifests are not written or not listed yet, or were deleted.
-		if h.History != "" && !slices.Contains(all, c.find(h.History)) && !u.isTaken(c.records, h.History) {
-			return header{History: h.History, Started: h.Started, Replaces: h.Replaces, Named: h.Named}
-		}
-	}
-	h := header{
-		History: hexID(u.options.Rand()), Started: u.timeline.Now().UTC(), Replaces: u.predecessors(all, reverted),
-		Named: u.options.Origin.Kind == datadir.RestoredByName,
-	}
-	u.reportNewHistory(c, h, reverted)
-	t.proposed = h
-	return h
-}
-
-// reportNewHistory records in the log and the status why the leader continues none of its cluster's histories.
-func (u *Uploader) reportNewHistory(c *catalog, h header, own []candidate) {
-	log := u.options.Logger.With("history", h.History)
-	if len(own) == 0 {
-		log.Info("starting a new history in the archive", "replaces", h.Replaces)
-		return
-	}
-	kept := own[0]
-	log = log.With("kept-history", kept.id, "archived-index", uint64(kept.head.Index))
-	var descents []descent // decided once, because a compaction can change them
-	for _, o := range own {
-		descents = append(descents, u.evidenceFor(c.records, o).decideDescent(o.head))
-	}
-	if descents[0] == descentUnknown {
-		u.update(func() { u.status.Gaps++ })
-		log.Warn("failed to compare the log with the archive, because it was compacted; starting a new history")
-		return
-	}
-	// After a second revert to the same copy, the lost entries may be in an earlier history than the kept one. Such
-	// a history stays refuted, so without the exception a later move would count as another revert.
-	if slices.Contains(descents, descentRefuted) && !u.hasOnlyMoved(c, own, descents) {
-		u.update(func() { u.status.Reverts++ })
-	}
-	log.Warn("this cluster does not continue its history, so it was reverted, copied or moved; starting a new one")
-}
-
-// hasOnlyMoved reports whether the log continues a history that the cluster wrote at other addresses.
-func (u *Uploader) hasOnlyMoved(c *catalog, own []candidate, descents []descent) bool {
-	for i, o := range own {
-		if descents[i] == descentProven && c.isClaimed(o.id) && u.hasMoved(c.records, o.history) {
-			return true
-		}
-	}
-	return false
-}
-
-// predecessors returns the histories that a new one replaces: those from which this cluster was restored, recovered or
-// reverted, and all that have replaced those or were replaced by them. A cluster that was bootstrapped empty has none.
-func (u *Uploader) predecessors(all []*history, reverted []candidate) (ids []string) {
-	for _, h := range reverted {
-		ids = append(ids, h.id)
-	}
-	o, previousIDs, addresses := u.options.Origin, u.options.Former, u.addresses
-	if o.Kind == datadir.Migrated { // etcdutl and a second migration keep the cluster ID
-		previousIDs = append(slices.Clone(previousIDs), u.options.Cluster)
-	}
-	// A snapshot file does not say which cluster it is from, so the addresses have to identify it.
-	fromFile := o.History == 0 && (o.Kind == datadir.FromBackup || o.Kind == datadir.Migrated)
-	isKnown := func(id string) bool { return slices.Contains(ids, id) }
-	for n := -1; n < len(ids); {
-		n = len(ids)
-		for _, h := range all {
-			m := h.newest()
-			isSource := h.id == hexID(o.History) || fromFile && h.hadAnyOf(addresses)
-			isLinked := isKnown(h.id) || slices.ContainsFunc(m.Replaces, isKnown)
-			if isSource || isLinked || succeeds(previousIDs, m.Cluster) {
-				ids = append(append(ids, h.id), m.Replaces...)
-			}
-		}
-		slices.Sort(ids)
-		ids = slices.Compact(ids)
-	}
-	return ids
 }

@@ -4,17 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// followRounds is how many LogIntervals pass between two requests of a follower.
-const followRounds = 4
-
-// relocateRounds returns the number of LogIntervals for which a member trusts its cursor, and a leader its last audit.
-func (u *Uploader) relocateRounds() time.Duration {
+// checkRounds returns the number of LogIntervals between two audits, and two listings of the records.
+func (u *Uploader) checkRounds() time.Duration {
 	if u.options.Quiet {
 		return 150
 	}
@@ -52,12 +48,15 @@ func (u *Uploader) observeTerm() raft.Term {
 	return leads
 }
 
+// isStale reports whether a leader must locate its history again.
 func (u *Uploader) isStale() bool {
-	rounds := u.relocateRounds()
-	if u.Status().Conflict {
-		rounds = rivalRounds
+	if u.stale || u.isDoubted.Load() {
+		return true
 	}
-	return u.stale || u.since(u.locatedAt)/rounds >= u.options.LogInterval
+	if u.Status().Conflict {
+		return u.hasPassed(u.locatedAt, rivalRounds)
+	}
+	return u.archive.IsDir && u.hasPassed(u.locatedAt, u.checkRounds())
 }
 
 // lead uploads the entries that were applied before the call. It keeps polling during a long backlog, so that it can
@@ -91,33 +90,13 @@ func (u *Uploader) lead(ctx context.Context, term raft.Term) error {
 // refresh locates the history again, if the cursor may be outdated.
 func (u *Uploader) refresh(ctx context.Context, term raft.Term) error {
 	c, _ := u.snapshot()
-	relocate := c.term != term || u.isStale()
-	if c.term == term && (!u.options.Quiet || c.shipped.Index < u.timeline.Last().Index) {
-		news, err := u.poll(ctx)
-		relocate = relocate || news
-		if err != nil {
+	if c.term == term {
+		if err := u.poll(ctx, c.shipped.Index < u.timeline.Last().Index); err != nil || !u.isStale() {
 			return err
 		}
 	}
-	if !relocate {
-		return nil
-	}
+	u.isDoubted.Store(false)
 	return u.locate(ctx, term)
-}
-
-// poll responds to questions, and reports whether another process has written a record since the last locate.
-func (u *Uploader) poll(ctx context.Context) (changed bool, _ error) {
-	all, err := u.archive.listRecords(ctx)
-	if err != nil && !isMissing(err) {
-		return false, err
-	}
-	// If an earlier holder is back, the store was exchanged or reverted, and its history may end differently.
-	holder := all.holder(u.ownership.holds)
-	hasOtherHolder := holder.kind != "" && holder.writer != u.id
-	return hasOtherHolder || slices.ContainsFunc(all, func(r record) bool {
-		changesOwnership := r.kind != kindQuestion && r.kind != kindObjection && r.kind != kindReached
-		return r.writer != u.id && changesOwnership && !slices.Contains(u.ownership.seen, r)
-	}), u.sendObjections(ctx, all)
 }
 
 // ship uploads the entries up to applied. It starts no upload after limit.
@@ -198,35 +177,6 @@ func (u *Uploader) skip(ctx context.Context, c cursor, applied Point) error {
 
 // recordGap lets Verify distinguish an outage from deleted segments.
 func (u *Uploader) recordGap(ctx context.Context, history string, after, last raft.Index) error {
-	return u.archive.put(ctx, gapName(history, after, last), []byte(objectMagic))
-}
-
-// follow advances a follower's cursor, which lets it compact its log. It costs two requests while the leader makes
-// progress, and none while there is nothing to archive.
-func (u *Uploader) follow(ctx context.Context) error {
-	u.ownership = ownership{}
-	u.update(func() {
-		u.term, u.conflict, u.audited, u.served = 0, conflict{}, auditResult{}, u.requested
-		u.fullErr, u.auditErr, u.pruneErr = nil, nil, nil
-	})
-	c, _ := u.snapshot()
-	applied := u.timeline.Last()
-	// A later term at an earlier index: the cursor dates from before this member could know of a revert.
-	isAbandoned := applied.Term > c.shipped.Term && applied.Index <= c.shipped.Index
-	if c.full.Last.Index == 0 || u.isStale() || isAbandoned {
-		return u.locate(ctx, 0)
-	}
-	if c.shipped.Index >= applied.Index {
-		return nil
-	}
-	end, err := u.archive.contiguousEndFrom(ctx, c.full.History, c.shipped)
-	if err != nil {
-		return err
-	}
-	if end.Index == c.shipped.Index || !c.isRestorable() {
-		return u.locate(ctx, 0)
-	}
-	u.verify(end)
-	u.update(func() { u.shipped = end })
-	return nil
+	_, err := u.archive.put(ctx, gapName(history, after, last), []byte(objectMagic))
+	return err
 }

@@ -19,7 +19,7 @@ import (
 // history's holder, if it is running, responds with an objection record.
 
 const (
-	// pollMax is the longest time between two listings of the records by a leader.
+	// pollMax is the longest time between two polls of a leader.
 	pollMax = 2 * time.Second
 	// rivalRounds is the number of LogIntervals within which a rival renews its record. It counts as running for three
 	// times as long.
@@ -32,7 +32,9 @@ type ownership struct {
 	proposed header              // a new history, while its leader waits for an objection
 	asked    map[string]question // by history
 	holds    string              // the history for which it has written a record
-	seen     records             // the records at the last locate
+	seen     records             // the last listing
+	listings int                 // how many more polls list the records in any case
+	listedAt time.Time           // of the last periodic listing
 	reached  string              // the history whose end it has recorded since then
 }
 
@@ -65,12 +67,20 @@ func (u *Uploader) objectionTimeout() time.Duration {
 
 // write stores an ownership record of this process. Its timestamps increase monotonically, even if the clock does not.
 func (u *Uploader) write(ctx context.Context, r record, h header) error {
+	// Otherwise a store that accepts uploads, but fails their verification, would get another record at each step.
+	if u.hasFailedRecord {
+		if err, _ := u.tryWrite(ctx, recordDir); err != nil {
+			return err
+		}
+	}
 	if r.writer == 0 {
 		r.writer = u.id
 	}
 	u.recordedAt = max(u.recordedAt+1, u.timeline.Now().UnixMicro())
 	r.micros, h.Cluster, h.Member = u.recordedAt, u.options.Cluster, u.options.Member
-	return u.archive.putRecord(ctx, r, h)
+	err := u.archive.putRecord(ctx, r, h)
+	u.hasFailedRecord = err != nil
+	return err
 }
 
 func (u *Uploader) leader() leader {
@@ -114,6 +124,7 @@ func (u *Uploader) sendObjections(ctx context.Context, all records) error {
 		if err := u.write(ctx, r, header{}); err != nil {
 			return err
 		}
+		u.archive.signal(ctx) // only an asker that has stopped waiting needs it
 	}
 	return nil
 }
@@ -127,6 +138,9 @@ func (u *Uploader) askHolders(ctx context.Context, readAt time.Time, histories .
 		if !asked {
 			r := record{kind: kindQuestion, history: h.id, number: uint64(t.term)}
 			if err := u.write(ctx, r, header{}); err != nil {
+				return err
+			}
+			if err := u.archive.signal(ctx); err != nil {
 				return err
 			}
 			t.asked[h.id] = question{u.timeline.Now(), h.lastIndex()}
@@ -158,14 +172,17 @@ func (u *Uploader) acquire(ctx context.Context, c *catalog, readAt time.Time, m 
 			return conflict{}, err
 		}
 	}
-	if claims {
+	// A new claim would drop what an unreadable one says about the histories before it.
+	isEarlier := func(s claimEntry) bool { return !slices.Contains(c.claimed, s.History) }
+	if claims && (c.claimErr == nil || !slices.ContainsFunc(others, isEarlier)) {
 		claim := header{Incarnations: u.source.Incarnations(), Encrypted: u.archive.Encrypt != nil, Others: others}
-		claim.Ends = c.endsForClaim(ctx)
+		claim.Addresses, claim.Ends = u.addresses, c.endsForClaim(ctx)
 		r := record{kind: kindClaim, history: id, number: c.records.nextGeneration()}
 		if err := u.write(ctx, r, claim); err != nil {
 			return conflict{}, err
 		}
-		c.claimed, c.claim = []string{id}, claim
+		u.archive.signal(ctx) // without it, other leaders notice the claim later
+		c.claimed, c.claim, c.claimErr = []string{id}, claim, nil
 	}
 	found, err := u.conflictIn(ctx, c, id)
 	if err != nil {
@@ -227,9 +244,12 @@ func (u *Uploader) previous(ctx context.Context, c *catalog, id string) (found [
 // isOwn reports whether a history is a twin of m's, or one of the same cluster that has lost its manifests.
 func (c *catalog) isOwn(ctx context.Context, h *history, m *header) (bool, error) {
 	if len(h.fulls) == 0 { // without an intact claim either, nothing shows that it is foreign
-		return c.claim.History != h.id || c.claim.isTwinOf(m), nil
+		return c.claimErr == nil && (c.claim.History != h.id || c.claim.isTwinOf(m)), nil
 	}
 	end, err := c.loadHead(ctx, h)
+	if isUnreadableObject(err) {
+		return false, nil
+	}
 	return h.newest().isTwinOf(m) && h.isFrom(m.writtenBy(), end), err
 }
 
@@ -240,23 +260,33 @@ func (u *Uploader) takeoverOf(ctx context.Context, c *catalog, h *history, m hea
 		return t, nil
 	}
 	isStarting := u.ownership.holds != m.History && m.Last.Index == 0
+	q, asked := u.ownership.asked[h.id]
+	if h.isUnreadable() { // it counts as reverted, and only its claim says where it was written
+		t.succeeds = isStarting && slices.Contains(m.Replaces, h.id)
+		t.copied, t.here = true, u.hasClaimed(c, h) && sharesAny(c.claim.Addresses, u.addresses)
+		err = c.loadLog(ctx, h, &object{header: header{Last: position{Point: Point{Index: h.lastFull}}}})
+		t.grew = asked && h.lastIndex() > q.last
+		return t, err
+	}
 	t.succeeds = isStarting && len(h.fulls) > 0 && slices.Contains(m.Replaces, h.id)
 	t.own, err = c.isOwn(ctx, h, &m)
 	if err != nil || t.own || !t.succeeds {
 		return t, err
 	}
 	end, err := c.loadHead(ctx, h)
-	if err != nil {
+	isEndKnown := err == nil
+	if !isEndKnown && (!isUnreadableObject(err) || c.maySkip(h.id, err)) {
 		return t, err
 	}
 	o := u.options.Origin
-	q, asked := u.ownership.asked[h.id]
 	source := c.find(hexID(o.History))
 	t.copied = h.isFrom(m.writtenBy(), end)
-	t.continues = t.copied && u.continues(c.records, candidate{history: h, head: end.Last})
+	t.continues = t.copied && isEndKnown && u.continues(c.records, candidate{history: h, head: end.Last})
 	t.grew = asked && h.lastIndex() > q.last
 	t.recovered = o.Kind == datadir.Recovered
-	t.loss = decideLoss(o, u.options.Former, h.id, h.newest().Cluster, end.Last)
+	if t.loss = lineage.LossPossible; isEndKnown {
+		t.loss = decideLoss(o, u.options.Former, h.id, h.newest().Cluster, end.Last)
+	}
 	t.here = h.hadAnyOf(u.addresses)
 	t.sourceHere = source != nil && source.hadAnyOf(u.addresses)
 	return t, nil
@@ -271,8 +301,9 @@ func (u *Uploader) conflictIn(ctx context.Context, c *catalog, id string) (confl
 	found = slices.DeleteFunc(slices.Clone(found), func(h *history) bool { return h.id == id })
 	//mutant:false archive-conflict-not-reported
 	if len(found) > 0 || !c.isClaimed(id) {
-		return conflict{fmt.Errorf("a restore would not take this cluster's history %s by default, because of "+
-			"history %s%s: promote the right one", id, joinIDs(found), u.lostIn(ctx, c, found)), true}, nil
+		err := fmt.Errorf("a restore would not take this cluster's history %s by default, because of history %s%s: "+
+			"promote the right one", id, joinIDs(found), u.lostIn(ctx, c, found))
+		return conflict{errors.Join(err, c.claimErr), true}, nil
 	}
 	for _, r := range c.records {
 		isRival := r.kind == kindRival && r.history != id && r == c.records.holder(r.history)
@@ -291,7 +322,7 @@ func (u *Uploader) lostIn(ctx context.Context, c *catalog, others []*history) st
 	}
 	const unchecked = ", which is unreadable, and may have writes that the recovery has lost"
 	for _, h := range others {
-		if h.unreadable != nil {
+		if c.loadNewest(ctx, h) != nil || h.isUnreadable() {
 			return unchecked
 		}
 		if len(h.fulls) == 0 || !succeeds(u.options.Former, h.newest().Cluster) {
@@ -327,6 +358,9 @@ func (u *Uploader) hold(ctx context.Context, all records, id string, displaced b
 		return err
 	}
 	u.ownership.holds = id
+	if displaced {
+		u.archive.signal(ctx) // as for a claim
+	}
 	for _, old := range all {
 		if !u.leader().supersedes(old, id) {
 			continue

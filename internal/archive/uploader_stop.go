@@ -33,9 +33,13 @@ var (
 func (u *Uploader) Finish(ctx context.Context) error {
 	u.observeTerm()
 	c, _ := u.snapshot()
+	if c.term == 0 && c.isRestorable() && !u.stale && c.shipped.Index == u.timeline.Last().Index && !u.isAbandoned(c) {
+		return nil
+	}
 	if c.term == 0 {
 		u.stale = u.stale || c.shipped.Index < u.timeline.Last().Index // only locate checks the encryption
-		if err := u.follow(ctx); err != nil {
+		u.stepDown()
+		if err := u.followStore(ctx); err != nil {
 			return err
 		}
 		c, _ = u.snapshot()

@@ -14,7 +14,7 @@ const problemsMax = 20
 // Verify checks the checksums of all full backups, and of the segments after the oldest one of each history. A gap that
 // no uploader has recorded is an error too. progress may be nil.
 func (a *Archive) Verify(ctx context.Context, progress func(objects int)) (objects int, err error) {
-	c, err := a.read(ctx, "")
+	c, err := a.readAll(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -27,7 +27,7 @@ func (a *Archive) Verify(ctx context.Context, progress func(objects int)) (objec
 			progress(objects)
 		}
 	}
-	var problems []error
+	problems := []error{c.claimErr}
 	for _, h := range c.all {
 		problems = append(problems, h.corrupt, h.unreadable)
 		if len(h.fulls) > 0 {
@@ -47,7 +47,7 @@ func (a *Archive) verifyHistory(ctx context.Context, h *history, count func()) e
 		if err != nil && !a.isPruned(ctx, full) {
 			problems = append(problems, err)
 		}
-		return err == nil || errors.Is(err, ErrCorrupt) && len(problems) < problemsMax
+		return err == nil || isLost(err) && len(problems) < problemsMax
 	}
 	for i, full := range h.fulls {
 		count()
@@ -78,8 +78,7 @@ func (a *Archive) checkGap(ctx context.Context, h *history, full, next *object) 
 	_, end := chain(h.segments, full.Last.Index)
 	// Without a later segment, the log upload may not have caught up with the full backup yet.
 	lost := next.Archived > end || slices.ContainsFunc(h.segments, func(s segmentName) bool { return s.first > end })
-	restartsLog := next.Reason == reasonFirst || next.Reason == reasonGap || next.Reason == reasonRepair
-	explained := !next.Recorded || restartsLog
+	explained := !next.Recorded || next.restartsLog()
 	if end >= next.Last.Index || explained || !lost {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
@@ -36,4 +37,6 @@ type Config struct {
 	Progress        func(host.Progress) // may be nil
 	// OnPeer is called when a peer is down, and with a nil error when it is back.
 	OnPeer func(raft.NodeID, error)
+	// Archived responds to the peers' query of that name.
+	Archived func(raft.GroupID, peerquery.ArchivedQuery) peerquery.Archived
 }

@@ -72,6 +72,10 @@ func (p responder) NextGroup(member raft.NodeID, after raft.GroupID) peerquery.G
 	return peerquery.Group(discovery.Next(p.Host.Groups(), HostsGroup, member, after))
 }
 
+func (p responder) Archived(group raft.GroupID, q peerquery.ArchivedQuery) peerquery.Archived {
+	return p.config.Archived(group, q)
+}
+
 func (p responder) Migration() (_ lineage.Migration, isMigrated bool) {
 	s, _ := datadir.Inspect(p.config.FS, p.config.Dir)
 	return s.Record().Migration, s.BlocksEtcd

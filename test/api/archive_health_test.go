@@ -265,3 +265,17 @@ func TestLostEndFailsTheRestore(t *testing.T) {
 		}
 	})
 }
+
+// TestFollowersAskTheLeader: they stay current without listings.
+func TestFollowersAskTheLeader(t *testing.T) {
+	withArchive(t, 3, balsa.Archive{}, func(t *testing.T, a *archived) {
+		a.write(40)
+		before := a.bucket.listings.Load()
+		a.write(120)
+		time.Sleep(10 * time.Second)
+		s := a.Follower().Node().Status().Archive
+		if n := a.bucket.listings.Load() - before; n > 0 || s.Index != a.writes[159].Index || s.Checking {
+			t.Errorf("after %d listings, a follower has %+v", n, s)
+		}
+	})
+}

@@ -14,6 +14,7 @@ import (
 // bucket is an ObjectStore in memory.
 type bucket struct {
 	objects               sync.Map
+	listings              atomic.Int64
 	down, hung            atomic.Bool
 	denyDeletes, denyFull atomic.Bool // denyFull rejects the parts of full backups
 }
@@ -49,6 +50,7 @@ func (b *bucket) Get(ctx context.Context, name string) ([]byte, error) {
 }
 
 func (b *bucket) List(ctx context.Context, prefix, _ string) ([]string, error) {
+	b.listings.Add(1)
 	return b.names(prefix), b.request(ctx)
 }
 

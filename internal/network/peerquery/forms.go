@@ -28,6 +28,7 @@ const (
 	originForm    = "+origin" // a response holds only two numbers, so a Migration takes two queries
 	revisionForm  = "+origin.revision"
 	restoreForm   = "+restore"
+	archivedForm  = "+archived:%x.%x.%x"
 	logForm       = "+log"
 	streamsForm   = wire.AboutConversations
 	streamForm    = "+group:" // + group; it follows streamsForm
@@ -81,6 +82,9 @@ func Serve(r Responder, form string) (member raft.NodeID, incarnation uint64, la
 	if member, after, is := parseNextGroup(form); is {
 		g := r.NextGroup(member, after)
 		return memberIf(g.Group != 0, member), uint64(g.LearnerAt), raft.Index(g.Group)
+	}
+	if group, q, is := parseArchived(form); is {
+		return serveArchived(r.Archived(group, q))
 	}
 	return r.FindAddress(form).fields()
 }
@@ -189,6 +193,28 @@ func (p Peer) NextGroup(cluster uint64, member raft.NodeID, after raft.GroupID) 
 func parseNextGroup(form string) (member raft.NodeID, after raft.GroupID, ok bool) {
 	_, err := fmt.Sscanf(form, nextGroupForm, (*uint64)(&member), (*uint64)(&after))
 	return member, after, err == nil
+}
+
+// The member field of the response to Archived has these flags, above 32 bits of checksum.
+const hasProgress, deletesObjects raft.NodeID = 1 << 32, 1 << 33
+
+// Archived asks the leader of a group how far it has archived the log. Any other member returns zero, as does 0.5.0.
+func (p Peer) Archived(cluster uint64, group raft.GroupID, q ArchivedQuery) Archived {
+	a, _ := p(fmt.Sprintf(archivedForm, uint64(group), q.History, q.FullMicros))
+	if a.ClusterID != cluster || a.Member&hasProgress == 0 {
+		return Archived{}
+	}
+	return Archived{a.At, uint32(a.Member), a.Incarnation, a.Member&deletesObjects != 0}
+}
+
+func parseArchived(form string) (group raft.GroupID, q ArchivedQuery, ok bool) {
+	_, err := fmt.Sscanf(form, archivedForm, (*uint64)(&group), &q.History, &q.FullMicros)
+	return group, q, err == nil
+}
+
+func serveArchived(a Archived) (raft.NodeID, uint64, raft.Index) {
+	flags := memberIf(a.Index != 0, hasProgress) | memberIf(a.Deletes, deletesObjects)
+	return flags | raft.NodeID(a.Sum), a.Writer, a.Index
 }
 
 // Migration returns where the peer's cluster continues etcd's history, if it knows that. isMigrated is false unless its

@@ -63,6 +63,7 @@ type Responder interface {
 	HasEntries(raft.GroupID) bool
 	Replace(Replace) Replacement
 	NextGroup(member raft.NodeID, after raft.GroupID) Group
+	Archived(raft.GroupID, ArchivedQuery) Archived
 	Migration() (_ lineage.Migration, isMigrated bool)
 }
 
@@ -96,6 +97,20 @@ func (s ReplacementState) HasQuorum() bool { return s > NoLeader }
 type Group struct {
 	Group     raft.GroupID // zero if there is none
 	LearnerAt raft.Index   // the index of its configuration, if the member is a learner
+}
+
+// ArchivedQuery is as archive.ProgressQuery.
+type ArchivedQuery struct {
+	History    uint64
+	FullMicros int64
+}
+
+// Archived is as archive.Progress.
+type Archived struct {
+	Index   raft.Index
+	Sum     uint32
+	Writer  uint64
+	Deletes bool
 }
 
 // Restore is the state of a server that waits for an automatic restore.

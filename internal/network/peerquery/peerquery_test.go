@@ -39,6 +39,10 @@ func (member) NextGroup(id raft.NodeID, after raft.GroupID) Group {
 	return map[bool]Group{true: {0xb, 5}}[id == 0xa && after < 0xb]
 }
 
+func (member) Archived(g raft.GroupID, q ArchivedQuery) Archived {
+	return map[bool]Archived{true: {4, 5, 6, true}}[g == 0xb && q == ArchivedQuery{2, 3}]
+}
+
 func (member) Migration() (lineage.Migration, bool) {
 	return lineage.Migration{Index: 4, Term: 5, Revision: 6}, true
 }
@@ -87,6 +91,9 @@ func TestReleasedForms(t *testing.T) {
 		{"&a.b 0 0 0;", "{0 0}", "{0 0}", func(p Peer) string { return show(p.NextGroup(cluster, 0xa, 0xb)) }},
 		{"+origin 1 5 4;+origin.revision 1 6 4;", "{4 5 6} true", "{0 0 0} false", func(p Peer) string {
 			return show(p.Migration())
+		}},
+		{"+archived:b.2.3 300000005 6 4;", "{4 5 6 true}", "{0 0 0 false}", func(p Peer) string {
+			return show(p.Archived(cluster, 0xb, ArchivedQuery{2, 3}))
 		}},
 		{"+restore 0 0 7;", "{0 0 0} false", "{0 0 0} false", func(p Peer) string { return show(p.Restore()) }},
 	} {

@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"slices"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/archive"
 )
 
 var realURL = flag.String("archive", "", "URL of a scratch archive for TestRealStore")
@@ -48,6 +50,7 @@ func TestRealStore(t *testing.T) {
 	expect(dir, names)
 	expect(names[3], names[4:])
 	expect(dir+"1", names[1000:])
+	checkBucket(t, Objects(a), dir, names)
 	for i, name := range names {
 		if check(s.Delete(ctx, name)); i == 1005 { // a versioned bucket now has a page of delete markers
 			expect(dir, names[i+1:])
@@ -58,4 +61,25 @@ func TestRealStore(t *testing.T) {
 		t.Errorf("get a deleted object: %v", err)
 	}
 	expect(dir, nil)
+}
+
+// checkBucket only logs what a store may lack, because backups then just cost more. It may delete the first objects.
+func checkBucket(t *testing.T, a *archive.Archive, dir string, names []string) {
+	ctx, b := t.Context(), a.Bucket
+	if found, missing := b.Head(ctx, names[0]), b.Head(ctx, dir+"x"); found != nil || !errors.Is(missing, fs.ErrNotExist) {
+		t.Errorf("head: %v, and %v for a missing object", found, missing)
+	}
+	first, err := b.ListFirst(ctx, dir, names[3], 2)
+	if slices.Sort(first); len(first) < 2 || !slices.Equal(first[:2], names[4:6]) {
+		t.Errorf("the first names are %q: %v", first, err)
+	}
+	listed, _ := archive.ListVersions(ctx, a.Store, dir, dir)
+	got, _ := b.GetVersion(ctx, names[0])
+	peeked, err := b.Peek(ctx, names[0])
+	t.Logf("versions: listed %q, downloaded %q, peeked %q (%v)", listed[names[0]], got.Version, peeked, err)
+	if err := b.DeleteAll(ctx, names[:2]); err != nil {
+		t.Log("no batch deletion:", err)
+	} else if b.Head(ctx, names[1]) == nil {
+		t.Error("the batch deletion has left an object")
+	}
 }

@@ -48,16 +48,21 @@ func (s *s3Store) Put(ctx context.Context, name string, data []byte) error {
 }
 
 func (s *s3Store) Get(ctx context.Context, name string) ([]byte, error) {
+	object, err := s.GetVersion(ctx, name)
+	return object.Data, err
+}
+
+func (s *s3Store) GetVersion(ctx context.Context, name string) (none archive.Versioned, _ error) {
 	r, err := s.client.do(ctx, s3Request{method: http.MethodGet, key: s.prefix + name})
 	switch {
 	case err != nil:
-		return nil, s.wrap(ctx, "get", name, err)
+		return none, s.wrap(ctx, "get", name, err)
 	case r.isObject():
-		return r.body, nil
+		return archive.Versioned{Data: r.body, Version: r.version()}, nil
 	case r.isNoSuchKey():
-		return nil, fmt.Errorf("get %s: %w", s.url(name), fs.ErrNotExist)
+		return none, fmt.Errorf("get %s: %w", s.url(name), fs.ErrNotExist)
 	}
-	return nil, s.wrap(ctx, "get", name, r.failure())
+	return none, s.wrap(ctx, "get", name, r.failure())
 }
 
 func (s *s3Store) List(ctx context.Context, prefix, after string) ([]string, error) {

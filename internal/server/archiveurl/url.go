@@ -73,9 +73,13 @@ func Open(url string, o Options) (*balsa.Archive, error) {
 	a, s := &balsa.Archive{}, store{zstdCodec: newZstdCodec()}
 	s.URL, s.History, s.Listed = cmp.Or(l.dir, strings.TrimSpace(url)), o.History, o.Listed
 	if l.dir != "" {
-		s.ObjectStore = balsa.DirStore(l.dir)
-	} else if s.ObjectStore, err = openS3(l.s3, o); err != nil {
-		return nil, err
+		s.ObjectStore, s.IsDir = balsa.DirStore(l.dir), true
+	} else {
+		bucket, err := openS3(l.s3, o)
+		if err != nil {
+			return nil, err
+		}
+		s.ObjectStore, s.Bucket = bucket, &s3Bucket{s3Store: bucket}
 	}
 	if a.Encrypt, s.KeyID, err = encrypter(o.Recipients); err != nil {
 		return nil, err

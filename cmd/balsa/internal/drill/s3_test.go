@@ -65,6 +65,12 @@ func (s *s3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var status int
 	var response []byte
 	s.with(func() { status, response = s.respond(r, body, ip, fault) })
+	if status == http.StatusOK && fault != webPage && r.URL.Path != bucketPath {
+		w.Header().Set("ETag", fmt.Sprintf(`"%x"`, md5.Sum(response)))
+		if r.Header.Get("Range") == "bytes=0-0" && len(response) > 0 {
+			status, response = http.StatusPartialContent, response[:1]
+		}
+	}
 	w.Header().Set("Content-Type", "application/xml")
 	w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
 	w.Header().Set("Content-Length", fmt.Sprint(len(response)))
@@ -115,7 +121,7 @@ func (s *s3) lastHistory(hosts []*host) string {
 // historyOf returns the history of a log segment or a manifest, or "".
 func historyOf(key string) string {
 	for _, prefix := range []string{"prod/log/", "prod/full/"} {
-		if rest, ok := strings.CutPrefix(key, prefix); ok {
+		if rest, ok := strings.CutPrefix(key, prefix); ok && !strings.HasSuffix(key, "-trial") {
 			return rest[:16]
 		}
 	}

@@ -79,7 +79,7 @@ func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags,
 	if err != nil {
 		return err
 	}
-	restorer := archive.Restorer{History: target.History, OwnBump: cmd.Flags().Changed("bump-revision")}
+	restorer := archive.Restorer{HasTarget: true, History: target.History, OwnBump: cmd.Flags().Changed("bump-revision")}
 	if !r.drill {
 		restorer.Addresses = restore.Addresses(m.config)
 	}

@@ -1,81 +1,87 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 )
 
 const (
-	// rangesCacheTime bounds the requests that an open console causes at the object store.
-	rangesCacheTime = time.Minute
-	rangesRetryTime = 10 * time.Second // after a failure, or a newer full backup
-	rangesTimeout   = time.Minute
+	startCacheTime = time.Minute      // after that, one request checks that it has not been pruned
+	startRetryTime = 10 * time.Second // after a failure, or a newer full backup
+	startTimeout   = 2 * time.Minute
 )
 
-// archiveRanges caches the archive's restorable ranges. It lists them on demand, and in the background: a diagnosis
-// must not wait for an object store.
+// archiveRanges caches the start of the archive's newest range. It finds it on demand, and in the background: a
+// diagnosis must not wait for an object store.
 type archiveRanges struct {
-	wanted, listing atomic.Bool
-	last            atomic.Pointer[rangeListing]
+	listing atomic.Bool
+	wanted  atomic.Pointer[fullBackup]
+	last    atomic.Pointer[rangeStart]
 }
 
-type rangeListing struct {
-	at     time.Time
-	ranges []balsa.ArchiveRange
+type fullBackup struct {
+	history string
+	micros  int64
+}
+
+// rangeStart is the start of the range that has a full backup, or zero.
+type rangeStart struct {
+	archive.RangeStart
+	of        fullBackup
+	checkedAt time.Time
 }
 
 // OldestRestorable returns the start of the range that has b's last full backup, or zero if that is not known yet.
-func (s *Manager) OldestRestorable(b *diagnosis.BackupState) time.Time {
+func (s *Manager) OldestRestorable(b *diagnosis.BackupState) (oldest time.Time) {
 	if b.LastFull.IsZero() {
 		return time.Time{}
 	}
-	last := s.ranges.last.Load()
-	oldest, ageMax := last.oldest(b), rangesCacheTime
-	if oldest.IsZero() {
-		ageMax = rangesRetryTime
+	full, last := fullBackup{b.History, b.LastFull.UnixMicro()}, cmp.Or(s.ranges.last.Load(), &rangeStart{})
+	age, ageMax := time.Since(last.checkedAt), startRetryTime
+	if last.isKnownFor(full) && age < 2*startCacheTime { // otherwise its backups may have been pruned
+		oldest, ageMax = last.Time, startCacheTime
 	}
-	if last == nil || time.Since(last.at) > ageMax {
-		s.ranges.wanted.Store(true)
+	if age > ageMax {
+		s.ranges.wanted.Store(&full)
 	}
 	return oldest
 }
 
-func (l *rangeListing) oldest(b *diagnosis.BackupState) time.Time {
-	if l == nil || time.Since(l.at) > rangesCacheTime+rangesTimeout { // its backups may have been pruned
-		return time.Time{}
-	}
-	for _, r := range l.ranges {
-		for _, full := range r.Full {
-			// A gap may separate any other range from b.Newest.
-			if r.History == b.History && full.Time.Equal(b.LastFull) {
-				return r.From.Time
-			}
-		}
-	}
-	return time.Time{}
+func (r *rangeStart) isKnownFor(full fullBackup) bool {
+	return r != nil && r.of == full && !r.Time.IsZero()
 }
 
 // refresh starts a listing if one is wanted. A shutdown cancels it but does not wait, because a mount may hang.
-func (a *archiveRanges) refresh(ctx context.Context, archive *balsa.Archive) {
-	if archive == nil || a.listing.Load() || !a.wanted.Load() {
+func (a *archiveRanges) refresh(ctx context.Context, settings *balsa.Archive) {
+	full := a.wanted.Load()
+	if settings == nil || full == nil || a.listing.Swap(true) {
 		return
 	}
-	a.listing.Store(true)
 	go func() {
-		ctx, cancel := context.WithTimeout(ctx, rangesTimeout)
+		ctx, cancel := context.WithTimeout(ctx, startTimeout)
 		defer cancel()
-		ranges, err := archive.Ranges(ctx, 0)
-		if err != nil { // the uploader reports what is wrong with the archive
-			ranges = nil
-		}
-		a.last.Store(&rangeListing{time.Now(), ranges})
-		a.wanted.Store(false)
+		start := a.find(ctx, archive.New(settings.Store, nil, nil), *full)
+		a.last.Store(&rangeStart{start, *full, time.Now()})
+		a.wanted.Store(nil)
 		a.listing.Store(false)
 	}()
+}
+
+func (a *archiveRanges) find(ctx context.Context, objects *archive.Archive, full fullBackup) archive.RangeStart {
+	if last := a.last.Load(); last.isKnownFor(full) && !objects.IsDir && objects.Has(ctx, last.RangeStart) {
+		return last.RangeStart
+	}
+	start, err := objects.StartOf(ctx, full.history, time.UnixMicro(full.micros))
+	if err != nil { // the uploader reports what is wrong with the archive
+		return archive.RangeStart{}
+	}
+	return start
 }
 
 // RefreshRanges starts the listing that OldestRestorable has asked for, if any.

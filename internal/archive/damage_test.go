@@ -1,0 +1,293 @@
+package archive
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+var objectFaults = map[string]error{"cold": fs.ErrPermission, "stalled": ErrStalled, "failing": ErrBusy}
+
+func (c *cluster) failDownloads(err error, names ...string) {
+	c.store.setFault(func(_ int, method, name string) error {
+		if method == "GET" && slices.Contains(names, name) {
+			return err
+		}
+		return nil
+	})
+}
+
+// fill makes three full backups, each followed by three segments.
+func (c *cluster) fill() {
+	c.start()
+	for i := range 3 {
+		if i > 0 {
+			c.takeFull()
+		}
+		c.write(6)
+	}
+	c.wait(10 * time.Second)
+}
+
+// revert stops the cluster, and replaces its last entry.
+func (c *cluster) revert() {
+	c.kill()
+	c.fork = c.applied
+}
+
+var events = map[string]func(*cluster){
+	"running":  func(*cluster) {},
+	"election": func(c *cluster) { c.term.Add(1); c.leader.Store(1) },
+	"restart":  func(c *cluster) { c.kill(); c.start() },
+}
+
+func withEachFault(t *testing.T, name string, test func(*testing.T, *cluster, error, func(*cluster))) {
+	for fault, err := range objectFaults {
+		for during, event := range events {
+			t.Run(fmt.Sprint(name, "/", fault, "/", during), func(t *testing.T) {
+				withCluster(t, func(t *testing.T, c *cluster) { test(t, c, err, event) })
+			})
+		}
+	}
+}
+
+// TestUnneededObjects fails everything that the newest point does not need at once. Nothing may even be delayed.
+func TestUnneededObjects(t *testing.T) {
+	withEachFault(t, "all", func(t *testing.T, c *cluster, err error, event func(*cluster)) {
+		c.fill()
+		c.revert()
+		c.fill()
+		id, claims := c.status(0).History, c.store.with("owner/current")
+		claims = slices.DeleteFunc(claims, func(name string) bool { return !strings.Contains(name, id) })
+		needed := slices.Concat(c.store.with(fullDir + id)[2:], c.store.with(dataDir(id))[2:],
+			c.store.with(logDir(id))[6:], claims)
+		isNeeded := func(name string) bool { return slices.Contains(needed, name) }
+		c.failDownloads(err, slices.DeleteFunc(c.store.with(""), isNeeded)...)
+		event(c)
+		for range 2 {
+			c.write(1)
+			c.expectHealthy()
+			c.wait(3 * time.Minute)
+		}
+		if s := c.status(int(c.leader.Load())); s.History != id || s.Failures > 0 {
+			t.Errorf("the status is %+v", s)
+		}
+	})
+}
+
+// TestAnyObjectFails: whichever it is, backups continue, and the newest point can be restored again within minutes.
+func TestAnyObjectFails(t *testing.T) {
+	for prefix, count := range map[string]int{fullDir: 3, partsDir: 3, logsDir: 9, recordDir: 4} {
+		for i := range count {
+			withEachFault(t, fmt.Sprint(prefix, i), func(t *testing.T, c *cluster, err error, event func(*cluster)) {
+				c.fill()
+				names := c.store.with(prefix)
+				if len(names) != count {
+					t.Fatal(names)
+				}
+				c.failDownloads(err, names[i])
+				event(c)
+				c.wait(4 * time.Minute)
+				c.write(1)
+				c.expectHealthy()
+			})
+		}
+	}
+}
+
+func TestOnlyManifestFails(t *testing.T) {
+	withEachFault(t, "only", func(t *testing.T, c *cluster, err error, event func(*cluster)) {
+		c.start()
+		c.write(6)
+		c.failDownloads(err, c.store.with(fullDir)...)
+		event(c)
+		c.wait(4 * time.Minute)
+		c.write(1)
+		c.expectHealthy()
+	})
+}
+
+// TestRestoreAroundAFailingObject restores each entry without each object. It must never restore another entry, and may
+// fail only if no full backup and no log after it are left.
+func TestRestoreAroundAFailingObject(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.fill()
+		c.kill()
+		id := c.status(0).History
+		for _, fault := range objectFaults {
+			for _, name := range c.store.with("") {
+				c.failDownloads(fault, name)
+				for i := raft.Index(0); i <= c.applied; i++ {
+					want := map[bool]raft.Index{true: i, false: c.applied}[i > 0]
+					base := min(want-(want-1)%6, 13)
+					isNeeded := base == 1 && (name == c.store.with(fullDir)[0] || name == c.store.with(partsDir)[0])
+					for _, s := range parseSegments(id, []string{name}) {
+						isNeeded = s.last > base && s.first <= want
+					}
+					got, err := c.restore(Target{Index: i})
+					if isNeeded && !errors.Is(err, fault) || !isNeeded && got != want {
+						t.Fatalf("with %s (%v), a restore to %d reaches %d: %v", name, fault, i, got, err)
+					}
+				}
+			}
+		}
+	})
+}
+
+// TestRevertBehindUnreadableEnd: the history must not get other entries at the indexes that the leader cannot read.
+func TestRevertBehindUnreadableEnd(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.fill()
+		c.revert()
+		id, log := c.status(0).History, c.store.with(logsDir)
+		c.failDownloads(fs.ErrPermission, log[len(log)-1])
+		c.start()
+		c.write(2)
+		if c.expectHealthy(); !slices.Equal(c.store.with(logDir(id)), log) {
+			t.Errorf("the old history has changed to %q", c.store.with(logDir(id)))
+		}
+	})
+}
+
+// TestOutageIsolatesNothing: the history continues after an outage of any length, even if only downloads fail.
+func TestOutageIsolatesNothing(t *testing.T) {
+	for _, length := range []time.Duration{5, 30, 65, 200} {
+		withEachFault(t, fmt.Sprint(int(length)), func(t *testing.T, c *cluster, err error, event func(*cluster)) {
+			c.fill()
+			c.store.setFault(func(_ int, method, _ string) error { return map[string]error{"GET": err}[method] })
+			event(c)
+			c.write(int(length))
+			c.store.setFault(nil)
+			c.wait(2 * time.Minute)
+			c.expectHealthy()
+			if ranges, err := c.open(operator).Ranges(t.Context()); len(ranges) != 1 {
+				t.Errorf("the ranges are %+v: %v", ranges, err)
+			}
+		})
+	}
+}
+
+// TestDamageIsFound has the times of docs/guarantees.md.
+func TestDamageIsFound(t *testing.T) {
+	for _, test := range []struct {
+		seconds, position int
+		dir               string
+		within            time.Duration
+	}{
+		{190, 50, logsDir, 2 * time.Minute}, {1990, 0, logsDir, 2 * time.Minute}, {1990, 0, partsDir, 2 * time.Minute},
+		{1990, 0, fullDir, 2 * time.Minute}, {1990, 900, logsDir, 20 * time.Minute}, {7000, 3400, logsDir, time.Hour},
+	} {
+		for _, isDeleted := range []bool{false, true} {
+			withCluster(t, func(t *testing.T, c *cluster) {
+				c.start()
+				c.write(test.seconds)
+				name, store := c.store.with(test.dir)[test.position], account{c.store, operator}
+				if store.Put(t.Context(), name, []byte("garbage")); isDeleted {
+					store.Delete(t.Context(), name)
+				}
+				if _, err := c.restore(Target{}); err == nil {
+					t.Fatalf("%s is not needed", name)
+				}
+				c.wait(test.within + 10*time.Second)
+				c.expectHealthy()
+			})
+		}
+	}
+}
+
+// TestCloneOfIdleCluster starts when the original no longer lists the records at each poll.
+func TestCloneOfIdleCluster(t *testing.T) {
+	for _, deniesMissing := range []bool{false, true} {
+		withCluster(t, func(t *testing.T, c *cluster) {
+			c.store.setFault(func(_ int, method, name string) error {
+				if deniesMissing && method == "HEAD" && c.store.objects[name].Data == nil {
+					return fs.ErrPermission
+				}
+				return nil
+			})
+			c.fill()
+			clone := &cluster{t: t, store: c.store, applied: c.applied, fork: c.applied + 1}
+			clone.term.Store(1)
+			defer clone.kill()
+			clone.start()
+			own, other := c.status(0), clone.status(0)
+			if own.History == other.History || !own.Conflict || own.Newest.IsZero() || !other.Newest.IsZero() {
+				t.Errorf("the original has %+v, and its clone %+v", own, other)
+			}
+		})
+	}
+}
+
+// TestTrial takes one permission from one member of an idle cluster.
+func TestTrial(t *testing.T) {
+	forAll(func(choice *choices) {
+		member, denied, atStart := oneOf(choice, 0, 2), oneOf(choice, "PUT", "GET", "LIST", "DELETE"), choice.flag()
+		if member == 0 && (atStart || denied == "DELETE") { // its first upload and its pruning report those
+			return
+		}
+		withCluster(t, func(t *testing.T, c *cluster) {
+			if !atStart {
+				c.start()
+			}
+			c.store.setFault(func(user int, method, _ string) error {
+				return map[bool]error{true: fs.ErrPermission}[user == member && method == denied]
+			})
+			if atStart {
+				c.start()
+			} else {
+				c.wait(16 * time.Minute)
+			}
+			if c.status(member).Error == "" || c.status(1).Error != "" {
+				t.Errorf("without %s, member %d has %+v, and another %+v", denied, member, c.status(member), c.status(1))
+			}
+			c.store.setFault(nil)
+			c.wait(2 * time.Minute)
+			c.expectHealthy()
+		})
+	})
+}
+
+func TestWriteOnceBucket(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.store.setFault(func(_ int, method, name string) error {
+			isOverwrite := method == "PUT" && c.store.objects[name].Data != nil
+			return map[bool]error{true: fs.ErrPermission}[isOverwrite || method == "DELETE"]
+		})
+		c.fill()
+		c.kill()
+		c.fill()
+		c.wait(20 * time.Minute)
+		c.expectHealthy()
+	})
+}
+
+func TestUnverifiedUploadsLeaveNoRecords(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.store.setFault(func(_ int, method, _ string) error { return map[string]error{"GET": fs.ErrPermission}[method] })
+		c.start()
+		if names := c.store.with(""); len(names) > 1 {
+			t.Error(names)
+		}
+	})
+}
+
+func TestColdBackupsArePruned(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.age(false)
+		fulls := c.store.with(fullDir)
+		c.failDownloads(fs.ErrPermission, slices.Concat(fulls[:10], c.store.with(partsDir)[:20])...)
+		c.start()
+		c.expectHealthy()
+		s := c.status(0)
+		start, err := c.open(operator).StartOf(t.Context(), s.History, s.LastFull)
+		if left := c.store.with(fullDir); left[0] != fulls[1] || start.manifest != fulls[20] {
+			t.Errorf("the manifests start with %s, and the range with %v: %v", left[0], start, err)
+		}
+	})
+}

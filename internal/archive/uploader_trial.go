@@ -1,0 +1,58 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// Every member writes a trial object from time to time. Otherwise a follower or an idle leader whose credentials are
+// read-only would look healthy until it has to upload.
+
+// trialRounds is the number of LogIntervals between two successful trials.
+const trialRounds = 450
+
+// trialResult is guarded by Uploader.mu.
+type trialResult struct {
+	at      time.Time
+	err     error
+	deletes bool // the object could be deleted
+}
+
+// isTrialDue is false until the member has found its history: an upload would create the directory of an archive that
+// is not mounted.
+func (u *Uploader) isTrialDue() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	rounds := time.Duration(trialRounds)
+	if u.trial.err != nil {
+		rounds = followRounds
+	}
+	return !u.options.Quiet && u.manifest != "" && u.logErr == nil && u.hasPassed(u.trial.at, rounds)
+}
+
+// runTrial reports a failed deletion only if the leader's succeeds. A bucket may protect new objects from all members.
+func (u *Uploader) runTrial(ctx context.Context) {
+	c, _ := u.snapshot()
+	has, err := u.archive.exists(ctx, c.manifest)
+	if !has && err == nil { // StepLog is about to notice
+		return
+	}
+	err, undeleted := u.tryWrite(ctx, logDir(c.full.History))
+	if err == nil && undeleted != nil && c.term == 0 && u.askLeader(ctx, c).Deletes {
+		err = undeleted
+	}
+	if err != nil {
+		err = fmt.Errorf("a trial write failed, so this member cannot take backups: %w", err)
+	}
+	u.report(ctx, "write a trial object", &u.trial.err, err)
+	u.update(func() { u.trial.at, u.trial.deletes = u.timeline.Now(), undeleted == nil })
+}
+
+// tryWrite uploads, reads and deletes an object. Its name is new, because some buckets forbid overwrites. It sorts
+// before all segments, so that a leftover is pruned, and never listed.
+func (u *Uploader) tryWrite(ctx context.Context, dir string) (failed, undeleted error) {
+	name := fmt.Sprintf("%s%s-%s-%s-trial", dir, hexID(0), hexID(u.id), hexID(uint64(u.timeline.Now().UnixMicro())))
+	_, failed = u.archive.put(ctx, name, []byte(objectMagic))
+	return failed, u.archive.delete(ctx, name)
+}

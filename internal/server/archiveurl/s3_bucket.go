@@ -1,0 +1,109 @@
+package archiveurl
+
+import (
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/xml"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/internal/archive"
+)
+
+// s3Bucket implements archive.Bucket.
+type s3Bucket struct {
+	*s3Store
+	ignoresRanges atomic.Bool
+}
+
+func (r *s3Response) version() string { return strings.Trim(r.header.Get("ETag"), `"`) }
+
+// Head takes a proxy's 404 for the store's, because there is no body to tell them apart. No restore depends on that.
+func (s *s3Bucket) Head(ctx context.Context, name string) error {
+	r, err := s.client.do(ctx, s3Request{method: http.MethodHead, key: s.prefix + name})
+	switch {
+	case err != nil:
+		return s.wrap(ctx, "look up", name, err)
+	case r.status == http.StatusOK && !r.hasHTMLType():
+		return nil
+	case r.status == http.StatusNotFound && (r.hasRequestID() || !r.hasHTMLType()):
+		return fmt.Errorf("look up %s: %w", s.url(name), fs.ErrNotExist)
+	}
+	_, err = s.Get(ctx, name) // its response has the reason
+	return err
+}
+
+func (s *s3Bucket) Peek(ctx context.Context, name string) (string, error) {
+	if s.ignoresRanges.Load() {
+		return "", nil
+	}
+	header := http.Header{"Range": {"bytes=0-0"}}
+	r, err := s.client.do(ctx, s3Request{method: http.MethodGet, key: s.prefix + name, header: header})
+	switch {
+	case err != nil:
+	case r.status == http.StatusPartialContent:
+		return r.version(), nil
+	case r.isObject() || r.status == http.StatusNotImplemented:
+		s.ignoresRanges.Store(true)
+	default:
+		err = r.failure()
+	}
+	return "", s.wrap(ctx, "get", name, err)
+}
+
+func (s *s3Bucket) ListFirst(ctx context.Context, prefix, after string, n int) ([]string, error) {
+	l := listing{bucket: s.client.endpoint.bucket, root: s.prefix, dir: prefix, after: after}
+	count := 0
+	versions, err := archive.JoinPages(func(cursor string) (page archive.Page, _ error) {
+		query := l.query(cursor)
+		if cursor == "" { // a store that ignores start-after would need a request for every n names
+			query.Set("max-keys", strconv.Itoa(n))
+		}
+		r, err := s.client.do(ctx, s3Request{method: http.MethodGet, query: query})
+		if err == nil {
+			page, err = l.decode(r)
+		}
+		if count += len(page.Versions); count >= n {
+			page.Next = ""
+		}
+		return page, s.wrap(ctx, "list", prefix, err)
+	})
+	return slices.Collect(maps.Keys(versions)), err
+}
+
+func (s *s3Bucket) DeleteAll(ctx context.Context, names []string) error {
+	type object struct{ Key string }
+	request := struct {
+		XMLName xml.Name `xml:"Delete"`
+		Quiet   bool
+		Object  []object
+	}{Quiet: true}
+	for _, name := range names {
+		request.Object = append(request.Object, object{s.prefix + name})
+	}
+	body, err := xml.Marshal(request)
+	if err != nil {
+		return err
+	}
+	sum := md5.Sum(body)
+	r, err := s.client.do(ctx, s3Request{
+		method: http.MethodPost, query: url.Values{"delete": {""}}, body: body,
+		header: http.Header{"Content-Md5": {base64.StdEncoding.EncodeToString(sum[:])}},
+	})
+	var result struct {
+		XMLName xml.Name `xml:"DeleteResult"`
+		Error   []object
+	}
+	if err == nil && (!r.isSuccess() || xml.Unmarshal(r.body, &result) != nil || len(result.Error) > 0) {
+		err = r.failure()
+	}
+	return s.wrap(ctx, "delete", names[0], err)
+}

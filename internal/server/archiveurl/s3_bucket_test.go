@@ -1,0 +1,65 @@
+package archiveurl
+
+import (
+	"errors"
+	"io/fs"
+	"net/http"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/archive"
+)
+
+func withBucket(t *testing.T, s script, requests int, test func(*testing.T, archive.Bucket)) {
+	withMock(t, mockURL, s, func(t *testing.T, m *mock) {
+		test(t, archive.SettingsOf(m.direct).Bucket)
+		if seen := m.seen(func(r *http.Request) string { return r.Method }); len(seen) != requests {
+			t.Errorf("the requests are %q, want %d", seen, requests)
+		}
+	})
+}
+
+func TestHead(t *testing.T) {
+	withBucket(t, script{respond(200, ""), respond(404, ""), reject(403, "AccessDenied")}, 4,
+		func(t *testing.T, b archive.Bucket) {
+			for _, want := range []error{nil, fs.ErrNotExist, fs.ErrPermission} {
+				if err := b.Head(t.Context(), "a"); !errors.Is(err, want) {
+					t.Errorf("got %v, want %v", err, want)
+				}
+			}
+		})
+}
+
+// TestPeek ends with a server that ignores ranges, and must not be asked again.
+func TestPeek(t *testing.T) {
+	responses := script{respond(206, "B", `ETag: "v"`), reject(403, "InvalidObjectState"), respond(200, object)}
+	withBucket(t, responses, 3, func(t *testing.T, b archive.Bucket) {
+		for i, want := range []error{nil, fs.ErrPermission, nil, nil} {
+			if version, err := b.Peek(t.Context(), "a"); !errors.Is(err, want) || (version == "v") != (i == 0) {
+				t.Errorf("request %d: %q, %v", i, version, err)
+			}
+		}
+	})
+}
+
+func TestListFirstFollowsShortPages(t *testing.T) {
+	pages := script{listed(continued("1"), "p/log/a"), listed(continued("2")), listed(continued("3"), "p/log/b")}
+	withBucket(t, pages, 3, func(t *testing.T, b archive.Bucket) {
+		if names, err := b.ListFirst(t.Context(), "log/", "log/", 2); len(names) != 2 {
+			t.Errorf("%q, %v", names, err)
+		}
+	})
+}
+
+func TestDeleteAllNeedsAFullSuccess(t *testing.T) {
+	responses := script{
+		respond(200, "<DeleteResult/>"), respond(200, "<DeleteResult><Error><Key>a</Key></Error></DeleteResult>"),
+		reject(501, "NotImplemented"), listed(""), respond(200, ""),
+	}
+	withBucket(t, responses, len(responses), func(t *testing.T, b archive.Bucket) {
+		for i := range responses {
+			if err := b.DeleteAll(t.Context(), []string{"a", "b"}); (err == nil) != (i == 0) {
+				t.Errorf("response %d: %v", i, err)
+			}
+		}
+	})
+}
