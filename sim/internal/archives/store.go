@@ -22,6 +22,7 @@ type bucket map[string]object
 type object struct {
 	data     []byte
 	corrupt  bool
+	cold     bool // unreadable until the faults end
 	listedAt time.Duration
 }
 
@@ -89,6 +90,7 @@ type store struct {
 
 	latency, listLag                   time.Duration // upper bounds
 	lost, late, corruptGet, corruptPut int           // per 1000 requests
+	cold                               int           // per 1000 seconds
 	crashes                            int           // per 1000 uploads; the uploader's process is killed afterwards
 	downUntil                          time.Duration
 
@@ -168,10 +170,25 @@ func (s *store) noteOvertaken(history string) {
 	}
 }
 
+// makeCold prefers the last object of a directory, which a new leader reads.
+func (s *store) makeCold() {
+	if names := s.bucket.names(loop.Pick(s.rand, "full/", "data/", "log/", "owner/")); len(names) > 0 {
+		name := loop.Pick(s.rand, loop.Pick(s.rand, names...), names[len(names)-1])
+		o := s.bucket[name]
+		o.cold = true
+		s.bucket[name] = o
+		s.w.Tell("store: moves %s to cold storage", name)
+	}
+}
+
 func (s *store) Get(ctx context.Context, name string) ([]byte, error) {
 	var data []byte
 	var missing error
 	err := s.request(ctx, "get", name, func(t *task) {
+		if s.bucket[name].cold && s.w.Chaos {
+			missing, s.misled = fs.ErrPermission, s.misled || t.member != nil
+			return
+		}
 		if data, missing = s.bucket.Get(ctx, name); missing != nil || !s.chance(s.corruptGet) {
 			t.corruptReads = 0
 			return

@@ -79,6 +79,7 @@ func Created(w *cluster.World) {
 func (r *run) startFaults() {
 	s, rate := r.store, func() int { return loop.Pick(r.rand, 0, 0, 30, 200, 450) }
 	s.lost, s.late, s.corruptGet, s.corruptPut = rate(), rate(), rate(), rate()
+	s.cold = rate()
 	s.listLag = loop.Pick(r.rand, 0, 0, time.Second, lateMax)
 	if r.w.Knobs.Faults.Has(plan.FaultKill) {
 		s.crashes = rate() / 4
@@ -86,6 +87,9 @@ func (r *run) startFaults() {
 	r.clockJump = loop.Pick(r.rand, 0, 0, 5*time.Second, 1000*time.Hour)
 	outage := loop.Pick(r.rand, 0, 3*time.Second, 40*time.Second)
 	r.repeat(nil, time.Second, func(context.Context) {
+		if s.chance(s.cold) {
+			s.makeCold()
+		}
 		if s.chance(40) {
 			s.downUntil = r.w.Now + loop.Between(r.rand, 0, outage)
 		}
@@ -126,6 +130,7 @@ func Started(m *cluster.Member) {
 	}
 	o := r.options
 	o.Cluster, o.Member, o.Logger = cluster.ClusterID, m.ID, m.Logger()
+	o.AskLeader = r.askLeader
 	u := archive.NewUploader(archiveIn(r.store), m.Group.ArchiveSource(await), m.Timeline.(*archive.Timeline), o)
 	processes.Of(m).Uploader = u
 	for _, step := range []func(context.Context){u.StepLog, u.StepFull} {
@@ -136,4 +141,15 @@ func Started(m *cluster.Member) {
 			r.checkStatus(m, s)
 		})
 	}
+}
+
+// askLeader may reach a deposed leader, and return a stale response or none.
+func (r *run) askLeader(ctx context.Context, q archive.ProgressQuery) (p archive.Progress) {
+	for _, m := range r.w.Members {
+		if u := processes.Of(m).Uploader; m.Up && u != nil && p.Index == 0 && !r.store.chance(200) {
+			p = u.Progress(q)
+		}
+	}
+	ctx.Value(taskKey{}).(*task).sleep(loop.Between(r.rand, 0, r.store.latency))
+	return p
 }
