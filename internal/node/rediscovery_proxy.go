@@ -30,8 +30,21 @@ func (p *Process) listensAt(address string) bool {
 		return false
 	}
 	ip := net.ParseIP(host)
-	interfaces, _ := net.InterfaceAddrs()
-	return ip.IsLoopback() || slices.ContainsFunc(interfaces, func(a net.Addr) bool {
+	return ip.IsLoopback() || isOwnIP(ip, net.InterfaceAddrs)
+}
+
+// isOwnIP reports whether an interface of this host has the address, which may be nil.
+func isOwnIP(ip net.IP, list func() ([]net.Addr, error)) bool {
+	interfaces, err := list()
+	if err != nil && ip != nil { // a sandbox may forbid AF_NETLINK
+		// This sends nothing. With ip_nonlocal_bind, a bind alone would also succeed for a load balancer's address.
+		conn, err := net.DialUDP("udp", &net.UDPAddr{IP: ip}, &net.UDPAddr{IP: ip, Port: 9})
+		if err == nil {
+			conn.Close()
+		}
+		return err == nil
+	}
+	return slices.ContainsFunc(interfaces, func(a net.Addr) bool {
 		own, ok := a.(*net.IPNet)
 		return ok && own.IP.Equal(ip)
 	})
@@ -40,18 +53,23 @@ func (p *Process) listensAt(address string) bool {
 // recordProxy records that listed routes to this member while it advertises actual, unless listed is the member's own
 // address. It reports whether listed is a proxy address.
 func (p *Process) recordProxy(listed, actual string) bool {
-	if transport.CheckAdvertise(listed) != nil || p.listensAt(listed) {
+	if transport.CheckAdvertise(listed) != nil {
 		return false
 	}
 	record := listed + "\n" + actual + "\n"
-	if stored, _ := p.readProxy(); stored == record {
-		return true
+	name, isProxy := path.Join(p.config.Dir, proxiedName), !p.listensAt(listed)
+	var err error
+	switch stored, _ := p.readProxy(); {
+	case isProxy && stored != record:
+		err = datadir.WriteFile(p.config.FS, name, strings.NewReader(record))
+	case !isProxy && stored == record:
+		// Without AF_NETLINK, 0.5.0 recorded the member's own address. The member would keep it after a move.
+		err = p.config.FS.Remove(name)
 	}
-	name := path.Join(p.config.Dir, proxiedName)
-	if err := datadir.WriteFile(p.config.FS, name, strings.NewReader(record)); err != nil {
+	if err != nil {
 		p.config.Logger.Warn("failed to record this member's proxy address", "file", name, "error", err)
 	}
-	return true
+	return isProxy
 }
 
 // keepsProxy reports whether listed is a proxy address that actual must not replace. If the member used to advertise

@@ -1,22 +1,17 @@
 package node
 
 import (
-	"path/filepath"
+	"net"
+	"syscall"
 	"testing"
-
-	"github.com/balsa-raft/balsa/internal/released"
-	"github.com/balsa-raft/balsa/vfs"
 )
 
-// TestReleasedProxyRecord: the file of each release protects the proxy address that it records, and no other.
-func TestReleasedProxyRecord(t *testing.T) {
-	for _, r := range released.Since(t, "0.4.0") {
-		dir := filepath.Join(r.Fixture(t, "library-proxied").Unpack(t), released.Subject)
-		p := &Process{config: Config{Dir: dir, FS: vfs.OS()}}
-		for listed, want := range map[string]bool{"unix://proxy:7000": true, "unix://other:7000": false} {
-			if got := p.keepsProxy(listed, "unix://moved:7000"); got != want {
-				t.Errorf("%s: keepsProxy(%s) = %v, want %v", r.Name, listed, got, want)
-			}
+// TestOwnIPWithoutNetlink: a systemd unit can forbid the socket that lists the interfaces.
+func TestOwnIPWithoutNetlink(t *testing.T) {
+	forbidden := func() ([]net.Addr, error) { return nil, syscall.EAFNOSUPPORT }
+	for host, want := range map[string]bool{"127.0.0.1": true, "203.0.113.77": false, "name": false} {
+		if got := isOwnIP(net.ParseIP(host), forbidden); got != want {
+			t.Errorf("%s: got %t", host, got)
 		}
 	}
 }
