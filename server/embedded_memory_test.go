@@ -21,8 +21,8 @@ func TestApplicationHeap(t *testing.T) {
 	defer runtime.KeepAlive(make([]byte, 64<<20))
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(1 << 30))
 	runtime.GC()
-	if s := start(t, func(c *Config) { c.MemoryBytes = 10e9 }); s.Budget.Limit != 9e9 {
-		t.Errorf("the limit is %d", s.Budget.Limit)
+	if s := start(t, func(c *Config) { c.MemoryBytes = 10e9 }); s.Budget.Limit() != 9e9 {
+		t.Errorf("the limit is %d", s.Budget.Limit())
 	}
 	small := func(c *Config) { c.MemoryBytes = 32 << 20 }
 	c := caller{t, start(t, small).conn}

@@ -132,5 +132,6 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 	start(func() { s.Conns.TrackDescriptors(ctx) })
 	start(func() { s.SlowLog.Run(ctx) })
 	start(func() { s.Budget.Run(ctx, s.Config.Logger) })
+	start(func() { s.Budget.FollowCgroup(ctx, s.Config.Logger) })
 	start(func() { s.notifyWatches(ctx) })
 }

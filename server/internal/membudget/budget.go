@@ -40,8 +40,7 @@ import (
 type Budget struct {
 	memory.Budget
 	Meter       grpcmem.Meter
-	total       int64        // the configured memory limit
-	Limit       int64        // bytes for the part of it that is in the Go runtime
+	limits      atomic.Pointer[limits]
 	CapacityMax atomic.Int64 // if not zero, caps the capacity; for tests
 	Shedding    atomic.Int32 // a value of type shedding
 	Rejected    [rejectionKinds]atomic.Int64
@@ -93,17 +92,17 @@ type Config struct {
 
 // New returns a budget whose capacity is set from the current heap.
 func New(c Config) *Budget {
-	b := &Budget{
-		total: c.TotalBytes, Limit: min(resources.GoLimit(c.GoBytes), debug.SetMemoryLimit(-1)),
-		read: readHeap, collect: runtime.GC,
-	}
+	b := &Budget{read: readHeap, collect: runtime.GC}
+	b.setLimits(limits{
+		total: c.TotalBytes, outside: c.TotalBytes - c.GoBytes,
+		runtime: min(resources.GoLimit(c.GoBytes), debug.SetMemoryLimit(-1)),
+	})
 	if c.Estimate != nil {
 		b.useEstimate(c)
 	}
 	b.Meter.Budget, b.Meter.MessageBytesMax = &b.Budget, c.MaxRequestBytes+etcdapi.GRPCOverheadBytes
 	b.Meter.Logger = c.Logger
 	b.Meter.ClientStreams = map[string]bool{}
-	b.Meter.Streams.SetCapacity(b.Limit / streamsShare)
 	b.Meter.Received = func(n int) { c.Received.Add(float64(n)) }
 	b.Meter.Sent = func(n int) { c.Sent.Add(float64(n)) }
 	b.updateCapacity(b.read())
@@ -117,7 +116,8 @@ func New(c Config) *Budget {
 // useEstimate makes the budget independent of the rest of the process. It leaves a tenth of the memory for what the
 // estimate omits, such as Raft's buffers.
 func (b *Budget) useEstimate(c Config) {
-	b.Limit, b.estimated, b.collect = c.GoBytes/10*9, true, func() {}
+	b.setLimits(limits{total: c.TotalBytes, runtime: c.GoBytes / 10 * 9})
+	b.estimated, b.collect = true, func() {}
 	b.read = func() heap { return heap{live: c.Estimate() + b.Meter.Streams.Held() + b.Allocated()} }
 }
 
@@ -149,7 +149,7 @@ func (b *Budget) ClientErrorAs(kind rejection, err error) error {
 		advice = "ask for fewer keys at a time (a limit, fewer operations, or RangeStream)"
 	}
 	return status.Errorf(codes.ResourceExhausted, "balsa: memory limit of %s: %v: %s, or raise --memory",
-		memory.Text(b.total), short, advice)
+		memory.Text(b.limits.Load().total), short, advice)
 }
 
 // heap is the runtime's memory statistics.
@@ -184,8 +184,8 @@ func readHeap() heap {
 // garbage: the smaller it is, the more often the collector must run.
 func (b *Budget) updateCapacity(h heap) {
 	rest := max(0, h.live-b.Allocated()) // the store, and everything else that no budget covers
-	b.SetCapacity(min(max(0, b.Limit-rest)/2, cmp.Or(b.CapacityMax.Load(), b.Limit)))
-	b.Shedding.Store(int32(sheddingAt(h.live, b.Limit)))
+	b.SetCapacity(min(max(0, b.Limit()-rest)/2, cmp.Or(b.CapacityMax.Load(), b.Limit())))
+	b.Shedding.Store(int32(sheddingAt(h.live, b.Limit())))
 }
 
 // Run adjusts the budget after each garbage collection or change of the estimate, and logs rejections, until ctx ends.
@@ -221,7 +221,7 @@ func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
 		}
 		if _, ok := logged.Allow(); ok {
 			log.Warn("rejected calls at the memory limit", "calls", all-reported,
-				"limit-bytes", b.Limit, "live-bytes", now.live, "held-bytes", b.Held(),
+				"limit-bytes", b.Limit(), "live-bytes", now.live, "held-bytes", b.Held(),
 				"room-bytes", b.Capacity(), "refuses", shedding(b.Shedding.Load()).String())
 			reported = all
 		}

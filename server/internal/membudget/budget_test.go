@@ -19,7 +19,8 @@ import (
 
 // fakeBudget is a budget of 1,000 bytes whose heap statistics the test controls.
 func fakeBudget(now *heap) *Budget {
-	b := &Budget{Limit: 1000, read: func() heap { return *now }, collect: func() { now.collections++ }}
+	b := &Budget{read: func() heap { return *now }, collect: func() { now.collections++ }}
+	b.setLimits(limits{runtime: 1000})
 	b.updateCapacity(*now)
 	return b
 }

@@ -12,7 +12,7 @@ func (b *Budget) Usage() (used, limit int64) {
 	statm, _ := os.ReadFile("/proc/self/statm") // without it, the scan fails
 	_, err := fmt.Sscan(string(statm), &pages, &resident)
 	if err != nil || b.estimated {
-		return b.read().live, b.Limit
+		return b.read().live, b.Limit()
 	}
-	return resident * int64(os.Getpagesize()), b.total
+	return resident * int64(os.Getpagesize()), b.limits.Load().total
 }

@@ -9,8 +9,10 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
-// MemoryBytes returns the lower of the cgroup limit and the host's memory, or math.MaxInt64 if neither is known.
-func MemoryBytes() int64 { return leastMemory(memlimit.FromCgroup, memlimit.FromSystem) }
+// MemoryBytes returns the lowest of the cgroup limits and the host's memory, or math.MaxInt64 if none is known.
+func MemoryBytes() int64 {
+	return leastMemory(memlimit.FromCgroup, memlimit.Limit(memoryHigh(os.DirFS("/"))), memlimit.FromSystem)
+}
 
 func leastMemory(limits ...memlimit.Provider) int64 {
 	least := uint64(math.MaxInt64)

@@ -297,7 +297,7 @@ var collected = []gaugeSpec{
 	gauge("balsa_store_scrub_timestamp_seconds", "When the latest complete scrub of the store started, or 0.",
 		func(s *state) float64 { _, at := s.scrubbed(); return at }),
 	gauge("balsa_memory_limit_bytes", "The memory limit of the Go runtime in this process, in bytes.",
-		func(s *state) float64 { return float64(s.Budget.Limit) }),
+		func(s *state) float64 { return float64(s.Budget.Limit()) }),
 	gauge("balsa_memory_held_bytes", "Bytes of memory held by in-flight requests and responses.",
 		func(s *state) float64 { return float64(s.Budget.Held()) }),
 	gauge("balsa_memory_room_bytes", "Bytes of memory that in-flight requests and responses may hold.",
