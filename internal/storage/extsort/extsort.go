@@ -1,5 +1,5 @@
 // Package extsort is a stable external merge sort of key-value records. It writes sorted runs to a temporary file, and
-// merges them in one pass.
+// merges them in one pass. A single run needs no file.
 //
 //	file    run | run | ...
 //	record  key length u32 | value length u32 | key | value
@@ -135,6 +135,17 @@ func (b *buffer) key(e entry) []byte { return b.data[e.offset+headerBytes:][:e.k
 
 func (b *buffer) record(e entry) []byte {
 	return b.data[e.offset:][:headerBytes+e.keyBytes+binary.LittleEndian.Uint32(b.data[e.offset+4:])]
+}
+
+func (b *buffer) visitSorted(visit func(key, value []byte) error) error {
+	b.sort()
+	for _, e := range b.index {
+		// Unclipped, an append by visit would overwrite the next bytes of the run.
+		if err := visit(slices.Clip(b.key(e)), slices.Clip(b.record(e)[headerBytes+e.keyBytes:])); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (b *buffer) sort() {

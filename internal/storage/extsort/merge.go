@@ -21,6 +21,9 @@ var errCorrupt = errors.New("a temporary file is corrupt: check the disk")
 // arguments are valid until visit returns. Corruption is detected at the end of a run, so after an error the caller
 // must discard all records.
 func (s *Sorter) Merge(visit func(key, value []byte) error) error {
+	if s.spilling.Wait(); s.file == nil && s.err == nil {
+		return s.filling.visitSorted(visit)
+	}
 	cursors, err := s.openRuns()
 	if err != nil {
 		return err

@@ -48,7 +48,7 @@ operator; 2 no endpoint is reachable.`,
 	format := cmd.Flags().Lookup("write-out")
 	format.Usage, format.DefValue, d.client.Format = "output format: text or json", "text", "text"
 	cmd.Flags().StringVar(&d.bundle, "bundle", "",
-		"also write what a bug report needs to this .tar.gz `FILE`; it has no keys, values or secrets")
+		"also write what a bug report needs to this .tar.gz `FILE` (-: stdout); it has no keys, values or secrets")
 	cmd.Flags().StringSliceVar(&d.options.Ignore, "ignore", nil, "names of checks to skip, such as insecure")
 	return cmd
 }
@@ -56,6 +56,9 @@ operator; 2 no endpoint is reachable.`,
 func (d *doctor) run(ctx context.Context) error {
 	if err := checkNames(d.options.Ignore); err != nil {
 		return err
+	}
+	if d.bundle == "-" && d.IsTerminal(d.Stdout) {
+		return cli.InputError(`a terminal would corrupt the bundle: redirect the output, and omit -t from "exec"`)
 	}
 	e := examine(ctx, &d.client)
 	switch {
@@ -65,7 +68,11 @@ func (d *doctor) run(ctx context.Context) error {
 		return e.err // a wrong password says nothing about the cluster
 	}
 	result := diagnosis.Diagnose(e.survey, d.options)
-	if p := client.NewPrinter(d.App, &d.client); p.Format != "json" {
+	p := client.NewPrinter(d.App, &d.client)
+	if d.bundle == "-" {
+		p.W = d.Stderr
+	}
+	if p.Format != "json" {
 		printDiagnosis(p, result)
 	} else if err := p.JSON(result); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -68,6 +69,9 @@ func (d *doctor) writeBundle(ctx context.Context, e *examination, result diagnos
 		fmt.Fprintln(d.Stderr, "Not in the bundle:", line)
 	}
 	b.add("about.txt", []byte(about))
+	if d.bundle == "-" {
+		return b.encode(d.Stdout, result.Time)
+	}
 	if err := b.write(d.bundle, result.Time); err != nil {
 		return err
 	}
@@ -121,7 +125,17 @@ func (b *bundle) write(name string, at time.Time) error {
 		return err
 	}
 	defer os.Remove(f.Name())
-	zipped := gzip.NewWriter(f)
+	if err := errors.Join(b.encode(f, at), f.Close()); err != nil {
+		return err
+	}
+	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("%s is not a regular file: choose another name", name)
+	}
+	return os.Rename(f.Name(), name)
+}
+
+func (b *bundle) encode(w io.Writer, at time.Time) (err error) {
+	zipped := gzip.NewWriter(w)
 	archive := tar.NewWriter(zipped)
 	for _, file := range slices.Sorted(maps.Keys(b.files)) {
 		data := b.files[file]
@@ -134,11 +148,5 @@ func (b *bundle) write(name string, at time.Time) error {
 			_, err = archive.Write(data)
 		}
 	}
-	if err := errors.Join(err, archive.Close(), zipped.Close(), f.Close()); err != nil {
-		return err
-	}
-	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("%s is not a regular file: choose another name", name)
-	}
-	return os.Rename(f.Name(), name)
+	return errors.Join(err, archive.Close(), zipped.Close())
 }

@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/balsa-raft/balsa/backup"
@@ -27,11 +30,17 @@ func snapshotSaveCommand(a *cli.App) *cobra.Command {
 		Short: "Back up a running cluster to a file",
 		Long: `Save a consistent snapshot of a running cluster, with its history and leases.
 The cluster keeps serving meanwhile. FILE appears only after it is complete,
-verified and synced to disk. It has etcd's format, so etcdutl reads it too.`,
+verified and synced to disk. It has etcd's format, so etcdutl reads it too.
+
+If FILE is "-", the snapshot is verified in TMPDIR, and then written to standard
+output.`,
 		Args: cli.ArgCount(1, 1, "snapshot save FILE [flags]"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("command-timeout") {
 				c.Timeout = saveTimeout
+			}
+			if args[0] == "-" && a.Tool == "" {
+				return saveToStdout(cmd.Context(), a, c)
 			}
 			return saveSnapshot(cmd.Context(), a, c, args[0])
 		},
@@ -40,10 +49,35 @@ verified and synced to disk. It has etcd's format, so etcdutl reads it too.`,
 	return cmd
 }
 
-func saveSnapshot(ctx context.Context, a *cli.App, c *client.Client, path string) error {
-	var info backup.Info
-	var version string
-	err := c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+// saveToStdout is for containers: "kubectl cp" needs tar, which the images lack.
+func saveToStdout(ctx context.Context, a *cli.App, c *client.Client) error {
+	if a.IsTerminal(a.Stdout) {
+		return cli.InputError(`a terminal would corrupt the snapshot: redirect the output, and omit -t from "exec"`)
+	}
+	temp := &tempDir{}
+	if err := temp.make(); err != nil {
+		return fmt.Errorf("%w: set TMPDIR to a writable directory", err)
+	}
+	path := filepath.Join(temp.dir, "snapshot.db")
+	return withTempDir(ctx, temp, func() error {
+		if _, _, err := downloadSnapshot(ctx, a, c, path); err != nil {
+			return err
+		}
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		_ = os.RemoveAll(filepath.Dir(path)) // or SIGPIPE would leave the keys behind; Windows removes them later
+		_, err = io.Copy(a.Stdout, f)
+		return err
+	})
+}
+
+func downloadSnapshot(
+	ctx context.Context, a *cli.App, c *client.Client, path string,
+) (info backup.Info, version string, err error) {
+	err = c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		progress := newByteProgress(a, "saving "+path)
 		defer progress.Clear()
 		info, err = backup.Save(ctx, versionConn{conn, &version}, path, progress.update)
@@ -53,6 +87,11 @@ func saveSnapshot(ctx context.Context, a *cli.App, c *client.Client, path string
 		}
 		return err
 	})
+	return info, version, err
+}
+
+func saveSnapshot(ctx context.Context, a *cli.App, c *client.Client, path string) error {
+	info, version, err := downloadSnapshot(ctx, a, c, path)
 	if err != nil {
 		return err
 	}

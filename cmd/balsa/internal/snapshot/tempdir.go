@@ -32,6 +32,11 @@ const (
 	memoryBytesMax = 256 << 20
 	// tempCacheBytes is the cache size of each temporary store, whose data is read only a few times.
 	tempCacheBytes = 64 << 20
+	// tempMemtableBytes is the size of each of its memtables.
+	tempMemtableBytes = 32 << 20
+	// memoryShare lowers these sizes to a fraction of the available memory. Under "kubectl exec" a command shares the
+	// member's limit, and the kernel would kill both.
+	memoryShare = 32
 )
 
 // interruptible calls do, and returns when do returns or ctx is done.
@@ -62,16 +67,22 @@ func withTempDir(ctx context.Context, s *tempDir, do func() error) error {
 
 // openDisk is a backup.OpenDisk.
 func (s *tempDir) openDisk(source string, bytes int64) (kv.Disk, error) {
-	if source == "" && bytes <= memoryBytesMax {
+	share, fitsMemory := server.AvailableMemory()/memoryShare, source == "" && bytes <= memoryBytesMax
+	if fitsMemory && bytes <= share {
 		return nil, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.make(); err != nil {
-		return nil, err
+	if err := s.make(); err != nil && fitsMemory {
+		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("%w: set TMPDIR to a writable directory, or mount one at /tmp", err)
 	}
 	s.disks++
-	options := disk.Options{Dir: filepath.Join(s.dir, strconv.Itoa(s.disks)), CacheBytes: tempCacheBytes}
+	options := disk.Options{
+		Dir:        filepath.Join(s.dir, strconv.Itoa(s.disks)),
+		CacheBytes: min(tempCacheBytes, share), MemtableBytes: min(tempMemtableBytes, share/2),
+	}
 	if source == "" {
 		return disk.Open(options)
 	}

@@ -1,7 +1,7 @@
 package undo
 
 import (
-	"bufio"
+	"bytes"
 	"encoding/gob"
 	"errors"
 	"fmt"
@@ -10,36 +10,47 @@ import (
 	"os"
 )
 
-// spool is a list in a temporary file, so that memory does not grow with the range. The zero value is empty.
+// spoolMemoryBytes is how much of a spool stays in memory, so that a small job needs no temporary directory.
+const spoolMemoryBytes = 4 << 20
+
+// spool is a list that spills to a temporary file, so that memory does not grow with the range. The zero value is
+// empty.
 type spool[T any] struct {
 	file    *os.File
 	linked  bool
-	buffer  *bufio.Writer
+	tail    bytes.Buffer // what follows the file
 	encoder *gob.Encoder
 }
 
-func (s *spool[T]) add(item *T) (err error) {
+func (s *spool[T]) add(item *T) error {
+	if s.encoder == nil {
+		s.encoder = gob.NewEncoder(&s.tail)
+	}
+	if err := s.encoder.Encode(item); err != nil || s.tail.Len() <= spoolMemoryBytes {
+		return err
+	}
+	return spoolError(s.spill())
+}
+
+func (s *spool[T]) spill() (err error) {
 	if s.file == nil {
 		if s.file, err = os.CreateTemp("", "balsa-temporary-*"); err != nil {
-			return spoolError(err)
+			return err
 		}
 		// Values may be secrets, which a killed process must not leave behind. Windows cannot unlink an open file.
 		s.linked = os.Remove(s.file.Name()) != nil
-		s.buffer = bufio.NewWriter(s.file)
-		s.encoder = gob.NewEncoder(s.buffer)
 	}
-	return spoolError(s.encoder.Encode(item))
+	_, err = s.tail.WriteTo(s.file)
+	return err
 }
 
-// reader returns a function that returns each item in turn, and then nil.
+// reader returns a function that returns each item in turn, and then nil. It is valid until the next add.
 func (s *spool[T]) reader() func() (*T, error) {
-	if s.file == nil {
-		return func() (*T, error) { return nil, nil }
+	var all io.Reader = bytes.NewReader(s.tail.Bytes())
+	if s.file != nil {
+		all = io.MultiReader(io.NewSectionReader(s.file, 0, math.MaxInt64), all)
 	}
-	if err := s.buffer.Flush(); err != nil {
-		return func() (*T, error) { return nil, spoolError(err) }
-	}
-	decoder := gob.NewDecoder(io.NewSectionReader(s.file, 0, math.MaxInt64))
+	decoder := gob.NewDecoder(all)
 	return func() (*T, error) {
 		item := new(T)
 		err := decoder.Decode(item)
