@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"sync"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
@@ -16,11 +17,12 @@ import (
 // Server is one member. It restarts by itself after a full disk, to repair corruption and, with auto-replace, to
 // replace a lost data directory. It is safe for concurrent use.
 type Server struct {
-	member *tracker
-	stop   context.CancelFunc
-	failed chan error    // see Err
-	done   chan struct{} // closed when everything is released
-	err    error         // valid once done is closed
+	member     *tracker
+	stop       context.CancelFunc
+	beforeStop func()        // runs once, in Close
+	failed     chan error    // see Err
+	done       chan struct{} // closed when everything is released
+	err        error         // valid once done is closed
 }
 
 // Start starts a member. It fails if a setting is invalid, a port is in use, or the data directory is locked or cannot
@@ -33,6 +35,12 @@ type Server struct {
 func Start(ctx context.Context, config Config) (*Server, error) {
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s := &Server{member: newTracker(), stop: stop, failed: make(chan error, 1), done: make(chan struct{})}
+	s.beforeStop = sync.OnceFunc(func() {
+		s.member.awaitSafeStop()
+		if b := config.binary(); b != nil && b.Settings.ShutdownQuorumWait > 0 {
+			go b.BoundShutdown(s.done)
+		}
+	})
 	if ctx.Err() != nil {
 		stop() // or the member could change its directory before the select below
 	}
@@ -112,7 +120,10 @@ func (s *Server) Err() <-chan error { return s.failed }
 
 // Close stops the member, and frees its ports and its data directory. A leader first transfers leadership, and
 // requests in flight get one second to finish. Every call returns the error that Err reports, or nil.
+//
+// With the setting shutdown-quorum-wait, Close first waits while the quorum depends on this member.
 func (s *Server) Close() error {
+	s.beforeStop()
 	s.stop()
 	<-s.done
 	return s.err

@@ -1,6 +1,7 @@
 package embed
 
 import (
+	"context"
 	"slices"
 	"sync"
 
@@ -81,7 +82,20 @@ func (t *tracker) dialer() (_ capability.InProcessDialer, nextStart <-chan struc
 	if t.running == nil {
 		return nil, t.nextStart
 	}
-	return private.Of[capability.InProcessDialer](t.running), t.nextStart
+	return private.Of[capability.Server](t.running).Dial, t.nextStart
+}
+
+// awaitSafeStop applies the setting shutdown-quorum-wait.
+func (t *tracker) awaitSafeStop() {
+	t.mu.Lock()
+	running := t.running
+	t.mu.Unlock()
+	if running == nil || t.settings.ShutdownQuorumWait <= 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), t.settings.ShutdownQuorumWait)
+	defer cancel()
+	private.Of[capability.Server](running).AwaitSafeStop(ctx)
 }
 
 func (t *tracker) status() balsa.Status {

@@ -1,16 +1,21 @@
 package server
 
 import (
+	"context"
+
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/server/internal/diagnostics"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 )
 
-type offersDialer = private.Capability[capability.InProcessDialer]
+type offersInProcess = private.Capability[capability.Server]
 
 // serveInProcess serves gRPC to the application that embeds the member. The gRPC server closes the listener.
 func (s *Server) serveInProcess() {
 	l := listener.NewInProcess(s.member.Conns, s.member.Clients)
-	s.offersDialer = private.Offer[capability.InProcessDialer](s, l.Dial)
+	s.offersInProcess = private.Offer(s, capability.Server{
+		Dial: l.Dial, AwaitSafeStop: func(ctx context.Context) { diagnostics.AwaitSafeStop(ctx, s.member) },
+	})
 	s.start(func() { s.grpc.Serve(l) })
 }

@@ -14,7 +14,7 @@ import (
 )
 
 func dialInProcess(t *testing.T, s *Server) *grpc.ClientConn {
-	return dial(t, "in-process", grpc.WithContextDialer(private.Of[capability.InProcessDialer](s)))
+	return dial(t, "in-process", grpc.WithContextDialer(private.Of[capability.Server](s).Dial))
 }
 
 // TestInProcessClient: the application needs neither a client port nor a certificate, but it must log in.
@@ -52,7 +52,7 @@ func TestInProcessClose(t *testing.T) { simulate(t, testInProcessClose) }
 
 func testInProcessClose(t *testing.T) {
 	s := start(t, nil)
-	connect := private.Of[capability.InProcessDialer](s.Server)
+	connect := private.Of[capability.Server](s.Server).Dial
 	silent, err := connect(t.Context(), "")
 	if err != nil {
 		t.Fatal(err)

@@ -34,7 +34,7 @@ const closeGrace = time.Second
 type Server struct {
 	//lint:ignore U1000 other packages reach it through private.FuncsOf
 	offersFuncs
-	offersDialer
+	offersInProcess
 
 	config        Config
 	member        *member.Member

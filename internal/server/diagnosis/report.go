@@ -63,6 +63,8 @@ type Report struct {
 	DiskTrouble string `json:"diskTrouble,omitzero"`
 	Behind      string `json:"behind,omitzero"`
 	Unsafe      string `json:"unsafe,omitzero"`
+	// Shutdown is set while it applies --shutdown-quorum-wait: see package shutdown.
+	Shutdown string `json:"shutdown,omitzero"`
 	// Repaired are the times of the last day at which it has completed a repair, oldest first.
 	Repaired []time.Time `json:"repaired,omitzero"`
 	// Resumed is when it resumed with a reverted data directory, if within the last day. It is Resuming until it has

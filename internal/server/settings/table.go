@@ -123,6 +123,8 @@ var groups = []group{
 		timeSetting("election-timeout", "1000", "time without a leader before a follower starts an election",
 			kindMilliseconds,
 			func(c *Server) *time.Duration { return &c.Config.ElectionTimeout }),
+		timeSetting("shutdown-quorum-wait", "0s", "maximum time that a shutdown waits while the quorum depends on "+
+			"this member", kindDuration, func(c *Server) *time.Duration { return &c.ShutdownQuorumWait }),
 		{"clock-drift", "0.1%", "maximum difference in clock rate between members; leases last longer by this fraction",
 			kindText, nil, applyClockDrift},
 		{"memory", "100%", "memory limit: a size, or a percentage of the cgroup's or host's memory; near the limit, " +
@@ -434,6 +436,8 @@ type Server struct {
 
 	// UncappedRequestBytes is --max-request-bytes, also above the maximum for writes.
 	UncappedRequestBytes int
+	// ShutdownQuorumWait is --shutdown-quorum-wait.
+	ShutdownQuorumWait time.Duration
 
 	walDir           string
 	etcdDirs         etcdDirs

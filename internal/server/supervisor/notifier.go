@@ -31,6 +31,8 @@ type Binary struct {
 	Notifier Notifier
 	// TuneRuntime is called before the member starts, with the result of Settings.ConfigureStore.
 	TuneRuntime func(storeHeapBytes int64)
+	// BoundShutdown is called after the wait of --shutdown-quorum-wait, and ends the process if the rest hangs.
+	BoundShutdown func(closed <-chan struct{})
 }
 
 // Discard is a Notifier that reports nothing.

@@ -75,7 +75,8 @@ func runServer(ctx context.Context, a *cli.App, c *settings.Server, warnings []s
 	config := embed.Config{Logger: log}
 	*private.OptionOf[*supervisor.Binary](&config) = &supervisor.Binary{
 		Settings: c, Warnings: warnings, Notifier: service,
-		TuneRuntime: func(storeHeapBytes int64) { tuneRuntime(ctx, c.Config, storeHeapBytes) },
+		TuneRuntime:   func(storeHeapBytes int64) { tuneRuntime(ctx, c.Config, storeHeapBytes) },
+		BoundShutdown: func(closed <-chan struct{}) { exitUnlessClosed(closed, log) },
 	}
 	s, err := embed.Start(ctx, config)
 	if err != nil {

@@ -64,6 +64,7 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 	if a := n.Archive; a.Enabled {
 		r.Backup = s.Backups.Report(a)
 	}
+	r.Shutdown, _ = s.shutdown.Load().(string)
 	r.LogBlocked = asynclog.Blocked(s.Logger).Truncate(time.Second)
 	r.Memory.Used, r.Memory.Limit = s.Budget.Usage()
 	r.Load, r.Clients = s.Clients.Load()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/x509"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -94,6 +95,7 @@ type Reporter struct {
 
 	sampler   *sampler
 	rehearsal *rehearsal.Monitor
+	shutdown  atomic.Value // of string
 }
 
 // New returns a Reporter. start runs a goroutine that the caller waits for at shutdown.
@@ -102,6 +104,9 @@ func New(c Config, start func(func())) *Reporter {
 	s.rehearsal = rehearsal.NewMonitor(c.LoadRestart, s.connectedPeers, c.Logger)
 	return s
 }
+
+// SetShutdown sets Shutdown in all later reports.
+func (s *Reporter) SetShutdown(state string) { s.shutdown.Store(state) }
 
 // Collector returns the metrics that are read at scrape time.
 func (s *Reporter) Collector() prometheus.Collector { return collector{s} }
