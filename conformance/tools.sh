@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs kube-apiserver, kubeadm, kubectl and helm from conda-forge, and prints the directory they are in.
+# Installs Kubernetes' servers, kubeadm, kubectl and helm from conda-forge, and prints the directory they are in.
 #
 # usage: tools.sh
 #
@@ -34,7 +34,7 @@ if [ -z "${BALSA_KUBE_TOOLS:-}" ]; then
 	fi
 fi
 
-for program in kube-apiserver kubeadm kubectl helm; do
+for program in kube-apiserver kube-controller-manager kubeadm kubectl helm; do
 	[ -x "$bin/$program" ] || fail "$program is not in $bin: put it there, or set BALSA_KUBE_TOOLS to another directory"
 done
 cd "$bin" && pwd

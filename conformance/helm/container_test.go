@@ -1,6 +1,7 @@
 package helm
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,10 @@ import (
 // The types are the parts of Kubernetes' API that the tests use.
 
 type podSpec struct {
+	NodeName                      string
+	TerminationGracePeriodSeconds int
+	SecurityContext               struct{ RunAsUser *int }
+
 	InitContainers, Containers []container
 	Volumes                    []struct {
 		Name      string
@@ -29,6 +34,9 @@ type podSpec struct {
 }
 
 type container struct {
+	WorkingDir      string
+	SecurityContext struct{ ReadOnlyRootFilesystem bool }
+
 	Command, Args []string
 	EnvFrom       []struct {
 		SecretRef    struct{ Name string }
@@ -46,8 +54,11 @@ type container struct {
 		}
 	}
 	Resources    struct{ Limits struct{ Memory string } }
-	VolumeMounts []struct{ Name, MountPath string }
-	Ports        []struct {
+	VolumeMounts []struct {
+		Name, MountPath string
+		ReadOnly        bool
+	}
+	Ports []struct {
 		Name          string
 		ContainerPort int
 	}
@@ -93,15 +104,17 @@ func (k *kubelet) process(ctx context.Context, p *pod, c container, argv []strin
 	if all := strings.Join(slices.Concat(env, args), " "); strings.Contains(all, ".svc") {
 		return nil, fmt.Errorf("a host name belongs to no Service: %s", all)
 	}
-	return command(ctx, env, filepath.Join(bin, strings.TrimPrefix(argv[0], "/usr/local/bin/")), args...), nil
+	cmd := command(ctx, env, filepath.Join(bin, strings.TrimPrefix(argv[0], "/usr/local/bin/")), args...)
+	cmd.WaitDelay = cmp.Or(p.grace, cmd.WaitDelay)
+	return cmd, nil
 }
 
-var podHost = regexp.MustCompile(`balsa-(\d)\.balsa-peers\.([a-z]+)\.svc\.cluster\.local`)
+var podHost = regexp.MustCompile(`balsa-(\d)\.balsa-peers(?:\.([a-z]+)\.svc(?:\.cluster\.local)?)?`)
 
 // resolve replaces host names and ports with local ones.
 func (k *kubelet) resolve(p *pod, text string) string {
 	text = podHost.ReplaceAllStringFunc(text, func(host string) string {
-		if m := podHost.FindStringSubmatch(host); m[2] == k.namespace {
+		if m := podHost.FindStringSubmatch(host); m[2] == "" || m[2] == k.namespace {
 			return k.podIP(int(m[1][0] - '0'))
 		}
 		return host
@@ -110,7 +123,8 @@ func (k *kubelet) resolve(p *pod, text string) string {
 }
 
 func (k *kubelet) variables(p *pod, c container) (map[string]string, error) {
-	all := map[string]string{}
+	// Without an endpoint, a command would reach the real host's port 2379.
+	all := map[string]string{"ETCDCTL_ENDPOINTS": "0.0.0.0:2379"}
 	for _, from := range c.EnvFrom {
 		read, name := k.secret, from.SecretRef.Name
 		if name == "" {
@@ -128,6 +142,8 @@ func (k *kubelet) variables(p *pod, c container) (map[string]string, error) {
 		switch from := v.ValueFrom; {
 		case from.FieldRef.FieldPath == "metadata.name":
 			v.Value = p.name
+		case from.FieldRef.FieldPath == "metadata.namespace":
+			v.Value = k.namespace
 		case from.ResourceFieldRef.Resource == "limits.memory":
 			mebibytes, err := strconv.Atoi(strings.TrimSuffix(c.Resources.Limits.Memory, "Mi"))
 			if err != nil {
@@ -177,6 +193,9 @@ func (k *kubelet) mount(p *pod, c container) (*strings.Replacer, error) {
 		read, name := k.secret, v.Secret.SecretName
 		if name == "" {
 			read, name = k.configMap, v.ConfigMap.Name
+		}
+		if name == "" {
+			continue // an emptyDir
 		}
 		files, err := read(name)
 		for name, text := range files {

@@ -25,6 +25,8 @@ type controlPlane struct {
 	url, token string
 	client     *http.Client
 	env        []string // for helm and kubectl
+
+	hasControllers bool
 }
 
 func startControlPlane(t *testing.T) *controlPlane {

@@ -41,8 +41,12 @@ type kubelet struct {
 type pod struct {
 	name, ip string
 	spec     podSpec
-	template string // the JSON that the pod was created from
-	stop     func()
+	template string        // the JSON that the pod was created from
+	grace    time.Duration // between SIGTERM and SIGKILL; zero for that of command
+
+	terminate func() // sends SIGTERM
+	stop      func() // also waits
+	exited    atomic.Bool
 }
 
 type workload struct {
@@ -69,9 +73,13 @@ func startKubelet(t *testing.T, api *controlPlane, namespace string) *kubelet {
 	check(t, err)
 	t.Cleanup(func() { service.Close(); k.running.Wait() })
 	k.running.Go(func() { k.proxy(service) })
+	syncMembers := k.syncStatefulSet
+	if api.hasControllers {
+		syncMembers = k.syncPods
+	}
 	k.running.Go(func() {
 		for ; t.Context().Err() == nil; time.Sleep(200 * time.Millisecond) {
-			if err := errors.Join(k.syncStatefulSet(), k.syncJobs()); err != nil && t.Context().Err() == nil {
+			if err := errors.Join(syncMembers(), k.syncJobs()); err != nil && t.Context().Err() == nil {
 				t.Error(err)
 				return
 			}
@@ -185,12 +193,18 @@ func (k *kubelet) createPod(i int, template json.RawMessage) error {
 	if err != nil && !strings.Contains(err.Error(), "AlreadyExists") {
 		return err
 	}
+	k.startPod(i, p)
+	return nil
+}
+
+func (k *kubelet) startPod(i int, p *pod) {
 	ctx, cancel := context.WithCancel(k.t.Context())
 	done := make(chan struct{})
-	p.ip, p.stop = k.podIP(i), func() { cancel(); <-done }
+	p.ip, p.terminate, p.stop = k.podIP(i), cancel, func() { cancel(); <-done }
 	k.pods[i] = p
 	k.running.Go(func() {
 		defer close(done)
+		defer p.exited.Store(true)
 		for ctx.Err() == nil && k.run(ctx, p, p.spec.InitContainers, &k.logs[i]) != nil {
 			time.Sleep(200 * time.Millisecond)
 		}
@@ -198,7 +212,6 @@ func (k *kubelet) createPod(i int, template json.RawMessage) error {
 			k.run(ctx, p, p.spec.Containers, &k.logs[i])
 		}
 	})
-	return nil
 }
 
 func (k *kubelet) deletePod(i int) {
@@ -214,9 +227,12 @@ func (k *kubelet) hold(ordinals ...int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for i := range k.held {
-		if k.held[i] = slices.Contains(ordinals, i); k.held[i] {
-			k.deletePod(i)
+		if k.held[i] = slices.Contains(ordinals, i); k.held[i] && k.pods[i] != nil {
+			k.pods[i].terminate() // all at once, or each would wait for the quorum in turn
 		}
+	}
+	for _, i := range ordinals {
+		k.deletePod(i)
 	}
 }
 

@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	chart   = "../../deploy/helm/balsa"
-	timeout = 120 * time.Second
+	deployDir = "../../deploy"
+	chart     = deployDir + "/helm/balsa"
+	timeout   = 120 * time.Second
 )
 
 var (

@@ -12,9 +12,10 @@ RUN go mod download
 COPY . .
 ARG VERSION
 RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w ${VERSION:+-X main.version=$VERSION}" -o /out/bin/ ./cmd/balsa \
- && ln -s balsa /out/bin/etcd && install -d -m 700 /out/lib/balsa
+ && ln -s balsa /out/bin/etcd && install -d -m 700 /out/lib/balsa && install -d -m 1777 /out/root/tmp
 
 FROM scratch
+COPY --from=build /out/root /
 COPY --from=build /out/bin /usr/local/bin
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 # A new volume gets the owner and mode of this directory. A bind mount does not: chown it to 65532 first.

@@ -13,6 +13,7 @@ x-member: &member
   image: balsa
   pull_policy: never # the image is built here; never pull another one with this name
   read_only: true
+  tmpfs: ["/tmp:mode=1777"] # for commands such as "balsa undo" and "balsa backup verify"
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   # Docker cannot tell exit codes apart. So it also restarts a member that was removed (20) or has lost its volume (21),

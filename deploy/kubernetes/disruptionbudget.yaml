@@ -1,10 +1,11 @@
-# While nodes are drained, only one member at a time may be down. The other two are a quorum.
+# Kubernetes rounds the percentage up, so a drain leaves a quorum at any number of replicas. It evicts one pod at a time
+# of three to five, and none of one or two.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: balsa
   labels: {app.kubernetes.io/name: balsa}
 spec:
-  maxUnavailable: 1
+  minAvailable: 66%
   selector:
     matchLabels: {app.kubernetes.io/name: balsa}

@@ -31,7 +31,11 @@ spec:
   template:
     metadata:
       labels: {app.kubernetes.io/name: balsa}
+      annotations: {cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: balsa-tmp}
     spec:
+      # A rollout deletes a pod even if another one is down. Its member then keeps running while the quorum depends on
+      # it, for up to BALSA_SHUTDOWN_QUORUM_WAIT. This must be a minute longer.
+      terminationGracePeriodSeconds: 604860
       # With service links, the Service "balsa" would put BALSA_PORT and the like into the environment. The server would
       # take them for settings.
       enableServiceLinks: false
@@ -56,6 +60,7 @@ spec:
           image: balsa
           imagePullPolicy: IfNotPresent
           command: [/usr/local/bin/balsa]
+          workingDir: /var/lib/balsa # that of the release image is read-only here
           args:
             - server
             - --name=$(POD_NAME)
@@ -70,6 +75,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - {name: BALSA_SHUTDOWN_QUORUM_WAIT, value: 604800s}
           ports:
             - {name: client, containerPort: 2379}
             - {name: peer, containerPort: 2380}
@@ -78,12 +84,14 @@ spec:
             httpGet: {path: /livez, port: client}
             periodSeconds: 5
             failureThreshold: 720
+            terminationGracePeriodSeconds: 30
           # Never use /readyz or /health here: members that wait for each other would be killed, and none would lead.
           livenessProbe:
             httpGet: {path: /livez, port: client}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30 # or a hung member would get the pod's grace period
           readinessProbe:
             httpGet: {path: /readyz, port: client}
             periodSeconds: 5
@@ -100,6 +108,10 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/balsa}
+            - {name: balsa-tmp, mountPath: /tmp}
+      volumes:
+        # For commands such as "balsa undo" and "balsa backup verify".
+        - {name: balsa-tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -78,6 +78,10 @@ service:
   type: ClusterIP
   annotations: {}
 
+# How long the member of a deleted pod keeps running while the quorum depends on it. The default is a week.
+shutdownQuorumWaitSeconds: 604800
+
+# Lets a drain evict one pod at a time, or none with fewer than three replicas.
 podDisruptionBudget:
   enabled: true
 

@@ -27,3 +27,15 @@
 true
 {{- end -}}
 {{- end -}}
+
+{{/* Fails if the quorum needs every ready pod, and the pods are from a chart whose members do not wait for it. */}}
+{{- define "balsa.checkRollout" -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "balsa.name" .) -}}
+{{- $replicas := dig "spec" "replicas" 0 $set | int -}}
+{{- $ready := dig "status" "readyReplicas" 0 $set | int -}}
+{{- $hasNoSpare := and (lt $ready $replicas) (eq $ready (div $replicas 2 | add1 | int)) -}}
+{{- if and $hasNoSpare (not (contains "BALSA_SHUTDOWN_QUORUM_WAIT" (toJson $set.spec))) -}}
+{{- $advice := "repair the others first, or set shutdownQuorumWaitSeconds=0 for this upgrade" -}}
+{{- fail (printf "only %d of %d pods are ready, so a rollout could lose the quorum: %s" $ready $replicas $advice) -}}
+{{- end -}}
+{{- end -}}

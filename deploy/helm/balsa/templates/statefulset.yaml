@@ -4,6 +4,11 @@
 {{- if (.Values.backup).url }}{{ $backup = .Values.backup }}{{ else if (.Values.backup).autoRestore -}}
 {{- fail "backup.autoRestore has no archive to restore: set backup.url" -}}
 {{- end -}}
+{{- $wait := ternary .Values.shutdownQuorumWaitSeconds 604800 (hasKey .Values "shutdownQuorumWaitSeconds") | int -}}
+{{- if $wait }}{{ include "balsa.checkRollout" . }}{{ end -}}
+{{- /* Kubernetes rejects two mounts at one path. */ -}}
+{{- $needsTmp := true -}}
+{{- range .Values.extraVolumeMounts }}{{ if eq (clean .mountPath) "/tmp" }}{{ $needsTmp = false }}{{ end }}{{ end -}}
 {{- /* The pod template must not depend on replicas, or scaling would restart members during a membership change. */ -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -18,10 +23,12 @@ spec:
   template:
     metadata:
       labels: {{- merge (include "balsa.members" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{ toJson . }}
-      {{- end }}
+      {{- $evictable := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "balsa-tmp" }}
+      annotations: {{ merge dict (.Values.podAnnotations | default dict) $evictable | toJson }}
     spec: {{- include "balsa.pod" . | nindent 6 }}
+      # A rollout deletes a pod even if another one is down. Its member then keeps running while the quorum depends on
+      # it, for up to BALSA_SHUTDOWN_QUORUM_WAIT. This must be a minute longer.
+      terminationGracePeriodSeconds: {{ add $wait 60 }}
       {{- with .Values.serviceAccountName }}
       serviceAccountName: {{ quote . }}
       {{- end }}
@@ -60,6 +67,7 @@ spec:
       containers:
         - name: balsa
           {{- include "balsa.container" . | nindent 10 }}
+          workingDir: /var/lib/balsa # that of the release image is read-only here
           args:
             - server
             - --name=$(POD_NAME)
@@ -111,6 +119,8 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # As a flag, it would keep the image of an older release from starting.
+            - {name: BALSA_SHUTDOWN_QUORUM_WAIT, value: {{ $wait }}s}
             - name: BALSA_MEMORY
               valueFrom: {resourceFieldRef: {resource: limits.memory, divisor: "1"}}
             - {name: ETCDCTL_ENDPOINTS, value: {{ include "balsa.podURL" (list . "$(POD_NAME)" 2379) | quote }}}
@@ -124,12 +134,14 @@ spec:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 5
             failureThreshold: 720
+            terminationGracePeriodSeconds: 30
           # With /readyz or /health here, members that wait for each other would be killed, and none would lead.
           livenessProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30 # or a hung member would get the pod's grace period
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
@@ -138,11 +150,16 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/balsa}
             {{- include "balsa.tlsMount" . | indent 12 }}
+            {{- if $needsTmp }}
+            - {name: balsa-tmp, mountPath: /tmp}
+            {{- end }}
             {{- include "balsa.backupMounts" $backup | indent 12 }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
       volumes: {{- include "balsa.tlsVolume" . | indent 8 }}
+        # For commands such as "balsa undo" and "balsa backup verify".
+        - {name: balsa-tmp, emptyDir: {}}
         {{- include "balsa.backupVolumes" $backup | indent 8 }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
