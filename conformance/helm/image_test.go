@@ -87,6 +87,7 @@ func (o *operator) recoverCluster() {
 	o.examples = append(o.examples, "--dead n2,n3", "--dead n2")
 	o.servers[2].Kill()
 	o.servers[1].Kill()
+	o.examples = append(o.examples, "salvaged.db", "/tmp/salvaged.db") // it is rejected inside the data directory
 	o.run("data check", "data salvage", "recover report", "recover plan")
 	o.run("recover apply")
 	o.serve(1, "server --name n1")
