@@ -36,6 +36,7 @@ var (
 		"transport/ask.go:Ask", "lookup.go:FindMember", "lookup.go:FindMemberByAddress",
 		"deprecated.go:FindPlace", "deprecated.go:FindMember",
 		"internal/network/endpoint/dial.go:Dialer",
+		"internal/node/rediscovery_proxy.go:isOwnIP", // a route lookup, which reaches no peer
 	}
 )
 
