@@ -44,6 +44,7 @@ func (m Member) Await(ctx context.Context) {
 	defer m.Announce(stopping)
 	var logged time.Time
 	for lastUseful := time.Now(); ctx.Err() == nil; wakeup.Sleep(ctx, rand.N(2*pollInterval)) {
+		//mutant:later shutdown-announced-after-the-survey
 		m.Announce(stopping) // before the survey, or two members could each count on the other
 		c := count(m.Survey(ctx))
 		switch {
