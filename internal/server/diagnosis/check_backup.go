@@ -9,12 +9,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
-const (
-	// backupAgeMax applies to a leader that does not report whether its backup is overdue.
-	backupAgeMax = 5 * time.Minute
-	// lastFullLag is how late a follower may learn of a full backup. A new leader starts with that view.
-	lastFullLag = 15 * time.Minute
-)
+// backupAgeMax applies to a leader that does not report whether its backup is overdue.
+const backupAgeMax = 5 * time.Minute
 
 func (r *Report) backupAge() time.Duration {
 	return r.Time.Sub(cmp.Or(r.Backup.Newest, r.Started))
@@ -25,11 +21,8 @@ func (r *Report) isBackupOverdue() bool {
 }
 
 func (r *Report) isFullBackupOverdue() bool {
-	b, slack := r.Backup, backupAgeMax
-	if b.Checking {
-		slack += lastFullLag
-	}
-	return !b.LastFull.IsZero() && b.Interval > 0 && r.Time.Sub(b.LastFull) > 2*b.Interval+slack
+	b := r.Backup
+	return !b.LastFull.IsZero() && b.Interval > 0 && r.Time.Sub(b.LastFull) > 2*b.Interval+backupAgeMax
 }
 
 func checkBackup(c *cluster) (found []Finding) {
@@ -157,16 +150,19 @@ func (c *cluster) untried() []*member {
 	})
 }
 
-// untriedBackup warns, because a trial write may hang. But a member cannot start one before it has found a full backup.
+// trialTimeMax is how long after its start a follower may take to find a full backup, and to write its trial objects.
+const trialTimeMax = 2 * backupFollowMax
+
+// untriedBackup warns of a trial write that hangs. Before that it is a notice, or each restart would raise a warning.
 func (c *cluster) untriedBackup(uploader *Report) []Finding {
 	untried, lastFull := c.untried(), uploader.Backup.LastFull
 	if len(untried) == 0 {
 		return nil
 	}
 	names, severity := titles(untried), Notice
-	isFindable := !lastFull.IsZero() && uploader.Time.Sub(lastFull) > backupFollowMax
+	isFindable := !lastFull.IsZero() && uploader.Time.Sub(lastFull) > trialTimeMax
 	for _, m := range untried {
-		if r := m.seen.Report; !r.Backup.LastFull.IsZero() || isFindable && r.Behind == "" {
+		if r := m.seen.Report; isFindable && r.Behind == "" && r.Time.Sub(r.Started) > trialTimeMax {
 			severity = Warning
 		}
 	}

@@ -168,13 +168,19 @@ func TestFindings(t *testing.T) {
 		{"a long log interval", backups(0, Backup{Newest: now.Add(-9 * m), LogInterval: h}), "", ""},
 		{"a long first backup", backups(0, Backup{LogInterval: s, Checking: true}), "notice backup", ""},
 		{"a new leader's view", backups(0, Backup{
-			Newest: now.Add(-14 * m), LastFull: now.Add(-14 * m), Interval: m, LogInterval: s,
+			Newest: now.Add(-m), LastFull: now.Add(-3 * m), Interval: m, LogInterval: s,
 			Checking: true,
 		}), "notice backup", ""},
 		{"a follower that cannot write", backups(2, Backup{Newest: now, Error: "denied"}),
 			"warning backup n3", "would stop if it became the leader"},
-		{"a follower's first trial", backups(2, Backup{Newest: now, LastFull: now, Checking: true}),
-			"warning backup n3", "not known yet"},
+		{"a follower's first trial", func(r []*Report) {
+			backups(2, Backup{Newest: now, LastFull: now, Checking: true})(r)
+			r[0].Backup.LastFull = now.Add(-m)
+		}, "warning backup n3", "not known yet"},
+		{"a follower that has just started", func(r []*Report) {
+			backups(2, Backup{Newest: now, LastFull: now, Checking: true})(r)
+			r[0].Backup.LastFull, r[2].Started = now.Add(-m), now
+		}, "notice backup n3", "not known yet"},
 		{"a follower that has yet to find the first backup", func(r []*Report) {
 			backups(2, Backup{Checking: true})(r)
 			r[0].Backup.LastFull = now
