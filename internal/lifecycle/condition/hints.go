@@ -131,8 +131,8 @@ func (m Member) hintAfterRemoval() remedy.Remedy {
 		m.do(remedy.RecoverLastCopy, `if they have bootstrapped again or were reverted, {dir} may have the only `+
 			`copy: keep it, and run "{command}".`),
 		remedy.Text("\nTo add it back as a new member:\n"),
-		m.rejoin("Move all contents of {dir} aside. Deleting member/, as for etcd, is not enough: Balsa's files are "+
-			"beside it."))
+		m.rejoin("Move all contents of {dir} aside. Deleting member/, as for etcd, is not enough if Balsa's files "+
+			"are beside it."))
 }
 
 func (m Member) hintForClone() remedy.Remedy {

@@ -14,9 +14,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/golang-jwt/jwt/v5"
+
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/golang-jwt/jwt/v5"
 )
 
 // Signer is the token signing configuration. Without keys it uses the cluster's key: see auth.State.TokenKey.
@@ -64,7 +65,7 @@ func (s *Signer) KeyDigest() []byte {
 		key, _ = x509.MarshalPKIXPublicKey(s.verify) // it supports every type that readKeys accepts
 	}
 	// Without the prefix, the digest of a long secret would be the very key that HMAC derives from it.
-	sum := sha256.Sum256(append([]byte("balsa token key\x00"), key...))
+	sum := sha256.Sum256(append([]byte("balsa-token-key\x00"), key...))
 	return sum[:]
 }
 
