@@ -145,7 +145,7 @@ func (c *catalog) loadClaim(ctx context.Context) error {
 	if c.claimName == "" || c.hasClaim {
 		return nil
 	}
-	o, err := c.get(ctx, c.claimName)
+	o, err := c.getDispensable(ctx, c.claimName)
 	if err != nil && !isLost(err) {
 		return err
 	}

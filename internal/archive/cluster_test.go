@@ -29,7 +29,7 @@ type cluster struct {
 
 func withCluster(t *testing.T, test func(*testing.T, *cluster)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &cluster{t: t, store: newBilledStore(), state: make([]byte, 2*scrubBytesMin), applied: 1}
+		c := &cluster{t: t, store: newBilledStore(), state: make([]byte, 3*partBytesPerAudit), applied: 1}
 		defer c.kill()
 		test(t, c)
 	})

@@ -142,17 +142,107 @@ func TestRestoreAroundAFailingObject(t *testing.T) {
 
 // TestRevertBehindUnreadableEnd: the history must not get other entries at the indexes that the leader cannot read.
 func TestRevertBehindUnreadableEnd(t *testing.T) {
+	forAll(func(choice *choices) {
+		isEndRecorded, isShorter := choice.flag(), choice.flag()
+		withCluster(t, func(t *testing.T, c *cluster) {
+			if c.fill(); isEndRecorded {
+				c.members[0].Load().Flush()
+			}
+			if c.revert(); isShorter {
+				c.applied--
+			}
+			id, log := c.status(0).History, c.store.with(logsDir)
+			c.failDownloads(fs.ErrPermission, log[len(log)-1])
+			c.start()
+			c.wait(time.Minute)
+			c.write(2)
+			if c.expectHealthy(); !slices.Equal(c.store.with(logDir(id)), log) {
+				t.Errorf("the old history has changed to %q", c.store.with(logDir(id)))
+			}
+			if s := c.status(0); (isEndRecorded || isShorter) && s.Reverts != 1 {
+				t.Errorf("%v: the revert is not reported in %+v", choice.taken, s)
+			}
+		})
+	})
+}
+
+func (c *cluster) failRequests(err error, failing, prefix string) {
+	c.store.setFault(func(user int, method, name string) error {
+		return map[bool]error{true: err}[user != operator && method == failing && strings.HasPrefix(name, prefix)]
+	})
+}
+
+func TestBriefDenialKeepsTheHistory(t *testing.T) {
+	for _, dir := range []string{logsDir, fullDir} {
+		withCluster(t, func(t *testing.T, c *cluster) {
+			c.fill()
+			c.kill()
+			id := c.status(0).History
+			c.failRequests(fs.ErrPermission, "GET", dir)
+			c.start()
+			c.store.setFault(nil)
+			c.wait(10 * time.Second)
+			if c.expectHealthy(); c.status(0).History != id {
+				t.Errorf("a denial of %s has started a new history", dir)
+			}
+		})
+	}
+}
+
+// TestSideRequestFails: the log is archived in spite of a request that always fails, if it does not need its result.
+func TestSideRequestFails(t *testing.T) {
+	for _, method := range []string{"PUT", "GET", "LIST", "DELETE"} {
+		withEachFault(t, method, func(t *testing.T, c *cluster, err error, event func(*cluster)) {
+			c.fill()
+			old := c.status(0).History
+			c.revert()
+			c.fill()
+			c.failRequests(err, method, map[string]string{
+				"PUT": "owner/signal", "GET": "owner/current", "LIST": logDir(old), "DELETE": recordDir,
+			}[method])
+			event(c)
+			c.wait(4 * time.Minute)
+			for range 10 {
+				c.write(1)
+				c.wait(30 * time.Second)
+				if last, err := c.restore(Target{}); last != c.applied {
+					t.Fatalf("a restore reaches entry %d of %d: %v", last, c.applied, err)
+				}
+			}
+			if questions := c.store.with("owner/asking"); len(questions) > 2 {
+				t.Error(questions)
+			}
+		})
+	}
+}
+
+// TestMissedQuestion is what happens beside a copy that runs 0.5.0, which does not signal.
+func TestMissedQuestion(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster) {
 		c.fill()
-		c.revert()
-		id, log := c.status(0).History, c.store.with(logsDir)
-		c.failDownloads(fs.ErrPermission, log[len(log)-1])
-		c.start()
-		c.write(2)
-		if c.expectHealthy(); !slices.Equal(c.store.with(logDir(id)), log) {
-			t.Errorf("the old history has changed to %q", c.store.with(logDir(id)))
+		c.failRequests(fs.ErrNotExist, "HEAD", "owner/signal")
+		other := &cluster{t: t, store: c.store, applied: c.applied, fork: c.applied}
+		defer other.kill()
+		other.start()
+		c.wait(2 * time.Minute)
+		if _, err := c.restore(Target{}); !errors.Is(err, ErrAmbiguous) || !c.status(0).Conflict {
+			t.Errorf("a restore returns %v, and the original has %+v", err, c.status(0))
 		}
 	})
+}
+
+func TestTrialInEachDirectory(t *testing.T) {
+	for _, dir := range []string{recordDir, partsDir, fullDir} {
+		withCluster(t, func(t *testing.T, c *cluster) {
+			c.store.setFault(func(user int, method, name string) error {
+				isDenied := user == 2 && method == "PUT" && strings.HasPrefix(name, dir)
+				return map[bool]error{true: fs.ErrPermission}[isDenied]
+			})
+			if c.start(); !strings.Contains(c.status(2).Error, dir) {
+				t.Errorf("without access to %s, the status is %+v", dir, c.status(2))
+			}
+		})
+	}
 }
 
 // TestOutageIsolatesNothing: the history continues after an outage of any length, even if only downloads fail.
@@ -244,7 +334,7 @@ func TestTrial(t *testing.T) {
 				c.wait(16 * time.Minute)
 			}
 			if c.status(member).Error == "" || c.status(1).Error != "" {
-				t.Errorf("without %s, member %d has %+v, and another %+v", denied, member, c.status(member), c.status(1))
+				t.Errorf("without %s, member %d has %+v; 1 has %+v", denied, member, c.status(member), c.status(1))
 			}
 			c.store.setFault(nil)
 			c.wait(2 * time.Minute)
@@ -269,7 +359,7 @@ func TestWriteOnceBucket(t *testing.T) {
 
 func TestUnverifiedUploadsLeaveNoRecords(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster) {
-		c.store.setFault(func(_ int, method, _ string) error { return map[string]error{"GET": fs.ErrPermission}[method] })
+		c.failRequests(fs.ErrPermission, "GET", "")
 		c.start()
 		if names := c.store.with(""); len(names) > 1 {
 			t.Error(names)

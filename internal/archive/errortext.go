@@ -26,3 +26,5 @@ func RemedyIn(text string) (steps remedy.Remedy) {
 	}
 	return steps
 }
+
+func isCold(err error) bool { return strings.Contains(err.Error(), ErrRetrieve.Error()) }

@@ -45,7 +45,8 @@ func (a *Archive) loadUntil(ctx context.Context, h *history, ahead int, isEnough
 	}
 	names := slices.Clone(h.unread)
 	slices.Reverse(names)
-	for n, got := range prefetch(ctx, a.Prefetch, ahead, names, a.getManifest) {
+	get := func(ctx context.Context, n manifestName) (object, error) { return a.getDispensable(ctx, n.name) }
+	for n, got := range prefetch(ctx, a.Prefetch, ahead, names, get) {
 		switch {
 		case errors.Is(got.err, ErrCorrupt):
 			h.corrupt = cmp.Or(h.corrupt, got.err)
@@ -63,15 +64,6 @@ func (a *Archive) loadUntil(ctx context.Context, h *history, ahead int, isEnough
 		}
 	}
 	return nil
-}
-
-// getManifest waits for an outage to end, but not for one manifest: an older one can take its place.
-func (a *Archive) getManifest(ctx context.Context, n manifestName) (object, error) {
-	o, err := a.impatient().get(ctx, n.name)
-	if err == nil || isLost(err) || a.isolator == nil {
-		return o, err
-	}
-	return a.get(ctx, n.name)
 }
 
 // loadNewest reads the newest intact manifest.

@@ -75,7 +75,7 @@ var ErrBusy = errors.New("the store is temporarily unavailable")
 // failFast returns the archive with a short retry timeout, for a caller that reports a failure and retries later.
 func (a *Archive) failFast() *Archive { return a.withFastRetries(false) }
 
-// impatient is failFast, and also ends a stalled download early. It is for a caller that can do without the object.
+// impatient is failFast, and also ends a stalled request early. It is for a caller that can do without the result.
 func (a *Archive) impatient() *Archive { return a.withFastRetries(true) }
 
 func (a *Archive) withFastRetries(isImpatient bool) *Archive {
@@ -109,14 +109,13 @@ func newRequest[V any](l *latency, limit time.Duration, send func(context.Contex
 }
 
 func newDownload[V any](r *remote, send func(context.Context) (V, error)) storeRequest[V] {
-	q := newRequest(&r.latencies.get, downloadMax, send)
-	if r.isImpatient {
-		q.timeouts.metered = min(q.timeouts.metered, 2*q.timeouts.hedge)
-	}
-	return q
+	return newRequest(&r.latencies.get, downloadMax, send)
 }
 
 func call[V any](ctx context.Context, r *remote, q storeRequest[V]) (V, error) {
+	if r.isImpatient {
+		q.timeouts.metered = min(q.timeouts.metered, 2*q.timeouts.hedge)
+	}
 	var failedAt time.Time
 	for attempt, pause := 1, pauseMin; ; attempt, pause = attempt+1, min(2*pause, pauseMax) {
 		value, err := q.hedged(ctx, r.store)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -19,6 +20,8 @@ const (
 	isolateAfter = 20 * time.Second
 	// isolatedFor is how long it is not requested again, so that the next operation does not wait as well.
 	isolatedFor = 2 * time.Minute
+	// suspectFor is how long a single failure isolates it again.
+	suspectFor = time.Hour
 )
 
 var errIsolated = errors.New("other objects can be read")
@@ -26,7 +29,8 @@ var errIsolated = errors.New("other objects can be read")
 // isolator finds the objects that fail alone. It is nil in the simulator, and then finds none.
 type isolator struct {
 	mu       sync.Mutex
-	controls []string // small objects that exist, newest first
+	controls []string // the newest records
+	lastRead string   // a manifest, in case they are unreadable too
 	isolated map[string]isolation
 }
 
@@ -51,39 +55,65 @@ func (s *isolator) setControls(all records) {
 	}
 }
 
-// lookup returns an object to compare name with, and the error with which name was isolated. Both may be zero.
-func (s *isolator) lookup(name string) (control string, _ error) {
-	if s == nil {
-		return "", nil
-	}
+// lookup returns the objects to compare name with, and its last isolation. Both may be zero.
+func (s *isolator) lookup(name string) (controls []string, _ isolation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.isolated, func(_ string, i isolation) bool { return time.Since(i.at) > isolatedFor })
-	if i := slices.IndexFunc(s.controls, func(c string) bool { return c != name }); i >= 0 {
-		control = s.controls[i]
+	maps.DeleteFunc(s.isolated, func(_ string, i isolation) bool { return time.Since(i.at) > suspectFor })
+	controls = append(slices.Clone(s.controls), s.lastRead)
+	return slices.DeleteFunc(controls, func(c string) bool { return c == "" || c == name }), s.isolated[name]
+}
+
+func (s *isolator) wasRead(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if delete(s.isolated, name); strings.HasPrefix(name, fullDir) {
+		s.lastRead = name
 	}
-	return control, s.isolated[name].err
+}
+
+// getDispensable waits for an outage to end, but only briefly for the object itself.
+func (a *Archive) getDispensable(ctx context.Context, name string) (object, error) {
+	o, err := a.impatient().get(ctx, name)
+	if err == nil || isLost(err) || a.isolator == nil {
+		return o, err
+	}
+	return a.get(ctx, name)
 }
 
 // download is Store.Get for an object that should exist.
 func (a *Archive) download(ctx context.Context, name string) ([]byte, error) {
-	control, err := a.isolator.lookup(name)
-	if err != nil {
-		return nil, err
+	if a.isolator == nil {
+		data, err := a.Store.Get(ctx, a.Prefix+name)
+		return data, markUnreadable(err)
 	}
-	start, fast := time.Now(), a.impatient().Store
+	controls, last := a.isolator.lookup(name)
+	if time.Since(last.at) < isolatedFor {
+		return nil, last.err
+	}
+	start, fast := time.Now(), a.impatient()
 	data, err := a.Store.Get(ctx, a.Prefix+name)
-	for retries := 0; control != "" && !isFinal(err) && !staysUnreadable(markUnreadable(err)); retries++ {
-		if _, failed := fast.Get(ctx, a.Prefix+control); failed != nil || ctx.Err() != nil {
-			break
-		}
+	for retries := 0; !isFinal(err) && !staysUnreadable(markUnreadable(err)) && fast.reads(ctx, controls); retries++ {
 		// Without a retry, an outage that has just ended would look the same.
-		if retries > 0 && time.Since(start) >= isolateAfter {
+		if last.err != nil || retries > 0 && time.Since(start) >= isolateAfter {
 			return nil, a.isolator.isolate(name, err)
 		}
-		data, err = fast.Get(ctx, a.Prefix+name)
+		data, err = fast.Store.Get(ctx, a.Prefix+name)
+	}
+	if err == nil {
+		a.isolator.wasRead(name)
 	}
 	return data, markUnreadable(err)
+}
+
+// reads reports whether the first of the objects that is neither deleted nor denied can be read.
+func (a *Archive) reads(ctx context.Context, controls []string) bool {
+	for _, name := range controls {
+		if _, err := a.Store.Get(ctx, a.Prefix+name); err == nil || !isFinal(err) {
+			return err == nil && ctx.Err() == nil
+		}
+	}
+	return false
 }
 
 func (s *isolator) isolate(name string, cause error) error {

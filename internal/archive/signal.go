@@ -28,8 +28,8 @@ func (a *Archive) signal(ctx context.Context) error {
 		return err
 	}
 	for _, old := range all {
-		if old.kind == kindSignal && old.number+signalsKept < next.number && a.delete(ctx, old.name) != nil {
-			break // as in hold
+		if old.kind == kindSignal && old.number+signalsKept == next.number {
+			a.impatient().delete(ctx, old.name) // one that stays is harmless
 		}
 	}
 	return nil

@@ -86,6 +86,7 @@ type Uploader struct {
 	// Owned by StepLog.
 	locatedAt             time.Time
 	checkedAt, comparedAt time.Time  // see seesInStore
+	undeleted             string     // see deleteRecord
 	hasFailedRecord       bool       // see write
 	stale                 bool       // the cursor must be checked against the store
 	rounds                int        // steps as a follower

@@ -117,11 +117,9 @@ func (u *Uploader) auditWhole(ctx context.Context, cursor cursor) {
 		return
 	}
 	isIntact := err == nil && found.corrupt == nil && !u.auditor.planFailed
-	if isExpected := isIntact && c.confirms(ctx, cursor); isExpected && found.choice == nil && !found.rekey {
-		u.auditor.baseline = &baseline{
-			at: u.timeline.Now(), history: h, claim: u.renewClaim(ctx, &c), listedAt: map[string]int{},
-		}
-	} else if err == nil && !isExpected {
+	if isIntact {
+		err = u.setBaseline(ctx, &c, cursor, found)
+	} else if err == nil {
 		u.isDoubted.Store(true)
 	}
 	if h != nil && isIntact { // otherwise only older backups may be left
@@ -135,12 +133,24 @@ func (u *Uploader) auditWhole(ctx context.Context, cursor cursor) {
 	})
 }
 
-// confirms reports whether an inspected history has all that a cursor says, and is the current one.
-func (c *catalog) confirms(ctx context.Context, at cursor) bool {
+// setBaseline allows rechecks if an intact history has all that the cursor says, and is the current one. If it differs,
+// the leader locates it again.
+func (u *Uploader) setBaseline(ctx context.Context, c *catalog, at cursor, found auditResult) error {
 	h := c.find(at.full.History)
 	_, end := chain(h.segments, h.newest().Last.Index)
-	contenders, _ := c.contenders(ctx)
-	return h.newest().name == at.manifest && end >= at.shipped.Index && c.isClaimed(h.id) && len(contenders) == 1
+	contenders, err := c.contenders(ctx)
+	switch {
+	case h.newest().name != at.manifest || end < at.shipped.Index || !c.isClaimed(h.id) || len(contenders) > 1:
+		u.isDoubted.Store(true)
+	case found.choice != nil || found.rekey:
+	case err != nil:
+		return err
+	default:
+		u.auditor.baseline = &baseline{
+			at: u.timeline.Now(), history: h, claim: u.renewClaim(ctx, c), listedAt: map[string]int{},
+		}
+	}
+	return nil
 }
 
 // renewClaim returns the name of the claim if it is intact. It also uploads it again once per FullInterval. Otherwise

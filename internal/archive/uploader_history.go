@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/raft"
 )
 
 // newHistory returns the template for the manifests of a new history.
@@ -40,7 +41,12 @@ func (u *Uploader) reportNewHistory(c *catalog, h header, own []candidate) {
 		return
 	}
 	kept := own[0]
-	if kept.endErr != nil {
+	if kept.isEndUnknown() {
+		isAhead := max(kept.lastIndex(), raft.Index(c.records.reached(kept.id).number)) > u.timeline.Last().Index
+		isRefuted := kept.head.Index != 0 && u.evidenceFor(c.records, kept).decideDescent(kept.head) == descentRefuted
+		if isAhead || isRefuted {
+			u.update(func() { u.status.Reverts++ })
+		}
 		u.update(func() { u.status.Gaps++ })
 		log.Warn("failed to read the end of the archive; starting a new history", "kept-history", kept.id,
 			"error", kept.endErr)

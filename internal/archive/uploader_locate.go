@@ -20,9 +20,12 @@ type candidate struct {
 	replacedBy int  // number of candidates that replace it
 	passedOver bool // another candidate is the current history
 	encrypted  bool
-	// endErr is set if the history's end is unreadable. head is then an earlier entry, which proves nothing.
-	endErr error
+	// endErr is set if the history's end is unreadable. head is then an earlier entry, unless a record has that end.
+	endErr         error
+	hasRecordedEnd bool
 }
+
+func (c candidate) isEndUnknown() bool { return c.endErr != nil && !c.hasRecordedEnd }
 
 var errNoRecipients = errors.New("the archive is encrypted, and this member has no encryption key: configure the " +
 	"recipients on every member, or use a new location for unencrypted backups")
@@ -97,25 +100,6 @@ func (u *Uploader) findCursor(ctx context.Context, cat *catalog, term raft.Term)
 	return u.cursorIn(ctx, cat, own, term)
 }
 
-// holdsUnreadable reports whether this leader still holds a history, and cannot read the end that it has written.
-func (u *Uploader) holdsUnreadable(c *catalog, own []candidate, id string) bool {
-	h := c.find(id)
-	if h == nil || c.records.holder(id).writer != u.id || u.isTaken(c.records, id) {
-		return false
-	}
-	return h.isUnreadable() || slices.ContainsFunc(own, func(o candidate) bool { return o.id == id && o.endErr != nil })
-}
-
-// setConflict logs when a conflict starts and ends. The caller holds mu.
-func (u *Uploader) setConflict(c conflict) {
-	if was := u.conflict; c.err != nil && (was.err == nil || was.displaced != c.displaced) {
-		u.options.Logger.Warn("found another history in the backup archive", "error", c.err)
-	} else if c.err == nil && was.err != nil && u.term != 0 {
-		u.options.Logger.Info("the conflict in the backup archive has ended", "history", u.full.History)
-	}
-	u.conflict = c
-}
-
 // cursorIn returns the end of the candidate that this member continues, or the start of a new history.
 func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, term raft.Term) (c cursor, err error) {
 	i := slices.IndexFunc(own, func(h candidate) bool {
@@ -123,7 +107,7 @@ func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, 
 			return !u.evidenceFor(cat.records, h).compare(h.head).Is(lineage.Forked)
 		}
 		//mutant:false archive-unreadable-end-continued
-		if h.endErr != nil {
+		if h.isEndUnknown() {
 			return false
 		}
 		return u.continues(cat.records, h) && !u.isTaken(cat.records, h.id) && !u.hasMoved(cat.records, h.history)
@@ -132,8 +116,8 @@ func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, 
 		return c, errNeedsAll
 	}
 	if i < 0 {
-		err = u.checkUnreadable(cat, term)
-	} else {
+		err = u.checkUnreadable(cat, own, term)
+	} else if term == 0 {
 		err = own[i].endErr
 	}
 	if err != nil {
@@ -160,22 +144,6 @@ func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, 
 // isClearChoice reports whether neither older manifests nor the predecessors of a history could change its choice.
 func (u *Uploader) isClearChoice(c *catalog, h candidate) bool {
 	return c.isClaimed(h.id) && h.hadAnyOf(u.addresses) && (len(c.all) == 1 || u.hasEntry(h.head))
-}
-
-// checkUnreadable fails if the current history has no readable manifest, unless the leader of its cluster replaces it.
-func (u *Uploader) checkUnreadable(c *catalog, term raft.Term) error {
-	for _, h := range c.all {
-		if h.isUnreadable() && !c.maySkip(h.id, h.unreadable) && (term == 0 || !u.hasClaimed(c, h)) {
-			return h.unreadable
-		}
-	}
-	return nil
-}
-
-// hasClaimed reports whether the claim is for a history of this cluster, or of its clone.
-func (u *Uploader) hasClaimed(c *catalog, h *history) bool {
-	self := clusterRecord(u.options.Cluster, u.source.Incarnations())
-	return c.claim.History == h.id && isOneCluster(c.claim.writtenBy(), self)
 }
 
 // loadRivals reads the newest manifest of each history that is not a predecessor of the current one. One of them may be
@@ -230,6 +198,7 @@ func (u *Uploader) candidates(ctx context.Context, c *catalog) (own []candidate,
 		}
 	}
 	for i := range own {
+		c.loadRecordedEnd(ctx, &own[i])
 		for _, o := range own {
 			// A leader without evidence may have started o, while the next one had evidence, and continued.
 			outgrewIt := own[i].head.Index > o.head.Index && c.isClaimed(own[i].id) && u.hasEntry(own[i].head)

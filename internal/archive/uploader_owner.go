@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -33,20 +32,16 @@ type ownership struct {
 	asked    map[string]question // by history
 	holds    string              // the history for which it has written a record
 	seen     records             // the last listing
+	deniedAt time.Time           // see denialRounds
 	listings int                 // how many more polls list the records in any case
 	listedAt time.Time           // of the last periodic listing
 	reached  string              // the history whose end it has recorded since then
 }
 
 type question struct {
-	at   time.Time
-	last raft.Index // the history's last index when it was asked
-}
-
-// conflict describes another cluster's use of the archive.
-type conflict struct {
-	err       error
-	displaced bool // a restore would not choose this cluster's history by default
+	at         time.Time
+	last       raft.Index // the history's last index when it was asked
+	isSignaled bool
 }
 
 // errWaiting is not a failure: the history's holder still has time to object.
@@ -124,7 +119,7 @@ func (u *Uploader) sendObjections(ctx context.Context, all records) error {
 		if err := u.write(ctx, r, header{}); err != nil {
 			return err
 		}
-		u.archive.signal(ctx) // only an asker that has stopped waiting needs it
+		u.archive.impatient().signal(ctx) // only an asker that has stopped waiting needs it
 	}
 	return nil
 }
@@ -140,10 +135,16 @@ func (u *Uploader) askHolders(ctx context.Context, readAt time.Time, histories .
 			if err := u.write(ctx, r, header{}); err != nil {
 				return err
 			}
+			q = question{at: u.timeline.Now(), last: h.lastIndex()}
+			t.asked[h.id] = q
+		}
+		// Without a signal, the holder sees the question at its next periodic listing.
+		isListed := readAt.Sub(q.at).Abs()/(u.checkRounds()+followRounds) >= u.options.LogInterval
+		if !q.isSignaled && !isListed {
 			if err := u.archive.signal(ctx); err != nil {
 				return err
 			}
-			t.asked[h.id] = question{u.timeline.Now(), h.lastIndex()}
+			t.asked[h.id], asked = question{u.timeline.Now(), q.last, true}, false
 		}
 		if !asked || readAt.Sub(q.at).Abs() < u.objectionTimeout() {
 			waiting = errWaiting
@@ -181,7 +182,7 @@ func (u *Uploader) acquire(ctx context.Context, c *catalog, readAt time.Time, m 
 		if err := u.write(ctx, r, claim); err != nil {
 			return conflict{}, err
 		}
-		u.archive.signal(ctx) // without it, other leaders notice the claim later
+		u.archive.impatient().signal(ctx) // without it, other leaders notice the claim later
 		c.claimed, c.claim, c.claimErr = []string{id}, claim, nil
 	}
 	found, err := u.conflictIn(ctx, c, id)
@@ -292,54 +293,6 @@ func (u *Uploader) takeoverOf(ctx context.Context, c *catalog, h *history, m hea
 	return t, nil
 }
 
-// conflictIn returns a conflict if a restore would not choose this cluster's history, or if a rival is writing.
-func (u *Uploader) conflictIn(ctx context.Context, c *catalog, id string) (conflict, error) {
-	found, err := c.contenders(ctx)
-	if err != nil && !errors.Is(err, ErrCorrupt) {
-		return conflict{}, err
-	}
-	found = slices.DeleteFunc(slices.Clone(found), func(h *history) bool { return h.id == id })
-	//mutant:false archive-conflict-not-reported
-	if len(found) > 0 || !c.isClaimed(id) {
-		err := fmt.Errorf("a restore would not take this cluster's history %s by default, because of history %s%s: "+
-			"promote the right one", id, joinIDs(found), u.lostIn(ctx, c, found))
-		return conflict{errors.Join(err, c.claimErr), true}, nil
-	}
-	for _, r := range c.records {
-		isRival := r.kind == kindRival && r.history != id && r == c.records.holder(r.history)
-		if isRival && u.since(r.time()) < 3*rivalRounds*u.options.LogInterval {
-			return conflict{err: fmt.Errorf("another cluster writes history %s to this archive, in which this "+
-				"cluster's history %s stays current: stop it, or give it another archive", r.history, id)}, nil
-		}
-	}
-	return conflict{}, nil
-}
-
-// lostIn describes the writes that a recovery lost, and that another history still has.
-func (u *Uploader) lostIn(ctx context.Context, c *catalog, others []*history) string {
-	if u.options.Origin.Kind != datadir.Recovered {
-		return ""
-	}
-	const unchecked = ", which is unreadable, and may have writes that the recovery has lost"
-	for _, h := range others {
-		if c.loadNewest(ctx, h) != nil || h.isUnreadable() {
-			return unchecked
-		}
-		if len(h.fulls) == 0 || !succeeds(u.options.Former, h.newest().Cluster) {
-			continue
-		}
-		switch loss, end, err := c.lossIn(ctx, h, u.options.Origin, u.options.Former); {
-		case err != nil:
-			return unchecked
-		case loss == lineage.LossCertain:
-			return fmt.Sprintf(", which has writes that the recovery has lost, up to %v", end)
-		case loss == lineage.LossPossible:
-			return fmt.Sprintf(", which may have writes that the recovery has lost, up to %v", end)
-		}
-	}
-	return ""
-}
-
 // hold writes this leader's ownership record if the archive does not have it, and deletes the records that it
 // supersedes.
 func (u *Uploader) hold(ctx context.Context, all records, id string, displaced bool) error {
@@ -359,16 +312,16 @@ func (u *Uploader) hold(ctx context.Context, all records, id string, displaced b
 	}
 	u.ownership.holds = id
 	if displaced {
-		u.archive.signal(ctx) // as for a claim
+		u.archive.impatient().signal(ctx) // as for a claim
 	}
-	for _, old := range all {
+	for _, old := range slices.Backward(all) {
 		if !u.leader().supersedes(old, id) {
 			continue
 		}
 		must.Be(old.kind != kindClaim && old.kind != kindReached, "no restore reads deleted record %s", old.name)
 		must.Be(old.history == id || old.writer == u.id, "deleted record %s is not another cluster's", old.name)
-		if err := u.archive.delete(ctx, old.name); err != nil {
-			break // harmless here, and pruning reports it
+		if !u.deleteRecord(ctx, old) {
+			break
 		}
 	}
 	return nil
@@ -389,14 +342,23 @@ func (u *Uploader) recordEnd(ctx context.Context, all records) error {
 	if err := u.write(ctx, r, header{Last: end}); err != nil {
 		return err
 	}
-	for _, old := range all {
+	for _, old := range slices.Backward(all) {
 		if old.kind != kindReached || old.history != id {
 			continue
 		}
 		must.Be(old.number < r.number, "deleted record %s precedes index %d", old.name, r.number)
-		if err := u.archive.delete(ctx, old.name); err != nil {
-			break // as in hold
+		if !u.deleteRecord(ctx, old) {
+			break
 		}
 	}
 	return nil
+}
+
+// deleteRecord reports whether to continue. A record that stays is harmless, but each attempt may delay the log.
+func (u *Uploader) deleteRecord(ctx context.Context, r record) bool {
+	if r.name != u.undeleted && u.archive.impatient().delete(ctx, r.name) != nil {
+		u.undeleted = r.name
+		return false
+	}
+	return true
 }

@@ -12,11 +12,12 @@ import (
 // trialRounds is the number of LogIntervals between two successful trials.
 const trialRounds = 450
 
-// trialResult is guarded by Uploader.mu.
+// trialResult is written by StepFull, which holds Uploader.mu for that.
 type trialResult struct {
-	at      time.Time
-	err     error
-	deletes bool // the object could be deleted
+	at       time.Time
+	err      error
+	manifest string // the newest one at the last success
+	deletes  bool   // the object could be deleted
 }
 
 // isTrialDue is false until the member has found its history: an upload would create the directory of an archive that
@@ -39,6 +40,13 @@ func (u *Uploader) runTrial(ctx context.Context) {
 		return
 	}
 	err, undeleted := u.tryWrite(ctx, logDir(c.full.History))
+	// A bucket policy can name each directory. A leader writes to them with each full backup, so a follower does too.
+	mayDiffer := u.archive.Bucket != nil && c.term == 0 && u.trial.manifest != c.manifest
+	for _, dir := range []string{recordDir, dataDir(c.full.History), fullDir} {
+		if mayDiffer && err == nil && undeleted == nil {
+			err, undeleted = u.tryWrite(ctx, dir)
+		}
+	}
 	if err == nil && undeleted != nil && c.term == 0 && u.askLeader(ctx, c).Deletes {
 		err = undeleted
 	}
@@ -46,7 +54,11 @@ func (u *Uploader) runTrial(ctx context.Context) {
 		err = fmt.Errorf("a trial write failed, so this member cannot take backups: %w", err)
 	}
 	u.report(ctx, "write a trial object", &u.trial.err, err)
-	u.update(func() { u.trial.at, u.trial.deletes = u.timeline.Now(), undeleted == nil })
+	u.update(func() {
+		if u.trial.at, u.trial.deletes = u.timeline.Now(), undeleted == nil; err == nil {
+			u.trial.manifest = c.manifest
+		}
+	})
 }
 
 // tryWrite uploads, reads and deletes an object. Its name is new, because some buckets forbid overwrites. It sorts

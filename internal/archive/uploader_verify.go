@@ -21,6 +21,8 @@ const (
 	scrubObjectsMax = 256
 	// scrubBytesMin is what an audit scrubs even if no object is due. It covers a small archive each time.
 	scrubBytesMin = 6 << 10
+	// partBytesPerAudit paces the scrub of a full backup that has only one part.
+	partBytesPerAudit = 24 << 10
 	// peeksMax is how many parts, and how many segments, an audit peeks at.
 	peeksMax = 8
 	// auditAhead is how many objects an audit downloads ahead.
@@ -84,12 +86,16 @@ func (u *Uploader) peekAt(ctx context.Context, names []string) map[string]string
 // dueForScrub returns the objects that were verified the longest time ago.
 func (u *Uploader) dueForScrub(names []string) (due []string) {
 	verified := u.auditor.verified
+	hasOnePart := len(names) < 2 || !strings.HasPrefix(names[1], partsDir)
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return verified[name].at.IsZero() })
 	slices.SortStableFunc(names, func(a, b string) int { return verified[a].at.Compare(verified[b].at) })
 	bytes := 0
 	for _, name := range names {
 		v := verified[name]
 		isOld := u.archive.IsDir || u.options.ScrubInterval > 0 && u.since(v.at) >= u.options.ScrubInterval
+		if hasOnePart && strings.HasPrefix(name, partsDir) {
+			isOld = isOld || u.hasPassed(v.at, 1+time.Duration(v.bytes/partBytesPerAudit)*u.checkRounds())
+		}
 		if len(due) < scrubObjectsMax && (isOld && bytes < u.options.PartBytes || bytes+v.bytes <= scrubBytesMin) {
 			due, bytes = append(due, name), bytes+v.bytes
 		}

@@ -66,7 +66,8 @@ func TestRealStore(t *testing.T) {
 // checkBucket only logs what a store may lack, because backups then just cost more. It may delete the first objects.
 func checkBucket(t *testing.T, a *archive.Archive, dir string, names []string) {
 	ctx, b := t.Context(), a.Bucket
-	if found, missing := b.Head(ctx, names[0]), b.Head(ctx, dir+"x"); found != nil || !errors.Is(missing, fs.ErrNotExist) {
+	found, missing := b.Head(ctx, names[0]), b.Head(ctx, dir+"x")
+	if found != nil || !errors.Is(missing, fs.ErrNotExist) {
 		t.Errorf("head: %v, and %v for a missing object", found, missing)
 	}
 	first, err := b.ListFirst(ctx, dir, names[3], 2)

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive"
 )
@@ -21,8 +22,11 @@ import (
 // s3Bucket implements archive.Bucket.
 type s3Bucket struct {
 	*s3Store
-	ignoresRanges atomic.Bool
+	lackedRangesAt atomic.Int64 // Unix time
 }
+
+// rangeRetryTime is long, because each attempt at a server without ranges downloads a whole object.
+const rangeRetryTime = 6 * time.Hour
 
 func (r *s3Response) version() string { return strings.Trim(r.header.Get("ETag"), `"`) }
 
@@ -42,7 +46,7 @@ func (s *s3Bucket) Head(ctx context.Context, name string) error {
 }
 
 func (s *s3Bucket) Peek(ctx context.Context, name string) (string, error) {
-	if s.ignoresRanges.Load() {
+	if time.Since(time.Unix(s.lackedRangesAt.Load(), 0)) < rangeRetryTime {
 		return "", nil
 	}
 	header := http.Header{"Range": {"bytes=0-0"}}
@@ -51,8 +55,13 @@ func (s *s3Bucket) Peek(ctx context.Context, name string) (string, error) {
 	case err != nil:
 	case r.status == http.StatusPartialContent:
 		return r.version(), nil
-	case r.isObject() || r.status == http.StatusNotImplemented:
-		s.ignoresRanges.Store(true)
+	case r.isObject():
+		s.lackedRangesAt.Store(time.Now().Unix())
+	case explain("", s.client.endpoint, r.failure()).kind != archive.ErrBusy: // it may reject only the range
+		if _, err = s.Get(ctx, name); err == nil {
+			s.lackedRangesAt.Store(time.Now().Unix())
+		}
+		return "", err
 	default:
 		err = r.failure()
 	}

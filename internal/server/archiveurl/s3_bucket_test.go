@@ -10,6 +10,7 @@ import (
 )
 
 func withBucket(t *testing.T, s script, requests int, test func(*testing.T, archive.Bucket)) {
+	setCredentialsFile(t, credentialsFile)
 	withMock(t, mockURL, s, func(t *testing.T, m *mock) {
 		test(t, archive.SettingsOf(m.direct).Bucket)
 		if seen := m.seen(func(r *http.Request) string { return r.Method }); len(seen) != requests {
@@ -29,10 +30,11 @@ func TestHead(t *testing.T) {
 		})
 }
 
-// TestPeek ends with a server that ignores ranges, and must not be asked again.
+// TestPeek ends with a server that rejects ranges, and must not be asked again.
 func TestPeek(t *testing.T) {
-	responses := script{respond(206, "B", `ETag: "v"`), reject(403, "InvalidObjectState"), respond(200, object)}
-	withBucket(t, responses, 3, func(t *testing.T, b archive.Bucket) {
+	cold := reject(403, "InvalidObjectState")
+	responses := script{respond(206, "B", `ETag: "v"`), cold, cold, reject(400, "InvalidRequest"), respond(200, object)}
+	withBucket(t, responses, 5, func(t *testing.T, b archive.Bucket) {
 		for i, want := range []error{nil, fs.ErrPermission, nil, nil} {
 			if version, err := b.Peek(t.Context(), "a"); !errors.Is(err, want) || (version == "v") != (i == 0) {
 				t.Errorf("request %d: %q, %v", i, version, err)

@@ -79,7 +79,9 @@ func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags,
 	if err != nil {
 		return err
 	}
-	restorer := archive.Restorer{HasTarget: true, History: target.History, OwnBump: cmd.Flags().Changed("bump-revision")}
+	restorer := archive.Restorer{
+		History: target.History, OwnBump: cmd.Flags().Changed("bump-revision"), HasTarget: true,
+	}
 	if !r.drill {
 		restorer.Addresses = restore.Addresses(m.config)
 	}

@@ -1,0 +1,65 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// A leader that cannot read the end of its history does not know whether its log continues it. It starts a new one,
+// unless it has written that end itself.
+
+// denialRounds is how many LogIntervals it waits before that, or a brief fault of permissions would split the history.
+const denialRounds = 15
+
+// holdsUnreadable reports whether this leader still holds a history, and cannot read the end that it has written.
+func (u *Uploader) holdsUnreadable(c *catalog, own []candidate, id string) bool {
+	h := c.find(id)
+	if h == nil || c.records.holder(id).writer != u.id || u.isTaken(c.records, id) {
+		return false
+	}
+	return h.isUnreadable() || slices.ContainsFunc(own, func(o candidate) bool { return o.id == id && o.endErr != nil })
+}
+
+// hasClaimed reports whether the claim is for a history of this cluster, or of its clone.
+func (u *Uploader) hasClaimed(c *catalog, h *history) bool {
+	self := clusterRecord(u.options.Cluster, u.source.Incarnations())
+	return c.claim.History == h.id && isOneCluster(c.claim.writtenBy(), self)
+}
+
+// loadRecordedEnd takes an unreadable end from the record that a leader writes periodically, and at a clean stop.
+func (c *catalog) loadRecordedEnd(ctx context.Context, h *candidate) {
+	reached := c.records.reached(h.id)
+	if h.endErr == nil || reached.number < uint64(h.lastIndex()) {
+		return
+	}
+	if o, err := c.getDispensable(ctx, reached.name); err == nil {
+		h.head, h.hasRecordedEnd = o.Last, true
+	}
+}
+
+// checkUnreadable returns the error of an unreadable object, unless a leader may start a new history in spite of it.
+func (u *Uploader) checkUnreadable(c *catalog, own []candidate, term raft.Term) (err error) {
+	for _, h := range c.all {
+		if !h.isUnreadable() || c.maySkip(h.id, h.unreadable) {
+			continue
+		}
+		if err = h.unreadable; term == 0 || !u.hasClaimed(c, h) {
+			return err
+		}
+	}
+	if i := slices.IndexFunc(own, candidate.isEndUnknown); i >= 0 {
+		err = own[i].endErr
+	}
+	if err == nil || errors.Is(err, errIsolated) || isCold(err) {
+		return nil
+	}
+	t := &u.ownership
+	if t.deniedAt = cmp.Or(t.deniedAt, u.timeline.Now()); u.hasPassed(t.deniedAt, denialRounds) {
+		return nil
+	}
+	return err
+}
