@@ -10,6 +10,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
@@ -43,12 +44,16 @@ type Member struct {
 func (m Member) Await(ctx context.Context) {
 	defer m.Announce(stopping)
 	var logged time.Time
+	votersMax := 0
 	for lastUseful := time.Now(); ctx.Err() == nil; wakeup.Sleep(ctx, rand.N(2*pollInterval)) {
 		//mutant:later shutdown-announced-after-the-survey
 		m.Announce(stopping) // before the survey, or two members could each count on the other
 		c := count(m.Survey(ctx))
+		// With one or two voters, no wait would end. But the removal of the third must not cost the quorum.
+		votersMax = max(votersMax, c.voters)
+		neverHasSpare := max(votersMax, c.voters+len(c.promoting)) <= 2
 		switch {
-		case c.canStop():
+		case neverHasSpare || c.canStop():
 			return
 		case c.isWorthWaiting():
 			lastUseful = time.Now()
@@ -59,8 +64,9 @@ func (m Member) Await(ctx context.Context) {
 		m.Announce(waiting)
 		if time.Since(logged) >= logInterval {
 			logged = time.Now()
-			m.Logger.Warn("shutdown delayed: the quorum depends on this member", "unavailable", c.unavailable,
-				"advice", `run "balsa doctor", and start, replace or remove the unavailable members`)
+			m.Logger.Warn("shutdown delayed: the quorum depends on this member",
+				"unavailable", slices.Concat(c.unavailable, c.promoting),
+				"advice", `run "balsa doctor", and start or replace the unavailable members`)
 		}
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -72,7 +78,8 @@ func (m Member) Await(ctx context.Context) {
 type census struct {
 	isVoter, hasLeader bool
 	isJoint            bool // the previous voters may need a quorum too
-	voters, promoting  int
+	voters             int
+	promoting          []string
 	responding         int      // voters, including this one
 	staying            int      // responding voters that are not shutting down
 	unavailable        []string // other voters that a quorum cannot count on
@@ -81,9 +88,8 @@ type census struct {
 func (c census) quorum() int { return c.voters/2 + 1 }
 
 func (c census) canStop() bool {
-	neverHasSpare := c.voters+c.promoting <= 2
 	othersSuffice := !c.isVoter || c.voters-1-len(c.unavailable) >= c.quorum()
-	return neverHasSpare || othersSuffice && !c.isJoint
+	return othersSuffice && !c.isJoint
 }
 
 // isWorthWaiting is false if the cluster is down or is being stopped. Otherwise its last members would wait in vain.
@@ -105,7 +111,7 @@ func count(s diagnosis.Survey) (c census) {
 	for _, m := range newest.Members {
 		switch {
 		case m.Promoting:
-			c.promoting++
+			c.promoting = append(c.promoting, cmp.Or(m.Name, m.ID.String()))
 		case m.Learner:
 		case m.ID == self.ID:
 			c.isVoter = true
@@ -117,7 +123,7 @@ func count(s diagnosis.Survey) (c census) {
 			}
 		}
 	}
-	c.isJoint = newest.Pending != "" && c.promoting == 0
+	c.isJoint = newest.Pending != "" && len(c.promoting) == 0
 	return c
 }
 

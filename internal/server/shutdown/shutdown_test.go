@@ -112,3 +112,15 @@ func TestSimultaneousShutdowns(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovalOfTheThirdVoterKeepsTheQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster("up up down")
+		time.AfterFunc(5*time.Second, func() { c.with(0, func(r *diagnosis.Report) { r.Members = r.Members[:2] }) })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if c.stop(ctx, 0); ctx.Err() == nil {
+			t.Error("the member has stopped")
+		}
+	})
+}

@@ -34,8 +34,8 @@ true
 {{- $replicas := dig "spec" "replicas" 0 $set | int -}}
 {{- $ready := dig "status" "readyReplicas" 0 $set | int -}}
 {{- $hasNoSpare := and (lt $ready $replicas) (eq $ready (div $replicas 2 | add1 | int)) -}}
-{{- if and $hasNoSpare (not (contains "BALSA_SHUTDOWN_QUORUM_WAIT" (toJson $set.spec))) -}}
-{{- $advice := "repair the others first, or set shutdownQuorumWaitSeconds=0 for this upgrade" -}}
+{{- if and $hasNoSpare (not (regexMatch `BALSA_SHUTDOWN_QUORUM_WAIT","value":"[1-9]` (toJson $set.spec))) -}}
+{{- $advice := "repair the others first, or set shutdownQuorumWaitSeconds=0, and reset it once all are ready" -}}
 {{- fail (printf "only %d of %d pods are ready, so a rollout could lose the quorum: %s" $ready $replicas $advice) -}}
 {{- end -}}
 {{- end -}}
