@@ -107,7 +107,7 @@ func (v *verifier) run(ctx context.Context, url string) error {
 	warnOfGaps(v.a.Stderr, ranges)
 	temp := &tempDir{}
 	if err := temp.make(); err != nil {
-		return fmt.Errorf("%w: set TMPDIR to a writable directory", err)
+		return fmt.Errorf("%v: set TMPDIR to a writable directory", err)
 	}
 	err = withTempDir(ctx, temp, func() error { return v.try(ctx, temp.dir, archive, target) })
 	needsTrial := v.live || len(v.flags.points()) > 0 || v.flags.identity != ""
