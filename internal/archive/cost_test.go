@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"io/fs"
 	"math"
 	"testing"
 	"time"
@@ -76,4 +77,21 @@ func TestCost(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCostOfFailingPrunes(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.age(false)
+		c.failRequests(fs.ErrPermission, "DELETE", "")
+		c.start()
+		c.wait(time.Hour)
+		c.store.takeBill()
+		c.wait(time.Hour)
+		if b := c.store.takeBill(); b.costly > 240 || c.status(0).Error == "" {
+			t.Errorf("%+v in an hour, with the status %+v", b, c.status(0))
+		}
+		c.store.setFault(nil)
+		c.wait(2 * time.Minute)
+		c.expectHealthy()
+	})
 }

@@ -37,9 +37,10 @@ type auditResult struct {
 
 	isOutdated bool // locate has run since the start of the last whole audit
 
-	rehearsedAt time.Time
-	repairedAt  time.Time
-	repairPause time.Duration // keeps corruption that a full backup cannot fix from causing a backup loop
+	pruneFailures int // consecutive
+	rehearsedAt   time.Time
+	repairedAt    time.Time
+	repairPause   time.Duration // keeps corruption that a full backup cannot fix from causing a backup loop
 }
 
 // errYielded interrupts an audit in favor of a full backup. The next audit resumes where it stopped.
@@ -167,10 +168,17 @@ func (u *Uploader) renewClaim(ctx context.Context, c *catalog) string {
 	return c.claimName
 }
 
+// pruneRetriesMax bounds the quick retries. A bucket may always forbid deletions, and each audit lists the log.
+const pruneRetriesMax = 15
+
 // finishAudit stores a result. The caller holds mu.
 func (u *Uploader) finishAudit(term raft.Term, found auditResult, err error) {
 	a := &u.audited
-	a.term, a.at, a.retry = term, u.timeline.Now(), err != nil || u.pruneErr != nil || u.auditor.planFailed
+	if a.pruneFailures++; u.pruneErr == nil {
+		a.pruneFailures = 0
+	}
+	retriesPrune := u.pruneErr != nil && a.pruneFailures < pruneRetriesMax
+	a.term, a.at, a.retry = term, u.timeline.Now(), err != nil || retriesPrune || u.auditor.planFailed
 	if err != nil {
 		return
 	}
