@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"io"
@@ -17,10 +18,11 @@ import (
 
 // cluster runs three uploaders with the default settings, in simulated time. It stands in for Raft.
 type cluster struct {
-	t     *testing.T
-	store *billedStore
-	state []byte
-	fork  raft.Index // from this index on, its entries differ from those of other clusters
+	t       *testing.T
+	store   *billedStore
+	state   []byte
+	address string     // a:1 by default
+	fork    raft.Index // from this index on, its entries differ from those of other clusters
 
 	applied      raft.Index
 	term, leader atomic.Uint64
@@ -138,7 +140,7 @@ type clusterMember struct {
 }
 
 func (m clusterMember) Term() raft.Term                   { return raft.Term(m.term.Load()) }
-func (clusterMember) Addresses() []string                 { return []string{"a:1"} }
+func (m clusterMember) Addresses() []string               { return []string{cmp.Or(m.address, "a:1")} }
 func (clusterMember) Incarnations() []uint64              { return []uint64{1 << 63, 1<<63 + 1, 1<<63 + 2} }
 func (clusterMember) Barrier(context.Context) error       { return nil }
 func (clusterMember) Fingerprints() []lineage.Fingerprint { return nil }
@@ -168,7 +170,7 @@ func (m clusterMember) Entries(from, to raft.Index, _ uint64) (entries []raft.En
 func (m clusterMember) Pin(context.Context) (Pinned, error) {
 	p := m.timeline.Last()
 	p.Time = time.Now()
-	members := []raft.Member{{ID: 1, Address: "a:1", Suffrage: raft.Voter, Target: raft.Voter}}
+	members := []raft.Member{{ID: 1, Address: m.Addresses()[0], Suffrage: raft.Voter, Target: raft.Voter}}
 	return Pinned{p, raft.AppendConfiguration(nil, raft.Configuration{Members: members}), func(w io.Writer) error {
 		_, err := w.Write(m.state)
 		return err

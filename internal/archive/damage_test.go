@@ -216,6 +216,23 @@ func TestSideRequestFails(t *testing.T) {
 	}
 }
 
+func TestListingOfACloneFails(t *testing.T) {
+	withEachFault(t, "clone", func(t *testing.T, c *cluster, err error, event func(*cluster)) {
+		c.fill()
+		clone := &cluster{t: t, store: c.store, applied: c.applied, address: "b:1"}
+		clone.start()
+		clone.kill()
+		c.wait(3 * time.Minute)
+		c.failRequests(err, "LIST", logDir(clone.status(0).History))
+		event(c)
+		c.write(1)
+		c.wait(10 * time.Second)
+		if last, err := c.restore(Target{}); last != c.applied {
+			t.Errorf("a restore reaches entry %d of %d: %v", last, c.applied, err)
+		}
+	})
+}
+
 // TestMissedQuestion is what happens beside a copy that runs 0.5.0, which does not signal.
 func TestMissedQuestion(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster) {

@@ -186,6 +186,9 @@ func (u *Uploader) candidates(ctx context.Context, c *catalog) (own []candidate,
 		if lineage.Compare(self, lineage.Record{Cluster: h.newest().Cluster}).IsOtherCluster() {
 			continue
 		}
+		if !c.isComplete && c.isRetired(h.id) && !h.hadAnyOf(addresses) { // it would sort after any clear choice
+			continue
+		}
 		head, err := c.loadHead(ctx, h)
 		if c.maySkip(h.id, err) {
 			continue
