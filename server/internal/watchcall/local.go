@@ -134,7 +134,7 @@ func (l *localFeed) subscribe(w work) error {
 		return nil
 	}
 	// If the login was revoked, end the stream now, so that the client logs in again. Without this, create would cancel
-	// the watcher for good. Clients that cannot resume keep the stream, and only their new watcher is rejected.
+	// the watcher permanently. Clients that cannot resume keep the stream, and only their new watcher is rejected.
 	if w.isResumed || callctx.ResumesWatches(l.ctx) {
 		if err := l.cancelForbidden(); err != nil {
 			return err
