@@ -216,6 +216,16 @@ func TestSideRequestFails(t *testing.T) {
 	}
 }
 
+// TestEmptiedBucket: the next upload must not count as a backup without a full one before it.
+func TestEmptiedBucket(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.fill()
+		account{c.store, operator}.DeleteAll(t.Context(), c.store.with(""))
+		c.write(1)
+		c.expectHealthy()
+	})
+}
+
 func TestListingOfACloneFails(t *testing.T) {
 	withEachFault(t, "clone", func(t *testing.T, c *cluster, err error, event func(*cluster)) {
 		c.fill()

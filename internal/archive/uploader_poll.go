@@ -22,7 +22,9 @@ func (u *Uploader) poll(ctx context.Context, willUpload bool) error {
 	}
 	// If an earlier holder is back, the store was exchanged or reverted, and its history may end differently.
 	holder := all.holder(t.holds)
-	hasLostHold := holder.writer != u.id && (holder.kind != "" || isDue)
+	// If its own record is missing, the listing may only be late, unless records have disappeared.
+	wasEmptied := t.seen.holder(t.holds).writer == u.id || all.nextGeneration() < t.seen.nextGeneration()
+	hasLostHold := holder.writer != u.id && (holder.kind != "" || isDue || wasEmptied && !u.archive.IsDir)
 	u.stale = u.stale || hasLostHold || slices.ContainsFunc(all, u.isNews)
 	t.see(all)
 	if isDue {
