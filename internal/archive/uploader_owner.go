@@ -306,7 +306,7 @@ func (u *Uploader) hold(ctx context.Context, all records, id string, displaced b
 		u.ownership.holds = id
 		return nil
 	}
-	//mutant:later 2 archive-holder-deleted-before-its-successor
+	//mutant:later 3 archive-holder-deleted-before-its-successor
 	if err := u.write(ctx, r, header{}); err != nil {
 		return err
 	}

@@ -195,6 +195,20 @@ func TestDeposedDuringAListing(t *testing.T) {
 	}
 }
 
+func TestDeposedDuringTheListingOfTheLog(t *testing.T) {
+	m := newFixture(t).member(1, 1)
+	m.step()
+	m.term++
+	m.before = func(op, name string) error {
+		m.isDeposed = m.isDeposed || name == logDir(hexID(2))
+		if op == "put" || op == "delete" {
+			t.Errorf("a deposed leader requests %s %s", op, name)
+		}
+		return nil
+	}
+	m.u.StepLog(t.Context())
+}
+
 // TestObjectionDuringASlowListing: a listing that started before the timeout does not show that nobody has objected.
 func TestObjectionDuringASlowListing(t *testing.T) {
 	f := newFixture(t)
