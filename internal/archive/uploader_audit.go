@@ -37,7 +37,7 @@ type auditResult struct {
 
 	isOutdated bool // locate has run since the start of the last whole audit
 
-	pruneFailures int // consecutive
+	pruneFailures int // consecutive, since the last election or full backup
 	rehearsedAt   time.Time
 	repairedAt    time.Time
 	repairPause   time.Duration // keeps corruption that a full backup cannot fix from causing a backup loop
@@ -174,7 +174,7 @@ const pruneRetriesMax = 15
 // finishAudit stores a result. The caller holds mu.
 func (u *Uploader) finishAudit(term raft.Term, found auditResult, err error) {
 	a := &u.audited
-	if a.pruneFailures++; u.pruneErr == nil {
+	if a.pruneFailures++; u.pruneErr == nil || a.term != term {
 		a.pruneFailures = 0
 	}
 	retriesPrune := u.pruneErr != nil && a.pruneFailures < pruneRetriesMax
