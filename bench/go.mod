@@ -6,6 +6,7 @@ replace github.com/balsa-raft/balsa => ../
 
 require (
 	github.com/balsa-raft/balsa v0.0.0
+	github.com/hanwen/go-fuse/v2 v2.12.1
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-wal v0.4.0

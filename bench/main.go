@@ -13,6 +13,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/balsa-raft/balsa/bench/internal/slowdisk"
 )
 
 func main() {
@@ -41,10 +43,14 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 			return runSlow(ctx, r, args[1:])
 		case "backup":
 			return runBackup(ctx, r, args[1:])
+		case "large":
+			return runLargeCluster(ctx, r, args[1:])
 		case "compare":
 			return runCompare(ctx, r, args[1:])
 		case childCommand:
 			return runChild(args[1:], os.Stdin, stdout)
+		case slowdisk.Command:
+			return slowdisk.Serve(args[1:], os.Stdin, stdout)
 		case floorCommand:
 			return serveFloorAPI(ctx, args[1:])
 		}

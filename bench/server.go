@@ -97,7 +97,7 @@ func (b *serverBench) engines(ctx context.Context, systems []string, etcd string
 		case slices.ContainsFunc(all, func(e engine) bool { return e.name == name }):
 			err = fmt.Errorf("-systems names %q twice", name)
 		case kind == "etcd":
-			if e = (engine{program: cmp.Or(path, etcd)}); e.program == "" {
+			if e = (engine{program: cmp.Or(path, etcd), isEtcd: true}); e.program == "" {
 				fmt.Fprintf(b.progress, "building %s, unless it is cached\n", etcdProgram)
 				e.program, err = buildEtcd(ctx, etcdProgram)
 			}

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/balsa-raft/balsa/bench/internal/cgroup"
 )
 
 // engine is a way to run a server: a binary and its first arguments.
@@ -20,10 +22,12 @@ type engine struct {
 	name    string
 	program string
 	args    []string
+	isEtcd  bool
 	certs   *certificates // nil: no TLS
 
 	links     []*slowLink // one for each member; nil: peers connect directly
 	slowDisks bool
+	cgroups   []*cgroup.Group // one for each member, or nil
 }
 
 func (e engine) String() string { return e.name }
@@ -39,11 +43,12 @@ const (
 type serverProcess struct {
 	engine    engine
 	name, dir string
-	port      int       // for clients
-	peerPort  int       // zero: port+1
-	cluster   []string  // additional arguments that select its cluster
-	link      *slowLink // nil: no proxy
-	disk      slowDisk  // in effect with engine.slowDisks
+	port      int           // for clients
+	peerPort  int           // zero: port+1
+	cluster   []string      // additional arguments that select its cluster
+	link      *slowLink     // nil: no proxy
+	disk      slowDisk      // in effect with engine.slowDisks
+	cgroup    *cgroup.Group // nil: that of this process
 
 	cmd    *exec.Cmd
 	exited chan struct{} // closed after the process has exited and err is set
@@ -76,12 +81,15 @@ func (p *serverProcess) start(ctx context.Context) error {
 	}
 	defer log.Close() // the child has its own descriptor
 	url := p.url(p.port)
-	args := slices.Concat(p.engine.args[:min(1, len(p.engine.args))], []string{
+	args := slices.Concat([]string{p.engine.program}, p.engine.args[:min(1, len(p.engine.args))], []string{
 		"--name", p.name, "--data-dir", p.dir, "--listen-client-urls", url, "--advertise-client-urls", url,
 		"--listen-peer-urls", p.peerURL(), "--initial-advertise-peer-urls", p.advertisedPeerURL(),
 		"--log-level", "warn",
 	}, p.engine.certs.flags(), p.cluster, p.engine.args[min(1, len(p.engine.args)):])
-	p.cmd = exec.CommandContext(ctx, p.engine.program, args...)
+	if p.cgroup != nil {
+		args = p.cgroup.Wrap(args)
+	}
+	p.cmd = exec.CommandContext(ctx, args[0], args[1:]...)
 	p.cmd.Stdout, p.cmd.Stderr = log, log
 	p.exited = make(chan struct{})
 	if p.engine.slowDisks {
@@ -134,11 +142,7 @@ type serverCluster struct {
 
 // open starts n members with their data below dir, and returns when all of them are ready. Existing data is reused.
 func (r *storeRun) open(ctx context.Context, e engine, dir string, n int) (*serverCluster, error) {
-	var ports []int
-	for i := range n {
-		ports = append(ports, r.port+portStep*i, r.port+portStep*i+1)
-	}
-	c, err := startServers(ctx, e, dir, ports)
+	c, err := startServers(ctx, e, dir, memberPorts(r.port, n))
 	if err != nil {
 		return nil, err
 	}
@@ -151,6 +155,14 @@ func (r *storeRun) open(ctx context.Context, e engine, dir string, n int) (*serv
 	return c, nil
 }
 
+// memberPorts returns the client port and the peer port of n members.
+func memberPorts(base, n int) (ports []int) {
+	for i := range n {
+		ports = append(ports, base+portStep*i, base+portStep*i+1)
+	}
+	return ports
+}
+
 // startServers starts a member for each pair of a client port and a peer port, and returns when all of them serve.
 func startServers(ctx context.Context, e engine, dir string, ports []int) (*serverCluster, error) {
 	c := &serverCluster{}
@@ -158,6 +170,9 @@ func startServers(ctx context.Context, e engine, dir string, ports []int) (*serv
 	for i := range len(ports) / 2 {
 		p := &serverProcess{engine: e, name: fmt.Sprintf("n%d", i+1), dir: filepath.Join(dir, strconv.Itoa(i+1)),
 			port: ports[2*i], peerPort: ports[2*i+1]}
+		if e.cgroups != nil {
+			p.cgroup = e.cgroups[i]
+		}
 		if e.links != nil {
 			p.link = e.links[i]
 			go p.link.serve(p.peerPort)

@@ -107,14 +107,19 @@ func (k *kubeLoad) update(ctx context.Context, object int) error {
 	return nil
 }
 
-// compareAndSwap puts if the key has the given ModRevision, and returns the key's ModRevision afterwards.
-func (k *kubeLoad) compareAndSwap(ctx context.Context, put *pb.PutRequest, revision int64) (int64, bool, error) {
-	response, err := k.client.kv().Txn(ctx, &pb.TxnRequest{
+// swapRequest puts if the key has the given ModRevision, and otherwise gets it.
+func swapRequest(put *pb.PutRequest, revision int64) *pb.TxnRequest {
+	return &pb.TxnRequest{
 		Compare: []*pb.Compare{{Key: put.Key, Target: pb.Compare_MOD, Result: pb.Compare_EQUAL,
 			TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}},
 		Success: putOp(put),
 		Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: put.Key}}}},
-	})
+	}
+}
+
+// compareAndSwap puts if the key has the given ModRevision, and returns the key's ModRevision afterwards.
+func (k *kubeLoad) compareAndSwap(ctx context.Context, put *pb.PutRequest, revision int64) (int64, bool, error) {
+	response, err := k.client.kv().Txn(ctx, swapRequest(put, revision))
 	if err != nil {
 		return 0, false, err
 	}

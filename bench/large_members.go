@@ -1,0 +1,230 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/balsa-raft/balsa/bench/internal/cgroup"
+	"github.com/balsa-raft/balsa/bench/internal/slowdisk"
+)
+
+// largeRun is one round of one system.
+type largeRun struct {
+	*largeBench
+	engine engine
+	round  int
+
+	basePort int
+	disk     *slowdisk.Disk // nil: a plain directory
+	cluster  *serverCluster // nil while the members are stopped
+}
+
+func (r *largeRun) logf(format string, args ...any) {
+	fmt.Fprintf(r.progress, "  %s %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
+}
+
+func (r *largeRun) record(title string, values figures) {
+	r.results.addAll(section{"large: " + title, float64(r.megabytes), "MB"}, r.engine.name, values)
+}
+
+// tolerate reports an overload, and returns any other error.
+func (r *largeRun) tolerate(err error) error {
+	o, ok := errors.AsType[overload](err)
+	if !ok {
+		return err
+	}
+	r.logf("OVERLOADED: %v", err)
+	r.record("OVERLOADED", figures{fmt.Sprintf("round %d: %s", r.round, o): 1})
+	return nil
+}
+
+// needsImage is also true for a memory limit alone. The files of a plain directory may be cached at the expense of
+// another cgroup.
+func (r *largeRun) needsImage() bool { return r.readDelay > 0 || r.memoryMB > 0 }
+
+// path returns a path in the store's directory, whose name has all settings that a reused store must match.
+func (r *largeRun) path(name string) string {
+	dir := fmt.Sprintf("large-%s-%dMB-random%d-nodes%d-members%d",
+		r.engine.name, r.megabytes, r.randomPercent, r.nodes, r.members)
+	if !r.needsImage() {
+		dir += "-plain"
+	}
+	return filepath.Join(r.filled, dir, name)
+}
+
+// capacity leaves space for the history and the WAL of one member.
+func (r *largeRun) capacity() int64 { return 3*int64(r.megabytes)*1e6 + 16e9 }
+
+// measure sets up the cgroups and the disk, runs the load, and removes them.
+func (r *largeRun) measure(ctx context.Context) (err error) {
+	cleanUp := func(undo func() error) { err = errors.Join(err, undo()) }
+	if err := cmp.Or(os.MkdirAll(r.path(""), 0o700), r.choosePorts()); err != nil {
+		return err
+	}
+	for i := 0; r.memoryMB > 0 && i < r.members; i++ {
+		group, err := cgroup.New(r.cgroup)
+		if err != nil {
+			return fmt.Errorf("create a cgroup: %w: run as root, with cgroups v2 set -cgroup to one that has memory "+
+				"in its cgroup.subtree_control, or pass -memory 0", err)
+		}
+		defer cleanUp(group.Remove)
+		r.engine.cgroups = append(r.engine.cgroups, group)
+	}
+	if r.needsImage() {
+		if r.disk, err = slowdisk.Mount(r.path("image"), r.path("data"), int64(r.members)*r.capacity()); err != nil {
+			return fmt.Errorf("%w: run as root on Linux, or pass -read-delay 0 -memory 0", err)
+		}
+		defer cleanUp(r.disk.Close)
+	}
+	if r.engine.isEtcd {
+		r.engine.args = append(slices.Clip(r.engine.args), fmt.Sprintf("--quota-backend-bytes=%d", r.capacity()))
+	}
+	err = r.runStages(ctx)
+	err = errors.Join(err, r.stop(syscall.SIGKILL))
+	if !errors.Is(err, errWrongResult) && slices.ContainsFunc(r.engine.cgroups, (*cgroup.Group).OOMKilled) {
+		err = errOutOfMemory // the other errors are its consequences
+	}
+	return r.tolerate(err)
+}
+
+// choosePorts keeps the ports of a reused store with several members, because its membership has them.
+func (r *largeRun) choosePorts() (err error) {
+	if kept, readErr := os.ReadFile(r.path("port")); readErr == nil && r.members > 1 {
+		r.basePort, err = strconv.Atoi(string(kept))
+	} else if r.basePort = r.port; r.port == 0 {
+		r.basePort, err = freeDevPort()
+	}
+	if err != nil {
+		return err
+	}
+	for _, port := range memberPorts(r.basePort, r.members) { // otherwise the load could reach another server
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		if err != nil {
+			return fmt.Errorf("%w: stop the process that uses the port", err)
+		}
+		l.Close()
+	}
+	return os.WriteFile(r.path("port"), []byte(strconv.Itoa(r.basePort)), 0o600)
+}
+
+func (r *largeRun) runStages(ctx context.Context) error {
+	if err := r.fill(ctx); err != nil {
+		return fmt.Errorf("fill: %w", err)
+	}
+	// Balsa sizes its caches by the limit at its start. etcd does not, and would read its whole store page by page.
+	if !r.engine.isEtcd {
+		if err := r.limitMemory(ctx); err != nil {
+			return err
+		}
+	}
+	r.logf("starting")
+	if err := r.start(ctx); err != nil {
+		return err
+	}
+	if err := r.withLoad(ctx, (*largeLoad).run); err != nil {
+		return err
+	}
+	return r.measureRestart(ctx)
+}
+
+// fill creates the objects that the store lacks, so an interrupted fill resumes.
+func (r *largeRun) fill(ctx context.Context) error {
+	marker := r.path("data/filled")
+	if _, err := os.Stat(marker); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	r.logf("filling %s", r.path(""))
+	if err := r.start(ctx); err != nil {
+		return err
+	}
+	if err := r.withLoad(ctx, (*largeLoad).createObjects); err != nil {
+		return err
+	}
+	if err := r.stop(syscall.SIGTERM); err != nil {
+		return err
+	}
+	return os.WriteFile(marker, nil, 0o600)
+}
+
+func (r *largeRun) start(ctx context.Context) (err error) {
+	r.cluster, err = startServers(ctx, r.engine, r.path("data"), memberPorts(r.basePort, r.members))
+	return err
+}
+
+func (r *largeRun) stop(signal syscall.Signal) error {
+	c := r.cluster
+	if r.cluster = nil; c == nil {
+		return nil
+	}
+	return c.stop(signal)
+}
+
+// limitMemory retries, because a member needs time to release the garbage of the preparation.
+func (r *largeRun) limitMemory(ctx context.Context) (err error) {
+	limited := r.await(ctx, func() bool {
+		err = nil
+		for _, group := range r.engine.cgroups {
+			err = cmp.Or(err, group.Limit(int64(r.memoryMB)*1e6))
+		}
+		return !errors.Is(err, syscall.EBUSY)
+	})
+	if !limited {
+		return cmp.Or[error](ctx.Err(), errOutOfMemory)
+	}
+	return err
+}
+
+const largePollInterval = 50 * time.Millisecond
+
+// await reports whether a condition holds within -timeout.
+func (r *largeRun) await(ctx context.Context, condition func() bool) bool {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	for ; ctx.Err() == nil; sleep(ctx, largePollInterval) {
+		if condition() {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *largeRun) measureRestart(ctx context.Context) error {
+	r.logf("restarting after kill -9")
+	if err := r.stop(syscall.SIGKILL); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, r.timeout, errSlowStart)
+	defer cancel()
+	start := time.Now()
+	if err := r.start(ctx); err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	r.record("member", figures{"start after kill -9, s": time.Since(start).Seconds()})
+	return r.stop(syscall.SIGKILL)
+}
+
+// recordSize reports the size of the first member's files, including its WAL.
+func (r *largeRun) recordSize() {
+	megabytes := 0.0
+	filepath.Walk(r.cluster.members[0].dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil { // the member deletes files meanwhile
+			megabytes += float64(info.Size()) / 1e6
+		}
+		return nil
+	})
+	values := figures{"size on disk, MB": megabytes}
+	if r.memoryMB > 0 {
+		values["size on disk / memory limit"] = megabytes / float64(r.memoryMB)
+	}
+	r.record("member", values)
+}
