@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/protobuf/types/known/emptypb"
 )
 
@@ -68,6 +69,22 @@ func (c *PeerConn) StartRequest() {
 // FinishRequest reports that a request no longer waits for its response.
 func (c *PeerConn) FinishRequest() { c.pending.Add(-1) }
 
+// KeepOpen connects, and reconnects after each failure, until ctx ends.
+func (c *PeerConn) KeepOpen(ctx context.Context) {
+	c.ResetConnectBackoff() // calls fail during the backoff from an earlier outage
+	for ctx.Err() == nil && c.AwaitReady(ctx) {
+		period, cancel := context.WithTimeout(ctx, peerIdle/2)
+		c.ping(period) // or gRPC would close the connection after peerIdle
+		c.WaitForStateChange(period, connectivity.Ready)
+		cancel()
+		sleep(ctx, peerBackoffMax/10) // gRPC has no backoff for a peer that closes each connection after its handshake
+	}
+}
+
+func (c *PeerConn) ping(ctx context.Context) {
+	_ = c.ClientConn.Invoke(ctx, pingMethod, &emptypb.Empty{}, &emptypb.Empty{}) // it always fails: see pingMethod
+}
+
 // monitor checks a stream until it is closed or replaced.
 func (c *PeerConn) monitor(ctx context.Context, s *peerStream) {
 	for c.awaitRequest(ctx) {
@@ -95,7 +112,7 @@ func (c *PeerConn) awaitRequest(ctx context.Context) bool {
 func (c *PeerConn) replaceIfDead(ctx context.Context, s *peerStream, isSilent func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, s.checkInterval+redialTimeout)
 	defer cancel()
-	go c.ClientConn.Invoke(ctx, pingMethod, &emptypb.Empty{}, &emptypb.Empty{})
+	go c.ping(ctx)
 	sleep(ctx, s.checkInterval)
 	if !isSilent() {
 		return

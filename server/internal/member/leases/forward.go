@@ -170,6 +170,20 @@ func (s *forwardStream) receiveResults(n int) ([]renewal.Result, error) {
 	return results, nil
 }
 
+// stayConnected keeps the connection to each leader open, until ctx ends. Otherwise the first renewals would wait four
+// round trips for the dial, and five with TLS.
+func (s *Manager) stayConnected(ctx context.Context) {
+	for ctx.Err() == nil {
+		leader := s.View.LastLeader()
+		term, cancel := leader.Bind(ctx)
+		if conn, err := s.leaseConn(leader); err == nil {
+			conn.KeepOpen(term)
+		}
+		<-term.Done()
+		cancel()
+	}
+}
+
 // leaseConn returns the connection for lease requests to a leader.
 func (s *Manager) leaseConn(leader *view.Leadership) (*raftnode.PeerConn, error) {
 	if leader.ID() == 0 || uint64(leader.ID()) == s.View.SelfID || leader.IsOutOfContact() {

@@ -68,4 +68,5 @@ func New(c Config, start func(func())) *Manager {
 func (s *Manager) Start(ctx context.Context, start func(func())) {
 	start(func() { s.lessor.run(ctx) })
 	start(func() { s.forwarder.run(ctx) })
+	start(func() { s.stayConnected(ctx) })
 }
