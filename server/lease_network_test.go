@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net"
@@ -31,6 +32,17 @@ type wanMember struct {
 
 // wanCluster returns the leader first, and a lease of 60 s that each member has renewed.
 func wanCluster(t *testing.T, size int) (members []wanMember, id int64) {
+	members = unusedWANCluster(t, size)
+	id = newHolder(t, members[0].testServer).grant(60)
+	for _, m := range members {
+		newHolder(t, m.testServer).renew(id)
+	}
+	time.Sleep(time.Second)
+	return members, id
+}
+
+// unusedWANCluster returns the leader first.
+func unusedWANCluster(t *testing.T, size int) (members []wanMember) {
 	network := simulationOf(t).network
 	network.BothWays(localHost, localHost, memnet.Link{Delay: wanRoundTrip / 2})
 	for _, c := range initialMembersOf(t, size) {
@@ -49,13 +61,7 @@ func wanCluster(t *testing.T, size int) (members []wanMember, id int64) {
 	time.Sleep(3 * time.Second) // the members measure their round trips
 	leader := slices.IndexFunc(members, wanMember.isLeading)
 	members[0], members[leader] = members[leader], members[0]
-	id = newHolder(t, members[0].testServer).grant(60)
-	for _, m := range members {
-		m.firewall.mark()
-		newHolder(t, m.testServer).renew(id)
-	}
-	time.Sleep(time.Second)
-	return members, id
+	return members
 }
 
 // firewall can silently drop all traffic on the connections that a member has dialed. New connections work.
@@ -87,13 +93,13 @@ func (f *firewall) mark() (dialed int) {
 	return dialed
 }
 
-// drop drops the connections to a member: all, or those since the last mark.
+// drop drops the connections to a member: all, or those that carry gRPC.
 func (f *firewall) drop(to wanMember, all bool) {
 	self, _ := to.config.member(to.config.ID)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for i, c := range f.conns {
-		if "http://"+c.to == self.PeerURLs[0] && (all || i >= f.marked) {
+	for _, c := range f.conns {
+		if "http://"+c.to == self.PeerURLs[0] && (all || c.isGRPC.Load()) {
 			c.dropped.Store(true)
 		}
 	}
@@ -104,9 +110,13 @@ type droppableConn struct {
 	to      string
 	mtu     *atomic.Int64
 	dropped atomic.Bool
+	isGRPC  atomic.Bool
 }
 
 func (c *droppableConn) Write(b []byte) (int, error) {
+	if bytes.HasPrefix(b, []byte("PRI * HTTP/2.0")) {
+		c.isGRPC.Store(true)
+	}
 	if mtu := c.mtu.Load(); mtu > 0 && int64(len(b)) > mtu {
 		c.dropped.Store(true)
 	}
@@ -218,6 +228,52 @@ func TestRenewalTakesOneRoundTrip(t *testing.T) {
 		members, id := wanCluster(t, 3)
 		for _, m := range members {
 			m.expectRoundTrips(t, id, 2, 3*wanRoundTrip, 1.05)
+		}
+	})
+}
+
+func TestFirstRenewalDoesNotDial(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		members := unusedWANCluster(t, 3)
+		members[1].firewall.mark()
+		time.Sleep(130 * time.Second) // gRPC closes an unused connection within two minutes
+		if dialed := members[1].firewall.mark(); dialed != 0 {
+			t.Errorf("the idle follower dialed %d connections", dialed)
+		}
+		id := newHolder(t, members[0].testServer).grant(60)
+		time.Sleep(time.Second)
+		members[1].expectRoundTrips(t, id, 1, 0, 1.05)
+		if err := members[0].node.TransferLeadership(t.Context(), balsa.NodeID(members[2].config.ID)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		for _, m := range members {
+			m.expectRoundTrips(t, id, 1, 0, 1.05)
+		}
+	})
+}
+
+// TestFirstLeaseWaitsForNoTimer: one round trip commits the lessor, and one confirms the renewal.
+func TestFirstLeaseWaitsForNoTimer(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		leader := unusedWANCluster(t, 3)[0]
+		leader.expectRoundTrips(t, newHolder(t, leader.testServer).grant(60), 1, 0, 2.05)
+	})
+}
+
+func TestLeaseKeysTakeOneRoundTrip(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		members, id := wanCluster(t, 3)
+		for i, m := range members {
+			put := &pb.PutRequest{Key: []byte{'a' + byte(i)}, Lease: id}
+			if _, err := pb.NewKVClient(members[0].conn).Put(t.Context(), put); err != nil {
+				t.Fatal(err)
+			}
+			started, request := time.Now(), &pb.LeaseTimeToLiveRequest{ID: id, Keys: true}
+			r, err := pb.NewLeaseClient(m.conn).LeaseTimeToLive(t.Context(), request)
+			if took := time.Since(started); len(r.GetKeys()) != i+1 || took > wanRoundTrip*21/20 {
+				t.Errorf("member %d returned %q, %v after %v", i, r.GetKeys(), err, took)
+			}
 		}
 	})
 }

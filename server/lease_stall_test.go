@@ -152,6 +152,19 @@ func TestLeaseSurvivesStalledAppliers(t *testing.T) {
 	})
 }
 
+func TestLeaseKeysWaitForTheApplier(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		members, id := newPausableCluster(t)
+		members.stallAppliers(t)
+		members.commitUnapplied(t, kv.Command{Put: &kv.PutRequest{Key: []byte("unapplied"), Lease: id}})
+		time.AfterFunc(50*time.Millisecond, func() { members[0].reads.Store(false) })
+		request := &pb.LeaseTimeToLiveRequest{ID: id, Keys: true}
+		if r, err := pb.NewLeaseClient(members[0].conn).LeaseTimeToLive(t.Context(), request); len(r.GetKeys()) != 1 {
+			t.Errorf("TimeToLive returned %v, %v, want the committed key", r, err)
+		}
+	})
+}
+
 func TestNewLeaderRenewsBehindAStalledApplier(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		members, id := newPausableCluster(t)

@@ -92,10 +92,14 @@ func (s *LeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) erro
 func (s *LeaseService) LeaseTimeToLive(
 	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
 ) (*pb.LeaseTimeToLiveResponse, error) {
-	response, err := s.leases.TimeToLive(ctx, r.ID)
+	remaining, err := s.leases.TimeToLive(ctx, r.ID)
+	response := remaining.Response
 	if err == nil && r.Keys && response.TTL >= 0 {
 		// The keys come from this member's store. From the leader, they would arrive before they could be charged.
-		if err = s.reads.AwaitReadable(ctx, false); err == nil {
+		if !remaining.IsStoreCurrent {
+			err = s.reads.AwaitReadable(ctx, false)
+		}
+		if err == nil {
 			response, err = s.leases.WithKeys(memory.Of(ctx), response)
 		}
 	}
@@ -169,9 +173,9 @@ func (s *peerLeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) 
 func (s *peerLeaseService) LeaseTimeToLive(
 	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
 ) (*pb.LeaseTimeToLiveResponse, error) {
-	response, err := s.leases.LocalTimeToLive(ctx, r.ID)
+	remaining, err := s.leases.LocalTimeToLive(ctx, r.ID)
 	if err != nil || !r.Keys {
-		return response, err
+		return remaining.Response, err
 	}
 	if err := s.reads.AwaitReadable(ctx, false); err != nil { // the lessor has not waited for the keys to be applied
 		return nil, err
@@ -179,6 +183,6 @@ func (s *peerLeaseService) LeaseTimeToLive(
 	var account memory.Account
 	account.Open(&s.budget.Budget)
 	defer account.Close()
-	response, err = s.leases.WithKeys(&account, response)
+	response, err := s.leases.WithKeys(&account, remaining.Response)
 	return response, s.budget.ClientError(err)
 }

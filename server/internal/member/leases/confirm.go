@@ -82,7 +82,7 @@ func (s *Manager) PeerService() *grpc.ServiceDesc {
 		if err != nil {
 			return nil, err
 		}
-		results, err := s.lessor.unconfirmed.submit(ctx, r)
+		results, err := s.lessor.serveUnconfirmed(ctx, r)
 		if err != nil {
 			return nil, err
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/balsa-raft/balsa/lease"
 	"github.com/balsa-raft/balsa/server/internal/member/view"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
-	"github.com/balsa-raft/balsa/server/internal/roundtrip"
 )
 
 // lessorTick is how often the lessor checks for expired leases.
@@ -28,75 +27,83 @@ const lessorRenewalsMax = 1 << 17
 // wait too.
 const applyWait = 50 * time.Millisecond
 
-// lessor drives this member's lease.Lessor, and supplies it with the network, the log and the clock. Only the goroutine
-// of run calls core.
+// lessor drives this member's lease.Lessor, and supplies it with the network, the log and the clock. A renewal runs in
+// its caller's goroutine, because each switch to another costs more CPU than the renewal does. The node batches the
+// reads.
 type lessor struct {
-	renewalQueue
-	unconfirmed renewalQueue // for followers that confirm the results themselves
-
 	view      *view.View
 	node      Node
 	store     Store
 	metrics   *metrics.Metrics
-	core      *lease.Lessor
 	committed renewal.Committed
-	token     uint64 // the last one that core has proposed
-	clock     leaseClock
 	// timeout bounds each proposal and read. They are retried after that.
 	timeout time.Duration
 	start   func(func())
 
 	proposalDone chan *lease.Proposal
-	readDone     chan struct{}    // has capacity for a whole window
-	window       roundtrip.Window // of reads
-	waiting      []*renewals      // for the next read
-	unfinished   atomic.Int64     // renewals that wait for a read to start or to finish
+	tickNow      chan struct{}
+	stopped      chan struct{}                 // closed when run has returned
+	activated    atomic.Pointer[chan struct{}] // closed and replaced when this member becomes the active lessor
+	unfinished   atomic.Int64                  // renewals that wait for a read
+
+	// turn is the lock of the fields below. With a sync.Mutex, a tick could overtake the renewals that wait for it.
+	turn  chan struct{}
+	core  *lease.Lessor
+	token uint64 // the last one that core has proposed
+	clock leaseClock
 }
 
 func newLessor(s *Manager, start func(func())) *lessor {
 	random := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	committed := renewal.Committed{AppliedStore: s.Store, Backlog: cmp.Or(s.LeaseBacklog, &renewal.Backlog{})}
-	return &lessor{
-		renewalQueue: newRenewalQueue(), unconfirmed: newRenewalQueue(),
+	l := &lessor{
 		view: s.View, node: s.Node, store: s.Store, metrics: s.Metrics, start: start, committed: committed,
 		clock:   newLeaseClock(s.ElectionTimeout),
 		timeout: 2 * s.ElectionTimeout,
 		core:    lease.New(lease.Config{Member: s.ID, ClockDrift: s.ClockDrift, Rand: random}, committed),
 
 		proposalDone: make(chan *lease.Proposal),
-		readDone:     make(chan struct{}, roundtrip.BatchesMax),
-		window:       roundtrip.NewWindow(&s.Metrics.RoundTrips),
+		tickNow:      make(chan struct{}, 1),
+		stopped:      make(chan struct{}),
+		turn:         make(chan struct{}, 1),
 	}
+	l.activated.Store(new(make(chan struct{})))
+	return l
 }
 
 func (l *lessor) run(ctx context.Context) {
 	defer close(l.stopped)
-	defer close(l.unconfirmed.stopped)
 	tick := time.NewTimer(wakeup.Until(lessorTick))
 	defer tick.Stop()
-	leader := l.view.LastLeader()
-	for ctx.Err() == nil {
-		retry := l.startRead(ctx)
+	for leader := l.view.LastLeader(); ctx.Err() == nil; {
 		select {
-		case r := <-l.calls:
-			l.accept(r)
-		case r := <-l.unconfirmed.calls:
-			l.renew(r)
-			close(r.done)
 		case p := <-l.proposalDone:
-			l.core.Ended(l.clock.now(), p)
-		case <-l.readDone:
-			l.window.Finish()
+			l.step(ctx, func() { l.finishProposal(p) })
+			continue
 		case <-leader.Context().Done(): // or renewals would wait up to lessorTick for the new lessor
 			leader = l.view.LastLeader()
-			l.tick()
+		case <-l.tickNow:
 		case <-tick.C:
 			tick.Reset(wakeup.Until(lessorTick))
-			l.tick()
-		case <-retry:
 		case <-ctx.Done():
+			return
 		}
-		l.propose(ctx, l.core.Effects().Proposals)
+		l.step(ctx, l.tick)
+	}
+}
+
+// step gives the core an input, and starts the proposals that result.
+func (l *lessor) step(ctx context.Context, input func()) {
+	l.turn <- struct{}{}
+	defer func() { <-l.turn }()
+	input()
+	l.propose(ctx, l.core.Effects().Proposals)
+}
+
+func (l *lessor) finishProposal(p *lease.Proposal) {
+	l.core.Ended(l.clock.now(), p)
+	if p.Command.KeepLeases != nil && l.committed.Keeper().Token == l.token {
+		close(*l.activated.Swap(new(make(chan struct{}))))
 	}
 }
 
@@ -111,31 +118,45 @@ func (l *lessor) tick() {
 	l.core.Tick(l.clock.now(), leaderTerm)
 }
 
-// accept renews the leases of all queued calls, which then wait for one read. It does not wait for the window, or a
-// lease could expire while its renewal is queued.
-func (l *lessor) accept(r *renewals) {
-	for queued := len(l.calls); ; queued-- {
-		l.renew(r)
-		switch {
-		case r.err != nil:
-			close(r.done)
-		case l.unfinished.Load() >= lessorRenewalsMax: // an error would end a follower's whole stream
-			l.confirm(r, confirmsNothing)
-			close(r.done)
-		default:
-			l.unfinished.Add(int64(len(r.ids)))
-			l.waiting = append(l.waiting, r)
-		}
-		if queued == 0 {
-			return
-		}
-		r = <-l.calls
+// serve renews leases, and confirms the results. It returns the read index too, or 0 if there is none.
+func (l *lessor) serve(ctx context.Context, r *renewals) ([]renewal.Result, balsa.Index, error) {
+	leader := l.view.LastLeader()
+	results, err := l.serveUnconfirmed(ctx, r)
+	if err != nil {
+		return nil, 0, err
+	}
+	n := int64(len(r.ids))
+	defer l.unfinished.Add(-n)
+	if l.unfinished.Add(n) > lessorRenewalsMax { // an error would end a follower's whole stream
+		l.confirm(r, results, confirmsNothing)
+		return results, 0, nil
+	}
+	waiting, cancel := context.WithTimeout(ctx, l.timeout)
+	defer cancel()
+	defer context.AfterFunc(leader.Context(), cancel)() // the caller then retries at the new leader
+	confirms, index := l.read(waiting)
+	l.confirm(r, results, confirms)
+	return results, index, ctx.Err()
+}
+
+// serveUnconfirmed renews leases. No client may see the results before a read has confirmed them.
+func (l *lessor) serveUnconfirmed(ctx context.Context, r *renewals) ([]renewal.Result, error) {
+	select {
+	case <-l.stopped:
+		return nil, errQueueStopped
+	default:
+	}
+	select {
+	case l.turn <- struct{}{}:
+		defer func() { <-l.turn }()
+		return l.renew(r)
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
 }
 
-// renew sets the unconfirmed results of a call, or its error. The core has only one read in flight, so its read is
-// skipped, and each result is confirmed afterwards.
-func (l *lessor) renew(r *renewals) {
+// renew skips the core's read, because the core has only one in flight. The caller holds turn.
+func (l *lessor) renew(r *renewals) ([]renewal.Result, error) {
 	token, now := l.committed.Keeper().Token, l.clock.now()
 	items := make([]*lease.Renewal, len(r.ids))
 	for i, id := range r.ids {
@@ -143,47 +164,29 @@ func (l *lessor) renew(r *renewals) {
 	}
 	l.core.Renew(now, items...)
 	l.core.ReadEnded(now, nil)
-	r.results = make([]renewal.Result, len(items))
+	l.core.Effects() // releases the items; neither call proposes anything
+	results := make([]renewal.Result, len(items))
 	for i, item := range items {
-		r.results[i] = renewal.Result{Token: token, TTL: item.TTL, Left: item.Left}
+		results[i] = renewal.Result{Token: token, TTL: item.TTL, Left: item.Left}
 		switch item.Err {
 		case nil:
 		case kv.ErrLeaseNotFound:
-			r.results[i] = l.committed.NotFound(item.ID, token, l.token)
+			results[i] = l.committed.NotFound(item.ID, token, l.token)
 		case lease.ErrNotKeeper:
-			r.err = item.Err // the caller then looks for the new leader
+			return nil, item.Err // the caller then looks for the new leader
 		default:
-			r.results[i].TTL = renewal.TTLNotYet
+			results[i].TTL = renewal.TTLNotYet
+			l.requestTick() // only a tick makes this member the active lessor, once there is a lease
 		}
 	}
+	return results, nil
 }
 
-// startRead starts a read for the waiting calls, if the window is open. Otherwise it may return when to retry.
-func (l *lessor) startRead(ctx context.Context) <-chan time.Time {
-	if len(l.waiting) == 0 {
-		return nil
+func (l *lessor) requestTick() {
+	select {
+	case l.tickNow <- struct{}{}:
+	default:
 	}
-	open, retry := l.window.IsOpen()
-	if !open {
-		return retry
-	}
-	calls := l.waiting
-	l.waiting = nil
-	l.window.Start()
-	leader := l.view.LastLeader()
-	l.start(func() {
-		waiting, cancel := context.WithTimeout(ctx, l.timeout)
-		defer cancel()
-		defer context.AfterFunc(leader.Context(), cancel)() // the callers then retry at the new leader
-		confirms := l.read(waiting)
-		for _, r := range calls {
-			l.confirm(r, confirms)
-			l.unfinished.Add(-int64(len(r.ids)))
-			close(r.done)
-		}
-		l.readDone <- struct{}{}
-	})
-	return nil
 }
 
 // confirmer reports whether the result for a lease may be sent to the client.
@@ -192,11 +195,11 @@ type confirmer func(result renewal.Result, id int64) bool
 func confirmsNothing(renewal.Result, int64) bool { return false }
 
 // read gets a read index. The confirmer waits for the applier only if the backlog does not confirm a result.
-func (l *lessor) read(ctx context.Context) confirmer {
+func (l *lessor) read(ctx context.Context) (confirmer, balsa.Index) {
 	index, err := l.node.Read(ctx, l.committed.Backlog.ReadLevel())
 	//mutant:false leader-confirms-renewal-without-a-read
 	if err != nil {
-		return confirmsNothing
+		return confirmsNothing, 0
 	}
 	isCovered := l.committed.Backlog.Covers(index)
 	wait := l.timeout
@@ -216,16 +219,16 @@ func (l *lessor) read(ctx context.Context) confirmer {
 		}
 		//mutant:true 1 renewal-confirmed-by-a-stale-store
 		return awaitApplied() && result.IsConfirmedBy(l.store, id)
-	}
+	}, index
 }
 
 // confirm checks the results of a call after its read. The caller retries those that are not confirmed.
-func (l *lessor) confirm(r *renewals, confirms confirmer) {
-	for i, result := range r.results {
+func (l *lessor) confirm(r *renewals, results []renewal.Result, confirms confirmer) {
+	for i, result := range results {
 		switch {
 		//mutant:false 2 leader-accepts-unconfirmed-renewal
 		case result.TTL == renewal.TTLNotYet || !confirms(result, r.ids[i]):
-			r.results[i].TTL = renewal.TTLNotYet
+			results[i].TTL = renewal.TTLNotYet
 		case result.TTL > 0 && !r.look:
 			l.metrics.Renewed.Inc()
 		}

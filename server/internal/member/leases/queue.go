@@ -21,6 +21,7 @@ type renewals struct {
 	ids  []int64
 	look bool // only read the remaining TTLs
 
+	// For a renewalQueue.
 	done    chan struct{} // closed when results or err is set
 	results []renewal.Result
 	err     error

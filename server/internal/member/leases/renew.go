@@ -31,7 +31,7 @@ func (s *Manager) Renew(ctx context.Context, ids []int64, wait time.Duration) ([
 	}
 	var undecidedSince time.Time // the first response since the last failure
 	for pause := retryPauseMin; ; {
-		leader := s.View.LastLeader()
+		tried := s.startAttempt()
 		r := &renewals{ids: make([]int64, len(pending))}
 		for i, index := range pending {
 			r.ids[i] = ids[index]
@@ -54,7 +54,7 @@ func (s *Manager) Renew(ctx context.Context, ids []int64, wait time.Duration) ([
 		if len(pending) == 0 || hasWaited {
 			return ttls, nil
 		}
-		pause, err = s.backOff(ctx, waiting, leader, pause)
+		pause, err = s.backOff(ctx, waiting, tried, pause)
 		if err != nil {
 			return nil, err
 		}
@@ -64,14 +64,15 @@ func (s *Manager) Renew(ctx context.Context, ids []int64, wait time.Duration) ([
 // renewAtLessor renews locally if this member is the leader, and otherwise forwards to the leader.
 func (s *Manager) renewAtLessor(ctx context.Context, r *renewals) ([]renewal.Result, error) {
 	if s.View.IsLeader() {
-		return s.lessor.submit(ctx, r)
+		results, _, err := s.lessor.serve(ctx, r)
+		return results, err
 	}
 	return s.forwarder.submit(ctx, r)
 }
 
 // RenewLocally renews leases for another member. A TTL may be renewal.TTLNotYet.
 func (s *Manager) RenewLocally(ctx context.Context, ids []int64) ([]int64, error) {
-	results, err := s.lessor.submit(ctx, &renewals{ids: ids})
+	results, _, err := s.lessor.serve(ctx, &renewals{ids: ids})
 	if err != nil {
 		return nil, err
 	}
@@ -82,15 +83,26 @@ func (s *Manager) RenewLocally(ctx context.Context, ids []int64) ([]int64, error
 	return ttls, nil
 }
 
-// backOff waits after a failed attempt at a leader, and returns the next pause. A leader change resets the backoff.
-// After the request timeout it returns the client's error.
-func (s *Manager) backOff(
-	ctx, waiting context.Context, leader *view.Leadership, pause time.Duration,
-) (time.Duration, error) {
+// attempt has the events that end the backoff after a request to the lessor. They are taken before the request, or one
+// that occurs during it would be missed.
+type attempt struct {
+	leader    *view.Leadership
+	activated <-chan struct{}
+}
+
+func (s *Manager) startAttempt() attempt {
+	return attempt{s.View.LastLeader(), *s.lessor.activated.Load()}
+}
+
+// backOff waits after a failed attempt, and returns the next pause. A new leader or lessor resets the backoff. After
+// the request timeout it returns the client's error.
+func (s *Manager) backOff(ctx, waiting context.Context, tried attempt, pause time.Duration) (time.Duration, error) {
 	select {
 	case <-time.After(pause):
 		return min(2*pause, retryPauseMax), nil
-	case <-leader.Context().Done():
+	case <-tried.activated:
+		return retryPauseMin, nil
+	case <-tried.leader.Context().Done():
 		return retryPauseMin, nil
 	case <-s.lessor.stopped:
 		return 0, rpctypes.ErrGRPCStopped

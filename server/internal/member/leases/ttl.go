@@ -9,6 +9,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/renewal"
 	"github.com/balsa-raft/balsa/lease"
@@ -17,19 +18,26 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
-// TimeToLive queries the active lessor, and retries until it responds. The response has no keys.
-func (s *Manager) TimeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLiveResponse, error) {
+// Remaining is the result of a query for a lease's TTL.
+type Remaining struct {
+	Response *pb.LeaseTimeToLiveResponse // without keys
+	// IsStoreCurrent is set if this member has applied the query's read index, so that the keys need no further read.
+	IsStoreCurrent bool
+}
+
+// TimeToLive queries the active lessor, and retries until it responds.
+func (s *Manager) TimeToLive(ctx context.Context, id int64) (Remaining, error) {
 	waiting, cancel := callctx.Deadline(ctx, s.Timeout)
 	defer cancel()
 	for pause := retryPauseMin; ; {
-		leader := s.View.LastLeader()
-		response, err := s.askTimeToLive(waiting, leader, id)
+		tried := s.startAttempt()
+		response, err := s.askTimeToLive(waiting, tried.leader, id)
 		if err == nil || raftnode.IsPermanent(err) {
 			return response, err
 		}
-		pause, err = s.backOff(ctx, waiting, leader, pause)
+		pause, err = s.backOff(ctx, waiting, tried, pause)
 		if err != nil {
-			return nil, err
+			return Remaining{}, err
 		}
 	}
 }
@@ -57,15 +65,13 @@ func (s *Manager) WithKeys(
 }
 
 // askTimeToLive queries the leader, which may be this member.
-func (s *Manager) askTimeToLive(
-	ctx context.Context, leader *view.Leadership, id int64,
-) (*pb.LeaseTimeToLiveResponse, error) {
+func (s *Manager) askTimeToLive(ctx context.Context, leader *view.Leadership, id int64) (Remaining, error) {
 	if s.View.IsLeader() {
 		return s.LocalTimeToLive(ctx, id)
 	}
 	conn, err := s.leaseConn(leader)
 	if err != nil {
-		return nil, err
+		return Remaining{}, err
 	}
 	ctx, cancel := leader.Bind(ctx)
 	defer cancel()
@@ -84,18 +90,23 @@ func (s *Manager) askTimeToLive(
 	cancel()
 	confirming.Wait()
 	if confirmed != nil {
-		return timeToLiveResponse(id, confirmed[0])
+		response, err = timeToLiveResponse(id, confirmed[0])
 	}
-	return response, err
+	return Remaining{Response: response, IsStoreCurrent: confirmed != nil}, err
 }
 
 // LocalTimeToLive queries this member's lessor.
-func (s *Manager) LocalTimeToLive(ctx context.Context, id int64) (*pb.LeaseTimeToLiveResponse, error) {
-	results, err := s.lessor.submit(ctx, &renewals{ids: []int64{id}, look: true})
+func (s *Manager) LocalTimeToLive(ctx context.Context, id int64) (Remaining, error) {
+	results, index, err := s.lessor.serve(ctx, &renewals{ids: []int64{id}, look: true})
 	if err != nil {
-		return nil, err
+		return Remaining{}, err
 	}
-	return timeToLiveResponse(id, results[0])
+	response, err := timeToLiveResponse(id, results[0])
+	if err != nil {
+		return Remaining{}, err
+	}
+	applied, err := s.Node.Read(ctx, balsa.Local)
+	return Remaining{Response: response, IsStoreCurrent: err == nil && applied >= index}, nil
 }
 
 func timeToLiveResponse(id int64, r renewal.Result) (*pb.LeaseTimeToLiveResponse, error) {
