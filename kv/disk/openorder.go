@@ -12,6 +12,7 @@ import (
 // openDB wraps pebble.Open. Pebble removes its old WAL in the background during Open. A deterministic store postpones
 // that: otherwise a crash after the same number of file operations would leave different files in each run.
 func (s *store) openDB(dir string, o *pebble.Options) (*pebble.DB, error) {
+	o.Experimental.CompactionScheduler = newScheduler()
 	s.pins = newPinningFS(o.FS, dir)
 	last := &lastListingFS{FS: s.pins}
 	defer last.armed.Store(false)
