@@ -39,9 +39,10 @@ func (p *Process) watchPeers() {
 	}
 }
 
-// CheckInterval is the time between two checks of the peers.
+// CheckInterval is the time between two checks of the peers. It is rounded down, so that the checks coincide with other
+// periodic work.
 func (p *Process) CheckInterval() time.Duration {
-	return max(peerCheckInterval, p.config.ElectionTimeout/4)
+	return max(peerCheckInterval, (p.config.ElectionTimeout / 4).Truncate(peerCheckInterval))
 }
 
 func (p *Process) checkPeers(last map[raft.NodeID]peerHealth) map[raft.NodeID]peerHealth {

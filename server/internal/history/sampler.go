@@ -9,7 +9,7 @@ import (
 
 const (
 	// beatInterval is how often the sampler checks that the process runs. A pause is underestimated by up to this much.
-	beatInterval = 250 * time.Millisecond
+	beatInterval = 200 * time.Millisecond
 	// slowThreshold is the minimum duration of a pause, fsync, apply or round trip that is recorded as an event.
 	slowThreshold = 500 * time.Millisecond
 	// stallThreshold is the minimum write latency, or time without a leader, that counts as a stall.

@@ -151,7 +151,7 @@ func (d *Disk) Tightest(next int64) (tightest DiskStatus) {
 		if name == datadir.StoreDir && d.MergeBytes != nil {
 			r.Needs += d.MergeBytes()
 		}
-		if name == snapshotsDir {
+		if name == snapshotsDir && next > 0 {
 			r.Needs += next
 			r.transient = min(transientBytes(dir), next)
 		}

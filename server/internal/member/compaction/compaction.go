@@ -150,7 +150,7 @@ func (s *Manager) trimStore(ctx context.Context) {
 		if !wakeup.Sleep(ctx, pause) {
 			return
 		}
-		if pause = trimInterval; s.Store.Trim() {
+		if pause = wakeup.Until(trimInterval); s.Store.Trim() {
 			pause = trimPause
 		}
 	}

@@ -103,9 +103,13 @@ func (k *monitor) outgrows(logBytes, snapshotBytes int64) bool {
 // transferLeadership moves leadership to a member with enough disk space while this one has too little. A full disk at
 // the leader blocks the whole cluster.
 func (k *monitor) transferLeadership(ctx context.Context) {
-	st, lacksSpace := k.Node.Status(), k.Disk.Status().IsInsufficient()
+	lacksSpace := k.Disk.Status().IsInsufficient()
 	k.Metrics.Health.LacksSpace.Store(lacksSpace)
-	if !lacksSpace || st.Leader != st.ID || time.Now().Before(k.disk.transferAfter) {
+	if !lacksSpace || time.Now().Before(k.disk.transferAfter) {
+		return
+	}
+	st := k.Node.Status()
+	if st.Leader != st.ID {
 		return
 	}
 	alarmed := k.Store.QuotaAlarms()

@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/resources"
 )
 
 // monitor raises and disarms this member's NOSPACE alarm. On the leader it also disarms the alarms of members that
@@ -97,8 +98,8 @@ func (k *monitor) ownAlarm() kv.AlarmRequest {
 // checkOwnAlarm raises the alarm if the store exceeds its limit, which writes through other members can cause, and
 // disarms it when space is available. A learner never raises it, because the cluster does not depend on a learner.
 func (k *monitor) checkOwnAlarm(ctx context.Context) {
-	fits := func() bool {
-		return k.View.Learner() || k.fits(k.Store.Size()) && !k.Disk.Refresh().IsInsufficient()
+	fits := func(disk resources.DiskStatus) bool {
+		return k.View.Learner() || k.fits(k.Store.Size()) && !disk.IsInsufficient()
 	}
 	hasSpace := func() bool {
 		return k.View.Learner() || k.hasRecovered(k.Store.Size()) && k.Disk.Refresh().IsAmple()
@@ -107,7 +108,7 @@ func (k *monitor) checkOwnAlarm(ctx context.Context) {
 	switch {
 	case !raised:
 		k.recoveredSince = time.Time{}
-		if !fits() && k.catchUp(ctx) && !fits() {
+		if !fits(k.Disk.Status()) && k.catchUp(ctx) && !fits(k.Disk.Refresh()) {
 			k.raise(ctx)
 		}
 	case !hasSpace():
@@ -163,6 +164,10 @@ func (k *monitor) disarm(ctx context.Context, member uint64, reason string) {
 // disarmOthers disarms, on the leader, the quota alarms of members that are removed or long unreachable. If such a
 // member returns and is still full, it raises its alarm again.
 func (k *monitor) disarmOthers(ctx context.Context) {
+	if len(k.Store.QuotaAlarms()) == 0 {
+		k.unreachable = nil
+		return
+	}
 	st := k.Node.Status()
 	unreachable := map[uint64]time.Time{}
 	if st.Leader == st.ID {
