@@ -19,9 +19,11 @@ import (
 const (
 	gcPercentMin, gcPercentDefault = 25, 100
 	gcGarbageMax                   = 64 << 20 // beyond the default
+	// Without gcGarbageMin, an idle member with a small heap would collect every few seconds.
+	gcGarbageMin = 4 << 20
 	// The fraction of one CPU that the collector may use before GOGC rises towards the default, and above it.
 	gcCoreShareLow, gcCoreShareHigh = 0.005, 0.05
-	gcTuneEvery                     = 250 * time.Millisecond
+	gcTuneEvery                     = 200 * time.Millisecond
 )
 
 // stopHeapProfile disables heap profiling, whose samples take megabytes. Without the Once, two servers in a process
@@ -60,6 +62,7 @@ func (t *gcTuner) percent(now gcSample, elapsed time.Duration) int {
 	perCore := (now.allocated - t.last.allocated) / elapsed.Seconds() * t.cycleSeconds
 	t.last = now
 	garbage := max(min(perCore/gcCoreShareLow, now.live-t.storeBytes), min(perCore/gcCoreShareHigh, gcGarbageMax))
+	garbage = max(garbage, min(now.live, gcGarbageMin))
 	return max(int(100*garbage/max(now.live, 1))/gcPercentMin, 1) * gcPercentMin
 }
 

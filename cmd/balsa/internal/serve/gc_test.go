@@ -14,6 +14,7 @@ func TestGCPercent(t *testing.T) {
 		want                          int
 	}{
 		{"idle", 0, 10 * mib, 0.005, gcPercentMin},
+		{"idle, with a small heap", 0, 4 * mib, 0.005, gcPercentDefault},
 		{"busy", 25 * mib, 10 * mib, 0.005, gcPercentDefault},
 		{"busy, with large values", 1000 * mib, 16 * mib, 0.005, 400},
 		{"busy, with a large cache", 50 * mib, 190 * mib, 0.010, 50},
