@@ -411,7 +411,7 @@ func TestZeroesAhead(t *testing.T) {
 		files, writes = 0, 0
 		m = fill(t, l, m, 2*frames, 0)
 		if reserves {
-			zeros = 2
+			zeros = 2 * zeroesBytes / zeroesPieceBytes
 		}
 		if writes != 2*frames+zeros || files != 0 {
 			t.Errorf("reserved %v: %d frames took %d writes, and %d to other files", reserves, 2*frames, writes, files)
@@ -466,7 +466,7 @@ func TestZeroesAheadWhereNothingWasWritten(t *testing.T) {
 	const frames = 2 * zeroesBytes / blockBytes
 	ops := countOps(d)
 	fill(t, l, m, frames, 1)
-	if zeros := ops[memfs.OpWriteAt] - frames; zeros != 2 {
+	if zeros := ops[memfs.OpWriteAt] - frames; zeros != 2*zeroesBytes/zeroesPieceBytes {
 		t.Errorf("%d writes of zeros for %d frames", zeros, frames)
 	}
 }

@@ -62,6 +62,9 @@ const (
 	// MiB of zeros.
 	zeroesBytesSlow = 256 << 10
 	slowSync        = 5 * time.Millisecond
+	// zeroesPieceBytes is the size of each write of zeros, unless frames are larger than a block. Linux caches a large
+	// write in large folios. Each later frame would dirty a whole folio, and count as that many bytes written.
+	zeroesPieceBytes = 16 << 10
 	// largeFrameBytes is the mean frame size at which zero-filling stops: writing each byte twice then costs more than
 	// the journal does.
 	largeFrameBytes = 128 << 10
@@ -209,7 +212,14 @@ func (l *Log) zeroAhead(s *segment, at, frameBytes int64) error {
 		ahead = zeroesBytesSlow
 	}
 	s.zeroed = min(end+ahead, s.size)
-	_, err := s.file.WriteAt(zeroes[:s.zeroed-end], end)
+	piece := max(zeroesPieceBytes, 4*l.meanFrame/blockBytes*blockBytes)
+	if min(ahead, s.size) <= zeroesBytesSlow { // there is less to save, and each write to a slow disk may be slow too
+		piece = ahead
+	}
+	var err error
+	for from := end; from < s.zeroed && err == nil; from += piece {
+		_, err = s.file.WriteAt(zeroes[:min(piece, s.zeroed-from)], from)
+	}
 	return err
 }
 
