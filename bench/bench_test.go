@@ -22,11 +22,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/bench/internal/slowdisk"
 )
 
 // TestMain lets the test binary act as the process that bench starts for each system.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && (os.Args[1] == "-only" || os.Args[1] == childCommand || os.Args[1] == floorCommand) {
+	children := []string{"-only", childCommand, floorCommand, slowdisk.Command}
+	if len(os.Args) > 1 && slices.Contains(children, os.Args[1]) {
 		main()
 		return
 	}

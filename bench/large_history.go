@@ -38,15 +38,23 @@ func (l *largeLoad) mark(ctx context.Context) (m historyMark, _ error) {
 		return m, fmt.Errorf("get the status: %w", err)
 	}
 	m.revision, m.size = response.Header.Revision, float64(response.DbSizeInUse)
-	for _, s := range l.resources() {
-		versions := float64(s.versions.Load())
-		m.versions, m.bytes = m.versions+versions, m.bytes+versions*float64(len(s.key(0))+s.size)
-	}
+	m.versions, m.bytes = l.written()
 	return m, nil
 }
 
+func (l *largeLoad) written() (versions, bytes float64) {
+	for _, s := range l.resources() {
+		n := float64(s.versions.Load())
+		versions, bytes = versions+n, bytes+n*float64(len(s.key(0))+s.size)
+	}
+	return versions, bytes
+}
+
+// addMark ends an interval. It counts the writes first: a compaction would wait forever for those after the revision.
 func (l *largeLoad) addMark(ctx context.Context) error {
+	versions, bytes := l.written()
 	m, err := l.mark(ctx)
+	m.versions, m.bytes = versions, bytes
 	l.marks = append(l.marks, m)
 	return err
 }
@@ -99,8 +107,12 @@ func (l *largeLoad) writeHistory(ctx context.Context) error {
 		return err
 	}
 	first, last := l.marks[0], l.marks[2]
+	l.liveSize = first.size
 	l.versionOverhead = (last.size - first.size - (last.bytes - first.bytes)) / (last.versions - first.versions)
-	// Small entries displace the large ones from etcd's log in memory, which would count against the limit.
+	return nil
+}
+
+func (l *largeLoad) renewLeases(ctx context.Context) error {
 	return forEach(l.nodes, largeFillClients, func(int) error { return l.prepareWrite(ctx, l.leases, l.leases.next()) })
 }
 
@@ -131,7 +143,7 @@ func (l *largeLoad) compact(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, l.timeout, errSlowCompaction)
 	defer cancel()
 	err := l.addMark(ctx)
-	from, to, start := l.marks[0], l.marks[1], l.marks[len(l.marks)-1]
+	from, to := l.marks[0], l.marks[1]
 	l.marks = l.marks[1:]
 	if err == nil {
 		err = l.requestCompaction(ctx, to.revision, l.engine.isEtcd)
@@ -140,7 +152,7 @@ func (l *largeLoad) compact(ctx context.Context) error {
 		sleep(ctx, largePollInterval)
 		var now historyMark
 		now, err = l.mark(ctx)
-		removed = start.size + l.growth(start, now) - now.size
+		removed = l.liveSize + l.growth(from, now) - now.size
 	}
 	return cmp.Or(context.Cause(ctx), err)
 }

@@ -25,6 +25,7 @@ type largeLoad struct {
 	abort        context.CancelCauseFunc
 
 	marks           []historyMark // the last compaction, and the following ones
+	liveSize        float64       // the store's size without history
 	versionOverhead float64       // the bytes of the store's size per version, besides its key and value
 
 	pages       timings
@@ -90,8 +91,7 @@ func (l *largeLoad) run(ctx context.Context) error {
 		return err
 	}
 	l.record("member", figures{"peak anonymous memory, MiB": peak})
-	l.recordPhases(time.Now())
-	return l.tolerate(err)
+	return l.tolerate(cmp.Or(err, l.recordPhases(time.Now())))
 }
 
 func (l *largeLoad) prepare(ctx context.Context) error {
@@ -101,10 +101,21 @@ func (l *largeLoad) prepare(ctx context.Context) error {
 	if err := l.writeHistory(ctx); err != nil {
 		return fmt.Errorf("write the history: %w", err)
 	}
-	if err := l.limitMemory(ctx); err != nil || l.disk == nil || l.readDelay == 0 {
+	if l.engine.isEtcd && l.memoryMB > 0 {
+		// Small entries displace the large ones from etcd's log in memory, which would count against the limit.
+		if err := cmp.Or(l.renewLeases(ctx), l.releaseGarbage(ctx), l.limitMemory()); err != nil {
+			return err
+		}
+	}
+	// The limit may have evicted the leases, which a running cluster has in its caches.
+	if err := l.renewLeases(ctx); err != nil || l.readDelay == 0 {
 		return err
 	}
-	return l.disk.SetDelay(l.readDelay)
+	actual, err := l.disk.SetDelay(l.readDelay)
+	if err == nil {
+		l.record("member", figures{"disk read p50 before the load, ms": us(actual) / 1e3})
+	}
+	return err
 }
 
 // send runs the steady load during all phases, and then waits for its writes and events.
@@ -235,9 +246,7 @@ func (l *largeLoad) listPods(ctx, running context.Context) error {
 
 func (l *largeLoad) peakAnonymousMiB(running context.Context) (peak float64) {
 	for ; running.Err() == nil; sleep(running, largePollInterval) {
-		for _, p := range l.cluster.members {
-			peak = max(peak, procField(p.cmd.Process.Pid, "status", "RssAnon:")/1024)
-		}
+		peak = max(peak, l.anonymousMiB())
 	}
 	return peak
 }

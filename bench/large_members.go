@@ -87,7 +87,8 @@ func (r *largeRun) measure(ctx context.Context) (err error) {
 		defer cleanUp(r.disk.Close)
 	}
 	if r.engine.isEtcd {
-		r.engine.args = append(slices.Clip(r.engine.args), fmt.Sprintf("--quota-backend-bytes=%d", r.capacity()))
+		r.engine.args = append(slices.Clip(r.engine.args), fmt.Sprintf("--quota-backend-bytes=%d", r.capacity()),
+			"--enable-pprof=true") // for releaseGarbage
 	}
 	err = r.runStages(ctx)
 	err = errors.Join(err, r.stop(syscall.SIGKILL))
@@ -123,7 +124,7 @@ func (r *largeRun) runStages(ctx context.Context) error {
 	}
 	// Balsa sizes its caches by the limit at its start. etcd does not, and would read its whole store page by page.
 	if !r.engine.isEtcd {
-		if err := r.limitMemory(ctx); err != nil {
+		if err := r.limitMemory(); err != nil {
 			return err
 		}
 	}
@@ -157,7 +158,11 @@ func (r *largeRun) fill(ctx context.Context) error {
 }
 
 func (r *largeRun) start(ctx context.Context) (err error) {
+	start := time.Now()
 	r.cluster, err = startServers(ctx, r.engine, r.path("data"), memberPorts(r.basePort, r.members))
+	if err != nil && time.Since(start) >= serverTimeout {
+		return errSlowStart
+	}
 	return err
 }
 
@@ -169,19 +174,42 @@ func (r *largeRun) stop(signal syscall.Signal) error {
 	return c.stop(signal)
 }
 
-// limitMemory retries, because a member needs time to release the garbage of the preparation.
-func (r *largeRun) limitMemory(ctx context.Context) (err error) {
-	limited := r.await(ctx, func() bool {
-		err = nil
-		for _, group := range r.engine.cgroups {
-			err = cmp.Or(err, group.Limit(int64(r.memoryMB)*1e6))
+func (r *largeRun) limitMemory() error {
+	for _, group := range r.engine.cgroups {
+		if err := group.Limit(int64(r.memoryMB) * 1e6); errors.Is(err, syscall.EBUSY) {
+			return fmt.Errorf("%w: the idle member has %.0f MiB of anonymous memory", errOutOfMemory, r.anonymousMiB())
+		} else if err != nil {
+			return err
 		}
-		return !errors.Is(err, syscall.EBUSY)
-	})
-	if !limited {
-		return cmp.Or[error](ctx.Err(), errOutOfMemory)
 	}
-	return err
+	return nil
+}
+
+// releaseGarbage makes members that have run without a limit collect their garbage, until they take half of the limit
+// or stop shrinking. Otherwise the garbage of the preparation would count against them.
+func (r *largeRun) releaseGarbage(ctx context.Context) error {
+	const patience = 5 * time.Second
+	lowest, shrunk := r.anonymousMiB(), time.Now()
+	for lowest*mib > float64(r.memoryMB)*1e6/2 && time.Since(shrunk) < patience {
+		for _, p := range r.cluster.members {
+			if _, err := p.getProfile(ctx, "", "heap?gc=1"); err != nil {
+				return err
+			}
+		}
+		sleep(ctx, time.Second)
+		if now := r.anonymousMiB(); now < lowest-1 {
+			lowest, shrunk = now, time.Now()
+		}
+	}
+	return nil
+}
+
+// anonymousMiB returns the anonymous memory of the member that has the most.
+func (r *largeRun) anonymousMiB() (most float64) {
+	for _, p := range r.cluster.members {
+		most = max(most, procField(p.cmd.Process.Pid, "status", "RssAnon:")/1024)
+	}
+	return most
 }
 
 const largePollInterval = 50 * time.Millisecond
@@ -203,11 +231,14 @@ func (r *largeRun) measureRestart(ctx context.Context) error {
 	if err := r.stop(syscall.SIGKILL); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, r.timeout, errSlowStart)
-	defer cancel()
 	start := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
 	if err := r.start(ctx); err != nil {
-		return cmp.Or(context.Cause(ctx), err)
+		if time.Since(start) >= r.timeout {
+			return errSlowStart
+		}
+		return err
 	}
 	r.record("member", figures{"start after kill -9, s": time.Since(start).Seconds()})
 	return r.stop(syscall.SIGKILL)

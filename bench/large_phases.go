@@ -138,16 +138,21 @@ func (l *largeLoad) profilePhase(ctx, running context.Context, phase string) {
 	}
 }
 
-// recordPhases counts an event that has not arrived as if it had at end.
-func (l *largeLoad) recordPhases(end time.Time) {
+// recordPhases counts an event that has not arrived as if it had at end. It returns errBehind for a backlog under the
+// steady load, even if that has drained later.
+func (l *largeLoad) recordPhases(end time.Time) (err error) {
+	const backlog = 5 * time.Second
 	before := 0.0
 	for _, p := range l.phases {
-		values := p.costs()
+		values, isSteady := p.costs(), !strings.HasPrefix(p.name, closedLoopPhase)
 		for _, s := range l.resources() {
-			writes := p.latencies(s.writes.all)
+			writes, events := p.latencies(s.writes.all), p.eventDelays(s, end)
+			if isSteady && max(writes.Quantile(0.99), events.Quantile(0.99)) > backlog {
+				err = errBehind
+			}
 			values.addQuantile(s.name+": write p50, ms", writes, 0.5)
 			values.addQuantile(s.name+": write p99, ms", writes, 0.99)
-			values.addQuantile(s.name+": response to event p99, ms", p.eventDelays(s, end), 0.99)
+			values.addQuantile(s.name+": response to event p99, ms", events, 0.99)
 		}
 		pages := p.latencies(l.pages.all)
 		values.addQuantile("page p50, ms", pages, 0.5)
@@ -159,6 +164,7 @@ func (l *largeLoad) recordPhases(end time.Time) {
 		}
 		l.record(p.name, values)
 	}
+	return err
 }
 
 func (f figures) addQuantile(metric string, h *latency.Histogram, q float64) {

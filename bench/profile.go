@@ -31,10 +31,18 @@ func (r *loadRun) startProfiles(ctx context.Context) (wait func() error) {
 func (p *serverProcess) saveProfile(ctx context.Context, token bearerToken, length time.Duration, path string) error {
 	ctx, cancel := context.WithTimeout(ctx, length+time.Minute)
 	defer cancel()
-	url := fmt.Sprintf("%s/debug/pprof/profile?seconds=%d", p.url(p.port), max(1, int(length.Seconds())))
+	body, err := p.getProfile(ctx, token, fmt.Sprintf("profile?seconds=%d", max(1, int(length.Seconds()))))
+	if err = cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o755)); err != nil {
+		return err
+	}
+	return os.WriteFile(path, body, 0o644)
+}
+
+func (p *serverProcess) getProfile(ctx context.Context, token bearerToken, query string) ([]byte, error) {
+	url := p.url(p.port) + "/debug/pprof/" + query
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if token != "" {
 		request.Header.Set("Authorization", string(token))
@@ -45,15 +53,12 @@ func (p *serverProcess) saveProfile(ctx context.Context, token bearerToken, leng
 	}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return fmt.Errorf("get %s: %w", url, err)
+		return nil, fmt.Errorf("get %s: %w", url, err)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	if err == nil && response.StatusCode != http.StatusOK {
 		err = fmt.Errorf("get %s: %s: %s", url, response.Status, body)
 	}
-	if err = cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o755)); err != nil {
-		return err
-	}
-	return os.WriteFile(path, body, 0o644)
+	return body, err
 }

@@ -70,17 +70,17 @@ func format(image string, capacity int64) error {
 	return err
 }
 
-// SetDelay sets the time of each read, and verifies it. From then on, deleted files keep their space in the image until
-// the next Mount, because a discard blocks all other requests.
-func (d *Disk) SetDelay(delay time.Duration) error {
+// SetDelay sets the time of each read, and returns the median of some actual reads. From then on, deleted files keep
+// their space in the image until the next Mount, because a discard blocks all other requests.
+func (d *Disk) SetDelay(delay time.Duration) (time.Duration, error) {
 	if _, err := run("mount", "-o", "remount,nodiscard", d.dir); err != nil {
-		return err
+		return 0, err
 	}
 	if _, err := fmt.Fprintln(d.requests, int64(delay)); err != nil {
-		return err
+		return 0, err
 	}
 	if _, err := fmt.Fscanln(d.responses, new(string)); err != nil {
-		return err
+		return 0, err
 	}
 	return verify(d.device, delay)
 }

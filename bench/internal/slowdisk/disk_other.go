@@ -11,4 +11,4 @@ import (
 // Serve needs Linux.
 func Serve([]string, io.Reader, io.Writer) error { return errors.ErrUnsupported }
 
-func verify(string, time.Duration) error { return errors.ErrUnsupported }
+func verify(string, time.Duration) (time.Duration, error) { return 0, errors.ErrUnsupported }

@@ -4,44 +4,58 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// verify checks that reads of the device take the delay, and wait in parallel.
-func verify(device string, delay time.Duration) error {
-	const readers, attempts = 16, 100 // busy CPUs can slow down any single attempt
+const probeReads = 32
+
+// verify checks that reads of the device take the delay, and wait in parallel. It returns the median of single reads.
+func verify(device string, delay time.Duration) (time.Duration, error) {
 	f, err := os.OpenFile(device, os.O_RDONLY|unix.O_DIRECT, 0)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer f.Close()
-	aligned, err := unix.Mmap(-1, 0, readers*blockBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
+	// Direct I/O needs aligned memory.
+	b, err := unix.Mmap(-1, 0, probeReads*blockBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
+		return 0, err
+	}
+	defer unix.Munmap(b)
+	read := func(i int) error {
+		_, err := f.ReadAt(b[i*blockBytes:][:blockBytes], int64(i)<<20) // the kernel would merge adjacent reads
 		return err
 	}
-	defer unix.Munmap(aligned)
+	var times []time.Duration
+	for i := range probeReads {
+		start := time.Now()
+		if err := read(i); err != nil {
+			return 0, err
+		}
+		times = append(times, time.Since(start))
+	}
+	if slices.Sort(times); times[0] < delay {
+		return 0, fmt.Errorf("a read of %s took %v, want at least %v", device, times[0], delay)
+	}
+	return times[probeReads/2], verifyParallel(read, delay)
+}
+
+func verifyParallel(read func(int) error, delay time.Duration) error {
+	const attempts = 100 // busy CPUs can slow down any single one
 	for range attempts {
 		var all sync.WaitGroup
-		start, errs := time.Now(), make([]error, readers)
-		for i := range readers {
-			all.Go(func() { errs[i] = timedRead(f, aligned[i*blockBytes:][:blockBytes], int64(i)<<20, delay) })
+		start, errs := time.Now(), make([]error, probeReads)
+		for i := range probeReads {
+			all.Go(func() { errs[i] = read(i) })
 		}
 		all.Wait()
-		if err := errors.Join(errs...); err != nil || time.Since(start) < readers*delay {
+		if err := errors.Join(errs...); err != nil || time.Since(start) < probeReads*delay/2 {
 			return err
 		}
 	}
-	return fmt.Errorf("reads of %s do not wait in parallel: choose a longer delay, or use a newer kernel", device)
-}
-
-func timedRead(f *os.File, b []byte, offset int64, delay time.Duration) error {
-	start := time.Now()
-	_, err := f.ReadAt(b, offset)
-	if took := time.Since(start); err == nil && took < delay {
-		return fmt.Errorf("a read of %s took %v, want at least %v", f.Name(), took, delay)
-	}
-	return err
+	return errors.New("reads of the loop device do not wait in parallel: choose a longer delay, or use a newer kernel")
 }
