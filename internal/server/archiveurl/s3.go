@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 
@@ -77,9 +78,18 @@ func (s *s3Store) ListVersions(ctx context.Context, prefix, after string) (map[s
 	})
 }
 
-func (s *s3Store) ListPage(ctx context.Context, prefix, after, cursor string) (page archive.Page, _ error) {
+func (s *s3Store) ListPage(ctx context.Context, prefix, after, cursor string) (archive.Page, error) {
+	return s.listPage(ctx, prefix, after, cursor, 0)
+}
+
+// listPage is ListPage with a limit on the names of the first page, or zero for the store's default.
+func (s *s3Store) listPage(ctx context.Context, prefix, after, cursor string, limit int) (page archive.Page, _ error) {
 	l := listing{bucket: s.client.endpoint.bucket, root: s.prefix, dir: prefix, after: after}
-	r, err := s.client.do(ctx, s3Request{method: http.MethodGet, query: l.query(cursor)})
+	query := l.query(cursor)
+	if limit > 0 && cursor == "" { // with small later pages, a store that ignores start-after would need many requests
+		query.Set("max-keys", strconv.Itoa(limit))
+	}
+	r, err := s.client.do(ctx, s3Request{method: http.MethodGet, query: query})
 	if err == nil {
 		page, err = l.decode(r)
 	}

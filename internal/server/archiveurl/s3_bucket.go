@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -69,21 +68,13 @@ func (s *s3Bucket) Peek(ctx context.Context, name string) (string, error) {
 }
 
 func (s *s3Bucket) ListFirst(ctx context.Context, prefix, after string, n int) ([]string, error) {
-	l := listing{bucket: s.client.endpoint.bucket, root: s.prefix, dir: prefix, after: after}
 	count := 0
-	versions, err := archive.JoinPages(func(cursor string) (page archive.Page, _ error) {
-		query := l.query(cursor)
-		if cursor == "" { // a store that ignores start-after would need a request for every n names
-			query.Set("max-keys", strconv.Itoa(n))
-		}
-		r, err := s.client.do(ctx, s3Request{method: http.MethodGet, query: query})
-		if err == nil {
-			page, err = l.decode(r)
-		}
+	versions, err := archive.JoinPages(func(cursor string) (archive.Page, error) {
+		page, err := s.listPage(ctx, prefix, after, cursor, n)
 		if count += len(page.Versions); count >= n {
 			page.Next = ""
 		}
-		return page, s.wrap(ctx, "list", prefix, err)
+		return page, err
 	})
 	return slices.Collect(maps.Keys(versions)), err
 }
