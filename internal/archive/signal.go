@@ -3,8 +3,8 @@ package archive
 import "context"
 
 // A leader must notice a question within seconds, but a listing costs 12 times as much as the request for one object.
-// So whoever writes an urgent record then writes the next of a sequence of signals, whose names are predictable. A
-// leader polls for that name, and lists the records only when it appears.
+// So each urgent record is followed by the next of a sequence of signals, whose names are predictable. A leader
+// polls for that name, and lists the records only when it appears.
 
 // signalsKept leaves the signals for which a leader may still be polling.
 const signalsKept = 16

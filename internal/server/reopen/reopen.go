@@ -1,4 +1,4 @@
-// Package reopen connects the open log files of a process to whoever handles its SIGHUP. It handles no signal itself,
+// Package reopen connects the open log files of a process to its SIGHUP handler. It handles no signal itself,
 // because those of an embedded server belong to the application.
 package reopen
 
