@@ -73,7 +73,7 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 		FullInterval: cmp.Or(a.FullInterval, 6*time.Hour), LogInterval: cmp.Or(a.LogInterval, 2*time.Second),
 		Retention: cmp.Or(a.Retention, 7*24*time.Hour), PartBytes: 8 << 20, Rand: newRand().Uint64,
 		Logger: n.config.Logger, IsWrite: n.machine.isClientWrite, AskLeader: n.askArchived,
-		ScrubInterval: cmp.Or(n.config.ScrubInterval, 24*time.Hour),
+		ScrubInterval: cmp.Or(n.config.ScrubInterval, datadir.DefaultScrubInterval),
 	}
 	if group != 0 {
 		o.Logger = o.Logger.With("group", uint64(group))

@@ -91,7 +91,7 @@ func (c Config) withDefaults() Config {
 		c.PendingBytesMax = 64 << 20
 	}
 	if c.ScrubInterval == 0 {
-		c.ScrubInterval = 24 * time.Hour
+		c.ScrubInterval = datadir.DefaultScrubInterval
 	}
 	c.Compaction = c.Compaction.withDefaults()
 	if c.Logger == nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/application"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
@@ -267,7 +268,7 @@ func (c *Config) fillDefaults() {
 	setDefault(&c.ElectionTimeout, time.Second)
 	setDefault(&c.ClockDrift, clockDriftDefault)
 	setDefault(&c.StoreCacheBytes, min(64<<20, c.memory()/4))
-	setDefault(&c.ScrubInterval, 24*time.Hour)
+	setDefault(&c.ScrubInterval, datadir.DefaultScrubInterval)
 	setDefault(&c.MaxTxnOps, maxTxnOpsDefault)
 	setDefault(&c.MaxRequestBytes, maxRequestBytesDefault)
 	setDefault(&c.MaxLearners, maxLearnersDefault)
