@@ -165,6 +165,7 @@ func (j *joining) startParts(state raft.LogState) {
 	g.sending = sender.NewGroup(g.id, senderGroupLink{g}, a.sole != nil, a.checkpoints)
 	g.receiving = receiver.NewGroup(g.id, receiverGroupLink{g}, a.checkpoints)
 
+	j.shard.restores.isDurable = a.durable != nil
 	j.shard.report = raft.MachineReport{ID: h.config.ID, CommandVersion: a.startVersions()}
 	j.shard.reportMachine()
 	a.processed = state.Applied

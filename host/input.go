@@ -1,6 +1,9 @@
 package host
 
-import "github.com/balsa-raft/balsa/raft"
+import (
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/snapshot"
+)
 
 // inputKind is the type of an input.
 type inputKind uint8
@@ -22,6 +25,7 @@ const (
 	inputRejected        // a peer rejects this member because of its data directory
 	inputSnapshotted     // the snapshotter has made a snapshot durable
 	inputSnapshotSent    // the sender has sent a snapshot to a member, or has given up
+	inputStateReceived   // the receiver has a snapshot for a state machine that has lost its state
 	inputFailed
 	inputJoined // a group was joined while the host is running
 	inputLeave  // a group leaves the host
@@ -51,6 +55,7 @@ type input struct {
 	applied       raft.Index            // inputApplied, inputRecovered: the applied index
 	compact       raft.Index            // inputSnapshotted: the log can be compacted up to this index
 	retention     retention             // inputSnapshotted: see shardGroup.compact
+	snapshot      *snapshot.Meta        // inputStateReceived
 	load          raft.Load             // inputLoaded
 	entries       []raft.Entry          // inputLoaded
 	err           error                 // inputFailed, inputRejected

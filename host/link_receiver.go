@@ -41,12 +41,12 @@ func (l receiverGroupLink) Install(from raft.NodeID, m raft.InstallSnapshot) {
 	l.group.host.shard.inbox.Put(input{kind: inputMessage, group: l.group, from: from, message: m}, 0, 0)
 }
 
-// Received passes a snapshot to a state machine that has lost its state.
+// Received passes the shard a snapshot for a state machine that has lost its state.
 func (l receiverGroupLink) Received(m snapshot.Meta) {
 	g := l.group
 	//mutant:true 2 lost-state-restored-from-old-snapshot
 	if g.recovery.stateLost.Load() && m.Index >= g.recovery.minIndex {
 		g.recovery.received.Store(true)
-		g.host.applier.put(applyWork{group: g, recovery: &m})
+		g.host.shard.inbox.Put(input{kind: inputStateReceived, group: g, snapshot: &m}, 0, 0)
 	}
 }

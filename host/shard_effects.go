@@ -66,9 +66,7 @@ func (g *shardGroup) followMembership(e *raft.Effects) {
 
 // queueWork passes effects to the other parts.
 func (g *shardGroup) queueWork(e *raft.Effects) {
-	if e.Restore != nil {
-		g.host.applier.put(applyWork{group: g.shared, restore: e.Restore})
-	}
+	g.queueRestores(e)
 	for _, peer := range e.Send {
 		g.host.sender.SendSnapshot(g.shared.sending, peer)
 	}

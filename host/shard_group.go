@@ -56,6 +56,8 @@ type shardGroup struct {
 	stateTicks   int                     // since the last request for lost state
 
 	savedFirst raft.Index // First of the last Save
+	persisted  uint64     // Seq of the last durable Save
+	restores   pendingRestores
 	history    history.Group
 	first      firstElection
 	fetch      fetch

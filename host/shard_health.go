@@ -13,13 +13,13 @@ import (
 // healthCheck connects a group to its health.Monitor (ADR 35). A group has one only with Config.AutoTransfer.
 type healthCheck struct {
 	*health.Monitor
-	signal           *health.Signal
-	intervalTicks    uint64
-	tickedAt         time.Duration // Shard.now at the last tick
-	missedTicks      uint64        // while the process did not run
-	saved, persisted uint64        // raft.Save.Seq
-	probes, probed   uint64        // started and finished
-	probeStarted     uint64        // Shard.ticks
+	signal         *health.Signal
+	intervalTicks  uint64
+	tickedAt       time.Duration // Shard.now at the last tick
+	missedTicks    uint64        // while the process did not run
+	saved          uint64        // raft.Save.Seq
+	probes, probed uint64        // started and finished
+	probeStarted   uint64        // Shard.ticks
 }
 
 // healthTimeoutMin is the shortest time in which a member is judged. A short election timeout suits a fast network, but
@@ -64,7 +64,7 @@ func (g *shardGroup) trackHealth(save *raft.Save) {
 		c.saved = save.Seq
 	}
 	c.Track(health.Progress{
-		Status: s, Saved: c.saved + c.probes, Persisted: c.persisted + c.probed,
+		Status: s, Saved: c.saved + c.probes, Persisted: g.persisted + c.probed,
 		Committed: max(g.lag.committed, s.CommitIndex), Applied: g.applied, UncommittedBytes: g.raft.Uncommitted(),
 		AppendedBytes: g.host.appended.Load(),
 	}, g.shard.now)

@@ -60,9 +60,7 @@ func (s *Shard) handleGroupInput(g *shardGroup, in *input) {
 		g.rejectedByPeer(in.err)
 	case inputPersisted:
 		g.raft.Persisted(in.seq)
-		if g.health != nil {
-			g.health.persisted = in.seq
-		}
+		g.persisted = in.seq
 		if s.host.config.Tracer != nil {
 			s.host.hop(g.id, trace.Matched, 0, g.raft.Status().DurableIndex)
 		}
@@ -72,6 +70,8 @@ func (s *Shard) handleGroupInput(g *shardGroup, in *input) {
 		g.reportMachine()
 		g.raft.Applied(in.applied)
 		g.completeReady()
+	case inputStateReceived:
+		g.restores.recovery = in.snapshot
 	case inputRecovered:
 		g.applied = in.applied
 		g.reportMachine()

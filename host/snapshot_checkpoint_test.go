@@ -244,7 +244,7 @@ func TestCheckpointCrashesAnywhere(t *testing.T) {
 	}
 	for _, walIsSlow := range []bool{false, true} {
 		for n, fired := 1, true; fired; n += stride {
-			c, _, away := lagBehind(t)
+			c, leader, away := lagBehind(t)
 			away.start()
 			away.stalled[PartWriter] = walIsSlow
 			var disks []*memfs.FS
@@ -255,13 +255,15 @@ func TestCheckpointCrashesAnywhere(t *testing.T) {
 				}
 				return nil
 			})
+			c.stepUntil(func() bool { return away.hasSnapshotOf(leader) }, nil)
+			c.pass(5)
+			away.stalled[PartWriter] = false
 			c.stepUntil(away.caughtUp, nil)
 			c.pass(5)
 			away.fs.SetHook(nil)
 			if fired = disks != nil; !fired {
 				disks = clones(away.fs, uint64(n))
 			}
-			away.stalled[PartWriter] = false
 			for k, disk := range disks {
 				away.close()
 				away.fs = disk

@@ -144,15 +144,12 @@ func (s *snapshotterGroup) pruneBefore(m snapshot.Meta) raft.Index {
 }
 
 // releaseCheckpoints has the receiver remove the checkpoints that the snapshot m makes obsolete. The state machine was
-// synced at m or later. resumed is true if it was restored from m, and false if it wrote m.
+// synced at m or later, and the WAL has reached m. resumed is true if it was restored from m, and false if it wrote m.
 func (s *snapshotterGroup) releaseCheckpoints(g *Group, m snapshot.Meta, resumed bool) {
 	if !s.hasCheckpoints {
 		return
 	}
-	// Until the log is reset to m, only the checkpoint shows a start that m was received, and that the log was not
-	// lost.
-	//mutant:false 2 checkpoint-released-before-log-reset
-	if !resumed || !directory.Holds(directory.LogState(s.host.log.Group(g.id)), m) {
+	if !resumed {
 		m.Index--
 	}
 	if m.Index > 0 {
