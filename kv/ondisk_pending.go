@@ -193,10 +193,7 @@ func (s *Store) commit() error {
 	if err := d.failed(); err != nil || !d.any {
 		return err
 	}
-	// A trim must not reach the disk before its compaction does. The first batch checks that the disk accepts writes.
-	//mutant:false 1 kv-trim-before-compaction-is-written
-	//mutant:later 2 kv-compaction-compared-with-itself
-	now := s.compacted != d.state.Compacted || d.backlog.writes.Load() == 0
+	now := d.backlog.writes.Load() == 0 // the first batch checks that the disk accepts writes
 	next := &d.state
 	next.Current, next.Compacted, next.Keys, next.Bytes = s.current, s.compacted, int64(s.keys.present), s.bytes
 	d.notes.auth = s.visibleAuth.Load()

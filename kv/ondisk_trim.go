@@ -13,22 +13,46 @@ const (
 	trimOwedMin, trimOwedMax = 1024, 8192
 )
 
-// trimAtOnceMax is how many versions Apply itself trims after a compaction, so that a small compaction frees its space
-// immediately.
-const trimAtOnceMax = 512
+const (
+	// trimAtOnceMax is how many versions are trimmed right after a compaction, so that a small one frees its space
+	// without a call of Trim.
+	trimAtOnceMax = 512
+	// trimInlineBytes is the store size up to which Apply waits for that. The history of a larger store may not be
+	// cached, and all writes would wait for the disk reads.
+	trimInlineBytes = 64 << 20
+)
 
 // trimAtOnce trims after a compaction, unless a trim is in progress: the next step of that one may delete everything it
 // has collected, which is slow.
 func (s *Store) trimAtOnce() {
-	if !s.disk.debt.more {
+	d := s.disk
+	switch {
+	case d.debt.more || d.debt.starting:
+	case !d.backlog.background || s.bytes-d.disk.Trimmed() <= trimInlineBytes:
+		s.trimDisk(trimAtOnceMax)
+	default:
+		d.debt.starting = true
+		go s.startTrim(d)
+	}
+}
+
+// startTrim takes the step of trimAtOnce in the background.
+func (s *Store) startTrim(d *onDisk) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.disk == d { // a restore may have replaced it
 		s.trimDisk(trimAtOnceMax)
 	}
+	d.debt.starting = false
 }
 
 // trimOwed is Trim for an on-disk store. It removes more versions than were written since the last call. On busy CPUs
 // it is rarely scheduled, so with a fixed step size the store would grow without bound.
 func (s *Store) trimOwed() (more bool) {
 	t := &s.disk.debt
+	if t.starting {
+		return true
+	}
 	if t.idle++; t.idle > trimIdleSteps || !t.more {
 		t.owed += trimPerStep
 	} else {
@@ -52,6 +76,8 @@ type trimDebt struct {
 	idle int  // steps since the last write
 	more bool // obsolete versions remained after the last step
 
+	starting bool // startTrim has not finished
+
 	// The floor is fixed until a pass has reached it. With frequent compactions, none would otherwise be known to end.
 	floor, reached int64
 }
@@ -74,7 +100,7 @@ func (s *Store) trimDisk(n int) (more bool) {
 	}
 	pass := t.floor
 	s.mu.Unlock()
-	more, err := d.disk.Trim(pass, n)
+	more, err := d.trim(pass, n)
 	s.mu.Lock()
 	d.release()
 	if err != nil {
@@ -88,4 +114,16 @@ func (s *Store) trimDisk(n int) (more bool) {
 	t.more = more || pass < floor
 	s.gauges.update(&s.state)
 	return t.more
+}
+
+// trim is Disk.Trim for a compaction that may still be in the backlog. If the trim reached the disk first, it would
+// miss changes, and a crash would leave a store that serves revisions whose versions are gone.
+func (d *onDisk) trim(floor int64, n int) (more bool, err error) {
+	//mutant:false kv-trim-before-compaction-is-written
+	if d.disk.State().Compacted < floor {
+		if err := d.writeBacklog(); err != nil {
+			return false, err
+		}
+	}
+	return d.disk.Trim(floor, n)
 }
