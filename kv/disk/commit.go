@@ -133,10 +133,15 @@ func (s *store) commitCounted(w *writer, changes []kv.DiskChange) (sparse []stri
 	return sparse, s.stopped()
 }
 
-// commit applies the writer's batch atomically.
+// commit is apply after an early flush, if one is due.
 func (s *store) commit(w *writer) error {
+	s.flushEarly(w.bytes())
+	return s.apply(w)
+}
+
+// apply applies the writer's batch atomically.
+func (s *store) apply(w *writer) error {
 	if w.err == nil {
-		s.flushEarly(w.bytes())
 		w.err = w.b.Commit(pebble.NoSync)
 	}
 	if w.err != nil {

@@ -1,16 +1,17 @@
 package disk
 
-// deleteQueue holds the keys that a trim has found and not yet deleted.
+import "slices"
+
+// deleteQueue holds the keys of the versions that a trim has found and not yet deleted. Each also implies an event.
 //
 // They are scattered over the key space, so memtable insertion would dominate the cost of a trim. But a batch of half a
-// memtable bypasses the memtable: Pebble sorts it, and writes it to a file. So keys are queued until they fill such a
-// batch. The final remainder is deleted in small batches, because a Commit waits for a batch that goes into the
-// memtable.
+// memtable bypasses the memtable, and is written to a file. So keys are queued until they fill such a bulk batch. A
+// smaller remainder is deleted in small batches, because a Commit waits for a batch that goes into the memtable.
 type deleteQueue struct {
 	keys     [][]byte
 	marks    []trimMark
-	unmarked int    // keys after the last mark
-	bytes    int64  // of the keys, as Pebble counts them
+	unmarked int // keys after the last mark
+	keyBytes int64
 	chunk    []byte // buffer for the next keys
 }
 
@@ -23,9 +24,19 @@ type trimMark struct {
 const (
 	// nodeBytes is the minimum overhead that Pebble reserves in a memtable for an entry.
 	nodeBytes = 190
+	// eventKeyBytes is the length of an event's key, and sliceBytes the size of a slice header.
+	eventKeyBytes, sliceBytes = 2 + positionBytes, 24
 	// queueChunkBytes is how much memory for keys is allocated at a time.
 	queueChunkBytes = 16 << 10
 )
+
+// memoryBytes returns the size of the queue.
+func (d *deleteQueue) memoryBytes() int64 { return d.keyBytes + sliceBytes*int64(len(d.keys)) }
+
+// memtableBytes returns the size of a batch that deletes all versions and their events, as Pebble counts it.
+func (d *deleteQueue) memtableBytes() int64 {
+	return d.keyBytes + (2*nodeBytes+eventKeyBytes)*int64(len(d.keys))
+}
 
 // reserve returns an empty slice to which n bytes can be appended.
 func (d *deleteQueue) reserve(n int) []byte {
@@ -37,8 +48,11 @@ func (d *deleteQueue) reserve(n int) []byte {
 
 // add adds a key that was appended to a slice from reserve.
 func (d *deleteQueue) add(key []byte) {
+	if len(d.keys) == cap(d.keys) {
+		d.keys = slices.Grow(d.keys, len(d.keys)) // append alone would allocate five times the final size
+	}
 	d.keys, d.chunk = append(d.keys, key), key[len(key):]
-	d.bytes += nodeBytes + int64(len(key))
+	d.keyBytes += int64(len(key))
 	d.unmarked++
 }
 
@@ -61,7 +75,7 @@ func (d *deleteQueue) take(n int) (keys [][]byte, state trimState) {
 	}
 	keys, d.keys = d.keys[:taken], d.keys[taken:]
 	for _, key := range keys {
-		d.bytes -= nodeBytes + int64(len(key))
+		d.keyBytes -= int64(len(key))
 	}
 	if d.empty() {
 		*d = deleteQueue{} // or the keys would stay in memory

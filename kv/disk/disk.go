@@ -279,7 +279,7 @@ func (s *store) options() *pebble.Options {
 	}
 	p.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{
-			Enabled: true, MinimumSize: blobValueBytesMin, MaxBlobReferenceDepth: blobDepthMax,
+			Enabled: true, MinimumSize: blobValueBytesMin, MaxBlobReferenceDepth: s.blobDepthAllowed(),
 			RewriteMinimumAge: 5 * time.Second, TargetGarbageRatio: s.garbageAllowed(),
 		}
 	}

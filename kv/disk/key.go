@@ -252,6 +252,9 @@ func compareSuffixes(a, b []byte) int {
 
 func compare(a, b []byte) int {
 	i, j := split(a), split(b)
+	if end := i + positionBytes; i == j && end < len(a) && end < len(b) { // as for all versions of one key
+		return bytes.Compare(a[:end], b[:end])
+	}
 	if c := bytes.Compare(a[:i], b[:j]); c != 0 {
 		return c
 	}

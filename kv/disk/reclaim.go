@@ -10,13 +10,16 @@ import (
 
 // Pebble frees space in compactions, which only writes trigger. After many deletes there may be no writes: the disk is
 // full, and clients wait for free space. So a trim is followed by a full compaction if most of the files' content is
-// garbage, or much less on a nearly full disk. That costs a rewrite of the live data.
+// garbage, or much less on a nearly full disk. That costs a rewrite of the live keys.
 //
 // Pebble's tombstones stay just as long, and slow down the reads that no list of live keys helps: a get of a deleted
 // key, the keys of a lease, a snapshot. So a full compaction also starts once reads have wasted as much as it costs.
 const (
 	// reclaimShare is the space amplification that triggers a full compaction. Without deletes it stays below 2.
 	reclaimShare = 2
+	// The next one waits until Trim has removed 1/reclaimAgainShare of the live size: it can find no other garbage.
+	// The files of a large store stay too large for a long time, while Pebble rewrites its blob files.
+	reclaimAgainShare = 4
 	// reclaimMin is the least space that is worth a full compaction.
 	reclaimMin = 32 << 20
 	// A disk is low on space with less than lowSpaceBytes free, which is before a server stops accepting writes. A full
@@ -40,6 +43,15 @@ func (s *store) garbageAllowed() float64 {
 	return garbageShare
 }
 
+// blobDepthAllowed returns the blob reference depth beyond which a Pebble compaction copies all its values. A full
+// compaction of a large store would exceed any limit, and read every live value at random before it frees anything.
+func (s *store) blobDepthAllowed() int {
+	if s.reclaiming.Load() {
+		return math.MaxInt32
+	}
+	return blobDepthMax
+}
+
 // reclaim starts a full compaction in the background, if that would pay off. It is called repeatedly while
 // there is nothing to trim: the disk may fill up later, or may have had no space for the compaction.
 func (s *store) reclaim() {
@@ -52,7 +64,7 @@ func (s *store) reclaim() {
 	if s.reclaiming.Load() || !compactionFits(free, live) {
 		return
 	}
-	paysOff := s.shouldCompact(trimmed, live) || s.tombstonesSlowReads()
+	paysOff := s.shouldCompact(trimmed, live, s.fileBytes) || s.tombstonesSlowReads()
 	if !paysOff || s.acquire() != nil {
 		return
 	}
@@ -73,18 +85,20 @@ func (s *store) reclaim() {
 }
 
 // shouldCompact reports whether a full compaction would free enough, given the bytes of trimmed and of live versions.
-func (s *store) shouldCompact(trimmed, live int64) bool {
+func (s *store) shouldCompact(trimmed, live int64, fileBytes func() int64) bool {
+	garbage := trimmed - s.trimmedAtCompaction.Load()
 	// The size of the files is no guide here, because values may be compressed.
-	if s.lowSpace.Load() &&
-		trimmed-s.trimmedAtCompaction.Load() >= min(max(live/lowSpaceShare, reclaimMin/2), compactStepBytes) {
+	if s.lowSpace.Load() && garbage >= min(max(live/lowSpaceShare, reclaimMin/2), compactStepBytes) {
 		return true
 	}
-	if trimmed-s.trimmedAtCheck < reclaimMin/2 {
+	if garbage < live/reclaimAgainShare || trimmed-s.trimmedAtCheck < reclaimMin/2 {
 		return false
 	}
 	s.trimmedAtCheck = trimmed
-	return int64(s.db.Metrics().DiskSpaceUsage()) >= reclaimShare*live+reclaimMin
+	return fileBytes() >= reclaimShare*live+reclaimMin
 }
+
+func (s *store) fileBytes() int64 { return int64(s.db.Metrics().DiskSpaceUsage()) }
 
 // tombstonesSlowReads reports whether reads have spent as much on Pebble's tombstones as removing those would cost.
 func (s *store) tombstonesSlowReads() bool {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
 // TestReclaim: the space of deleted values is freed although nothing is written any more.
@@ -64,5 +65,42 @@ func TestReclaim(t *testing.T) {
 		if time.Now().After(end) {
 			t.Fatalf("%d bytes are still on disk\n%s", usage(), d.(*store).db.Metrics())
 		}
+	}
+}
+
+// TestFullCompactionNeedsNewGarbage: files that stay too large do not cause a full compaction after every trim.
+func TestFullCompactionNeedsNewGarbage(t *testing.T) {
+	const live = 100 << 30
+	var s store
+	s.trimmedAtCompaction.Store(2 * live)
+	fileBytes := func() int64 { return 3 * live }
+	if s.shouldCompact(2*live+live/100, live, fileBytes) {
+		t.Error("a full compaction starts for 1% of garbage")
+	}
+	if !s.shouldCompact(2*live+live/2, live, fileBytes) {
+		t.Error("no full compaction starts for 50% of garbage")
+	}
+}
+
+// TestFullCompactionReadsNoValues, even if adjacent keys have them in many files, as in any large store.
+func TestFullCompactionReadsNoValues(t *testing.T) {
+	long.Test(t)
+	fs := memfs.New()
+	d, err := Open(Options{Dir: "d", FS: fs, MemtableBytes: 256 << 10, Deterministic: true})
+	noError(t, err)
+	defer d.Close()
+	s := d.(*store)
+	load := &speed{t: t, d: d, state: d.State(), newest: make([]kv.Stored, 1), r: rand.New(rand.NewPCG(1, 2))}
+	for range blobDepthMax + 1 {
+		s.pace.written.Store(0) // or the store would compact by itself
+		_, err := load.put([]int{0}, false)
+		noError(t, err)
+		noError(t, s.db.Flush())
+	}
+	_, blobs := countReads(fs)
+	s.reclaiming.Store(true)
+	noError(t, s.compactAll(0))
+	if n := blobs.Load(); n > 0 {
+		t.Errorf("%d reads of blob files", n)
 	}
 }

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -53,7 +54,7 @@ func (s *store) Trim(floor int64, n int) (more bool, err error) {
 		return false, err
 	}
 	if s.trimmer == nil {
-		t := trimmer{trimState: s.trimState(), floor: floor}
+		t := trimmer{trimState: s.trimState(), floor: floor, writtenAtStart: s.State().Bytes}
 		if t.walked() {
 			s.reclaim()
 			return false, nil
@@ -85,6 +86,9 @@ const (
 	versionsPerMark = 256
 	// changesPerVersion is how many changes that have replaced nothing count as one version of a step.
 	changesPerVersion = 8
+	// A bulk batch waits for more versions until writes have added 1/bulkGrowthShare to the store. Without that limit,
+	// the store would come much closer to its quota before it shrinks.
+	bulkGrowthShare = 32
 )
 
 // trimStep finds up to n obsolete versions, and deletes the queued keys that are due.
@@ -94,16 +98,19 @@ func (s *store) trimStep(t *trimmer, n int) error {
 		if err != nil {
 			return err
 		}
-		if t.queue.bytes < s.bulkBytes() {
+		full := s.bulkLimit(t)
+		if due := t.walked() || full(); !due || t.queue.memtableBytes() < s.bulkBytes() {
 			break
 		}
+		t.writtenAtStart = s.State().Bytes
 		if err := s.removeBulk(t.queue.take(math.MaxInt)); err != nil || left == 0 {
 			return err
 		}
 		n = left
 	}
 	for ; n > 0 && !t.queue.empty() && (t.walked() || len(t.queue.keys) == 0); n -= versionsPerMark {
-		if err := s.remove(t.queue.take(keysPerVersion * min(n, versionsPerMark))); err != nil {
+		keys, state := t.queue.take(min(n, versionsPerMark))
+		if err := s.remove(s.deleteBatch(keys), state); err != nil {
 			return err
 		}
 	}
@@ -112,40 +119,81 @@ func (s *store) trimStep(t *trimmer, n int) error {
 
 func (s *store) bulkBytes() int64 { return orDefault(s.dataDir.bulkBytes, s.dataDir.MemtableBytes/2) }
 
-// removeBulk is remove for a bulk batch. It sorts the keys first, because Pebble's own sort would not be throttled.
-func (s *store) removeBulk(keys [][]byte, state trimState) error {
-	const comparesPerSlice = 4096
-	n := 0
-	slices.SortFunc(keys, func(a, b []byte) int {
-		if n++; n%comparesPerSlice == 0 {
-			s.pace.throttle.pauseCompaction()
-		}
-		return compare(a, b)
-	})
-	s.awaitFlush()
-	return s.remove(keys, state)
+// bulkLimit returns a function that reports whether the queue is full. Pebble follows each bulk batch with a compaction
+// of the tables that it overlaps, which are mostly the same each time. So the batches are as large as memory allows.
+func (s *store) bulkLimit(t *trimmer) (full func() bool) {
+	written, limit := s.State().Bytes, s.bulkBytes()
+	if written-t.writtenAtStart > (written-s.Trimmed())/bulkGrowthShare {
+		return func() bool { return t.queue.memtableBytes() >= limit }
+	}
+	return func() bool { return t.queue.memoryBytes() >= limit }
 }
 
-// remove deletes keys, and stores the trim's progress in the same batch.
-func (s *store) remove(keys [][]byte, state trimState) error {
-	w := writer{b: s.db.NewBatch()}
-	defer w.b.Close()
+// removeBulk deletes versions in a batch that bypasses the memtable.
+func (s *store) removeBulk(keys [][]byte, state trimState) error {
+	w := s.deleteBatch(keys)
+	s.awaitFlush()
+	return s.remove(w, state)
+}
+
+// deleteBatch returns a batch that deletes versions and their events. It is sorted: memtable insertion is faster then,
+// and Pebble's own sort of a bulk batch would not be throttled.
+func (s *store) deleteBatch(keys [][]byte) *writer {
+	const recordBytes = 3 // the kind, and the length of all but the longest keys
+	events, size := make([]position, len(keys)), entryBytes+trimBytes
+	for i, key := range keys {
+		inverted := parsePosition(key[split(key):])
+		events[i] = position{^inverted.mod, ^inverted.sub}
+		size += len(key) + eventKeyBytes + 2*recordBytes
+	}
+	sortThrottled(s.pace.throttle, keys, compare)
+	sortThrottled(s.pace.throttle, events, func(a, b position) int {
+		if a.mod != b.mod {
+			return cmp.Compare(a.mod, b.mod)
+		}
+		return cmp.Compare(a.sub, b.sub)
+	})
+	w := &writer{b: s.db.NewBatchWithSize(size)}
 	for _, key := range keys {
 		w.setErr(w.b.Delete(key, nil))
 	}
+	for _, event := range events {
+		w.key = appendEvent(w.key[:0], event)
+		w.delete()
+	}
+	return w
+}
+
+// sortThrottled is slices.SortFunc with the pauses of a compaction.
+func sortThrottled[T any](r *throttle, all []T, compare func(a, b T) int) {
+	const comparesPerSlice = 16 << 10 // more than a small batch needs, which the applier may be waiting for
+	n := 0
+	slices.SortFunc(all, func(a, b T) int {
+		if n++; n%comparesPerSlice == 0 {
+			r.pauseCompaction()
+		}
+		return compare(a, b)
+	})
+}
+
+// remove commits a batch of deletes together with the trim's progress, and closes it.
+func (s *store) remove(w *writer, state trimState) error {
+	defer w.b.Close()
 	w.key = trimKey
 	w.set(state.append(nil))
-	s.awaitCapacity(w.bytes())
-	if err := s.commit(&w); err != nil {
+	bytes := w.bytes()
+	s.awaitCapacity(bytes)
+	if err := s.apply(w); err != nil {
 		return err
 	}
+	s.flushEarly(bytes) // before the batch, it would write and compact the versions that the batch deletes
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.trim = state
 	return nil
 }
 
-// walk processes changes until it has found n versions, or filled a bulk batch. It returns the remainder of n.
+// walk processes changes until it has found n versions, or the queue is full. It returns the remainder of n.
 func (s *store) walk(t *trimmer, n int) (rest int, err error) {
 	start := t.deletes
 	if start.mod == t.floor {
@@ -158,17 +206,17 @@ func (s *store) walk(t *trimmer, n int) (rest int, err error) {
 		return 0, err
 	}
 	defer events.Close()
-	left := n * changesPerVersion
+	left, full := n*changesPerVersion, s.bulkLimit(t)
 	for valid := events.First(); valid; valid = events.Next() {
 		m, err := parseEvent(events.Key())
 		if err != nil {
 			return 0, err
 		}
-		if left <= 0 || t.queue.bytes >= s.bulkBytes() { // n long keys can take gigabytes
+		if left <= 0 || full() { // n long keys can take gigabytes
 			t.advance(m)
 			return max(0, left/changesPerVersion), nil
 		}
-		if t.queue.unmarked >= keysPerVersion*versionsPerMark {
+		if t.queue.unmarked >= versionsPerMark {
 			t.advance(m)
 		}
 		value, err := events.ValueAndErr()
@@ -194,6 +242,8 @@ type trimmer struct {
 	// twice that is queued but not yet deleted.
 	floor int64
 	queue deleteQueue
+
+	writtenAtStart int64 // DiskState.Bytes when the queue was last empty
 }
 
 func (t *trimmer) end() position { return position{mod: t.floor + 1} }
@@ -225,12 +275,8 @@ func (t *trimmer) change(m position, value []byte) error {
 	return nil
 }
 
-// keysPerVersion is how many keys drop queues.
-const keysPerVersion = 2
-
 // drop queues a version and its event for deletion.
 func (t *trimmer) drop(key []byte, v *kv.Stored) {
 	t.queue.add(appendVersion(t.queue.reserve(len(key)+2+suffixBytes), key, v))
-	t.queue.add(appendEvent(t.queue.reserve(2+positionBytes), position{v.ModRevision, v.Sub}))
 	t.bytes += v.Bytes(len(key))
 }

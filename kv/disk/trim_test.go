@@ -69,9 +69,16 @@ func TestTrimDeletes(t *testing.T) {
 	}
 }
 
-// TestTrimInBulk: deletes are queued until they fill a bulk batch. The remainder is deleted a few at a time.
+// TestTrimInBulk: deletes are queued until they fill a bulk batch, which is smaller while the store grows. A small
+// remainder is deleted a few at a time.
 func TestTrimInBulk(t *testing.T) {
-	const memtable, keys = 1 << 20, 4000
+	t.Run("growing", func(t *testing.T) { trimInBulk(t, 4000, 1<<16, 3) })
+	t.Run("idle", func(t *testing.T) { trimInBulk(t, 4000, 0, 1) })
+	t.Run("memory bound", func(t *testing.T) { trimInBulk(t, 9000, 0, 2) })
+}
+
+func trimInBulk(t *testing.T, keys int, growthPerStep int64, want int) {
+	const memtable = 1 << 20
 	d, err := Open(Options{Dir: t.TempDir() + "/d", MemtableBytes: memtable})
 	if err != nil {
 		t.Fatal(err)
@@ -85,6 +92,8 @@ func TestTrimInBulk(t *testing.T) {
 	}
 	each, bulks := s.newest[0].Bytes(len(speedKey(0))), 0
 	for more := true; more; {
+		s.state.Bytes += growthPerStep
+		noError(t, d.Commit(&kv.DiskBatch{State: s.state}))
 		before := d.Trimmed()
 		if more, err = d.Trim(s.state.Current, 10); err != nil {
 			t.Fatal(err)
@@ -95,8 +104,8 @@ func TestTrimInBulk(t *testing.T) {
 			t.Fatalf("a step of 10 removes %d versions", removed)
 		}
 	}
-	if got := d.Trimmed() / each; got != keys || bulks != 3 {
-		t.Errorf("%d versions are removed, with %d bulks; want %d, with 3", got, bulks, keys)
+	if got := d.Trimmed() / each; got != int64(keys) || bulks != want {
+		t.Errorf("%d versions are removed, with %d bulks; want %d, with %d", got, bulks, keys, want)
 	}
 }
 
@@ -109,14 +118,11 @@ func TestBulkPassesTheMemtable(t *testing.T) {
 	}
 	defer d.Close()
 	var trim trimmer
-	for i := int64(1); trim.queue.bytes < memtable/2; i++ {
+	for i := int64(1); trim.queue.memtableBytes() < memtable/2; i++ {
 		trim.drop([]byte("key"), &kv.Stored{Version: kv.Version{ModRevision: i}})
 	}
-	w := writer{b: d.(*store).db.NewBatch()}
-	for _, w.key = range trim.queue.keys {
-		w.delete()
-	}
-	if err := d.(*store).commit(&w); err != nil || !w.b.Empty() {
+	w := d.(*store).deleteBatch(trim.queue.keys)
+	if err := d.(*store).commit(w); err != nil || !w.b.Empty() {
 		t.Errorf("a bulk of %d keys goes into the memtable: %v", len(trim.queue.keys), err)
 	}
 }

@@ -102,8 +102,8 @@ func TestLongKeysAreHandledInSteps(t *testing.T) {
 		}
 	})
 	trim := trimmer{floor: 3}
-	if _, err := s.walk(&trim, 1000); err != nil || trim.queue.bytes > 2*keyBytes {
-		t.Errorf("Trim takes %d bytes at a time: %v", trim.queue.bytes, err)
+	if _, err := s.walk(&trim, 1000); err != nil || trim.queue.memtableBytes() > 2*keyBytes {
+		t.Errorf("Trim takes %d bytes at a time: %v", trim.queue.memtableBytes(), err)
 	}
 	p.must(p.d.Close())
 }
