@@ -65,7 +65,7 @@ func (s *Store) EventsIn(key, end string, from, to int64, previous Previous, vis
 		return ErrCompacted
 	}
 	if end == "" || key < end {
-		v.events(eventQuery{key, end, from, to, v.compacted}, previous, visit)
+		v.events(eventQuery{key: key, end: end, from: from, to: to, compacted: v.compacted}, previous, visit)
 	}
 	return v.err
 }
@@ -76,6 +76,7 @@ type eventQuery struct {
 	from, to int64
 	// compacted is at most from. At that revision, a compaction may have left only some of the changes.
 	compacted int64
+	isLazy    bool // previous values that are only on the disk stay unread
 }
 
 func (q *eventQuery) covers(key string) bool { return key >= q.key && (q.end == "" || key < q.end) }
@@ -89,7 +90,7 @@ func (q *eventQuery) isSingleKey() bool {
 func (v *view) events(q eventQuery, previous Previous, visit func(*Event) bool) {
 	q.to = min(q.to, v.current)
 	if v.disk != nil {
-		v.disk.events(v, q, previous, visit)
+		v.disk.events(v, q, previous, func(e *Event, _ int) bool { return visit(e) })
 		return
 	}
 	changes := v.s.changes // a copy: the view's pin keeps later commands from trimming these changes
@@ -216,58 +217,6 @@ func (v *version) toVersion() Version {
 		Version:        v.number,
 		Lease:          v.lease,
 	}
-}
-
-// Follower is a cursor that reads new changes as they are applied. Changes that it has not read survive compactions.
-// Only one goroutine at a time may use it.
-type Follower interface {
-	// Next calls visit with the changes since the last call, as Store.Events does, and returns the store's
-	// revision. A nil visit skips the changes, at no cost.
-	//
-	// Next fails with ErrCompacted if the store was restored from a snapshot that does not have all of the changes. It
-	// still returns the revision, and the next call continues from there.
-	Next(previous Previous, visit func(*Event)) (revision int64, err error)
-}
-
-// follower implements Follower. It pins its revision, so that trim does not free unread changes.
-type follower struct {
-	s    *Store
-	at   int64  // the revision up to which it has read
-	keys *index // identifies the state that it has read; a Restore replaces the index
-}
-
-// Follow returns a Follower that starts after the store's current revision.
-func (s *Store) Follow() Follower {
-	v := s.begin()
-	defer v.end()
-	s.pins.add(v.current)
-	return &follower{s, v.current, v.keys}
-}
-
-func (f *follower) Next(previous Previous, visit func(*Event)) (int64, error) {
-	v := f.s.begin()
-	defer v.end()
-	if v.current == f.at {
-		return f.at, nil
-	}
-	var err error
-	unread := eventQuery{from: f.at + 1, to: v.current, compacted: -1}
-	switch {
-	case visit == nil:
-	case f.keys == v.keys:
-		v.events(unread, previous, func(e *Event) bool { visit(e); return true })
-	case f.at+1 < v.compacted:
-		err = ErrCompacted
-	default:
-		unread.compacted = v.compacted
-		v.events(unread, previous, func(e *Event) bool { visit(e); return true })
-	}
-	f.s.pins.add(v.current)
-	f.s.pins.remove(f.at)
-	if f.at, f.keys = v.current, v.keys; v.disk != nil {
-		v.disk.backlog.followed.Store(f.at)
-	}
-	return f.at, cmp.Or(err, v.err)
 }
 
 // Notify registers c for a non-blocking send after each batch of commands and each Restore, when there may be new

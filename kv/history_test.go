@@ -5,9 +5,12 @@ import (
 	"errors"
 	"math/rand"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/encoding/keyvalue"
 )
 
 // events returns what watchers receive for the revisions: the changes that etcd would have on disk for them.
@@ -145,7 +148,11 @@ func follow(t *testing.T, seed int64, s *Store, meanwhile func()) {
 		}
 		meanwhile()
 		var got, want []Event
-		if now, err := f.Next(nil, func(e *Event) { got = append(got, *e) }); err != nil || now != m.current {
+		next := f.Next
+		if seed%2 == 1 {
+			next = func(_ Previous, visit func(*Event)) (int64, error) { return nextLazily(f, meanwhile, visit) }
+		}
+		if now, err := next(nil, func(e *Event) { got = append(got, *e) }); err != nil || now != m.current {
 			t.Fatalf("seed %d: at %d, %v, want %d", seed, now, err, m.current)
 		}
 		everything := &model{disk: m.changes, changes: m.changes, compacted: -1}
@@ -153,6 +160,47 @@ func follow(t *testing.T, seed int64, s *Store, meanwhile func()) {
 		if at = m.current; !reflect.DeepEqual(got, want) {
 			t.Fatalf("seed %d, revision %d\n got %s\nwant %s", seed, at, show(got), show(want))
 		}
+	}
+}
+
+// nextLazily is Follower.Next, but calls meanwhile before it reads the previous values.
+func nextLazily(f Follower, meanwhile func(), visit func(*Event)) (int64, error) {
+	var events []*Event
+	var unread []capability.UnreadValue
+	revision, values, err := f.(*follower).NextLazily(nil, func(e *Event, length int) {
+		e = new(*e)
+		if events = append(events, e); length > 0 {
+			unread = append(unread,
+				capability.UnreadValue{Key: e.Key, Version: (*keyvalue.Version)(&e.Before), Length: length})
+		}
+	})
+	if meanwhile(); values != nil {
+		defer values.Close()
+		err = errors.Join(err, values.Read(unread))
+	}
+	for _, e := range events {
+		visit(e)
+	}
+	return revision, err
+}
+
+// TestLazyFollowerReadsNoDisk: the value stays readable until it is closed, despite a compaction.
+func TestLazyFollowerReadsNoDisk(t *testing.T) {
+	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}
+	s, old := openBulk(t, d, 1<<20), strings.Repeat("x", cachedValueMax+1)
+	mustApply(s.Store, put("a", old))
+	dropTail(t, s)
+	f := s.Follow()
+	mustApply(s.Store, put("a", "new"))
+	finds, got := d.finds.Load(), ""
+	_, err := nextLazily(f, func() {
+		finds = d.finds.Load() - finds
+		mustApply(s.Store, compact(3))
+		for s.Trim() {
+		}
+	}, func(e *Event) { got = string(e.Before.Value) })
+	if err != nil || finds != 0 || got != old || s.pins.floor(3) != 3 {
+		t.Errorf("%d reads by the follower, a value of %d bytes, the pins %v, %v", finds, len(got), s.pins.set, err)
 	}
 }
 

@@ -9,8 +9,12 @@ import (
 // changesPerReader is how many changes are read before a reader is closed, rounded up to a whole revision.
 const changesPerReader = 4000
 
+// eventVisitor reports whether to continue. unread is the length of a wanted previous value that the event lacks,
+// because its query is lazy.
+type eventVisitor func(e *Event, unread int) bool
+
 // events implements view.events.
-func (d *onDisk) events(v *view, q eventQuery, previous Previous, visit func(*Event) bool) {
+func (d *onDisk) events(v *view, q eventQuery, previous Previous, visit eventVisitor) {
 	if q.isSingleKey() { // otherwise each resumed watcher of an unchanged key would scan the tail
 		q.to = min(q.to, d.recent.lastChange(q.key))
 	}
@@ -28,7 +32,7 @@ func (d *onDisk) events(v *view, q eventQuery, previous Previous, visit func(*Ev
 	}
 }
 
-func (d *onDisk) tailEvents(v *view, q eventQuery, blocks [][]keyChange, previous Previous, visit func(*Event) bool) {
+func (d *onDisk) tailEvents(v *view, q eventQuery, blocks [][]keyChange, previous Previous, visit eventVisitor) {
 	var e Event
 	v.reader = new(cachedReader) // opening a reader takes half as long as finding a previous value with it
 	defer func() {
@@ -45,8 +49,9 @@ func (d *onDisk) tailEvents(v *view, q eventQuery, blocks [][]keyChange, previou
 			if !q.covers(block[i].key) {
 				continue
 			}
-			e = d.eventOf(v, &block[i], previous)
-			if v.err != nil || !visit(&e) {
+			var unread int
+			e, unread = d.eventOf(v, &block[i], previous, q.isLazy)
+			if v.err != nil || !visit(&e, unread) {
 				return
 			}
 		}
@@ -55,14 +60,18 @@ func (d *onDisk) tailEvents(v *view, q eventQuery, blocks [][]keyChange, previou
 
 // writtenEvents visits the changes of one or more revisions, and returns the next revision to read. It buffers no
 // changes: the previous values of one revision may not fit in memory.
-func (d *onDisk) writtenEvents(v *view, q eventQuery, previous Previous, visit func(*Event) bool) (
+func (d *onDisk) writtenEvents(v *view, q eventQuery, previous Previous, visit eventVisitor) (
 	next int64, more bool) {
 	next, more = q.to+1, true
+	readNow := previous
+	if q.isLazy {
+		readNow = func(string) bool { return false }
+	}
 	d.read(v, q.to, func(r DiskReader) error {
 		lookup := versionLookup{disk: d.disk}
 		var e Event
 		n, last := 0, int64(-1)
-		err := readEvents(r, &lookup, q, previous, func(key string, now, before *Stored) bool {
+		err := readEvents(r, &lookup, q, readNow, func(key string, now, before *Stored) bool {
 			if n >= changesPerReader && now.ModRevision != last {
 				next = now.ModRevision
 				return false
@@ -72,7 +81,11 @@ func (d *onDisk) writtenEvents(v *view, q eventQuery, previous Previous, visit f
 			obsolete := last == q.compacted && lookup.find(key, last, false).Sub != now.Sub
 			if !obsolete && lookup.err == nil {
 				e = storedEvent(key, now, before)
-				more = visit(&e)
+				unread := 0
+				if q.isLazy && e.Before.Version > 0 && previous.wants(key) {
+					unread = before.Length
+				}
+				more = visit(&e, unread)
 			}
 			return more && lookup.err == nil
 		})
@@ -126,16 +139,21 @@ func (l *versionLookup) find(key string, revision int64, value bool) (found Stor
 	return found
 }
 
-// eventOf returns the event of a change in the tail.
-func (d *onDisk) eventOf(v *view, c *keyChange, previous Previous) Event {
+// eventOf returns the event of a change in the tail, and the length of its previous value if that stays unread.
+func (d *onDisk) eventOf(v *view, c *keyChange, previous Previous, isLazy bool) (e Event, unread int) {
 	e, before := Event{Key: c.key, Now: c.now.toVersion()}, c.before
-	switch {
-	case c.now.number == 1:
-		return e
-	case before.mod == c.now.mod: // the revision has changed the key more than once
-		before = d.find(v, c.key, c.now.mod-1, previous.wants(c.key))
-	case before.unloaded > 0 && previous.wants(c.key):
-		if !d.recent.loadValue(&before) {
+	if c.now.number == 1 {
+		return e, 0
+	}
+	if before.mod == c.now.mod { // the revision has changed the key more than once
+		before = d.find(v, c.key, c.now.mod-1, false)
+	}
+	if before.unloaded > 0 && previous.wants(c.key) {
+		switch {
+		case d.recent.loadValue(&before):
+		case isLazy:
+			unread = int(before.unloaded)
+		default:
 			before = d.findWritten(v, c.key, c.now.mod-1, true)
 		}
 		d.recent.admitWatched(c.key, &c.now) // the next change of the key will need this as its previous value
@@ -143,7 +161,7 @@ func (d *onDisk) eventOf(v *view, c *keyChange, previous Previous) Event {
 	if !before.tombstone() {
 		e.Before = before.toVersion()
 	}
-	return e
+	return e, unread
 }
 
 // weigh implements Store.Weigh.

@@ -11,12 +11,13 @@ type batch struct {
 type span struct{ from, to int }
 
 // assign makes the events the stream's batch, and queues the watchers that want some of them.
-func (r *windowRead) assign() {
-	r.batch = batch{events: r.events}
+func (s *Stream) assign(r *windowRead) {
+	s.batch = batch{events: r.events}
 	for i := range r.events {
 		e := &r.events[i]
-		r.eachMatching(e.Key, e.Revision, e.Deleted, func(w *watcher) { r.include(w, i) })
+		r.eachMatching(e.Key, e.Revision, e.Deleted, func(w *watcher) { s.include(w, i) })
 	}
+	s.deferUnloaded(r.memory)
 }
 
 // include adds an event of the batch to a watcher's spans. Once there are too many spans, it extends the watcher's last

@@ -5,7 +5,8 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// Event is one change of a key. It is immutable, and many streams share it. It shares its values with the store.
+// Event is one change of a key. In a Response it is immutable. It shares its values with the store, and with many
+// streams.
 type Event struct {
 	Key      string
 	Revision int64
@@ -14,6 +15,7 @@ type Event struct {
 	nowBytes, beforeBytes int32 // encoded sizes: of mvccpb.Event without prev_kv, and of prev_kv
 	now                   *keyvalue.Version
 	before                *keyvalue.Version // nil if the key did not exist, or no watcher wants it
+	load                  *valueLoad        // if not nil, before has its value once this is done
 }
 
 // newEvent converts a store event, with the previous version if previous is set. The versions are allocated separately:
@@ -24,6 +26,15 @@ func newEvent(e *kv.Event, previous bool) Event {
 	if previous && e.Before.Version != 0 {
 		out.before = new(keyvalue.Version(e.Before))
 		out.beforeBytes = int32(keyvalue.FieldBytes(len(e.Key), out.before))
+	}
+	return out
+}
+
+// convert is newEvent, with the size that the event will have after its load.
+func (e *freshEvent) convert(previous bool) Event {
+	out := newEvent(&e.Event, previous)
+	if e.loadFor != nil {
+		out.beforeBytes = int32(keyvalue.FieldBytesFor(len(e.Key), e.unreadBytes, out.before))
 	}
 	return out
 }

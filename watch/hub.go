@@ -23,26 +23,29 @@ const (
 	// tailBytesMax bounds the newest events that the hub keeps for streams that have not read them yet. They are also
 	// limited to a quarter of the budget's capacity.
 	tailBytesMax = 8 << 20
-	// readersMax is how many streams read the store at once. A read allocates before the stream can charge for it.
-	readersMax = 4
+	// A read of the store allocates before the stream can charge for it. So one stream may read for each readerBytes of
+	// the budget, within these bounds.
+	readersMin, readersMax, readerBytes = 4, 16, 32 << 20
 	// freshCapMax is the largest capacity of Hub.fresh that is kept for reuse.
 	freshCapMax = 4096
 )
 
-type offersNotified = private.Capability[capability.NotifiedRevision]
-
 // Hub tracks which streams watch which keys, and notifies them. A store has one hub. It is safe for concurrent use.
 type Hub struct {
-	offersNotified
+	hubCapability
 	published atomic.Int64 // notified, as of the last complete advance
 
 	history  History
 	window   window
 	floors   floors
-	budget   Budget        // nil: unlimited
-	claimed  atomic.Int64  // bytes that all streams have taken from the budget
-	borrowed atomic.Int64  // bytes that they have taken from floors.reserve
-	readers  chan struct{} // a semaphore for reads of the store
+	budget   Budget       // nil: unlimited
+	claimed  atomic.Int64 // bytes that all streams have taken from the budget
+	borrowed atomic.Int64 // bytes that they have taken from floors.reserve
+	readers  semaphore    // for reads of the store
+
+	firstLoads, extraLoads semaphore // see loadsMax
+	// background starts a function concurrently. If it is nil, the caller of Advance or Next reads the store itself.
+	background func(func())
 
 	mu         sync.Mutex
 	follower   kv.Follower
@@ -52,10 +55,20 @@ type Hub struct {
 	previous   int             // how many watchers want previous values
 	tail       tail
 	shared     sharedWindows
-	fresh      []kv.Event // the watched events that the current Advance has found
-	freshBytes int        // their size; beyond tail.max they are evicted, and watchers read them from the store
+	fresh      []freshEvent // the watched events that the current Advance has found
+	freshBytes int          // their size; beyond tail.max they are evicted, and watchers read them from the store
+
+	queues       map[keyRange]*loadQueue // those with unfinished loads
+	loadingBytes int                     // of these loads
 
 	counters counters
+}
+
+// freshEvent is an event from the store.
+type freshEvent struct {
+	kv.Event
+	unreadBytes int       // the length of its previous value, if that has to be loaded
+	loadFor     *keyRange // the narrowest range that wants it; nil if it needs no load
 }
 
 // NewHub returns a hub for the store.
@@ -64,10 +77,14 @@ func NewHub(h History) *Hub {
 	notified, _ := f.Next(nil, nil)
 	hub := &Hub{
 		history: h, window: windowDefault, floors: floorsDefault, follower: f, notified: notified,
-		streams: map[*Stream]int{}, readers: make(chan struct{}, readersMax),
-		tail: tail{max: tailBytesMax},
+		streams: map[*Stream]int{}, readers: make(semaphore, readersMin),
+		firstLoads: make(semaphore, loadsMax), extraLoads: make(semaphore, loadsMax),
+		queues: map[keyRange]*loadQueue{}, tail: tail{max: tailBytesMax},
 	}
-	hub.offersNotified = private.Offer[capability.NotifiedRevision](hub, hub.published.Load)
+	for i := range hub.shared.fillLocks {
+		hub.shared.fillLocks[i] = make(semaphore, 1)
+	}
+	hub.hubCapability = private.Offer[capability.Hub[*Stream]](hub, privateHub{hub})
 	return hub
 }
 
@@ -79,17 +96,17 @@ func (h *Hub) Advance() {
 }
 
 func (h *Hub) advance() {
-	before, visit := h.notified, h.dispatch
-	if h.interests.len == 0 {
-		visit = nil // skip the changes: no stream watches them
-	}
+	before := h.notified
 	if h.budget != nil {
 		h.tail.max = int(min(tailBytesMax, max(h.floors.tail, h.budget.Room()/4)))
 	}
 	if h.counters.slow.Load() == 0 {
 		h.shared.all, h.shared.bytes = nil, 0
 	}
-	notified, err := h.follower.Next(h.wantsPrevious, visit)
+	notified, pin, err := h.follow()
+	if pin != nil {
+		defer pin.release()
+	}
 	h.notified = notified
 	switch {
 	case notified == before:
@@ -104,10 +121,13 @@ func (h *Hub) advance() {
 		h.tail.clear()
 	default:
 		for i := range h.fresh {
-			h.tail.add(newEvent(&h.fresh[i], h.previous > 0))
+			h.tail.add(h.fresh[i].convert(h.previous > 0))
+		}
+		if pin != nil {
+			h.queueLoads(h.tail.events[len(h.tail.events)-len(h.fresh):], pin)
 		}
 		if h.tail.needsTrim(len(h.streams)) {
-			h.evict(h.tail.trim(h.firstUnread()))
+			h.trimTail()
 		}
 	}
 	//mutant:earlier watch-restore-published-before-the-marks
@@ -116,6 +136,34 @@ func (h *Hub) advance() {
 	if h.fresh, h.freshBytes = h.fresh[:0], 0; cap(h.fresh) > freshCapMax {
 		h.fresh = nil
 	}
+}
+
+// follow dispatches the new changes. If some lack their previous values, it returns a pin, which the caller releases.
+func (h *Hub) follow() (revision int64, pin *sharedPin, err error) {
+	if h.interests.len == 0 {
+		revision, err = h.follower.Next(nil, nil) // skip the changes: no stream watches them
+		return revision, nil, err
+	}
+	lazy, ok := h.follower.(capability.LazyFollower[kv.Event])
+	if !ok || h.background == nil {
+		revision, err = h.follower.Next(h.wantsPrevious, func(e *kv.Event) { h.dispatch(e, 0) })
+		return revision, nil, err
+	}
+	revision, values, err := lazy.NextLazily(h.wantsPrevious, h.dispatch)
+	if values != nil {
+		pin = &sharedPin{PinnedValues: values}
+		pin.users.Store(1)
+	}
+	return revision, pin, err
+}
+
+func (h *Hub) trimTail() {
+	unread := h.firstUnread()
+	needed := unread
+	if h.background != nil && h.counters.slow.Load() > 0 {
+		needed = 0 // an unsynced watcher needs what is written during its read of the store
+	}
+	h.evict(eventsSince(h.tail.trim(needed), unread))
 }
 
 // firstUnread returns the first revision that a stream may still read from the tail.
@@ -139,12 +187,16 @@ func (h *Hub) wantsPrevious(key string) (wanted bool) {
 
 // dispatch marks the streams that watch an event's key, and keeps the event if there are any. It runs with the store's
 // lock held.
-func (h *Hub) dispatch(e *kv.Event) {
+func (h *Hub) dispatch(e *kv.Event, unreadBytes int) {
+	var loadFor *keyRange
 	revision, deleted, wanted := e.Now.ModRevision, e.Now.Version == 0, false
 	h.interests.visit(e.Key, func(i *interest) {
 		if i.accepts(deleted) {
 			i.stream.mark(revision)
 			wanted = true
+			if i.previous && unreadBytes > 0 && (loadFor == nil || i.isNarrower(loadFor)) {
+				loadFor = &i.keyRange
+			}
 		}
 	})
 	switch {
@@ -152,8 +204,8 @@ func (h *Hub) dispatch(e *kv.Event) {
 	case h.freshBytes > h.tail.max:
 		h.evictEvent(e.Key, revision, deleted)
 	default:
-		h.fresh = append(h.fresh, *e)
-		h.freshBytes += eventBytes + len(e.Key) + encodedBytes(e, true)
+		h.fresh = append(h.fresh, freshEvent{*e, unreadBytes, loadFor})
+		h.freshBytes += eventBytes + len(e.Key) + encodedBytes(e, true) + unreadBytes
 		if h.freshBytes > h.tail.max {
 			h.evictAll()
 		}

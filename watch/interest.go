@@ -5,17 +5,30 @@ import (
 	"slices"
 )
 
+// keyRange is a single key, or the keys [key, end).
+type keyRange struct {
+	key, end string
+	single   bool
+}
+
+// isNarrower compares two ranges that have a key in common.
+func (r *keyRange) isNarrower(other *keyRange) bool {
+	if r.single || other.single {
+		return r.single
+	}
+	return r.key > other.key || r.key == other.key && r.end != unbounded && before(r.end, other.end)
+}
+
 // selection is which events a watcher wants, and whether they have previous values.
 type selection struct {
-	key, end          string
-	single            bool
+	keyRange
 	previous          bool
 	noPuts, noDeletes bool
 }
 
 func (r *Request) selection() (selection, error) {
 	s := selection{
-		key: cmp.Or(string(r.Key), "\x00"), end: string(r.RangeEnd),
+		keyRange: keyRange{key: cmp.Or(string(r.Key), "\x00"), end: string(r.RangeEnd)},
 		previous: r.Previous, noPuts: r.NoPuts, noDeletes: r.NoDeletes,
 	}
 	switch {

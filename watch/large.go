@@ -15,7 +15,11 @@ type Budget interface {
 }
 
 // SetBudget sets the budget that streams charge for their events. Call it before the first stream is created.
-func (h *Hub) SetBudget(b Budget) { h.budget = b }
+func (h *Hub) SetBudget(b Budget) {
+	if h.budget = b; b != nil {
+		h.readers = make(semaphore, min(max(b.Room()/readerBytes, readersMin), readersMax))
+	}
+}
 
 // floors are minimum allowances in bytes, which apply however small the budget is.
 type floors struct {
@@ -40,55 +44,72 @@ const claimStepBytes = 1 << 20
 // in the events of one watcher, and its bytes are also in one response.
 func memoryOf(key string, encoded int) int { return 2*eventBytes + len(key) + 2*encoded }
 
+// account is the part of the budget that a stream, or a read for an unsynced watcher, holds.
+type account struct {
+	hub      *Hub
+	claimed  int64 // bytes taken from the hub's budget
+	borrowed int64 // bytes taken from its reserve
+	retained int   // the memory of the batches with deferred events
+}
+
+// shortfall returns how much is missing for a batch of the given size. It is negative if the account has more.
+func (a *account) shortfall(bytes int) int64 {
+	return int64(a.retained+bytes-a.hub.floors.unclaimed) - a.claimed - a.borrowed
+}
+
 // claim reserves budget until the stream may hold the given total of bytes, and reports whether it succeeded.
-func (s *Stream) claim(bytes int) bool {
-	shortfall := int64(bytes-s.hub.floors.unclaimed) - s.claimed - s.borrowed
-	if shortfall <= 0 || s.hub.budget == nil {
+func (a *account) claim(bytes int) bool {
+	shortfall := a.shortfall(bytes)
+	if shortfall <= 0 || a.hub.budget == nil {
 		return true
 	}
-	shortfall = max(shortfall, min(s.claimed, claimStepBytes))
-	if !s.hub.budget.Take(shortfall) {
+	shortfall = max(shortfall, min(a.claimed, claimStepBytes))
+	if !a.hub.budget.Take(shortfall) {
 		return false
 	}
-	s.claimed += shortfall
-	s.hub.claimed.Add(shortfall)
+	a.claimed += shortfall
+	a.hub.claimed.Add(shortfall)
 	return true
 }
 
 // claimFirst is claim for the first revision of a read, which may borrow from the reserve.
-func (s *Stream) claimFirst(bytes int) bool {
-	if fits := s.claim(bytes); fits || bytes > s.hub.floors.small {
+func (a *account) claimFirst(bytes int) bool {
+	if fits := a.claim(bytes); fits || bytes > a.hub.floors.small {
 		return fits
 	}
-	shortfall := int64(bytes-s.hub.floors.unclaimed) - s.claimed - s.borrowed
-	if s.hub.borrowed.Add(shortfall) > s.hub.floors.reserve {
-		s.hub.borrowed.Add(-shortfall)
+	shortfall := a.shortfall(bytes)
+	if a.hub.borrowed.Add(shortfall) > a.hub.floors.reserve {
+		a.hub.borrowed.Add(-shortfall)
 		return false
 	}
-	s.borrowed += shortfall
+	a.borrowed += shortfall
 	return true
 }
 
 // mayReadAhead reports whether a stream that holds the given bytes of events may read another revision. Clients that do
 // not read retain their read-ahead, and would otherwise exhaust the budget for the others.
-func (s *Stream) mayReadAhead(bytes int) bool {
-	return bytes <= s.hub.floors.unclaimed || s.hub.budget == nil || s.hub.claimed.Load() < s.hub.budget.Room()/4
+func (a *account) mayReadAhead(bytes int) bool {
+	return bytes <= a.hub.floors.unclaimed || a.hub.budget == nil || a.hub.claimed.Load() < a.hub.budget.Room()/4
 }
 
-// release frees the batch and returns what was claimed, if all events are sent.
-func (s *Stream) release() {
-	if s.pending > 0 {
-		return
+// release returns what the retained batches do not need.
+func (a *account) release() {
+	if n := min(a.borrowed, -a.shortfall(0)); n > 0 {
+		a.hub.borrowed.Add(-n)
+		a.borrowed -= n
 	}
-	s.batch = batch{}
-	if s.borrowed > 0 {
-		s.hub.borrowed.Add(-s.borrowed)
-		s.borrowed = 0
+	if n := min(a.claimed, -a.shortfall(0)); n > 0 {
+		a.hub.budget.Give(n)
+		a.hub.claimed.Add(-n)
+		a.claimed -= n
 	}
-	if s.claimed > 0 {
-		s.hub.budget.Give(s.claimed)
-		s.hub.claimed.Add(-s.claimed)
-		s.claimed = 0
+}
+
+// freeBatch frees the batch and its memory, if all events are sent.
+func (s *Stream) freeBatch() {
+	if s.pending == 0 {
+		s.batch = batch{}
+		s.release()
 	}
 }
 

@@ -32,7 +32,8 @@ func (s *Stream) Tick() { s.ticked = true }
 // queueProgress serves a Tick or a progress request, and reports whether it did. All events that the stream has read
 // must be sent.
 func (s *Stream) queueProgress() bool {
-	requested := len(s.progressRequests) > 0 && s.unsynced.Len() == 0
+	//mutant:replace s.parked.Len() 0 progress-passes-deferred-events
+	requested := len(s.progressRequests) > 0 && s.unsynced.Len() == 0 && s.parked.Len() == 0
 	ticked := s.ticked && !s.notifying
 	if !ticked && !requested {
 		return false
@@ -53,6 +54,13 @@ func (s *Stream) queueProgress() bool {
 	return true
 }
 
+// progressAwaitsLoads reports whether only deferred events delay a progress request, given that the synced watchers
+// have read up to a revision. The stream must then read no further, or a busy watcher would always have some.
+func (s *Stream) progressAwaitsLoads(revision int64) bool {
+	return s.parked.Len() > 0 && s.unsynced.Len() == 0 && len(s.progressRequests) > 0 &&
+		revision >= max(s.progressRequests[0], s.newest)
+}
+
 // syncedRevision returns the revision up to which the synced watchers have read everything. It also holds for those in
 // s.evicted, because the cursor does not move while there are any.
 func (s *Stream) syncedRevision() int64 {
@@ -69,7 +77,7 @@ func (s *Stream) notifyIdle(revision int64) {
 	for _, id := range slices.Sorted(maps.Keys(s.watchers)) { // sorted for determinism
 		w := s.watchers[id]
 		//mutant:replace w.next-1 w.start progress-behind-the-last-event
-		reached := w.queued == nil && revision >= max(w.start, w.next-1)
+		reached := w.queued == nil && w.parked == nil && revision >= max(w.start, w.next-1)
 		if w.progress && !w.responded && reached {
 			s.notices = append(s.notices, notice{Response{ID: id, Revision: revision}, w})
 		}

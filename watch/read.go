@@ -14,7 +14,8 @@ type window struct {
 	bytes   int // encoded size of the matching events
 }
 
-// A client that stops reading retains one window in memory, plus one response.
+// A client that stops reading retains one window in memory, plus one response. It may also retain deferred events,
+// and a background read.
 var windowDefault = window{events: 4 << 10, matches: 4 << 10, bytes: 256 << 10}
 
 // read reads the next events. It returns false if there was nothing to read, or no memory for it.
@@ -39,16 +40,18 @@ func (s *Stream) readSynced() bool {
 		s.unsync(evicted)
 		return true
 	}
-	if unread == 0 || !s.claimFirst(s.needs) {
+	// If all watchers wait for loads, their next events stay in the tail, where they take no memory for each stream.
+	allWait := s.parked.Len() > 0 && s.parked.Len() == len(s.watchers)
+	if unread == 0 || allWait || s.progressAwaitsLoads(unread-1) || !s.claimFirst(s.needs) {
 		return false
 	}
-	r := windowRead{Stream: s, to: marked}
+	r := windowRead{account: &s.account, synced: &s.synced, to: marked}
 	r.readEvents(eventsSince(tail, unread))
 	s.needs = r.finish()
 	//mutant:replace r.to marked watch-cursor-passes-the-window
 	//mutant:stale r.to watch-cursor-passes-a-dropped-revision
 	if s.moveCursor(r.to) {
-		r.assign()
+		s.assign(&r)
 	}
 	return true
 }
@@ -71,17 +74,20 @@ func (s *Stream) moveCursor(to int64) bool {
 
 // windowRead is one read: for all synced watchers, or for one unsynced watcher.
 type windowRead struct {
-	*Stream
-	only   *watcher // the unsynced watcher, or nil
-	to     int64    // the last revision to read; it is lowered when the read has enough
-	events []Event  // that watchers want
-	seen   window
-	memory int // what the events take
+	*account
+	synced    *ranges[*watcher]
+	only      *watcher      // the unsynced watcher, or nil
+	to        int64         // the last revision to read; it is lowered when the read has enough
+	abandoned chan struct{} // of a background read; it is closed when its watcher is cancelled
+	events    []Event       // that watchers want
+	seen      window
+	memory    int // what the events take
 
-	first      int64 // the revision of the first event examined; a read that stopped there would make no progress
-	revision   int64 // of the last wanted event
-	complete   int   // how many of the events belong to earlier, complete revisions
-	overBudget bool  // the budget has no space for that revision
+	first          int64 // the revision of the first event examined; a read that stopped there would make no progress
+	revision       int64 // of the last wanted event
+	completeMemory int   // what the complete revisions take
+	complete       int   // how many of the events belong to earlier, complete revisions
+	overBudget     bool  // the budget has no space for that revision
 }
 
 // readEvents reads events that the hub holds. It copies them: a pointer into the hub's slice would keep all of it in
@@ -93,7 +99,7 @@ func (r *windowRead) readEvents(events []Event) {
 			return
 		}
 		if !previous {
-			e.before, e.beforeBytes = nil, 0
+			e.before, e.beforeBytes, e.load = nil, 0, nil
 		}
 		if matches > 0 && r.charge(e.Key, e.bytes(true)) {
 			r.events = append(r.events, e)
@@ -103,6 +109,10 @@ func (r *windowRead) readEvents(events []Event) {
 
 // readStore reads the events of the unsynced watcher from the store.
 func (r *windowRead) readStore(from int64) error {
+	if !r.hub.readers.acquire(r.abandoned) {
+		return errAbandoned
+	}
+	defer r.hub.readers.release()
 	return r.hub.events(&r.only.selection, from, r.to, func(e *kv.Event) bool {
 		matches, previous := r.match(e.Key, e.Now.ModRevision, e.Now.Version == 0)
 		if !r.next(e.Now.ModRevision, matches) {
@@ -153,7 +163,7 @@ func (r *windowRead) next(revision int64, matches int) bool {
 		return true
 	}
 	if revision != r.revision {
-		r.revision, r.complete = revision, len(r.events)
+		r.revision, r.complete, r.completeMemory = revision, len(r.events), r.memory
 	}
 	r.seen.matches += matches
 	return true
@@ -162,7 +172,10 @@ func (r *windowRead) next(revision int64, matches int) bool {
 // isFull reports whether the read stops before an event. If possible it stops at a wanted one: a compaction up to there
 // then does not cancel the watcher.
 func (r *windowRead) isFull(wanted bool) bool {
-	limit := &r.hub.window
+	limit := r.hub.window
+	if isInBackground := r.abandoned != nil; isInBackground {
+		limit.bytes *= backgroundWindows
+	}
 	if !wanted {
 		return r.seen.events >= limit.events
 	}
@@ -192,6 +205,7 @@ func (r *windowRead) finish() (needs int) {
 	clear(r.events[r.complete:])
 	r.events, r.to = r.events[:r.complete], r.revision-1
 	if r.complete > 0 {
+		r.memory = r.completeMemory
 		return 0
 	}
 	return r.memory

@@ -3,7 +3,6 @@ package watch
 import (
 	"hash/maphash"
 	"slices"
-	"sync"
 )
 
 // After a restart or a failover, many clients resume the same range from about the same revision. The hub caches the
@@ -27,7 +26,7 @@ type sharedWindows struct {
 	all   []sharedWindow // the oldest first
 	bytes int
 	// fillLocks are striped. Of the watchers that need the same window, they let only one read the store.
-	fillLocks [16]sync.Mutex
+	fillLocks [256]semaphore
 }
 
 func (s *sharedWindows) add(w sharedWindow, bytesMax int) {
@@ -57,16 +56,18 @@ func (r *windowRead) readShared(from int64) error {
 	if _, compacted := h.history.Revision(); from <= compacted {
 		return r.readStore(from)
 	}
-	fill := &h.shared.fillLocks[(maphash.String(seed, sel.key)+uint64(from))%uint64(len(h.shared.fillLocks))]
-	fill.Lock()
+	fill := h.shared.fillLocks[(maphash.String(seed, sel.key)+uint64(from))%uint64(len(h.shared.fillLocks))]
+	if !fill.acquire(r.abandoned) {
+		return errAbandoned
+	}
 	h.mu.Lock()
 	cached, ok := h.shared.find(sel, from)
 	h.mu.Unlock()
 	if ok {
-		fill.Unlock()
+		fill.release()
 		return r.readCached(cached, from)
 	}
-	defer fill.Unlock()
+	defer fill.release()
 	newest := r.to
 	if err := r.readStore(from); err != nil || r.overBudget {
 		return err

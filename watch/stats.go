@@ -31,7 +31,7 @@ type load struct{ slow, pending int }
 
 // report updates the hub's counters. Each method that changes the stream's load calls it before it returns.
 func (s *Stream) report() {
-	now := load{s.unsynced.Len(), s.pending}
+	now := load{s.unsynced.Len(), s.pending + s.deferredEvents}
 	if now != s.reported {
 		s.hub.counters.slow.Add(int64(now.slow - s.reported.slow))
 		s.hub.counters.pending.Add(int64(now.pending - s.reported.pending))

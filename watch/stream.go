@@ -3,6 +3,7 @@ package watch
 import (
 	"container/list"
 	"errors"
+	"sync/atomic"
 )
 
 // These errors of Create have etcd's exact texts.
@@ -65,6 +66,9 @@ type watcher struct {
 	pending     int     // how many events were found, and not sent yet
 	spans       []span  // where those are in the stream's batch, until unpack
 	events      []Event // those events, after unpack
+
+	deferred []deferral    // its events that wait for a load, and all later ones
+	parked   *list.Element // in Stream.parked; nil unless it has some
 }
 
 // Stream delivers the events of one client's watchers. All methods except Wake belong to one goroutine.
@@ -72,7 +76,7 @@ type watcher struct {
 // As in etcd, a watcher is synced or unsynced. The synced watchers read new events from the hub, with one cursor. An
 // unsynced watcher needs events that the hub does not have, and reads the store with a cursor of its own.
 type Stream struct {
-	hub  *Hub
+	account
 	wake chan struct{}
 
 	// The hub's lock guards these fields.
@@ -88,6 +92,11 @@ type Stream struct {
 	unsynced     list.List // of *watcher, served round-robin
 	waiting      int       // how many of them wait for memory
 	unsyncedTurn bool
+	reading      *storeRead // in the background, or nil
+
+	parked         list.List // of *watcher with deferred events
+	deferredEvents int
+	mayResume      atomic.Bool // without it, each response would cost a check of every parked watcher
 
 	ready   []*watcher // watchers that have events to deliver, in this order
 	notices []notice   // they are sent first
@@ -98,12 +107,10 @@ type Stream struct {
 	progressRequests []int64 // each is served when everything up to its revision is delivered
 	newest           int64   // the newest revision at which a watcher became synced
 
-	pending    int   // total pending events of the watchers
-	claimed    int64 // bytes taken from the hub's budget for them
-	borrowed   int64 // bytes taken from its reserve
-	unreadable bool  // the store has failed in the last Next
-	skipped    int   // unwanted events that the last Next has read from the store
-	reported   load  // what was last reported to the hub
+	pending    int  // total pending events of the watchers
+	unreadable bool // the store has failed in the last Next
+	skipped    int  // unwanted events that the last Next has read from the store
+	reported   load // what was last reported to the hub
 
 	fragmentBytes int
 }
@@ -121,7 +128,10 @@ const skippedMax = 16 << 10
 // NewStream returns a stream without watchers, which the caller must close. fragmentBytes is the approximate maximum
 // size of a fragment.
 func (h *Hub) NewStream(fragmentBytes int) *Stream {
-	s := &Stream{hub: h, wake: make(chan struct{}, 1), watchers: map[int64]*watcher{}, fragmentBytes: fragmentBytes}
+	s := &Stream{
+		account: account{hub: h}, wake: make(chan struct{}, 1), watchers: map[int64]*watcher{},
+		fragmentBytes: fragmentBytes,
+	}
 	h.counters.streams.Add(1)
 	return s
 }
@@ -209,6 +219,8 @@ func (s *Stream) stop(w *watcher) {
 	}
 	w.stopped = true
 	s.hub.unregister(w)
+	s.abandonRead(w)
+	s.dropDeferred(w, len(w.deferred))
 	s.pending -= w.pending
 	w.pending, w.spans, w.events = 0, nil, nil
 	if w.queued != nil {
@@ -226,7 +238,7 @@ func (s *Stream) Close() {
 	for _, w := range s.watchers {
 		s.stop(w)
 	}
-	s.release()
+	s.freeBatch()
 }
 
 // Next returns the next response, or false if there is none for now.
@@ -234,7 +246,7 @@ func (s *Stream) Next() (Response, bool) {
 	defer s.report()
 	s.unreadable, s.skipped = false, 0
 	for {
-		s.release()
+		s.freeBatch()
 		switch {
 		case len(s.notices) > 0:
 			n := s.notices[0]
@@ -243,10 +255,11 @@ func (s *Stream) Next() (Response, bool) {
 				return n.Response, true
 			}
 		case len(s.ready) > 0:
-			if w := s.ready[0]; w.pending > 0 { // the watcher may have been cancelled
+			if w := s.ready[0]; w.pending > 0 { // the watcher may have been cancelled, or its events deferred
 				return s.respond(w), true
 			}
 			s.ready[0], s.ready = nil, s.ready[1:]
+		case s.resume():
 		case s.queueProgress():
 		case s.skipped >= skippedMax:
 			s.signal()

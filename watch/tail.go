@@ -11,7 +11,8 @@ type tail struct {
 	events []Event
 	bytes  int // of the events
 	max    int
-	kept   int // bytes after the last trim
+	kept   int   // bytes after the last trim
+	from   int64 // it has dropped no event from this revision on
 }
 
 // eventBytes is the approximate memory overhead of an event, in addition to its encoded size.
@@ -40,13 +41,19 @@ func (t *tail) trim(needed int64) (evicted []Event) {
 	i := 0
 	for ; i < len(t.events) && (t.bytes > t.max/2 || t.events[i].Revision < needed); i++ {
 		t.bytes -= t.events[i].heldBytes()
-		needed = max(needed, t.events[i].Revision+1)
+		t.from = t.events[i].Revision + 1
+		needed = max(needed, t.from)
 	}
 	evicted, t.events, t.kept = t.events[read:i], slices.Clone(t.events[i:]), t.bytes
 	return evicted
 }
 
-func (t *tail) clear() { *t = tail{max: t.max} }
+func (t *tail) clear() {
+	if n := len(t.events); n > 0 {
+		t.from = t.events[n-1].Revision + 1
+	}
+	*t = tail{max: t.max, from: t.from}
+}
 
 // since returns the events that the tail has of a revision and later ones.
 func (t *tail) since(revision int64) []Event { return eventsSince(t.events, revision) }

@@ -6,25 +6,63 @@ import (
 	"github.com/balsa-raft/balsa/kv"
 )
 
-// readUnsynced reads a window for the next unsynced watcher that has the memory for it. Its result is that of read.
+// readUnsynced reads a window for the next unsynced watcher that can. Its result is that of read.
 func (s *Stream) readUnsynced() bool {
+	if r := s.takeRead(); r != nil {
+		s.finishCatchUp(&r.windowRead, r.err)
+		return true
+	}
+	if s.reading != nil { // only a watcher that needs no store can continue, and those are in front
+		w := s.unsynced.Front().Value.(*watcher)
+		return w != s.reading.only && s.catchUp(w)
+	}
 	for range s.unsynced.Len() {
 		w := s.unsynced.Front().Value.(*watcher)
 		s.unsynced.MoveToBack(w.queued)
-		if s.claimFirst(w.needs) {
-			s.catchUp(w)
+		if s.catchUp(w) {
 			return true
 		}
 	}
 	return false
 }
 
-// catchUp reads the next window of an unsynced watcher.
-func (s *Stream) catchUp(w *watcher) {
-	s.hub.mu.Lock()
-	r := windowRead{Stream: s, only: w, to: s.hub.notified}
-	s.hub.mu.Unlock()
-	err := r.readShared(w.next)
+// catchUp reads the next window of an unsynced watcher, or starts to. It returns false if the watcher has to wait for
+// memory, for its deferred events, or for the read of another.
+func (s *Stream) catchUp(w *watcher) bool {
+	h := s.hub
+	_, compacted := h.history.Revision()
+	h.mu.Lock()
+	isInTail := h.canCatchUpFromTail(w) && w.next > compacted
+	to, tail := h.notified, h.tail.events
+	h.mu.Unlock()
+	own := &account{hub: h}
+	if !isInTail && (w.parked != nil || s.reading != nil) || !own.claimFirst(w.needs) {
+		return false
+	}
+	s.setNeeds(w, 0)
+	switch r := (windowRead{account: own, only: w, to: to}); {
+	case isInTail:
+		r.readEvents(eventsSince(tail, w.next))
+		s.finishCatchUp(&r, nil)
+	case h.background != nil:
+		s.startRead(&storeRead{windowRead: r})
+	default:
+		s.finishCatchUp(&r, r.readShared(w.next))
+	}
+	return true
+}
+
+// canCatchUpFromTail reports whether the tail has all that an unsynced watcher lacks. Without background reads it never
+// needs the tail, because the stream's cursor stands still while it reads. The caller holds the lock.
+func (h *Hub) canCatchUpFromTail(w *watcher) bool {
+	//mutant:replace h.tail.from 0 watcher-catches-up-from-a-trimmed-tail
+	return h.background != nil && w.next >= max(w.tailFrom, h.tail.from)
+}
+
+// finishCatchUp gives the stream the events and the memory of an unsynced watcher's read.
+func (s *Stream) finishCatchUp(r *windowRead, err error) {
+	w := r.only
+	s.claimed, s.borrowed = s.claimed+r.claimed, s.borrowed+r.borrowed
 	needs := r.finish()
 	s.skipped += r.seen.events
 	switch {
@@ -36,10 +74,10 @@ func (s *Stream) catchUp(w *watcher) {
 	case needs > 0 && s.hub.neverFits(needs):
 		s.cancelAt(w, r.revision+1)
 	default:
-		r.assign()
 		//mutant:replace r.to s.hub.published.Load() watcher-skips-to-the-hubs-revision
 		w.next = max(w.next, r.to+1)
 		s.setNeeds(w, needs)
+		s.assign(r)
 		s.syncIfCaughtUp(w)
 	}
 }
@@ -53,6 +91,8 @@ func (s *Stream) syncIfCaughtUp(w *watcher) {
 	if w.needs == 0 && w.next > s.cursor && w.next >= w.tailFrom {
 		s.unsynced.Remove(w.queued)
 		s.sync(w)
+	} else if s.hub.canCatchUpFromTail(w) {
+		s.unsynced.MoveToFront(w.queued) // after the reads of all others, the tail might have moved on
 	}
 }
 
@@ -81,8 +121,6 @@ func (s *Stream) removeSynced(w *watcher) {
 
 // events calls History.Events for a selection. It may visit other events too.
 func (h *Hub) events(sel *selection, from, to int64, visit func(*kv.Event) bool) error {
-	h.readers <- struct{}{}
-	defer func() { <-h.readers }()
 	previous := func(key string) bool { return sel.previous && sel.covers(key) }
 	store, ok := h.history.(*kv.Store) // not an interface, which would bypass a wrapper that embeds it
 	if !ok {

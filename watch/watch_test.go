@@ -7,10 +7,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/kv"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/kv"
 )
 
 func apply(s *kv.Store, commands ...kv.Command) {
@@ -237,7 +238,7 @@ func TestResponsesAreCutBetweenRevisions(t *testing.T) {
 // TestRandomWatches runs clients of all kinds against a store that is written, compacted and restored. It compares what
 // each watcher receives with the history.
 func TestRandomWatches(t *testing.T) {
-	for seed := range int64(100) {
+	for seed := range int64(300) {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { newWorld(t, seed).run(400) }) {
 			return
 		}
@@ -255,6 +256,7 @@ type world struct {
 	restored int64       // the revision of the last restore
 	budget   *fakeBudget // nil: there is none
 	others   int64       // how much of it other users hold
+	disk     *slowDisk   // nil: the hub reads nothing in the background
 }
 
 // pastEvent is an event, and the text that a client receives for it, without and with the previous value.
@@ -283,6 +285,11 @@ type watched struct {
 func newWorld(t *testing.T, seed int64) *world {
 	w := &world{T: t, Rand: rand.New(rand.NewSource(seed)), store: kv.New()}
 	w.hub = NewHub(w.store)
+	if seed >= 100 {
+		w.disk = newSlowDisk(w.hub)
+		w.disk.isCached = func(string) bool { return w.Intn(3) == 0 }
+		w.disk.fails = func() bool { return w.Intn(20) == 0 }
+	}
 	w.hub.tail.max = w.Intn(2000)
 	w.hub.window = window{events: 1 + w.Intn(10), matches: 1 + w.Intn(10), bytes: 1 + w.Intn(100)}
 	if seed%2 == 1 { // a budget for one to ten events
@@ -298,6 +305,9 @@ func (w *world) key() string { return []string{"a", "ab", "b", "ba", "c"}[w.Intn
 
 func (w *world) run(steps int) {
 	for range steps {
+		for w.disk != nil && len(w.disk.tasks) > 0 && w.Intn(3) == 0 {
+			w.disk.run(w.Intn(len(w.disk.tasks)))
+		}
 		switch n := w.Intn(20); {
 		case n < 9:
 			w.write()
@@ -323,16 +333,17 @@ func (w *world) run(steps int) {
 	if w.budget != nil {
 		w.budget.Give(w.others)
 	}
-	for _, c := range w.clients { // afterwards no client holds a part of the budget
-		w.receive(c, 1<<30)
-	}
+	w.settle() // afterwards no client holds a part of the budget
 	for _, c := range w.clients {
 		c.AskProgress()
-		w.receive(c, 1<<30)
+		w.settle()
 		for id, x := range c.watches {
 			w.compare(id, x, current)
 		}
 		c.Close()
+	}
+	if w.disk != nil && (w.disk.pins != 0 || w.hub.loadingBytes != 0 || len(w.hub.queues) != 0) {
+		w.Errorf("in the end there are %d pins, and loads of %d bytes", w.disk.pins, w.hub.loadingBytes)
 	}
 	if w.budget != nil && w.budget.left != w.budget.all || w.hub.Stats().Pending != 0 {
 		w.Errorf("in the end the budget is %+v, and %d events are pending", w.budget, w.hub.Stats().Pending)
@@ -342,6 +353,27 @@ func (w *world) run(steps int) {
 	}
 	if w.hub.interests.len != 0 || w.hub.previous != 0 {
 		w.Errorf("%d subscriptions and %d watchers of previous values are left", w.hub.interests.len, w.hub.previous)
+	}
+}
+
+// settle has the clients receive everything. As in a server, one that waits for a read continues only if it is woken.
+func (w *world) settle() {
+	for round, isBusy := 0, true; isBusy && !w.Failed(); round++ {
+		isBusy = false
+		for _, c := range w.clients {
+			isWoken := len(c.Wake()) > 0
+			if isWoken {
+				<-c.Wake()
+			}
+			if round == 0 || isWoken || c.Stalled() {
+				w.receive(c, 1<<30)
+				isBusy = isBusy || isWoken
+			}
+		}
+		for w.disk != nil && len(w.disk.tasks) > 0 {
+			w.disk.run(0)
+			isBusy = true
+		}
 	}
 }
 

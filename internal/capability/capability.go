@@ -100,7 +100,3 @@ type TransferObserver interface {
 
 // PeerStream is a connection from Node.Listener. Its peer has passed the handshake, but need not be a member.
 type PeerStream interface{ PeerID() uint64 }
-
-// NotifiedRevision is what a *watch.Hub offers, through package private. It returns the revision up to which the
-// streams have been woken for their events. It takes no lock, because the hub holds that while it reads the disk.
-type NotifiedRevision func() int64

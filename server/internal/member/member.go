@@ -5,6 +5,8 @@ package member
 import (
 	"context"
 
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/forward"
@@ -100,6 +102,9 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 	s.Budget = s.newBudget()
 	s.WatchMemory.Budget = s.Budget
 	s.Watches.SetBudget(s.WatchMemory)
+	if config.OnDisk {
+		private.Of[capability.Hub[*watch.Stream]](s.Watches).ReadInBackground()
+	}
 	s.addReadPath(config)
 	s.addWritePath(config, start)
 	s.addMaintenance(config)

@@ -16,17 +16,39 @@ func TestWriteDuringIdleReport(t *testing.T) {
 	withTable(t, func(f *fixture) {
 		store := kv.New()
 		hub := watch.NewHub(store)
-		l := &localFeed{feed: f.store, events: hub.NewStream(1), notified: func() int64 {
+		l := &localFeed{feed: f.store, events: hub.NewStream(1), hub: fakeHub{notified: func() int64 {
 			store.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 				yield(balsa.Entry[kv.Command, kv.Response]{Command: kv.Command{Put: &kv.PutRequest{Key: []byte("a")}}})
 			})
 			hub.Advance()
 			return 2
-		}}
+		}}}
 		l.events.Create(watch.Request{Key: []byte("a")})
 		l.reportIdle()
 		if f.store.idleRevision != 0 {
 			f.t.Errorf("the feed is idle at revision %d, whose event is unread", f.store.idleRevision)
+		}
+	})
+}
+
+type fakeHub struct {
+	notified  func() int64
+	isReading bool
+}
+
+func (h fakeHub) Notified() int64              { return h.notified() }
+func (h fakeHub) ReadInBackground()            {}
+func (h fakeHub) IsReading(*watch.Stream) bool { return h.isReading }
+
+// TestNotIdleDuringARead: a proxy would resume after the events that wait for the stalled disk.
+func TestNotIdleDuringARead(t *testing.T) {
+	withTable(t, func(f *fixture) {
+		l := &localFeed{feed: f.store, events: watch.NewHub(kv.New()).NewStream(1)}
+		for _, isReading := range []bool{true, false} {
+			l.hub = fakeHub{func() int64 { return 2 }, isReading}
+			if l.reportIdle(); (f.store.idleRevision == 2) == isReading {
+				f.t.Errorf("reading: %v, and idle at revision %d", isReading, f.store.idleRevision)
+			}
 		}
 	})
 }

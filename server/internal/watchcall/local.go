@@ -21,20 +21,20 @@ import (
 // localFeed serves a call's watchers from this member's store. Any call of events may wait for the disk.
 type localFeed struct {
 	*call
-	feed     *feed
-	events   *watch.Stream
-	notified capability.NotifiedRevision
-	stall    membudget.Stall
-	checked  *auth.State // the state for which all watchers were authorized
-	isUsed   bool        // events has had a watcher; until then, a stalled store does not block the handler
+	feed    *feed
+	events  *watch.Stream
+	hub     capability.Hub[*watch.Stream]
+	stall   membudget.Stall
+	checked *auth.State // the state for which all watchers were authorized
+	isUsed  bool        // events has had a watcher; until then, a stalled store does not block the handler
 }
 
 // serveLocalFeed returns why the call ends.
 func serveLocalFeed(c *call) (err error) {
 	l := &localFeed{
 		call: c, feed: c.table.feeds[fromStore], stall: membudget.Stall{WatchMemory: c.watchMemory},
-		events:   c.watches.NewStream(c.config.MaxRequestBytes + etcdapi.GRPCOverheadBytes),
-		notified: private.Of[capability.NotifiedRevision](c.watches),
+		events: c.watches.NewStream(c.config.MaxRequestBytes + etcdapi.GRPCOverheadBytes),
+		hub:    private.Of[capability.Hub[*watch.Stream]](c.watches),
 	}
 	defer l.events.Close()
 	interval := c.config.WatchProgressInterval
@@ -86,10 +86,11 @@ func (l *localFeed) step(tick <-chan time.Time) error {
 
 // reportIdle may be called only while the last call of events is a Next without a response.
 func (l *localFeed) reportIdle() {
-	revision := l.notified() // first: the hub wakes the stream before it advances
+	revision := l.hub.Notified() // first: the hub wakes the stream before it advances
+	//mutant:true 3 watch-idle-during-a-read
 	//mutant:true 1 watch-idle-despite-unread-events
 	//mutant:stale len(l.events.Wake()) watch-idle-checked-before-the-revision
-	if len(l.events.Wake()) == 0 && !l.events.Stalled() {
+	if len(l.events.Wake()) == 0 && !l.events.Stalled() && !l.hub.IsReading(l.events) {
 		l.feed.idle(revision)
 	}
 }

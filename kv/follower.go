@@ -1,0 +1,130 @@
+package kv
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+
+	"github.com/balsa-raft/balsa/internal/capability"
+)
+
+// Follower is a cursor that reads new changes as they are applied. Changes that it has not read survive compactions.
+// Only one goroutine at a time may use it.
+type Follower interface {
+	// Next calls visit with the changes since the last call, as Store.Events does, and returns the store's
+	// revision. A nil visit skips the changes, at no cost.
+	//
+	// Next fails with ErrCompacted if the store was restored from a snapshot that does not have all of the changes. It
+	// still returns the revision, and the next call continues from there.
+	Next(previous Previous, visit func(*Event)) (revision int64, err error)
+}
+
+// follower implements Follower. It pins its revision, so that trim does not free unread changes.
+type follower struct {
+	s    *Store
+	at   int64  // the revision up to which it has read
+	keys *index // identifies the state that it has read; a Restore replaces the index
+}
+
+// Follow returns a Follower that starts after the store's current revision.
+func (s *Store) Follow() Follower {
+	v := s.begin()
+	defer v.end()
+	s.pins.add(v.current)
+	return &follower{s, v.current, v.keys}
+}
+
+func (f *follower) Next(previous Previous, visit func(*Event)) (int64, error) {
+	if visit == nil {
+		return f.advance(nil)
+	}
+	return f.advance(func(v *view, q eventQuery) {
+		v.events(q, previous, func(e *Event) bool { visit(e); return true })
+	})
+}
+
+var _ capability.LazyFollower[Event] = (*follower)(nil)
+
+// NextLazily implements capability.LazyFollower.
+func (f *follower) NextLazily(previous func(key string) bool, visit func(e *Event, unread int)) (
+	revision int64, values capability.PinnedValues, err error) {
+	revision, err = f.advance(func(v *view, q eventQuery) {
+		if v.disk == nil {
+			v.events(q, previous, func(e *Event) bool { visit(e, 0); return true })
+			return
+		}
+		q.isLazy = true
+		v.disk.events(v, q, previous, func(e *Event, unread int) bool {
+			if unread > 0 && values == nil {
+				//mutant:replace f.at v.current kv-unread-values-pinned-too-late
+				values = pinValues(v, f.at)
+			}
+			visit(e, unread)
+			return true
+		})
+	})
+	return revision, values, err
+}
+
+// advance moves to the store's revision. Unless read is nil, it first calls read for the changes up to there.
+func (f *follower) advance(read func(*view, eventQuery)) (int64, error) {
+	v := f.s.begin()
+	defer v.end()
+	if v.current == f.at {
+		return f.at, nil
+	}
+	var err error
+	unread := eventQuery{from: f.at + 1, to: v.current, compacted: -1}
+	switch {
+	case read == nil:
+	case f.keys == v.keys:
+		read(&v, unread)
+	case f.at+1 < v.compacted:
+		err = ErrCompacted
+	default:
+		unread.compacted = v.compacted
+		read(&v, unread)
+	}
+	f.s.pins.add(v.current)
+	f.s.pins.remove(f.at)
+	if f.at, f.keys = v.current, v.keys; v.disk != nil {
+		v.disk.backlog.followed.Store(f.at)
+	}
+	return f.at, cmp.Or(err, v.err)
+}
+
+// pinnedValues implements capability.PinnedValues.
+type pinnedValues struct{ view view }
+
+// pinValues pins the versions of a view's disk that are visible from a revision on. That revision is already pinned.
+func pinValues(v *view, revision int64) *pinnedValues {
+	p := &pinnedValues{view{s: v.s, disk: v.disk, revisions: revisions{v.current, revision}}}
+	p.view.pin()
+	return p
+}
+
+func (p *pinnedValues) Close() { p.view.unpin() }
+
+// Read takes no lock of the store. The versions are written, or they would have been in the tail.
+func (p *pinnedValues) Read(values []capability.UnreadValue) error {
+	if !p.view.held || p.view.disk.closing.Load() {
+		return errClosed
+	}
+	err := readFrom(p.view.disk.disk, func(r DiskReader) error {
+		for _, v := range values {
+			found, _, err := r.Find(v.Key, v.Version.ModRevision, true)
+			if err != nil {
+				return err
+			}
+			if found.ModRevision != v.Version.ModRevision || len(found.Value) != v.Length {
+				return fmt.Errorf("key %.100q lacks its version of revision %d", v.Key, v.Version.ModRevision)
+			}
+			v.Version.Value = bytes.Clone(found.Value)
+		}
+		return nil
+	})
+	if err != nil {
+		return p.view.disk.failRead(err)
+	}
+	return nil
+}
