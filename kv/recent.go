@@ -11,10 +11,10 @@ type recent struct {
 	bytesMax int64 // of the index, the filter and the values; the tail has its own bounds
 
 	mu     sync.Mutex
-	tail   tail       // the newest changes, in order
-	index  keyIndex   // the latest version of keys, without values
-	values valueCache // values of versions in the index
-	filter keyFilter  // the keys that exist and are not in the index
+	tail   tail        // the newest changes, in order
+	index  keyIndex    // the latest version of keys, without values
+	values valueCaches // values of versions in the index
+	filter keyFilter   // the keys that exist and are not in the index
 
 	unwritten position // the disk has all changes before this one
 	opened    int64    // the store's revision when the index was created, empty
@@ -27,8 +27,8 @@ const (
 	indexEighths, filterEighths = 5, 1
 	// Values that were written but never read may use 1/unreadShare of the cache. So a small store is entirely in
 	// memory, and a large one caches only what clients read.
-	unreadShare = 32
-	// Previous values for watchers grow the cache up to 1/watchedShare. Beyond that they only replace other values:
+	unreadShare, unreadBytesMax = 32, 4 << 20
+	// Large previous values for watchers grow the cache up to 1/watchedShare. Beyond that they only replace others:
 	// Kubernetes watches every key, and most are not written again soon.
 	watchedShare = 16
 )
@@ -52,7 +52,7 @@ func (r *recent) find(key string, revision int64, value bool) (v version, known 
 		return version{}, revision >= r.deleted && r.filter.excludes(key)
 	}
 	if v = e.version(); v.mod <= revision {
-		r.values.loadValue(e.slot(), &v)
+		r.values.of(&v).loadValue(e.slot(), &v)
 	}
 	for v.mod > revision {
 		if v.before(r.unwritten) {
@@ -89,7 +89,7 @@ func (r *recent) add(c *keyChange) {
 	} else {
 		wasCached = r.values.drop(e.slot(), e.moment())
 	}
-	if e.set(&c.now); wasCached || r.values.bytes < r.bytesMax/unreadShare {
+	if e.set(&c.now); wasCached || r.values.bytes() < min(r.bytesMax/unreadShare, unreadBytesMax) {
 		r.cacheValue(e, &c.now, r.valueBytesMax())
 	}
 }
@@ -116,16 +116,21 @@ func (r *recent) admit(key string, v *version, revision int64) {
 func (r *recent) admitWatched(key string, v *version) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	bytesMax := r.valueBytesMax()
+	if v.length() >= largeValueMin {
+		bytesMax = min(bytesMax, max(r.values.large.bytes, r.bytesMax/watchedShare))
+	}
 	if e := r.index.find(key); e != nil && e.moment() == v.position() {
-		r.cacheValue(e, v, min(r.valueBytesMax(), max(r.values.bytes, r.bytesMax/watchedShare)))
+		r.cacheValue(e, v, bytesMax)
 	}
 }
 
-// cacheValue caches v's value for an index entry, if the value is loaded.
+// cacheValue caches v's value for an index entry, if the value is loaded. bytesMax bounds the values of its size.
 func (r *recent) cacheValue(e indexEntry, v *version, bytesMax int64) {
 	if len(v.value) > 0 {
 		r.values.drop(e.slot(), v.position())
-		e.setSlot(r.values.add(v, bytesMax))
+		e.setSlot(r.values.of(v).add(v, bytesMax))
+		r.values.shrink(r.valueBytesMax())
 	}
 }
 

@@ -130,7 +130,7 @@ func TestMemoryFollowsTheData(t *testing.T) {
 	const limit = 1 << 20
 	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 100 << 10}, limit)
 	r := s.disk.recent
-	held := func() int64 { return r.index.bytes() + r.values.bytes + r.filter.bytes() }
+	held := func() int64 { return r.index.bytes() + r.values.bytes() + r.filter.bytes() }
 	for i := range 1500 {
 		key := fmt.Sprintf("%0500d", i)
 		mustApply(s.Store, put(key, "v"))
@@ -190,8 +190,21 @@ func TestWatchersDoNotFillTheValueCache(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := s.disk.recent.values.bytes; got <= cacheBytes/unreadShare+8<<10 || got > cacheBytes/watchedShare {
+	if got := s.disk.recent.values.bytes(); got <= cacheBytes/unreadShare+8<<10 || got > cacheBytes/watchedShare {
 		t.Errorf("%d bytes of values are cached", got)
+	}
+}
+
+// TestLargeValuesDoNotEvictSmallOnes: Kubernetes writes many pods between two updates of a lease.
+func TestLargeValuesDoNotEvictSmallOnes(t *testing.T) {
+	const cacheBytes = 1 << 20
+	r := newRecent(DiskState{}, cacheBytes)
+	r.admit("lease", &version{mod: 1, number: 1, value: make([]byte, 500)}, 1)
+	for mod := int64(2); mod < 500; mod++ {
+		r.admit(fmt.Sprint(mod), &version{mod: mod, number: 1, value: make([]byte, 20_000)}, mod)
+	}
+	if v, _ := r.find("lease", 1, true); len(v.value) != 500 || r.values.bytes() > cacheBytes {
+		t.Errorf("the small value has %d bytes, and the cache %d", len(v.value), r.values.bytes())
 	}
 }
 
@@ -421,7 +434,7 @@ func TestValuesAreEvictedForKeys(t *testing.T) {
 				r.markWritten(nil, position{2<<20 + i, 1}, 0)
 			}
 		}
-		if held := r.index.bytes() + r.values.bytes + r.filter.bytes(); held > limit {
+		if held := r.index.bytes() + r.values.bytes() + r.filter.bytes(); held > limit {
 			t.Errorf("after keys were %s the cache has %d bytes of %d", how, held, limit)
 		}
 	}

@@ -1,5 +1,30 @@
 package kv
 
+// valueCaches keeps small and large values apart, and evicts from those that take more memory. Otherwise the pods of a
+// Kubernetes cluster would evict its leases, each of which saves a disk read for a fortieth of the memory.
+type valueCaches struct{ small, large valueCache }
+
+const largeValueMin = 2 << 10
+
+// of returns the cache for a version's value.
+func (c *valueCaches) of(v *version) *valueCache {
+	if v.length() < largeValueMin {
+		return &c.small
+	}
+	return &c.large
+}
+
+func (c *valueCaches) bytes() int64 { return c.small.bytes + c.large.bytes }
+
+func (c *valueCaches) drop(slot int32, pos position) bool {
+	return c.small.drop(slot, pos) || c.large.drop(slot, pos)
+}
+
+func (c *valueCaches) shrink(bytesMax int64) {
+	c.large.shrink(max(bytesMax-c.small.bytes, bytesMax/2))
+	c.small.shrink(bytesMax - c.large.bytes)
+}
+
 // valueCache caches the values of versions, with CLOCK eviction. It shares them with responses and with the tail, so
 // neither a read nor a write copies one.
 //
