@@ -70,3 +70,10 @@ type EventReader[Stored any] interface {
 	Events(key, end string, from, to, compacted int64, previous func(key string) bool,
 		visit func(key string, now, before *Stored) bool) error
 }
+
+// MissCounter is a kv.Disk that times its reads.
+type MissCounter interface {
+	// CacheMisses returns how many reads so far were too slow to come from the page cache. It is zero in a
+	// deterministic store.
+	CacheMisses() int64
+}

@@ -29,6 +29,7 @@ func (s *store) resizeCache(m *pebble.Metrics) {
 	}
 	f.reserveCache(max(0, unused))
 	s.valuesExceedCache.Store(int64(m.BlobFiles.ValueSize) > cacheBytesMin+f.MemtableBytes)
+	s.hasFewValues.Store(int64(m.BlobFiles.ValueSize) < f.rawBytes)
 }
 
 // reserveCache keeps blocks out of a part of the cache: Pebble has no other way to resize it. The caller holds f.mu.

@@ -12,6 +12,7 @@ var (
 	_ capability.CheckpointDisk[kv.Disk]   = (*store)(nil)
 	_ capability.Diagnoser                 = (*store)(nil)
 	_ capability.KeyMemoryReporter         = (*store)(nil)
+	_ capability.MissCounter               = (*store)(nil)
 	_ capability.RepairableDisk            = (*store)(nil)
 	_ capability.SortedDisk[kv.DiskChange] = (*store)(nil)
 	_ capability.StagingDisk               = (*store)(nil)

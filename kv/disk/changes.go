@@ -154,18 +154,22 @@ func (p *changeChunk) copy(b []byte) []byte {
 	return p.bytes[start:len(p.bytes):len(p.bytes)]
 }
 
-// readChunk reads the versions of the chunk, in key order.
-func (r *reader) readChunk(p *changeChunk) error {
-	if p.order = slices.DeleteFunc(p.order, func(i int) bool { return p.changes[i].done }); len(p.order) == 0 ||
-		len(p.order) == 1 && !p.changes[p.order[0]].mayDefer {
-		return nil
-	}
+// sortUnread leaves in p.order the changes that are not done, in key order.
+func (p *changeChunk) sortUnread() {
+	p.order = slices.DeleteFunc(p.order, func(i int) bool { return p.changes[i].done })
 	slices.SortFunc(p.order, func(a, b int) int {
 		if c := bytes.Compare(p.changes[a].key, p.changes[b].key); c != 0 {
 			return c
 		}
 		return b - a // the newest version comes first
 	})
+}
+
+// readChunk reads the versions of the chunk, in key order.
+func (r *reader) readChunk(p *changeChunk) error {
+	if p.sortUnread(); len(p.order) == 1 && !p.changes[p.order[0]].mayDefer {
+		return nil
+	}
 	for _, i := range p.order {
 		if len(p.bytes) > changesBytesMax {
 			return nil

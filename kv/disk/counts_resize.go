@@ -62,7 +62,7 @@ func (s *store) eachKey(at int, visit func(key []byte)) error {
 		return err
 	}
 	defer r.Close()
-	_, err = r.walk(s.counts.span(at), math.MaxInt64, false, func(key []byte, _ *kv.Stored) bool {
+	_, err = r.walk(s.counts.span(at), math.MaxInt64, func(key []byte, _ *kv.Stored) bool {
 		visit(key)
 		return true
 	})

@@ -47,7 +47,9 @@ type dataDir struct {
 	commit   func() error  // commits the stage, once
 
 	cache       *pebble.Cache
-	cachedFiles int // per store
+	cachedFiles int               // of all stores
+	fileCache   *pebble.FileCache // see sharedFileCache
+	rawBytes    int64             // see rawValueBytes
 	lock        io.Closer
 	undoLock    func() // removes what taking the lock has created, if nothing was written
 	flushLog    func()
@@ -90,10 +92,11 @@ func openDataDirWith(o Options, findCurrent func(*dataDir) error) (*dataDir, err
 		return nil, errors.Join(err, f.close())
 	}
 	f.limitMemtables()
+	f.rawBytes = f.rawValueBytes()
 	f.last = max(f.last, f.current)
 	f.cache = pebble.NewCache(f.pebbleCacheBytes())
 	if f.cachedFiles = cachedFiles(descriptorLimit()); f.Deterministic {
-		f.cachedFiles = descriptorsMax - descriptorsUncached
+		f.cachedFiles = cachedFilesDeterministic
 	}
 	return f, nil
 }
@@ -135,6 +138,9 @@ func (f *dataDir) takeLock(files vfs.FS) error {
 // close drops what is still staged, and releases the lock.
 func (f *dataDir) close() error {
 	defer f.flushLog()
+	if f.fileCache != nil {
+		f.fileCache.Unref()
+	}
 	if f.stage.Discard(); !f.stage.Committed() {
 		f.undoLock()
 	}

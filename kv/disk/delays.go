@@ -16,6 +16,7 @@ type offersDelays = private.Capability[health.Store]
 type delays struct {
 	reads, writes opTimer
 	uncached      struct{ count, bytes, took atomic.Int64 }
+	misses        atomic.Int64  // see CacheMisses
 	wantsProbes   chan struct{} // wakes probeReads
 }
 
@@ -47,8 +48,15 @@ func (d *delays) ProbeReads() {
 	}
 }
 
+// A read from the page cache takes less than hitTimeMax, plus hitTimePerByte.
+const hitTimeMax, hitTimePerByte = 200 * time.Microsecond, time.Nanosecond
+
 func (d *delays) endRead(op timedOp, bytes int) {
-	if took := op.finish(); took >= health.DiskReadMin {
+	took := op.finish()
+	if took > hitTimeMax+time.Duration(bytes)*hitTimePerByte {
+		d.misses.Add(1)
+	}
+	if took >= health.DiskReadMin {
 		d.uncached.count.Add(1)
 		d.uncached.bytes.Add(int64(bytes))
 		d.uncached.took.Add(int64(took))

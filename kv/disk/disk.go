@@ -91,6 +91,7 @@ type store struct {
 
 	cacheBytes        atomic.Int64 // see resizeCache
 	valuesExceedCache atomic.Bool
+	hasFewValues      atomic.Bool // see compression
 
 	pace    pace
 	counts  counts
@@ -213,8 +214,7 @@ func (f *dataDir) openStore(number uint64, exists bool) (*store, error) {
 
 func (s *store) openPebble(exists bool) (err error) {
 	o, dir := s.options(), s.dataDir.store(s.number)
-	o.FileCache = newFileCache(s.dataDir.cachedFiles)
-	defer o.FileCache.Unref()
+	o.FileCache = s.dataDir.sharedFileCache()
 	defer s.opened.Store(true)
 	if o.ErrorIfNotExists, o.ErrorIfExists = exists, !exists; exists {
 		return s.openExisting(o)
@@ -286,6 +286,7 @@ func (s *store) options() *pebble.Options {
 	for i := range p.Levels {
 		// With the default threshold, values of a few KiB would be read and decompressed in pairs.
 		p.Levels[i].BlockSize, p.Levels[i].BlockSizeThreshold = blockBytes, 25
+		p.Levels[i].Compression = s.compression
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 	}
 	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy // Pebble skips the last level's filters

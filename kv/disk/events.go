@@ -3,6 +3,7 @@ package disk
 import (
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/balsa-raft/balsa/internal/storage/parallel"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -31,6 +32,7 @@ func (r *reader) Events(
 	defer f.close()
 	visitChange := func(c *changeRead) bool { return visit(c.name, &c.v, &c.before) }
 	var p changeChunk
+	misses, readChunk := r.s.newMissDetector(), (*reader).readChunk
 	for n := 1; f.more(); {
 		if err := f.fill(&p, n); err != nil {
 			return wrap(err)
@@ -38,13 +40,17 @@ func (r *reader) Events(
 		for i := range p.changes {
 			p.changes[i].planEvent(compacted, previous)
 		}
-		if err := r.readChunk(&p); err != nil {
+		if err := readChunk(r, &p); err != nil {
 			return wrap(err)
 		}
 		if more, err := r.visitChunk(&p, visitChange); !more {
 			return wrap(err)
 		}
-		n = min(p.nextSize(n), 1+n*readAheadBytes/(1+len(p.bytes)))
+		if misses.update(len(p.changes)) {
+			n, readChunk = parallel.Reads, (*reader).readChunkInParallel
+		} else {
+			n, readChunk = min(p.nextSize(n), 1+n*readAheadBytes/(1+len(p.bytes))), (*reader).readChunk
+		}
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/balsa-raft/balsa/internal/storage/dirpin"
+	"github.com/balsa-raft/balsa/internal/storage/openfiles"
 	"github.com/balsa-raft/balsa/internal/storage/simdisk"
 	"github.com/balsa-raft/balsa/kv/disk/diskfs"
 )
@@ -90,17 +91,24 @@ func (unsyncedFile) Sync() error                       { return nil }
 func (unsyncedFile) SyncData() error                   { return nil }
 func (unsyncedFile) SyncTo(int64) (full bool, _ error) { return false, nil }
 
-// A store's share of the process's file descriptors is an eighth, within these bounds. The server's listeners leave
-// twice that free, because a restore has two stores open.
 const (
-	descriptorsMin, descriptorsMax = 32, 1000
 	// descriptorsUncached is reserved for the lock, the MANIFEST, and the output files of a flush and the compactions.
 	descriptorsUncached = 16
+	// cachedFilesDeterministic keeps a simulation independent of the host's limit.
+	cachedFilesDeterministic = 1000 - descriptorsUncached
 )
 
-// cachedFiles is how many tables a store keeps open in a process with the given descriptor limit.
-func cachedFiles(limit uint64) int {
-	return int(min(descriptorsMax, max(descriptorsMin, limit/8))) - descriptorsUncached
+// cachedFiles is how many tables stay open in a process with the given descriptor limit.
+func cachedFiles(limit uint64) int { return openfiles.ForStore(limit) - descriptorsUncached }
+
+// sharedFileCache returns the cache of all stores. With one each, a restore would need twice the descriptors.
+func (f *dataDir) sharedFileCache() *pebble.FileCache {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.fileCache == nil {
+		f.fileCache = newFileCache(f.cachedFiles)
+	}
+	return f.fileCache
 }
 
 // newFileCache returns a cache of at most n open tables. Pebble's own would have at least 64, and round up per shard.

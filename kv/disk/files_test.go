@@ -10,7 +10,7 @@ import (
 )
 
 func TestCachedFiles(t *testing.T) {
-	for limit, want := range map[uint64]int{64: 32, 256: 32, 1024: 128, 8000: 1000, math.MaxUint64: 1000} {
+	for limit, want := range map[uint64]int{64: 32, 256: 32, 1024: 128, 65536: 8192, math.MaxUint64: 32768} {
 		if got := cachedFiles(limit) + descriptorsUncached; got != want {
 			t.Errorf("with a limit of %d a store takes %d descriptors, want %d", limit, got, want)
 		}

@@ -84,7 +84,7 @@ func (r *reader) listIfSparse(key string, garbage int64) error {
 		return nil
 	}
 	var live keyList
-	walked, err := r.walk(keys, math.MaxInt64, false, func(key []byte, _ *kv.Stored) bool {
+	walked, err := r.walk(keys, math.MaxInt64, func(key []byte, _ *kv.Stored) bool {
 		live.set(string(key), true)
 		return live.bytes <= listedBytesMax
 	})

@@ -20,6 +20,8 @@ type reader struct {
 	v        kv.Stored       // passed to visit
 	uncached *uncachedValues // nil until it is needed
 	scratch  []byte          // a value that has to outlast a move of the iterator
+
+	valueBytesMax int // if not zero, the read of a longer value fails with errLongValue
 }
 
 // Read implements kv.Disk.
@@ -85,6 +87,9 @@ func (r *reader) value(it *pebble.Iterator) error { return r.fetch(it.LazyValue(
 
 // fetch reads the value of a version. It is valid until the next call, or until the iterator moves.
 func (r *reader) fetch(value pebble.LazyValue, key []byte, v *kv.Stored) (err error) {
+	if r.valueBytesMax > 0 && v.Length > r.valueBytesMax {
+		return errLongValue
+	}
 	if v.Length >= uncachedBytesMin && r.s.valuesExceedCache.Load() {
 		v.Value, err = r.largeValue(value)
 	} else {

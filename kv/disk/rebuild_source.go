@@ -59,7 +59,7 @@ func (f *dataDir) openCorrupt() error {
 	}
 	o.ReadOnly, o.DisableConsistencyCheck, o.DisableTableStats = true, true, true
 	o.EventListener.DataCorruption = func(pebble.DataCorruptionInfo) {}
-	o.FileCache = newFileCache(descriptorsMin - descriptorsUncached)
+	o.FileCache = newFileCache(cachedFiles(0))
 	defer o.FileCache.Unref()
 	db, err := pebble.Open(dir, o)
 	if err != nil {

@@ -7,10 +7,18 @@ type visitor = func(key []byte, v *kv.Stored) bool
 
 // Scan implements kv.DiskReader.
 func (r *reader) Scan(from, end string, revision int64, value bool, visit visitor) error {
-	for rest := (span{from, end}); !rest.isEmpty(); {
+	if value {
+		return r.scanValues(span{from, end}, revision, visit)
+	}
+	return r.scanKeys(span{from, end}, revision, visit)
+}
+
+// scanKeys is Scan without values. During each visit, the reader's iterator is at the version.
+func (r *reader) scanKeys(keys span, revision int64, visit visitor) error {
+	for rest := keys; !rest.isEmpty(); {
 		s := r.firstSegment(rest, revision, revision)
-		stopped, err := r.scanSegment(&s, revision, value, visit)
-		if stopped || err != nil || s.end == end {
+		stopped, err := r.scanSegment(&s, revision, visit)
+		if stopped || err != nil || s.end == keys.end {
 			return err
 		}
 		rest.from = s.end
@@ -18,12 +26,12 @@ func (r *reader) Scan(from, end string, revision int64, value bool, visit visito
 	return nil
 }
 
-func (r *reader) scanSegment(s *segment, revision int64, value bool, visit visitor) (stopped bool, err error) {
+func (r *reader) scanSegment(s *segment, revision int64, visit visitor) (stopped bool, err error) {
 	if s.listed {
-		return r.seekEach(s.keys, revision, value, visit)
+		return r.seekEach(s.keys, revision, visit)
 	}
 	before := stepsOf(r.it)
-	walked, err := r.walk(s.span, revision, value, visit)
+	walked, err := r.walk(s.span, revision, visit)
 	garbage := stepsOf(r.it) - before - stepsPerSeek*walked.versions
 	if err == nil && garbage >= s.sparseAt {
 		err = r.listIfSparse(s.from, garbage)
@@ -32,9 +40,9 @@ func (r *reader) scanSegment(s *segment, revision int64, value bool, visit visit
 }
 
 // seekEach visits those of the keys that exist at the revision.
-func (r *reader) seekEach(keys []string, revision int64, value bool, visit visitor) (stopped bool, err error) {
+func (r *reader) seekEach(keys []string, revision int64, visit visitor) (stopped bool, err error) {
 	for _, key := range keys {
-		v, found, err := r.Find(key, revision, value)
+		v, found, err := r.Find(key, revision, false)
 		if err != nil {
 			return false, err
 		}
@@ -52,7 +60,7 @@ type walkResult struct {
 }
 
 // walk steps through all keys of a span, and visits those that exist at the revision.
-func (r *reader) walk(keys span, revision int64, value bool, visit visitor) (w walkResult, err error) {
+func (r *reader) walk(keys span, revision int64, visit visitor) (w walkResult, err error) {
 	// Without an upper bound, Pebble would skip its tombstones up to the next live key, wherever that is.
 	lower, upper := keys.bounds()
 	r.it.SetBounds(lower, upper)
@@ -73,15 +81,10 @@ func (r *reader) walk(keys span, revision int64, value bool, visit visitor) (w w
 			valid = r.skipNewer(key, revision, newer)
 			continue
 		}
-		//mutant:true disk-scan-returns-tombstones
-		if exists {
-			if value {
-				err = r.value(r.it)
-			}
-			if err != nil || !visit(key, &r.v) {
-				w.stopped = true
-				return w, err
-			}
+		//mutant:true 1 disk-scan-returns-tombstones
+		if exists && !visit(key, &r.v) {
+			w.stopped = true
+			return w, nil
 		}
 		valid, newer = r.it.NextPrefix(), 0
 	}

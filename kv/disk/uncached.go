@@ -34,6 +34,8 @@ func fetcherField[T any](name string) func(*blob.ValueFetcher) T {
 
 // uncachedValues reads the values of a reader's iterators, which all have the same files. It is closed before them.
 type uncachedValues struct {
+	files   blob.FileMapping
+	readers blob.ReaderProvider
 	fetcher blob.ValueFetcher
 	buffers sstblock.BufferPool
 }
@@ -65,13 +67,16 @@ func (r *reader) openUncached(v pebble.LazyValue) bool {
 		return false
 	}
 	if r.uncached == nil {
-		u := new(uncachedValues)
-		u.buffers.Init(8) // a fetcher keeps a block of each of five files
-		readers := withBuffers(readersField(fetcher).GetValueReader, &u.buffers)
-		u.fetcher.Init(filesField(fetcher), readers, sstblock.ReadEnv{})
-		r.uncached = u
+		r.uncached = newUncachedValues(filesField(fetcher), readersField(fetcher))
 	}
 	return true
+}
+
+func newUncachedValues(files blob.FileMapping, readers blob.ReaderProvider) *uncachedValues {
+	u := &uncachedValues{files: files, readers: readers}
+	u.buffers.Init(8) // a fetcher keeps a block of each of five files
+	u.fetcher.Init(files, withBuffers(readers.GetValueReader, &u.buffers), sstblock.ReadEnv{})
+	return u
 }
 
 func (u *uncachedValues) close() error {

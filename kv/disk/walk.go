@@ -48,9 +48,13 @@ func (r *reader) Locate() (keyorder.Handle, error) {
 
 // Fetch implements keyorder.Reader.
 func (r *reader) Fetch(h keyorder.Handle, length int) ([]byte, error) {
+	return r.uncached.fetch(h, length)
+}
+
+func (u *uncachedValues) fetch(h keyorder.Handle, length int) ([]byte, error) {
 	at := blob.Handle{BlockID: blob.BlockID(h.Block), ValueID: blob.BlockValueID(h.Index)}
 	setFileID(&at.BlobFileID, h.File)
-	value, _, err := r.uncached.fetcher.Fetch(context.Background(), at.BlobFileID, at.BlockID, at.ValueID)
+	value, _, err := u.fetcher.Fetch(context.Background(), at.BlobFileID, at.BlockID, at.ValueID)
 	if err == nil && len(value) != length {
 		return nil, &corruptionError{wholeStore, fmt.Sprintf("value %+v has %d bytes, not %d", h, len(value), length)}
 	}

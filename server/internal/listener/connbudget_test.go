@@ -150,7 +150,7 @@ func TestHTTP2StreamsAreBounded(t *testing.T) {
 func TestDescriptorReserve(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ limit, others, want int }{
-		{256, 0, 64}, {1024, 0, 576}, {1024, 200, 576}, {1024, 500, 300}, {1024, 1000, connsMin}, {65536, 0, 63344},
+		{256, 0, 64}, {1024, 0, 576}, {1024, 200, 576}, {1024, 500, 300}, {1024, 1000, connsMin}, {65536, 0, 56152},
 	} {
 		if got := connsWithin(test.limit, test.others); got != test.want {
 			t.Errorf("%+v: %d", test, got)

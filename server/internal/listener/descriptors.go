@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/storage/openfiles"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 )
@@ -49,11 +50,12 @@ func CheckDescriptorLimit(limit int) error {
 // descriptors.
 //
 // The reserve is not always enough: the WAL keeps every segment open and grows with the snapshot size, and an
-// application that embeds the server has files too. So half of the reserve always stays free above what is in use.
+// application that embeds the server has files too. So a part of it always stays free above what is in use.
 func connsWithin(limit, others int) int {
-	store := min(1000, max(32, limit/8)) // the most that one store opens; there are two during a restore
-	reserve := 2*store + min(ownDescriptors, limit/2)
-	return max(connsMin, limit-max(reserve, others+reserve/2))
+	store := openfiles.ForStore(uint64(limit))
+	// Compactions and a restore open files beyond the store's cache, and a growing store opens more within a second.
+	burst, own := min(store, 1000), min(ownDescriptors, limit/2)
+	return max(connsMin, limit-max(store+burst+own, others+burst+own/2))
 }
 
 // TrackDescriptors adjusts the connection limit to the descriptors that the rest of the process uses, until ctx ends.
