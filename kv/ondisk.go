@@ -33,6 +33,7 @@ type onDisk struct {
 	reader   cachedReader // likewise
 	latest   chain        // likewise: see latestOf
 	unpaced  int          // likewise: bytes that throttle has not yet reported to the disk
+	misses   int64        // likewise: see takeMisses
 	trimming sync.Mutex   // serializes Disk.Trim
 
 	// Owned by the apply goroutine: see parts.go.

@@ -143,6 +143,9 @@ func (s *Store) Apply(batch iter.Seq[balsa.Entry[Command, Response]]) error {
 	var finished time.Duration // when the last command finished, relative to start
 	if s.disk != nil {
 		defer s.disk.reader.close() // if the batch fails, Close would otherwise wait for the reader
+		if s.disk.takeMisses() {
+			batch = s.prefetching(batch)
+		}
 	}
 	for entry := range batch {
 		if s.disk != nil {
