@@ -23,12 +23,15 @@ func (c *Server) ConfigureStore() (heapBytes int64) {
 	}
 	memory := c.Config.MemoryBytes
 	if c.storeCache == 0 {
-		c.storeCache = min(memory/8, storeCacheMax)
+		c.storeCache = defaultStoreCache(memory)
 	}
 	useDiskStore(&c.Config, c.storeCache, c.memtableBytes(),
 		func() (string, error) { return datadir.MemberDir(vfs.OS(), c.Config.Dir) })
 	return max(c.storeCache/2+memtables*c.memtableBytes()-c.Config.OutsideBytes, 0)
 }
+
+// defaultStoreCache leaves most of a large memory to the page cache, which holds the same data compressed.
+func defaultStoreCache(memory int64) int64 { return min(max(min(memory/8, 256<<20), memory/32), 4<<30) }
 
 // InMemory reports whether --store is memory.
 func (c *Server) InMemory() bool { return c.store == "memory" }
@@ -71,8 +74,7 @@ func useDiskStore(c *server.Config, cache, memtable int64, memberDir func() (str
 }
 
 const (
-	storeCacheMax = 256 << 20 // default limit
-	memtables     = 4         // maximum number at a time
+	memtables = 4 // maximum number at a time
 	// Smaller memtables are flushed more often, which increases write amplification.
 	memtableMax = 32 << 20
 	memtableMin = 1 << 20

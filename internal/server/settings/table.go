@@ -129,7 +129,8 @@ var groups = []group{
 			kindText, nil, applyClockDrift},
 		{"memory", "100%", "memory limit: a size, or a percentage of the cgroup's or host's memory; near the limit, " +
 			"requests are rejected", kindSizeOrPercent, nil, applyMemory},
-		{"store-cache-bytes", "0", "cache size of the disk store; 0: an eighth of --memory, at most 256 MiB",
+		{"store-cache-bytes", "0",
+			"cache size of the disk store; 0: the larger of --memory/8, up to 256 MiB, and --memory/32, up to 4 GiB",
 			kindBytes, nil, applyStoreCache},
 		{"quota-backend-bytes", "0", "maximum size of the store; 0: limited by the disk, or with the memory store " +
 			"2/3 of the memory limit; negative: no limit", kindBytes, nil, applyQuota},
