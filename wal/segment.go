@@ -216,10 +216,12 @@ func (l *Log) zeroAhead(s *segment, at, frameBytes int64) error {
 	if min(ahead, s.size) <= zeroesBytesSlow { // there is less to save, and each write to a slow disk may be slow too
 		piece = ahead
 	}
-	var err error
-	for from := end; from < s.zeroed && err == nil; from += piece {
-		_, err = s.file.WriteAt(zeroes[:min(piece, s.zeroed-from)], from)
+	for ; s.zeroed-end > piece; end += piece {
+		if _, err := s.file.WriteAt(zeroes[:piece], end); err != nil {
+			return err
+		}
 	}
+	_, err := s.file.WriteAt(zeroes[:s.zeroed-end], end)
 	return err
 }
 
