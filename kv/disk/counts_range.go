@@ -88,17 +88,28 @@ func (r *reader) Count(from, end string, revision int64) (int64, error) {
 	if err != nil {
 		return 0, wrap(err)
 	}
-	n := int64(0)
-	count := func([]byte, *kv.Stored) bool { n++; return true }
 	if !ok {
-		err := r.Scan(from, end, revision, false, count)
-		return n, err
+		return r.countKeys(span{from, end}, revision)
 	}
+	var before, after int64
 	if from < in.from {
-		err = r.Scan(from, in.from, revision, false, count)
+		before, err = r.countKeys(span{from, in.from}, revision)
 	}
 	if err == nil && in.end < end {
-		err = r.Scan(in.end, end, revision, false, count)
+		after, err = r.countKeys(span{in.end, end}, revision)
 	}
-	return in.keys + n, err
+	return before + in.keys + after, err
+}
+
+// countKeys scans a span, except the parts for which a block has the exact list.
+func (r *reader) countKeys(keys span, revision int64) (n int64, err error) {
+	count := func([]byte, *kv.Stored) bool { n++; return true }
+	for s := range r.segments(keys, revision) {
+		if s.listed && revision <= r.complete { // at a later revision, the list may have deleted keys too
+			n += int64(len(s.keys))
+		} else if _, err := r.scanSegment(&s, revision, count); err != nil {
+			return 0, err
+		}
+	}
+	return n, nil
 }

@@ -16,7 +16,7 @@ type offersDelays = private.Capability[health.Store]
 type delays struct {
 	reads, writes opTimer
 	uncached      struct{ count, bytes, took atomic.Int64 }
-	misses        atomic.Int64  // see CacheMisses
+	misses        missCounter
 	wantsProbes   chan struct{} // wakes probeReads
 }
 
@@ -48,14 +48,8 @@ func (d *delays) ProbeReads() {
 	}
 }
 
-// A read from the page cache takes less than hitTimeMax, plus hitTimePerByte.
-const hitTimeMax, hitTimePerByte = 200 * time.Microsecond, time.Nanosecond
-
-func (d *delays) endRead(op timedOp, bytes int) {
-	took := op.finish()
-	if took > hitTimeMax+time.Duration(bytes)*hitTimePerByte {
-		d.misses.Add(1)
-	}
+func (d *delays) recordRead(took time.Duration, bytes int) {
+	d.misses.record(took, bytes)
 	if took >= health.DiskReadMin {
 		d.uncached.count.Add(1)
 		d.uncached.bytes.Add(int64(bytes))
@@ -183,8 +177,17 @@ type timedFile struct {
 }
 
 func (f *timedFile) ReadAt(b []byte, offset int64) (int, error) {
-	defer f.endRead(f.reads.start(), len(b))
-	return f.File.ReadAt(b, offset)
+	op := f.reads.start()
+	if f.misses.areFrequent.Load() && f.Fd() != pebblevfs.InvalidFd {
+		if took, ok := readBlocking(f.Fd(), b, offset); ok {
+			op.end()
+			f.recordRead(took, len(b))
+			return len(b), nil
+		}
+	}
+	n, err := f.File.ReadAt(b, offset) // it also reports why readBlocking has failed
+	f.recordRead(op.finish(), len(b))
+	return n, err
 }
 
 func (f *timedFile) Prefetch(offset, length int64) error {

@@ -290,6 +290,9 @@ func (s *store) options() *pebble.Options {
 		p.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits)
 	}
 	p.Levels[len(p.Levels)-1].FilterPolicy = pebble.NoFilterPolicy // Pebble skips the last level's filters
+	// Each table of a flush has a blob file, which outlives it. With Pebble's size, there would be 600 for each GB. The
+	// lower levels keep their sizes, which bound the disk space that a compaction needs.
+	p.TargetFileSizes[0], p.TargetFileSizes[1] = max(o.MemtableBytes/2, 2<<20), 4<<20
 	if o.SortDir != "" {
 		// A flush waits for two fsyncs per table.
 		for i := range p.TargetFileSizes {

@@ -16,30 +16,6 @@ import (
 // memory, each costs a disk read. So a scan that misses the page cache reads its next values in parallel. One that does
 // not miss it reads them one by one, which takes less CPU.
 
-// CacheMisses implements capability.MissCounter.
-func (s *store) CacheMisses() int64 { return s.dataDir.delays.misses.Load() }
-
-// missDetector tells a scan whether it misses the page cache. It also counts the misses of concurrent reads.
-type missDetector struct {
-	s     *store
-	seen  int64
-	score int64
-}
-
-// missDistance is the number of items within which a second miss must follow. A single slow read is more likely a
-// thread that was preempted.
-const missDistance = 16
-
-func (s *store) newMissDetector() missDetector { return missDetector{s: s, seen: s.CacheMisses()} }
-
-// update records that n more items were read, and reports whether misses are frequent.
-func (m *missDetector) update(n int) bool {
-	misses := m.s.CacheMisses() - m.seen
-	m.seen += misses
-	m.score = min(max(m.score+misses*missDistance-int64(n), 0), 2*missDistance)
-	return misses > 0 && m.score > missDistance
-}
-
 // A scan reads this much ahead. Its visitor may stop at any key, and waste the rest.
 const aheadBlocksMax, aheadBytesMax, aheadKeysMax = parallel.Reads, 512 << 10, 1024
 

@@ -15,13 +15,10 @@ func (r *reader) Scan(from, end string, revision int64, value bool, visit visito
 
 // scanKeys is Scan without values. During each visit, the reader's iterator is at the version.
 func (r *reader) scanKeys(keys span, revision int64, visit visitor) error {
-	for rest := keys; !rest.isEmpty(); {
-		s := r.firstSegment(rest, revision, revision)
-		stopped, err := r.scanSegment(&s, revision, visit)
-		if stopped || err != nil || s.end == keys.end {
+	for s := range r.segments(keys, revision) {
+		if stopped, err := r.scanSegment(&s, revision, visit); stopped || err != nil {
 			return err
 		}
-		rest.from = s.end
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"iter"
 	"maps"
 	"slices"
 )
@@ -15,6 +16,19 @@ type segment struct {
 
 // A block's list is rewound to an older revision only if that is cheaper than walking its garbage.
 const deltasFree, deltasPerStep, deltasMax = 64, 8, 1 << 14
+
+// segments yields the segments of a range that may have keys at a revision.
+func (r *reader) segments(keys span, revision int64) iter.Seq[segment] {
+	return func(yield func(segment) bool) {
+		for rest := keys; !rest.isEmpty(); {
+			s := r.firstSegment(rest, revision, revision)
+			if !yield(s) || s.end == keys.end {
+				return
+			}
+			rest.from = s.end
+		}
+	}
+}
 
 // firstSegment returns the first segment of a range that may have keys at one of the revisions [oldest, newest]. It is
 // the last one if it ends where the range does.

@@ -26,6 +26,7 @@ func (s *store) openExisting(o *pebble.Options) error {
 	if err := checkFileNumbers(dir, names); err != nil {
 		return err
 	}
+	s.dataDir.warmUp(dir, names)
 	name, scan, err := readManifest(o.FS, dir)
 	if err != nil {
 		return err
