@@ -100,6 +100,7 @@ type store struct {
 
 	reclaiming          atomic.Bool
 	lowSpace            atomic.Bool  // the disk has little free space
+	lacksSpaceForCopy   atomic.Bool  // it has less than all versions take
 	trimmedAtCompaction atomic.Int64 // Trimmed at the time of the last full compaction
 	// Only Trim uses these.
 	trimmedAtCheck int64    // Trimmed when reclaim last checked the size of the files

@@ -25,7 +25,8 @@ const (
 	// A disk is low on space with less than lowSpaceBytes free, which is before a server stops accepting writes. A full
 	// compaction then starts once Trim has removed 1/lowSpaceShare of the live size, or compactStepBytes.
 	lowSpaceBytes, lowSpaceShare = 768 << 20, 10
-	// compactStepBytes is about how much the compaction of one last-level table writes before it frees anything.
+	// compactStepBytes is about how much the compaction of one last-level table writes before it frees anything. The
+	// copies also need space, because other tables still refer to the old files.
 	compactStepBytes = 256 << 20
 	// Blob files are rewritten while this fraction of all values is garbage. A compaction only discovers that garbage.
 	garbageShare, garbageShareLowSpace = 0.3, 0.03
@@ -46,7 +47,7 @@ func (s *store) garbageAllowed() float64 {
 // blobDepthAllowed returns the blob reference depth beyond which a Pebble compaction copies all its values. A full
 // compaction of a large store would exceed any limit, and read every live value at random before it frees anything.
 func (s *store) blobDepthAllowed() int {
-	if s.reclaiming.Load() {
+	if s.reclaiming.Load() || s.lacksSpaceForCopy.Load() {
 		return math.MaxInt32
 	}
 	return blobDepthMax
@@ -61,6 +62,7 @@ func (s *store) reclaim() {
 	trimmed, free := s.Trimmed(), s.freeBytes()
 	live := s.State().Bytes - trimmed
 	s.lowSpace.Store(free < lowSpaceBytes)
+	s.lacksSpaceForCopy.Store(free < live)
 	if s.reclaiming.Load() || !compactionFits(free, live) {
 		return
 	}
