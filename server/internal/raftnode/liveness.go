@@ -71,7 +71,10 @@ func (c *PeerConn) FinishRequest() { c.pending.Add(-1) }
 
 // KeepOpen connects, and reconnects after each failure, until ctx ends.
 func (c *PeerConn) KeepOpen(ctx context.Context) {
-	c.ResetConnectBackoff() // calls fail during the backoff from an earlier outage
+	// Calls fail during the backoff from an earlier outage. In other states, the reset races with gRPC's first dial.
+	if c.GetState() == connectivity.TransientFailure {
+		c.ResetConnectBackoff()
+	}
 	for ctx.Err() == nil && c.AwaitReady(ctx) {
 		period, cancel := context.WithTimeout(ctx, peerIdle/2)
 		c.ping(period) // or gRPC would close the connection after peerIdle
