@@ -111,7 +111,7 @@ func TestColdEvents(t *testing.T) {
 func TestColdApply(t *testing.T) {
 	onColdStore(t, func(t *testing.T, s *coldStore) {
 		put := func(i int) kv.Command { return putCommand(string(coldKey(i % 150))) }
-		s.applyToBoth(1, put)
+		s.applyToBoth(10, put) // the first misses
 		s.expectParallel(func() { s.applyToBoth(300, put) })
 		s.expectRange(kv.RangeRequest{})
 	})

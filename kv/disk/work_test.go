@@ -12,8 +12,10 @@ import (
 )
 
 // openWritten returns a store in which each key was written twice, with its values in blob files.
-func openWritten(t *testing.T, valueBytes, keys int) *store {
-	d, err := Open(Options{Dir: t.TempDir(), MemtableBytes: 1 << 20, UnsafeNoFsync: true})
+//
+// A deterministic store compresses all values, and never reads ahead, so its statistics show only the work on keys.
+func openWritten(t *testing.T, valueBytes, keys int, deterministic bool) *store {
+	d, err := Open(Options{Dir: t.TempDir(), MemtableBytes: 1 << 20, UnsafeNoFsync: true, Deterministic: deterministic})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +43,7 @@ func openWritten(t *testing.T, valueBytes, keys int) *store {
 func TestEventsReadOnlyWantedValues(t *testing.T) {
 	const keys = 2000
 	for _, valueBytes := range []int{200, 2000} { // in the order of keys, and one by one
-		opened, err := openWritten(t, valueBytes, keys).Read()
+		opened, err := openWritten(t, valueBytes, keys, true).Read()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,7 +75,7 @@ func TestEventsReadOnlyWantedValues(t *testing.T) {
 // TestChangesSeekInKeyOrder: reading the whole history loads few table blocks, although its values are large.
 func TestChangesSeekInKeyOrder(t *testing.T) {
 	const keys, valueBytes = 4000, 2000
-	opened, err := openWritten(t, valueBytes, keys).Read()
+	opened, err := openWritten(t, valueBytes, keys, true).Read()
 	noError(t, err)
 	r, next := opened.(*reader), int64(2)
 	err = r.Changes(0, 1<<40, true, func(_ []byte, v *kv.Stored) bool {
@@ -94,7 +96,7 @@ func TestScanDoesNotFillTheCache(t *testing.T) {
 		uncachedBytesMin - 1: cacheBytesMin + 3<<20, // the cache is limited, with space for three memtables
 		8 << 10:              1 << 20,               // and large values bypass it
 	} {
-		s := openWritten(t, valueBytes, 32<<20/valueBytes/2)
+		s := openWritten(t, valueBytes, 32<<20/valueBytes/2, false)
 		// The limit follows the size of the tables, which depends on the compactions that have finished.
 		noError(t, s.compactAll(0))
 		metrics := s.db.Metrics()

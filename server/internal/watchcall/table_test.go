@@ -161,7 +161,8 @@ func TestStoreRestoredFromSnapshot(t *testing.T) {
 func TestIdleRevision(t *testing.T) {
 	withTable(t, func(f *fixture) {
 		c := f.table.call
-		l := &localFeed{feed: f.store, events: c.watches.NewStream(1), hub: fakeHub{notified: func() int64 { return 2 }}}
+		hub := fakeHub{notified: func() int64 { return 2 }}
+		l := &localFeed{feed: f.store, events: c.watches.NewStream(1), hub: hub}
 		l.reportIdle()
 		_, proxy := f.watcherAt(1)
 		l.events.Create(watch.Request{Key: []byte("a")})
