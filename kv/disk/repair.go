@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/internal/storage/dirpin"
 )
 
 // With Options.EvidenceDir, a corrupt store is replaced in three steps (ADR 27):
@@ -65,6 +67,11 @@ func (s *store) report(err error) {
 	f := s.dataDir
 	var d *corruptionError
 	if !errors.As(err, &d) || !f.watching.Load() || s.readOnly {
+		return
+	}
+	// All files seem missing once the member's directory is unmounted or exchanged. The member stops for that reason,
+	// whereas a repair would restart it in the other directory.
+	if dirpin.Check(path.Dir(f.Dir)) != nil {
 		return
 	}
 	f.reporting.Do(func() {
