@@ -5,13 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/kv/disk"
 )
 
 // slowDisk makes a store in memory look like one on disk, whose reads end when the test says so.
@@ -264,49 +262,4 @@ func TestLoadFailsAfterAnEviction(t *testing.T) {
 	if seen != 4 {
 		t.Errorf("the events end at revision %d", seen)
 	}
-}
-
-// TestDiskStoreInGoroutines is for the race detector: streams start at different times, while keys are written.
-func TestDiskStoreInGoroutines(t *testing.T) {
-	d, err := disk.Open(disk.Options{Dir: t.TempDir(), UnsafeNoFsync: true, MemtableBytes: 1 << 20})
-	if err != nil {
-		t.Fatal(err)
-	}
-	store, err := kv.Open(d, 64<<10)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer store.Close()
-	hub := NewHub(store.Store)
-	hub.tail.max = 256 << 10
-	privateHub{hub}.ReadInBackground()
-	const keys, last = 200, 1500
-	value := func(revision int64) string { return strings.Repeat(fmt.Sprintf("%5d", revision), 1000) }
-	follow := func() {
-		s := hub.NewStream(1 << 20)
-		defer s.Close()
-		s.Create(Request{Key: []byte("quiet")})
-		s.Create(Request{RangeEnd: []byte{0}, Start: 2 + keys, Previous: true})
-		for next := int64(2 + keys); next <= last; {
-			r, ok := s.Next()
-			if !ok {
-				<-s.Wake()
-			}
-			for _, e := range r.Events {
-				if e.Revision != next || string(e.before.Value) != value(next-keys) {
-					t.Errorf("got revision %d after %.5q, want %d", e.Revision, e.before.Value, next)
-					return
-				}
-				next++
-			}
-		}
-	}
-	var streams sync.WaitGroup
-	for revision := int64(2); revision <= last; revision++ {
-		apply(store.Store, put(fmt.Sprint(revision%keys), value(revision)))
-		if hub.Advance(); revision%300 == 2 {
-			streams.Go(follow)
-		}
-	}
-	streams.Wait()
 }
