@@ -224,7 +224,7 @@ func TestAbandonedReadEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, disk, _ := onSlowDisk(t, "a")
 		for range cap(s.hub.readers) {
-			s.hub.readers.acquire(nil)
+			s.hub.readers.Acquire(nil)
 		}
 		create(t, s, Request{Key: []byte("a"), Start: 1})
 		drain(t, s)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/semaphore"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -38,12 +39,12 @@ type Hub struct {
 	history  History
 	window   window
 	floors   floors
-	budget   Budget       // nil: unlimited
-	claimed  atomic.Int64 // bytes that all streams have taken from the budget
-	borrowed atomic.Int64 // bytes that they have taken from floors.reserve
-	readers  semaphore    // for reads of the store
+	budget   Budget              // nil: unlimited
+	claimed  atomic.Int64        // bytes that all streams have taken from the budget
+	borrowed atomic.Int64        // bytes that they have taken from floors.reserve
+	readers  semaphore.Semaphore // for reads of the store
 
-	firstLoads, extraLoads semaphore // see loadsMax
+	firstLoads, extraLoads semaphore.Semaphore // see loadsMax
 	// background starts a function concurrently. If it is nil, the caller of Advance or Next reads the store itself.
 	background func(func())
 
@@ -77,12 +78,12 @@ func NewHub(h History) *Hub {
 	notified, _ := f.Next(nil, nil)
 	hub := &Hub{
 		history: h, window: windowDefault, floors: floorsDefault, follower: f, notified: notified,
-		streams: map[*Stream]int{}, readers: make(semaphore, readersMin),
-		firstLoads: make(semaphore, loadsMax), extraLoads: make(semaphore, loadsMax),
+		streams: map[*Stream]int{}, readers: semaphore.New(readersMin),
+		firstLoads: semaphore.New(loadsMax), extraLoads: semaphore.New(loadsMax),
 		queues: map[keyRange]*loadQueue{}, tail: tail{max: tailBytesMax},
 	}
 	for i := range hub.shared.fillLocks {
-		hub.shared.fillLocks[i] = make(semaphore, 1)
+		hub.shared.fillLocks[i] = semaphore.New(1)
 	}
 	hub.hubCapability = private.Offer[capability.Hub[*Stream]](hub, privateHub{hub})
 	return hub

@@ -1,5 +1,7 @@
 package watch
 
+import "github.com/balsa-raft/balsa/internal/semaphore"
+
 // A stream charges a memory budget for the events that it has read and not sent. If the budget is low, it reads fewer
 // revisions at a time. A revision is sent whole, so the stream waits until at least one fits. A watcher whose own
 // events can never fit is cancelled as if the revision were compacted: its client then knows that it has missed events,
@@ -17,7 +19,7 @@ type Budget interface {
 // SetBudget sets the budget that streams charge for their events. Call it before the first stream is created.
 func (h *Hub) SetBudget(b Budget) {
 	if h.budget = b; b != nil {
-		h.readers = make(semaphore, min(max(b.Room()/readerBytes, readersMin), readersMax))
+		h.readers = semaphore.New(int(min(max(b.Room()/readerBytes, readersMin), readersMax)))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/semaphore"
 	"github.com/balsa-raft/balsa/internal/storage/parallel"
 )
 
@@ -128,10 +129,10 @@ func (l *valueLoad) bytes() (n int) {
 	return n
 }
 
-func (l *valueLoad) run(slots semaphore) loadState {
+func (l *valueLoad) run(slots semaphore.Semaphore) loadState {
 	defer l.pin.release()
-	slots.acquire(nil)
-	defer slots.release()
+	slots.Acquire(nil)
+	defer slots.Release()
 	//mutant:false watch-failed-load-counts-as-done
 	if err := l.pin.Read(l.values); err != nil {
 		return loadFailed

@@ -109,10 +109,10 @@ func (r *windowRead) readEvents(events []Event) {
 
 // readStore reads the events of the unsynced watcher from the store.
 func (r *windowRead) readStore(from int64) error {
-	if !r.hub.readers.acquire(r.abandoned) {
+	if !r.hub.readers.Acquire(r.abandoned) {
 		return errAbandoned
 	}
-	defer r.hub.readers.release()
+	defer r.hub.readers.Release()
 	return r.hub.events(&r.only.selection, from, r.to, func(e *kv.Event) bool {
 		matches, previous := r.match(e.Key, e.Now.ModRevision, e.Now.Version == 0)
 		if !r.next(e.Now.ModRevision, matches) {

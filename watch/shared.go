@@ -3,6 +3,8 @@ package watch
 import (
 	"hash/maphash"
 	"slices"
+
+	"github.com/balsa-raft/balsa/internal/semaphore"
 )
 
 // After a restart or a failover, many clients resume the same range from about the same revision. The hub caches the
@@ -26,7 +28,7 @@ type sharedWindows struct {
 	all   []sharedWindow // the oldest first
 	bytes int
 	// fillLocks are striped. Of the watchers that need the same window, they let only one read the store.
-	fillLocks [256]semaphore
+	fillLocks [256]semaphore.Semaphore
 }
 
 func (s *sharedWindows) add(w sharedWindow, bytesMax int) {
@@ -57,17 +59,17 @@ func (r *windowRead) readShared(from int64) error {
 		return r.readStore(from)
 	}
 	fill := h.shared.fillLocks[(maphash.String(seed, sel.key)+uint64(from))%uint64(len(h.shared.fillLocks))]
-	if !fill.acquire(r.abandoned) {
+	if !fill.Acquire(r.abandoned) {
 		return errAbandoned
 	}
 	h.mu.Lock()
 	cached, ok := h.shared.find(sel, from)
 	h.mu.Unlock()
 	if ok {
-		fill.release()
+		fill.Release()
 		return r.readCached(cached, from)
 	}
-	defer fill.release()
+	defer fill.Release()
 	newest := r.to
 	if err := r.readStore(from); err != nil || r.overBudget {
 		return err

@@ -104,10 +104,10 @@ func (p *Pager) Read(out *Response, mayGrow func(bytes int64) bool) (err error) 
 
 func (p *Pager) readStep(out *Response, mayGrow func(bytes int64) bool) (full bool, err error) {
 	if p.seen > 0 { // a small range must not wait for the large ones
-		if err := p.scheduler.encoding.acquire(p.ctx); err != nil {
-			return false, err
+		if !p.scheduler.encoding.Acquire(p.ctx.Done()) {
+			return false, etcdapi.ContextError(p.ctx)
 		}
-		defer p.scheduler.encoding.release()
+		defer p.scheduler.encoding.Release()
 	}
 	account, enoughBytes, enoughKeys := memory.Of(p.ctx), out.Bytes()+grpcmem.PartBytes, out.Keys+stepKeysMin
 	var notCharged error
@@ -137,10 +137,10 @@ func (p *Pager) Measure(out *Response, bytesMax int64) (int64, error) {
 	ahead, layout := p.cursor, out.KVs.Layout()
 	for steps := 0; !ahead.Ended && layout.Bytes <= bytesMax; steps++ {
 		if steps == 1 { // a small range must not wait for the large ones
-			if err := p.scheduler.measuring.acquire(p.ctx); err != nil {
-				return 0, err
+			if !p.scheduler.measuring.Acquire(p.ctx.Done()) {
+				return 0, etcdapi.ContextError(p.ctx)
 			}
-			defer p.scheduler.measuring.release()
+			defer p.scheduler.measuring.Release()
 		}
 		if p.ctx.Err() != nil {
 			return 0, etcdapi.ContextError(p.ctx)
