@@ -8,7 +8,7 @@ import (
 	"unsafe"
 )
 
-// A goroutine keeps its processor (one of GOMAXPROCS) during a system call, until the runtime notices that the call is
+// A goroutine keeps its P (one of GOMAXPROCS) during a system call, until the runtime notices that the call is
 // slow. That can take 20 ms. So a few goroutines that read the disk would stop all others, including the writes, and
 // only GOMAXPROCS reads would overlap. The runtime keeps the following functions linkable: see go.dev/issue/67401.
 
@@ -21,10 +21,10 @@ func exitsyscall()
 //go:linkname nanotime runtime.nanotime
 func nanotime() int64
 
-// readBlocking is pread, but first hands its processor to another thread. took excludes the wait for the next one. ok
+// readBlocking is pread, but first hands its P to another thread. took excludes the wait for the next one. ok
 // is false unless b was filled.
 //
-// Without a processor the stack must not grow, and no instrumentation may run.
+// Without a P the stack must not grow, and no instrumentation may run.
 //
 //go:nosplit
 //go:norace

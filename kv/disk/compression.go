@@ -1,9 +1,6 @@
 package disk
 
-import (
-	"github.com/cockroachdb/pebble/v2/sstable"
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
-)
+import "github.com/cockroachdb/pebble/v2/sstable"
 
 // Decompression is a fifth of the CPU time of a list. So values are written uncompressed while they take little of the
 // memory and of the disk. Each block says how it is stored, so every release reads both kinds.
@@ -21,15 +18,9 @@ var rawValues = func() *sstable.CompressionProfile {
 	return &p
 }()
 
-// rawValueBytes returns the size of all values up to which new ones stay uncompressed. The directory must exist.
+// rawValueBytes returns the size of all values up to which new ones stay uncompressed.
 func (o *Options) rawValueBytes() int64 {
-	if o.FS != nil {
-		return 0
-	}
-	usage, err := pebblevfs.Default.GetDiskUsage(o.Dir)
-	if err != nil {
-		return 0
-	}
+	usage, _ := o.diskUsage()
 	return min(rawCacheMultiple*o.CacheBytes, int64(usage.AvailBytes/rawDiskShare), rawBytesMax)
 }
 

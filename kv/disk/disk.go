@@ -158,12 +158,18 @@ func open(o Options) (*store, error) {
 // small disk without warning.
 const memtableShare = 64
 
-// limitMemtables keeps the memtables small on a small disk. The directory must exist.
-func (o *Options) limitMemtables() {
+// diskUsage returns the size and the free space of the disk, or zeros if they are unknown. The directory must exist.
+func (o *Options) diskUsage() (usage pebblevfs.DiskUsage, isKnown bool) {
 	if o.FS != nil {
-		return
+		return usage, false
 	}
-	if usage, err := pebblevfs.Default.GetDiskUsage(o.Dir); err == nil {
+	usage, err := pebblevfs.Default.GetDiskUsage(o.Dir)
+	return usage, err == nil
+}
+
+// limitMemtables keeps the memtables small on a small disk.
+func (o *Options) limitMemtables() {
+	if usage, isKnown := o.diskUsage(); isKnown {
 		o.MemtableBytes = min(o.MemtableBytes, max(int64(usage.TotalBytes)/memtableShare, 1<<20))
 	}
 }

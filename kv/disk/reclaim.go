@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // Pebble frees space in compactions, which only writes trigger. After many deletes there may be no writes: the disk is
@@ -155,11 +153,8 @@ func (s *store) compactAll(live int64) error {
 
 // freeBytes returns the free space on the disk, or math.MaxInt64 if that is unknown.
 func (s *store) freeBytes() int64 {
-	if s.dataDir.FS != nil {
-		return math.MaxInt64
-	}
-	usage, err := pebblevfs.Default.GetDiskUsage(s.dataDir.Dir)
-	if err != nil {
+	usage, isKnown := s.dataDir.diskUsage()
+	if !isKnown {
 		return math.MaxInt64
 	}
 	return int64(usage.AvailBytes)

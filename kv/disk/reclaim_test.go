@@ -104,3 +104,18 @@ func TestFullCompactionReadsNoValues(t *testing.T) {
 		t.Errorf("%d reads of blob files", n)
 	}
 }
+
+// TestValuesAreNotCopiedWithoutSpace: a Pebble compaction that copied them would fill the disk.
+func TestValuesAreNotCopiedWithoutSpace(t *testing.T) {
+	d, err := Open(Options{Dir: t.TempDir()})
+	noError(t, err)
+	defer d.Close()
+	s := d.(*store)
+	for live, wantCopies := range map[int64]bool{1: true, 2 * s.freeBytes(): false} {
+		noError(t, d.Commit(&kv.DiskBatch{State: kv.DiskState{Current: 1, Compacted: -1, Bytes: live}}))
+		s.reclaim()
+		if depth := s.blobDepthAllowed(); (depth == blobDepthMax) != wantCopies {
+			t.Errorf("with %d live bytes, the depth is %d", live, depth)
+		}
+	}
+}

@@ -35,7 +35,10 @@ func warmUpFile(name string, tail []byte) {
 		return
 	}
 	if file, err := os.Open(name); err == nil {
-		readBlocking(file.Fd(), tail, max(0, info.Size()-tableTailBytes))
+		offset := max(0, info.Size()-tableTailBytes)
+		if _, ok := readBlocking(file.Fd(), tail, offset); !ok {
+			_, _ = file.ReadAt(tail, offset)
+		}
 		file.Close()
 	}
 }

@@ -47,7 +47,7 @@ func verify(device string, delay time.Duration) (time.Duration, error) {
 
 func verifyParallel(read func(int) error, delay time.Duration) error {
 	const attempts = 100 // busy CPUs can slow down any single one
-	// A short read keeps its processor, so only GOMAXPROCS of them would overlap.
+	// A short read keeps its P, so only GOMAXPROCS of them would overlap.
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(probeReads))
 	for range attempts {
 		var all sync.WaitGroup
