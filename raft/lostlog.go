@@ -29,7 +29,7 @@ func (r *Raft) suspectLostLog(p *peer, m AppendEntriesReply) {
 		//mutant:skip lost-log-keeps-its-progress
 		r.resetPeer(p)
 	default:
-		r.reads.round++ // the next Effects sends it to all
+		r.startRoundForAll()
 		p.doubt = doubt{round: r.reads.round, match: p.matchIndex}
 	}
 }

@@ -327,6 +327,7 @@ func (e *encoder) reads(s *reads) {
 	e.number(s.number)
 	e.index(s.index)
 	e.number(s.round)
+	e.number(s.roundForAll)
 	for _, queue := range [][]ReadID{s.waiting, s.asked} {
 		e.number(uint64(len(queue)))
 		for _, id := range queue {
@@ -382,7 +383,8 @@ var notInKey = map[string]string{
 	".forwards.term": "nobody forwards: asserted", ".forwards.stream": "asserted", ".forwards.lastSeq": "asserted",
 	".peers[].loaded":  "as catchUp",
 	".forwards.probes": "asserted", ".peers[].catchUp": "no model's log fills the smallest window",
-	".roundTrip": "no model repeats requests", ".reads.askedFirstAt": "no model repeats requests",
+	".roundsSkipLearners": "constant",
+	".roundTrip":          "no model repeats requests", ".reads.askedFirstAt": "no model repeats requests",
 	".forwards.unanswered": "asserted", ".forwards.bytes": "asserted", ".forwards.sent": "asserted",
 	".forwards.probing": "asserted", ".forwards.askedAt": "asserted", ".forwards.wait": "asserted",
 	".inflow.streams":                                    "asserted",

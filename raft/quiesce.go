@@ -58,7 +58,7 @@ func (r *Raft) advanceQuiescence(silence Silence) {
 	case !ready:
 		s.round = 0
 	case s.round == 0:
-		r.reads.round++ // the next Effects sends it to all
+		r.startRoundForAll()
 		s.round = r.reads.round
 	case !slices.ContainsFunc(r.peers, func(p *peer) bool { return !p.gone && !p.asleep }):
 		r.quiesce()
@@ -173,7 +173,7 @@ func (r *Raft) Wake(silence Silence) {
 	r.sleep = sleep{quietSince: r.ticks, allowed: true} // a duplicate of the last heartbeat quiesces it again
 	r.event(EventAwake, r.leader, 0)
 	if r.role == Leader {
-		r.reads.round++ // the new round shows followers that the leader is awake
+		r.startRoundForAll() // the new round shows followers that the leader is awake
 		for _, p := range r.peers {
 			p.placement.took = 0 // no ticks have passed, so a slow save from long ago would seem recent
 			// The subtraction may wrap around, which is harmless: only differences of ticks are used.
@@ -215,7 +215,7 @@ func (r *Raft) notifyAwake() {
 func (r *Raft) onAwake(from NodeID, m Awake) {
 	r.updateTerm(m.Term)
 	if p := r.peer(from); p != nil && m.Term == r.currentTerm {
-		r.reads.round++
+		r.startRoundForAll()
 		r.sleep.quietSince, r.sleep.round, p.asleep = r.ticks, 0, false
 	}
 }

@@ -13,6 +13,11 @@ func (c Configuration) quorum() quorum {
 	return quorum{voters: c.Voters(), old: c.ids(func(m Member) bool { return m.Old == Voter })}
 }
 
+// includes reports whether a server is among the new or the old voters.
+func (q quorum) includes(id NodeID) bool {
+	return slices.Contains(q.voters, id) || slices.Contains(q.old, id)
+}
+
 func majority(voters []NodeID) int { return len(voters)/2 + 1 }
 
 // has reports whether the voters for which yes is true are a quorum. yes is called only for voters.

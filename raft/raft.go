@@ -69,6 +69,9 @@ type Raft struct {
 	applyLoading  bool // a Load for the state machine is in progress
 	machine       machine
 
+	// roundsSkipLearners is false only in a recording of 0.5.0 or earlier, whose replay would otherwise diverge.
+	roundsSkipLearners bool
+
 	rivals     rivals
 	reads      reads
 	lease      lease
@@ -145,6 +148,8 @@ func New(config Config, s LogState) (*Raft, error) {
 		applying:    s.Applied,
 		members:     newMembers(s.configurations(config.Configuration)),
 		former:      s.Former,
+
+		roundsSkipLearners: true,
 	}
 	r.members.steady = r.isSteady()
 	r.clearFormerIfReached()
@@ -348,7 +353,7 @@ func (r *Raft) IsIdle() bool {
 		return false
 	}
 	return !slices.ContainsFunc(r.peers, func(p *peer) bool {
-		return p.removedBy != 0 || r.owesCommit(p) || p.readSeqSent < r.reads.round
+		return p.removedBy != 0 || r.owesCommit(p) || r.owesRound(p)
 	})
 }
 

@@ -19,6 +19,8 @@ type reads struct {
 	number  uint64 // of the newest round in flight
 	index   Index  // commitIndex when that round started
 	round   uint64 // number of the last round started in this term, by reads or for the lease
+	// roundForAll is the last round that learners must echo, too. They confirm no read and no lease.
+	roundForAll uint64
 
 	// On followers.
 	waiting      []ReadID // the leader has not been asked for these yet
@@ -176,6 +178,20 @@ func (r *Raft) startReadRound() {
 	//mutant:earlier read-numbered-before-its-round
 	s.number, s.index = s.round, r.commitIndex
 	r.confirmReads() // a sole voter is its own quorum
+}
+
+// startRoundForAll starts a round that the next Effects sends to every peer.
+func (r *Raft) startRoundForAll() {
+	r.reads.round++
+	r.reads.roundForAll = r.reads.round
+}
+
+// owesRound reports whether p needs a request only to learn of a round. Other requests carry the latest one anyway.
+func (r *Raft) owesRound(p *peer) bool {
+	if p.readSeqSent >= r.reads.round {
+		return false
+	}
+	return r.members.quorum.includes(p.id) || p.readSeqSent < r.reads.roundForAll || !r.roundsSkipLearners
 }
 
 // confirmReads completes the rounds that a quorum has echoed.

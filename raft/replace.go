@@ -57,7 +57,7 @@ func (r *Raft) Replace(id NodeID, incarnation uint64, lost bool) error {
 	c.Members[i].Suffrage, c.Members[i].Incarnation = Learner, incarnation
 	// Responses from the old incarnation may still be queued. Only those that echo the new round count.
 	//mutant:skip replace-starts-no-round
-	r.reads.round++
+	r.startRoundForAll()
 	p := r.peer(id)
 	//mutant:skip replacement-inherits-progress
 	*p = *newPeer(id, r.log.last+1, r.ticks)

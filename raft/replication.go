@@ -57,7 +57,7 @@ func (r *Raft) probeEntries(p *peer) []Entry {
 }
 
 // owesHeartbeat reports whether p is due for a heartbeat, or has not been sent the latest round.
-func (r *Raft) owesHeartbeat(p *peer) bool { return p.heartbeatDue || p.readSeqSent < r.reads.round }
+func (r *Raft) owesHeartbeat(p *peer) bool { return p.heartbeatDue || r.owesRound(p) }
 
 // owesCommit reports whether p needs an empty request to learn the commit index. Normally the next entries carry it. If
 // there are none, a follower with waiting callers is notified immediately, and the others once this server has applied
