@@ -93,6 +93,9 @@ type Config struct {
 	AutoReplace bool
 	// LeaderPriority is recorded as this member's balsa.Member.Priority at each start. Zero keeps the recorded one.
 	LeaderPriority uint8
+	// Replica makes this member a replica if it is a learner: it serves all clients, and still does not vote. The
+	// cluster records that role. With package bootstrap, the server also joins as a learner. A voter stays a voter.
+	Replica bool
 	// NoAutoReroute keeps this member from forwarding its clients' calls while it is degraded, and from transferring
 	// leadership to a voter that is faster or better connected. It still reports its health and serves as a proxy, and
 	// still transfers leadership on request, for a priority, or if its WAL stalls.
@@ -463,6 +466,7 @@ func (c Config) memberConfig() member.Config {
 		LeaseBacklog:             c.leaseBacklog,
 		MaxTxnOps:                c.MaxTxnOps,
 		MaxRequestBytes:          c.MaxRequestBytes,
+		Replica:                  c.Replica,
 		LeaderPriority:           c.LeaderPriority,
 		MaxLearners:              c.MaxLearners,
 		QuotaBackendBytes:        c.QuotaBackendBytes,

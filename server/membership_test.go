@@ -214,8 +214,8 @@ func testConcurrentAdds(t *testing.T) {
 	if f := failed.Load(); f != nil {
 		t.Error(*f)
 	}
-	if r := one.Membership.Roster(); r.Learners() != adds || len(r.Members) != adds+2 {
-		t.Errorf("%d learners of %d members", r.Learners(), len(r.Members))
+	if r := one.Membership.Roster(); r.PlainLearners() != adds || len(r.Members) != adds+2 {
+		t.Errorf("%d learners of %d members", r.PlainLearners(), len(r.Members))
 	}
 	eventually(t, "the second to be a voter", func() bool { return one.voters() == 2 })
 }

@@ -187,12 +187,19 @@ func (s *starter) askByClient(ctx context.Context) (response, error) {
 }
 
 func (s *starter) add(ctx context.Context) (response, error) {
-	added, err := s.toJoin(joinTimeout).add(ctx, s.last.addAt, s.PeerURLs)
+	added, err := s.toJoin(joinTimeout).add(ctx, s.last.addAt, s.PeerURLs, s.Server.Replica)
+	if etcderr.IsOrExtends(err, rpctypes.ErrGRPCTooManyLearners) {
+		err = fmt.Errorf("%w: %s runs 0.5.0 or earlier, which counts replicas as learners; upgrade it, or list an "+
+			"upgraded member first in --join", err, s.last.addAt)
+	}
 	if err != nil {
 		return s.failedCall(err)
 	}
-	s.log.Info("this server was added to the cluster; it becomes a voter as soon as it has caught up",
-		"member-id", hex(added.Member.ID), "cluster-id", hex(added.Header.ClusterId))
+	message := "this server was added to the cluster; it becomes a voter as soon as it has caught up"
+	if added.Member.IsLearner {
+		message = "this server was added to the cluster as a replica"
+	}
+	s.log.Info(message, "member-id", hex(added.Member.ID), "cluster-id", hex(added.Header.ClusterId))
 	if ids := s.last.namesakes; len(ids) > 0 {
 		s.log.Warn("joined beside a member with the same name", "name", s.Server.Name, "other-member-id",
 			strings.Join(ids, ","), "advice", "if this server succeeds that member, remove it by its ID once this one "+

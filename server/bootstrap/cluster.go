@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/server/dial"
 	"github.com/balsa-raft/balsa/internal/server/etcderr"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/internal/diagnostics"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -111,11 +112,16 @@ func (c cluster) presences(ctx context.Context, endpoint string) (all map[uint64
 }
 
 // add adds a member at these URLs.
-func (c cluster) add(ctx context.Context, endpoint string, peerURLs []string) (added *pb.MemberAddResponse, err error) {
+func (c cluster) add(
+	ctx context.Context, endpoint string, peerURLs []string, asReplica bool,
+) (added *pb.MemberAddResponse, err error) {
+	if asReplica {
+		ctx = metadata.AppendToOutgoingContext(ctx, replica.Metadata, "true")
+	}
 	err = c.call(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
 		var trailer metadata.MD
 		var err error
-		request := &pb.MemberAddRequest{PeerURLs: peerURLs}
+		request := &pb.MemberAddRequest{PeerURLs: peerURLs, IsLearner: asReplica}
 		added, err = pb.NewClusterClient(conn).MemberAdd(ctx, request, grpc.Trailer(&trailer))
 		if reason := strings.Join(trailer.Get(server.MetadataReason), "; "); err != nil && reason != "" {
 			s := status.Convert(err)

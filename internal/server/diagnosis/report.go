@@ -111,6 +111,7 @@ type Member struct {
 	PeerURLs   []string `json:"peerURLs,omitzero"`
 	Learner    bool     `json:"learner,omitzero"`   // it does not vote
 	Promoting  bool     `json:"promoting,omitzero"` // it will, once it has caught up
+	Replica    bool     `json:"replica,omitzero"`   // it is a learner that serves all clients
 	Unstarted  bool     `json:"unstarted,omitzero"` // it has never connected
 	// Incarnation identifies its data directory.
 	Incarnation ID `json:"incarnation,omitzero"`

@@ -100,6 +100,8 @@ var groups = []group{
 			[]string{"new", "existing"}, func(c *Server) *string { return &c.state }),
 		{"join", "", "client URLs of a cluster to join; adds this server unless it is already a member",
 			kindURLs, nil, applyJoin},
+		boolSetting("replica", "join as a replica, which serves all clients but does not vote; a voter stays a voter",
+			func(c *Server) *bool { return &c.Config.Replica }),
 		boolSetting("auto-replace", "replace this member automatically if its data directory is lost or unusable",
 			func(c *Server) *bool { return &c.Config.AutoReplace }),
 		{"leader-priority", "0", "up to 255; the healthy voter with the highest priority leads; 0: keep this " +
@@ -142,7 +144,7 @@ var groups = []group{
 			}},
 		{"max-request-bytes", "1572864", "maximum size of a write request, up to 24 MiB", kindBytes, nil,
 			applyMaxRequestBytes},
-		{"max-learners", "1", "maximum number of learners, checked by the member that receives the request", kindNumber,
+		{"max-learners", "1", "maximum number of learners, without replicas; checked by the member that is asked", kindNumber,
 			nil,
 			applyMaxLearners},
 		{"max-concurrent-streams", "4294967295", "maximum concurrent streams per client connection", kindNumber, nil,

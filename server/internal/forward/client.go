@@ -18,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/internal/server/priority"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member/routing"
@@ -37,6 +38,7 @@ func IsResult(err error) bool { return err != ErrUnserved && err != ErrInterrupt
 var clientMetadata = []string{
 	rpctypes.TokenFieldNameGRPC, rpctypes.TokenFieldNameSwagger, rpctypes.MetadataRequireLeaderKey,
 	rpctypes.MetadataClientAPIVersionKey, etcdapi.MetadataForce, etcdapi.MetadataReplaces, priority.Metadata,
+	replica.Metadata,
 }
 
 // RouteOf returns the route that a call may use, or nil. Two members could pass a forwarded call back and forth.

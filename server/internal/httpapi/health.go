@@ -15,6 +15,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
@@ -73,8 +74,8 @@ func (s *endpoints) knownFault() error {
 	if f.NoLeader != nil {
 		return rpctypes.ErrGRPCNoLeader
 	}
-	if stall := cmp.Or(f.WritesStalled, f.Stalled); stall != nil {
-		return fmt.Errorf(`%s: run "balsa doctor"`, errprefix.Trim(stall))
+	if fault := cmp.Or(f.WritesStalled, f.Stalled, f.LacksSpace); fault != nil {
+		return fmt.Errorf(`%s: run "balsa doctor"`, errprefix.Trim(fault))
 	}
 	return nil
 }
@@ -109,13 +110,16 @@ func (s *endpoints) checkCorrupt(context.Context) error {
 }
 
 // checkVoter fails until this member's promotion is complete. If it passed earlier, a rolling update would stop the
-// next member while the quorum still depends on that one.
+// next member while the quorum still depends on that one. A replica passes, since it serves clients.
 func (s *endpoints) checkVoter(ctx context.Context) error {
 	for ; ; time.Sleep(view.AgeMax) {
 		st := s.node.Status()
 		// Any other change in progress is a joint configuration, in which the old voters still need their own quorum.
 		waits := slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.Promoting || m.Leaving })
-		switch {
+		isSelfReplica := func(m balsa.Member) bool { return m.ID == st.ID && replica.Is(m) && !m.Promoting }
+		switch s.view.Observe(st); {
+		case s.view.IsReplica() || slices.ContainsFunc(st.Members, isSelfReplica): // the latter during its demotion
+			return nil
 		case slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.ID == st.ID && m.Learner }):
 			return errors.New("not supported for learner")
 		case st.MembersPending == "" || waits:
@@ -230,6 +234,8 @@ func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
 		return "RAFT NO LEADER"
 	case f.WritesStalled != nil:
 		return "WRITES STALLED: " + errprefix.Trim(f.WritesStalled)
+	case f.LacksSpace != nil:
+		return "NOSPACE: " + errprefix.Trim(f.LacksSpace)
 	case f.Stalled != nil:
 		return "STALLED: " + errprefix.Trim(f.Stalled)
 	}

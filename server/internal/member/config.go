@@ -38,6 +38,7 @@ type Config struct {
 
 	HeartbeatInterval, ElectionTimeout time.Duration
 	Timeout                            time.Duration // how long a request may wait for the cluster
+	Replica                            bool
 	LeaderPriority                     uint8
 	ClockDrift                         float64
 

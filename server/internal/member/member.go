@@ -85,7 +85,7 @@ type Member struct {
 func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peers, start func(func())) *Member {
 	s := &Member{
 		Config: config, Node: n, Store: st, Peers: others,
-		View:           view.New(n),
+		View:           view.New(n, config.Replica),
 		Metrics:        config.Metrics,
 		Watches:        watch.NewHub(st),
 		WatchMemory:    &membudget.WatchMemory{},

@@ -53,7 +53,7 @@ func (s *Interceptor) admit(ctx context.Context, m *rpcinfo.Method) error {
 }
 
 func (s *Interceptor) checkLearner(m *rpcinfo.Method, request any) error {
-	if !m.ServedByLearner(request) && s.view.Learner() {
+	if !m.ServedByLearner(request) && s.view.IsPlainLearner() {
 		return rpctypes.ErrGRPCNotSupportedForLearner
 	}
 	return nil

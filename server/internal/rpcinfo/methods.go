@@ -25,7 +25,7 @@ type Method struct {
 type servedBy int
 
 const (
-	// voters: all but learners, as in etcd.
+	// voters: all but plain learners, as in etcd. Replicas serve every method.
 	voters servedBy = iota + 1
 	// AnyMember: learners, too.
 	AnyMember

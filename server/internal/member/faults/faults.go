@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
@@ -23,10 +24,12 @@ type Faults struct {
 	Stalled       error
 	CatchingUp    error // after a start
 	Promoting     error // clients see a voter, but Raft does not count it yet
+	LacksSpace    error // of a replica, which raises no alarm
 }
 
 var (
 	errWritesStalled = errors.New("balsa: no write can commit, because too many voters have a stalled WAL")
+	errLacksSpace    = errors.New("balsa: the disk of this replica is nearly full")
 	errPromoting     = errors.New("balsa: this member does not vote yet: its promotion is pending")
 )
 
@@ -48,12 +51,16 @@ func (s *Detector) Detect(st balsa.Status) Faults {
 	if slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.ID == st.ID && m.Promoting }) {
 		f.Promoting = errPromoting
 	}
+	isSelfReplica := func(m balsa.Member) bool { return m.ID == st.ID && replica.Is(m) }
+	if s.Metrics.Health.LacksSpace.Load() && slices.ContainsFunc(st.Members, isSelfReplica) {
+		f.LacksSpace = errLacksSpace
+	}
 	return f
 }
 
 // All returns the faults that apply.
 func (f Faults) All() []error {
-	all := []error{f.NoLeader, f.Repair, f.WritesStalled, f.Stalled, f.CatchingUp, f.Promoting}
+	all := []error{f.NoLeader, f.Repair, f.WritesStalled, f.Stalled, f.CatchingUp, f.Promoting, f.LacksSpace}
 	return slices.DeleteFunc(all, func(err error) bool { return err == nil })
 }
 

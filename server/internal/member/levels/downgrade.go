@@ -150,7 +150,10 @@ func (s *Gate) adoptDowngrade() {
 }
 
 // DowngradeEnabled reports whether this member holds the cluster at level 1. Above that there is nothing to hold.
-func (s *Gate) DowngradeEnabled() bool { return s.capped.Load() && s.Store.Level() == 1 }
+func (s *Gate) DowngradeEnabled() bool { return s.capped.Load() && s.AllowsRollback() }
+
+// AllowsRollback reports whether 0.1.0 can still read the store.
+func (s *Gate) AllowsRollback() bool { return s.Store.Level() == 1 }
 
 // DowngradeInfo returns the downgrade state for Status.
 func (s *Gate) DowngradeInfo() *pb.DowngradeInfo {

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/priority"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
@@ -31,6 +32,7 @@ func (s *Manager) Add(ctx context.Context, r *pb.MemberAddRequest) (*pb.Member, 
 	address := etcdapi.PeerAddress(urls[0])
 	slices.Sort(urls) // as etcd does here, and nowhere else
 	id := etcdapi.NewMemberID(urls, time.Now())
+	isReplica := r.IsLearner && isSet(ctx, replica.Metadata)
 	err = s.ChangeMembers(ctx, func(now Roster, retry bool) (balsa.Change, error) {
 		voter := !r.IsLearner
 		switch {
@@ -50,11 +52,14 @@ func (s *Manager) Add(ctx context.Context, r *pb.MemberAddRequest) (*pb.Member, 
 			if err := s.notEnoughStarted(ctx, now); err != nil {
 				return balsa.Change{}, err
 			}
-		case !voter && now.Learners() >= s.MaxLearners:
+		case !voter && !isReplica && !replica.Is(now.member(old)) && now.PlainLearners() >= s.MaxLearners:
 			return balsa.Change{}, rpctypes.ErrGRPCTooManyLearners
 		}
 		joining := balsa.Member{ID: balsa.NodeID(id), Address: address, Learner: r.IsLearner}
-		joining.Priority = now.priorityOf(old)
+		joining.Priority = now.member(old).Priority
+		if r.IsLearner {
+			joining.Data = now.member(old).Data // a replica replaces a replica
+		}
 		return balsa.Change{Members: append(now.Without(old), joining)}, nil
 	})
 	if err == nil && old != 0 {
@@ -62,6 +67,9 @@ func (s *Manager) Add(ctx context.Context, r *pb.MemberAddRequest) (*pb.Member, 
 	}
 	if err == nil {
 		err = s.recordPeerURLs(ctx, id, urls, s.PlainPeerURLs)
+	}
+	if err == nil && isReplica {
+		_ = s.labelReplica(ctx, id) // otherwise the new member does, once it runs
 	}
 	return &pb.Member{ID: id, PeerURLs: urls, IsLearner: r.IsLearner}, err
 }

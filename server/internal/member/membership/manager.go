@@ -42,6 +42,7 @@ type Config struct {
 	PlainPeerURLs       bool
 	Timeout             time.Duration
 	LeaderPriority      uint8
+	Replica             bool
 	MaxLearners         int
 
 	Node   Node
@@ -63,6 +64,7 @@ func (s *Manager) Start(ctx context.Context, start func(func()), ready chan<- st
 			s.Logger.Info("ready to serve client requests")
 			close(ready)
 			start(func() { s.publishPriority(ctx) })
+			start(func() { s.publishRole(ctx) })
 			s.updatePeerURLs(ctx)
 		}
 	})

@@ -91,6 +91,14 @@ func (r Roster) Find(id uint64) *pb.Member {
 	return nil
 }
 
+// member returns the zero Member for an unknown ID.
+func (r Roster) member(id uint64) balsa.Member {
+	if i := slices.IndexFunc(r.want, func(m balsa.Member) bool { return uint64(m.ID) == id }); i >= 0 {
+		return r.want[i]
+	}
+	return balsa.Member{}
+}
+
 // anyHasURL reports whether a member other than id has one of the peer URLs.
 func (r Roster) anyHasURL(urls []string, id uint64) bool {
 	return slices.ContainsFunc(r.Members, func(m *pb.Member) bool {
@@ -108,15 +116,6 @@ func (r Roster) undialable(id uint64) *pb.Member {
 		}
 	}
 	return nil
-}
-
-func (r Roster) Learners() (n int) {
-	for _, m := range r.Members {
-		if m.IsLearner {
-			n++
-		}
-	}
-	return n
 }
 
 // started returns the number of voters other than id, and how many of them have started. A member that has not started

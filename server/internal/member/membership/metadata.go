@@ -12,14 +12,17 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/priority"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/transport"
 )
 
 // forced reports whether the client requests a forced membership change.
-func forced(ctx context.Context) bool {
-	wanted := metadata.ValueFromIncomingContext(ctx, etcdapi.MetadataForce)
+func forced(ctx context.Context) bool { return isSet(ctx, etcdapi.MetadataForce) }
+
+func isSet(ctx context.Context, key string) bool {
+	wanted := metadata.ValueFromIncomingContext(ctx, key)
 	return len(wanted) > 0 && wanted[0] == "true"
 }
 
@@ -37,13 +40,16 @@ func replaced(ctx context.Context) (uint64, error) {
 	return id, nil
 }
 
-// SetHeader adds Balsa's version, the priorities and any pending membership change to the response header.
+// SetHeader adds Balsa's version, the priorities, the replicas and any pending change to the response header.
 func (s *Manager) SetHeader(ctx context.Context) {
 	st := s.Node.Status()
 	md := s.ownHeader()
 	for _, m := range st.Members {
 		if m.Priority != 0 {
 			md.Append(priority.Metadata, priority.Entry(uint64(m.ID), m.Priority))
+		}
+		if replica.Is(m) {
+			md.Append(replica.Metadata, etcdapi.HexID(uint64(m.ID)))
 		}
 		if m.Promoting {
 			md.Append(etcdapi.MetadataCatchingUp, etcdapi.HexID(uint64(m.ID)))
@@ -72,6 +78,7 @@ func (s *Manager) RelayHeader(ctx context.Context, ofProxy metadata.MD) {
 	md := s.ownHeader()
 	for _, key := range []string{
 		etcdapi.MetadataCatchingUp, etcdapi.MetadataPending, etcdapi.MetadataLevelInUse, priority.Metadata,
+		replica.Metadata,
 	} {
 		md.Set(key, ofProxy[key]...)
 	}

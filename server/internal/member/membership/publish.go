@@ -44,6 +44,22 @@ func (s *Manager) publish(ctx context.Context) bool {
 	}
 }
 
+// recordAttemptsQuiet allows for the members of a new cluster, which all change the membership at once.
+const recordAttemptsQuiet = 5
+
+// record retries a membership change that records one of this member's settings, until it succeeds or ctx ends.
+func (s *Manager) record(ctx context.Context, setting string, change func() error) {
+	for attempt := 1; s.Node.Err() == nil; attempt++ {
+		err := change()
+		if err == nil || !wakeup.Wait(ctx, publishPauseMax) {
+			return
+		}
+		if attempt == recordAttemptsQuiet {
+			s.Logger.Warn("failed to record "+setting+" of this member; will retry", "error", err)
+		}
+	}
+}
+
 // logPeers logs the connected peers with etcd's message, which Bitnami's entrypoint takes as proof of membership. So it
 // must follow publish: a removed member can connect, too.
 func (s *Manager) logPeers() {

@@ -123,7 +123,7 @@ func inQuotaTestOf(t *testing.T, prepare func(*Enforcer), test func(q *quotaTest
 		gate := levels.New(levels.Config{Node: n, Store: n.st})
 		m := New(Config{
 			ID: 1, Logger: slog.New(slog.NewTextHandler(said, nil)), QuotaBackendBytes: testQuota, Timeout: testTimeout,
-			Disk: &resources.Disk{}, Node: n, Store: n.st, View: view.New(n), Metrics: new(metrics.Metrics),
+			Disk: &resources.Disk{}, Node: n, Store: n.st, View: view.New(n, false), Metrics: new(metrics.Metrics),
 			Alarms: alarms.New(alarms.Config{Timeout: testTimeout, Node: n, Store: n.st, Levels: gate}),
 		})
 		prepare(m)

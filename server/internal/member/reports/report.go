@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member/alarms"
 )
@@ -101,7 +102,8 @@ func (s *Reporter) ReportedMembers(n balsa.Status) (all []diagnosis.Member) {
 	for _, m := range n.Members {
 		entry := diagnosis.Member{
 			ID: diagnosis.ID(m.ID), Name: s.InitialNames[uint64(m.ID)], PeerURLs: s.Membership.PeerURLsOf(m, nil),
-			Learner: m.Learner, Promoting: m.Promoting, Incarnation: diagnosis.ID(m.Incarnation),
+			Learner: m.Learner, Promoting: m.Promoting, Replica: replica.Is(m),
+			Incarnation: diagnosis.ID(m.Incarnation),
 		}
 		for _, a := range published {
 			if a.ID == uint64(m.ID) {

@@ -9,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
 
@@ -24,15 +25,18 @@ type View struct {
 	updatedAt         atomic.Int64 // when the node was last queried, relative to start
 	Term, Leader      atomic.Uint64
 	isLearner         atomic.Bool // as clients see this member: see membership.Roster
+	hasReplicaRole    atomic.Bool // by its setting or its label, which is never removed
 	refreshing        atomic.Bool
 
 	leadership         atomic.Pointer[Leadership]
 	isQuorumWithLeader atomic.Bool // only a hint: it ignores joint configurations
 }
 
-func New(n raftnode.Node) *View {
+// New returns the view of a node. isReplica is the member's setting.
+func New(n raftnode.Node, isReplica bool) *View {
 	s := n.Status()
 	v := &View{node: n, clusterID: s.Cluster, SelfID: uint64(s.ID), start: time.Now()}
+	v.hasReplicaRole.Store(isReplica)
 	v.leadership.Store(newLeadership(0, 0))
 	v.Update()
 	return v
@@ -61,6 +65,10 @@ func (v *View) Observe(s balsa.Status) {
 	term := v.Term.Load()
 	for uint64(s.Term) > term && !v.Term.CompareAndSwap(term, uint64(s.Term)) {
 		term = v.Term.Load()
+	}
+	// The role comes first, or a demoted voter would reject a request in between.
+	if slices.ContainsFunc(s.Members, func(m balsa.Member) bool { return m.ID == s.ID && m.Data == replica.Label }) {
+		v.hasReplicaRole.Store(true)
 	}
 	v.isLearner.Store(slices.ContainsFunc(s.Members, func(m balsa.Member) bool { return m.ID == s.ID && IsLearner(m) }))
 	v.Leader.Store(uint64(s.Leader))
@@ -92,6 +100,12 @@ func (v *View) Learner() bool {
 	v.Refresh()
 	return v.isLearner.Load()
 }
+
+// IsReplica reports whether this member is a learner that serves all clients.
+func (v *View) IsReplica() bool { return v.Learner() && v.hasReplicaRole.Load() }
+
+// IsPlainLearner reports whether this member rejects most requests, as etcd's learners do.
+func (v *View) IsPlainLearner() bool { return v.Learner() && !v.hasReplicaRole.Load() }
 
 // FillHeader writes a response's header. Services that report no revision pass 0.
 func (v *View) FillHeader(h *pb.ResponseHeader, revision int64) *pb.ResponseHeader {

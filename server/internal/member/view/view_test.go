@@ -26,7 +26,7 @@ func (n *terms) Status() balsa.Status {
 // TestTermDoesNotFall: two requests query the node concurrently, and the one with the older response records it last.
 func TestTermDoesNotFall(t *testing.T) {
 	t.Parallel()
-	v := New(&terms{next: []balsa.Term{5, 5, 7, 6}})
+	v := New(&terms{next: []balsa.Term{5, 5, 7, 6}}, false)
 	for _, want := range []uint64{7, 7} {
 		if h := v.FillHeader(&pb.ResponseHeader{}, 0); h.RaftTerm != want {
 			t.Errorf("term %d in a header, want %d", h.RaftTerm, want)
@@ -41,7 +41,7 @@ func TestRemovedVoterIsNoLearner(t *testing.T) {
 		{ID: 1}: false, {ID: 1, Learner: true}: true, {ID: 1, Learner: true, Promoting: true}: false,
 		{ID: 1, Learner: true, Leaving: true}: false,
 	} {
-		if got := New(soleMember{self: m}).Learner(); got != want {
+		if got := New(soleMember{self: m}, false).Learner(); got != want {
 			t.Errorf("%+v is a learner: %v", m, got)
 		}
 	}
