@@ -79,3 +79,19 @@ func membersOf(c raft.Configuration) (members []Member) {
 	}
 	return members
 }
+
+// votersBefore returns Status.VotersBefore.
+func votersBefore(c raft.Configuration) (voters []NodeID) {
+	switch {
+	case c.Apart || c.AtRest():
+		return nil
+	case !c.Joint():
+		return c.Voters()
+	}
+	for _, m := range c.Members {
+		if m.Old == raft.Voter {
+			voters = append(voters, m.ID)
+		}
+	}
+	return voters
+}

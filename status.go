@@ -31,6 +31,9 @@ type Status struct {
 	Members []Member
 	// MembersVersion identifies this member list, for Change.Base.
 	MembersVersion uint64
+	// VotersBefore are the voters from which the atomic change in progress has started. A change back to them cancels
+	// it. It is nil if no change is in progress, or one with Change.Apart.
+	VotersBefore []NodeID
 	// MembersPending describes what the membership change in progress waits for. It is empty if there is none.
 	MembersPending string
 	LeaderChanges  uint64       // leader changes that this member has seen since the start
@@ -95,6 +98,7 @@ func (n *Node[C, R]) Status() Status {
 		Unsafe: n.unsafe(), Refused: n.runtime.Transport.Refused(), Divergence: errorText(s.Divergence),
 		Proposals: Proposals(s.Outcomes), Disk: errorText(s.Disk), Lag: errorText(s.Lag), Stopped: errorText(n.Err()),
 		Repair: errorText(s.Repair), Corruptions: s.Corruptions,
+		VotersBefore: votersBefore(s.Configuration.Configuration),
 	}
 	if u := n.uploader.Load(); u != nil {
 		status.Archive = ArchiveStatus(u.Status())
