@@ -21,7 +21,7 @@ func runLibrary(ctx context.Context, r *runner, args []string) error {
 	payload := fs.Int("payload", commandBytes, "`bytes` of a command")
 	only := fs.String("only", "", "measure one `system`, once, and print its results as lines of JSON")
 	const about = "Compare Balsa with other Raft libraries, and with the floor: fsync and TCP without a protocol.\n" +
-		"Other commands, each with its own -help: server, compare, backup, scale, groups."
+		"Other commands, each with its own -help: server, compare, large, slow, stall, replicas, backup, scale, groups."
 	if err := r.parse(fs, about, map[string]string{"output": "bench.html"}, args); err != nil {
 		return err
 	}

@@ -39,6 +39,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 			return runServer(ctx, r, args[1:])
 		case "stall":
 			return runStall(ctx, r, args[1:])
+		case "replicas":
+			return runReplicas(ctx, r, args[1:])
 		case "slow":
 			return runSlow(ctx, r, args[1:])
 		case "backup":

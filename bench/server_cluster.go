@@ -49,6 +49,7 @@ type serverProcess struct {
 	link      *slowLink     // nil: no proxy
 	disk      slowDisk      // in effect with engine.slowDisks
 	cgroup    *cgroup.Group // nil: that of this process
+	isNice    bool          // it gets only the CPU time that the others leave
 
 	cmd    *exec.Cmd
 	exited chan struct{} // closed after the process has exited and err is set
@@ -86,6 +87,9 @@ func (p *serverProcess) start(ctx context.Context) error {
 		"--listen-peer-urls", p.peerURL(), "--initial-advertise-peer-urls", p.advertisedPeerURL(),
 		"--log-level", "warn",
 	}, p.engine.certs.flags(), p.cluster, p.engine.args[min(1, len(p.engine.args)):])
+	if p.isNice {
+		args = append([]string{"nice", "-n", "19"}, args...)
+	}
 	if p.cgroup != nil {
 		args = p.cgroup.Wrap(args)
 	}

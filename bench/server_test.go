@@ -56,6 +56,7 @@ func TestServer(t *testing.T) {
 	})
 	t.Run("slow", func(t *testing.T) { testSlow(t, program) })
 	t.Run("large", func(t *testing.T) { testLarge(t, program) })
+	t.Run("replicas", func(t *testing.T) { testReplicas(t, program) })
 	t.Run("backup", func(t *testing.T) {
 		var out bytes.Buffer
 		err := run(t.Context(), []string{"backup", "-balsa", program, "-etcdutl", "none", "-megabytes", "1",
