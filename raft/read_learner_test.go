@@ -21,7 +21,7 @@ func TestReadRoundsSkipLearners(t *testing.T) {
 		r.Tick()
 		deliverAll()
 	}
-	if err := r.ReadIndex(1); err != nil {
+	if err := c.read(leader, 1, false); err != nil {
 		t.Fatal(err)
 	}
 	deliverAll()
