@@ -29,7 +29,7 @@ func newCluster(t *testing.T, m *manual) *cluster {
 		"/app/":             "/app/", // a key
 		"s3://backups/prod": "file://" + t.TempDir(),
 	}}
-	for _, ip := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.9"} {
+	for _, ip := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5", "10.0.0.6", "10.0.0.9"} {
 		c.examples[ip+":2379"], c.examples[ip+":2380"] = loopback.Address(t), loopback.Address(t)
 		c.examples[ip], _, _ = net.SplitHostPort(c.examples[ip+":2379"])
 	}

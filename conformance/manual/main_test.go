@@ -10,7 +10,7 @@ import (
 
 // covered are the pages of docs/operate on which each sh block must be run or skipped.
 var covered = []string{"install", "deploy", "tls", "auth", "membership", "backup", "restore", "disaster-recovery",
-	"migrate-from-etcd", "upgrade"}
+	"migrate-from-etcd", "upgrade", "zones"}
 
 // skipped has the reason for each block that this package does not run.
 var skipped = map[blockID]string{
@@ -25,6 +25,9 @@ var skipped = map[blockID]string{
 }
 
 var procedures = map[string]func(*cluster){
+	"replica":           addReplica,
+	"switchover":        switchSites,
+	"third-site":        thirdSite,
 	"deploy":            deploy,
 	"tls":               bootstrapWithTLS,
 	"tls-rolling":       enableTLS,
