@@ -180,6 +180,7 @@ func (s *Server) serve(ds listener.Set) *Server {
 	s.start(func() { s.member.Forwarder.HedgeWhileDegraded(ctx) })
 	if s.events != nil {
 		s.start(func() { s.member.View.WatchLeader(ctx, s.events) })
+		s.start(func() { s.member.Membership.CancelStuckSwitchovers(ctx, s.events) })
 		s.history.Go(func() { s.member.Reports.RecordHistory(ctx, s.events, s.start, s.ready) })
 	}
 	s.startRepair(ctx)

@@ -53,7 +53,7 @@ func checkBackup(c *cluster) (found []Finding) {
 			commands: c.command(remedy.ListMembers),
 		})
 	}
-	without := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Backup == nil })
+	without := c.filter(func(m *member) bool { return m.runs() && m.seen.Report.Backup == nil && !m.Replica })
 	if len(without) > 0 {
 		found = append(found, Finding{
 			Severity: Warning, Members: titles(without),

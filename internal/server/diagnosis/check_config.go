@@ -127,7 +127,7 @@ func checkSettings(c *cluster) []Finding {
 			}
 		}
 	}
-	return slices.Concat(checkTokenKeys(c), c.mixedSettings(names, inUse, Finding{
+	return slices.Concat(checkTokenKeys(c), checkStandby(c), c.mixedSettings(names, inUse, Finding{
 		Problem: "The members have different values of %s.",
 		advice: remedy.Do(remedy.FixSettings, "The cluster behaves differently depending on which member leads or "+
 			"serves a request. Give all members the same values, and restart them one at a time. Changed CA and CRL "+

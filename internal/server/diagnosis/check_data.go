@@ -278,7 +278,7 @@ func (c *cluster) diskSpace(r *Report, title string) Finding {
 	case filling:
 		f.Problem = sprintf("The disk of %s will be full in about %s, and then writes stop.", title, duration(left))
 		f.Evidence = append(f.Evidence, "its free space has shrunk by "+trend.String())
-	case d.Free >= 2*d.Needed: // as the alert BalsaDiskSpaceLow
+	case !d.isLow():
 		return Finding{}
 	}
 	return f

@@ -27,7 +27,7 @@ func (c *cluster) notes() (all []string) {
 			all = append(all, m.title+": "+risk)
 		}
 	}
-	return all
+	return append(all, c.standbyNotes()...)
 }
 
 // allReport reports whether there are complete reports, and something holds for all of them.

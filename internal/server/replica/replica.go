@@ -1,7 +1,14 @@
 // Package replica says which members are replicas: learners that serve all clients (ADR 43).
 package replica
 
-import "github.com/balsa-raft/balsa"
+import (
+	"context"
+	"strings"
+
+	"google.golang.org/grpc/metadata"
+
+	"github.com/balsa-raft/balsa"
+)
 
 // Label is the balsa.Member.Data of a server that is a replica whenever it does not vote.
 const Label = "replica"
@@ -9,6 +16,16 @@ const Label = "replica"
 // Metadata is a gRPC metadata key. With "true", a MemberAdd request for a learner adds a replica. The header of
 // MemberList has the hexadecimal ID of each replica.
 const Metadata = "balsa-replica"
+
+// MetadataVoters is a gRPC metadata key. In an empty MemberUpdate request, it has the hexadecimal IDs of the new
+// voters, separated by commas. A server that does not know the key rejects such a request.
+const MetadataVoters = "balsa-voters"
+
+// RequestedVoters returns the MetadataVoters of an incoming call.
+func RequestedVoters(ctx context.Context) (list string, ok bool) {
+	values := metadata.ValueFromIncomingContext(ctx, MetadataVoters)
+	return strings.Join(values, ","), len(values) > 0
+}
 
 // Is reports whether m is a replica now. It stays one until its promotion takes effect.
 func Is(m balsa.Member) bool { return m.Learner && m.Data == Label }

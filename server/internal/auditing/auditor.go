@@ -123,6 +123,7 @@ func (a *Auditor) CallEnded(c *rpcinfo.Call) {
 		e.Event, e.Stream = "end", of.number
 	} else {
 		describeRequest(&e, request, c.Response)
+		describeVoters(c.Ctx, &e, request)
 	}
 	NoteOf(c.Ctx).complete(&e)
 	a.log.Add(&e)

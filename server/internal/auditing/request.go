@@ -1,8 +1,11 @@
 package auditing
 
 import (
+	"context"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/concurrencypb"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
@@ -78,6 +81,19 @@ func describeChange(e *audit.Entry, request, response any) {
 		e.About = etcdapi.HexID(r.ID)
 	case *pb.MoveLeaderRequest:
 		e.About = etcdapi.HexID(r.TargetID)
+	}
+}
+
+// votersBytesMax keeps a client's metadata from inflating the log. It is enough for 64 IDs.
+const votersBytesMax = 64 * 17
+
+// describeVoters adds the new voters of a switchover, which are not in its request.
+func describeVoters(ctx context.Context, e *audit.Entry, request any) {
+	if _, ok := request.(*pb.MemberUpdateRequest); !ok {
+		return
+	}
+	if list, ok := replica.RequestedVoters(ctx); ok {
+		e.About = "voters=" + list[:min(len(list), votersBytesMax)]
 	}
 }
 

@@ -63,6 +63,11 @@ func newSurveyor(m *member.Member) *surveyor {
 	}
 }
 
+// Surveyor returns a function that queries all members, without a cache. It is safe for concurrent use.
+func Surveyor(m *member.Member) func(context.Context) diagnosis.Survey {
+	return func(ctx context.Context) diagnosis.Survey { return newSurveyor(m).survey(ctx) }
+}
+
 // get returns a survey whose first observation is of this member. The caller must not change it.
 func (s *surveyor) get(ctx context.Context) (diagnosis.Survey, error) {
 	select {

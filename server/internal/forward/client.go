@@ -38,7 +38,7 @@ func IsResult(err error) bool { return err != ErrUnserved && err != ErrInterrupt
 var clientMetadata = []string{
 	rpctypes.TokenFieldNameGRPC, rpctypes.TokenFieldNameSwagger, rpctypes.MetadataRequireLeaderKey,
 	rpctypes.MetadataClientAPIVersionKey, etcdapi.MetadataForce, etcdapi.MetadataReplaces, priority.Metadata,
-	replica.Metadata,
+	replica.Metadata, replica.MetadataVoters,
 }
 
 // RouteOf returns the route that a call may use, or nil. Two members could pass a forwarded call back and forth.

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/member/faults"
 	"github.com/balsa-raft/balsa/server/internal/member/membership"
+	"github.com/balsa-raft/balsa/server/internal/member/reads"
 	"github.com/balsa-raft/balsa/server/internal/member/view"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
@@ -33,6 +34,7 @@ type endpoints struct {
 	store      raftnode.Store
 	metrics    *metrics.Metrics
 	view       *view.View
+	reads      *reads.Barrier
 	faults     *faults.Detector
 	membership *membership.Manager
 
@@ -43,7 +45,7 @@ type endpoints struct {
 func newEndpoints(m *member.Member, g *gateway.Gateway, o Options) *endpoints {
 	return &endpoints{
 		config: &m.Config, node: m.Node, store: m.Store, metrics: m.Metrics, faults: m.Faults,
-		view: m.View, membership: m.Membership, gateway: g, options: o,
+		view: m.View, reads: m.Reads, membership: m.Membership, gateway: g, options: o,
 	}
 }
 

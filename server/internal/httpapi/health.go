@@ -15,7 +15,6 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/errprefix"
-	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
@@ -71,13 +70,19 @@ func (s *endpoints) checkRead(ctx context.Context) error {
 // knownFault returns a reason why this member is not ready that needs no read to find.
 func (s *endpoints) knownFault() error {
 	f := s.faults.Detect(s.node.Status())
-	if f.NoLeader != nil {
+	if f.NoLeader != nil && !s.isInTransfer() {
 		return rpctypes.ErrGRPCNoLeader
 	}
 	if fault := cmp.Or(f.WritesStalled, f.Stalled, f.LacksSpace); fault != nil {
 		return fmt.Errorf(`%s: run "balsa doctor"`, errprefix.Trim(fault))
 	}
 	return nil
+}
+
+// isInTransfer lets a probe wait for the next leader. Otherwise a planned transfer would make members unready.
+func (s *endpoints) isInTransfer() bool {
+	s.view.Update()
+	return s.view.HasLeader() || s.reads.IsInTransfer()
 }
 
 // awaitPublished keeps a new member from being ready before clients and the doctor can find it in the member list.
@@ -110,15 +115,15 @@ func (s *endpoints) checkCorrupt(context.Context) error {
 }
 
 // checkVoter fails until this member's promotion is complete. If it passed earlier, a rolling update would stop the
-// next member while the quorum still depends on that one. A replica passes, since it serves clients.
+// next member while the quorum still depends on that one. A replica passes, since it serves clients, and so do
+// both sites during a switchover.
 func (s *endpoints) checkVoter(ctx context.Context) error {
 	for ; ; time.Sleep(view.AgeMax) {
 		st := s.node.Status()
 		// Any other change in progress is a joint configuration, in which the old voters still need their own quorum.
 		waits := slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.Promoting || m.Leaving })
-		isSelfReplica := func(m balsa.Member) bool { return m.ID == st.ID && replica.Is(m) && !m.Promoting }
 		switch s.view.Observe(st); {
-		case s.view.IsReplica() || slices.ContainsFunc(st.Members, isSelfReplica): // the latter during its demotion
+		case s.view.IsReplica(), view.IsSwitching(st) && !s.view.IsPlainLearner():
 			return nil
 		case slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.ID == st.ID && m.Learner }):
 			return errors.New("not supported for learner")
@@ -230,7 +235,7 @@ func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
 	switch f := s.faults.Detect(st); {
 	case f.Repair != nil:
 		return "CORRUPT: " + st.Repair
-	case f.NoLeader != nil:
+	case f.NoLeader != nil && !s.isInTransfer():
 		return "RAFT NO LEADER"
 	case f.WritesStalled != nil:
 		return "WRITES STALLED: " + errprefix.Trim(f.WritesStalled)

@@ -89,7 +89,7 @@ func (s *Member) addMaintenance(c Config) {
 		PeerURLs: c.PeerURLs, InitialPeerURLs: c.InitialPeerURLs, AdvertisePeer: c.AdvertisePeer,
 		ListenPeer: c.ListenPeer, PeerTLS: c.PeerTLS, PlainPeerURLs: c.PlainPeerURLs, Timeout: c.Timeout,
 		LeaderPriority: c.LeaderPriority, MaxLearners: c.MaxLearners, Replica: c.Replica,
-		Node: s.Node, Store: s.Store, Levels: s.Levels,
+		ElectionTimeout: c.ElectionTimeout, Node: s.Node, Store: s.Store, Levels: s.Levels,
 	})
 	s.Revisions = revisions.New(revisions.Config{Node: s.Node, Store: s.Store, View: s.View, Reads: s.Reads})
 }

@@ -5,6 +5,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/balsa-raft/balsa/internal/server/replica"
+	"github.com/balsa-raft/balsa/server/internal/diagnostics"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/member/membership"
 	"github.com/balsa-raft/balsa/server/internal/member/reads"
@@ -17,10 +19,11 @@ type clusterService struct {
 	view       *view.View
 	reads      *reads.Barrier
 	membership *membership.Manager
+	survey     membership.Surveyor
 }
 
 func newClusterService(m *member.Member) *clusterService {
-	return &clusterService{view: m.View, reads: m.Reads, membership: m.Membership}
+	return &clusterService{view: m.View, reads: m.Reads, membership: m.Membership, survey: diagnostics.Surveyor(m)}
 }
 
 func (s *clusterService) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
@@ -64,8 +67,15 @@ func (s *clusterService) MemberPromote(
 func (s *clusterService) MemberUpdate(
 	ctx context.Context, r *pb.MemberUpdateRequest,
 ) (*pb.MemberUpdateResponse, error) {
-	if err := s.membership.Update(ctx, r); err != nil {
+	if err := s.update(ctx, r); err != nil {
 		return nil, err
 	}
 	return &pb.MemberUpdateResponse{Header: s.header(), Members: s.membership.Roster().Members}, nil
+}
+
+func (s *clusterService) update(ctx context.Context, r *pb.MemberUpdateRequest) error {
+	if voters, ok := replica.RequestedVoters(ctx); ok {
+		return s.membership.SetVoters(ctx, r, voters, s.survey)
+	}
+	return s.membership.Update(ctx, r)
 }

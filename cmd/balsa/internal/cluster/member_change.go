@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/bootstrap"
 	"github.com/spf13/cobra"
@@ -124,7 +125,7 @@ func peerURLsOf(arg string) ([]string, error) {
 }
 
 func memberAddCommand(a *cli.App) *cobra.Command {
-	var learner bool
+	var learner, asReplica bool
 	var peerURLsFlag string
 	cmd := changeCommand(a, "add PEER-URL", "Add a member",
 		`Add a member, and print how to start it. It joins as a learner and is
@@ -143,9 +144,10 @@ variables for the new member.`, 1, func(ctx context.Context, c *memberChange, ar
 			}
 			var r *pb.MemberAddResponse
 			err = c.do(ctx, func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (err error) {
-				r, err = cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: urls, IsLearner: learner}, reason)
+				request := &pb.MemberAddRequest{PeerURLs: urls, IsLearner: learner || asReplica}
+				r, err = cluster.MemberAdd(ctx, request, reason)
 				return err
-			})
+			}, replica.Metadata, strconv.FormatBool(asReplica))
 			if err != nil {
 				return err
 			}
@@ -154,21 +156,27 @@ variables for the new member.`, 1, func(ctx context.Context, c *memberChange, ar
 			}
 			if peerURLsFlag != "" {
 				PrintAdded(a, r, args[0], peerURLsFlag)
+				if asReplica {
+					fmt.Fprintln(a.Stdout, `ETCD_REPLICA="true"`)
+				}
 				return nil
 			}
 			promotion := "It is promoted to a voter automatically once it has caught up."
-			if learner {
+			if asReplica {
+				promotion = "As a replica, it serves all clients and does not vote."
+			} else if learner {
 				promotion = fmt.Sprintf("It stays a learner until you promote it: %s members promote %x",
 					a.Program, r.Member.ID)
 				promotion = strings.TrimSpace(promotion + " " + c.flags)
 			}
 			fmt.Fprintf(a.Stdout, "Member %x added to cluster %x. %s\n", r.Member.ID, r.Header.ClusterId, promotion)
-			printStart(a, r, c.reports(ctx))
+			printStart(a, r, c.reports(ctx), asReplica)
 			return nil
 		})
 	cmd.Flags().StringVar(&peerURLsFlag, "peer-urls", "", "peer URLs of the new member; the argument is then its name")
 	cmd.Flags().BoolVar(&learner, "learner", false,
 		"keep it a learner, which replicates but does not vote, until you promote it")
+	cmd.Flags().BoolVar(&asReplica, "replica", false, "make it a replica, which serves all clients but does not vote")
 	return cmd
 }
 
@@ -258,7 +266,7 @@ func applyChange(ctx context.Context, a *cli.App, c *memberChange, done string,
 
 func memberPromoteCommand(a *cli.App) *cobra.Command {
 	return changeCommand(a, "promote ID|NAME", "Promote a learner to a voter",
-		"Promote a learner that has caught up to a voter.", 1,
+		"Promote a learner or a replica that has caught up to a voter.", 1,
 		func(ctx context.Context, c *memberChange, args []string) error {
 			m, err := findMember(ctx, &c.Client, args[0])
 			if err != nil {
@@ -314,7 +322,7 @@ func memberReplaceCommand(a *cli.App) *cobra.Command {
 		`Replace a member that has lost its data directory, in one membership change, and
 print how to start the new member. PEER-URL may be the old member's
 URL. The new member is promoted automatically once it has caught up, unless it
-replaces a learner.`,
+replaces a learner or a replica, whose role it keeps.`,
 		2, func(ctx context.Context, c *memberChange, args []string) error {
 			urls, err := peerURLsOf(args[1])
 			if err != nil {
@@ -340,7 +348,7 @@ replaces a learner.`,
 			}
 			fmt.Fprintf(a.Stdout, "Member %x replaces %s in cluster %x.\n",
 				added.Member.ID, memberText(old), added.Header.ClusterId)
-			printStart(a, added, reports)
+			printStart(a, added, reports, old.IsLearner && isReportedReplica(old, reports))
 			return nil
 		})
 }

@@ -24,7 +24,7 @@ func MembersCommand(a *cli.App) *cobra.Command {
 	cmd.Long = "List or change the members of the cluster. Any member can serve these commands."
 	cmd.AddCommand(memberListCommand(a, "list", "List the members of the cluster"),
 		memberAddCommand(a), memberRemoveCommand(a), memberReplaceCommand(a), memberPromoteCommand(a),
-		memberUpdateCommand(a), memberPriorityCommand(a), memberArchiveCommand(a))
+		memberUpdateCommand(a), memberPriorityCommand(a), memberVotersCommand(a), memberArchiveCommand(a))
 	return cmd
 }
 

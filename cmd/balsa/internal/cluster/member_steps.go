@@ -40,24 +40,35 @@ func warnIfServing(a *cli.App, m *pb.Member, reports []*diagnosis.Report) {
 	}
 }
 
+// isReportedReplica reports whether a running member lists m as a replica.
+func isReportedReplica(m *pb.Member, reports []*diagnosis.Report) bool {
+	return slices.ContainsFunc(reports, func(r *diagnosis.Report) bool {
+		return slices.ContainsFunc(r.Members, func(o diagnosis.Member) bool { return uint64(o.ID) == m.ID && o.Replica })
+	})
+}
+
 // printStart prints how to start a new member. It prints a whole command only if that is known to lack no setting for
 // TLS or backups.
-func printStart(a *cli.App, added *pb.MemberAddResponse, reports []*diagnosis.Report) {
+func printStart(a *cli.App, added *pb.MemberAddResponse, reports []*diagnosis.Report, isReplica bool) {
+	role := ""
+	if isReplica {
+		role = "--replica "
+	}
 	join := strings.Join(bootstrap.Roster{Members: added.Members}.ClientURLs(added.Member.ID), ",")
 	peer := strings.Join(added.Member.PeerURLs, ",")
 	mayNeedSettings := func(r *diagnosis.Report) bool { return r.Partial || r.Backup != nil || len(r.Certificates) > 0 }
 	hasTLS := strings.Contains(join+peer, "s://")
 	if len(reports) > 0 && !hasTLS && !slices.ContainsFunc(reports, mayNeedSettings) {
 		fmt.Fprintf(a.Stdout, "Start it on its host, with an empty data directory:\n\n"+
-			"  %s server --name NAME --data-dir DIR --join %s \\\n"+
+			"  %s server --name NAME --data-dir DIR %s--join %s \\\n"+
 			"    --listen-peer-urls %s --listen-client-urls http://HOST:2379\n\n",
-			a.Program, shell.Quote(join), shell.Quote(added.Member.PeerURLs[0]))
+			a.Program, role, shell.Quote(join), shell.Quote(added.Member.PeerURLs[0]))
 	} else {
 		fmt.Fprintln(a.Stdout, shell.Steps(
 			"Copy the configuration of a member to its host, with all settings for TLS and backups.",
 			"Give it its own name, listen URLs, client URLs and certificates, an empty data directory, and "+
 				"--initial-advertise-peer-urls "+shell.Quote(peer)+" as its peer URL.",
-			"Start it with "+condition.JoinFlags(join).String()+"."))
+			"Start it with "+role+condition.JoinFlags(join).String()+"."))
 	}
 	if slices.ContainsFunc(reports, func(r *diagnosis.Report) bool { return r.Auth }) {
 		fmt.Fprintln(a.Stdout, "Authentication is on: set BALSA_USER and BALSA_PASSWORD to a user with the root role.")

@@ -26,7 +26,7 @@ func TestPrintStart(t *testing.T) {
 		printStart(&cli.App{Program: "balsa", Stdout: &out}, &pb.MemberAddResponse{
 			Member:  &pb.Member{ID: 2, PeerURLs: []string{test.peer}},
 			Members: []*pb.Member{{ID: 1, Name: "a", ClientURLs: []string{test.client}}},
-		}, test.reports)
+		}, test.reports, false)
 		got := out.String()
 		if strings.Contains(got, "balsa server") != (name == "plain") || !strings.Contains(got, test.client) {
 			t.Errorf("%s:\n%s", name, got)

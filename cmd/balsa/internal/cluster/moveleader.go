@@ -60,6 +60,9 @@ func moveLeader(ctx context.Context, a *cli.App, c *client.Client, nameOrID stri
 		case err == nil:
 		// Another member has become the leader meanwhile.
 		case client.FailedWith(err, rpctypes.ErrGRPCNotLeader) && time.Now().Before(end):
+		case client.FailedWith(err, rpctypes.ErrGRPCBadLeaderTransferee) && target.IsLearner && target.Name != "":
+			return fmt.Errorf("%w: cannot transfer leadership to %s: it is a learner or a replica. Make it a voter "+
+				`first, with "balsa members promote" or "balsa members voters"`, err, memberText(target))
 		case client.FailedWith(err, rpctypes.ErrGRPCBadLeaderTransferee):
 			return fmt.Errorf("%w: cannot transfer leadership to %s: it is a learner, or has not caught up yet",
 				err, memberText(target))

@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
 )
 
 // Faults are the reasons why a quorum cannot rely on this member now. Each is nil unless it applies.
@@ -48,7 +49,8 @@ func (s *Detector) Detect(st balsa.Status) Faults {
 	if v.Self.IsStalled() {
 		f.Stalled = fmt.Errorf("balsa: this member is stalled (%s)", v.Self.Stalled)
 	}
-	if slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.ID == st.ID && m.Promoting }) {
+	isSelfPromoting := func(m balsa.Member) bool { return m.ID == st.ID && m.Promoting }
+	if slices.ContainsFunc(st.Members, isSelfPromoting) && !view.IsSwitching(st) {
 		f.Promoting = errPromoting
 	}
 	isSelfReplica := func(m balsa.Member) bool { return m.ID == st.ID && replica.Is(m) }

@@ -41,6 +41,7 @@ type Config struct {
 	PeerTLS             *balsa.TLS
 	PlainPeerURLs       bool
 	Timeout             time.Duration
+	ElectionTimeout     time.Duration
 	LeaderPriority      uint8
 	Replica             bool
 	MaxLearners         int

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
@@ -21,12 +22,12 @@ import (
 //
 // Raft treats a new voter as a learner until it has caught up, and then promotes it automatically. Clients see a voter
 // from the start, as in etcd: a client that has added a voter does not expect a learner, and would not promote it. A
-// member that is being removed is not in the roster.
+// member that is being removed is not in the roster. One that is being demoted is a voter until that is complete.
 type Roster struct {
 	Members []*pb.Member   // sorted by ID
 	want    []balsa.Member // the same members in the form of Change.Members, as a no-op change
 	leaving []uint64
-	version uint64
+	status  balsa.Status
 }
 
 // Roster returns the members that this member knows.
@@ -36,10 +37,10 @@ func (s *Manager) Roster() Roster {
 		known[a.ID] = a
 	}
 	st := s.Node.Status()
-	r := Roster{version: st.MembersVersion}
+	r := Roster{status: st}
 	for _, m := range st.Members {
 		id := uint64(m.ID)
-		if m.Leaving {
+		if m.Leaving && !view.IsSwitching(st) {
 			r.leaving = append(r.leaving, id)
 			continue
 		}
@@ -187,21 +188,35 @@ func (r Roster) With(id uint64, set func(*balsa.Member)) []balsa.Member {
 // If another change has or may have intervened, decide is called again with retry set. Its goal may have been reached
 // by then. ChangeMembers returns errors for the client.
 func (s *Manager) ChangeMembers(ctx context.Context, decide func(r Roster, retry bool) (balsa.Change, error)) error {
+	return s.startChange(ctx, func(now Roster, retry bool) (balsa.Change, error) {
+		if view.IsSwitching(now.status) { // Apart would split it
+			return balsa.Change{}, errSwitching
+		}
+		change, err := decide(now, retry)
+		// Every call changes one member, and must not wait for the server of another change, which may never
+		// start.
+		change.Apart, change.Force = true, forced(ctx)
+		return change, err
+	})
+}
+
+// startChange is ChangeMembers for any kind of change. It waits while decide returns errSwitching.
+func (s *Manager) startChange(ctx context.Context, decide func(r Roster, retry bool) (balsa.Change, error)) error {
 	waiting, cancel := callctx.Deadline(ctx, s.Timeout)
 	defer cancel()
-	for retry := false; ; retry = true {
+	for retry := false; ; {
 		if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
 			return etcdapi.ReadError(ctx, err)
 		}
 		r := s.Roster()
 		change, err := decide(r, retry)
+		if err == errSwitching && wakeup.Sleep(waiting, s.switchTick()) {
+			continue
+		}
 		if err != nil || len(change.Members) == 0 {
 			return err
 		}
-		change.Base = r.version
-		// Every call changes one member, and must not wait for the server of another change, which may never
-		// start.
-		change.Begin, change.Apart, change.Force = true, true, forced(ctx)
+		change.Base, change.Begin = r.status.MembersVersion, true
 		if err = s.Node.ChangeMembers(waiting, change); err == nil {
 			return nil
 		}
@@ -213,6 +228,7 @@ func (s *Manager) ChangeMembers(ctx context.Context, decide func(r Roster, retry
 			}
 			return etcdapi.ChangeError(ctx, err)
 		}
+		retry = true
 	}
 }
 

@@ -32,7 +32,9 @@ func (k *monitor) run(ctx context.Context) {
 	for {
 		select {
 		case tried := <-k.rejections:
-			k.raise(ctx)
+			if !k.View.Learner() { // a full replica must not stop the writes at the other members
+				k.raise(ctx)
+			}
 			close(tried)
 			k.releaseWaiting()
 		case <-tick.C:

@@ -18,18 +18,20 @@ import (
 
 // RequireLeader fails immediately if the client requires a leader and this member has none.
 func (s *Barrier) RequireLeader(ctx context.Context) error {
-	if callctx.WantsLeader(ctx) && !s.View.HasLeader() && !s.isInTransfer() {
+	if callctx.WantsLeader(ctx) && !s.View.HasLeader() && !s.IsInTransfer() {
 		return rpctypes.ErrGRPCNoLeader
 	}
 	return nil
 }
 
-// isInTransfer reports whether this member has just lost its leader to a transfer. A client that opens a stream at
+// IsInTransfer reports whether this member has just lost its leader to a transfer. A client that opens a stream at
 // that moment would give up its watches and leases on "no leader".
-func (s *Barrier) isInTransfer() bool {
-	lostAt, term := s.View.LastLeader().LostAt(), s.View.Term.Load()
+func (s *Barrier) IsInTransfer() bool {
+	last := s.View.LastLeader()
+	lostAt, term := last.LostAt(), s.View.Term.Load()
 	isRecent := lostAt == nil || time.Since(*lostAt) < s.ElectionTimeout
-	return isRecent && term > 0 && s.Metrics.Transferred(term)
+	isDemotedLeader := uint64(last.ID()) == s.View.SelfID && s.View.Learner() // its successor asks it for no vote
+	return isRecent && term > 0 && (s.Metrics.Transferred(term) || isDemotedLeader)
 }
 
 // AwaitReadable waits until this member may serve a read. A serializable read waits only in rare cases: see

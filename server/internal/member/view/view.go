@@ -123,5 +123,9 @@ func (v *View) IsLeader() bool {
 // IsLearner reports whether clients see m as a learner. Raft also calls a voter a learner while it is being removed.
 func IsLearner(m balsa.Member) bool { return m.Learner && !m.Promoting && !m.Leaving }
 
+// IsSwitching reports whether a switchover is in progress. That is a server's only atomic change, and it removes no
+// member, so Leaving then means a demotion.
+func IsSwitching(st balsa.Status) bool { return st.VotersBefore != nil }
+
 // IsQuorumWithLeader is a hint that this member's reads take one round trip.
 func (v *View) IsQuorumWithLeader() bool { return v.isQuorumWithLeader.Load() }
