@@ -69,11 +69,16 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 		return s.askForRepair(ctx), nil
 	case kind == datadir.Reverted:
 		return s.askAsReverted(ctx), nil
+	case kind == datadir.Fenced:
+		return s.askAsFenced(ctx)
 	case kind != datadir.Empty:
 		return s.askForReplacement(ctx, nil), nil
 	case len(s.PeerURLs) == 0:
 		return response{}, invalid("%s is not a data directory yet, and a new member needs an address to advertise to "+
 			"its peers: set Config.PeerURLs", s.Server.Dir)
+	case s.Server.Replica && s.isAloneByDefault:
+		return response{}, invalid("--replica needs a cluster to join: %w with the client URLs of its members, or "+
+			"remove --replica to bootstrap a new cluster", useJoin())
 	case !s.checked:
 		if err := s.preflight(ctx); err != nil {
 			return response{}, err

@@ -44,7 +44,8 @@ type Config struct {
 	// JoinOptions are dial options for those servers, such as credentials if authentication is enabled.
 	JoinOptions []grpc.DialOption
 
-	lostAfter time.Duration // lostAfterDefault, except in tests
+	lostAfter        time.Duration // lostAfterDefault, except in tests
+	isAloneByDefault bool          // normalize has filled in InitialCluster
 }
 
 // normalize returns the configuration with every URL in canonical form.
@@ -67,6 +68,7 @@ func (c Config) normalize() (Config, error) {
 	joins := c.Existing || len(c.Join) > 0
 	if len(c.InitialCluster) == 0 && len(c.PeerURLs) > 0 && !joins {
 		c.InitialCluster = []server.Member{{Name: c.Server.Name, PeerURLs: c.PeerURLs}}
+		c.isAloneByDefault = true
 	}
 	if u := c.undialable(); u != "" && (len(c.InitialCluster) > 1 || joins) {
 		return c, invalid("a cluster of several members has the peer URL %q, %s", u, endpoint.Undialable)

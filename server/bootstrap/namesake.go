@@ -95,7 +95,10 @@ func (s *starter) askAboutAbsent(ctx context.Context, all Roster, m *pb.Member, 
 		return s.waitFor(m, "does not respond, and the other members have not confirmed that it is down")
 	}
 	state := "is down"
-	if isSuccessor && s.step.Settings.AutoReplace {
+	switch mayReplace := isSuccessor && s.step.Settings.AutoReplace; {
+	case mayReplace && s.Server.Replica && !m.IsLearner: // a replacement keeps the role
+		state += "; it is a voter, which a server with --replica does not replace"
+	case mayReplace:
 		deadline, isLost := s.noteSilence(m.ID)
 		//mutant:true namesake-evicts-a-rebooting-member
 		if isLost {

@@ -80,7 +80,7 @@ func (s *starter) execute(ctx context.Context, caller startup.Supervision) error
 	defer s.standby.Close()
 	files := serverenv.From(ctx).DataFiles(s.Server.UnsafeNoFsync)
 	settings, actions := caller.Settings, caller.Actions
-	settings.Mode, settings.AutoReplace = s.mode(), s.Server.AutoReplace
+	settings.Mode, settings.AutoReplace, settings.Replica = s.mode(), s.Server.AutoReplace, s.Server.Replica
 	actions.Logger, actions.Begin = s.log, s.begin
 	actions.AskPeers, actions.Add, actions.Wait = s.query(s.ask), s.query(s.add), s.wait
 	actions.Install, actions.Replace, actions.Open = install, s.replace, s.open
@@ -163,10 +163,17 @@ func (s *starter) open(ctx context.Context, step startup.Step) (err error) {
 	switch {
 	case step.Action == startup.Bootstrap:
 		s.configureInitial()
+		if s.Server.Replica {
+			s.log.Warn("bootstrapping as a voter despite --replica, because --initial-cluster lists this server",
+				"advice", `to make it a replica, run "balsa members voters" with the names of the other voters`)
+		}
 	case step.Action == startup.Join:
 		s.log.Info("this server is a member; starting it for the first time", "member-id", hex(s.Server.ID),
 			"cluster-id", hex(s.Server.Join))
 		s.inheritOrigin(ctx, step.Locked)
+	case step.State.Replacing && step.State.Origin.Kind == datadir.Recovered: // its settings may name the old cluster
+		s.log.Info("joining the recovered cluster; waiting for its data from the survivor that the plan has chosen",
+			"member-id", hex(s.Server.ID), "cluster-id", hex(s.Server.Join))
 	case step.State.Replacing:
 		s.inheritOrigin(ctx, step.Locked)
 	default:

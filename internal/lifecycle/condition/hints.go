@@ -57,7 +57,8 @@ func (m Member) hintAfterExit(k Kind) remedy.Remedy {
 			m.do(remedy.CompleteRecovery, "If that command was interrupted on this host, run it again. "),
 			remedy.Text("Otherwise join the new cluster:\n"),
 			m.rejoin("Move all contents of {dir} aside, and keep them: they may have writes that the new cluster "+
-				"lacks."))
+				"lacks."),
+			remedy.Text(".\nIf another site has taken over, also set --replica, or this server becomes a voter"))
 	case Lost:
 		return m.do(remedy.MountVolume, "If its volume is not mounted, mount it, or point --data-dir at it")
 	case Reverted:

@@ -142,3 +142,31 @@ func TestBlockEtcdCrashes(t *testing.T) {
 		}
 	}
 }
+
+// TestSetAsideFencedAfterPowerFailure: the old member never starts, and its files outlast two replacements.
+func TestSetAsideFencedAfterPowerFailure(t *testing.T) {
+	old, disk := Identity{1, 1, 3}, memfs.New()
+	check(t, disk.MkdirAll("data/wal"), WriteFile(disk, "data/wal/wal-1", strings.NewReader("old")))
+	_, err := Open(disk, "data", old)
+	check(t, err, Fence(disk, "data", 1, 2))
+	setAside := func(d *memfs.FS) {
+		s, err := Inspect(d, "data")
+		if s.Kind == Fenced {
+			_, err = SetAsideFenced(d, s)
+		} else if s.Kind != Empty {
+			t.Fatalf("the directory is %q:\n%v", s.Kind, d)
+		}
+		check(t, err)
+	}
+	for _, crashed := range crashes.During(disk, setAside) {
+		setAside(crashed)
+		for i := range uint64(3) {
+			check(t, Replace(crashed, "data", Identity{2, 2, 4 + i}, OfOperator, func() error { return nil }))
+		}
+		kept, err := Inspect(crashed, "data/before-2-3")
+		check(t, err)
+		if kept.Identity != old || kept.Kind != Fenced || readStart(crashed, "data/before-2-3/wal/wal-1") != "old" {
+			t.Fatalf("the old files are incomplete:\n%v", crashed)
+		}
+	}
+}

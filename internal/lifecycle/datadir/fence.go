@@ -3,6 +3,7 @@ package datadir
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io/fs"
 
 	"github.com/balsa-raft/balsa/vfs"
@@ -28,4 +29,22 @@ func CheckFence(fsys vfs.FS, dir string, cluster uint64) error {
 		return err
 	}
 	return FencedError(dir, cluster, binary.LittleEndian.Uint64(body[8:]))
+}
+
+// SetAsideFenced empties a Fenced directory, and returns the subdirectory that has its files. No replacement deletes
+// that. After a crash the directory is Empty, or still Fenced.
+func SetAsideFenced(fsys vfs.FS, s State) (kept string, _ error) {
+	// With the incarnation, the files of two directories are never merged.
+	old := fmt.Sprintf("before-%x-%x", s.Successor, s.Incarnation)
+	in := Install{fsys, s.Dir, Layout{Old: old, Stay: []string{IdentityName, FenceFile.Name}}}
+	if err := HealIdentity(fsys, s.Dir); err != nil { // its mirror is about to move
+		return "", err
+	}
+	if err := in.Clear(); err != nil {
+		return "", err
+	}
+	if err := RemoveAll(fsys, in.path(IdentityName)); err != nil { // first, or the member could start without its files
+		return "", err
+	}
+	return in.path(old), RemoveAll(fsys, in.path(FenceFile.Name))
 }

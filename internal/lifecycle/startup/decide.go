@@ -17,7 +17,13 @@ type Settings struct {
 	ManyGroups bool
 	// HasPlaceholder means that the directory has a placeholder for etcd's db, and so has had a member.
 	HasPlaceholder bool
+	// Replica means that the server joins without a vote.
+	Replica bool
 }
+
+// RejoinsIfFenced reports whether a fenced server joins the new cluster by itself. Only a replica does: the voters of a
+// lost site would make the quorum depend on that site again.
+func (s Settings) RejoinsIfFenced() bool { return s.Mode == ModeJoin && s.Replica && s.AutoReplace }
 
 // Mode says how a server without data gets a cluster.
 type Mode string
@@ -63,6 +69,7 @@ const (
 	Add       Action = "add"       // add this server to the cluster, and decide again
 	Replace   Action = "replace"   // replace the directory, once a quorum has committed that, and join
 	Fence     Action = "fence"     // fence the directory
+	SetAside  Action = "set aside" // move the files of a fenced directory to a subdirectory
 	Bootstrap Action = "bootstrap" // bootstrap a new cluster
 	Join      Action = "join"      // join the cluster, as the member that it lists
 	Run       Action = "run"       // run the directory's member, which repairs corrupt files
@@ -119,6 +126,8 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return Decision{Action: Run}
 	case dir == datadir.Reverted:
 		return decideReverted(s, peers)
+	case dir == datadir.Fenced && s.RejoinsIfFenced():
+		return decideFenced(peers)
 	case stopped && !(stop.Replaceable() && s.AutoReplace):
 		return exit(stop)
 	case dir == datadir.Usable && s.Mode != ModeJoin:
@@ -162,6 +171,17 @@ func decideReverted(s Settings, peers Peers) Decision {
 		return decideReplace(condition.Reverted, peers)
 	}
 	return exit(condition.Reverted)
+}
+
+// decideFenced leaves the files in place until the new cluster serves. Another recovery may need them.
+func decideFenced(peers Peers) Decision {
+	switch peers {
+	case Unasked:
+		return Decision{Action: Ask}
+	case Successor:
+		return Decision{Action: SetAside}
+	}
+	return Decision{Wait, condition.Replacing, 0}
 }
 
 // decideReplace decides what to do with an unusable directory, given AutoReplace.

@@ -40,15 +40,16 @@ func firstColumn(rows [][]string) (all []string) {
 func allSettings() map[Settings][]string {
 	all := map[Settings][]string{}
 	for _, mode := range []Mode{ModeNew, ModeExisting, ModeJoin} {
-		for bits := range 64 {
+		for bits := range 128 {
 			words := []string{"", string(mode)}
 			for i, flag := range []string{"--force-new-cluster", "--backup-auto-restore", "--auto-replace",
-				"restarted", "OpenHost", "placeholder"} {
+				"restarted", "OpenHost", "placeholder", "--replica"} {
 				if bits>>i&1 == 1 {
 					words = append(words, flag)
 				}
 			}
-			all[Settings{mode, bits&1 != 0, bits&2 != 0, bits&4 != 0, bits&8 != 0, bits&16 != 0, bits&32 != 0}] = words
+			is := func(bit int) bool { return bits>>bit&1 == 1 }
+			all[Settings{mode, is(0), is(1), is(2), is(3), is(4), is(5), is(6)}] = words
 		}
 	}
 	return all

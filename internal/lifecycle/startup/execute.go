@@ -267,12 +267,36 @@ func (e *executor) change(ctx context.Context, s Step) (err error) {
 		e.settings.Force = err != nil
 		return err
 	case Fence:
-		own, successor := s.State.ClusterID, e.known.response.Cluster
-		return cmp.Or(datadir.Fence(e.fs, s.State.Dir, own, successor), datadir.FencedError(e.dataDir, own, successor))
+		return e.fence(s)
+	case SetAside:
+		return e.setAside(s)
 	case Replace:
 		return e.replace(ctx, s)
 	}
 	return e.open(ctx, s)
+}
+
+func (e *executor) fence(s Step) error {
+	own, successor := s.State.ClusterID, e.known.response.Cluster
+	if err := datadir.Fence(e.fs, s.State.Dir, own, successor); err != nil {
+		return err
+	}
+	// Some states hide the fence, and the start would write it again and again.
+	if s.Settings.RejoinsIfFenced() && e.inspect() == nil && e.known.state.Kind == datadir.Fenced {
+		return nil
+	}
+	return datadir.FencedError(e.dataDir, own, successor)
+}
+
+func (e *executor) setAside(s Step) error {
+	kept, err := datadir.SetAsideFenced(s.Locked, s.State)
+	if err != nil {
+		return fmt.Errorf("move the files of the fenced data directory %s aside: %w", s.State.Dir, err)
+	}
+	e.settings.AutoRestore = false // it would wait for the members of the old cluster
+	e.actions.Logger.Warn("moved the files of this fenced member aside; joining the new cluster", "directory", kept,
+		"advice", "keep them until you know that they have no writes that the new cluster lacks")
+	return nil
 }
 
 func (e *executor) restore(ctx context.Context, s Step) error {

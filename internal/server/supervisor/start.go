@@ -29,7 +29,8 @@ func New(c *settings.Server, notifier Notifier) *Supervisor {
 		c.Config.Logger.Warn(w)
 	}
 	start := &starter{Server: c, notifier: notifier, force: c.ForceNew}
-	return &Supervisor{Config: c.Config, Notifier: notifier, Start: start.start}
+	rejoins := len(c.Bootstrap().Join) > 0 && c.Config.Replica && c.Config.AutoReplace
+	return &Supervisor{Config: c.Config, Notifier: notifier, Start: start.start, rejoinsIfFenced: rejoins}
 }
 
 func (s *starter) start(ctx context.Context) (Member, error) {

@@ -29,6 +29,8 @@ type Supervisor struct {
 	Notifier Notifier
 	Start    func(context.Context) (Member, error)
 
+	rejoinsIfFenced bool // see startup.Settings
+
 	pause       time.Duration // the last backoff delay
 	restartedAt time.Time
 }
@@ -37,7 +39,9 @@ type Supervisor struct {
 func (s *Supervisor) Run(ctx context.Context) error {
 	for {
 		restarts, err := s.runOnce(ctx)
-		if !restarts {
+		// The fence is written while the member stops. Without it, the member would serve the old cluster again.
+		lacksFence := condition.Of(err) == condition.Fenced && s.inspect().Kind != datadir.Fenced
+		if !restarts || lacksFence {
 			return err
 		}
 		if s.await(ctx, err) != nil {
@@ -73,17 +77,24 @@ func (s *Supervisor) mayRestart(err error) bool {
 	switch kind := condition.Of(err); {
 	case kind == condition.Reverted || kind == condition.Superseded:
 		// If the mark could not be written, the member would run, and vote.
-		dir, err := datadir.Find(vfs.OS(), s.Config.Dir)
-		if err != nil {
-			return false
-		}
-		state, _ := datadir.Inspect(vfs.OS(), dir)
-		return len(state.Reverts) > 0 && (kind == condition.Reverted || s.Config.AutoReplace)
+		return len(s.inspect().Reverts) > 0 && (kind == condition.Reverted || s.Config.AutoReplace)
+	case kind == condition.Fenced:
+		return s.rejoinsIfFenced
 	case server.IsDiskFull(err), kind == condition.Corrupt, kind == condition.Unusable:
 		return true
 	default:
 		return kind.Replaceable() && s.Config.AutoReplace
 	}
+}
+
+// inspect returns what is readable of the data directory's state.
+func (s *Supervisor) inspect() datadir.State {
+	dir, err := datadir.Find(vfs.OS(), s.Config.Dir)
+	if err != nil {
+		return datadir.State{}
+	}
+	state, _ := datadir.Inspect(vfs.OS(), dir)
+	return state
 }
 
 // await returns when the member can restart. After a full disk, only startup recovery can determine what was written.
