@@ -38,6 +38,7 @@ var procedures = map[string]func(*cluster){
 	"restore-snapshot":  restoreSnapshot,
 	"restore-archive":   restoreArchive,
 	"disaster-recovery": recoverFromQuorumLoss,
+	"takeover":          takeOver,
 	"migrate":           migrateAndRollBack,
 	"upgrade":           upgrade,
 }

@@ -375,6 +375,58 @@ func TestApplyInterrupted(t *testing.T) {
 	}
 }
 
+// TestChosenSurvivorOfATakeover: it serves alone, and lists the other for a promotion.
+func TestChosenSurvivorOfATakeover(t *testing.T) {
+	dir, _ := fixture(t, true)
+	d := openCopy(t, dir)
+	p := planFor(d, "2")
+	p.Reports, p.Voters = append(p.Reports, recovery.Report{Member: 2}), []recovery.ID{1, 2}
+	must(d.Apply(p, func(recovery.ID) error { return nil }))
+	node := must(balsa.Open(t.Context(), balsa.Config{
+		Dir: d.path, FS: writable, ID: 1, Join: 7, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
+	}, kv.New()))
+	defer node.Close()
+	must(node.Read(t.Context(), balsa.Linearizable))
+	if members := node.Status().Members; len(members) != 2 || !members[1].Promoting {
+		t.Errorf("the members are %+v", members)
+	}
+}
+
+// TestRejoinInterrupted is TestApplyInterrupted for a survivor of a takeover that is not the chosen one.
+func TestRejoinInterrupted(t *testing.T) {
+	dir, want := fixture(t, true)
+	d := openCopy(t, dir)
+	p := planFor(d, "2")
+	p.Reports = append(p.Reports, p.Chosen())
+	p.Reports[1].Member, p.Survivor, p.Voters = 2, 2, []recovery.ID{1, 2}
+	original, budget := writable, 0
+	defer func() { writable = original }()
+	writable.FS = crashingFS{original, &budget}
+	apply := func() error {
+		_, err := d.Apply(p, func(recovery.ID) error { return nil })
+		return err
+	}
+	for ; errors.Is(apply(), errCrash); budget = 1 {
+		s := must(datadir.Inspect(original, d.path))
+		isComplete := s.ClusterID == uint64(p.NewCluster) && s.Replacing && s.Origin.Kind == datadir.Recovered
+		if !isComplete && s.Kind != datadir.Fenced && s.Kind != datadir.Recovering {
+			t.Fatalf("after a crash: %+v", s)
+		}
+	}
+	writable = original
+	check(apply())
+	node := must(balsa.Open(t.Context(), balsa.Config{
+		Dir: d.path, FS: original, ID: 1, Join: 7, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
+	}, kv.New()))
+	defer node.Close()
+	if s := node.Status(); s.Cluster != uint64(p.NewCluster) || s.LastIndex != 0 {
+		t.Errorf("the member has the status %+v", s)
+	}
+	if right, _ := salvage(t, openCopy(t, d.join(OldFiles(p))), want); right != 100 {
+		t.Error("the old files are incomplete")
+	}
+}
+
 // TestSalvageAfterAStart: a member without a usable snapshot sets its log aside, and waits for peers that are gone.
 func TestSalvageAfterAStart(t *testing.T) {
 	dir, want := fixture(t, true)

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -116,7 +115,7 @@ func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member r
 		return member, err
 	}
 	switch cluster := recovery.ID(id.ClusterID); {
-	case cluster == p.NewCluster && member != p.Survivor:
+	case cluster == p.NewCluster && member != p.Survivor && !p.Rejoins(member):
 		return member, fmt.Errorf("%s has already joined the new cluster: there is nothing to apply", d.path)
 	case cluster == p.NewCluster:
 		return member, errors.Join(swap.finish(), host.ForgetNewCluster(writable, d.path))
@@ -133,37 +132,40 @@ func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member r
 	switch {
 	case err != nil:
 		return member, err
+	case p.Rejoins(member): // it needs no state of its own
 	case s == nil:
 		return member, p.Apply(writable, d.path)
 	case member != p.Survivor:
 		return member, host.Fence(writable, d.path, uint64(p.NewCluster))
 	}
-	if err := d.build(p, s); err != nil {
+	if err := d.build(p, member, s); err != nil {
 		return member, errors.Join(err, os.RemoveAll(d.join(buildName)))
 	}
 	return member, swap.start()
 }
 
 // build creates the new cluster's directory inside the old one, as a restore does.
-func (d *Dir) build(p *recovery.Plan, s *Salvaged) error {
-	dir, self := d.join(buildName), p.Member(p.Survivor)
+func (d *Dir) build(p *recovery.Plan, member recovery.ID, s *Salvaged) error {
 	former, err := host.ReadFormer(readOnly, d.path)
-	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
+	if err := errors.Join(err, os.RemoveAll(d.join(buildName))); err != nil {
 		return err
 	}
-	if self.Address == "" || transport.CheckAdvertise(self.Address) != nil {
-		self.Address = "localhost:2380" // the member lists its advertised address when it starts
+	survivor := restore.Survivor{
+		Dir: d.join(buildName), ID: raft.NodeID(member), Cluster: uint64(p.NewCluster),
+		Former: append(former, uint64(p.Chosen().Cluster)), Origin: p.Chosen().Origin(),
 	}
-	id := balsa.NodeID(self.ID)
-	config := balsa.Config{Dir: dir, ID: id, Members: []balsa.Member{{ID: id, Address: self.Address}}}
+	if p.Rejoins(member) {
+		return survivor.CreateEmpty()
+	}
+	address := p.Member(member).Address
+	if address == "" || transport.CheckAdvertise(address) != nil {
+		address = "localhost:2380" // the member lists its advertised address when it starts
+	}
 	revision, _ := s.Store.Revision()
-	former = append(former, uint64(p.Chosen().Cluster))
-	from := restore.Survivor{Store: s.Store, Cluster: uint64(p.NewCluster), Former: former, Origin: p.Chosen().Origin()}
-	_, err = restore.FromSurvivor(context.Background(), config, from, restore.Options{
+	return survivor.Create(context.Background(), s.Store, p.Configuration(address), restore.Options{
 		Raise: p.Revision - revision, Memory: true, // the server may start with either store
 		Verifying: func(done, total int64) { d.Progress("writing and verifying the new cluster", done, total) },
 	})
-	return err
 }
 
 // checkNotApplying rejects a directory that has some old and some new files.

@@ -19,6 +19,8 @@ func (p *Plan) Describe() string {
 		action := "fence"
 		if r.Member == p.Survivor {
 			action = "keep"
+		} else if p.Rejoins(r.Member) {
+			action = "rejoin"
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\t%v\n", p.label(r.Member), p.Member(r.Member).Address, action, r)
 	}
@@ -26,6 +28,9 @@ func (p *Plan) Describe() string {
 		fmt.Fprintf(table, "%s\t%s\tremove\tdeclared dead\n", p.label(id), p.Member(id).Address)
 	}
 	table.Flush()
+	if p.IsTakeover() {
+		fmt.Fprintf(&b, "\nThe voters will be %s. Each keeps its settings and its old files.\n", p.VoterNames())
+	}
 	section := func(title string, lines []string) {
 		if len(lines) > 0 {
 			fmt.Fprintf(&b, "\n%s:\n  %s\n", title, strings.Join(lines, "\n  "))
@@ -84,9 +89,10 @@ func (p *Plan) uncertain() (lines []string) {
 		})
 	}
 	for _, g := range p.Chosen().Groups {
-		if g.isQuorum(unknown) {
+		if g.mayHaveCommitted(unknown) {
 			lines = append(lines, fmt.Sprintf("%sThe lost members were a quorum. Any writes that they committed after "+
 				"index %d are lost.", g.prefix(), g.Last.Index))
+			lines = append(lines, p.takeoverRisks()...)
 		}
 		if g.Committed < g.Last.Index {
 			lines = append(lines, fmt.Sprintf("%sEntries %d to %d are kept. The last of them may be writes that were "+

@@ -16,6 +16,7 @@ type Options struct {
 	Dead     []string
 	Survivor string // empty: the one with the newest log
 	Force    bool   // plan even though the survivors are a quorum
+	KeepSite bool   // the other survivors become voters, instead of being fenced
 	Bump     int64  // what is added to a server's revision
 	Nonce    uint64 // random
 }
@@ -29,6 +30,8 @@ type Plan struct {
 	Dead       []ID     `json:"dead,omitempty"`
 	// Foreign are the survivors whose directory is not from the history of the chosen one.
 	Foreign []ID `json:"foreign,omitempty"`
+	// Voters are those of the new cluster after a takeover, including the chosen survivor. Other plans have none.
+	Voters []ID `json:"voters,omitempty"`
 }
 
 // NewPlan chooses the survivor. Its errors say which option or report is missing.
@@ -51,6 +54,11 @@ func NewPlan(reports []Report, o Options) (*Plan, error) {
 		return nil, fmt.Errorf("the survivors are a quorum: start them normally, which loses nothing, and then "+
 			"replace the dead members. %w",
 			remedy.Do(remedy.ForceRecovery, "If they cannot start, add {command}").Err())
+	}
+	if o.KeepSite {
+		if err := p.keepSite(); err != nil {
+			return nil, err
+		}
 	}
 	p.NewCluster = ID(lineage.RecoveredID(uint64(p.Chosen().Cluster), o.Nonce))
 	for _, r := range p.Reports {

@@ -84,6 +84,17 @@ func (g Group) isQuorum(has func(ID) bool) bool {
 	return lineage.IsQuorum(g.configuration(), func(m raft.Member) bool { return has(ID(m.ID)) })
 }
 
+// mayHaveCommitted reports whether some members may have committed entries without the others. Either half of a joint
+// configuration can: the old one after a rollback, and the new one once the change is complete.
+func (g Group) mayHaveCommitted(has func(ID) bool) bool {
+	var before, after Group
+	for _, m := range g.Members {
+		before.Members = append(before.Members, Member{ID: m.ID, Voter: m.OldVoter})
+		after.Members = append(after.Members, Member{ID: m.ID, Voter: m.Voter})
+	}
+	return after.isQuorum(has) || g.configuration().Joint() && before.isQuorum(has)
+}
+
 // agreesWith reports whether a record has no other data directory for r's member.
 func (r Report) agreesWith(chosen lineage.Record) bool {
 	return !r.record().Contradicts(chosen, raft.NodeID(r.Member))

@@ -89,13 +89,18 @@ func Bump(revision, above int64) int64 {
 // build creates a complete data directory in config.Dir, which is temporary.
 func build(ctx context.Context, config balsa.Config, o Options, load source) (Result, error) {
 	j := &job{Options: o, workspace: workspace{ctx: ctx, dir: config.Dir}}
+	return j.run(load, func(s balsa.InitialState) error { return balsa.InitDataDir(config, s) })
+}
+
+// run loads the state, and has initDir create the rest of the data directory.
+func (j *job) run(load source, initDir func(balsa.InitialState) error) (Result, error) {
 	var rejected error
-	err := balsa.InitDataDir(config, balsa.InitialState{Write: j.readBack, Install: func() (bool, error) {
+	err := initDir(balsa.InitialState{Write: j.readBack, Install: func() (bool, error) {
 		rejected = j.fill(load)
 		return j.soleCopy, rejected
 	}})
 	if err != nil {
-		return Result{}, cmp.Or(context.Cause(ctx), rejected, err)
+		return Result{}, cmp.Or(context.Cause(j.ctx), rejected, err)
 	}
 	return j.result, j.identify()
 }

@@ -59,22 +59,6 @@ func (s Snapshot) load(w *workspace) (kv.DurableStore, error) {
 	return w.copy(store.Store, s.Progress)
 }
 
-// Survivor is the state that a recovery keeps.
-type Survivor struct {
-	Store   *kv.Store
-	Cluster uint64   // the new one
-	Former  []uint64 // the IDs of the clusters that it replaces
-	Origin  datadir.Origin
-}
-
-// FromSurvivor creates the data directory of a recovered cluster in config.Dir, which the caller installs.
-func FromSurvivor(ctx context.Context, config balsa.Config, s Survivor, o Options) (Result, error) {
-	return build(ctx, config, o, func(w *workspace) (kv.DurableStore, error) {
-		w.origin, w.cluster, w.previousIDs = s.Origin, s.Cluster, s.Former
-		return w.copy(s.Store, o.Verifying)
-	})
-}
-
 // copy loads a store whose files belong to the source.
 func (w *workspace) copy(from *kv.Store, progress func(done, total int64)) (kv.DurableStore, error) {
 	to, err := w.open()

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -30,6 +29,7 @@ const recoverHelp = `Recover a cluster that has permanently lost its quorum. Sto
   2. On any host:       balsa recover plan n1.json --dead n2,n3
   3. On each survivor:  balsa recover apply plan.json DIR
 
+To take over with a standby site, add --keep-site in step 2.
 Only the last step changes data. See docs/operate/disaster-recovery.md.`
 
 // RecoverCommand returns "balsa recover".
@@ -127,6 +127,7 @@ including learners, must either have one or be listed in --dead.`,
 	fs.StringSliceVar(&o.Dead, "dead", nil, "names or IDs of the members whose data is permanently lost")
 	fs.StringVar(&o.Survivor, "survivor", "", "name or ID of the member to keep (default: the newest log)")
 	fs.BoolVar(&o.Force, "force", false, "make a plan even if the survivors are a quorum")
+	fs.BoolVar(&o.KeepSite, "keep-site", false, "make all survivors voters, which start with unchanged settings")
 	fs.Int64Var(&o.Bump, "bump-revision", backup.RaiseDefault, "amount to add to the revision")
 	out := fs.StringP("out", "o", "plan.json", "file to write the plan to")
 	url := fs.String("backup-url", "", "the servers' archive, which may have lost writes (default: BALSA_BACKUP_URL)")
@@ -146,10 +147,9 @@ including learners, must either have one or be listed in --dead.`,
 		if err := writeRecoveryFile(*out, recovery.File{Plan: p}); err != nil {
 			return err
 		}
-		fmt.Fprintf(a.Stdout, "%v%s\nNothing has changed yet. Copy %s to each survivor, and run in order:\n",
-			p.Describe(), advice, *out)
-		others := slices.DeleteFunc(reports, func(r recovery.Report) bool { return r.Member == p.Survivor })
-		for _, r := range append(others, p.Chosen()) {
+		fmt.Fprintf(a.Stdout, "%v%s%s\nNothing has changed yet. Copy %s to each survivor, and run in order:\n",
+			p.Describe(), keepSiteHint(p), advice, *out)
+		for _, r := range applyOrder(p, reports) {
 			fmt.Fprintf(a.Stdout, "  %s recover apply %s %s%s\n",
 				a.Program, shell.Path(*out), shell.Path(r.Dir), onMember(p, r.Member))
 		}
@@ -183,9 +183,10 @@ func recoverApplyCommand(a *cli.App) *cobra.Command {
 		Use:   "apply PLAN DIR",
 		Short: "Carry out a recovery plan on a survivor",
 		Long: `Turn the chosen survivor's data directory into a new cluster, or fence that of
-any other survivor. The plan is rejected if DIR has changed since its report, or
-if a member of the old cluster is running. If the command is interrupted, run it
-again.`,
+any other survivor. If the plan was made with --keep-site, the others become
+members of the new cluster instead. The plan is rejected if DIR has changed since
+its report, or if a member of the old cluster is running. If the command is
+interrupted, run it again.`,
 		Args: cli.ArgCount(2, 2, "recover apply PLAN DIR [flags]"),
 	}
 	skip := cmd.Flags().Bool("skip-peer-check", false, "do not check that the other members are stopped")
@@ -242,6 +243,7 @@ func checkStopped(ctx context.Context, p *recovery.Plan, self recovery.ID) error
 			case peer.Cluster == old:
 				errs[i] = fmt.Errorf("%s is running at %s: stop it and, if it has data, make a new plan with its "+
 					"report", m.Label(), m.Address)
+			case p.Rejoins(m.ID) && peer.Cluster == uint64(p.NewCluster) && peer.Version == 0: // it awaits the state
 			case relation.Is(lineage.Fenced) && self == p.Survivor:
 				errs[i] = fmt.Errorf("the cluster was already recovered, as cluster %x at %s: join that one",
 					peer.Cluster, m.Address)

@@ -20,6 +20,10 @@ import (
 // backups, so such a command would turn them off.
 func printApplied(a *cli.App, p *recovery.Plan, member recovery.ID, dir string) {
 	self, store := p.Member(p.Survivor), p.Chosen().Store
+	if p.IsTakeover() {
+		printTakeover(a, p, member, dir)
+		return
+	}
 	if member != p.Survivor {
 		fmt.Fprintf(a.Stdout, "%s is fenced: it keeps its data, but no longer starts.\nApply the plan on the other "+
 			"survivors, and last on %s, which prints how to rejoin.\n", dir, self.Label())
@@ -34,18 +38,31 @@ func printApplied(a *cli.App, p *recovery.Plan, member recovery.ID, dir string) 
 	memberDir, _ := datadir.Find(vfs.OS(), dir) // the plan is applied, so the next steps must be printed anyway
 	fmt.Fprintf(a.Stdout, "It has %s at revision %d. Its old files are in %s.\n\n", counted(store.Keys, "key"),
 		p.Revision, filepath.Join(memberDir, offline.OldFiles(p)))
-	urls := shell.Quote(cmp.Or(strings.Join(self.ClientURLs, ","), "CLIENT-URL"))
-	check := "Check the cluster, and take a backup"
-	if store.Auth || strings.Contains(urls, "s://") {
-		check += ", with the TLS flags and --user that its clients need"
-	}
 	fmt.Fprintln(a.Stdout, shell.Steps(
 		"Start "+self.Label()+" as its usual user, and with its usual configuration, which has its settings for TLS "+
 			"and backups.",
 		emptyStep(p),
 		joinStep(a, p, self.ClientURLs),
-		shell.Step(check, a.Program+" doctor --endpoints "+urls,
-			a.Program+" snapshot save recovered.db --endpoints "+urls)))
+		checkStep(a, p)))
+}
+
+func checkStep(a *cli.App, p *recovery.Plan) string {
+	urls := shell.Quote(cmp.Or(strings.Join(p.Member(p.Survivor).ClientURLs, ","), "CLIENT-URL"))
+	check := "Check the cluster, and take a backup"
+	if p.Chosen().Store.Auth || strings.Contains(urls, "s://") {
+		check += ", with the TLS flags and --user that its clients need"
+	}
+	return shell.Step(check, a.Program+" doctor --endpoints "+urls,
+		a.Program+" snapshot save recovered.db --endpoints "+urls)
+}
+
+// applyOrder puts the chosen survivor of a takeover first: if it fails, the others are intact for another plan.
+func applyOrder(p *recovery.Plan, reports []recovery.Report) []recovery.Report {
+	others := slices.DeleteFunc(slices.Clone(reports), func(r recovery.Report) bool { return r.Member == p.Survivor })
+	if p.IsTakeover() {
+		return slices.Insert(others, 0, p.Chosen())
+	}
+	return append(others, p.Chosen())
 }
 
 // onMember returns the comment that says where to run a command. Names alone need not be unique.

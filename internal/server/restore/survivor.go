@@ -1,0 +1,65 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"path/filepath"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// Survivor is a member of a recovered cluster.
+type Survivor struct {
+	Dir     string // temporary: the caller installs it
+	ID      raft.NodeID
+	Cluster uint64   // the new one
+	Former  []uint64 // the IDs of the clusters that it replaces
+	Origin  datadir.Origin
+}
+
+// Create creates the data directory of the survivor whose state is kept.
+func (s Survivor) Create(ctx context.Context, state *kv.Store, members raft.Configuration, o Options) error {
+	j := &job{Options: o, workspace: workspace{ctx: ctx, dir: s.Dir}}
+	load := func(w *workspace) (kv.DurableStore, error) {
+		w.origin, w.cluster, w.previousIDs = s.Origin, s.Cluster, s.Former
+		return w.copy(state, o.Verifying)
+	}
+	_, err := j.run(load, func(initial balsa.InitialState) error {
+		// balsa.InitDataDir cannot list a learner that awaits its promotion.
+		_, err := host.Begin(vfs.OS(), s.Dir, host.Beginning{
+			Group: node.SoleGroup, ID: s.ID, ClusterID: balsa.Config{Members: []balsa.Member{{ID: s.ID}}}.Cluster(),
+			Members: members, State: initial.Write, Install: initial.Install,
+			Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
+		})
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	// Raft rejects initial members that await a promotion. It finds those in the snapshot.
+	self, _ := members.Member(s.ID)
+	return datadir.WriteFounders(vfs.OS(), s.Dir, raft.Configuration{Members: []raft.Member{self}})
+}
+
+// CreateEmpty creates the data directory of a survivor that gets the state from its leader.
+func (s Survivor) CreateEmpty() error {
+	fsys := vfs.OS()
+	if err := fsys.MkdirAll(s.Dir); err != nil {
+		return err
+	}
+	manifest := datadir.Manifest{
+		Identity: datadir.Identity{ClusterID: s.Cluster, Member: s.ID, Incarnation: rand.Uint64() | 1},
+		// Without them, a --join that names the old cluster would stop the start.
+		Former: s.Former[max(0, len(s.Former)-datadir.FormerMax):],
+	}
+	// Without the marker, survivors that are configured as initial members could bootstrap an empty cluster.
+	err := datadir.SetMarker(fsys, filepath.Join(s.Dir, datadir.ReplacingName), true)
+	return errors.Join(err, s.Origin.Write(fsys, s.Dir, s.Cluster), manifest.Write(fsys, s.Dir))
+}
