@@ -173,6 +173,12 @@ func TestStuckSwitchover(t *testing.T) {
 				t.Errorf("the cancellation took %v", took)
 			}
 		},
+		"the leader cancels nothing": func(t *testing.T, main, standby site) {
+			main[0].node.change.Store(new(func(context.Context, balsa.Change) error { return context.Canceled }))
+			result, resume := startStuckSwitchover(t, main[1], standby)
+			defer resume()
+			expectText(t, <-result, "was canceled")
+		},
 		"another change arrives": func(t *testing.T, main, standby site) {
 			result, resume := startStuckSwitchover(t, main[1], standby)
 			defer resume()
@@ -230,6 +236,19 @@ func testSwitchoverRejected(t *testing.T) {
 
 	c.mustCall("MemberAdd", fmt.Sprintf(`peerURLs: "http://%s"`, freeAddress(t)), "token", root)
 	expectText(t, s.setVoters(t, site{old}, "token", root), "another membership change is pending")
+}
+
+func TestSwitchoverAtDegradedMember(t *testing.T) { simulate(t, testSwitchoverAtDegradedMember) }
+
+func testSwitchoverAtDegradedMember(t *testing.T) {
+	one := startInitialMember(t, nil)
+	two, three, standby := one.join(t, false), one.join(t, false), one.joinReplica(t)
+	time.Sleep(5 * time.Second)
+	three.stallWALSyncs(t)
+	caller{t, one.conn}.mustCall("Put", `key: "k"`)
+	eventually(t, "forwarding", func() bool { return three.Routing.Route() != nil })
+	expectText(t, three.setVoters(t, site{one, two, standby}), "header")
+	expectRoles(t, site{one, two, standby}, site{three})
 }
 
 func TestFullReplicaRaisesNoAlarm(t *testing.T) { simulate(t, testFullReplicaRaisesNoAlarm) }

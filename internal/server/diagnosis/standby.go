@@ -143,10 +143,10 @@ func (c *cluster) backupRisk(m *member) string {
 		return "has no --backup-url, so backups would stop"
 	case b.Error != "":
 		return sprintf("cannot use the backup archive (%s)", trim(b.Error))
-	case b.Checking:
-		return "has not completed its test of the backup archive yet"
 	case voters.History != "" && b.History != voters.History:
 		return "does not see the voters' backups at its --backup-url"
+	case b.Checking && m != c.leader: // the leader writes already, and checks something else
+		return "has not completed its test of the backup archive yet"
 	}
 	return ""
 }

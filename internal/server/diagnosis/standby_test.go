@@ -53,7 +53,7 @@ func TestCheckVoters(t *testing.T) {
 		{"", "no --backup-url", func(r *Report) { r.Backup = nil }},
 		{"", "denied", func(r *Report) { r.Backup.Error = "denied" }},
 		{"", "not completed", func(r *Report) { r.Backup.Checking = true }},
-		{"", "does not see", func(r *Report) { r.Backup.History = "" }},
+		{"", "does not see", func(r *Report) { r.Backup = &Backup{Checking: true} }},
 	} {
 		matches := func(got []string, want string) bool {
 			return len(got) == min(len(want), 1) && strings.Contains(first(got), want)
