@@ -86,12 +86,17 @@ func (s *testServer) loadUntil(ctx context.Context, t *testing.T, clients *sync.
 		r, err := pb.NewClusterClient(s.conn).MemberList(ctx, &pb.MemberListRequest{})
 		return fmt.Sprint(len(r.GetMembers()), err), len(r.GetMembers()) == 6
 	})
-	for i := range 2 {
-		repeat("readyz", time.Duration(i)*pause, func() (any, bool) {
-			got := s.readiness(t)
-			return got, strings.HasPrefix(got, "200")
-		})
+	probe := func() (any, bool) {
+		got := s.readiness(t)
+		return got, strings.HasPrefix(got, "200")
 	}
+	repeat("readyz", pause, probe)
+	repeat("readyz between two leaders", pause/4, func() (any, bool) { // the other probe is waiting at that time
+		if s.node.Status().Leader != 0 {
+			return nil, true
+		}
+		return probe()
+	})
 	next := int64(2)
 	watch, err := pb.NewWatchClient(s.conn).Watch(ctx)
 	if err != nil {
@@ -121,6 +126,7 @@ func testSwitchoverUnderLoad(t *testing.T) {
 	defer clients.Wait()
 	defer stop()
 	for _, m := range slices.Concat(main, standby) {
+		m.Member.Metrics.ObserveTransfer(0) // as if an election had started this term
 		m.loadUntil(ctx, t, &clients)
 	}
 	at := standby[0]
