@@ -126,7 +126,6 @@ func testSwitchoverUnderLoad(t *testing.T) {
 	defer clients.Wait()
 	defer stop()
 	for _, m := range slices.Concat(main, standby) {
-		m.Member.Metrics.ObserveTransfer(0) // as if an election had started this term
 		m.loadUntil(ctx, t, &clients)
 	}
 	at := standby[0]

@@ -42,9 +42,8 @@ func warnIfServing(a *cli.App, m *pb.Member, reports []*diagnosis.Report) {
 
 // isReportedReplica reports whether a running member lists m as a replica.
 func isReportedReplica(m *pb.Member, reports []*diagnosis.Report) bool {
-	return slices.ContainsFunc(reports, func(r *diagnosis.Report) bool {
-		return slices.ContainsFunc(r.Members, func(o diagnosis.Member) bool { return uint64(o.ID) == m.ID && o.Replica })
-	})
+	isIt := func(o diagnosis.Member) bool { return uint64(o.ID) == m.ID && o.Replica }
+	return slices.ContainsFunc(reports, func(r *diagnosis.Report) bool { return slices.ContainsFunc(r.Members, isIt) })
 }
 
 // printStart prints how to start a new member. It prints a whole command only if that is known to lack no setting for
