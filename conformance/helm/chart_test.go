@@ -28,6 +28,14 @@ func TestLint(t *testing.T) {
 		"auth.users.app.roles={absent}":         "define it under auth.roles",
 		"tls.enabled=false,tls.clientAuth=true": "needs TLS",
 
+		"readReplicas=2":              "readReplicas",
+		"readReplicas.count=11":       "readReplicas/count",
+		"readReplicas.service.type=x": "readReplicas/service/type",
+		"settings.replica=true":       "remove it",
+
+		"readReplicas.count=1,backup.url=s3://b,backup.autoRestore=true":   "turn it off",
+		"readReplicas.count=1,fullnameOverride=" + strings.Repeat("a", 45): "at most 44",
+
 		"backup.url=gs://bucket":     "backup/url",
 		"backup.url=file:///backup":  "set both or neither",
 		"backup.autoRestore=true":    "set backup.url",
@@ -71,7 +79,7 @@ auth:
 	await(t, "a write", func() error { return app.put(token, "/old") })
 	app.wantRejected(t, token, "/new", "permission denied")
 	app.wantRejected(t, "", "/app/anonymous", "user name is empty")
-	checkPodCertificate(t, k)
+	checkPodCertificate(t, k, 2, "balsa-2.balsa-peers")
 	app.write(t, token)
 	app.verify(k, 3)
 
@@ -115,13 +123,12 @@ auth:
 }
 
 // checkPodCertificate verifies a pod's host name, which the processes never use.
-func checkPodCertificate(t *testing.T, k *kubelet) {
+func checkPodCertificate(t *testing.T, k *kubelet, i int, host string) {
 	ca, err := k.configMap("balsa-ca")
 	check(t, err)
-	config := &tls.Config{RootCAs: x509.NewCertPool(),
-		ServerName: "balsa-2.balsa-peers." + k.namespace + ".svc.cluster.local"}
+	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: host + "." + k.namespace + ".svc.cluster.local"}
 	config.RootCAs.AppendCertsFromPEM([]byte(ca["ca.crt"]))
-	conn, err := tls.Dial("tcp", k.podIP(2)+":24379", config)
+	conn, err := tls.Dial("tcp", k.podIP(i)+":24379", config)
 	check(t, err)
 	conn.Close()
 }

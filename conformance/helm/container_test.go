@@ -109,13 +109,13 @@ func (k *kubelet) process(ctx context.Context, p *pod, c container, argv []strin
 	return cmd, nil
 }
 
-var podHost = regexp.MustCompile(`balsa-(\d)\.balsa-peers(?:\.([a-z]+)\.svc(?:\.cluster\.local)?)?`)
+var podHost = regexp.MustCompile(`(balsa(?:-replica)?)-(\d)\.([a-z-]+)-peers(?:\.([a-z]+)\.svc(?:\.cluster\.local)?)?`)
 
 // resolve replaces host names and ports with local ones.
 func (k *kubelet) resolve(p *pod, text string) string {
 	text = podHost.ReplaceAllStringFunc(text, func(host string) string {
-		if m := podHost.FindStringSubmatch(host); m[2] == "" || m[2] == k.namespace {
-			return k.podIP(int(m[1][0] - '0'))
+		if m := podHost.FindStringSubmatch(host); m[1] == m[3] && (m[4] == "" || m[4] == k.namespace) {
+			return k.podIP(podNumber(m[1] + "-" + m[2]))
 		}
 		return host
 	})

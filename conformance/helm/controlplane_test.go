@@ -29,27 +29,30 @@ type controlPlane struct {
 	hasControllers bool
 }
 
-func startControlPlane(t *testing.T) *controlPlane {
+func startControlPlane(t *testing.T) *controlPlane { return startControlPlaneOn(t, startStaticPod) }
+
+// storage starts Balsa, and returns the flags with which kube-apiserver connects to it.
+type storage func(t *testing.T, subnet, pki string) (flags []string)
+
+func startControlPlaneOn(t *testing.T, start storage) *controlPlane {
 	subnet, pki := reserveSubnet(t), t.TempDir()
 	node := subnet + "1"
 	mustTool(t, nil, "kubeadm", "init", "phase", "certs", "all", "--config", kubeadmConfig(t,
 		fmt.Sprintf("certificatesDir: %s\nencryptionAlgorithm: ECDSA-P256\napiServer: {certSANs: [%s]}", pki, node),
 		fmt.Sprintf("serverCertSANs: [%s]", node)))
-	startStaticPod(t, subnet, pki)
+	flags := start(t, subnet, pki)
 
 	ca, err := os.ReadFile(pki + "/ca.crt")
 	check(t, err)
 	c := &controlPlane{url: "https://" + node + ":24443", token: rand.Text(), client: httpsClient(ca, "")}
-	background(t, filepath.Join(tools, "kube-apiserver"),
-		"--etcd-servers=https://"+node+":24379", "--etcd-cafile="+pki+"/etcd/ca.crt",
-		"--etcd-certfile="+pki+"/apiserver-etcd-client.crt", "--etcd-keyfile="+pki+"/apiserver-etcd-client.key",
+	background(t, filepath.Join(tools, "kube-apiserver"), append(flags,
 		"--bind-address="+node, "--advertise-address="+node, "--secure-port=24443", "--endpoint-reconciler-type=none",
 		"--tls-cert-file="+pki+"/apiserver.crt", "--tls-private-key-file="+pki+"/apiserver.key",
 		"--service-account-key-file="+pki+"/sa.pub", "--service-account-signing-key-file="+pki+"/sa.key",
 		"--service-account-issuer="+c.url, "--service-cluster-ip-range="+subnet+"128/26",
 		"--token-auth-file="+writeFile(t, "tokens", c.token+",admin,admin,system:masters\n"),
 		// No controller creates service accounts, or removes the finalizers of volumes.
-		"--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection")
+		"--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection")...)
 	c.env = []string{"KUBECONFIG=" + writeFile(t, "kubeconfig", fmt.Sprintf(`{apiVersion: v1, kind: Config,
 clusters: [{name: c, cluster: {server: %q, certificate-authority: %q}}], users: [{name: u, user: {token: %q}}],
 contexts: [{name: c, context: {cluster: c, user: u}}], current-context: c}`, c.url, pki+"/ca.crt", c.token))}
@@ -58,7 +61,7 @@ contexts: [{name: c, context: {cluster: c, user: u}}], current-context: c}`, c.u
 }
 
 // startStaticPod runs the command of deploy/kubeadm/etcd.yaml, and waits for its probes.
-func startStaticPod(t *testing.T, subnet, pki string) {
+func startStaticPod(t *testing.T, subnet, pki string) []string {
 	var pod struct{ Spec podSpec }
 	check(t, json.Unmarshal([]byte(mustTool(t, nil, "kubectl", "label", "--local", "-o", "json", "-f",
 		kubeadmDir+"/etcd.yaml", "converted=json")), &pod))
@@ -74,6 +77,8 @@ func startStaticPod(t *testing.T, subnet, pki string) {
 		return errors.Join(c.probe(c.StartupProbe, subnet+"2"), c.probe(c.LivenessProbe, subnet+"2"),
 			c.probe(c.ReadinessProbe, subnet+"2"))
 	})
+	return []string{"--etcd-servers=https://" + subnet + "1:24379", "--etcd-cafile=" + pki + "/etcd/ca.crt",
+		"--etcd-certfile=" + pki + "/apiserver-etcd-client.crt", "--etcd-keyfile=" + pki + "/apiserver-etcd-client.key"}
 }
 
 // background runs a program until the test ends.

@@ -19,23 +19,27 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
-const replicasMax = 9
+// Pods are numbered: first the voters, then the read replicas. Those need Kubernetes' own controllers.
+const (
+	firstReplica = 9
+	podsMax      = firstReplica + 10
+)
 
 // kubelet runs the StatefulSet, the Jobs and the client Service of the release "balsa" in one namespace.
 type kubelet struct {
 	t                      *testing.T
 	api                    *controlPlane
 	namespace, subnet, dir string
-	logs                   [replicasMax]proctest.Buffer
+	logs                   [podsMax]proctest.Buffer
 	hookLog                proctest.Buffer
-	ready                  [replicasMax]atomic.Bool
+	ready                  [podsMax]atomic.Bool
 	running                sync.WaitGroup
 	jobs                   map[string]bool // by UID; those that were started
 	status                 string          // the last status that was reported for the StatefulSet
 
 	mu   sync.Mutex
-	pods [replicasMax]*pod
-	held [replicasMax]bool // these pods are not scheduled
+	pods [podsMax]*pod
+	held [podsMax]bool // these pods are not scheduled
 }
 
 type pod struct {
@@ -66,7 +70,7 @@ func startKubelet(t *testing.T, api *controlPlane, namespace string) *kubelet {
 	check(t, api.call("POST", "/api/v1/namespaces", object{"metadata": object{"name": namespace,
 		"labels": object{"pod-security.kubernetes.io/enforce": "restricted"}}}, nil))
 	showOnFailure(t, "hooks", &k.hookLog)
-	for i := range 5 {
+	for _, i := range usedPods {
 		showOnFailure(t, podName(i), &k.logs[i])
 	}
 	service, err := net.Listen("tcp", k.serviceIP()+":24379")
@@ -88,8 +92,25 @@ func startKubelet(t *testing.T, api *controlPlane, namespace string) *kubelet {
 	return k
 }
 
-func podName(i int) string                  { return fmt.Sprintf("balsa-%d", i) }
-func (k *kubelet) podIP(i int) string       { return fmt.Sprintf("%s1%d", k.subnet, i) }
+// usedPods are those that any test starts.
+var usedPods = []int{0, 1, 2, 3, 4, firstReplica, firstReplica + 1}
+
+func podName(i int) string {
+	if i >= firstReplica {
+		return fmt.Sprintf("balsa-replica-%d", i-firstReplica)
+	}
+	return fmt.Sprintf("balsa-%d", i)
+}
+
+func podNumber(name string) int {
+	ordinal := int(name[len(name)-1] - '0')
+	if strings.HasPrefix(name, "balsa-replica-") {
+		return firstReplica + ordinal
+	}
+	return ordinal
+}
+
+func (k *kubelet) podIP(i int) string       { return fmt.Sprint(k.subnet, 10+i) }
 func (k *kubelet) serviceIP() string        { return k.subnet + "100" }
 func (k *kubelet) serviceHost() string      { return "balsa." + k.namespace + ".svc.cluster.local" }
 func (k *kubelet) volume(pod string) string { return filepath.Join(k.dir, pod) }
@@ -107,7 +128,7 @@ func (k *kubelet) proxy(l net.Listener) {
 		}
 		go func() {
 			defer client.Close()
-			for _, i := range rand.Perm(replicasMax) {
+			for _, i := range rand.Perm(firstReplica) {
 				if !k.ready[i].Load() {
 					continue
 				}

@@ -36,7 +36,7 @@ func (k *kubelet) syncPods() error {
 
 func (k *kubelet) syncPod(o podObject) error {
 	name, isDeleted := o.Metadata.Name, o.Metadata.DeletionTimestamp != ""
-	i, path := int(name[len(name)-1]-'0'), k.path("/api/v1", "pods/"+name)
+	i, path := podNumber(name), k.path("/api/v1", "pods/"+name)
 	switch p := k.pods[i]; {
 	case isDeleted && (p == nil || p.exited.Load()):
 		k.deletePod(i)

@@ -39,7 +39,7 @@ func (k *kubelet) kubectl(args ...string) string {
 // addresses are the IP addresses that stand for the Service and the first pods.
 func (k *kubelet) addresses() string {
 	all := []string{k.serviceIP()}
-	for i := range 5 {
+	for _, i := range usedPods {
 		all = append(all, k.podIP(i))
 	}
 	return strings.Join(all, ",")
@@ -75,6 +75,11 @@ func (k *kubelet) mustExec(i int, args ...string) (out string) {
 // wantVoters checks that the members are the first n pods, and that all of them vote.
 func (k *kubelet) wantVoters(n int) {
 	k.t.Helper()
+	k.wantMembers(n, 0)
+}
+
+func (k *kubelet) wantMembers(voters, replicas int) {
+	k.t.Helper()
 	var list struct {
 		Members []struct {
 			PeerURLs  []string
@@ -86,8 +91,11 @@ func (k *kubelet) wantVoters(n int) {
 	for _, m := range list.Members {
 		got = append(got, fmt.Sprint(m.PeerURLs, m.IsLearner))
 	}
-	for i := range n {
+	for i := range voters {
 		want = append(want, fmt.Sprintf("[https://%s:24380] false", k.podIP(i)))
+	}
+	for i := range replicas {
+		want = append(want, fmt.Sprintf("[https://%s:24380] true", k.podIP(firstReplica+i)))
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {
 		k.t.Fatalf("the members are %q, want %q", got, want)

@@ -8,8 +8,26 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# The number of members, from 1 to 9. Change it with "helm upgrade", not with "kubectl scale".
+# The number of voters, from 1 to 9. Change it with "helm upgrade", not with "kubectl scale".
 replicas: 3
+
+# Further members, which serve clients behind the Service NAME-replica, and do not vote.
+readReplicas:
+  # From 0 to 10. Change it with "helm upgrade", too.
+  count: 0
+  # If empty, those of the voters apply.
+  resources: {}
+  persistence: {}
+  # These are like the voters' values below, and inherit nothing from them.
+  service:
+    type: ClusterIP
+    annotations: {}
+  podAntiAffinity: preferred
+  nodeAffinity: {}
+  nodeSelector: {}
+  tolerations: []
+  topologySpreadConstraints: []
+  priorityClassName: ""
 
 # The name of the StatefulSet and the client Service. The default is the release name, with "-balsa" unless it has that.
 fullnameOverride: ""
@@ -81,7 +99,7 @@ service:
 # How long the member of a deleted pod keeps running while the quorum depends on it. The default is a week.
 shutdownQuorumWaitSeconds: 604800
 
-# Lets a drain evict one pod at a time, or none with fewer than three replicas.
+# Lets a drain evict one voter at a time, or none if there are fewer than three.
 podDisruptionBudget:
   enabled: true
 

@@ -4,6 +4,20 @@
 {{- .Values.fullnameOverride | default $name | trunc 50 | trimSuffix "-" -}}
 {{- end -}}
 
+{{/* The number of read replicas. After "helm upgrade --reuse-values" from an earlier chart, the value is missing. */}}
+{{- define "balsa.readReplicas" -}}
+{{ (.Values.readReplicas).count | int }}
+{{- end -}}
+
+{{/* The suffix of the StatefulSet and its Services. Only the context of the read replicas has isReplica. */}}
+{{- define "balsa.suffix" -}}
+{{ if .isReplica }}-replica{{ end }}
+{{- end -}}
+
+{{- define "balsa.component" -}}
+app.kubernetes.io/component: {{ if .isReplica }}replica{{ else }}member{{ end }}
+{{- end -}}
+
 {{- define "balsa.release" -}}
 app.kubernetes.io/name: balsa
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
@@ -18,13 +32,23 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{/* Without the component, the Services and the disruption budget would also select the pods of hooks. */}}
 {{- define "balsa.members" -}}
 {{ include "balsa.release" . }}
-app.kubernetes.io/component: member
+{{ include "balsa.component" . }}
+{{- end -}}
+
+{{/* A label selector for the voters and the read replicas. */}}
+{{- define "balsa.allMembers" -}}
+{{- if include "balsa.readReplicas" . | int -}}
+matchLabels: {{- include "balsa.release" . | nindent 2 }}
+matchExpressions: [{key: app.kubernetes.io/component, operator: In, values: [member, replica]}]
+{{- else -}}
+matchLabels: {{- include "balsa.members" . | nindent 2 }}
+{{- end -}}
 {{- end -}}
 
 {{/* The metadata of an object. The arguments are the root context and the suffix of the name. */}}
 {{- define "balsa.metadata" -}}
 {{- $ := first . -}}
-name: {{ include "balsa.name" $ }}{{ last . }}
+name: {{ include "balsa.name" $ }}{{ include "balsa.suffix" $ }}{{ last . }}
 namespace: {{ $.Release.Namespace | quote }}
 labels: {{- include "balsa.labels" $ | nindent 2 }}
 {{- end -}}
@@ -34,7 +58,7 @@ labels: {{- include "balsa.labels" $ | nindent 2 }}
 {{- end -}}
 
 {{- define "balsa.peerDomain" -}}
-{{ include "balsa.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "balsa.name" . }}{{ include "balsa.suffix" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end -}}
 
 {{/* The URL of a pod. The arguments are the root context, the pod's name and the port. */}}
@@ -48,7 +72,7 @@ labels: {{- include "balsa.labels" $ | nindent 2 }}
 {{- .Values.clusterDomain }}:2379
 {{- end -}}
 
-{{/* The client URLs of all members. */}}
+{{/* The client URLs of all voters. */}}
 {{- define "balsa.endpoints" -}}
 {{- range $i := until (int .Values.replicas) -}}
 {{ if $i }},{{ end }}{{ include "balsa.podURL" (list $ (printf "%s-%d" (include "balsa.name" $) $i) 2379) }}

@@ -1,7 +1,8 @@
 {{/* What the chart reads from the Kubernetes cluster. With "helm template" it finds nothing. */}}
 
-{{/* The highest value of replicas, as in values.schema.json. */}}
+{{/* The highest values of replicas and readReplicas.count, as in values.schema.json. */}}
 {{- define "balsa.replicasMax" -}}9{{- end -}}
+{{- define "balsa.readReplicasMax" -}}10{{- end -}}
 
 {{/* The annotations of the installed ConfigMap NAME-cluster, as JSON. */}}
 {{- define "balsa.installed" -}}
@@ -12,9 +13,11 @@
 {{/* "true" if a new installation finds none of the volumes of an earlier one. */}}
 {{- define "balsa.fresh" -}}
 {{- $fresh := .Release.IsInstall -}}
-{{- range $i := until (int (include "balsa.replicasMax" .)) -}}
-{{- $claim := printf "data-%s-%d" (include "balsa.name" $) $i -}}
+{{- range $suffix, $max := dict "" "balsa.replicasMax" "-replica" "balsa.readReplicasMax" -}}
+{{- range $i := until (int (include $max $)) -}}
+{{- $claim := printf "data-%s%s-%d" (include "balsa.name" $) $suffix $i -}}
 {{- if and $fresh (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim) }}{{ $fresh = false }}{{ end -}}
+{{- end -}}
 {{- end -}}
 {{- if $fresh }}true{{ end -}}
 {{- end -}}

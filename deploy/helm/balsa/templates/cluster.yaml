@@ -32,6 +32,9 @@ metadata: {{- include "balsa.metadata" (list . "-cluster") | nindent 2 }}
   annotations:
     balsa/url: {{ $url }}
     balsa/replicas: {{ quote $replicas }}
+    {{- with include "balsa.readReplicas" . | int }}
+    balsa/read-replicas: {{ quote . }}
+    {{- end }}
     balsa/bootstrapped: {{ $bootstrapped | default "false" | quote }}
 data:
   {{- if $bootstrapped }}

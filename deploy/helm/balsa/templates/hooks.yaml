@@ -53,7 +53,12 @@ spec:
 
 {{- $name := include "balsa.name" . }}
 {{- $replicas := int .Values.replicas }}
-{{- $before := get (include "balsa.installed" . | fromJson) "balsa/replicas" | default $replicas | int }}
+{{- $installed := include "balsa.installed" . | fromJson }}
+{{- $before := get $installed "balsa/replicas" | default $replicas | int }}
+{{- $readReplicas := include "balsa.readReplicas" . | int }}
+{{- $readReplicasBefore := get $installed "balsa/read-replicas" | int }}
+{{- $scalesDown := or (gt $before $replicas) (gt $readReplicasBefore $readReplicas) }}
+{{- $resumes := and .Release.IsInstall (not (include "balsa.fresh" .)) }}
 
 {{- /*
 Members leave before their pods are deleted, or going from 3 to 1 would lose the quorum. The second run catches a pod
@@ -62,18 +67,24 @@ rollback cannot skip it: its hooks were rendered before the number of members wa
 one that ran after Helm had given up would remove members whose pods stay.
 */}}
 {{- $remove := list "members" "remove" "--if-exists" }}
+{{- if or $readReplicas $readReplicasBefore $resumes }}
+{{- $context := dict "isReplica" true "Values" .Values "Release" .Release }}
+{{- range $i := untilStep $readReplicas (int (include "balsa.readReplicasMax" .)) 1 }}
+{{- $remove = append $remove (include "balsa.podURL" (list $context (printf "%s-replica-%d" $name $i) 2380)) }}
+{{- end }}
+{{- end }}
 {{- range $i := untilStep (int (sub (include "balsa.replicasMax" .) 1)) (int (sub $replicas 1)) -1 }}
 {{- $remove = append $remove (include "balsa.podURL" (list $ (printf "%s-%d" $name $i) 2380)) }}
 {{- end }}
 {{- if gt (len $remove) 3 }}
 {{- $events := "pre-rollback,post-rollback" }}
-{{- if gt $before $replicas }}{{ $events = printf "pre-upgrade,post-upgrade,%s" $events }}{{ end }}
+{{- if $scalesDown }}{{ $events = printf "pre-upgrade,post-upgrade,%s" $events }}{{ end }}
 {{- /* An installation on old volumes may have fewer replicas than their cluster has members. */}}
-{{- if and .Release.IsInstall (not (include "balsa.fresh" .)) }}
+{{- if $resumes }}
 {{- $events = printf "post-install,%s" $events }}
 {{- end }}
 {{- /* The Secret does not exist yet if the same upgrade enables authentication. */}}
-{{- if and (gt $before $replicas) .Values.auth.enabled }}
+{{- if and $scalesDown .Values.auth.enabled }}
 {{- if not (lookup "v1" "Secret" .Release.Namespace (include "balsa.authSecret" .)) }}
 {{- fail "the Secret with root's password does not exist yet: enable auth and scale down in separate upgrades" }}
 {{- end }}

@@ -3,14 +3,12 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {{- include "balsa.metadata" (list . "") | nindent 2 }}
 spec:
-  podSelector:
-    matchLabels: {{- include "balsa.members" . | nindent 6 }}
+  podSelector: {{- include "balsa.allMembers" . | nindent 4 }}
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 2380}]
       from:
-        - podSelector:
-            matchLabels: {{- include "balsa.members" . | nindent 14 }}
+        - podSelector: {{- include "balsa.allMembers" . | nindent 12 }}
     - ports: [{port: 2379}]
       from:
         # Hooks and joining members are clients too.

@@ -7,8 +7,7 @@ metadata: {{- include "balsa.metadata" (list . "") | nindent 2 }}
     {{- end }}
 spec:
   # This selects the headless Service, which also lists the members that are not ready.
-  selector:
-    matchLabels: {{- include "balsa.members" . | nindent 6 }}
+  selector: {{- include "balsa.allMembers" . | nindent 4 }}
   endpoints:
     - port: metrics
       path: /metrics

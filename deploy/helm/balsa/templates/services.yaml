@@ -1,3 +1,6 @@
+{{- include "balsa.services" . }}
+
+{{- define "balsa.services" -}}
 # Clients use this Service. It routes to any member that is ready.
 apiVersion: v1
 kind: Service
@@ -15,7 +18,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata: {{- include "balsa.metadata" (list . "-peers") | nindent 2 }}
-    app.kubernetes.io/component: member
+    {{ include "balsa.component" . }}
 spec:
   clusterIP: None
   # Members need these names to find each other, and are ready only after that.
@@ -25,3 +28,4 @@ spec:
     - {name: client, port: 2379, targetPort: client}
     - {name: peer, port: 2380, targetPort: peer}
     - {name: metrics, port: 2381, targetPort: metrics}
+{{- end }}

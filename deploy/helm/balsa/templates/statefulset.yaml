@@ -1,3 +1,6 @@
+{{- include "balsa.statefulSet" . }}
+
+{{- define "balsa.statefulSet" -}}
 {{- $name := include "balsa.name" . -}}
 {{- /* After "helm upgrade --reuse-values" from an earlier chart, .Values.backup does not exist. */ -}}
 {{- $backup := dict -}}
@@ -15,7 +18,7 @@ kind: StatefulSet
 metadata: {{- include "balsa.metadata" (list . "") | nindent 2 }}
 spec:
   replicas: {{ .Values.replicas }}
-  serviceName: {{ $name }}-peers
+  serviceName: {{ $name }}{{ include "balsa.suffix" . }}-peers
   # A member is ready only with a quorum. If pods were started one after another, the first would wait forever.
   podManagementPolicy: Parallel
   selector:
@@ -73,6 +76,10 @@ spec:
             - --name=$(POD_NAME)
             - --data-dir=/var/lib/balsa/data
             - --auto-replace
+            {{- if .isReplica }}
+            - --replica
+            - --join={{ include "balsa.serviceURL" . }}
+            {{- end }}
             - --listen-client-urls={{ include "balsa.scheme" . }}://0.0.0.0:2379
             - --listen-peer-urls={{ include "balsa.scheme" . }}://0.0.0.0:2380
             - --listen-metrics-urls=http://0.0.0.0:2381
@@ -96,8 +103,9 @@ spec:
             {{- end }}
             {{- end }}
             {{- with $backup }}{{ include "balsa.backupArgs" . | indent 12 }}{{ end }}
+            {{- $reserved := "^(name|data-dir|join|replica|force-new-cluster|initial-(adv|cluster).*|listen-.*)$" }}
             {{- range $setting, $value := .Values.settings }}
-            {{- if regexMatch "^(name|data-dir|join|force-new-cluster|initial-(adv|cluster).*|listen-.*)$" $setting }}
+            {{- if regexMatch $reserved $setting }}
             {{- fail (printf "settings.%s would conflict with the chart's own settings: remove it" $setting) }}
             {{- end }}
             {{- if regexMatch "^backup-(url|interval|retention|recipients|identity-file|auto-restore)$" $setting }}
@@ -111,8 +119,10 @@ spec:
             {{- with $backup.credentialsSecret }}
             - secretRef: {name: {{ quote . }}}
             {{- end }}
+            {{- if not .isReplica }}
             - configMapRef: {name: {{ $name }}-cluster}
             - configMapRef: {name: {{ $name }}-joined, optional: true}
+            {{- end }}
             {{- if $backup.autoRestore }}
             - configMapRef: {name: {{ $name }}-restore, optional: true}
             {{- end }}
@@ -174,3 +184,4 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ quote .Values.persistence.size }}}
+{{- end }}

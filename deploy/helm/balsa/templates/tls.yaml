@@ -33,10 +33,14 @@ data:
 
 {{- $names := list "localhost" }}
 {{- $namespace := .Release.Namespace }}
-{{- range $host := list $name (printf "%s-peers" $name) (printf "*.%s-peers" $name) }}
+{{- $sets := list $name }}
+{{- if include "balsa.readReplicas" . | int }}{{ $sets = append $sets (printf "%s-replica" $name) }}{{ end }}
+{{- range $set := $sets }}
+{{- range $host := list $set (printf "%s-peers" $set) (printf "*.%s-peers" $set) }}
 {{- $svc := printf "%s.%s.svc" $host $namespace }}
 {{- $names = concat $names (list $host (printf "%s.%s" $host $namespace) $svc) }}
 {{- $names = append $names (printf "%s.%s" $svc $.Values.clusterDomain) }}
+{{- end }}
 {{- end }}
 {{- $names = concat $names .Values.tls.extraDNSNames }}
 {{- $ips := prepend .Values.tls.extraIPs "127.0.0.1" }}
