@@ -77,6 +77,10 @@ func (c *dynamicCluster) leaderAndFollower(t *testing.T, clients map[int]*client
 // during runs do repeatedly from several goroutines while faults are injected, and then once more.
 func (c *dynamicCluster) during(t *testing.T, callers int, do func(caller int)) {
 	t.Helper()
+	repeatDuring(func() { c.disturb(t) }, callers, do)
+}
+
+func repeatDuring(faults func(), callers int, do func(caller int)) {
 	var all sync.WaitGroup
 	over := make(chan struct{})
 	for n := range callers {
@@ -91,7 +95,7 @@ func (c *dynamicCluster) during(t *testing.T, callers int, do func(caller int)) 
 			}
 		})
 	}
-	c.disturb(t)
-	close(over)
-	all.Wait()
+	defer all.Wait()
+	defer close(over)
+	faults()
 }

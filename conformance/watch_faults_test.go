@@ -22,7 +22,12 @@ func TestWatchesUnderFaults(t *testing.T) {
 	t.Parallel() // it has its own clusters, and mostly waits
 	c := newDynamicCluster(t, "faults", balsaServer())
 	c.startThree(t)
-	client := c.at(t, three...)
+	checkWatches(t, c, three, func() { c.disturb(t) })
+}
+
+// checkWatches runs the clients at these three members while faults runs.
+func checkWatches(t *testing.T, c *dynamicCluster, at []int, faults func()) {
+	client := c.at(t, at...)
 	r, err := client.Get(t.Context(), "a")
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +43,7 @@ func TestWatchesUnderFaults(t *testing.T) {
 		watchers = append(watchers, w)
 		watching.Go(func() { follow(ctx, w) })
 	}
-	for _, i := range three {
+	for _, i := range at {
 		stays := c.at(t, i)
 		add(fmt.Sprintf("all keys at n%d", i), "\x00", "\x00",
 			func(ctx context.Context, w *watcher) { w.follow(ctx, stays, clientv3.WithFragment()) })
@@ -46,7 +51,7 @@ func TestWatchesUnderFaults(t *testing.T) {
 			func(ctx context.Context, w *watcher) { w.follow(ctx, stays) })
 		add(fmt.Sprintf("a key at n%d", i), "k01", "", func(ctx context.Context, w *watcher) { w.follow(ctx, stays) })
 	}
-	moving := []*clientv3.Client{c.at(t, 0), c.at(t, 1), c.at(t, 2)}
+	moving := []*clientv3.Client{c.at(t, at[0]), c.at(t, at[1]), c.at(t, at[2])}
 	for n := range 4 {
 		add(fmt.Sprintf("all keys, from member to member, %d", n), "\x00", "\x00",
 			func(ctx context.Context, w *watcher) {
@@ -59,8 +64,8 @@ func TestWatchesUnderFaults(t *testing.T) {
 	}
 
 	var acknowledged sync.Map // the writes, by revision
-	writers := []*clientv3.Client{c.at(t, three...), c.at(t, 1, 2), c.at(t, 2, 0)}
-	c.during(t, 7, func(n int) {
+	writers := []*clientv3.Client{c.at(t, at...), c.at(t, at[1], at[2]), c.at(t, at[2], at[0])}
+	repeatDuring(faults, 7, func(n int) {
 		if n == 6 {
 			compactSeen(t, client, watchers)
 			return

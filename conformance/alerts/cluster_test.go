@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
+	"github.com/balsa-raft/balsa/internal/testkit/tcpproxy"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 )
@@ -28,7 +29,7 @@ type cluster struct {
 
 type member struct {
 	*proctest.Member
-	link      *link // the proxy through which the other members reach this one
+	link      *tcpproxy.Link // the proxy through which the other members reach this one
 	calls     *clientv3.Client
 	isStopped bool
 }
@@ -74,8 +75,8 @@ func startCluster(t *testing.T, program ...string) *cluster {
 	c := &cluster{servers: proctest.NewCluster(t, dir, command...)}
 	for i := range c.members {
 		m := &member{Member: c.servers.Add(t, fmt.Sprint("m", i))}
-		m.link = newLink(t, strings.TrimPrefix(m.Peer, "http://"))
-		m.Peer = "http://" + m.link.address
+		m.link = tcpproxy.Start(t, strings.TrimPrefix(m.Peer, "http://"))
+		m.Peer = "http://" + m.link.Address
 		c.members[i] = m
 	}
 	for _, m := range c.members {

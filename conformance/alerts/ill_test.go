@@ -53,7 +53,7 @@ var faults = []fault{
 		// "endpoint" label.
 		name: "a member cannot be reached by the others",
 		begin: func(s *scene) {
-			s.c.members[0].link.setCut(true)
+			s.c.members[0].link.SetCut(true)
 			s.puts(s.c.members[1], 1200)
 		},
 		fires: []string{"BalsaMemberUnreachable warning", "BalsaMemberLags warning"},
@@ -96,7 +96,7 @@ var faults = []fault{
 		name: "the members are far from each other",
 		begin: func(s *scene) {
 			for _, m := range s.c.members {
-				m.link.setDelay(100 * time.Millisecond)
+				m.link.SetDelay(100 * time.Millisecond)
 			}
 		},
 		every: func(s *scene, n int) {

@@ -1,4 +1,5 @@
-package alerts
+// Package tcpproxy delays or cuts the connections to a member that runs as a process.
+package tcpproxy
 
 import (
 	"net"
@@ -8,9 +9,9 @@ import (
 	"time"
 )
 
-// link is a TCP proxy from the other members to one member. It forwards data at once, with a delay, or not at all.
-type link struct {
-	address string // the address that the other members dial
+// Link is a TCP proxy from the other members to one member. It forwards data at once, with a delay, or not at all.
+type Link struct {
+	Address string // the address that the other members dial
 	member  string // the member's real address
 	delay   atomic.Int64
 	mu      sync.Mutex
@@ -18,16 +19,17 @@ type link struct {
 	open    map[net.Conn]bool
 }
 
-func newLink(t *testing.T, member string) *link {
+// Start starts a proxy to this address, until the test ends.
+func Start(t *testing.T, member string) *Link {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := &link{address: l.Addr().String(), member: member, open: map[net.Conn]bool{}}
+	k := &Link{Address: l.Addr().String(), member: member, open: map[net.Conn]bool{}}
 	t.Cleanup(func() {
 		l.Close()
-		k.setCut(true)
+		k.SetCut(true)
 	})
 	go func() {
 		for {
@@ -41,11 +43,11 @@ func newLink(t *testing.T, member string) *link {
 	return k
 }
 
-// setDelay sets the added latency, in both directions.
-func (k *link) setDelay(d time.Duration) { k.delay.Store(int64(d)) }
+// SetDelay sets the added latency, in both directions.
+func (k *Link) SetDelay(d time.Duration) { k.delay.Store(int64(d)) }
 
-// setCut closes all connections and rejects new ones, until it is called with false.
-func (k *link) setCut(cut bool) {
+// SetCut closes all connections and rejects new ones, until it is called with false.
+func (k *Link) SetCut(cut bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.cut = cut
@@ -57,21 +59,21 @@ func (k *link) setCut(cut bool) {
 }
 
 // keep registers a connection. It returns false if the link is cut.
-func (k *link) keep(c net.Conn) bool {
+func (k *Link) keep(c net.Conn) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.open[c] = true
 	return !k.cut
 }
 
-func (k *link) drop(c net.Conn) {
+func (k *Link) drop(c net.Conn) {
 	c.Close()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	delete(k.open, c)
 }
 
-func (k *link) pass(from net.Conn) {
+func (k *Link) pass(from net.Conn) {
 	defer k.drop(from)
 	if !k.keep(from) {
 		return
@@ -91,7 +93,7 @@ func (k *link) pass(from net.Conn) {
 }
 
 // copy forwards bytes once their delay has passed. It keeps reading while earlier bytes wait.
-func (k *link) copy(to, from net.Conn) {
+func (k *Link) copy(to, from net.Conn) {
 	defer to.Close()
 	type piece struct {
 		bytes []byte
