@@ -100,3 +100,15 @@ func TestCopyNeverRunsAsTheOriginal(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestReplica(t *testing.T) {
+	t.Parallel()
+	voter := run(t, networked(t, "a", "http"))[0]
+	m := run(t, networked(t, "r", "http", "replica=true", "listen-client-urls=", "join="+voter.ClientURLs()[0]))[0]
+	m.put("key")
+	m.mustHave("key")
+	status, err := pb.NewMaintenanceClient(m.conn).Status(bounded(t), &pb.StatusRequest{})
+	if err != nil || !status.IsLearner {
+		t.Errorf("the status is %v, %v", status, err)
+	}
+}
