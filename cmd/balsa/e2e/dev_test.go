@@ -163,6 +163,10 @@ func TestDevWrong(t *testing.T) {
 				"from scratch"},
 		{[]string{"--nodes", "0"}, cli.ExitInput, "--nodes 0: choose 1 to 9"},
 		{[]string{"--nodes", "10"}, cli.ExitInput, "--nodes 10: choose 1 to 9"},
+		{[]string{"--replicas", "-1"}, cli.ExitInput, "--replicas -1: choose 0 to 10"},
+		{[]string{"--replicas", "11"}, cli.ExitInput, "--replicas 11: choose 0 to 10"},
+		{[]string{"--replicas", "1", "--client-port", "65300", "--data-dir", base + "/new"}, cli.ExitInput,
+			"the last member's 65601"},
 		{[]string{"--data-dir", ""}, cli.ExitInput, "--data-dir must not be empty"},
 		{[]string{"--client-port", "65500", "--data-dir", base + "/new"}, cli.ExitInput,
 			"--client-port 65500 is out of range: all ports, up to the last member's 65701, must be between 1 and " +
@@ -273,4 +277,49 @@ func TestDevInterrupted(t *testing.T) {
 		t.Fatal(err)
 	}
 	startDev(t, d.Dir, 3, nil).stop()
+}
+
+// TestDevReplicas restarts a cluster with replicas, each time on other ports.
+func TestDevReplicas(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "balsa-dev")
+	var d *devProcess
+	start := func(size, replicas int, args ...string) {
+		t.Helper()
+		d = startDev(t, dir, size, func(a *cli.App) { a.IsTerminal = func(io.Writer) bool { return true } }, args...)
+		if got := d.out.String(); strings.Count(got, "   replica\n") != replicas {
+			t.Errorf("want %d replicas in\n%s", replicas, got)
+		}
+	}
+	var environ []string
+	atLast := func(command string) string {
+		t.Helper()
+		last := strings.Split(d.endpoints(), ",")[d.nodes-1]
+		got := tryWith(t, environ, "", append(strings.Fields(command), "--endpoints", last)...)
+		if got.code != cli.ExitOK {
+			t.Fatalf("%s: %+v", command, got)
+		}
+		return got.out
+	}
+	start(2, 1, "--nodes", "1", "--replicas", "1")
+	for _, command := range []string{"put k v", "user add root:x", "user grant-role root root", "auth enable"} {
+		atLast(command)
+	}
+	d.stop()
+
+	environ = append((&dev.Cluster{Dir: dir}).Environment(), "ETCDCTL_USER=root:x")
+	start(3, 2, "--replicas", "2", "--tls")
+	atLast("members remove r1")
+	await(t, "r1 to stop", func() bool { return strings.Contains(d.out.String(), "r1 was removed") })
+	d.stop()
+
+	got := try(t, "", "dev", "--data-dir", dir, "--client-port", fmt.Sprint(d.port), "--replicas", "0")
+	if got.code != cli.ExitInput || !strings.Contains(got.err, "replicas up to r2: omit --replicas") {
+		t.Errorf("with fewer replicas: %+v", got)
+	}
+	start(3, 1, "--tls")
+	if got := atLast("get k"); got != "k\nv\n" {
+		t.Errorf("r2 has %q", got)
+	}
 }

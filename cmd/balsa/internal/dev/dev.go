@@ -22,16 +22,19 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/internal/server/serverlog"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/server"
 )
 
 const (
-	nodesMax = 9
+	nodesMax    = 9
+	replicasMax = 10
 	// PortStep puts the members on ports 2379, 2479 and 2579, which are easy to remember and usually free if the first
 	// one is.
 	PortStep = 100
@@ -42,15 +45,17 @@ const (
 
 // Cluster is what "balsa dev" runs.
 type Cluster struct {
-	version    string
-	Dir        string
-	Nodes      int
-	nodesGiven bool
-	ClientPort int
-	logLevel   string
-	tls        bool
-	pageSecret string // only with tls; regenerated at each start
-	found      bool   // the directory holds the cluster of an earlier run
+	version       string
+	Dir           string
+	Nodes         int
+	nodesGiven    bool
+	replicas      int // they follow the Nodes initial members
+	replicasGiven bool
+	ClientPort    int
+	logLevel      string
+	tls           bool
+	pageSecret    string // only with tls; regenerated at each start
+	found         bool   // the directory holds the cluster of an earlier run
 }
 
 // Command returns "balsa dev".
@@ -63,6 +68,9 @@ func Command(a *cli.App) *cobra.Command {
 its own data directory, WAL and ports: 2379, 2479 and 2579 for clients, and the
 next higher port for peers.
 
+With --replicas, further members r1, r2, ... take the next ports. They serve all
+clients, and do not vote. A later run can add more.
+
 The web console is at http://127.0.0.1:2378/, one port below --client-port. If
 that port is in use, it takes another one. The command prints the link.
 
@@ -70,13 +78,15 @@ The data is kept between runs. Delete the directory to start from scratch.`,
 		Args: cli.ArgCount(0, 0, "dev [flags]"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d.nodesGiven = cmd.Flags().Changed("nodes")
+			d.replicasGiven = cmd.Flags().Changed("replicas")
 			logging.IgnoreSIGPIPE()
 			ctx, stop := untilHangup(cmd.Context())
 			defer stop()
 			return runDev(ctx, a, d)
 		},
 	}
-	cmd.Flags().IntVar(&d.Nodes, "nodes", 3, "number of members")
+	cmd.Flags().IntVar(&d.Nodes, "nodes", 3, "number of voters")
+	cmd.Flags().IntVar(&d.replicas, "replicas", 0, "number of replicas, in addition to the voters")
 	cmd.Flags().StringVar(&d.Dir, "data-dir", "balsa-dev", "directory for the data of all members")
 	cmd.Flags().IntVar(&d.ClientPort, "client-port", 2379,
 		"client port of the first member; each further member adds 100")
@@ -94,8 +104,21 @@ func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(ctx, syscall.SIGHUP)
 }
 
-func (d *Cluster) name(i int) string { return fmt.Sprintf("n%d", i+1) }
-func (d *Cluster) id(i int) uint64   { return server.MemberID([]string{d.name(i)}, clusterToken) }
+// A member's name is one of these prefixes and a number from 1.
+const (
+	nodePrefix    = "n"
+	replicaPrefix = "r"
+)
+
+func (d *Cluster) name(i int) string {
+	if i >= d.Nodes {
+		return fmt.Sprint(replicaPrefix, i-d.Nodes+1)
+	}
+	return fmt.Sprint(nodePrefix, i+1)
+}
+
+func (d *Cluster) size() int       { return d.Nodes + d.replicas }
+func (d *Cluster) id(i int) uint64 { return server.MemberID([]string{d.name(i)}, clusterToken) }
 func (d *Cluster) clientAddress(i int) string {
 	return fmt.Sprintf("127.0.0.1:%d", d.ClientPort+PortStep*i)
 }
@@ -113,7 +136,7 @@ func (d *Cluster) scheme() string {
 // endpoints lists the client addresses of the running members.
 func (d *Cluster) endpoints() string {
 	var all []string
-	for i := range d.Nodes {
+	for i := range d.size() {
 		if d.removed(d.name(i)) {
 			continue
 		}
@@ -130,18 +153,21 @@ func (d *Cluster) Prepare() error {
 			d.Nodes,
 			nodesMax)
 	}
+	if d.replicas < 0 || d.replicas > replicasMax {
+		return cli.InputError("--replicas %d: choose 0 to %d", d.replicas, replicasMax)
+	}
 	if d.Dir == "" {
 		return cli.InputError("--data-dir must not be empty")
 	}
 	if err := d.findData(); err != nil {
 		return err
 	}
-	if last := d.ClientPort + PortStep*(d.Nodes-1) + 1; d.ClientPort < 1 || last > 65535 {
+	if last := d.ClientPort + PortStep*(d.size()-1) + 1; d.ClientPort < 1 || last > 65535 {
 		return cli.InputError("--client-port %d is out of range: all ports, up to the last member's %d, must be "+
 			"between 1 and 65535",
 			d.ClientPort, last)
 	}
-	for i := range d.Nodes {
+	for i := range d.size() {
 		for _, address := range []string{d.clientAddress(i), d.peerAddress(i)} {
 			l, err := endpoint.FreeOnClose(net.Listen("tcp", address))
 			if err != nil {
@@ -150,9 +176,22 @@ func (d *Cluster) Prepare() error {
 			l.Close()
 		}
 	}
-	// findData infers the cluster's size from the last member's directory. Creating it first keeps an interrupted first
-	// start from leaving a smaller cluster.
-	return os.MkdirAll(filepath.Join(d.Dir, d.name(d.Nodes-1)), 0o700)
+	// findData infers the cluster's size from the directories of the last voter and the last replica. Creating them
+	// first keeps an interrupted first start from leaving a smaller cluster.
+	if err := os.MkdirAll(filepath.Join(d.Dir, d.name(d.Nodes-1)), 0o700); err != nil {
+		return err
+	}
+	return os.MkdirAll(filepath.Join(d.Dir, d.name(d.size()-1)), 0o700)
+}
+
+// lastNumber returns the highest number of a member with this prefix that has a directory, or 0.
+func (d *Cluster) lastNumber(prefix string, limit int) int {
+	for n := limit; n > 0; n-- {
+		if info, err := os.Stat(filepath.Join(d.Dir, fmt.Sprint(prefix, n))); err == nil && info.IsDir() {
+			return n
+		}
+	}
+	return 0
 }
 
 // findData looks for an earlier cluster in the directory, and adopts its size.
@@ -165,12 +204,7 @@ func (d *Cluster) findData() error {
 	if err != nil {
 		return err
 	}
-	members := 0
-	for i := range nodesMax {
-		if info, err := os.Stat(filepath.Join(d.Dir, d.name(i))); err == nil && info.IsDir() {
-			members = i + 1
-		}
-	}
+	members, replicas := d.lastNumber(nodePrefix, nodesMax), d.lastNumber(replicaPrefix, replicasMax)
 	switch {
 	case members == 0:
 		return cli.InputError("%s is not empty and was not created by balsa dev: choose another directory with "+
@@ -179,8 +213,11 @@ func (d *Cluster) findData() error {
 	case d.nodesGiven && members != d.Nodes:
 		return cli.InputError("%s holds a cluster of %d: omit --nodes, choose another directory with --data-dir, or "+
 			"delete it to start from scratch", d.Dir, members)
+	case d.replicasGiven && d.replicas < replicas:
+		return cli.InputError(`%s holds a cluster with replicas up to r%d: omit --replicas, and remove any with `+
+			`"balsa members remove NAME"`, d.Dir, replicas)
 	}
-	d.Nodes, d.found = members, true
+	d.Nodes, d.replicas, d.found = members, max(d.replicas, replicas), true
 	return nil
 }
 
@@ -188,7 +225,7 @@ func (d *Cluster) findData() error {
 func (d *Cluster) Configs(logger *slog.Logger) []server.Config {
 	var members []server.Member
 	var ids []uint64
-	for i := range d.Nodes {
+	for i := range d.size() {
 		id := d.id(i)
 		members = append(members, server.Member{ID: id, Name: d.name(i),
 			PeerURLs: []string{d.scheme() + "://" + d.peerAddress(i)}})
@@ -201,9 +238,14 @@ func (d *Cluster) Configs(logger *slog.Logger) []server.Config {
 		}
 		dir, _ := datadir.MemberDir(vfs.OS(), filepath.Join(d.Dir, m.Name)) // the start reports an I/O error
 		c := server.Config{
-			Name: m.Name, Dir: dir, ID: m.ID, ClusterID: server.ClusterID(ids),
-			Members: members, Moved: true, ClusterName: "dev",
+			Name: m.Name, Dir: dir, ID: m.ID, ClusterID: server.ClusterID(ids[:d.Nodes]),
+			Members: members[:d.Nodes], Moved: true, Seek: d.peerAddresses, ClusterName: "dev",
 			ListenClients: []string{d.clientAddress(i)}, Version: d.version, Logger: logger.With("member", m.Name),
+		}
+		if i >= d.Nodes {
+			c.Join = c.Cluster()
+			c.Members, c.ClusterID = nil, 0
+			c.Replica, c.PeerURLs, c.ListenPeer = true, m.PeerURLs, d.peerAddress(i)
 		}
 		settings.UseDiskStore(&c, cacheBytes, memtableBytes)
 		configs = append(configs, c)
@@ -255,6 +297,9 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 	}
 	run := d.supervise(ctx, a.Stdout, configs, servers)
 	defer run.stop()
+	if err := run.addReplicas(ctx, configs); err != nil || ctx.Err() != nil {
+		return err
+	}
 	if err := run.await(ctx, run.ready); err != nil || ctx.Err() != nil {
 		return err
 	}
@@ -270,7 +315,7 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 		ready = append(ready, "page-link-in", file)
 	}
 	if interactive {
-		printBanner(a, d, uint64(run.any().Status().Leader), page)
+		printBanner(a, d, run.any().Status(), page)
 	} else {
 		logger.Info("cluster is ready", ready...)
 	}
@@ -340,7 +385,7 @@ func CloseAll(servers []*server.Server) error {
 }
 
 // printBanner prints what is running, and commands to try.
-func printBanner(a *cli.App, d *Cluster, leader uint64, page string) {
+func printBanner(a *cli.App, d *Cluster, status balsa.Status, page string) {
 	dataDir, err := filepath.Abs(d.Dir)
 	if err != nil {
 		dataDir = d.Dir
@@ -352,14 +397,11 @@ func printBanner(a *cli.App, d *Cluster, leader uint64, page string) {
 	w := a.Stdout
 	fmt.Fprintf(w, "\nBalsa %s (etcd API %s): development cluster of %d\n\n",
 		a.Version, server.EtcdVersion, 1+strings.Count(d.endpoints(), ","))
-	for i := range d.Nodes {
+	for i := range d.size() {
 		if d.removed(d.name(i)) {
 			continue
 		}
-		mark := ""
-		if leader == d.id(i) {
-			mark = "   leader"
-		}
+		mark := roleMark(status, balsa.NodeID(d.id(i)))
 		fmt.Fprintf(w, "  member  %-4s %s://%s%s\n", d.name(i), d.scheme(), d.clientAddress(i), mark)
 	}
 	fmt.Fprintf(w, "  data    %s (%s)\n\nTry, in another terminal:\n\n", dataDir, state)
@@ -384,6 +426,16 @@ func printBanner(a *cli.App, d *Cluster, leader uint64, page string) {
 		}
 	}
 	fmt.Fprintf(w, "Ctrl-C stops the cluster. The data is kept for the next run.\n\n")
+}
+
+func roleMark(status balsa.Status, id balsa.NodeID) string {
+	switch {
+	case status.Leader == id:
+		return "   leader"
+	case slices.ContainsFunc(status.Members, func(m balsa.Member) bool { return m.ID == id && replica.Is(m) }):
+		return "   replica"
+	}
+	return ""
 }
 
 func explainDevPort(err error, address string) error {

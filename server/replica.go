@@ -1,0 +1,21 @@
+package server
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/replica"
+	"github.com/balsa-raft/balsa/server/internal/member/membership"
+)
+
+// AddReplica adds a replica through s, unless it is a member. It is for "balsa dev", which chooses its members' IDs,
+// and has no password for MemberAdd.
+func (internalFuncs) AddReplica(ctx context.Context, s *Server, id uint64, address string) error {
+	return s.member.Membership.ChangeMembers(ctx, func(now membership.Roster, _ bool) (balsa.Change, error) {
+		if now.Find(id) != nil {
+			return balsa.Change{}, nil
+		}
+		joining := balsa.Member{ID: balsa.NodeID(id), Address: address, Learner: true, Data: replica.Label}
+		return balsa.Change{Members: append(now.Without(id), joining)}, nil
+	})
+}
