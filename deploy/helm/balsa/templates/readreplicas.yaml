@@ -1,7 +1,7 @@
 {{- /* Read replicas use the voters' templates, with a context in which their own values replace the voters'. */ -}}
 {{- if include "balsa.readReplicas" . | int }}
 {{- if (.Values.backup).autoRestore }}
-{{- fail "backup.autoRestore cannot restore a cluster with read replicas: turn it off, or set readReplicas.count=0" }}
+{{- fail "backup.autoRestore would make the read replicas voters: turn it off, or set readReplicas.count=0" }}
 {{- end }}
 {{- /* A StatefulSet with a name of more than 52 characters cannot create pods. */}}
 {{- if gt (len (include "balsa.name" .)) 44 }}
