@@ -10,13 +10,22 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/renewal"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/sim"
 )
 
 // TestSimulated checks the same guarantees on Balsa itself, with all faults of package sim. Only clock jumps are left
 // to TestHolders: in sim they happen repeatedly, and a lease survives only one.
-func TestSimulated(t *testing.T) {
+func TestSimulated(t *testing.T) { simulate(t, "") }
+
+// TestSimulatedReplicas also has holders at learners, while the voters switch between two sites.
+func TestSimulatedReplicas(t *testing.T) {
+	long.Test(t)
+	simulate(t, "replicas")
+}
+
+func simulate(t *testing.T, workload string) {
 	var now *simulated // a run starts with its Model
 	without, err := sim.ParseDecisions("jump")
 	if err != nil {
@@ -37,7 +46,7 @@ func TestSimulated(t *testing.T) {
 			c.After(0, now.start)
 			return now
 		},
-	}, sim.Options{Without: without})
+	}, sim.Options{Without: without, Workload: workload})
 }
 
 type (

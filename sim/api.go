@@ -141,7 +141,8 @@ type Options = plan.Options
 // Workloads are the names of the client workloads: mostly writes, mostly reads, session commands, almost idle, or so
 // sparse that the group quiesces. With "removals", the seed chooses the clients' behavior, and hosts remove the group
 // and rejoin it. With "groups", each host runs many groups, which are created, moved and removed. With "archive", the
-// members back up continuously to an object store. With "placement", leadership follows the members' health.
+// members back up continuously to an object store. With "placement", leadership follows the members' health. With
+// "replicas", clients also call up to ten learners, and the voters switch between two sites.
 var Workloads = plan.Workloads
 
 // Coverage counts the situations that runs have reached. Running time alone says little: a situation that never

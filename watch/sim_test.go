@@ -2,22 +2,55 @@ package watch
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/sim"
 )
 
 // TestSimulated: clients watch at any member, and resume at another one when their connection closes. Under any faults,
 // they receive every change of their keys once and in order.
-func TestSimulated(t *testing.T) {
+func TestSimulated(t *testing.T) { simulate(t, "") }
+
+// TestSimulatedReplicas also watches at learners, while the voters switch between two sites.
+func TestSimulatedReplicas(t *testing.T) {
+	long.Test(t)
+	const initialVoters = 3
+	restored := simulate(t, "replicas")
+	if !slices.ContainsFunc(restored, func(id balsa.NodeID) bool { return id > initialVoters }) {
+		t.Errorf("no member that joined as a learner has restored a snapshot under an open watch, only %v", restored)
+	}
+}
+
+// observedStore reports the snapshots that it restores.
+type observedStore struct {
+	*kv.Store
+	onRestore func(*observedStore)
+}
+
+func (s *observedStore) Restore(r io.Reader) error {
+	s.onRestore(s)
+	return s.Store.Restore(r)
+}
+
+// simulate returns the member of each watch that was open while a snapshot was restored.
+func simulate(t *testing.T, workload string) (restored []balsa.NodeID) {
 	var now *simulated // a run starts with its Model
+	onRestore := func(s *observedStore) {
+		for _, w := range now.clients {
+			if w.store == s {
+				restored = append(restored, w.process.ID())
+			}
+		}
+	}
 	sim.Test(t, sim.Machine[kv.Command, kv.Response]{
-		New:     func() balsa.StateMachine[kv.Command, kv.Response] { return kv.New() },
+		New:     func() balsa.StateMachine[kv.Command, kv.Response] { return &observedStore{kv.New(), onRestore} },
 		Command: randomCommand,
 		Model: func() func(balsa.Entry[kv.Command, kv.Response]) kv.Response {
 			now = &simulated{truth: kv.New(), hubs: map[*process]*Hub{}}
@@ -33,7 +66,8 @@ func TestSimulated(t *testing.T) {
 			}
 			return now
 		},
-	}, sim.Options{})
+	}, sim.Options{Workload: workload})
+	return restored
 }
 
 func randomCommand(r *rand.Rand) kv.Command {
@@ -85,7 +119,7 @@ func (s *simulated) commit(e balsa.Entry[kv.Command, kv.Response]) (response kv.
 
 // Start implements sim.Companion. Each process has a hub that polls the store.
 func (s *simulated) Start(p *process) {
-	s.hubs[p] = NewHub(p.Machine().(*kv.Store))
+	s.hubs[p] = NewHub(p.Machine().(*observedStore).Store)
 	var look func()
 	look = func() {
 		s.hubs[p].Advance()
@@ -112,17 +146,18 @@ type simulatedClient struct {
 	request Request
 	at      int64 // it has received everything up to this revision
 	process *process
+	store   *observedStore
 	stream  *Stream
 }
 
 // connect opens a stream at any member.
 func (w *simulatedClient) connect() {
-	w.process, w.stream = w.Process(balsa.NodeID(1+w.Rand().IntN(w.Members()))), nil
+	w.process, w.store, w.stream = w.Process(balsa.NodeID(1+w.Rand().IntN(w.Members()))), nil, nil
 	if w.process == nil {
 		w.After(100*time.Millisecond, w.connect)
 		return
 	}
-	w.stream = w.hubs[w.process].NewStream(30)
+	w.store, w.stream = w.process.Machine().(*observedStore), w.hubs[w.process].NewStream(30)
 	w.request.Start = w.at + 1
 	if w.at == 0 || w.Rand().IntN(20) == 0 {
 		keys := []string{"", "a", "b", "cb"}

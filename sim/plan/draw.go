@@ -70,6 +70,8 @@ func DrawKnobs(o Options, embedder bool, r *rand.Rand) Knobs {
 		k.drawGroups(o)
 	case workloadPlacement:
 		k.AutoTransfer = true
+	case workloadReplicas:
+		k.drawReplicas(o, embedder)
 	case workloadArchive:
 		k.Archive = !embedder
 	}
@@ -134,6 +136,24 @@ func (k *Knobs) drawGroups(o Options) {
 	k.Compaction.SharedTimes = loop.Pick[int64](r, 2, 16)
 	k.Faults &^= FaultMembers | FaultWipe | FaultRecycle | FaultJump
 	k.Drawn, k.Ruin = k.Faults, false
+}
+
+// drawReplicas adds the servers of a second site, and further learners. It uses its own random stream.
+func (k *Knobs) drawReplicas(o Options, embedder bool) {
+	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, ofReplicas)))
+	if o.Members == 0 {
+		k.Members = 3
+	}
+	k.Spares, k.ToLeaders = loop.Pick(r, k.Members, k.Members, k.Members, k.Members+1, 10), 0
+	k.AutoTransfer, k.Archive = r.IntN(4) == 0, r.IntN(6) == 0 && !embedder && HasArchive
+	k.Compaction.ChunkBytes = max(k.Compaction.ChunkBytes, 512) // or snapshots take most of a run's time
+	k.FaultEvery = max(k.FaultEvery, k.ElectionTimeout())       // or a whole site is rarely ready for a switchover
+	if o.Faults == 0 && k.Faults != FaultNone {
+		k.Faults &= Faults(r.Uint64() & r.Uint64()) // a quarter of the kinds, for the same reason
+		k.Faults |= loop.Pick(r, FaultRot, FaultRecycle, FaultWipe, FaultSlowDisk, FaultPower)
+		k.Drawn = k.Faults
+		k.Faults |= FaultPartition | FaultUsurp // for the sites; the nemesis injects only the drawn kinds
+	}
 }
 
 // drawSoleKeeper draws whether durable state machines act as host.SoleKeeper, from its own random stream.

@@ -112,11 +112,15 @@ const membersMax = 9
 // Workloads are the names of the client workloads: mostly writes, mostly reads, session commands, almost idle, or so
 // sparse that the group quiesces. With "removals", the seed chooses the clients' behavior, and hosts remove the group
 // and rejoin it. With "groups", each host runs many groups, which are created, moved and removed. With "archive", the
-// members back up continuously to an object store. With "placement", leadership follows the members' health.
+// members back up continuously to an object store. With "placement", leadership follows the members' health. With
+// "replicas", clients also call up to ten learners, and the voters switch between two sites.
 var Workloads = []string{
 	"writes", "reads", "sessions", "idle", workloadSleep, workloadRemovals, workloadGroups, workloadArchive,
-	workloadPlacement,
+	workloadPlacement, workloadReplicas,
 }
+
+// workloadReplicas has two sites, one of which consists of learners.
+const workloadReplicas = "replicas"
 
 const workloadArchive = "archive"
 

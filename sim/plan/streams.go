@@ -47,4 +47,5 @@ const (
 	OfRepairs
 	OfDigests
 	OfArchive
+	ofReplicas
 )

@@ -337,6 +337,7 @@ func (c *Clients) finished(op *Operation) {
 	w := c.W
 	w.Mix(op.Value, uint64(op.Index), uint64(op.Outcome))
 	w.RecordCall(&op.Call, true)
+	coverServed(op)
 	if op.Control || op.Command != nil { // the history has a session command once, not once per attempt
 		if op.Done != nil {
 			op.Done(op)

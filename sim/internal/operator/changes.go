@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -46,19 +47,23 @@ func Wish(m *cluster.Member, want []raft.Member, force bool) { WishFor(m, want, 
 
 // WishFor is like Wish, but changes the members one at a time with a probability of apart in 1000.
 func WishFor(m *cluster.Member, want []raft.Member, force bool, apart int) {
-	id, base := m.W.Rand.Uint64()|1, m.Group.Status().Configuration.Change
-	check.CheckerOf(m.W).Configurations.Bases[id] = base
-	if base == 0 {
-		base = host.FirstBase
-	}
-	change := raft.Change{
-		ID: id, Base: base, Members: want, Force: force,
+	request(m, raft.Change{
+		ID: newChangeID(m.W), Members: want, Force: force,
 		Apart: m.W.Chance(apart), Ready: m.W.Chaos && m.W.Chance(100),
-	}
-	ch := &changeRequest{ID: id, Want: want, MembersChange: m.Group.ChangeMembers(change)}
+	})
+}
+
+func newChangeID(w *cluster.World) uint64 { return w.Rand.Uint64() | 1 }
+
+// request submits a change that is based on m's configuration. In the fault phase, it is abandoned after a while.
+func request(m *cluster.Member, change raft.Change) {
+	base := m.Group.Status().Configuration.Change
+	check.CheckerOf(m.W).Configurations.Bases[change.ID] = base
+	change.Base = cmp.Or(base, host.FirstBase)
+	ch := &changeRequest{ID: change.ID, Want: change.Members, MembersChange: m.Group.ChangeMembers(change)}
 	m.W.Report.Changes++
 	m.W.Strikes(plan.FaultMembers, m)
-	m.Tell("is asked for the members %v", check.DescribeMembers(want))
+	m.Tell("is asked for the members %v", check.DescribeMembers(ch.Want))
 	Requests.Of(m).Wishes = append(Requests.Of(m).Wishes, ch)
 	m.Wake()
 	if !m.W.Chaos {

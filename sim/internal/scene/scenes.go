@@ -3,6 +3,7 @@ package scene
 import (
 	"github.com/balsa-raft/balsa/sim/internal/check"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
+	"github.com/balsa-raft/balsa/sim/internal/operator"
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
@@ -27,6 +28,11 @@ type act struct {
 // acts are all scenes, in the order in which they are played. Add a new scene last, in an act with its own random
 // stream: then it changes no run that does not play it.
 var acts = []act{
+	{purpose: plan.OfLasting, number: 4, scenes: []scene{ // these need the servers that later scenes remove
+		{name: "switchover", chance: 1000, when: operator.HasSites, play: demandSwitchover},
+		{name: "site-lost", chance: 1000, when: operator.HasSites, play: demandSiteLost},
+		{name: "site-lost-again", chance: 500, when: operator.HasSites, play: demandSiteLost},
+	}},
 	{scenes: []scene{
 		{name: "transfer", chance: 500, atLeast: 2, play: demandTransfer},
 		{name: "forwarding", chance: 500, atLeast: 2, among: check.Cluster, play: demandForwarding},

@@ -73,6 +73,7 @@ func run(w *cluster.World) {
 	fault.BeginEmbedder(w)
 	fault.AddFaults(w, w.Options.Add)
 	fault.DrawPlot(w)
+	fault.OperateSites(w)
 	operator.TakeBackups(w)
 	operator.RemoveGroups(w)
 	groups.Start(w)

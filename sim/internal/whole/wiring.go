@@ -35,15 +35,16 @@ var wiring = cluster.Hooks{
 	Mended:   inOrder(fault.MendDisk, hand.Mended),
 
 	// The steps of a process.
-	Steps:    inOrder(check.CoverStep, scene.LoadsFirst),
-	Observes: inOrder(check.Observe, fault.AttackJointLease, operator.CheckOld, followStall),
-	Stepped:  inOrder(checkIdleLog, deliverRejections, fault.AmbushReceived),
+	Steps: inOrder(check.CoverStep, scene.LoadsFirst),
+	Observes: inOrder(check.Observe, fault.AttackJointLease, operator.CheckOld, followStall, client.CoverRole,
+		fault.FollowSwitchover),
+	Stepped: inOrder(checkIdleLog, deliverRejections, fault.AmbushReceived),
 	Polls: inOrder(operator.FollowTransfers, operator.FollowWishes, pollClients, operator.FollowTakings,
 		groups.Poll),
 
 	// What the host does.
 	Events: inOrder(check.Event, fault.AmbushAt, fault.CountStall, notifyElected, fault.HearAgain,
-		notifyLeaderChange),
+		notifyLeaderChange, client.CoverInstall),
 	Saving:         inOrder(check.CheckQuota, fault.AmbushSave, archives.Saving),
 	Saved:          inOrder(check.SavedAll),
 	Reads:          inOrder(scene.Reads, fault.FailReads),
