@@ -46,6 +46,8 @@ type drill struct {
 	processes []*process
 	members   []*host // production's
 
+	sitesAreCut bool
+
 	initialCluster          string
 	recipient, identityFile string
 	backups                 []saved
@@ -107,7 +109,10 @@ func (d *drill) play(t *testing.T) {
 	d.setUp(t)
 	// Printed commands name files such as plan.json. All hosts share them, as if the operator had copied them.
 	must(os.Chdir(d.laptop.dir))
+	d.addStandbySite()
 	switch {
+	case d.SiteDelay > 0:
+		d.switchUnderLoad()
 	case d.Scenario != nil:
 		d.playScenario(*d.Scenario)
 	case d.Slow != nil && d.NoReroute:
@@ -138,6 +143,8 @@ func (d *drill) do(name string, h *host) {
 	} else if i := slices.IndexFunc(faults, named); i >= 0 {
 		d.faulty = true
 		faults[i].do(d, h)
+	} else if i := slices.IndexFunc(siteActions, named); i >= 0 {
+		siteActions[i].do(d, h)
 	} else if name == checkAction {
 		d.check()
 	} else {

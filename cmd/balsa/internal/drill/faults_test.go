@@ -22,6 +22,10 @@ func (d *drill) partition(h *host) {
 }
 
 func (d *drill) heal() (healed bool) {
+	if d.sitesAreCut {
+		d.logf("  repair the link between the sites")
+		d.sitesAreCut, healed = false, true
+	}
 	for _, h := range filter(d.hosts, func(h *host) bool { return h.cut }) {
 		d.logf("  repair the network of %s", h)
 		h.cut, healed = false, true

@@ -29,8 +29,12 @@ type host struct {
 	name, ip, dir string
 	scheme        string
 	isTest        bool // it is not production's: see testHost
+	isStandby     bool // it is in the second site
+	isReplica     bool // its current role
 
 	joins, autoReplace bool
+	hasReplicaFlag     bool
+	joinsAt            []*host  // all other members by default
 	flags              []string // in addition to production's
 	printedFlags       []string // if set, they are all the flags of the next start
 	lastFlags          string
@@ -152,11 +156,16 @@ func (d *drill) serverFlags(h *host) []string {
 	flags := append(d.memberFlags(h), "--listen-peer-urls", h.peerURL(), "--listen-client-urls", h.clientURL(),
 		"--advertise-client-urls", h.clientURL())
 	joins := d.hasJoinFlag(h)
-	if joins {
+	if joins && h.joinsAt != nil {
+		flags = append(flags, "--join", endpoints(h.joinsAt))
+	} else if joins {
 		flags = append(flags, "--join", endpoints(d.others(h)))
 	}
 	if !h.isTest && (!joins || d.AutoRestore) {
 		flags = append(flags, "--initial-cluster", d.initialCluster)
+	}
+	if h.hasReplicaFlag {
+		flags = append(flags, "--replica")
 	}
 	if h.autoReplace {
 		flags = append(flags, "--auto-replace")
@@ -284,10 +293,18 @@ func (d *drill) updateLinks() {
 	for _, a := range d.hosts {
 		for _, b := range d.hosts {
 			if a != b {
-				d.network.OneWay(a.ip, b.ip, memnet.Link{Down: a.cut || b.cut, Delay: normalLatency})
+				d.network.OneWay(a.ip, b.ip, d.linkBetween(a, b))
 			}
 		}
 	}
+}
+
+func (d *drill) linkBetween(a, b *host) memnet.Link {
+	l := memnet.Link{Down: a.cut || b.cut, Delay: normalLatency}
+	if a.isStandby != b.isStandby {
+		l.Down, l.Delay = l.Down || d.sitesAreCut, max(l.Delay, d.SiteDelay)
+	}
+	return l
 }
 
 // run runs a command to completion. If it crashes, run repeats it, as the manual says.

@@ -164,7 +164,11 @@ func (d *drill) changeAddress(h *host) {
 	d.renewCertificates(h)
 }
 
-func (d *drill) moveLeader(h *host) { d.succeeds("move-leader", h.name) }
+func (d *drill) moveLeader(h *host) {
+	if !h.isReplica {
+		d.succeeds("move-leader", h.name)
+	}
+}
 
 func (d *drill) compact() {
 	if w := d.write(d.members[0]); w != nil {

@@ -14,6 +14,8 @@ type plan struct {
 	Members int
 	Origin  string `json:",omitzero"` // a file in testdata with the first data directories; "" for a new cluster
 
+	Replicas int `json:",omitzero"` // in a standby site, in addition to Members
+
 	AutoReplace, Backup, AutoRestore, Encrypt bool `json:",omitzero"`
 
 	TLS, Auth     bool  `json:",omitzero"` // Auth needs TLS, and TLS a new cluster
@@ -26,7 +28,9 @@ type plan struct {
 
 	Slow     *slowdown `json:",omitzero"`
 	Scenario *scenario `json:",omitzero"`
-	Steps    []step
+	// SiteDelay is the latency between the sites, each way. With it, the voters switch under the workload.
+	SiteDelay time.Duration `json:",omitzero"`
+	Steps     []step
 }
 
 type step struct {
@@ -134,13 +138,7 @@ func newPlan(seed uint64) plan {
 	p.Auth, p.LosesUnsynced = p.TLS && r.IntN(3) > 0, r.IntN(3) > 0
 	p.LogBytes = []int64{0, 0, 2 << 10, 8 << 10}[r.IntN(4)]
 	p.CloseSnapshots = seed%2 == 1
-	add := func(action string) {
-		s := step{Action: action, Member: r.IntN(60), Seed: r.Uint64()}
-		if s.Pause = time.Duration(r.IntN(1<<r.IntN(8))) * tick; r.IntN(6) == 0 {
-			s.Crash = 1 + r.Int64N(4<<r.IntN(6))
-		}
-		p.Steps = append(p.Steps, s)
-	}
+	add := func(action string) { p.Steps = append(p.Steps, newStep(r, action)) }
 	for range 2 + r.IntN(2) {
 		actions := slices.Concat(ordinary, faults, faults)
 		if r.IntN(5) == 0 {
@@ -160,6 +158,14 @@ func newPlan(seed uint64) plan {
 	return p
 }
 
+func newStep(r *rand.Rand, action string) step {
+	s := step{Action: action, Member: r.IntN(60), Seed: r.Uint64()}
+	if s.Pause = time.Duration(r.IntN(1<<r.IntN(8))) * tick; r.IntN(6) == 0 {
+		s.Crash = 1 + r.Int64N(4<<r.IntN(6))
+	}
+	return s
+}
+
 func draw(r *rand.Rand, actions []action) action {
 	for {
 		if a := actions[r.IntN(len(actions))]; r.IntN(8) < a.weight {
@@ -174,7 +180,7 @@ func (p plan) String() string {
 		"--auto-replace": p.AutoReplace, "--backup-url": p.Backup, "--backup-auto-restore": p.AutoRestore,
 		"--backup-recipients": p.Encrypt, "the data of " + p.Origin: p.Origin != "",
 		"TLS": p.TLS, "authentication": p.Auth, "disks that lose unsynced writes": p.LosesUnsynced,
-		"compacted logs": p.LogBytes > 0,
+		"compacted logs": p.LogBytes > 0, fmt.Sprint(p.Replicas, " replicas"): p.Replicas > 0,
 	} {
 		if on {
 			with = append(with, ", "+option)

@@ -41,6 +41,7 @@ type round struct {
 	reverted     bool // a member has had an old copy of a directory, or another member's
 	reconfigured bool // the membership has changed
 	forkable     bool // mayFork has been true
+	rolesUnknown bool // any member may have become a voter or a replica
 }
 
 func count(hosts []*host, is func(*host) bool) int { return len(filter(hosts, is)) }
@@ -69,8 +70,9 @@ func (d *drill) mayFork() bool {
 
 // mayLoseQuorum reports whether the faults can call for disaster recovery.
 func (d *drill) mayLoseQuorum() bool {
-	harmed := count(d.members, func(h *host) bool { return !h.intact || h.corrupted })
-	return d.mayFork() || len(d.members)-harmed <= len(d.members)/2 || harmed > 0 && d.reconfigured
+	voters := d.voters()
+	harmed := count(voters, func(h *host) bool { return !h.intact || h.corrupted })
+	return d.mayFork() || len(voters)-harmed <= len(voters)/2 || harmed > 0 && d.reconfigured
 }
 
 // checkExit is called when a server has exited by itself.
@@ -181,8 +183,9 @@ func (d *drill) followAdvice() {
 			d.detectionDelay, since = 0, time.Now()
 		case isGreen(found):
 			d.logf("  the doctor is green")
-			if voters := filter(found.Members, isVoter); len(voters) != len(d.members) {
-				d.fail(greenIsTrue, "%d hosts run production, which has these voters: %+v", len(d.members), voters)
+			d.checkRoles(found)
+			if voters := filter(found.Members, isVoter); len(voters) != len(d.voters()) {
+				d.fail(greenIsTrue, "%d hosts should vote, but these are the voters: %+v", len(d.voters()), voters)
 			}
 			return
 		case d.isRecoveringFromCrash(): // the member may have returned since the doctor ran
@@ -283,7 +286,7 @@ func (d *drill) claim(writes []*write) {
 }
 
 func (d *drill) checkFaultTolerance() {
-	if len(d.members) < 3 {
+	if len(d.voters()) < 3 {
 		return
 	}
 	victim := d.members[d.random.IntN(len(d.members))]

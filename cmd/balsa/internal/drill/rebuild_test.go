@@ -61,11 +61,11 @@ func (d *drill) startNew(initial, reachable []*host, promised []*write, by strin
 // startInitial is the first half of startNew. It returns the hosts that have yet to join.
 func (d *drill) startInitial(initial, reachable []*host, promised []*write, by string) []*host {
 	d.abandon()
-	d.round = round{faulty: true, reconfigured: true}
+	d.round = round{faulty: true, reconfigured: true, rolesUnknown: true}
 	for _, h := range d.members {
 		h.intact, h.outdated, h.emptied = slices.Contains(initial, h), !slices.Contains(reachable, h), false
 		h.corrupted = h.corrupted && !h.intact
-		h.joins = h.joins && !h.intact
+		h.joins, h.joinsAt = h.joins && !h.intact, nil
 	}
 	d.start(initial...)
 	d.adopt(initial[0], promised, by)

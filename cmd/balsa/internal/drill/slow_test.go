@@ -80,7 +80,9 @@ func (d *drill) slowDown(s slowdown) {
 
 	leader, term := d.leadership()
 	fault := &timing{slowdown: s, since: time.Now()}
-	slow := map[scope][]*host{onLeader: {leader}, onFollower: {d.after(leader)}, onAll: d.members}[s.On]
+	slow := map[scope][]*host{
+		onLeader: {leader}, onFollower: {d.after(leader)}, onReplica: d.replicas(), onAll: d.members,
+	}[s.On]
 	d.logf("Slow down %s: %v", names(slow), s)
 	for _, h := range slow {
 		h.timing.Store(fault)
@@ -128,10 +130,14 @@ func (d *drill) after(h *host) *host { return d.members[(slices.Index(d.members,
 func (d *drill) serve(w *workload, length time.Duration) {
 	for range length / tick {
 		d.delayLinks()
-		w.send(d.random)
-		d.sleep(tick)
-		w.checkLeases()
+		d.serveTick(w)
 	}
+}
+
+func (d *drill) serveTick(w *workload) {
+	w.send(d.random)
+	d.sleep(tick)
+	w.checkLeases()
 }
 
 func (d *drill) leadership() (leader *host, term uint64) {

@@ -28,6 +28,7 @@ type scope string
 const (
 	onLeader   scope = "leader"
 	onFollower scope = "follower"
+	onReplica  scope = "replica"
 	onAll      scope = "all"
 )
 
