@@ -133,7 +133,10 @@ func (r *Raft) isConfirmedBy(from NodeID) bool {
 	//mutant:true 1 follower-read-before-first-commit
 	//mutant:true 2 follower-read-without-a-quorum
 	return r.hasCommittedInTerm() &&
-		r.members.quorum.has(func(id NodeID) bool { return id == r.config.ID || id == from })
+		r.members.quorum.has(func(id NodeID) bool {
+			//mutant:replace id==from id==from||!r.members.quorum.includes(from) learner-confirms-its-read
+			return id == r.config.ID || id == from
+		})
 }
 
 // readsQueuedMax bounds the followers' requests that wait at a leader. A follower repeats its newest one.
@@ -191,6 +194,9 @@ func (r *Raft) owesRound(p *peer) bool {
 	if p.readSeqSent >= r.reads.round {
 		return false
 	}
+	//mutant:false 1 read-round-skips-voters
+	//mutant:true 1 read-round-sent-to-learners
+	//mutant:false 2 round-for-all-skips-learners
 	return r.members.quorum.includes(p.id) || p.readSeqSent < r.reads.roundForAll || !r.roundsSkipLearners
 }
 
