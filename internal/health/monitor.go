@@ -20,7 +20,9 @@ type Monitor struct {
 	leader raft.NodeID   // of the latest term, even if only a peer reaches it
 	peers  []*peer
 	proxy  *peer
-	waits  waits
+
+	isReplica bool
+	waits     waits
 
 	wal, apply, replication queue
 	catchUp                 queue // after the start

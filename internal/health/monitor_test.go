@@ -16,6 +16,7 @@ type member struct {
 	*Monitor
 	read, write, late time.Duration
 	isOld             bool // it ignores reports
+	hasReplicaRole    bool
 	runs050           bool
 	unapplied         raft.Index
 	appended          uint64
@@ -69,6 +70,9 @@ func newCluster() *cluster {
 func (c *cluster) pass(d time.Duration) {
 	s := &raft.Status{Term: 1, Leader: c.leader, CommitIndex: 2, DurableIndex: 2}
 	s.Configuration.Configuration = raft.NewConfiguration(1, 2, 3)
+	if last := &s.Configuration.Members[2]; c.members[2].hasReplicaRole {
+		last.Suffrage, last.Target, last.Data = raft.Learner, raft.Learner, ReplicaLabel
+	}
 	for end := c.now + d; c.now < end; {
 		c.now += 100 * ms
 		for i := range c.members {

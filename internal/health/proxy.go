@@ -42,9 +42,18 @@ func (m *Monitor) measureWaits() {
 	}
 }
 
+// ReplicaLabel is the raft.Member.Data of a server that is a replica whenever it does not vote.
+const ReplicaLabel = "replica"
+
+// needsProxy is false for a replica that is merely slow or overloaded. It would move all its readers to a voter.
+func (m *Monitor) needsProxy() bool {
+	cannotServe := m.own.Stalled != None || m.own.Degraded == Link
+	return m.own.Degraded != None && (!m.isReplica || cannotServe || m.proxy != nil)
+}
+
 // chooseProxy returns the voter with the shortest wait. It keeps the current one unless that is clearly worse.
 func (m *Monitor) chooseProxy() *peer {
-	if m.own.Degraded == None {
+	if !m.needsProxy() {
 		return nil
 	}
 	var best, current *peer

@@ -115,3 +115,12 @@ func TestRelapseBesideBurstyPeers(t *testing.T) {
 		}
 	}
 }
+
+func TestReplicaForwardsOnlyInAStall(t *testing.T) {
+	c := newCluster()
+	c.members[2].hasReplicaRole, c.members[2].read = true, 300*ms
+	c.expectProxy(t, 0, 5*time.Second)
+	c.members[2].read = time.Hour
+	c.pass(time.Second)
+	c.expectProxy(t, 1, time.Second)
+}

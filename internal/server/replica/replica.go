@@ -8,10 +8,11 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/health"
 )
 
 // Label is the balsa.Member.Data of a server that is a replica whenever it does not vote.
-const Label = "replica"
+const Label = health.ReplicaLabel
 
 // Metadata is a gRPC metadata key. With "true", a MemberAdd request for a learner adds a replica. The header of
 // MemberList has the hexadecimal ID of each replica.
@@ -27,5 +28,5 @@ func RequestedVoters(ctx context.Context) (list string, ok bool) {
 	return strings.Join(values, ","), len(values) > 0
 }
 
-// Is reports whether m is a replica now. It stays one until its promotion takes effect.
-func Is(m balsa.Member) bool { return m.Learner && m.Data == Label }
+// Is reports whether m is a replica now. A labeled voter whose data directory is being replaced is not.
+func Is(m balsa.Member) bool { return m.Learner && !m.Promoting && m.Data == Label }
