@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
@@ -44,14 +45,15 @@ const (
 type memberHash struct {
 	member balsa.NodeID
 	kv.HashKVResponse
-	err     error
-	reached bool // the member responded, possibly with an error
+	err       error
+	reached   bool // the member responded, possibly with an error
+	isReplica bool
 }
 
 // comparison is the result of comparing the members.
 type comparison struct {
 	revision  int64
-	Same      []balsa.NodeID // the majority of all members, or all comparable members if they agree
+	Same      []balsa.NodeID // the majority, or all comparable members if they agree
 	differing []balsa.NodeID // members that differ from Same; without a majority, all comparable members
 	unknown   []memberHash   // with the reason in err
 }
@@ -77,7 +79,7 @@ func compareHashes(all []memberHash) comparison {
 		groups[m.Hash] = append(groups[m.Hash], m.member)
 	}
 	for _, members := range groups {
-		if len(groups) == 1 || len(members) > len(all)/2 {
+		if len(groups) == 1 || isMajority(members, all) {
 			c.Same = members
 		} else {
 			c.differing = append(c.differing, members...)
@@ -85,6 +87,22 @@ func compareHashes(all []memberHash) comparison {
 	}
 	slices.Sort(c.differing)
 	return c
+}
+
+// isMajority leaves out the replicas, or a standby site that is down would prevent every majority. A single voter is no
+// more likely to be right than its replicas.
+func isMajority(group []balsa.NodeID, all []memberHash) bool {
+	lead := 0
+	for _, m := range all {
+		switch {
+		case m.isReplica:
+		case slices.Contains(group, m.member):
+			lead++
+		default:
+			lead--
+		}
+	}
+	return lead > 0 && len(group) > 1
 }
 
 // split reports whether members differ and no majority agrees.
@@ -99,8 +117,10 @@ func (s *Checker) Compare(ctx context.Context, revision int64, timeout time.Dura
 	st := s.Node.Status()
 	all := []memberHash{{member: st.ID}}
 	for _, m := range st.Members {
-		if m.ID != st.ID {
-			all = append(all, memberHash{member: m.ID})
+		if h := (memberHash{member: m.ID, isReplica: replica.Is(m)}); m.ID == st.ID {
+			all[0] = h
+		} else {
+			all = append(all, h)
 		}
 	}
 	fetchCtx, cancel := context.WithCancel(ctx)
