@@ -30,7 +30,7 @@ type Faults struct {
 
 var (
 	errWritesStalled = errors.New("balsa: no write can commit, because too many voters have a stalled WAL")
-	errLacksSpace    = errors.New("balsa: the disk of this replica is nearly full")
+	errLacksSpace    = errors.New("balsa: the disk or the quota of this replica is nearly full")
 	errPromoting     = errors.New("balsa: this member does not vote yet: its promotion is pending")
 )
 

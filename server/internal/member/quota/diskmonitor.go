@@ -104,7 +104,8 @@ func (k *monitor) outgrows(logBytes, snapshotBytes int64) bool {
 // the leader blocks the whole cluster.
 func (k *monitor) transferLeadership(ctx context.Context) {
 	lacksSpace := k.Disk.Status().IsInsufficient()
-	k.Metrics.Health.LacksSpace.Store(lacksSpace)
+	isFullReplica := k.View.IsReplica() && !k.fits(k.Store.Size()) // no alarm shows that
+	k.Metrics.Health.LacksSpace.Store(lacksSpace || isFullReplica)
 	if !lacksSpace || time.Now().Before(k.disk.transferAfter) {
 		return
 	}
