@@ -22,7 +22,7 @@ func TestReadReplicaValues(t *testing.T) {
 			`east|high|NodePort|component: member|configMapRef`},
 		"statefulset":    {`replicas: 3.*east.*requiredDuring.*10Gi`, `west|-replica`},
 		"networkpolicy":  {`member, replica.*2380.*member, replica`, `component: member`},
-		"servicemonitor": {`member, replica`, `component: member`},
+		"servicemonitor": {`member, replica.*regex: replica.*replacement: replicas-`, `component: member`},
 	} {
 		got := render(file)
 		matches := func(pattern string) bool { return regexp.MustCompile("(?s)" + pattern).MatchString(got) }

@@ -15,4 +15,11 @@ spec:
       relabelings:
         # etcd's alerting rules select jobs with "etcd" in their name, and take each job for one cluster.
         - {targetLabel: job, replacement: etcd-{{ .Release.Namespace }}-{{ include "balsa.name" . }}}
+        {{- if (.Values.readReplicas).count }}
+        # They would count replicas toward the quorum.
+        - sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_component]
+          regex: replica
+          targetLabel: job
+          replacement: {{ printf "replicas-%s-%s" .Release.Namespace (include "balsa.name" .) | replace "etcd" "kv" }}
+        {{- end }}
 {{- end }}
