@@ -27,8 +27,13 @@ func CheckVoters(s Survey, voters []ID) (unready, risks []string) {
 			}
 		}
 	}
-	for _, m := range c.runningVoters() {
-		if r := m.seen.Report; !slices.Contains(next, m) && (r.Partial || beforeReplicas.MatchString(r.Version)) {
+	for _, m := range c.filter(func(m *member) bool { return m.runs() }) {
+		switch r := m.seen.Report; {
+		case !r.Partial && !beforeReplicas.MatchString(r.Version):
+		case slices.Contains(next, m):
+			risks = append(risks, sprintf("%s runs %s, and would remove the outgoing voters if it got another "+
+				"membership change meanwhile", m.title, r.Version))
+		case !m.Learner:
 			risks = append(risks, sprintf("%s runs %s, and would reject its clients as a learner until it is upgraded",
 				m.title, r.Version))
 		}
@@ -36,7 +41,8 @@ func CheckVoters(s Survey, voters []ID) (unready, risks []string) {
 	return unready, risks
 }
 
-var beforeReplicas = regexp.MustCompile(`^v?0\.[1-5]\.`)
+// beforeReplicas does not match 0.5.1-0.DATE, which is Go's pseudo-version of a later commit.
+var beforeReplicas = regexp.MustCompile(`^v?0\.([1-4]\.|5\.0)`)
 
 // The reasons below continue a sentence that starts with the member's name. They are empty if nothing is wrong.
 
@@ -60,6 +66,8 @@ func (c *cluster) unreadyToVote(m *member, next []*member) string {
 		return "is stalled"
 	case r.Leader != c.leader.ID:
 		return "is not in contact with the leader"
+	case m.seen.LargePacketsLostFrom != 0:
+		return "is behind a link that drops large packets"
 	case m.seen.Lag > 0, r.Behind != "":
 		return "has not caught up"
 	}
@@ -171,7 +179,7 @@ func checkStandby(c *cluster) []Finding {
 	return []Finding{f}
 }
 
-// standbyNotes are no findings, because a replica that is never to vote needs no access to the archive.
+// standbyNotes are not findings, because a replica that is never to vote needs no access to the archive.
 func (c *cluster) standbyNotes() []string {
 	without := c.filter(func(m *member) bool { return m.Replica && m.runs() && m.seen.Report.Backup == nil })
 	if len(without) == 0 || c.votersBackup() == nil {

@@ -31,7 +31,7 @@ It changes nothing unless the new voters are healthy and caught up, reach each
 other, and have the TLS and backup settings of the present voters.`,
 		1, func(ctx context.Context, c *memberChange, args []string) error { return setVoters(ctx, a, c, args) })
 	cmd.Args = cli.ArgCount(1, math.MaxInt, "members "+cmd.Use)
-	cmd.Flags().Lookup("force").Usage = "accept missing or failing TLS and backup settings, and demote voters of " +
+	cmd.Flags().Lookup("force").Usage = "accept missing or failing TLS and backup settings, and voters of " +
 		"0.5.0 or earlier"
 	return cmd
 }
