@@ -44,6 +44,8 @@ func TestCheckVoters(t *testing.T) {
 		{"not caught up", "", func(r *Report) { r.Applied-- }},
 		{"cannot reach s2", "", func(r *Report) { r.Peers[2].Down = true }},
 		{"cannot reach s2", "", func(r *Report) { r.Peers = nil }},
+		{"", "outgoing voters", func(r *Report) { r.Version = "0.5.0" }},
+		{"", "", func(r *Report) { r.Version = "0.5.1-0.20270102000000-0123456789ab" }},
 		{"", "client TLS", func(r *Report) { r.Certificates = nil }},
 		{"", "certificate authentication", func(r *Report) { r.Listeners[0].ClientCert = false }},
 		{"", "expired", func(r *Report) { r.Certificates[0].NotAfter = time.Time{} }},
