@@ -201,6 +201,12 @@ func openOver(t testing.TB, config Config, over func(raftnode.Store) raftnode.St
 	if err != nil {
 		t.Fatal(err)
 	}
+	return openCompleted(t, config, over)
+}
+
+// openCompleted is openOver for a configuration that has its defaults.
+func openCompleted(t testing.TB, config Config, over func(raftnode.Store) raftnode.Store) *testServer {
+	t.Helper()
 	clients, err := listener.Listen(config.env, config.ListenClients, config.ClientTLS)
 	if err != nil {
 		t.Fatal(err)

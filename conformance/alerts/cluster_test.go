@@ -48,10 +48,21 @@ func startBalsa(t *testing.T, flags ...string) *cluster {
 // backupFlag gives a cluster an archive in its own directory.
 const backupFlag = "--backup-url=file://$DIR/archive"
 
-// startComplete starts a Balsa cluster with certificates and backups, so that it exports all metrics.
+// startComplete starts a Balsa cluster with certificates, backups and a replica, so that it exports all metrics.
 func startComplete(t *testing.T, flags ...string) *cluster {
 	t.Helper()
-	return startBalsa(t, append(flags, "--listen-metrics-urls=https://127.0.0.1:0", "--auto-tls", backupFlag)...)
+	c := startBalsa(t, append(flags, "--listen-metrics-urls=https://127.0.0.1:0", "--auto-tls", backupFlag)...)
+	c.addReplica(t)
+	return c
+}
+
+// addReplica starts a replica. It is not scraped, since it belongs in another job.
+func (c *cluster) addReplica(t *testing.T) {
+	t.Helper()
+	m := c.servers.Add(t, "replica")
+	m.Args = append(m.Args, "--replica", "--join", "http://"+c.members[0].Client)
+	m.Start(t)
+	m.AwaitReady(t)
 }
 
 // startEtcd starts a cluster of the real etcd.

@@ -157,6 +157,22 @@ var faults = []fault{
 		fires:  []string{"BalsaInodesLow warning", "BalsaInodesExhausted critical"},
 	},
 	{
+		name:   "a replica lags",
+		begin:  func(s *scene) { s.c.addReplica(s.t) },
+		every:  func(*scene, int) { time.Sleep(50 * time.Millisecond) }, // a new leader exports no lag for a second
+		change: setTo(map[string]float64{"balsa_replica_lag_seconds": 31}),
+		fires:  []string{"BalsaReplicaLags warning"},
+	},
+	{
+		name: "a replica is full, corrupt, and does not apply",
+		change: setTo(map[string]float64{
+			"balsa_is_replica": 1, "balsa_disk_free_bytes": 0, "balsa_disk_free_inodes": 0, "balsa_corrupt": 1,
+			"balsa_apply_lag_seconds": 31,
+		}),
+		fires: []string{"BalsaDiskSpaceLow warning", "BalsaInodesLow warning", "BalsaReplicaCorrupt warning",
+			"BalsaReplicaLags warning"},
+	},
+	{
 		name:   "the archive is stale",
 		flags:  []string{backupFlag},
 		change: setTo(map[string]float64{"balsa_backup_overdue": 1}),

@@ -18,6 +18,7 @@ groups:
       - alert: BalsaMemberLags
         expr: |
           min_over_time((max by (job, To) (balsa_peer_entries_behind))[10m:1m]) > 1000
+          unless on (job, To) balsa_replica_lag_seconds
         for: 5m
         labels:
           severity: warning
@@ -26,6 +27,18 @@ groups:
           description: >-
             Cluster {{ $labels.job }}: member {{ $labels.To }} has been {{ $value }} entries or more behind the leader
             for 15 minutes. "balsa members" shows its name.
+      - alert: BalsaReplicaLags
+        expr: |
+          max by (job, To) (balsa_replica_lag_seconds) > 30
+          or max by (job, instance) (balsa_apply_lag_seconds > 30 and balsa_is_replica == 1)
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: A replica has high replication lag.
+          description: >-
+            Cluster {{ $labels.job }}: replica {{ or $labels.To $labels.instance }} is {{ $value | humanizeDuration }}
+            behind. The quorum does not depend on it. "balsa doctor" has the cause, and what a takeover would lose.
       - alert: BalsaMemberUnreachable
         expr: |
           max by (job, Remote) (etcd_network_active_peers) == 0
@@ -61,7 +74,7 @@ groups:
             five minutes, for lack of TLS or of a valid certificate. Its log has the addresses and the reasons.
       - alert: BalsaMemberCorrupt
         expr: |
-          max by (job, instance) (balsa_corrupt) == 1
+          max by (job, instance) (balsa_corrupt unless balsa_is_replica == 1) == 1
         for: 10m
         labels:
           severity: critical
@@ -70,6 +83,17 @@ groups:
           description: >-
             Cluster {{ $labels.job }}: {{ $labels.instance }} has been corrupt for 10 minutes. "balsa status" names the
             file, and the member's log says what the repair is waiting for.
+      - alert: BalsaReplicaCorrupt
+        expr: |
+          max by (job, instance) (balsa_corrupt and balsa_is_replica == 1) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A replica has corruption that is not repaired.
+          description: >-
+            Cluster {{ $labels.job }}: the replica {{ $labels.instance }} has been corrupt for 10 minutes. Its log says
+            what the repair is waiting for.
       - alert: BalsaCorruptionRepaired
         expr: |
           time() - max by (job, instance) (balsa_corruption_evidence_timestamp_seconds > 0) < 3600
@@ -103,9 +127,10 @@ groups:
           description: >-
             Cluster {{ $labels.job }}: {{ $labels.instance }} has {{ $value | humanize1024 }}B free. Writes stop below
             balsa_disk_needed_bytes. Grow the disk, remove other files from it, or delete keys and compact.
+      # A replica gets only the warning. A suspended member does not export its role, so the rule looks back.
       - alert: BalsaDiskFull
         expr: |
-          balsa_disk_free_bytes < balsa_disk_needed_bytes
+          balsa_disk_free_bytes < balsa_disk_needed_bytes unless last_over_time(balsa_is_replica[1d]) == 1
         for: 5m
         labels:
           severity: critical
@@ -128,7 +153,7 @@ groups:
             Delete other programs' files from its disk, or grow the file system.
       - alert: BalsaInodesExhausted
         expr: |
-          balsa_disk_free_inodes < 16
+          balsa_disk_free_inodes < 16 unless last_over_time(balsa_is_replica[1d]) == 1
         for: 1m
         labels:
           severity: critical

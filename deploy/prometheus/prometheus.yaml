@@ -8,3 +8,7 @@ scrape_configs:
   - job_name: balsa-etcd
     static_configs:
       - targets: ["10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"]
+  # Replicas need a job without "etcd" in its name, or etcd's alerts count them toward the quorum.
+  - job_name: balsa-replicas
+    static_configs:
+      - targets: []

@@ -118,6 +118,10 @@ func (c *cluster) adviseReplacement(m *member, premise remedy.Remedy, more ...re
 		return remedy.Do(remedy.Wait,
 			"Do not replace %s: the leader has just heard from it. Check again in a few seconds.", m.title)
 	case needed:
+		if m.Replica {
+			return remedy.Do(remedy.KeepDirectory,
+				"Keep the data directory of %s until the voters have a quorum: a takeover may need it.", m.title)
+		}
 		return remedy.Join(
 			remedy.Do(remedy.KeepDirectory, "Do not replace %s yet: the others have no quorum without it. ", m.title),
 			remedy.Do(remedy.StartMembers, "Start all members. "),
@@ -175,7 +179,7 @@ func (c *cluster) joinStep(m *member) remedy.Remedy {
 	for _, o := range c.filter(func(o *member) bool { return o != m && !o.Learner && c.follows(o) }) {
 		urls = append(urls, o.ClientURLs...)
 	}
-	end := "."
+	end := "." + keepReplica(m.Replica)
 	if c.newest.Auth || c.newest.Partial {
 		end += " With authentication, also set BALSA_USER and BALSA_PASSWORD to a user with the root role."
 	}
@@ -207,6 +211,10 @@ func (c *cluster) adviseOnSplit() remedy.Remedy {
 	if quorums := c.quorums(); len(quorums) == 1 {
 		choose += sprintf(" Only the cluster of %s has a quorum: keep it, unless it lacks your data.", quorums[0])
 	}
+	end := ". With authentication, also set BALSA_USER and BALSA_PASSWORD."
+	if len(c.replicas()) > 0 {
+		end += " Set --replica on those that are not to vote."
+	}
 	return remedy.Join(remedy.Text(" To make them one cluster:\n"), remedy.Numbered(
 		remedy.Do(remedy.SaveSnapshot, "Stop the clients, and back up each cluster with the commands below. Without "+
 			"a quorum, stop the server and copy its data directory."),
@@ -217,5 +225,5 @@ func (c *cluster) adviseOnSplit() remedy.Remedy {
 			"Run the doctor on the chosen cluster. It prints how to replace each stopped server that is its member."),
 		remedy.Join(remedy.Text("To add any other stopped server, give it a new, empty data directory, and "),
 			condition.JoinFlags("CLIENT-URL-OF-THE-CHOSEN-CLUSTER"),
-			remedy.Text(". With authentication, also set BALSA_USER and BALSA_PASSWORD."))))
+			remedy.Text(end))))
 }

@@ -48,8 +48,7 @@ func checkBackup(c *cluster) (found []Finding) {
 			Severity: Warning, Members: titles(outdated),
 			Problem:  sprintf("The automatic restore would fail on %s.", list(titles(outdated))),
 			Evidence: []string{"--initial-cluster lacks " + list(outdated[0].seen.Report.Backup.Unlisted)},
-			advice: remedy.Do(remedy.ListAllMembers,
-				"List all members in --initial-cluster, and restart them one at a time."),
+			advice:   c.adviseListingMembers(),
 			commands: c.command(remedy.ListMembers),
 		})
 	}
@@ -66,6 +65,15 @@ func checkBackup(c *cluster) (found []Finding) {
 		})
 	}
 	return found
+}
+
+func (c *cluster) adviseListingMembers() remedy.Remedy {
+	advice := "List all members in --initial-cluster, and restart them one at a time."
+	if len(c.replicas()) > 0 {
+		advice += ` That changes no role now. But a restore makes the replicas voters: undo that with "balsa members ` +
+			`voters".`
+	}
+	return remedy.Do(remedy.ListAllMembers, advice)
 }
 
 func (b *Backup) listCommand() remedy.Remedy {
@@ -146,7 +154,7 @@ func (c *cluster) untried() []*member {
 	return c.filter(func(m *member) bool {
 		r := cmp.Or(m.seen.Report, &Report{})
 		b := cmp.Or(r.Backup, &Backup{})
-		return !r.leads() && b.Checking && b.Error == ""
+		return !r.leads() && !m.Replica && b.Checking && b.Error == ""
 	})
 }
 

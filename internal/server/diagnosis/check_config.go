@@ -48,7 +48,6 @@ func checkCertificates(c *cluster) (found []Finding) {
 		who := sprintf("%s of %s", pick(len(f.Members), "A certificate", "Certificates"), list(f.Members))
 		f.Problem = sprintf("%s will expire in %s.", who, duration(left))
 		if expired {
-			f.Severity = Critical
 			f.Problem = sprintf("%s %s expired, so new connections fail.", who, pick(len(f.Members), "has", "have"))
 		}
 		if len(f.Members) > 0 {
@@ -74,6 +73,9 @@ func (c *cluster) addCertificates(f *Finding, expired bool) (least time.Duration
 		}
 		if len(f.Evidence) > before {
 			f.Members = append(f.Members, m.title)
+			if expired && !m.Replica {
+				f.Severity = Critical
+			}
 		}
 	}
 	return least

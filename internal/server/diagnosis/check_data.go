@@ -85,7 +85,7 @@ func (c *cluster) repair(m *member) Finding {
 			remedy.Do(remedy.Salvage, `or save what is readable with "{command}".`))
 		f.commands = c.saveSnapshot()
 	case !slices.ContainsFunc(c.running(), func(o *member) bool { return o.seen.Report.Repair == "" }):
-		f.Severity = Critical
+		f.Severity = m.outageSeverity()
 		f.advice = remedy.Join(
 			remedy.Text("No running member has intact data. "),
 			condition.MountWAL(),
@@ -99,7 +99,7 @@ func (c *cluster) repair(m *member) Finding {
 			remedy.Do(remedy.StartMembers,
 				"Start all members, and delete no data directory. If there is still no leader, follow that finding."))
 	case c.lacksRepairSource(m):
-		f.Severity = Critical
+		f.Severity = m.outageSeverity()
 		f.advice = remedy.Join(
 			remedy.Text("The members with intact data are not up to date, so it may have the only copy of recent "+
 				"writes. "),
@@ -144,7 +144,7 @@ func checkSpace(c *cluster) (found []Finding) {
 		case m.isDiskFull():
 			f = c.suspended(m)
 		case m.runs():
-			f = c.spaceOf(m.seen.Report, m.title, alarmed)
+			f = c.spaceOf(m, alarmed)
 		}
 		if f.Problem != "" {
 			f.Members = []string{m.title}
@@ -217,8 +217,9 @@ func (c *cluster) noSpaceAlarm(alarms []ID, found []Finding) []Finding {
 }
 
 // spaceOf returns the finding about one member's quota or disk, or none.
-func (c *cluster) spaceOf(r *Report, title string, alarmed bool) Finding {
-	disk, quota := c.diskSpace(r, title), c.quotaSpace(r, title, alarmed)
+func (c *cluster) spaceOf(m *member, alarmed bool) Finding {
+	r := m.seen.Report
+	disk, quota := c.diskSpace(m), c.quotaSpace(r, m.title, alarmed)
 	if disk.Problem != "" && (quota.Problem == "" || r.Store.Capacity < r.Store.Quota) {
 		return disk
 	}
@@ -254,7 +255,8 @@ func (c *cluster) quotaSpace(r *Report, title string, alarmed bool) Finding {
 	return f
 }
 
-func (c *cluster) diskSpace(r *Report, title string) Finding {
+func (c *cluster) diskSpace(m *member) Finding {
+	r, title := m.seen.Report, m.title
 	d := r.Disk
 	if d.Total == 0 {
 		return Finding{}
@@ -274,12 +276,16 @@ func (c *cluster) diskSpace(r *Report, title string) Finding {
 	trend, left, filling := forecast(d.Growth, d.Surplus)
 	switch {
 	case d.Surplus < 0:
-		f.Severity, f.Problem = Critical, sprintf("The disk of %s is full, so it rejects writes that add data.", title)
+		f.Severity = m.outageSeverity()
+		f.Problem = sprintf("The disk of %s is full, so it rejects writes that add data.", title)
 	case filling:
 		f.Problem = sprintf("The disk of %s will be full in about %s, and then writes stop.", title, duration(left))
 		f.Evidence = append(f.Evidence, "its free space has shrunk by "+trend.String())
 	case !d.isLow():
 		return Finding{}
+	}
+	if m.Replica {
+		f.Problem += " It is a replica, so that affects only its own clients."
 	}
 	return f
 }

@@ -22,10 +22,10 @@ const (
 	fsyncFactor  = 5
 )
 
-// fastestDisk returns the member with the lowest fsync latency, or nil.
+// fastestDisk returns the member with the lowest fsync latency, or nil. Replicas may have other hardware.
 func (c *cluster) fastestDisk() (fastest *member) {
 	for _, m := range c.reporting() {
-		if l := m.seen.Report.Fsync; l.Count >= SamplesMin && m.seen.Report.DiskTrouble == "" &&
+		if l := m.seen.Report.Fsync; l.Count >= SamplesMin && m.seen.Report.DiskTrouble == "" && !m.Replica &&
 			(fastest == nil || l.Mean < fastest.seen.Report.Fsync.Mean) {
 			fastest = m
 		}

@@ -72,7 +72,7 @@ func (c *cluster) unlistedServers() (found []Finding) {
 				remedy.Do(remedy.Wait, "If it has just been added, run the doctor again. "),
 				remedy.Do(remedy.StopService, "Otherwise stop it. "),
 				condition.Removed.Hint(condition.Member{}),
-				remedy.Text(".")),
+				remedy.Text(".%s", keepReplica(isListedAsReplica(o.Report.ID, o)))),
 			commands: c.command(remedy.ListMembers),
 		})
 	}

@@ -64,6 +64,11 @@ func checkLag(c *cluster) (found []Finding) {
 		if r.Behind != "" {
 			f.Evidence = append(f.Evidence, trim(r.Behind))
 		}
+		if m.Replica {
+			f.advice = remedy.Join(advice, remedy.Text(" It is a replica, so the quorum does not depend on it. Its "+
+				"watches and serializable reads are stale, and its other requests wait."))
+			c.addLag(&f, m)
+		}
 		found = append(found, f)
 	}
 	return found
@@ -141,11 +146,12 @@ func (c *cluster) elections() []Election {
 func checkElections(c *cluster) []Finding {
 	all := c.elections()
 	counted := slices.DeleteFunc(slices.Clone(all), func(e Election) bool { return e.Transfer })
-	if len(all) > 2*max(len(c.members), electionsMax) {
+	mayLead := len(c.members) - len(c.replicas())
+	if len(all) > 2*max(mayLead, electionsMax) {
 		counted = all
 	}
 	n := len(counted)
-	if n < electionsMax || len(c.members) == 1 {
+	if n < electionsMax || mayLead == 1 {
 		return nil
 	}
 	f := Finding{

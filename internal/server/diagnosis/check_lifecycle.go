@@ -39,7 +39,7 @@ func (c *cluster) isExplained(m *member) bool {
 func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
 	m := members[0]
 	f := Finding{Severity: Warning, Members: titles(members), commands: c.command(remedy.RunDoctor)}
-	if c.leader == nil || kind == condition.NoWALSource {
+	if c.leader == nil && !m.Replica || kind == condition.NoWALSource {
 		f.Severity = Critical
 	}
 	f.advice = remedy.Join(kind.Hint(condition.Member{}), remedy.Text("."))

@@ -17,7 +17,8 @@ func (c *cluster) longLinks() []link {
 		heartbeat := l.from.seen.Report.Heartbeat
 		isLong := l.peer().RTT.exceeds(max(heartbeat/2, rttMin)) || l.degradedDelay() >= rttMin
 		includesPauses := l.from.lacksCPU() || l.to.lacksCPU()
-		return heartbeat > 0 && !l.peer().Down && isLong && !includesPauses
+		carriesRequests := !l.from.Replica || !l.to.Replica
+		return heartbeat > 0 && !l.peer().Down && isLong && !includesPauses && carriesRequests
 	})
 }
 
@@ -53,8 +54,9 @@ func (c *cluster) hasFasterDetour(l link) bool {
 	})
 }
 
+// exceedsTimeouts is false for a replica: it starts no election, and longer timeouts would only slow down failover.
 func (l link) exceedsTimeouts() bool {
-	return l.peer().RTT.exceeds(rttHeartbeats * l.from.seen.Report.Heartbeat)
+	return !l.hasReplica() && l.peer().RTT.exceeds(rttHeartbeats*l.from.seen.Report.Heartbeat)
 }
 
 // checkDistantLeader reports a leader that is far from all other voters, which are close to each other.

@@ -16,6 +16,12 @@ type link struct{ from, to *member }
 
 func (l link) peer() Peer { return l.from.seen.Report.peer(l.to.ID) }
 
+func (l link) hasReplica() bool { return l.from.Replica || l.to.Replica }
+
+func allHaveReplica(links []link) bool {
+	return !slices.ContainsFunc(links, func(l link) bool { return !l.hasReplica() })
+}
+
 func (c *cluster) links(keep func(link) bool) (all []link) {
 	for _, from := range c.running() {
 		for _, to := range c.running() {
@@ -35,7 +41,9 @@ func (c *cluster) brokenLinks() []link {
 func (c *cluster) blame(links []link) []*member {
 	has := func(m *member) func(link) bool { return func(l link) bool { return l.from == m || l.to == m } }
 	common := c.filter(func(m *member) bool { return len(slices.DeleteFunc(slices.Clone(links), has(m))) == 0 })
-	if len(common) > 0 {
+	// A voter that misses only replicas is not "cut off from the other members".
+	isConnectedVoter := len(common) == 1 && !common[0].Replica && allHaveReplica(links)
+	if len(common) > 0 && !isConnectedVoter {
 		return common
 	}
 	return c.filter(func(m *member) bool { return slices.ContainsFunc(links, has(m)) })
@@ -78,7 +86,7 @@ func (c *cluster) blackHole(links []link) Finding {
 			`needed" pass. Lower the ping's -s until it succeeds: the path's MTU is 28 more. With jumbo frames, `+
 			`start at 8972.`),
 	}
-	if !c.hasConnectedQuorum(links) {
+	if !c.hasConnectedQuorum(links) && !allHaveReplica(links) {
 		f.Severity, f.Problem = Critical, f.Problem+" No large write can commit."
 	}
 	for _, l := range links {
@@ -126,6 +134,9 @@ func (c *cluster) partition(broken []link) Finding {
 	}
 	if len(names) == 1 {
 		f.Problem = names[0] + " is running, but is cut off from the other members."
+	}
+	if allHaveReplica(broken) {
+		f.Problem += " That affects only replicas, and not the quorum."
 	}
 	// A link keeps an old error until its next dial, so the rejections that the advice refers to come first.
 	slices.SortStableFunc(broken, func(a, b link) int {

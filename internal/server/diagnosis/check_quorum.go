@@ -96,20 +96,21 @@ func checkQuorum(c *cluster) []Finding {
 		advice: remedy.Join(
 			remedy.Do(remedy.StartMembers, "%s them with their data directories, ", start),
 			remedy.Do(remedy.FixNetwork, "or restore the network to them. "),
-			remedy.Do(remedy.ReadLog, "If one exits again, follow the advice at the end of its log. "),
-			remedy.Do(remedy.StartRecovery, `Only if their data is lost permanently, stop all members and recover `+
-				`from the survivors, starting with "{command}". Do not delete any data directory.`)),
+			remedy.Do(remedy.ReadLog, "If one exits again, follow the advice at the end of its log."),
+			c.adviseRecovery()),
 		commands: onHost(command, titles(missing)...),
 	}
 	for _, m := range missing {
 		c.addDown(&f, m)
 	}
+	c.addReplicas(&f)
 	if quorums := c.quorums(); len(quorums) > 0 && len(c.histories) > 1 {
 		f.advice = remedy.Do(remedy.KeepDirectory, "Another cluster, that of %s, has a quorum. Choose between the "+
 			"clusters first, and do not delete any data directory.", quorums[0])
 		f.commands = c.command(remedy.RunDoctor)
 	}
-	if full := c.filter((*member).isDiskFull); len(full) >= max(needed, 1) {
+	full := c.filter(func(m *member) bool { return m.isDiskFull() && !m.Replica })
+	if len(full) >= max(needed, 1) {
 		f.advice = remedy.Do(remedy.FreeSpace, "Free space on the disk of %s. A suspended member resumes by itself.",
 			list(titles(full)))
 		f.commands = onHost(remedy.ShowDisks, titles(full)...)
@@ -118,6 +119,14 @@ func checkQuorum(c *cluster) []Finding {
 		}
 	}
 	return []Finding{f}
+}
+
+func (c *cluster) adviseRecovery() remedy.Remedy {
+	if len(c.runningVoters()) == 0 && len(c.runningReplicas()) > 0 {
+		return c.adviseTakeover()
+	}
+	return remedy.Do(remedy.StartRecovery, ` Only if their data is lost permanently, stop all members and recover `+
+		`from the survivors, starting with "{command}". Do not delete any data directory.`)
 }
 
 // mayHaveQuorumElsewhere reports whether the voters that are not known to be down could be a quorum on the other side
@@ -129,9 +138,12 @@ func (c *cluster) mayHaveQuorumElsewhere() bool {
 	// Without a quorum, members may be unable to say whose endpoints these are. If there is not one for each missing
 	// member, they may be mistyped.
 	if len(c.unknown) >= unseen {
+		down := 0
 		for _, o := range c.unknown {
-			unseen -= int(count(o.Failure == Refused || o.Condition != ""))
+			down += int(count(o.Failure == Refused || o.Condition != ""))
 		}
+		mayOwnOne := c.filter(func(m *member) bool { return m.Replica && !m.runs() && m.failed.Endpoint == "" })
+		unseen -= max(down-len(mayOwnOne), 0)
 	}
 	return c.newest != nil && unseen >= c.quorum()
 }
@@ -162,7 +174,8 @@ func (c *cluster) noLeader() Finding {
 		f.advice = remedy.Do(remedy.StartMembers,
 			"Start a quorum of the members, and pass all of them in --endpoints to see each one.")
 	}
-	if down := c.filter(func(m *member) bool { return !m.runs() }); c.newest.Pending != "" && len(down) > 0 {
+	down := c.filter(func(m *member) bool { return !m.runs() && !m.Replica })
+	if c.newest.Pending != "" && len(down) > 0 {
 		f.Problem = "There is no leader. A membership change is in progress, and needs a quorum of the old voters too."
 		f.Members, f.Evidence = titles(down), append(f.Evidence, "the change waits: "+c.newest.Pending)
 		f.advice = remedy.Join(
@@ -234,6 +247,10 @@ func checkDown(c *cluster) (found []Finding) {
 			commands: onHost(remedy.RestartService, m.title),
 		}
 		c.addDown(&f, m)
+		if m.Replica {
+			f.Problem += " It is a replica, so the quorum does not depend on it."
+			c.addLag(&f, m)
+		}
 		if c.isAddressTaken(m) { // a restart at that address would stop the other member
 			f.advice = remedy.Join(
 				remedy.Do(remedy.FixSettings, "Another member runs at the address of %s. First check that each "+
@@ -266,7 +283,8 @@ func checkMembership(c *cluster) (found []Finding) {
 				strings.Join(m.PeerURLs, ",")),
 			Evidence: []string{"no server has connected as member " + m.ID.String()},
 			advice: remedy.Join(
-				remedy.Do(remedy.StartMembers, "Start a server with that peer URL and --join. "),
+				remedy.Do(remedy.StartMembers, "Start a server with that peer URL and --join.%s ",
+					keepReplica(m.Replica)),
 				remedy.Do(remedy.RemoveMember, "If it was added by mistake, remove it.")),
 			commands: c.about(m.ID.String()).Run(remedy.RemoveMember),
 		}

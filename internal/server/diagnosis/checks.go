@@ -67,6 +67,8 @@ type Diagnosis struct {
 	Foreign []string `json:"foreign,omitzero"`
 	// Backup is nil unless a member that responds has continuous backup.
 	Backup *BackupState `json:"backup,omitzero"`
+	// Takeover is nil unless the cluster has replicas.
+	Takeover *Takeover `json:"takeover,omitzero"`
 }
 
 // Identity says which cluster a diagnosis is about.
@@ -87,6 +89,8 @@ type MemberState struct {
 	Version    string    `json:"version,omitzero"`
 	Error      string    `json:"error,omitzero"`
 	DownSince  time.Time `json:"downSince,omitzero"`
+	// Replica is nil unless it is one.
+	Replica *ReplicaState `json:"replica,omitzero"`
 	Figures
 }
 
@@ -162,7 +166,7 @@ func Diagnose(s Survey, o Options) Diagnosis {
 	}
 	slices.SortStableFunc(d.Findings, func(a, b Finding) int { return a.Severity.rank() - b.Severity.rank() })
 	d.Healthy = !slices.ContainsFunc(d.Findings, func(f Finding) bool { return f.Severity != Notice })
-	d.Summary, d.Backup = c.summary(d), c.backupState()
+	d.Summary, d.Backup, d.Takeover = c.summary(d), c.backupState(), c.takeover()
 	return d
 }
 
@@ -221,6 +225,7 @@ func (c *cluster) states() []MemberState {
 		} else {
 			s.Error, s.DownSince = m.reason(), c.lastContact(m)
 		}
+		s.Replica = c.replicaState(m)
 		all = append(all, s)
 	}
 	return all

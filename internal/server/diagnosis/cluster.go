@@ -87,6 +87,7 @@ func (c *cluster) addMembers(all []Observation) {
 		}
 	}
 	for _, m := range listed {
+		m.Replica = m.Learner && isListedAsReplica(m.ID, all...)
 		c.members = append(c.members, &member{Member: m})
 	}
 	for _, o := range all {
@@ -261,6 +262,8 @@ func (c *cluster) state(m *member) string {
 		return "unreachable"
 	case m.Promoting:
 		return "catching up"
+	case m.Replica:
+		return "replica"
 	case m.Learner:
 		return "learner"
 	case m == c.leader:

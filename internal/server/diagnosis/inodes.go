@@ -53,7 +53,7 @@ func checkInodes(c *cluster) (found []Finding) {
 			commands: remedy.Args{Dir: n.Dir, Hosts: []string{m.title}}.Run(remedy.ShowFreeInodes),
 		}
 		if n.AreExhausted() {
-			f.Severity = Critical
+			f.Severity = m.outageSeverity()
 			f.Problem = sprintf("The disk of %s is out of inodes, so the member is about to stop.", m.title)
 		}
 		found = append(found, f)

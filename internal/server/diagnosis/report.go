@@ -54,6 +54,7 @@ type Report struct {
 	Pending   string     `json:"pending,omitzero"` // what the membership change in progress waits for
 	Peers     []Peer     `json:"peers,omitzero"`
 	Elections []Election `json:"elections,omitzero"` // of the last ElectionWindow, oldest first
+	Unapplied *Lag       `json:"unapplied,omitzero"` // only from a replica
 
 	Alarms []Alarm `json:"alarms,omitzero"`
 	// See balsa.Status and balsa.Node.CheckCaughtUp.
@@ -111,7 +112,7 @@ type Member struct {
 	PeerURLs   []string `json:"peerURLs,omitzero"`
 	Learner    bool     `json:"learner,omitzero"`   // it does not vote
 	Promoting  bool     `json:"promoting,omitzero"` // it will, once it has caught up
-	Replica    bool     `json:"replica,omitzero"`   // it is a learner that serves all clients
+	Replica    bool     `json:"replica,omitzero"`   // it is a learner that serves all clients, and is in no quorum
 	Unstarted  bool     `json:"unstarted,omitzero"` // it has never connected
 	// Incarnation identifies its data directory.
 	Incarnation ID `json:"incarnation,omitzero"`
@@ -124,6 +125,7 @@ type Peer struct {
 	LastContact time.Time `json:"lastContact,omitzero"`
 	RTT         Latency   `json:"rtt,omitzero"`
 	Snapshot    bool      `json:"snapshot,omitzero"` // the leader is sending it one
+	Unstored    *Lag      `json:"unstored,omitzero"` // only from the leader, about a replica
 	// Condition is why there is no connection, if that is known.
 	Condition condition.Kind `json:"condition,omitzero"`
 	// Error is that of the last attempt to connect. Rejected means that it failed in the handshake, not in the network.

@@ -167,7 +167,7 @@ func (s Survey) QuorumOnly() Survey {
 		for _, m := range r.Members {
 			// Without the incarnations, two clusters with the same ID would pass for one that is partitioned.
 			o.Report.Members = append(o.Report.Members,
-				Member{ID: m.ID, Name: m.Name, Learner: m.Learner, Incarnation: m.Incarnation})
+				Member{ID: m.ID, Name: m.Name, Learner: m.Learner, Replica: m.Replica, Incarnation: m.Incarnation})
 		}
 		for _, p := range r.Peers {
 			o.Report.Peers = append(o.Report.Peers, Peer{

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
@@ -30,6 +31,9 @@ func titles(members []*member) (all []string) {
 	}
 	return all
 }
+
+// commaList returns the value of a flag that names members.
+func commaList(members []*member) string { return shell.Quote(strings.Join(titles(members), ",")) }
 
 // list returns "a", "a and b" or "a, b and c".
 func list(words []string) string {

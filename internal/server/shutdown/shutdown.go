@@ -77,6 +77,7 @@ func (m Member) Await(ctx context.Context) {
 // census is a survey from the view of the member that is to stop.
 type census struct {
 	isVoter, hasLeader bool
+	isReplica          bool
 	isJoint            bool // the previous voters may need a quorum too
 	voters             int
 	promoting          []string
@@ -89,7 +90,7 @@ func (c census) quorum() int { return c.voters/2 + 1 }
 
 func (c census) canStop() bool {
 	othersSuffice := !c.isVoter || c.voters-1-len(c.unavailable) >= c.quorum()
-	return othersSuffice && !c.isJoint
+	return c.isReplica || othersSuffice && !c.isJoint
 }
 
 // isWorthWaiting is false if the cluster is down or is being stopped. Otherwise its last members would wait in vain.
@@ -112,6 +113,8 @@ func count(s diagnosis.Survey) (c census) {
 		switch {
 		case m.Promoting:
 			c.promoting = append(c.promoting, cmp.Or(m.Name, m.ID.String()))
+		case m.Replica && m.ID == self.ID:
+			c.isReplica = true
 		case m.Learner:
 		case m.ID == self.ID:
 			c.isVoter = true

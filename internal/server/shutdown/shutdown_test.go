@@ -25,17 +25,19 @@ func newCluster(states string) *cluster {
 		r := diagnosis.Report{ID: diagnosis.ID(i + 1), Leader: 1, Term: 1, Durable: 9, Settled: 9, Members: members}
 		members[i].ID = r.ID
 		map[string]func(){
-			"up":         func() {},
-			"down":       func() { r.Stopped = state },
-			"behind":     func() { r.Behind = state },
-			"repairing":  func() { r.Repair = state },
-			"joint":      func() { r.Pending = state },
-			"lagging":    func() { r.Durable-- },
-			"leaderless": func() { r.Leader = 0 },
-			"stalled":    func() { r.Health = &diagnosis.Health{Stalled: "wal"} },
-			"learner":    func() { members[i].Learner = true },
-			"promoting":  func() { members[i].Learner, members[i].Promoting = true, true },
-			"0.1.0":      func() { r = diagnosis.Report{ID: r.ID, Partial: true} },
+			"up":          func() {},
+			"down":        func() { r.Stopped = state },
+			"behind":      func() { r.Behind = state },
+			"repairing":   func() { r.Repair = state },
+			"joint":       func() { r.Pending = state },
+			"lagging":     func() { r.Durable-- },
+			"leaderless":  func() { r.Leader = 0 },
+			"stalled":     func() { r.Health = &diagnosis.Health{Stalled: "wal"} },
+			"learner":     func() { members[i].Learner = true },
+			"replica":     func() { members[i].Learner, members[i].Replica = true, true },
+			"joint-ahead": func() { r.Pending, r.Commit = state, 1 },
+			"promoting":   func() { members[i].Learner, members[i].Promoting = true, true },
+			"0.1.0":       func() { r = diagnosis.Report{ID: r.ID, Partial: true} },
 		}[state]()
 		c.reports = append(c.reports, r)
 	}
@@ -69,11 +71,11 @@ func (c *cluster) stop(ctx context.Context, i int) {
 func TestDelay(t *testing.T) {
 	for want, clusters := range map[time.Duration][]string{
 		0: {"up", "up up", "up up learner", "up up up", "stalled up up", "up up up up down", "learner up up down",
-			"up 0.1.0 0.1.0", "up up up promoting"},
+			"up 0.1.0 0.1.0", "up up up promoting", "replica joint-ahead up up", "replica up up down"},
 		giveUpAfter: {"up down down", "leaderless leaderless down"},
 		time.Minute: {"up up down", "up up behind", "up up repairing", "up up lagging", "up up leaderless",
 			"up up stalled", "up up promoting", "up up down learner", "up up up down", "up up up down down",
-			"joint up up"},
+			"joint up up", "learner joint-ahead up up", "up up down replica replica"},
 	} {
 		for _, states := range clusters {
 			synctest.Test(t, func(t *testing.T) {

@@ -23,6 +23,7 @@ import { $, element, tell, text } from "/static/dom.js";
  * @property {{name?: string, id?: string, versions?: string[]}} [cluster]
  * @property {{id: string, state: string, peerURLs?: string[], clientURLs?: string[], downSince?: string}[]} [members]
  * @property {{oldest?: string, newest?: string, lastFull?: string, confirmed: boolean}} [backup]
+ * @property {{summary: string}} [takeover] Only with replicas.
  * @property {string[]} [notes]
  * @property {Finding[]} [findings] The worst first.
  */

@@ -57,6 +57,7 @@ function drawCard(card, m, cluster, diagnosis) {
 	card.all.classList.toggle("silent", known.state === "unreachable");
 	drawRows(card.list, {
 		Clients: (known.clientURLs ?? m.client_urls)?.join(" "),
+		Lag: known.replica?.summary,
 		...(m.silent ? absence(m, known, diagnosis) : figures(m, known, cluster)),
 		Version: diagnosis?.cluster?.versions?.length > 1 && known.version,
 	});

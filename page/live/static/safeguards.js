@@ -1,4 +1,4 @@
-// The overview's cards for continuous backup and certificates. Whether they need attention is the diagnosis' verdict.
+// The overview's cards for backup, certificates and takeover. Whether they need attention is the diagnosis' verdict.
 
 import { manualLink } from "/live/advice.js";
 import { clock, date, day, span } from "/live/dates.js";
@@ -11,13 +11,19 @@ import { $, element, text } from "/static/dom.js";
 const cards = [
 	{ check: "backup", title: "Backup", docs: "docs/operate/backup.md", describe: describeBackup },
 	{ check: "certificate", title: "Certificates", docs: "docs/operate/tls.md", describe: describeCertificates },
+	{ check: "takeover", title: "Takeover", docs: "docs/operate/disaster-recovery.md", describe: describeTakeover },
 ];
 
 /** @param {Diagnosis} diagnosis */
 export function drawSafeguards(diagnosis) {
 	for (const { check, title, docs, describe } of cards) {
+		const contents = describe(diagnosis);
+		if (!contents) {
+			$(check)?.remove();
+			continue;
+		}
 		const card = $(check) ?? $("safeguards").appendChild(newCard(check));
-		const { state, rows } = describe(diagnosis);
+		const { state, rows } = contents;
 		const wrong = Boolean(diagnosis.findings?.some((f) => f.check === check && f.severity !== "notice"));
 		update(card.querySelector("h3"), manualLink(docs, diagnosis.cluster?.versions?.[0] ?? "", title));
 		text(card.querySelector(".role"), wrong ? "needs attention" : state);
@@ -47,6 +53,11 @@ function describeBackup({ backup, time }) {
 			"Full backup": lastFull && `${span(lastFull, time)} ago`,
 		},
 	};
+}
+
+/** @type {(diagnosis: Diagnosis) => Contents | undefined} */
+function describeTakeover({ takeover }) {
+	return takeover && { state: "manual", rows: { Loss: takeover.summary } };
 }
 
 /** @type {(diagnosis: Diagnosis) => Contents} */

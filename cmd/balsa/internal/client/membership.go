@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/server"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -83,13 +84,27 @@ type MemberList struct {
 	Pending    string   `json:"pending,omitempty"`     // what the pending membership change waits for
 
 	Priorities map[string]uint8 `json:"priorities,omitempty"` // those that are not zero, by hexadecimal ID
+	ReplicaReport
 }
 
-// Role returns "leader", "voter", "learner" or "catching up".
+// ReplicaReport is empty in a cluster without replicas.
+type ReplicaReport struct {
+	Replicas map[string]*diagnosis.ReplicaState `json:"replicas,omitempty"` // by hexadecimal ID
+	Takeover *diagnosis.Takeover                `json:"takeover,omitempty"`
+}
+
+// Replica returns nil unless m is a replica.
+func (l MemberList) Replica(m *pb.Member) *diagnosis.ReplicaState {
+	return l.Replicas[fmt.Sprintf("%x", m.ID)]
+}
+
+// Role returns "leader", "voter", "replica", "learner" or "catching up".
 func (l MemberList) Role(m *pb.Member) string {
 	switch {
 	case slices.Contains(l.CatchingUp, fmt.Sprintf("%x", m.ID)):
 		return "catching up"
+	case l.Replica(m) != nil:
+		return "replica"
 	case m.IsLearner:
 		return "learner"
 	case m.ID == l.Leader:

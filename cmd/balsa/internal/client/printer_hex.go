@@ -31,6 +31,7 @@ type hexMembers struct {
 	Leader     string      `json:"leader,omitempty"`
 	CatchingUp []string    `json:"catching_up,omitempty"`
 	Pending    string      `json:"pending,omitempty"`
+	ReplicaReport
 }
 
 // withHexIDs returns a membership response with its IDs in hexadecimal. It returns other values unchanged.
@@ -38,7 +39,7 @@ func withHexIDs(resp any) any {
 	switch r := resp.(type) {
 	case MemberList:
 		all := newHexMembers(r.Header, r.Members)
-		all.CatchingUp, all.Pending = r.CatchingUp, r.Pending
+		all.CatchingUp, all.Pending, all.ReplicaReport = r.CatchingUp, r.Pending, r.ReplicaReport
 		if r.Leader != 0 {
 			all.Leader = fmt.Sprintf("%x", r.Leader)
 		}

@@ -123,6 +123,7 @@ func printDiagnosis(p *client.Printer, d diagnosis.Diagnosis) {
 		printAdvice(p, f)
 		fmt.Fprintln(p.W, "   See", f.Docs)
 	}
+	printReplicas(p, d)
 	if len(d.Notes) > 0 {
 		fmt.Fprintln(p.W, "\nNotes:")
 	}

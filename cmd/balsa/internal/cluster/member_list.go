@@ -8,6 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/server/priority"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/server/bootstrap"
 	"github.com/spf13/cobra"
@@ -59,6 +60,9 @@ func listMembers(ctx context.Context, a *cli.App, c *client.Client, linearizable
 			}
 		}
 	}
+	if len(list.Replicas) > 0 && c.Format != "fields" {
+		fetchLags(ctx, c, &list)
+	}
 	return printMembers(client.NewPrinter(a, c), list)
 }
 
@@ -74,6 +78,7 @@ func fetchMemberList(ctx context.Context, c *client.Client, linearizable bool) (
 		list = client.MemberList{MemberListResponse: r, CatchingUp: header.Get(server.MetadataCatchingUp),
 			Pending: strings.Join(header.Get(server.MetadataPending), "; ")}
 		list.Priorities = priority.ParseEntries(header.Get(priority.Metadata))
+		list.Replicas = unmeasuredReplicas(header.Get(replica.Metadata))
 		if s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}); err == nil {
 			list.Leader = s.Leader
 		}
@@ -92,10 +97,12 @@ func printMembersText(p *client.Printer, l client.MemberList) {
 		rows = append(rows, []string{fmt.Sprintf("%x", m.ID), m.Name, role, strings.Join(m.PeerURLs, ","),
 			strings.Join(m.ClientURLs, ",")})
 	}
-	p.Columns(withPriorities(l, "PRIORITY", []string{"ID", "NAME", "ROLE", "PEERS", "CLIENTS"}, rows))
+	header, rows := withPriorities(l, "PRIORITY", []string{"ID", "NAME", "ROLE", "PEERS", "CLIENTS"}, rows)
+	p.Columns(withLags(l.Members, l.Replica, "LAG", header, rows))
 	if l.Pending != "" {
 		p.Paragraph("", fmt.Sprintf("A membership change is pending: %s.", l.Pending))
 	}
+	printTakeover(p, l.Takeover)
 }
 
 func printMembers(p *client.Printer, l client.MemberList) error {
@@ -114,11 +121,12 @@ func printMembers(p *client.Printer, l client.MemberList) error {
 	for _, m := range l.Members {
 		rows = append(rows, append(MemberRow(m), l.Role(m)))
 	}
-	header := append(MemberColumns(), "role")
-	p.Rows(withPriorities(l, "priority", header, rows))
+	header, rows := withPriorities(l, "priority", append(MemberColumns(), "role"), rows)
+	p.Rows(withLags(l.Members, l.Replica, "lag", header, rows))
 	if l.Pending != "" && p.Format == "table" {
 		fmt.Fprintf(p.W, "A membership change is pending: %s\n", l.Pending)
 	}
+	printTakeover(p, l.Takeover)
 	return nil
 }
 

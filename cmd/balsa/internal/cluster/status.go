@@ -47,6 +47,8 @@ type memberStatus struct {
 	BackupAge   string `json:"BackupAge,omitempty"`
 	BackupError string `json:"BackupError,omitempty"`
 
+	Replica *diagnosis.ReplicaState `json:"Replica,omitempty"` // nil unless it is one
+
 	Error     string         `json:"Error,omitempty"`
 	Condition condition.Kind `json:"Condition,omitempty"` // the kind of Error, if it has one
 
@@ -280,6 +282,9 @@ func printStatus(p *client.Printer, e *examination, d diagnosis.Diagnosis) error
 	all := e.rows(func(m *memberStatus) bool {
 		return slices.Contains(d.Foreign, m.Endpoint) || p.Format == "text" && m.Status == nil
 	})
+	for _, m := range e.members {
+		m.Replica = replicaState(d, cmp.Or(m.member.GetID(), m.Status.GetHeader().GetMemberId()))
+	}
 	switch p.Format {
 	case "json":
 		return p.JSON(all)
@@ -296,25 +301,27 @@ func printStatus(p *client.Printer, e *examination, d diagnosis.Diagnosis) error
 			if m.unstarted {
 				id = fmt.Sprintf("%x", m.member.ID)
 			}
-			rows = append(rows, []string{m.Endpoint, id, m.Name, "", "", "", learner(all, id, false), "", "", "",
+			rows = append(rows, []string{m.Endpoint, id, m.Name, "", "", "", m.learnerCell(all, id), "", "", "",
 				m.Error})
 			continue
 		}
 		s := m.Status
 		rows = append(rows, []string{
 			m.Endpoint, m.id(), m.Name, s.Version, client.BytesText(s.DbSize),
-			fmt.Sprint(m.isLeader()), learner(all, m.id(), s.IsLearner), fmt.Sprint(s.RaftTerm),
+			fmt.Sprint(m.isLeader()), m.learnerCell(all, m.id()), fmt.Sprint(s.RaftTerm),
 			fmt.Sprint(s.RaftIndex), fmt.Sprint(s.RaftAppliedIndex), strings.Join(s.Errors, ", "),
 		})
 	}
-	p.Rows([]string{"endpoint", "id", "name", "version", "db size", "is leader", "is learner", "raft term",
-		"raft index", "applied", "errors"}, rows)
+	header := []string{"endpoint", "id", "name", "version", "db size", "is leader", "is learner", "raft term",
+		"raft index", "applied", "errors"}
+	p.Rows(withLags(all, (*memberStatus).replicaState, "lag", header, rows))
 	if pending := pending(all); pending != "" && p.Format == "table" {
 		fmt.Fprintf(p.W, "A membership change is pending: %s\n", pending)
 	}
 	if text := backupText(all); text != "" && p.Format == "table" {
 		fmt.Fprintln(p.W, text)
 	}
+	printTakeover(p, d.Takeover)
 	return nil
 }
 
@@ -323,13 +330,20 @@ func (m *memberStatus) isLeader() bool {
 	return m.Status.GetLeader() != 0 && m.Status.GetLeader() == m.Status.GetHeader().GetMemberId()
 }
 
-// learner returns the learner column: true, false, or "catching up" if any member reports that the learner will be
-// promoted.
-func learner(all []*memberStatus, id string, isLearner bool) string {
-	if slices.ContainsFunc(all, func(m *memberStatus) bool { return slices.Contains(m.CatchingUp, id) }) {
+// learnerCell returns true, false, "replica" or "catching up".
+func (m *memberStatus) learnerCell(all []*memberStatus, id string) string {
+	switch {
+	case isCatchingUp(all, id):
 		return "catching up"
+	case m.Replica != nil:
+		return "replica"
 	}
-	return fmt.Sprint(isLearner)
+	return fmt.Sprint(m.Status.GetIsLearner())
+}
+
+// isCatchingUp reports whether any member says that a learner will be promoted.
+func isCatchingUp(all []*memberStatus, id string) bool {
+	return slices.ContainsFunc(all, func(m *memberStatus) bool { return slices.Contains(m.CatchingUp, id) })
 }
 
 // pending returns what a membership change waits for. The leader's view wins.

@@ -64,8 +64,10 @@ func (m *memberStatus) state(all []*memberStatus) string {
 		return "joining"
 	case m.Status == nil:
 		return "unreachable"
-	case learner(all, m.id(), false) != "false":
+	case isCatchingUp(all, m.id()):
 		return "catching up"
+	case m.Replica != nil:
+		return "replica"
 	case m.Status.IsLearner:
 		return "learner"
 	case m.isLeader():
@@ -92,7 +94,9 @@ func printStatusText(p *client.Printer, all []*memberStatus, d diagnosis.Diagnos
 		}
 		rows = append(rows, []string{plainText(name), state, applied, size, m.Endpoint})
 	}
-	p.Columns([]string{"NAME", "STATE", "APPLIED", "DB SIZE", "ENDPOINT"}, rows)
+	header := []string{"NAME", "STATE", "APPLIED", "DB SIZE", "ENDPOINT"}
+	p.Columns(withLags(all, (*memberStatus).replicaState, "LAG", header, rows))
+	printTakeover(p, d.Takeover)
 	for _, text := range []string{backupText(all), levelText(all)} {
 		if text != "" {
 			fmt.Fprintln(p.W)

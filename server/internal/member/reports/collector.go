@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
@@ -378,6 +379,16 @@ var collected = []gaugeSpec{
 		func(s *state, p balsa.PeerStatus) float64 {
 			return float64(max(s.node.LastIndex, p.MatchIndex) - p.MatchIndex)
 		}),
+	gauge("balsa_is_replica", "1 if this member is a replica, 0 otherwise.",
+		func(s *state) float64 { return metrics.BoolValue(s.listsReplica(s.node.ID)) }),
+	gauge("balsa_apply_lag_seconds", "Age of the oldest entry that this member saw commit, and has not applied.",
+		func(s *state) float64 { return s.sampler.commits.unapplied(s.node).Seconds }),
+	readEach(prometheus.GaugeValue, "balsa_replica_lag_seconds",
+		"Age of the oldest committed entry that a replica has not acknowledged to this leader.", emitReplicaLags, "To"),
+	readTakeoverLoss("balsa_takeover_loss_entries", "Committed entries that the most advanced running replica lacks.",
+		func(l diagnosis.Lag) float64 { return float64(l.Entries) }),
+	readTakeoverLoss("balsa_takeover_loss_seconds", "Replication lag of the most advanced running replica.",
+		func(l diagnosis.Lag) float64 { return l.Seconds }),
 	readConnections(prometheus.GaugeValue, "balsa_peer_waiting_bytes",
 		"Bytes queued for sending to a peer.", "To",
 		func(c balsa.Connection) float64 { return float64(c.Waiting) }),

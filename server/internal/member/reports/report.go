@@ -17,7 +17,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
-	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member/alarms"
 )
@@ -40,7 +39,7 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 		Time: diagnosis.Now(), Started: s.sampler.started,
 		Leader: diagnosis.ID(n.Leader), Term: uint64(n.Term), First: uint64(n.FirstIndex),
 		Durable: uint64(n.DurableIndex), Commit: uint64(n.CommitIndex), Applied: uint64(n.AppliedIndex),
-		Settled: s.sampler.settled(), Members: s.ReportedMembers(n), Peers: st.peers(),
+		Settled: s.sampler.commits.settled(), Members: s.ReportedMembers(n), Peers: st.peers(),
 		Pending: etcdapi.WithMemberNames(s.Store, n.MembersPending), Health: diagnosis.HealthOf(st.health), Dir: s.Dir,
 		Stopped: n.Stopped, Repair: n.Repair, Divergence: etcdapi.WithMemberNames(s.Store, n.Divergence),
 		DiskTrouble: n.Disk, Unsafe: s.Unsafe(n), Heartbeat: s.HeartbeatInterval,
@@ -69,6 +68,7 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 	r.LogBlocked = asynclog.Blocked(s.Logger).Truncate(time.Second)
 	r.Memory.Used, r.Memory.Limit = s.Budget.Usage()
 	r.Load, r.Clients = s.Clients.Load()
+	st.addLags(r)
 	s.addHistory(r)
 	isIdle := r.Fsync.Count < diagnosis.SamplesMin && st.health.Self.Stalled != health.WAL
 	if isIdle && s.hasRealDir() && !s.NoFsync {
@@ -102,7 +102,7 @@ func (s *Reporter) ReportedMembers(n balsa.Status) (all []diagnosis.Member) {
 	for _, m := range n.Members {
 		entry := diagnosis.Member{
 			ID: diagnosis.ID(m.ID), Name: s.InitialNames[uint64(m.ID)], PeerURLs: s.Membership.PeerURLsOf(m, nil),
-			Learner: m.Learner, Promoting: m.Promoting, Replica: replica.Is(m),
+			Learner: m.Learner, Promoting: m.Promoting, Replica: isReplica(m),
 			Incarnation: diagnosis.ID(m.Incarnation),
 		}
 		for _, a := range published {

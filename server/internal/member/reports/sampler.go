@@ -23,6 +23,7 @@ const (
 // sampler keeps the recent measurements that a Report needs.
 type sampler struct {
 	started time.Time
+	commits commitTimes
 	old     oldBytes
 	probe   resources.FsyncProbe
 
@@ -30,14 +31,8 @@ type sampler struct {
 	evidence  resources.Lookup[float64]
 
 	mu          sync.Mutex
-	commits     []commitSample // oldest first; at most the first is older than diagnosis.LagMin
 	compacted   int64
 	compactedAt time.Time
-}
-
-type commitSample struct {
-	at    time.Time
-	index uint64
 }
 
 func newSampler(dir string, st Store, start func(func())) *sampler {
@@ -51,7 +46,8 @@ func (s *Reporter) sampleForReports(ctx context.Context) {
 	for measured := time.Now(); ; {
 		_, compacted := s.Store.Revision()
 		status := s.Node.Status()
-		s.sampler.add(uint64(status.CommitIndex), compacted)
+		s.sampler.commits.add(status)
+		s.sampler.addCompacted(compacted)
 		s.Backups.Observe(status)
 		s.Backups.RefreshRanges(ctx)
 		if period := time.Since(measured); period >= loadPeriod-sampleInterval/2 {
@@ -64,26 +60,12 @@ func (s *Reporter) sampleForReports(ctx context.Context) {
 	}
 }
 
-func (s *sampler) add(commit uint64, compacted int64) {
+func (s *sampler) addCompacted(compacted int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.commits = append(s.commits, commitSample{time.Now(), commit})
-	for len(s.commits) > 1 && time.Since(s.commits[1].at) >= diagnosis.LagMin {
-		s.commits = s.commits[1:]
-	}
 	if compacted > s.compacted { // also after a start, when the time of the last compaction is unknown
 		s.compacted, s.compactedAt = compacted, time.Now()
 	}
-}
-
-// settled returns the commit index as of at least diagnosis.LagMin ago, or zero.
-func (s *sampler) settled() uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.commits) == 0 || time.Since(s.commits[0].at) < diagnosis.LagMin {
-		return 0
-	}
-	return s.commits[0].index
 }
 
 func (s *sampler) compactedRecently() bool {
