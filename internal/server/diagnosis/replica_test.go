@@ -58,14 +58,16 @@ func TestReplicaFindings(t *testing.T) {
 				voter.Fsync = steady(20 * time.Millisecond)
 			}
 		}, `^$`},
-		"down":             {func(r []*Report) { r[3].Stopped = "x" }, `^member-down: .*does not depend on it.*Set --replica`},
+		"down": {func(r []*Report) { r[3].Stopped = "x" },
+			`^member-down: .*does not depend on it.*Set --replica`},
 		"a voter is down":  {func(r []*Report) { r[2].Stopped = "x" }, `One more failure would lose the quorum`},
 		"lagging":          {func(r []*Report) { r[3].Applied = 5 }, `^lagging-member: .*does not depend on it`},
 		"full":             {func(r []*Report) { r[3].Disk.Surplus = -1 }, `^space: .*only its own clients`},
 		"no inodes":        {func(r []*Report) { r[3].Disk.Inodes = Inodes{"/", 100, 0} }, `^space: `},
 		"no repair source": {func(r []*Report) { r[3].Repair, r[3].First = "x", 2000 }, `^corruption: `},
-		"expired":          {func(r []*Report) { r[3].Certificates = []Certificate{{Soon: true}} }, `^certificate: .*expired`},
-		"cut off":          {cutOffReplicas, `^partition: .*not the quorum`},
+		"expired": {func(r []*Report) { r[3].Certificates = []Certificate{{Soon: true}} },
+			`^certificate: .*expired`},
+		"cut off": {cutOffReplicas, `^partition: .*not the quorum`},
 		"cut off from one voter": {func(r []*Report) { r[1].Peers[2].Down, r[1].Peers[3].Down = true, true },
 			`between n2, n4 and n5`},
 	} {
