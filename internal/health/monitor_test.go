@@ -178,3 +178,12 @@ func TestStartEndsOnAMemberThatAlwaysTrails(t *testing.T) {
 		t.Error("it still counts as starting")
 	}
 }
+
+func TestLearnerReachesNoMoreThanTheLeader(t *testing.T) {
+	c := newCluster()
+	c.members[2].hasReplicaRole = true
+	c.pass(3 * time.Second)
+	if leader, learner := c.members[0].own.Reach, c.members[2].own.Reach; leader != 2 || learner != 2 {
+		t.Errorf("of 2 voters, the leader reaches %d, and the learner %d", leader, learner)
+	}
+}

@@ -100,7 +100,7 @@ func (m *Monitor) leaderDelay() time.Duration {
 	return 0
 }
 
-// reach counts this member, and the other voters that respond to it. Old releases are left out, since only a leader
+// reach counts the voters that respond to this member, including itself. Old releases are left out, since only a leader
 // could count them.
 func (m *Monitor) reach(s *raft.Status) uint16 {
 	reach := uint16(1)
@@ -109,6 +109,10 @@ func (m *Monitor) reach(s *raft.Status) uint16 {
 		if m.isUp(p) || p.hasReported && isActive(s, p.id) {
 			reach++
 		}
+	}
+	// Or a learner would reach one more than the leader, and take over as soon as it is promoted. Zero means unknown.
+	if self, _ := s.Configuration.Member(m.id); self.Suffrage != raft.Voter && reach > 1 {
+		reach--
 	}
 	return reach
 }
