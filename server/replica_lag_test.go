@@ -37,6 +37,7 @@ func testReplicaLag(t *testing.T) {
 	}
 	expectText(t, current.State+" "+current.Replica.Summary, "replica 0 s")
 	expectText(t, d.Takeover.Summary, "lose nothing: "+running.config.Name)
+	expectText(t, d.Takeover.Summary, "it may lose more")
 	expectText(t, running.Metrics.Text(), "balsa_is_replica 1")
 	expectText(t, voter.Metrics.Text(), "balsa_takeover_loss_entries 0")
 

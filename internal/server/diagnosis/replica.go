@@ -153,7 +153,19 @@ func (c *cluster) takeover() *Takeover {
 	}
 	best := slices.MinFunc(measured, func(a, b *member) int { return c.unstored(a).Compare(*c.unstored(b)) })
 	loss := c.unstored(best)
-	return &Takeover{Replica: best.title, Loss: loss, Summary: describeLoss(best.title, loss)}
+	return &Takeover{Replica: best.title, Loss: loss, Summary: describeLoss(best.title, loss) + c.lossCaveat(best)}
+}
+
+// lossCaveat names the replicas that are worse off. Sites are unknown, so the best one may be lost with the voters.
+func (c *cluster) lossCaveat(best *member) string {
+	worse := slices.DeleteFunc(c.replicas(), func(m *member) bool {
+		lag := c.unstored(m)
+		return m == best || m.runs() && lag != nil && !lag.AtLeast && lag.Seconds < c.unstored(best).Seconds+1
+	})
+	if len(worse) == 0 {
+		return ""
+	}
+	return sprintf(" With only %s, it may lose more.", list(titles(worse)))
 }
 
 func describeLoss(replica string, loss *Lag) string {
