@@ -34,7 +34,7 @@ func TestCheckVoters(t *testing.T) {
 		{"", "", func(*Report) {}},
 		{"", "", func(r *Report) { r.Restart.Dials = []Handshake{{Peer: 1, Error: "x"}} }},
 		{"unreachable", "", func(r *Report) { r.Stopped = "x" }},
-		{"does not report", "", func(r *Report) { r.Partial = true }},
+		{"does not report", "outgoing voters", func(r *Report) { r.Partial = true }},
 		{"repairing", "", func(r *Report) { r.Repair = "x" }},
 		{"corrupt", "", func(r *Report) { r.Divergence = "x" }},
 		{"shutting down", "", func(r *Report) { r.Shutdown = "waiting" }},

@@ -144,7 +144,7 @@ var groups = []group{
 			}},
 		{"max-request-bytes", "1572864", "maximum size of a write request, up to 24 MiB", kindBytes, nil,
 			applyMaxRequestBytes},
-		{"max-learners", "1", "maximum number of learners that are not replicas, checked where one is added", kindNumber,
+		{"max-learners", "1", "maximum number of learners besides replicas, checked where one is added", kindNumber,
 			nil,
 			applyMaxLearners},
 		{"max-concurrent-streams", "4294967295", "maximum concurrent streams per client connection", kindNumber, nil,
