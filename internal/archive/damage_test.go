@@ -370,6 +370,23 @@ func TestTrial(t *testing.T) {
 	})
 }
 
+func TestTrialBeforeTheLeaders(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *cluster) {
+		c.store.setFault(func(user int, method, name string) error {
+			isLeadersTrial := user == 0 && strings.HasSuffix(name, "-trial")
+			return map[bool]error{true: fs.ErrPermission}[isLeadersTrial || user == 2 && method == "DELETE"]
+		})
+		c.start()
+		c.store.setFault(func(user int, method, _ string) error {
+			return map[bool]error{true: fs.ErrPermission}[user == 2 && method == "DELETE"]
+		})
+		c.wait(30 * time.Second)
+		if s := c.status(2); !strings.Contains(s.Error, "trial write failed") {
+			t.Errorf("the follower that cannot delete has %+v", s)
+		}
+	})
+}
+
 func TestWriteOnceBucket(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *cluster) {
 		c.store.setFault(func(_ int, method, name string) error {

@@ -62,6 +62,7 @@ func (u *Uploader) askLeader(ctx context.Context, c cursor) Progress {
 func (u *Uploader) follow(ctx context.Context) error {
 	u.stepDown()
 	c, _ := u.snapshot()
+	u.recheckDeletion(ctx, c)
 	if u.stale || u.archive.IsDir || !c.isRestorable() || u.isAbandoned(c) {
 		return u.followStore(ctx)
 	}

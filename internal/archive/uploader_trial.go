@@ -12,7 +12,7 @@ import (
 // trialRounds is the number of LogIntervals between two successful trials.
 const trialRounds = 450
 
-// trialResult is written by StepFull, which holds Uploader.mu for that.
+// trialResult is written with Uploader.mu held.
 type trialResult struct {
 	at       time.Time
 	err      error
@@ -59,6 +59,17 @@ func (u *Uploader) runTrial(ctx context.Context) {
 			u.trial.manifest = c.manifest
 		}
 	})
+}
+
+// recheckDeletion makes a follower's trial due if its deletion has failed, and the leader's has succeeded since. After
+// a start, the follower's trial may come first.
+func (u *Uploader) recheckDeletion(ctx context.Context, c cursor) {
+	u.mu.Lock()
+	isUnreported := !u.trial.at.IsZero() && !u.trial.deletes && u.trial.err == nil
+	u.mu.Unlock()
+	if isUnreported && u.askLeader(ctx, c).Deletes {
+		u.update(func() { u.trial.at = time.Time{} })
+	}
 }
 
 // tryWrite uploads, reads and deletes an object. Its name is new, because some buckets forbid overwrites. It sorts
