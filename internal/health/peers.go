@@ -55,7 +55,7 @@ func (m *Monitor) followMembers(s *raft.Status) {
 	})
 	for _, member := range s.Configuration.Members {
 		if member.ID == m.id {
-			m.isReplica = member.Target == raft.Learner && member.Data == ReplicaLabel
+			m.isReplica = IsReplica(member)
 			continue
 		}
 		p := m.peer(member.ID)

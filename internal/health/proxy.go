@@ -3,6 +3,8 @@ package health
 import (
 	"slices"
 	"time"
+
+	"github.com/balsa-raft/balsa/raft"
 )
 
 const (
@@ -44,6 +46,9 @@ func (m *Monitor) measureWaits() {
 
 // ReplicaLabel is the raft.Member.Data of a server that is a replica whenever it does not vote.
 const ReplicaLabel = "replica"
+
+// IsReplica reports whether a member has the label, and is not meant to vote.
+func IsReplica(m raft.Member) bool { return m.Target == raft.Learner && m.Data == ReplicaLabel }
 
 // needsProxy is false for a replica that is merely slow or overloaded. It would move all its readers to a voter.
 func (m *Monitor) needsProxy() bool {

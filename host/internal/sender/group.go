@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -67,6 +68,11 @@ func (g *Group) isPeerActive(peer raft.NodeID) bool {
 	s := g.replica.Status()
 	isActive := func(p raft.PeerStatus) bool { return p.ID == peer && p.Active }
 	return s.Leader == peer || slices.ContainsFunc(s.Peers, isActive)
+}
+
+func (g *Group) isReadReplica(peer raft.NodeID) bool {
+	m, ok := g.replica.Status().Configuration.Member(peer)
+	return ok && health.IsReplica(m)
 }
 
 // isStopped also checks the host, which may have failed before the group knows of it.

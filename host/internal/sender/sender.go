@@ -89,7 +89,7 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 	// Serve the least recently served stream first. Otherwise an unresponsive member could take all tokens as they
 	// accrue.
 	slices.SortStableFunc(s.streams, func(a, b *stream) int { return cmp.Compare(a.served, b.served) })
-	s.streams = slices.DeleteFunc(s.streams, func(st *stream) bool { return !s.advance(st, now) })
+	s.streams = slices.DeleteFunc(s.streams, func(st *stream) bool { return !s.advance(st, rate, now) })
 	s.expireOutgoing(now)
 	if len(s.streams) == 0 {
 		s.chunk = nil

@@ -38,6 +38,8 @@ type member struct {
 	err     error
 	offsets []uint64 // of the chunks that were sent
 	reports []string
+
+	configuration raft.ConfigurationAt
 }
 
 func (m *member) Err() error                           { return m.err }
@@ -48,7 +50,7 @@ func (m *member) SnapshotSent(raft.NodeID)             { m.reports = append(m.re
 func (m *member) Drained()                             { m.reports = append(m.reports, "drained") }
 
 func (m *member) Status() raft.Status {
-	return raft.Status{Peers: []raft.PeerStatus{{ID: 2, Active: true}}}
+	return raft.Status{Configuration: m.configuration, Peers: []raft.PeerStatus{{ID: 2, Active: true}}}
 }
 
 func (m *member) Send(_ raft.NodeID, p wire.Packet) {

@@ -24,7 +24,8 @@ type stream struct {
 	served     uint64 // Sender.served at its last chunk
 	acked      uint64 // bytes that the member has acknowledged
 	window     flow.Window
-	probes     []uint64 // the offsets of the empty chunks in flight
+	tokens     tokenBucket // limits a checkpoint for a read replica
+	probes     []uint64    // the offsets of the empty chunks in flight
 	started    time.Duration
 	ackedAt    time.Duration // time of the last progress
 	quietSince time.Duration // time of the last response or empty chunk
@@ -149,8 +150,9 @@ func (st *stream) rewind(offset uint64) {
 // abort makes the next call of advance close the stream.
 func (st *stream) abort(now time.Duration) { st.ackedAt = now - StreamTimeout - 1 }
 
-// advance sends chunks, within the window and the rate limit. It reports false when the stream has ended.
-func (s *Sender) advance(st *stream, now time.Duration) bool {
+// advance sends chunks, within the window and the rate limit. It reports false when the stream has ended. rate is that
+// of snapshots.
+func (s *Sender) advance(st *stream, rate int64, now time.Duration) bool {
 	g := st.group
 	if s.hasEnded(st, now) {
 		return s.closeStream(st, now)
@@ -160,8 +162,11 @@ func (s *Sender) advance(st *stream, now time.Duration) bool {
 		s.pace.use(g, now)
 		tokens = &s.paced
 	}
+	// The commitPace lets commits take up to slowCommit. Only a future voter is worth that.
+	isCapped := st.isCheckpoint() && g.isReadReplica(st.peer)
+	st.tokens.refill(rate, 1, now)
 	ok := s.probeIfSilent(st, now)
-	for ok && tokens.bytes > 0 && s.maySend(st, now) {
+	for ok && tokens.bytes > 0 && (!isCapped || st.tokens.bytes > 0) && s.maySend(st, now) {
 		if st.sent == st.acked {
 			st.quietSince = now // no response was due until now
 		}
@@ -169,6 +174,9 @@ func (s *Sender) advance(st *stream, now time.Duration) bool {
 		ok = s.sendChunk(st, int(n))
 		st.window.Sent(st.sent, n, now)
 		tokens.bytes -= int64(n)
+		if isCapped {
+			st.tokens.bytes -= int64(n)
+		}
 	}
 	if !ok {
 		return s.closeStream(st, now)
