@@ -196,9 +196,7 @@ func TestSlowHashesAreCompared(t *testing.T) { simulate(t, testSlowHashesAreComp
 func testSlowHashesAreCompared(t *testing.T) {
 	all := startThree(t, nil)
 	for i, s := range all {
-		if err := s.Hashes.Acquire(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		s.Hashes.Acquire(nil)
 		time.AfterFunc(time.Second+time.Duration(i)*100*time.Millisecond, s.Hashes.Release)
 	}
 	if c, err := all[0].Corruption.Compare(t.Context(), 0, time.Millisecond); err != nil || len(c.Same) != 3 {

@@ -268,4 +268,6 @@ func testFullReplicaRaisesNoAlarm(t *testing.T) {
 	expectText(t, caller{t, s.conn}.call("Put", put), "space exceeded")
 	caller{t, voter.conn}.mustCall("Put", put)
 	expectText(t, s.setVoters(t, site{s}), "--quota-backend-bytes")
+	time.Sleep(3 * time.Second)
+	expectText(t, s.readiness(t), "nearly full")
 }

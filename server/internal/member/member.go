@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/semaphore"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/forward"
@@ -52,7 +53,7 @@ type Member struct {
 	Clients        *clientlimit.Tracker
 	Conns          *listener.ConnBudget
 	RangeScheduler *ranges.Scheduler
-	Hashes         corruption.HashSemaphore
+	Hashes         semaphore.Semaphore    // concurrent hashes of all keys could exhaust the memory
 	WatchMemory    *membudget.WatchMemory // the watches' share of the budget
 	Tokens         *authn.Tokens
 	Passwords      *authn.Passwords
@@ -92,7 +93,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		Clients:        clientlimit.NewTracker(config.ClientLimits, config.Logger),
 		Conns:          listener.NewConnBudget(config.MemoryBytes, config.Logger),
 		RangeScheduler: ranges.NewScheduler(),
-		Hashes:         corruption.NewHashSemaphore(),
+		Hashes:         semaphore.New(1),
 		Tokens:         authn.NewTokens(config.Signer, config.AuthTokenTTL),
 		Passwords:      authn.NewPasswords(config.BcryptCost),
 		RecentKeys:     &usage.RecentKeys{},

@@ -34,7 +34,9 @@ func (s *Member) addReadPath(c Config) {
 		View: s.View, Metrics: s.Metrics, Peers: s.Peers, Reads: s.Reads,
 	})
 	s.Streams = streams.New(streams.Config{ElectionTimeout: c.ElectionTimeout, View: s.View, Routing: s.Routing})
-	s.Faults = faults.New(faults.Config{HeartbeatInterval: c.HeartbeatInterval, Node: s.Node, Metrics: s.Metrics})
+	s.Faults = faults.New(faults.Config{
+		HeartbeatInterval: c.HeartbeatInterval, Node: s.Node, View: s.View, Metrics: s.Metrics,
+	})
 	s.Access = access.New(access.Config{
 		ID: c.ID, ClientCertAuth: c.ClientCertAuth,
 		Node: s.Node, Store: s.Store, Peers: s.Peers, Tokens: s.Tokens, Reads: s.Reads,

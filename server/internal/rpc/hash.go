@@ -19,7 +19,7 @@ import (
 
 // Hash hashes this member's applied state. Members that have applied the same entries have the same hash.
 func (s *MaintenanceService) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse, error) {
-	if err := s.hashes.Acquire(ctx); err != nil {
+	if !s.hashes.Acquire(ctx.Done()) {
 		return nil, etcdapi.ContextError(ctx)
 	}
 	defer s.hashes.Release()
@@ -33,7 +33,7 @@ func (s *MaintenanceService) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.H
 
 // HashKV hashes the keys' history up to a revision, so that members can be compared.
 func (s *MaintenanceService) HashKV(ctx context.Context, r *pb.HashKVRequest) (*pb.HashKVResponse, error) {
-	if err := s.hashes.Acquire(ctx); err != nil {
+	if !s.hashes.Acquire(ctx.Done()) {
 		return nil, etcdapi.ContextError(ctx)
 	}
 	defer s.hashes.Release()

@@ -10,13 +10,13 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/semaphore"
 	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/member/alarms"
-	"github.com/balsa-raft/balsa/server/internal/member/corruption"
 	"github.com/balsa-raft/balsa/server/internal/member/levels"
 	"github.com/balsa-raft/balsa/server/internal/member/membership"
 	"github.com/balsa-raft/balsa/server/internal/member/reads"
@@ -59,7 +59,7 @@ type MaintenanceService struct {
 	node       raftnode.Node
 	store      raftnode.Store
 	view       *view.View
-	hashes     corruption.HashSemaphore
+	hashes     semaphore.Semaphore
 	reads      *reads.Barrier
 	levels     *levels.Gate
 	alarms     *alarms.Setter

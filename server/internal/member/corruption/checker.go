@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/semaphore"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/member/alarms"
 	"github.com/balsa-raft/balsa/server/internal/member/view"
@@ -38,7 +39,7 @@ type Config struct {
 	Store  Store
 	View   *view.View
 	Peers  raftnode.Peers
-	Hashes HashSemaphore
+	Hashes semaphore.Semaphore
 	Alarms *alarms.Setter
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/server/internal/member/view"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
 )
 
@@ -20,6 +21,7 @@ type Config struct {
 	HeartbeatInterval time.Duration
 
 	Node    Node
+	View    *view.View
 	Metrics *metrics.Metrics
 }
 

@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/member/view"
 )
@@ -53,8 +52,7 @@ func (s *Detector) Detect(st balsa.Status) Faults {
 	if slices.ContainsFunc(st.Members, isSelfPromoting) && !view.IsSwitching(st) {
 		f.Promoting = errPromoting
 	}
-	isSelfReplica := func(m balsa.Member) bool { return m.ID == st.ID && replica.Is(m) }
-	if s.Metrics.Health.LacksSpace.Load() && slices.ContainsFunc(st.Members, isSelfReplica) {
+	if s.Metrics.Health.LacksSpace.Load() && s.View.IsReplica() {
 		f.LacksSpace = errLacksSpace
 	}
 	return f

@@ -53,7 +53,7 @@ func (k *monitor) checkDisk() {
 		k.disk.warned = k.disk.warned && r.Surplus() < 3*r.Reserve()
 	case !k.disk.warned:
 		k.disk.warned = true
-		k.Logger.Warn("disk space is low. When the disk is full, the cluster rejects writes that add data. "+
+		k.Logger.Warn("disk space is low. When the disk is full, "+k.whoRejects()+" rejects writes that add data. "+
 			"Free disk space, or delete keys and compact", r.LogAttrs()...)
 	}
 	if n := r.Inodes; n.AreLow() && time.Since(k.disk.inodesWarnedAt) >= inodesReminder {
