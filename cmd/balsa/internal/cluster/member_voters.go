@@ -63,9 +63,17 @@ func setVoters(ctx context.Context, a *cli.App, c *memberChange, args []string) 
 var errNoSwitchover = status.Error(codes.FailedPrecondition, "this server cannot change the voters: set --endpoints "+
 	"to a healthy member that runs a later release than Balsa 0.5.0")
 
-// findAll returns the members in comma-separated lists.
+// findAll returns the members in comma-separated lists. A shell splits "n1, n2" into "n1," and "n2".
 func (r roster) findAll(lists []string) (found []*pb.Member, _ error) {
-	for name := range strings.SplitSeq(strings.Join(lists, ","), ",") {
+	var names []string
+	for i, list := range lists {
+		if i < len(lists)-1 {
+			list = strings.TrimSuffix(list, ",")
+		}
+		names = append(names, strings.Split(list, ",")...)
+	}
+	for _, name := range names {
+		name = strings.TrimSpace(name)
 		if name == "" {
 			return nil, cli.InputError("%q has an empty name: list the voters as in n1,n2,n3", strings.Join(lists, " "))
 		}
