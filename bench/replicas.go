@@ -18,6 +18,7 @@ type replicasBench struct {
 	counts, watchers []int
 	putRate, getRate int
 	megabytes        int           // of the store that a replica copies
+	replicaDir       string        // for the replicas of faults
 	rtt              time.Duration // during a switchover
 }
 
@@ -48,6 +49,7 @@ func runReplicas(ctx context.Context, r *runner, args []string) error {
 	fs.IntVar(&b.putRate, "put-rate", 50, "puts per second; faults sends ten times as many")
 	fs.IntVar(&b.getRate, "get-rate", 500, "linearizable gets per second")
 	fs.IntVar(&b.megabytes, "megabytes", 200, "the size of the store that a replica copies in faults")
+	fs.StringVar(&b.replicaDir, "replica-dir", "", "a `directory` on another disk, for the replicas in faults")
 	fs.DurationVar(&b.rtt, "rtt", 40*time.Millisecond, "the round-trip time between any two members in switchover")
 	const about = "Measure what replicas cost the voters. This needs Linux 5.19 or later."
 	if err := r.parse(fs, about, map[string]string{"seconds": "5", "warm-up": "2"}, args); err != nil {
@@ -74,13 +76,11 @@ func runReplicas(ctx context.Context, r *runner, args []string) error {
 }
 
 func (b *replicasBench) round(ctx context.Context, e engine, part replicasPart, round int) error {
-	for part.hasSlowLinks && len(e.links) < 2*serverMembers {
-		link, err := listenSlowLink(b.rtt)
-		if err != nil {
+	if part.hasSlowLinks {
+		defer e.closeLinks()
+		if err := e.listenLinks(2*serverMembers, b.rtt); err != nil {
 			return err
 		}
-		defer link.listener.Close()
-		e.links = append(e.links, link)
 	}
 	load := serverLoad{name: part.name, run: func(r *loadRun, ctx context.Context) error {
 		run := &replicasRun{loadRun: r, settings: b}
@@ -148,12 +148,4 @@ func (l storeLoad) during(ctx context.Context, do func() error) (Result, error) 
 	stop()
 	result := <-done
 	return result, cmp.Or(err, result.err(), context.Cause(ctx))
-}
-
-// lasting runs a load for some time.
-func (l storeLoad) lasting(ctx context.Context, length time.Duration) (Result, error) {
-	return l.during(ctx, func() error {
-		sleep(ctx, length)
-		return nil
-	})
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -104,14 +106,25 @@ func (r *replicasRun) faults(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("write the keys: %w", err)
 	}
-	// In a deployment, a replica has CPUs of its own.
-	join := func() error {
-		return r.addReplica(ctx, func(p *serverProcess) { p.isNice, p.engine.slowDisks = true, true })
+	dir, err := os.MkdirTemp(cmp.Or(r.settings.replicaDir, r.work), "replicas-*")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	defer r.replicas.stop(syscall.SIGKILL)
+	join := func() error { // in a deployment, a replica has its own CPUs and disk
+		return r.addReplica(ctx, func(p *serverProcess) {
+			p.dir, p.isNice, p.engine.slowDisks = filepath.Join(dir, p.name), true, true
+		})
 	}
 	if err := join(); err != nil {
 		return err
 	}
 	first, puts := r.replicas.members[0], r.putsAtLeader(10*r.settings.putRate)
+	// Otherwise the first state would include the flushes and compactions that follow the fill.
+	if _, err := puts.lasting(ctx, 4*r.warmUp); err != nil {
+		return err
+	}
 	wait := func() error {
 		sleep(ctx, r.length)
 		return nil
@@ -129,12 +142,13 @@ func (r *replicasRun) faults(ctx context.Context) error {
 		{"copying", join},
 	} {
 		_, warmUpErr := puts.lasting(ctx, r.warmUp)
+		start := time.Now()
 		result, err := puts.during(ctx, state.last)
 		if err := cmp.Or(warmUpErr, err); err != nil {
 			return fmt.Errorf("beside a %s replica: %w", state.name, err)
 		}
 		r.results.addAll(section{Title: "puts beside a replica"}, state.name,
-			figures{valP50: result.P50us, valP99: result.P99us})
+			figures{valP50: result.P50us, valP99: result.P99us, "seconds": time.Since(start).Seconds()})
 	}
 	return r.checkLeader(ctx)
 }

@@ -157,9 +157,14 @@ func (r *loadRun) dial(ctx context.Context, member int, token bearerToken) (*grp
 
 // drive calls do from all clients in a closed loop. It fails if any call does.
 func (r *loadRun) drive(ctx context.Context, do func(context.Context) error, length time.Duration) (Result, error) {
+	return storeLoad{do: do, clients: r.concurrent}.lasting(ctx, length)
+}
+
+// lasting runs a load for some time. It fails if any call does.
+func (l storeLoad) lasting(ctx context.Context, length time.Duration) (Result, error) {
 	timed, cancel := context.WithTimeout(ctx, length)
 	defer cancel()
-	result := storeLoad{do: do, clients: r.concurrent}.until(timed)
+	result := l.until(timed)
 	return result, cmp.Or(result.err(), context.Cause(ctx))
 }
 

@@ -104,17 +104,32 @@ func checkEqualDelays(rows []*row) error {
 func (s slowPart) measureRound(ctx context.Context, b *serverBench, e engine, round int) error {
 	// Every member gets a slowDisk, because the roles are unknown until the election.
 	e.slowDisks = slices.Max(s.fsync[:]) > 0
-	// The proxies listen before the members' ports are chosen, or they could take one of those.
-	for s.rtt > 0 && len(e.links) < serverMembers {
-		link, err := listenSlowLink(s.rtt)
-		if err != nil {
+	if s.rtt > 0 {
+		defer e.closeLinks()
+		if err := e.listenLinks(serverMembers, s.rtt); err != nil {
 			return err
 		}
-		defer link.listener.Close()
-		e.links = append(e.links, link)
 	}
 	loads := []serverLoad{{name: s.title, run: s.measure}}
 	return b.inDirectory(func(dir string) error { return b.measureCluster(ctx, e, dir, round, loads) })
+}
+
+// listenLinks must be called before the members' ports are chosen, or a proxy could take one of those.
+func (e *engine) listenLinks(n int, rtt time.Duration) error {
+	for range n {
+		link, err := listenSlowLink(rtt)
+		if err != nil {
+			return err
+		}
+		e.links = append(e.links, link)
+	}
+	return nil
+}
+
+func (e *engine) closeLinks() {
+	for _, link := range e.links {
+		link.listener.Close()
+	}
 }
 
 // measure runs all loads on a cluster. It reports no figure unless all checks pass.
