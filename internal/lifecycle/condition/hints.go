@@ -54,11 +54,13 @@ func (m Member) hintAfterExit(k Kind) remedy.Remedy {
 		return m.hintAfterRemoval()
 	case Fenced:
 		return remedy.Join(
-			m.do(remedy.CompleteRecovery, "If that command was interrupted on this host, run it again. "),
+			m.do(remedy.CompleteRecovery, "If that command was interrupted on this host, run it again. "+
+				"If the plan lists this member as a voter, apply it here too. "),
 			remedy.Text("Otherwise join the new cluster:\n"),
 			m.rejoin("Move all contents of {dir} aside, and keep them: they may have writes that the new cluster "+
 				"lacks."),
-			remedy.Text(".\nIf another site has taken over, also set --replica, or this server becomes a voter"))
+			remedy.Text(".\nIf another site has taken over, also set --replica, or this server becomes a voter. "+
+				"With --replica and --auto-replace, it moves its files aside by itself"))
 	case Lost:
 		return m.do(remedy.MountVolume, "If its volume is not mounted, mount it, or point --data-dir at it")
 	case Reverted:

@@ -43,6 +43,9 @@ func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
 		f.Severity = Critical
 	}
 	f.advice = remedy.Join(kind.Hint(condition.Member{}), remedy.Text("."))
+	if kind == condition.Replacing && c.leader == nil {
+		f.advise(remedy.Text("\nIn a takeover, this is normal until the survivor that the plan has chosen runs."))
+	}
 	if kind.MayNeedReplacement() {
 		giveUp := remedy.Do(remedy.GiveUpDirectory, "To continue without this directory")
 		f.advise(remedy.Text("\n"), c.adviseReplacement(m, giveUp))

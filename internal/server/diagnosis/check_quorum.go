@@ -288,6 +288,10 @@ func checkMembership(c *cluster) (found []Finding) {
 				remedy.Do(remedy.RemoveMember, "If it was added by mistake, remove it.")),
 			commands: c.about(m.ID.String()).Run(remedy.RemoveMember),
 		}
+		if m.Promoting {
+			f.advise(remedy.Text("\nIf it is a survivor in a takeover, apply the plan there, and start it with " +
+				"unchanged settings."))
+		}
 		if pending != "" {
 			f.Evidence = append(f.Evidence, "the membership change waits: "+pending)
 		}

@@ -189,7 +189,8 @@ func (c *cluster) adviseTakeover() remedy.Remedy {
 			"Only if the voters are lost, or are stopped and will stay stopped, follow "+
 			"docs/operate/disaster-recovery.md#take-over-with-a-standby-site:\n"),
 		remedy.Numbered(
-			remedy.Do(remedy.StartRecovery, `Stop all replicas, and run "{command}" for each.`),
+			remedy.Do(remedy.StartRecovery, `Stop all replicas, and run "{command}" for each. Copy the reports to `+
+				`one host, under different names. Every replica with a report becomes a voter.`),
 			remedy.Do(remedy.PlanRecovery, `Run "{command} REPORT... --dead %s --keep-site". It says what may be `+
 				`lost, and how to continue. Do not delete any data directory.`, commaList(c.voters()))))
 }

@@ -67,6 +67,14 @@ func TestCheckVoters(t *testing.T) {
 	}
 }
 
+func TestSwitchoverOverBadLink(t *testing.T) {
+	s := standbySurvey(func(*Report) {})
+	s.Observations[1].LargePacketsLostFrom = 1
+	if unready, _ := CheckVoters(s, []ID{2, 3}); !strings.Contains(first(unready), "drops large packets") {
+		t.Errorf("got %q", unready)
+	}
+}
+
 func TestStandbySettings(t *testing.T) {
 	d := Diagnose(standbySurvey(func(r *Report) { r.Backup = nil }), Options{})
 	if !d.Healthy || !strings.Contains(strings.Join(d.Notes, " "), "no --backup-url on the replica s1") {
