@@ -27,11 +27,14 @@ type filesMachine struct {
 	open            []*testCheckpoint
 	takeErr         error
 	spaceErr        error
+	compressor      checkpoint.Compressor
 }
 
 func (k *filesMachine) Checkpoints() checkpoint.Store { return k }
 func (k *filesMachine) CheckpointFormat() uint64      { return k.format }
 func (k *filesMachine) CheckSpace(int64) error        { return k.spaceErr }
+
+func (k *filesMachine) Compressor() checkpoint.Compressor { return k.compressor }
 
 func (k *filesMachine) Checkpoint() (checkpoint.Checkpoint, error) {
 	if k.takeErr != nil {

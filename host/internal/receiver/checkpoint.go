@@ -15,21 +15,25 @@ import (
 )
 
 // respondToProbe reports to a sender the format of the checkpoints that this member can restore.
-func (r *Receiver) respondToProbe(g *Group, from raft.NodeID, term raft.Term) {
-	reply := raft.InstallSnapshotReply{Term: term, LastIncludedIndex: checkpoint.ProbeIndex}
+func (r *Receiver) respondToProbe(g *Group, from raft.NodeID, probe *raft.InstallSnapshot) {
+	reply := raft.InstallSnapshotReply{Term: probe.Term, LastIncludedIndex: checkpoint.ProbeIndex}
 	if g.checkpoints != nil {
 		reply.Offset = g.checkpoints.CheckpointFormat()
+		if string(probe.Configuration) == checkpoint.CompressionOffer && g.checkpoints.Compressor() != nil {
+			reply.Offset |= checkpoint.CompressedFlag
+		}
 	}
 	r.host.Send(from, wire.Packet{Group: g.id, Message: reply})
 }
 
 // writeCheckpoint is write for a chunk of a checkpoint.
 func (r *Receiver) writeCheckpoint(g *Group, meta snapshot.Meta, c *raft.InstallSnapshot) (uint64, error) {
-	id, data, err := checkpoint.ParseChunk(c.Data)
+	id, data, err := g.parseChunk(c)
 	if err != nil {
 		return 0, err
 	}
-	in, key, size := &g.incoming, checkpoint.Key{Entry: directory.EntryOf(meta), ID: id}, c.Size&^checkpoint.SizeFlag
+	in, key := &g.incoming, checkpoint.Key{Entry: directory.EntryOf(meta), ID: id}
+	size := c.Size &^ (checkpoint.SizeFlag | checkpoint.CompressedFlag)
 	if in.files == nil || in.files.Key() != key {
 		in.drop()
 		in.meta, in.started = meta, r.host.Now()
@@ -51,9 +55,21 @@ func (r *Receiver) writeCheckpoint(g *Group, meta snapshot.Meta, c *raft.Install
 	if err := r.writeSmall(in.meta, header); err != nil {
 		return 0, err
 	}
-	in.files = nil
+	in.files, in.buffer = nil, nil
 	r.removeIfSuperseded(g, meta)
 	return size, nil
+}
+
+// parseChunk returns data that is valid until the next call.
+func (g *Group) parseChunk(c *raft.InstallSnapshot) (id uint64, data []byte, err error) {
+	if c.Size&checkpoint.CompressedFlag == 0 {
+		return checkpoint.ParseChunk(c.Data)
+	}
+	in := &g.incoming
+	if in.buffer, err = checkpoint.Decompress(g.checkpoints, in.buffer, c.Data); err != nil {
+		return 0, nil, err
+	}
+	return checkpoint.ParseChunk(in.buffer)
 }
 
 // snapshotOf returns this member's snapshot of an entry.

@@ -17,6 +17,7 @@ type incoming struct {
 	receiver *snapshot.Receiver // this and files are nil once it is complete
 	files    *checkpoint.Receiver
 	started  time.Duration // by Host.Now
+	buffer   []byte        // for decompressed chunks
 }
 
 func (r *Receiver) handleChunk(work *receiveWork) {
@@ -26,7 +27,7 @@ func (r *Receiver) handleChunk(work *receiveWork) {
 		return // this member has stopped, or the leader was deposed
 	}
 	if c.LastIncludedIndex == checkpoint.ProbeIndex {
-		r.respondToProbe(g, work.from, c.Term)
+		r.respondToProbe(g, work.from, c)
 		return
 	}
 	meta := snapshot.Meta{

@@ -30,7 +30,7 @@ type probe struct {
 	requestedAt time.Duration // when startStream was last called
 	resend      time.Duration // when to resend the probe
 
-	responded, accepts bool
+	responded, accepts, decompresses bool
 }
 
 func (s *Sender) probeOf(g *Group, peer raft.NodeID) *probe {
@@ -60,15 +60,24 @@ func (s *Sender) acceptsCheckpoint(st *stream, minIndex raft.Index, now time.Dur
 		p.resend = now + StreamRetry
 		s.host.Send(st.peer, wire.Packet{Group: g.id, Message: raft.InstallSnapshot{
 			Term: st.term, LeaderID: st.leader, LastIncludedIndex: checkpoint.ProbeIndex, LastIncludedTerm: st.term,
+			Configuration: g.compressionOffer(),
 		}})
 	}
 	return false, errNoOutgoing
 }
 
+func (g *Group) compressionOffer() []byte {
+	if g.checkpoints.Compressor() == nil {
+		return nil
+	}
+	return []byte(checkpoint.CompressionOffer)
+}
+
 // handleProbeReply handles the response to a probe.
 func (s *Sender) handleProbeReply(g *Group, peer raft.NodeID, format uint64, now time.Duration) {
 	if p := s.probeOf(g, peer); p != nil && !p.responded {
-		p.responded, p.accepts = true, format == g.checkpoints.CheckpointFormat()
+		p.responded, p.accepts = true, format&^checkpoint.CompressedFlag == g.checkpoints.CheckpointFormat()
+		p.decompresses = format&checkpoint.CompressedFlag != 0
 		s.resume(p, now)
 	}
 }
@@ -118,6 +127,17 @@ type checkpointFile struct {
 
 func (f checkpointFile) Meta() snapshot.Meta { return f.meta }
 func (f checkpointFile) Close() error        { return nil }
+
+// compressChunk returns the data to send for a checkpoint's chunk, and the flag for its size. The ID is compressed too,
+// so a member that ignores the flag cannot take the data for a part of the stream.
+func (s *Sender) compressChunk(st *stream) (data []byte, flag uint64) {
+	if st.compressor != nil {
+		if s.compressed = st.compressor.Compress(s.compressed, s.chunk); len(s.compressed) < len(s.chunk) {
+			return s.compressed, checkpoint.CompressedFlag
+		}
+	}
+	return s.chunk, 0
+}
 
 // checkCheckpoints closes the checkpoints that their state machines cannot keep any longer.
 func (s *Sender) checkCheckpoints(now time.Duration) {

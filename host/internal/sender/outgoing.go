@@ -65,6 +65,9 @@ func (s *Sender) openOutgoing(st *stream, minIndex raft.Index, now time.Duration
 		return errNoOutgoing
 	case isCheckpoint:
 		st.file = checkpointFile{o.source, o.meta}
+		if s.probeOf(g, st.peer).decompresses {
+			st.compressor = g.checkpoints.Compressor()
+		}
 	default:
 		st.file, err = s.host.Outgoing().Stream(o.meta)
 		if err != nil {

@@ -58,6 +58,9 @@ func (s *Sender) handleRegression(st *stream, offset uint64, now time.Duration) 
 	case st.isCheckpoint():
 		s.verifyInFlight(st)
 		st.paused = now + StreamRetry // or it would reject the file again at full speed
+		if offset == 0 {              // it may have been restarted with 0.5.0
+			st.compressor = nil
+		}
 	case offset == 0:
 		s.verifyRejected(st, now)
 	}

@@ -58,6 +58,8 @@ type Sender struct {
 
 	pace  commitPace
 	paced tokenBucket // for checkpoints
+
+	compressed []byte // the buffer of compressChunk
 }
 
 type loadWork struct {
@@ -92,7 +94,7 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 	s.streams = slices.DeleteFunc(s.streams, func(st *stream) bool { return !s.advance(st, rate, now) })
 	s.expireOutgoing(now)
 	if len(s.streams) == 0 {
-		s.chunk = nil
+		s.chunk, s.compressed = nil, nil
 	}
 	return !s.inbox.Empty()
 }

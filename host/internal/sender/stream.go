@@ -34,6 +34,8 @@ type stream struct {
 	verified   bool          // the file was checked for corruption
 	paused     time.Duration // until then no chunk is sent
 	outgoing   *outgoing     // nil unless the file is an outgoing snapshot or checkpoint
+
+	compressor checkpoint.Compressor // nil unless the member accepts compressed chunks
 }
 
 // streamFile is a *snapshot.Stream or a checkpointFile.
@@ -240,10 +242,11 @@ func (s *Sender) sendChunk(st *stream, n int) bool {
 			"group", uint64(st.group.id), "index", uint64(meta.Index), "error", err)
 		return false
 	}
+	data, flag := s.compressChunk(st)
 	s.host.Send(st.peer, wire.Packet{Group: st.group.id, Message: raft.InstallSnapshot{
 		Term: st.term, LeaderID: st.leader,
 		LastIncludedIndex: meta.Index, LastIncludedTerm: meta.Term, Configuration: meta.Configuration,
-		Size: size, Offset: st.sent, Data: s.chunk,
+		Size: size | flag, Offset: st.sent, Data: data,
 	}})
 	st.sent += uint64(n)
 	s.served++

@@ -39,6 +39,8 @@ type Store interface {
 	VerifyFile(f File, content io.ReaderAt) error
 	// CheckSpace returns an error if the disk has too little free space for files of that total size.
 	CheckSpace(bytes int64) error
+	// Compressor returns nil if chunks are always sent as they are.
+	Compressor() Compressor
 }
 
 // Checkpoint is a set of pinned files. One goroutine at a time uses it, concurrently with Apply.

@@ -29,8 +29,9 @@ const (
 	sumBytes        = 4
 )
 
-func (registerFiles) CheckpointFormat() uint64 { return 1 }
-func (registerFiles) CheckSpace(int64) error   { return nil }
+func (registerFiles) CheckpointFormat() uint64          { return 1 }
+func (registerFiles) Compressor() checkpoint.Compressor { return nil }
+func (registerFiles) CheckSpace(int64) error            { return nil }
 
 func (s registerFiles) Checkpoint() (checkpoint.Checkpoint, error) {
 	var state bytes.Buffer
