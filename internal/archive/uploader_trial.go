@@ -55,7 +55,7 @@ func (u *Uploader) runTrial(ctx context.Context) {
 	}
 	u.report(ctx, "write a trial object", &u.trial.err, err)
 	u.update(func() {
-		if u.trial.at, u.trial.deletes = u.timeline.Now(), undeleted == nil; err == nil {
+		if u.trial.at, u.trial.deletes = u.timeline.Now(), undeleted == nil; err == nil && u.trial.deletes {
 			u.trial.manifest = c.manifest
 		}
 	})
