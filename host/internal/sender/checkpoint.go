@@ -148,6 +148,7 @@ func (s *Sender) checkCheckpoints(now time.Duration) {
 		o.checked = now
 		if err := o.source.Err(); err != nil {
 			s.config.Logger.Warn("discarded outgoing checkpoint", "group", uint64(o.group.id), "error", err)
+			o.group.cannotPinLong = true
 			s.removeOutgoing(o)
 		}
 	}

@@ -1,6 +1,7 @@
 package sender
 
 import (
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,6 +19,11 @@ func (largeCheckpoint) Files() []checkpoint.File {
 }
 func (largeCheckpoint) Open(checkpoint.File) (checkpoint.Content, error) { return anyContent{}, nil }
 
+type onFullDisk struct{ checkpoint.Checkpoint }
+
+func (onFullDisk) Err() error { return syscall.ENOSPC }
+func (onFullDisk) Close()     {}
+
 type anyContent struct{}
 
 func (anyContent) ReadAt(b []byte, _ int64) (int, error) { return len(b), nil }
@@ -25,17 +31,22 @@ func (anyContent) Close() error                          { return nil }
 
 func TestCheckpointRate(t *testing.T) {
 	for _, test := range []struct {
-		peer     raft.Member
-		isCapped bool
+		peer                     raft.Member
+		followsDiscard, isCapped bool
 	}{
-		{raft.Member{ID: 2, Target: raft.Learner, Data: health.ReplicaLabel}, true},
-		{raft.Member{ID: 2, Target: raft.Voter, Data: health.ReplicaLabel}, false},
-		{raft.Member{ID: 2, Target: raft.Learner}, false},
+		{raft.Member{ID: 2, Target: raft.Learner, Data: health.ReplicaLabel}, false, true},
+		{raft.Member{ID: 2, Target: raft.Learner, Data: health.ReplicaLabel}, true, false},
+		{raft.Member{ID: 2, Target: raft.Voter, Data: health.ReplicaLabel}, false, false},
+		{raft.Member{ID: 2, Target: raft.Learner}, false, false},
 	} {
 		m := sending(t)
 		m.configuration.Members, m.sender.config.ChunkBytes = []raft.Member{test.peer}, 1<<20
 		source, err := checkpoint.NewSource(checkpoint.Header{}, largeCheckpoint{})
 		noError(t, err)
+		if test.followsDiscard {
+			pinned := &checkpoint.Source{Checkpoint: onFullDisk{}}
+			m.sender.prepared = []*outgoing{{group: m.group, source: pinned}}
+		}
 		st := m.sender.streams[0]
 		st.outgoing, st.file = &outgoing{source: source}, checkpointFile{source, snapshot.Meta{Index: 5}}
 		for now := time.Second; now < 3*time.Second; now += time.Millisecond {

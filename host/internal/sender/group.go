@@ -44,6 +44,7 @@ type Group struct {
 
 	nextRepair       time.Duration // earliest time of the next attempt to replace a corrupt snapshot
 	checkpointing    bool          // a checkpoint request is in flight
+	cannotPinLong    bool          // a checkpoint was discarded, and a slow transfer of the next one might never end
 	sendUncompressed atomic.Bool   // see compression.go
 }
 

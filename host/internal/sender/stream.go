@@ -165,7 +165,7 @@ func (s *Sender) advance(st *stream, rate int64, now time.Duration) bool {
 		tokens = &s.paced
 	}
 	// The commitPace lets commits take up to slowCommit. Only a future voter is worth that.
-	isCapped := st.isCheckpoint() && g.isReadReplica(st.peer)
+	isCapped := st.isCheckpoint() && g.isReadReplica(st.peer) && !g.cannotPinLong
 	st.tokens.refill(rate, 1, now)
 	ok := s.probeIfSilent(st, now)
 	for ok && tokens.bytes > 0 && (!isCapped || st.tokens.bytes > 0) && s.maySend(st, now) {
