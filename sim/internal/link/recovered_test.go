@@ -69,18 +69,20 @@ func TestRecoveryAfterEachTransfer(t *testing.T) {
 	for _, row := range []struct {
 		part         host.Part
 		after, delay time.Duration
-		transfersMax int // in the last two minutes
+		warmUp       time.Duration
+		transfersMax int // in the two minutes after it
 	}{
-		{host.PartWriter, 0, 100 * ms, 0},
-		{host.PartWriter, 5 * time.Second, 100 * ms, 0},
-		{host.PartApplier, 0, 1500 * ms, 5},
+		{host.PartWriter, 0, 100 * ms, 3 * time.Minute, 0},
+		{host.PartWriter, 5 * time.Second, 100 * ms, 3 * time.Minute, 0},
+		// Each member has its own backoff, and the third may get its turns only after the other two.
+		{host.PartApplier, 0, 1500 * ms, 6 * time.Minute, 5},
 	} {
 		c := newCluster(t, lan)
 		c.load(c.members[0].put(0), 10)
 		for _, m := range c.members {
 			m.slowAfterElection(row.part, row.after, row.delay)
 		}
-		c.pass(3 * time.Minute)
+		c.pass(row.warmUp)
 		before := c.latestTerm()
 		c.pass(2 * time.Minute)
 		if got := int(c.latestTerm() - before); got > row.transfersMax {
