@@ -50,7 +50,7 @@ func (o *operator) operate() {
 	o.exec(o.line("record") + " --duration 1s")
 	o.run("replay")
 	o.serve(4, "server --name n4")
-	o.run("members promote", "members remove n4")
+	o.run("members promote", "members voters n1", "members --endpoints", "members remove n4")
 	// A loaded host has findings, which set the exit code.
 	o.try(o.line("doctor --bundle"))
 	readFile(o.t, o.path(o.workingDir, "balsa-bundle.tar.gz"))
