@@ -26,6 +26,7 @@ const (
 	root   = "." // the package that embedders import; as a tree it has no other package
 	bbolt  = "go.etcd.io/bbolt"
 	pebble = "github.com/cockroachdb/pebble/v2"
+	s2     = "github.com/klauspost/compress/s2" // Pebble links it anyway
 )
 
 var (
@@ -69,7 +70,7 @@ var layers = []layer{
 	{trees: []string{"watch"}, only: []string{"internal", root, "kv"}, modules: etcdModules},
 	{trees: []string{"backup"}, modules: append([]string{bbolt}, etcdModules...)},
 	{trees: []string{"server", "etcdtest"}, modules: serverModules, tests: []string{"kv/disk"}},
-	{trees: []string{"kv/disk"}, only: []string{"internal", root, "vfs", "kv"}, modules: []string{pebble}},
+	{trees: []string{"kv/disk"}, only: []string{"internal", root, "vfs", "kv"}, modules: []string{pebble, s2}},
 	{trees: []string{"server/bootstrap"}, modules: etcdModules},
 	{trees: []string{"embed"}, modules: embedModules},
 	{trees: []string{"examples/embedded"}, only: []string{"embed"}, modules: etcdModules},
