@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+
+	"github.com/balsa-raft/balsa/raft"
 )
 
 // Range is a part of a history in which every index is restorable.
@@ -66,11 +68,42 @@ func (a *Archive) dropIncomplete(ctx context.Context, h *history) error {
 	return err
 }
 
+// loadVerifiedLog lists the segments after the oldest full backup, without those that a failed upload has left. Such a
+// segment is at the end of the log, which contiguousEnd checks, unless the uploader has continued beyond it: from a
+// full backup that had overtaken the log, or after a gap.
+func (a *Archive) loadVerifiedLog(ctx context.Context, h *history) error {
+	names, err := a.list(ctx, logDir(h.id), hexID(uint64(h.fulls[0].Last.Index+1)))
+	if err != nil {
+		return err
+	}
+	var restarts []raft.Index
+	for _, g := range parseGaps(h.id, names) {
+		restarts = append(restarts, g.last)
+	}
+	for _, full := range h.fulls[1:] {
+		if full.Archived < full.Last.Index {
+			restarts = append(restarts, full.Last.Index)
+		}
+	}
+	h.segments = parseSegments(h.id, names)
+	suspects := slices.DeleteFunc(slices.Clone(h.segments), func(s segmentName) bool {
+		return !slices.ContainsFunc(restarts, s.contains)
+	})
+	for s, got := range prefetch(ctx, a.Prefetch, smallAhead, suspects, a.getSegment) {
+		if isLost(got.err) {
+			h.drop(s)
+		} else if got.err != nil {
+			return got.err
+		}
+	}
+	return nil
+}
+
 func (a *Archive) rangesOf(ctx context.Context, h *history, current bool) (ranges []Range, _ error) {
 	if len(h.fulls) == 0 {
 		return ranges, nil
 	}
-	if err := a.loadLog(ctx, h, &h.fulls[0]); err != nil {
+	if err := a.loadVerifiedLog(ctx, h); err != nil {
 		return nil, err
 	}
 	for i, full := range h.fulls {

@@ -25,25 +25,48 @@ type segmentName struct {
 	micros      int64 // time of its first mark
 }
 
+func (s segmentName) contains(i raft.Index) bool { return s.first <= i && i <= s.last }
+
 func logDir(history string) string { return logsDir + history + "/" }
 
-// parseName parses a name that consists of dir, count numbers of 16 hexadecimal digits, and a checksum. It avoids
-// package regexp, which would be linked into the playground.
+// parseName parses a name that consists of dir, count numbers, and a checksum.
 func parseName(dir, name string, count int) (numbers [4]uint64, ok bool) {
-	isHex := func(s string, digits int) bool { return len(s) == digits && strings.Trim(s, "0123456789abcdef") == "" }
-	rest, ok := strings.CutPrefix(name, dir)
+	numbers, rest, ok := parseNumbers(dir, name, count)
+	return numbers, ok && isHex(rest, 32)
+}
+
+// parseNumbers parses dir and count numbers of 16 hexadecimal digits at the start of a name. It avoids package regexp,
+// which would be linked into the playground.
+func parseNumbers(dir, name string, count int) (numbers [4]uint64, rest string, ok bool) {
+	rest, ok = strings.CutPrefix(name, dir)
 	for i := range count {
 		var field string
 		field, rest, _ = strings.Cut(rest, "-")
 		ok = ok && isHex(field, 16)
 		numbers[i], _ = strconv.ParseUint(field, 16, 64)
 	}
-	return numbers, ok && isHex(rest, 32)
+	return numbers, rest, ok
+}
+
+func isHex(s string, digits int) bool {
+	return len(s) == digits && strings.Trim(s, "0123456789abcdef") == ""
 }
 
 // gapName is the name of the object that records that the entries in (after, last] were never archived.
 func gapName(history string, after, last raft.Index) string {
 	return fmt.Sprintf("%s%016x-%016x-gap", logDir(history), uint64(last), uint64(after+1))
+}
+
+// gap is the entries that an object with a gapName stands for.
+type gap struct{ first, last raft.Index }
+
+func parseGaps(history string, names []string) (all []gap) {
+	for _, name := range names {
+		if n, rest, ok := parseNumbers(logDir(history), name, 2); ok && rest == "gap" {
+			all = append(all, gap{raft.Index(n[1]), raft.Index(n[0])})
+		}
+	}
+	return all
 }
 
 // listSegments lists the segments of a history that have entries after an index, by ascending first index.

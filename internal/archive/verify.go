@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // problemsMax is how many corrupt objects Verify names for each history.
@@ -83,10 +82,7 @@ func (a *Archive) checkGap(ctx context.Context, h *history, full, next *object) 
 		return nil
 	}
 	names, err := a.list(ctx, logDir(h.id), hexID(uint64(end+1)))
-	if err != nil || slices.ContainsFunc(names, func(name string) bool {
-		first, ok := strings.CutSuffix(name, "-gap")
-		return ok && first[strings.LastIndex(first, "-")+1:] <= hexID(uint64(end+1))
-	}) {
+	if err != nil || slices.ContainsFunc(parseGaps(h.id, names), func(g gap) bool { return g.first <= end+1 }) {
 		return err
 	}
 	return fmt.Errorf("%w: segments of history %s are missing between entry %d and %v, and no uploader has recorded "+
