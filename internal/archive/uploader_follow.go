@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"strconv"
+	"sync"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -62,7 +63,8 @@ func (u *Uploader) askLeader(ctx context.Context, c cursor) Progress {
 func (u *Uploader) follow(ctx context.Context) error {
 	u.stepDown()
 	c, _ := u.snapshot()
-	u.recheckDeletion(ctx, c)
+	progress := sync.OnceValue(func() Progress { return u.askLeader(ctx, c) })
+	u.recheckDeletion(progress)
 	if u.stale || u.archive.IsDir || !c.isRestorable() || u.isAbandoned(c) {
 		return u.followStore(ctx)
 	}
@@ -70,7 +72,7 @@ func (u *Uploader) follow(ctx context.Context) error {
 	if c.shipped.Index >= u.timeline.Last().Index && !isCheckDue {
 		return nil
 	}
-	end, ok := u.positionOf(u.askLeader(ctx, c), c)
+	end, ok := u.positionOf(progress(), c)
 	if ok && isCheckDue {
 		u.stale = !u.seesInStore(ctx, c, end)
 	}

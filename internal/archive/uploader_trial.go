@@ -63,11 +63,11 @@ func (u *Uploader) runTrial(ctx context.Context) {
 
 // recheckDeletion makes a follower's trial due if its deletion has failed, and the leader's has succeeded since. After
 // a start, the follower's trial may come first.
-func (u *Uploader) recheckDeletion(ctx context.Context, c cursor) {
+func (u *Uploader) recheckDeletion(askLeader func() Progress) {
 	u.mu.Lock()
 	isUnreported := !u.trial.at.IsZero() && !u.trial.deletes && u.trial.err == nil
 	u.mu.Unlock()
-	if isUnreported && u.askLeader(ctx, c).Deletes {
+	if isUnreported && askLeader().Deletes {
 		u.update(func() { u.trial.at = time.Time{} })
 	}
 }
