@@ -56,20 +56,3 @@ func TestCompressedCheckpointAfterDowngrade(t *testing.T) {
 	away.start()
 	c.expectCheckpointed(away)
 }
-
-func TestCompressedCheckpointCorruptInFlight(t *testing.T) {
-	for n, fired := 0, true; fired; n++ {
-		c, leader, away := lagBehind(t)
-		d := &dictionary{}
-		leader.files.compressor, away.files.compressor = d, d
-		away.start()
-		count := 0
-		c.stepUntil(away.caughtUp, func(chunk *raft.InstallSnapshot) {
-			if count++; count == n+1 {
-				chunk.Data[n%2] ^= 1
-			}
-		})
-		fired = count > n
-		c.expectCheckpointed(away)
-	}
-}

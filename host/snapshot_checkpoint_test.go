@@ -344,17 +344,20 @@ func TestCheckpointOfNextLeader(t *testing.T) {
 
 // TestCheckpointCorruptInFlight: a bit of any chunk flips.
 func TestCheckpointCorruptInFlight(t *testing.T) {
-	for n, fired := 0, true; fired; n++ {
-		c, _, away := lagBehind(t)
-		away.start()
-		count := 0
-		c.stepUntil(away.caughtUp, func(chunk *raft.InstallSnapshot) {
-			if count++; count == n+1 {
-				chunk.Data[n*7%len(chunk.Data)] ^= 1
-			}
-		})
-		fired = count > n
-		c.expectCheckpointed(away)
+	for _, compressor := range []checkpoint.Compressor{nil, &dictionary{}} {
+		for n, fired := 0, true; fired; n++ {
+			c, leader, away := lagBehind(t)
+			leader.files.compressor, away.files.compressor = compressor, compressor
+			away.start()
+			count := 0
+			c.stepUntil(away.caughtUp, func(chunk *raft.InstallSnapshot) {
+				if count++; count == n+1 {
+					chunk.Data[n*7%len(chunk.Data)] ^= 1
+				}
+			})
+			fired = count > n
+			c.expectCheckpointed(away)
+		}
 	}
 }
 

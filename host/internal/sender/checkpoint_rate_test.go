@@ -29,33 +29,78 @@ type anyContent struct{}
 func (anyContent) ReadAt(b []byte, _ int64) (int, error) { return len(b), nil }
 func (anyContent) Close() error                          { return nil }
 
+// quarter compresses each chunk to a quarter.
+type quarter struct{ checkpoint.Compressor }
+
+func (quarter) Compress(_, chunk []byte) []byte { return chunk[:len(chunk)/4] }
+
+var readReplica = raft.Member{ID: 2, Target: raft.Learner, Data: health.ReplicaLabel}
+
+// sendingCheckpoint returns a member whose only stream is a large checkpoint for peer.
+func sendingCheckpoint(t *testing.T, peer raft.Member) (*member, *stream) {
+	m := sending(t)
+	m.configuration.Members, m.sender.config.ChunkBytes = []raft.Member{peer}, 1<<20
+	source, err := checkpoint.NewSource(checkpoint.Header{}, largeCheckpoint{})
+	noError(t, err)
+	st := m.sender.streams[0]
+	st.outgoing, st.file = &outgoing{source: source}, checkpointFile{source, snapshot.Meta{Index: 5}}
+	return m, st
+}
+
+// rateOf returns the bytes of the checkpoint that a stream sends per second, in multiples of the rate of snapshots.
+func (m *member) rateOf(st *stream) float64 {
+	for now := time.Second; now < 3*time.Second; now += time.Millisecond {
+		m.acknowledge(st.sent)
+		m.step(now)
+	}
+	return float64(st.sent) / 2 / snapshotBytesPerSecond
+}
+
+func (m *member) discardCheckpoint() {
+	m.sender.prepared = []*outgoing{{group: m.group, source: &checkpoint.Source{Checkpoint: onFullDisk{}}}}
+}
+
 func TestCheckpointRate(t *testing.T) {
 	for _, test := range []struct {
 		peer                     raft.Member
 		followsDiscard, isCapped bool
 	}{
-		{raft.Member{ID: 2, Target: raft.Learner, Data: health.ReplicaLabel}, false, true},
-		{raft.Member{ID: 2, Target: raft.Learner, Data: health.ReplicaLabel}, true, false},
+		{readReplica, false, true},
+		{readReplica, true, false},
 		{raft.Member{ID: 2, Target: raft.Voter, Data: health.ReplicaLabel}, false, false},
 		{raft.Member{ID: 2, Target: raft.Learner}, false, false},
 	} {
-		m := sending(t)
-		m.configuration.Members, m.sender.config.ChunkBytes = []raft.Member{test.peer}, 1<<20
-		source, err := checkpoint.NewSource(checkpoint.Header{}, largeCheckpoint{})
-		noError(t, err)
+		m, st := sendingCheckpoint(t, test.peer)
 		if test.followsDiscard {
-			pinned := &checkpoint.Source{Checkpoint: onFullDisk{}}
-			m.sender.prepared = []*outgoing{{group: m.group, source: pinned}}
+			m.discardCheckpoint()
 		}
-		st := m.sender.streams[0]
-		st.outgoing, st.file = &outgoing{source: source}, checkpointFile{source, snapshot.Meta{Index: 5}}
-		for now := time.Second; now < 3*time.Second; now += time.Millisecond {
-			m.acknowledge(st.sent)
-			m.step(now)
-		}
-		const limit = 2 * snapshotBytesPerSecond
-		if st.sent < limit*9/10 || (st.sent < limit*11/10) != test.isCapped {
-			t.Errorf("%+v got %d bytes in two seconds", test.peer, st.sent)
+		if rate := m.rateOf(st); rate < 0.9 || (rate < 1.1) != test.isCapped {
+			t.Errorf("%+v got %.2f times the rate of snapshots", test.peer, rate)
 		}
 	}
+}
+
+func TestCompressedCheckpointRate(t *testing.T) {
+	for _, test := range []struct {
+		peer raft.Member
+		want float64
+	}{{raft.Member{ID: 2, Target: raft.Learner}, 4}, {readReplica, 1}} {
+		m, st := sendingCheckpoint(t, test.peer)
+		st.compressor = quarter{}
+		m.sender.config.BytesPerSecond = snapshotBytesPerSecond
+		if rate := m.rateOf(st); rate < 0.8*test.want || rate > 1.2*test.want {
+			t.Errorf("%+v got %.2f times the rate of snapshots, want %v", test.peer, rate, test.want)
+		}
+	}
+}
+
+func TestReplicaRateReturnsAfterATransfer(t *testing.T) {
+	m, st := sendingCheckpoint(t, readReplica)
+	m.discardCheckpoint()
+	m.step(time.Second)
+	expect(t, "the limit is lifted", m.group.cannotPinLong, true)
+	st.sent = st.size()
+	m.acknowledge(st.sent)
+	m.step(time.Second)
+	expect(t, "the limit is lifted after the transfer", m.group.cannotPinLong, false)
 }

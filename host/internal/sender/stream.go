@@ -24,7 +24,8 @@ type stream struct {
 	served     uint64 // Sender.served at its last chunk
 	acked      uint64 // bytes that the member has acknowledged
 	window     flow.Window
-	tokens     tokenBucket // limits a checkpoint for a read replica
+	isCapped   bool        // it is a checkpoint for a read replica
+	tokens     tokenBucket // the limit if isCapped
 	probes     []uint64    // the offsets of the empty chunks in flight
 	started    time.Duration
 	ackedAt    time.Duration // time of the last progress
@@ -159,31 +160,45 @@ func (s *Sender) advance(st *stream, rate int64, now time.Duration) bool {
 	if s.hasEnded(st, now) {
 		return s.closeStream(st, now)
 	}
-	tokens := &s.chunks
 	if st.isCheckpoint() {
 		s.pace.use(g, now)
-		tokens = &s.paced
 	}
 	// The commitPace lets commits take up to slowCommit. Only a future voter is worth that.
-	isCapped := st.isCheckpoint() && g.isReadReplica(st.peer) && !g.cannotPinLong
+	st.isCapped = st.isCheckpoint() && g.isReadReplica(st.peer) && !g.cannotPinLong
 	st.tokens.refill(rate, 1, now)
 	ok := s.probeIfSilent(st, now)
-	for ok && tokens.bytes > 0 && (!isCapped || st.tokens.bytes > 0) && s.maySend(st, now) {
+	for ok && s.tokensFor(st).bytes > 0 && (!st.isCapped || st.tokens.bytes > 0) && s.maySend(st, now) {
 		if st.sent == st.acked {
 			st.quietSince = now // no response was due until now
 		}
 		n := min(uint64(s.config.ChunkBytes), st.window.ChunkBytes(), st.size()-st.sent)
 		ok = s.sendChunk(st, int(n))
 		st.window.Sent(st.sent, n, now)
-		tokens.bytes -= int64(n)
-		if isCapped {
-			st.tokens.bytes -= int64(n)
-		}
 	}
 	if !ok {
 		return s.closeStream(st, now)
 	}
 	return true
+}
+
+// tokensFor returns the rate limit that a stream shares with the others of its kind.
+func (s *Sender) tokensFor(st *stream) *tokenBucket {
+	if st.isCheckpoint() {
+		return &s.paced
+	}
+	return &s.chunks
+}
+
+// charge counts a chunk against the rate limits. The shared ones count what is sent, or compression would leave a thin
+// link idle. A replica's counts what is read, since that costs the leader as much if the chunk compresses well.
+func (s *Sender) charge(st *stream, read, sent int) {
+	s.tokensFor(st).bytes -= int64(sent)
+	if st.isCheckpoint() {
+		s.pace.bytes += int64(sent)
+	}
+	if st.isCapped {
+		st.tokens.bytes -= int64(read)
+	}
 }
 
 // hasEnded reports whether a stream is complete, or cannot continue.
@@ -228,7 +243,7 @@ func (s *Sender) sendChunk(st *stream, n int) bool {
 	var err error
 	switch file := st.file.(type) {
 	case checkpointFile:
-		size, s.pace.bytes = size|checkpoint.SizeFlag, s.pace.bytes+int64(n)
+		size |= checkpoint.SizeFlag
 		s.chunk, err = file.AppendChunk(s.chunk[:0], int64(st.sent), n)
 		if err != nil {
 			s.removeOutgoing(st.outgoing)
@@ -248,6 +263,7 @@ func (s *Sender) sendChunk(st *stream, n int) bool {
 		LastIncludedIndex: meta.Index, LastIncludedTerm: meta.Term, Configuration: meta.Configuration,
 		Size: size | flag, Offset: st.sent, Data: data,
 	}})
+	s.charge(st, n, min(n, len(data)))
 	st.sent += uint64(n)
 	s.served++
 	st.served = s.served
@@ -261,6 +277,9 @@ func (s *Sender) closeStream(st *stream, now time.Duration) bool {
 	s.outgoingSent(st, now)
 	if st.acked >= st.size() && !st.file.Meta().Compressed {
 		st.group.sendUncompressed.Store(false)
+	}
+	if st.acked >= st.size() && len(s.streams) == 1 { // other streams must not slow down halfway
+		st.group.cannotPinLong = false
 	}
 	if meter := s.config.Meter; meter != nil {
 		part := trace.Sending
