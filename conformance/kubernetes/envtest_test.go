@@ -32,9 +32,7 @@ func TestEnvtest(t *testing.T) {
 	}
 	env.ControlPlane.Etcd = &envtest.Etcd{}
 	log := captureLog(t, env.ControlPlane.Etcd)
-	// Without it, kube-apiserver does not start on a host that has no default route.
-	env.ControlPlane.GetAPIServer().Configure().Set("advertise-address", "127.0.0.1").
-		Set("endpoint-reconciler-type", "none")
+	advertiseLoopback(env.ControlPlane.GetAPIServer())
 	config, err := env.Start()
 	t.Cleanup(func() {
 		if err := env.Stop(); err != nil {
@@ -67,6 +65,11 @@ func TestEnvtestLegacyArguments(t *testing.T) {
 			}
 		})
 	}
+}
+
+// advertiseLoopback lets kube-apiserver start on a host that has no default route.
+func advertiseLoopback(api *envtest.APIServer) {
+	api.Configure().Set("advertise-address", "127.0.0.1").Set("endpoint-reconciler-type", "none")
 }
 
 // useEnvtestAssets makes envtest run Balsa under the name etcd.
@@ -151,6 +154,11 @@ func checkLifeCycle(t *testing.T, client dynamic.ResourceInterface) {
 		t.Errorf("update of a stale object: got %v, want a conflict", err)
 	}
 	must(client.Delete(ctx, "w", metav1.DeleteOptions{}))
+	expectLifeCycleEvents(t, events)
+}
+
+func expectLifeCycleEvents(t *testing.T, events watch.Interface) {
+	t.Helper()
 	for _, want := range []watch.EventType{watch.Added, watch.Modified, watch.Deleted} {
 		if got := <-events.ResultChan(); got.Type != want {
 			t.Fatalf("got event %+v, want %s", got, want)
