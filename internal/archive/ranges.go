@@ -32,11 +32,7 @@ func (a *Archive) Ranges(ctx context.Context) (ranges []Range, err error) {
 	all := c.intact()
 	slices.SortStableFunc(all, func(a, b *history) int { return a.newest().Started.Compare(b.newest().Started) })
 	for _, h := range all {
-		var more []Range
-		err := a.dropIncomplete(ctx, h)
-		if err == nil {
-			more, err = a.rangesOf(ctx, h, h == current)
-		}
+		more, err := a.rangesOf(ctx, h, h == current)
 		if err != nil && !c.maySkip(h.id, err) {
 			return nil, err
 		}
@@ -68,10 +64,10 @@ func (a *Archive) dropIncomplete(ctx context.Context, h *history) error {
 	return err
 }
 
-// loadVerifiedLog lists the segments after the oldest full backup, without those that a failed upload has left. Such a
-// segment is at the end of the log, which contiguousEnd checks, unless the uploader has continued beyond it: from a
-// full backup that had overtaken the log, or after a gap.
-func (a *Archive) loadVerifiedLog(ctx context.Context, h *history) error {
+// loadLogWithoutFailedUploads lists the segments after the oldest full backup. What a failed upload has left is at the
+// end of the log, which contiguousEnd checks, unless the uploader has continued beyond it: from a full backup that had
+// overtaken the log, or after a gap.
+func (a *Archive) loadLogWithoutFailedUploads(ctx context.Context, h *history) error {
 	names, err := a.list(ctx, logDir(h.id), hexID(uint64(h.fulls[0].Last.Index+1)))
 	if err != nil {
 		return err
@@ -100,10 +96,10 @@ func (a *Archive) loadVerifiedLog(ctx context.Context, h *history) error {
 }
 
 func (a *Archive) rangesOf(ctx context.Context, h *history, current bool) (ranges []Range, _ error) {
-	if len(h.fulls) == 0 {
-		return ranges, nil
+	if err := a.loadLogWithoutFailedUploads(ctx, h); err != nil {
+		return nil, err
 	}
-	if err := a.loadVerifiedLog(ctx, h); err != nil {
+	if err := a.dropIncomplete(ctx, h); err != nil {
 		return nil, err
 	}
 	for i, full := range h.fulls {

@@ -20,9 +20,14 @@ func TestRangesEndBeforeAFailedUpload(t *testing.T) {
 		last := oneOf[raft.Index](c, 10, 11)
 		f.addSegment(id, 7, last)
 		want := "[4-7 10-13]"
-		if c.flag() {
+		switch oneOf(c, "full backup", "full backup that has lost a part", "gap") {
+		case "full backup":
 			f.addFull(id, 10)
-		} else {
+		case "full backup that has lost a part":
+			full := f.addFull(id, 10)
+			delete(f.objects, full.partNames()[0])
+			want = "[4-7]"
+		case "gap":
 			f.objects[gapName(id, 7, 10)] = []byte(objectMagic)
 			f.addFull(id, 12)
 			want = "[4-7 12-13]"
