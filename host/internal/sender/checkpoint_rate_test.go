@@ -29,10 +29,12 @@ type anyContent struct{}
 func (anyContent) ReadAt(b []byte, _ int64) (int, error) { return len(b), nil }
 func (anyContent) Close() error                          { return nil }
 
-// quarter compresses each chunk to a quarter.
-type quarter struct{ checkpoint.Compressor }
+type fixedRatio struct {
+	checkpoint.Compressor
+	ratio int
+}
 
-func (quarter) Compress(_, chunk []byte) []byte { return chunk[:len(chunk)/4] }
+func (c fixedRatio) Compress(_, chunk []byte) []byte { return chunk[:len(chunk)/c.ratio] }
 
 var readReplica = raft.Member{ID: 2, Target: raft.Learner, Data: health.ReplicaLabel}
 
@@ -81,12 +83,14 @@ func TestCheckpointRate(t *testing.T) {
 }
 
 func TestCompressedCheckpointRate(t *testing.T) {
+	learner := raft.Member{ID: 2, Target: raft.Learner}
 	for _, test := range []struct {
-		peer raft.Member
-		want float64
-	}{{raft.Member{ID: 2, Target: raft.Learner}, 4}, {readReplica, 1}} {
+		peer  raft.Member
+		ratio int
+		want  float64
+	}{{learner, 2, 2}, {learner, 100, compressionGainMax}, {readReplica, 2, 1}} {
 		m, st := sendingCheckpoint(t, test.peer)
-		st.compressor = quarter{}
+		st.compressor = fixedRatio{ratio: test.ratio}
 		m.sender.config.BytesPerSecond = snapshotBytesPerSecond
 		if rate := m.rateOf(st); rate < 0.8*test.want || rate > 1.2*test.want {
 			t.Errorf("%+v got %.2f times the rate of snapshots, want %v", test.peer, rate, test.want)
@@ -99,8 +103,14 @@ func TestReplicaRateReturnsAfterATransfer(t *testing.T) {
 	m.discardCheckpoint()
 	m.step(time.Second)
 	expect(t, "the limit is lifted", m.group.cannotPinLong, true)
-	st.sent = st.size()
-	m.acknowledge(st.sent)
+	second := *st
+	second.peer = 3
+	m.sender.streams = append(m.sender.streams, &second)
+	st.sent, st.acked = st.size(), st.size()
 	m.step(time.Second)
-	expect(t, "the limit is lifted after the transfer", m.group.cannotPinLong, false)
+	expect(t, "it is lifted while another transfer runs", m.group.cannotPinLong, true)
+	second.sent, second.acked = st.size(), st.size()
+	m.sender.streams = append(m.sender.streams, st)
+	m.step(time.Second)
+	expect(t, "it is lifted after two have completed at once", m.group.cannotPinLong, false)
 }

@@ -189,9 +189,14 @@ func (s *Sender) tokensFor(st *stream) *tokenBucket {
 	return &s.chunks
 }
 
+// compressionGainMax bounds how much faster than the rate limit a compressed checkpoint is read. Without it, slow
+// commits could not slow down the transfer of data that compresses very well.
+const compressionGainMax = 4
+
 // charge counts a chunk against the rate limits. The shared ones count what is sent, or compression would leave a thin
-// link idle. A replica's counts what is read, since that costs the leader as much if the chunk compresses well.
+// link idle. A replica's counts what is read, which costs the leader the same however well it compresses.
 func (s *Sender) charge(st *stream, read, sent int) {
+	sent = min(max(sent, read/compressionGainMax), read)
 	s.tokensFor(st).bytes -= int64(sent)
 	if st.isCheckpoint() {
 		s.pace.bytes += int64(sent)
@@ -263,7 +268,7 @@ func (s *Sender) sendChunk(st *stream, n int) bool {
 		LastIncludedIndex: meta.Index, LastIncludedTerm: meta.Term, Configuration: meta.Configuration,
 		Size: size | flag, Offset: st.sent, Data: data,
 	}})
-	s.charge(st, n, min(n, len(data)))
+	s.charge(st, n, len(data))
 	st.sent += uint64(n)
 	s.served++
 	st.served = s.served
@@ -278,7 +283,8 @@ func (s *Sender) closeStream(st *stream, now time.Duration) bool {
 	if st.acked >= st.size() && !st.file.Meta().Compressed {
 		st.group.sendUncompressed.Store(false)
 	}
-	if st.acked >= st.size() && len(s.streams) == 1 { // other streams must not slow down halfway
+	isUnfinished := func(o *stream) bool { return o.group == st.group && o.acked < o.size() }
+	if !slices.ContainsFunc(s.streams, isUnfinished) { // they must not slow down halfway
 		st.group.cannotPinLong = false
 	}
 	if meter := s.config.Meter; meter != nil {
