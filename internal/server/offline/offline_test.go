@@ -392,6 +392,31 @@ func TestChosenSurvivorOfATakeover(t *testing.T) {
 	}
 }
 
+// TestLateSurvivor: one that the new cluster has fenced needs no confirmation that the old one is stopped. With TLS
+// there can be none, because the new cluster listens at the same addresses.
+func TestLateSurvivor(t *testing.T) {
+	dir, _ := fixture(t, true)
+	errRunning := errors.New("a member is running")
+	for _, test := range []struct {
+		survivor      recovery.ID
+		isFencedByNew bool
+		want          error
+	}{{2, true, nil}, {2, false, errRunning}, {1, true, errRunning}} {
+		d := openCopy(t, dir)
+		p := planFor(d, "2")
+		p.Reports = append(p.Reports, p.Chosen())
+		p.Reports[1].Member, p.Survivor, p.Voters = 2, test.survivor, []recovery.ID{1, 2}
+		successor := uint64(p.NewCluster)
+		if !test.isFencedByNew {
+			successor++
+		}
+		check(host.Fence(writable, d.path, successor))
+		if _, err := d.Apply(p, func(recovery.ID) error { return errRunning }); !errors.Is(err, test.want) {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}
+
 // TestRejoinInterrupted is TestApplyInterrupted for a survivor of a takeover that is not the chosen one.
 func TestRejoinInterrupted(t *testing.T) {
 	dir, want := fixture(t, true)

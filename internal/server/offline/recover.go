@@ -92,8 +92,8 @@ func (d *Dir) snapshotMembers() (c raft.Configuration) {
 	return c
 }
 
-// Apply carries out a plan on this directory, and returns its member. It calls confirm before the first change. After a
-// crash it is called again.
+// Apply carries out a plan on this directory, and returns its member. It calls confirm before the first change,
+// unless the new cluster has already fenced this member. After a crash it is called again.
 func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member recovery.ID, err error) {
 	if err := memberdir.CheckOwnWAL(d.path); err != nil {
 		return 0, err
@@ -126,7 +126,7 @@ func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member r
 	if s != nil {
 		defer s.Close()
 	}
-	if err = cmp.Or(err, p.Check(now)); err == nil {
+	if err = cmp.Or(err, p.Check(now)); err == nil && (member == p.Survivor || !d.isFencedBy(p.NewCluster)) {
 		err = confirm(member)
 	}
 	switch {
@@ -142,6 +142,11 @@ func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member r
 		return member, errors.Join(err, os.RemoveAll(d.join(buildName)))
 	}
 	return member, swap.start()
+}
+
+func (d *Dir) isFencedBy(cluster recovery.ID) bool {
+	s, err := datadir.Inspect(readOnly, d.path)
+	return err == nil && s.Successor == uint64(cluster)
 }
 
 // build creates the new cluster's directory inside the old one, as a restore does.

@@ -237,6 +237,9 @@ func checkStopped(ctx context.Context, p *recovery.Plan, self recovery.ID) error
 			conn.Close()
 			peer, err := peerquery.At(probing, transport.Config{}, m.Address).Identify()
 			switch relation := lineage.Compare(lineage.Record{Cluster: old}, lineage.Record{Cluster: peer.Cluster}); {
+			case err != nil && self != p.Survivor: // stopping a member of the new cluster could cost it its quorum
+				errs[i] = fmt.Errorf("something listens at the peer address of %s, %s: if the new cluster is already "+
+					"running, or this is only a proxy, add --skip-peer-check; otherwise stop it", m.Label(), m.Address)
 			case err != nil: // with TLS, only a member can query the peer port
 				errs[i] = fmt.Errorf("something listens at the peer address of %s, %s: stop it or, if it is not a "+
 					"member of the old cluster, add --skip-peer-check", m.Label(), m.Address)
