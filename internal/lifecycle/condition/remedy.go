@@ -20,6 +20,9 @@ type Member struct {
 
 // Remedy returns what the operator of a server should do, or nil.
 func (k Kind) Remedy(m Member) remedy.Remedy {
+	if k == Fenced { // the members that this server knows are those of the old cluster
+		m.Endpoints = "CLIENT-URL-OF-THE-NEW-CLUSTER"
+	}
 	switch hint := k.Hint(m); {
 	case k == Unlisted:
 		return remedy.Join(hint, remedy.Text(".\n"), remedy.Do(remedy.RunDoctor, `Keep the directory until `+

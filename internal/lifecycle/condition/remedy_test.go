@@ -43,6 +43,13 @@ func TestRemedies(t *testing.T) {
 	}
 }
 
+func TestFencedMemberIsNotSentToItsOldCluster(t *testing.T) {
+	text := Fenced.Remedy(Member{Endpoints: "http://old:2379"}).String()
+	if !strings.Contains(text, "--join CLIENT-URL-OF-THE-NEW-CLUSTER") {
+		t.Errorf("got %s", text)
+	}
+}
+
 // TestJoinKeepsTheAutomaticRestore: that needs --initial-cluster.
 func TestJoinKeepsTheAutomaticRestore(t *testing.T) {
 	if r := JoinFlags("http://a:1"); !strings.Contains(r.String(), "with --backup-auto-restore, set both") {
