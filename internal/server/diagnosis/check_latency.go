@@ -147,8 +147,9 @@ func checkElections(c *cluster) []Finding {
 	all := c.elections()
 	counted := slices.DeleteFunc(slices.Clone(all), func(e Election) bool { return e.Transfer })
 	mayLead := len(c.members) - len(c.replicas())
+	areMostlyTransfers := false
 	if len(all) > 2*max(mayLead, electionsMax) {
-		counted = all
+		counted, areMostlyTransfers = all, len(all) > 2*len(counted)
 	}
 	n := len(counted)
 	if n < electionsMax || mayLead == 1 {
@@ -156,7 +157,7 @@ func checkElections(c *cluster) []Finding {
 	}
 	f := Finding{
 		Severity: Notice,
-		Problem: sprintf("The leader has changed %d times in the last %s. Writes pause at each election.", len(all),
+		Problem: sprintf("The leader has changed %d times in the last %s", len(all),
 			duration(max(c.newest.Time.Sub(all[0].At), 0))),
 		advice: remedy.Join(
 			remedy.Do(remedy.ReadLog, "Find out why leaders fail: restarts (see the log and the OOM killer), process "+
@@ -166,6 +167,12 @@ func checkElections(c *cluster) []Finding {
 				"If the hosts or the network are just slow, raise --election-timeout on all members.")),
 		commands: remedy.Args{AllHosts: true}.Run(remedy.ReadRecentLogs),
 	}
+	if areMostlyTransfers {
+		f.Problem += ", mostly by transfers"
+		f.advice = remedy.Join(remedy.Text("If you have caused them, by restarts, switchovers or move-leader, there "+
+			"is nothing to do. Otherwise:\n"), f.advice)
+	}
+	f.Problem += ". Writes pause at each election."
 	if isOngoing(n, counted[0].At, counted[n-1].At, c.newest.Time) {
 		f.Severity = Warning
 	}

@@ -282,16 +282,15 @@ func checkMembership(c *cluster) (found []Finding) {
 			Problem: sprintf("%s (%s) was added, and has not started yet.", m.title,
 				strings.Join(m.PeerURLs, ",")),
 			Evidence: []string{"no server has connected as member " + m.ID.String()},
-			advice: remedy.Join(
-				remedy.Do(remedy.StartMembers, "Start a server with that peer URL and --join.%s ",
-					keepReplica(m.Replica)),
-				remedy.Do(remedy.RemoveMember, "If it was added by mistake, remove it.")),
+			advice: remedy.Do(remedy.StartMembers, "Start a server with that peer URL and --join.%s ",
+				keepReplica(m.Replica)),
 			commands: c.about(m.ID.String()).Run(remedy.RemoveMember),
 		}
 		if m.Promoting {
-			f.advise(remedy.Text("\nIf it is a survivor in a takeover, apply the plan there, and start it with " +
-				"unchanged settings."))
+			f.advise(remedy.Text("If it is a survivor in a takeover, apply the plan there instead, and start it " +
+				"with unchanged settings. "))
 		}
+		f.advise(remedy.Do(remedy.RemoveMember, "If it was added by mistake, remove it."))
 		if pending != "" {
 			f.Evidence = append(f.Evidence, "the membership change waits: "+pending)
 		}
