@@ -262,6 +262,12 @@ func FailedWith(err error, known ...error) bool {
 	return ok && etcderr.Is(f.cause, known...)
 }
 
+// TimedOut reports whether err has a CallFailure of a request that has reached its deadline.
+func TimedOut(err error) bool {
+	f, ok := errors.AsType[*CallFailure](err)
+	return ok && status.Code(f.cause) == codes.DeadlineExceeded
+}
+
 // CallFailure is the error of a request, without gRPC's prefix.
 type CallFailure struct {
 	cause   error  // the server's

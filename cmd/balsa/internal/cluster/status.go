@@ -94,6 +94,9 @@ func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
 	case c.Format == "table" && len(d.Findings) > 0: // scripts read the table on standard output
 		printProblems(&client.Printer{W: a.Stderr}, d)
 	}
+	if client.TimedOut(e.err) { // its advice is to run this command
+		return errors.New(`the member list timed out, as it does with authentication and no leader: run "balsa doctor"`)
+	}
 	if e.err != nil {
 		return e.err
 	}
