@@ -41,7 +41,8 @@ type pin struct {
 
 type lock struct {
 	io.Closer
-	name string // absolute
+	name   string      // absolute
+	parent fs.FileInfo // of the directory above the locked one; nil if it cannot be examined
 }
 
 var _ Pinned = (*lock)(nil)
@@ -61,7 +62,8 @@ func Absolute(name string) string {
 
 // Lock pins the directory of a lock file until held is closed.
 func Lock(name string, held io.Closer) Pinned {
-	l := &lock{held, Absolute(name)}
+	l := &lock{Closer: held, name: Absolute(name)}
+	l.parent, _ = os.Stat(filepath.Dir(filepath.Dir(l.name)))
 	l.Pin(filepath.Dir(l.name))
 	return l
 }
@@ -123,7 +125,7 @@ func (p pin) verify() error {
 		return nil
 	}
 	if p.dir == filepath.Dir(p.lock.name) {
-		if _, err := os.Stat(p.lock.name); errors.Is(err, fs.ErrNotExist) {
+		if !p.lock.hasSuccessor() {
 			return fmt.Errorf("%s was deleted or unmounted while it was in use: %w", p.dir, fs.ErrNotExist)
 		}
 	} else if missing {
@@ -132,6 +134,29 @@ func (p pin) verify() error {
 	return fmt.Errorf("%s is no longer the directory that this process has opened: a volume was mounted over it, "+
 		"or it was renamed. Nothing was written to the new one. %w", p.dir,
 		remedy.Do(remedy.StartMembers, "Start again, and let the service wait for its mounts").Err())
+}
+
+// hasSuccessor reports whether the directory that has taken the locked one's place has ever been locked. A server's
+// files are in its volume or in a subdirectory, so another volume may have its lock file one level up or down.
+func (l *lock) hasSuccessor() bool {
+	if _, err := os.Stat(l.name); !errors.Is(err, fs.ErrNotExist) {
+		return true
+	}
+	dir, base := filepath.Dir(l.name), filepath.Base(l.name)
+	var dirs []string
+	if now, err := os.Stat(filepath.Dir(dir)); err == nil && l.parent != nil && !os.SameFile(now, l.parent) {
+		dirs = append(dirs, filepath.Dir(dir))
+	}
+	entries, _ := os.ReadDir(dir) // it may be missing
+	for _, e := range entries {
+		if e.IsDir() {
+			dirs = append(dirs, filepath.Join(dir, e.Name()))
+		}
+	}
+	return slices.ContainsFunc(dirs, func(dir string) bool {
+		_, err := os.Stat(filepath.Join(dir, base))
+		return err == nil
+	})
 }
 
 // Created moves a pin to a subdirectory that this process has created again.
