@@ -198,7 +198,8 @@ func (d *drill) compareHistories(a advice) bool {
 	if len(d.onlyOn(h)) > 0 {
 		return d.recoverCluster(h)
 	}
-	return d.replace(a)
+	isHere := func(m diagnosis.MemberState) bool { return isListedAt(a.found, m.ID.String(), h) }
+	return d.replace(a) || !slices.ContainsFunc(a.found.Members, isHere) && d.rejoinBy(a, remedy.Step{})
 }
 
 func (d *drill) chooseDirectory(a advice) bool {
