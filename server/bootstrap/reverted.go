@@ -76,6 +76,9 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 	case j.Verdict == resume.LostWrite:
 		return negative(startup.Forked, "%w: %s has committed entries up to %d, and the cluster has continued without "+
 			"some of them", datadir.ErrLostWrite, s.Server.Dir, v.own.Committed.Index)
+	case j.Verdict == resume.OtherBootstrap:
+		return negative(startup.Forked, "%w: the other members have bootstrapped the cluster again in empty "+
+			"directories, and lack the entries of %s", datadir.ErrLostWrite, s.Server.Dir)
 	case v.hasOldPeer: // it may have a leader
 		return s.withoutReports(lookup)
 	case !v.hasMetPeer && time.Since(v.loadedAt) < reportWait:

@@ -15,6 +15,8 @@ const (
 	Serving Verdict = iota + 1
 	// LostWrite: the others have a leader, but lack an entry that this member has committed.
 	LostWrite
+	// OtherBootstrap: the others have bootstrapped the cluster again, and their leader lacks this member's entries.
+	OtherBootstrap
 	// Electing: the others can have a quorum without the reverted members.
 	Electing
 	// Incomplete: a voter has not reported, and may have a newer log or a higher term.
@@ -70,6 +72,9 @@ func Judge(self Report, others []Report) Judgment {
 	//mutant:false reverted-directory-with-a-lost-write-replaced
 	case len(led) > 0 && contradictsCommit(Newest(led), self):
 		return Judgment{Verdict: LostWrite}
+	//mutant:false reverted-directory-replaced-by-a-second-bootstrap
+	case len(led) > 0 && isOfOtherBootstrap(Newest(led), self):
+		return Judgment{Verdict: OtherBootstrap}
 	case len(led) > 0 && mayElect:
 		return Judgment{Verdict: Serving}
 	//mutant:false resume-without-all-voters
@@ -103,6 +108,13 @@ func contradictsCommit(r, self Report) bool {
 	commit := lineage.Fingerprint{Group: Group, Term: self.Committed.Term, Index: self.Committed.Index}
 	lacksCommit := lineage.Compare(lineage.OfFingerprints(commit), r.record()).Is(lineage.Forked)
 	return commit.Index > 0 && r.Last.Term > self.Term && lacksCommit
+}
+
+// isOfOtherBootstrap also compares the logs. The members alone look the same to a copy that has missed the replacement
+// of a quorum.
+func isOfOtherBootstrap(r, self Report) bool {
+	differ := lineage.Compare(self.membership(), r.membership()).Is(lineage.OtherBootstrap)
+	return differ && self.Last.Index > 0 && !self.IsPrefixOf(r)
 }
 
 // hadMore reports whether corruption hides entries of r beyond the newest log. A salvage may still find them. That

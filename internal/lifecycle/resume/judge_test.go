@@ -178,6 +178,21 @@ func TestRepairsAndLostWrites(t *testing.T) {
 	}
 }
 
+// TestOtherDirectories: both other members have new directories, after a second bootstrap or after replacements.
+func TestOtherDirectories(t *testing.T) {
+	before, now := configurationOf([][]raft.NodeID{{1, 2, 3}}), configurationOf([][]raft.NodeID{{1, 2, 3}})
+	now.Members[1].Incarnation, now.Members[2].Incarnation = 2, 2
+	for entries, want := range map[string]Verdict{
+		"a": OtherBootstrap, "aA": OtherBootstrap, "aAAAbb": OtherBootstrap, "aaa": Serving, "aaabb": Serving,
+	} {
+		self, leader := testLog{entries: "aaa"}.report(1, before), testLog{entries: entries}.report(2, now)
+		self.Reverted, leader.HasLeader, leader.Incarnation = true, true, 2
+		if got := Judge(self, []Report{leader}).Verdict; got != want {
+			t.Errorf("beside the log %s: verdict %d, want %d", entries, got, want)
+		}
+	}
+}
+
 // configurationOf has five members, given the voters and, for a joint configuration, the old voters.
 func configurationOf(sets [][]raft.NodeID) (c raft.Configuration) {
 	for id := raft.NodeID(1); id <= 5; id++ {

@@ -95,6 +95,13 @@ func (r Report) record() lineage.Record {
 	return lineage.Record{Log: lineage.Log{Group: Group, Last: r.Last, Fingerprints: r.Fingerprints}}
 }
 
+func (r Report) membership() lineage.Record {
+	return lineage.Record{
+		Member: r.Member, Incarnation: r.Incarnation,
+		Membership: lineage.MembershipOf(raft.ConfigurationAt{Configuration: r.Members()}),
+	}
+}
+
 // IsPrefixOf reports whether another log has all entries of this one. The result need not be conclusive: a member that
 // has joined from a snapshot lacks the fingerprints for that, and could never resume.
 func (r Report) IsPrefixOf(other Report) bool {
