@@ -110,11 +110,15 @@ func contradictsCommit(r, self Report) bool {
 	return commit.Index > 0 && r.Last.Term > self.Term && lacksCommit
 }
 
-// isOfOtherBootstrap also compares the logs. The members alone look the same to a copy that has missed the replacement
-// of a quorum.
+// isOfOtherBootstrap also needs evidence in the logs. The members alone look the same to a copy that has missed the
+// replacement of a quorum, and the same cluster may have overwritten the copy's uncommitted entries.
 func isOfOtherBootstrap(r, self Report) bool {
-	differ := lineage.Compare(self.membership(), r.membership()).Is(lineage.OtherBootstrap)
-	return differ && self.Last.Index > 0 && !self.IsPrefixOf(r)
+	haveOtherDirectories := lineage.Compare(self.membership(), r.membership()).Is(lineage.OtherBootstrap)
+	committed := slices.DeleteFunc(slices.Clone(self.Fingerprints), func(f lineage.Fingerprint) bool {
+		return self.Committed.Index > 0 && f.Index > self.Committed.Index
+	})
+	isForked := lineage.Compare(lineage.OfFingerprints(committed...), r.record()).Is(lineage.Forked)
+	return haveOtherDirectories && (isForked || r.Last.Compare(self.Last) < 0)
 }
 
 // hadMore reports whether corruption hides entries of r beyond the newest log. A salvage may still find them. That

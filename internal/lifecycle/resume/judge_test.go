@@ -182,13 +182,31 @@ func TestRepairsAndLostWrites(t *testing.T) {
 func TestOtherDirectories(t *testing.T) {
 	before, now := configurationOf([][]raft.NodeID{{1, 2, 3}}), configurationOf([][]raft.NodeID{{1, 2, 3}})
 	now.Members[1].Incarnation, now.Members[2].Incarnation = 2, 2
-	for entries, want := range map[string]Verdict{
-		"a": OtherBootstrap, "aA": OtherBootstrap, "aAAAbb": OtherBootstrap, "aaa": Serving, "aaabb": Serving,
+	for name, test := range map[string]struct {
+		own, leaders string
+		committed    raft.Index
+		hasJoined    bool // the leader has started from a checkpoint, and knows only its last term
+		want         Verdict
+	}{
+		"a second cluster without commands": {own: "aaa", leaders: "a", committed: 3, want: OtherBootstrap},
+		"a shorter log":                     {own: "aaabb", leaders: "aA", committed: 5, want: OtherBootstrap},
+		"a longer log":                      {own: "aaa", leaders: "aAAAbb", committed: 3, want: OtherBootstrap},
+		"no recorded commit":                {own: "aaa", leaders: "aAAAbb", want: OtherBootstrap},
+		"the same log":                      {own: "aaa", leaders: "aaa", committed: 3, want: Serving},
+		"a continued log":                   {own: "aaa", leaders: "aaabb", committed: 3, want: Serving},
+		"an overwritten tail":               {own: "aaaa", leaders: "aaabb", committed: 3, want: Serving},
+		"no common terms":                   {own: "aaa", leaders: "aaabbccc", hasJoined: true, want: Serving},
 	} {
-		self, leader := testLog{entries: "aaa"}.report(1, before), testLog{entries: entries}.report(2, now)
+		self, leader := testLog{entries: test.own}.report(1, before), testLog{entries: test.leaders}.report(2, now)
 		self.Reverted, leader.HasLeader, leader.Incarnation = true, true, 2
-		if got := Judge(self, []Report{leader}).Verdict; got != want {
-			t.Errorf("beside the log %s: verdict %d, want %d", entries, got, want)
+		self.Committed = lineage.Position{Term: testLog{entries: test.own}.term(test.committed), Index: test.committed}
+		if test.hasJoined {
+			leader.Fingerprints = slices.DeleteFunc(leader.Fingerprints, func(f lineage.Fingerprint) bool {
+				return f.Term < leader.Last.Term
+			})
+		}
+		if got := Judge(self, []Report{leader}).Verdict; got != test.want {
+			t.Errorf("%s: verdict %d, want %d", name, got, test.want)
 		}
 	}
 }
