@@ -84,8 +84,8 @@ func (s *Mux) dispatch(c net.Conn) {
 }
 
 func (s *Mux) route(c net.Conn) {
-	// Without this, Close would wait for clients that send nothing.
-	unhook := context.AfterFunc(s.closed, func() { c.SetDeadline(time.Now()) })
+	// Without this, Close would wait for clients that send nothing. A deadline would be replaced by the next one.
+	unhook := context.AfterFunc(s.closed, func() { c.Close() })
 	c.SetDeadline(time.Now().Add(HandshakeTimeout))
 	established, err := s.Listener.handshake(c)
 	if err != nil {

@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 	"time"
 )
 
@@ -111,6 +113,31 @@ func TestOnlyTheFirstWordsAreTimed(t *testing.T) {
 		t.Error("the connection was not routed to the gRPC server")
 	}
 }
+
+// TestCloseDoesNotWaitForClients: neither the handshake's deadline nor that of linger may delay it.
+func TestCloseDoesNotWaitForClients(t *testing.T) {
+	for _, isClosedFirst := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			server, client := net.Pipe()
+			defer client.Close()
+			mux := NewMux(Listener{Listener: &scriptedListener{}, TLS: &tls.Config{}}, NewRejections(slog.Default()))
+			if isClosedFirst {
+				mux.cancel()
+			}
+			mux.start(func() { mux.route(halfClosable{server}) })
+			go client.Write([]byte{tlsHandshakeByte})
+			synctest.Wait()
+			start := time.Now()
+			if mux.Close(); time.Since(start) > 0 {
+				t.Errorf("Close took %v", time.Since(start))
+			}
+		})
+	}
+}
+
+type halfClosable struct{ net.Conn }
+
+func (halfClosable) CloseWrite() error { return nil }
 
 // scriptedListener is a listener whose Accept returns the errors and connections in next.
 type scriptedListener struct{ next []any }
