@@ -136,6 +136,9 @@ func (u *Uploader) cursorIn(ctx context.Context, cat *catalog, own []candidate, 
 	case encrypted && u.archive.Encrypt == nil:
 		err = errNoRecipients
 	case i < 0 && term != 0:
+		if len(own) > 0 {
+			u.verify(own[0].head) // or a compaction before the takeover would remove the proof of a move
+		}
 		c.full = u.newHistory(cat, own)
 	}
 	return c, err
