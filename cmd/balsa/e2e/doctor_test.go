@@ -487,7 +487,7 @@ func TestDoctorWithAuth(t *testing.T) {
 	m[1].Kill()
 	doctor.first("no-quorum", "One of m1 and m2 must return", "m1", "m2")
 	if got := try(t, "", append([]string{"status"}, doctor.flags...)...); got.code != cli.ExitFailure ||
-		!strings.Contains(got.out, "no quorum") || !strings.Contains(got.err, `run "balsa doctor"`) {
+		!strings.Contains(got.err, "no quorum") || !strings.Contains(got.err, `run "balsa doctor"`) {
 		t.Errorf("status without a quorum: %+v", got)
 	}
 	doctor.flags[1] = m[0].Client + "," + deadAddress(t) // a mistyped endpoint is no evidence that a member is down
