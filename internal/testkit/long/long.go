@@ -1,5 +1,8 @@
-// Package long keeps the longest tests out of "go test ./...", which must finish within four minutes on two CPUs. They
-// run with LONG_TESTS=1 in the environment.
+// Package long assigns tests to the tiers that docs/internals/testing.md describes:
+//
+//	go test -short ./...        leaves out the callers of Sweep, Test and proctest.Require
+//	go test ./...               leaves out the callers of Test
+//	LONG_TESTS=1 go test ./...  runs all tests
 package long
 
 import (
@@ -8,14 +11,25 @@ import (
 	"runtime"
 	"strconv"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
-// Test skips a test unless the longest ones are wanted. Call it in the test function itself: .ci/run finds the long
-// tests by this call.
+// Test skips a test unless the longest ones are wanted. Call it in the test function itself: CI finds the long tests by
+// this call.
 func Test(t testing.TB) {
 	t.Helper()
 	if !wanted() {
 		t.Skip("takes long, and runs with LONG_TESTS=1")
+	}
+	proctest.Require(t) // a long test may start processes without saying so
+}
+
+// Sweep skips a test under go test -short. It is for tests that play many seeds, schedules or crash points.
+func Sweep(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("is a sweep, and runs without -short")
 	}
 }
 

@@ -45,6 +45,7 @@ var Binary = sync.OnceValues(func() (string, error) {
 // Balsa is like Binary, but fails the test on an error.
 func Balsa(t testing.TB) string {
 	t.Helper()
+	Require(t)
 	path, err := Binary()
 	if err != nil {
 		t.Fatal(err)

@@ -36,6 +36,8 @@ type Cluster struct {
 // NewCluster returns a cluster without members. command is the binary, and the arguments that all members get. The
 // processes are killed at the end of the test, and their logs are shown if it has failed.
 func NewCluster(t testing.TB, dir string, command ...string) *Cluster {
+	t.Helper()
+	Require(t)
 	c := &Cluster{Dir: dir, command: command}
 	t.Cleanup(c.Close)
 	return c

@@ -35,6 +35,7 @@ type Process struct {
 // Start starts cmd, and kills it at the end of the test. If the test has failed, it logs the end of the output.
 func Start(t testing.TB, cmd *exec.Cmd) *Process {
 	t.Helper()
+	Require(t)
 	p, err := StartShared(cmd)
 	if err != nil {
 		t.Fatal(err)

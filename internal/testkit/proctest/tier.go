@@ -1,0 +1,21 @@
+package proctest
+
+import (
+	"os"
+	"testing"
+)
+
+// InputsVariable has a hash of all inputs of a CI suite: see Require.
+const InputsVariable = "BALSA_TEST_INPUTS"
+
+// Require declares that a test starts a process, and skips the test under go test -short. Start, NewCluster and Balsa
+// call it. A test that starts a process in another way calls it first.
+func Require(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a process, and runs without -short")
+	}
+	// Go's test cache knows the variables that a test reads, but not the files that another process reads. Without
+	// this line, CI would reuse a result after a change to the source of a program that the test builds.
+	_ = os.Getenv(InputsVariable)
+}
