@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"fmt"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -137,6 +138,39 @@ func TestSeekBeforeItKnowsAnybody(t *testing.T) {
 		leader.Send(2, numbered(1))
 		if d := joins.next(t); d.from != 1 {
 			t.Errorf("got %+v", d)
+		}
+	})
+}
+
+// Close does not wait for a discovered member that has identified itself, but does not respond to the handshake.
+func TestCloseInterruptsSeek(t *testing.T) {
+	inMemory(t, func(t *testing.T, n *memory) {
+		silent, _ := n.listen("silent:1")
+		defer silent.Close()
+		one := n.start(t, 1, "n1:1", func(c *Config) {
+			c.Seek = func(context.Context) []string { return []string{"silent:1"} }
+		})
+		acceptHello := func() (net.Conn, wire.Hello) {
+			conn, err := silent.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { conn.Close() })
+			hello, err := wire.ReadHello(conn)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return conn, hello
+		}
+		query, _ := acceptHello()
+		query.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: 2}))
+		if _, hello := acceptHello(); hello.To != 2 {
+			t.Fatalf("got %+v, want a hello for member 2", hello)
+		}
+		started := time.Now()
+		one.Close()
+		if took := time.Since(started); took > 0 {
+			t.Errorf("Close took %v", took)
 		}
 	})
 }

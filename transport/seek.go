@@ -127,8 +127,9 @@ func (t *Transport) handshakeOnce(id raft.NodeID, address string) {
 		return
 	}
 	defer conn.Close()
-	deadline, _ := ctx.Deadline()
-	conn.SetDeadline(deadline)
+	// With only a deadline, Close would wait for a member that does not respond.
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
 	if _, err := conn.Write(wire.AppendHello(nil, t.hello(id, wire.Main))); err != nil {
 		return
 	}
