@@ -20,24 +20,29 @@ type Member struct {
 
 // Remedy returns what the operator of a server should do, or nil.
 func (k Kind) Remedy(m Member) remedy.Remedy {
-	if k == Fenced { // the members that this server knows are those of the old cluster
-		m.Endpoints = "CLIENT-URL-OF-THE-NEW-CLUSTER"
-	}
+	m.Endpoints = k.remedyEndpoints(m.Endpoints)
 	switch hint := k.Hint(m); {
 	case k == Unlisted:
 		return remedy.Join(hint, remedy.Text(".\n"), remedy.Do(remedy.RunDoctor, `Keep the directory until `+
 			`"{command}", with the endpoints of this server and of all members, prints how to rejoin`))
 	case k == Namesake:
 		return remedy.Join(hint, remedy.Text(".\n"), m.removal())
-	case k == BootstrappedTwice:
-		// The members that this server knows are in the second cluster, where the doctor may well find a leader.
-		m.Endpoints = "CLIENT-URL-OF-THE-ORIGINAL-CLUSTER"
-		fallthrough
 	case k.MayNeedReplacement():
 		return remedy.Join(hint, remedy.Text(".\n"), m.replacement(k), recoverWithoutQuorum())
 	default:
 		return hint
 	}
+}
+
+// remedyEndpoints returns the endpoints that the server knows, or a placeholder if they belong to the wrong cluster.
+func (k Kind) remedyEndpoints(known string) string {
+	switch k {
+	case Fenced: // the known members are those of the old cluster
+		return "CLIENT-URL-OF-THE-NEW-CLUSTER"
+	case BootstrappedTwice: // the known members are in the second cluster, where the doctor may well find a leader
+		return "CLIENT-URL-OF-THE-ORIGINAL-CLUSTER"
+	}
+	return known
 }
 
 func (m Member) replacement(k Kind) remedy.Remedy {
