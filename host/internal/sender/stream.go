@@ -24,8 +24,7 @@ type stream struct {
 	served     uint64 // Sender.served at its last chunk
 	acked      uint64 // bytes that the member has acknowledged
 	window     flow.Window
-	isCapped   bool        // it is a checkpoint for a read replica
-	tokens     tokenBucket // the limit if isCapped
+	tokens     tokenBucket // the limit of a checkpoint for a read replica
 	probes     []uint64    // the offsets of the empty chunks in flight
 	started    time.Duration
 	ackedAt    time.Duration // time of the last progress
@@ -164,16 +163,19 @@ func (s *Sender) advance(st *stream, rate int64, now time.Duration) bool {
 		s.pace.use(g, now)
 	}
 	// The commitPace lets commits take up to slowCommit. Only a future voter is worth that.
-	st.isCapped = st.isCheckpoint() && g.isReadReplica(st.peer) && !g.cannotPinLong
+	isCapped := st.isCheckpoint() && g.isReadReplica(st.peer) && !g.cannotPinLong
 	st.tokens.refill(rate, 1, now)
 	ok := s.probeIfSilent(st, now)
-	for ok && s.tokensFor(st).bytes > 0 && (!st.isCapped || st.tokens.bytes > 0) && s.maySend(st, now) {
+	for ok && s.tokensFor(st).bytes > 0 && (!isCapped || st.tokens.bytes > 0) && s.maySend(st, now) {
 		if st.sent == st.acked {
 			st.quietSince = now // no response was due until now
 		}
 		n := min(uint64(s.config.ChunkBytes), st.window.ChunkBytes(), st.size()-st.sent)
 		ok = s.sendChunk(st, int(n))
 		st.window.Sent(st.sent, n, now)
+		if isCapped { // counts what is read, which costs the leader the same however well it compresses
+			st.tokens.bytes -= int64(n)
+		}
 	}
 	if !ok {
 		return s.closeStream(st, now)
@@ -193,16 +195,13 @@ func (s *Sender) tokensFor(st *stream) *tokenBucket {
 // commits could not slow down the transfer of data that compresses very well.
 const compressionGainMax = 4
 
-// charge counts a chunk against the rate limits. The shared ones count what is sent, or compression would leave a thin
-// link idle. A replica's counts what is read, which costs the leader the same however well it compresses.
+// charge counts a chunk against the shared rate limits. They count what is sent, or compression would leave a thin link
+// idle.
 func (s *Sender) charge(st *stream, read, sent int) {
 	sent = min(max(sent, read/compressionGainMax), read)
 	s.tokensFor(st).bytes -= int64(sent)
 	if st.isCheckpoint() {
 		s.pace.bytes += int64(sent)
-	}
-	if st.isCapped {
-		st.tokens.bytes -= int64(read)
 	}
 }
 
