@@ -39,6 +39,14 @@ type source struct {
 	tree  *ast.File
 }
 
+func parseSource(set *token.FileSet, name string, text []byte) (*source, error) {
+	tree, err := parser.ParseFile(set, name, text, parser.ParseComments|parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	return &source{name, text, set.File(tree.Pos()), tree}, nil
+}
+
 func (s *source) textOf(n ast.Node) string {
 	return string(s.text[s.lines.Offset(n.Pos()):s.lines.Offset(n.End())])
 }
@@ -81,14 +89,12 @@ func eachSource(root string, visit func(name string, text []byte)) error {
 }
 
 func parseMutants(name string, text []byte) (found []*mutant, err error) {
-	set := token.NewFileSet()
-	tree, err := parser.ParseFile(set, name, text, parser.ParseComments|parser.SkipObjectResolution)
+	file, err := parseSource(token.NewFileSet(), name, text)
 	if err != nil {
 		return nil, err
 	}
-	file := &source{name, text, set.File(tree.Pos()), tree}
 	targets := file.targets()
-	for _, group := range tree.Comments {
+	for _, group := range file.tree.Comments {
 		for _, c := range group.List {
 			if !strings.HasPrefix(c.Text, directivePrefix) {
 				continue

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"strings"
@@ -42,6 +41,3 @@ func (h hints) write(file string, all []*mutant) error {
 	}
 	return os.WriteFile(file, b, 0o644)
 }
-
-// binary returns the package whose tests m needs first.
-func (h hints) binary(m *mutant) string { return cmp.Or(h[m.name].pkg, m.pkg()) }

@@ -1,10 +1,13 @@
 // Command mutants injects one safety bug at a time and checks that a test fails. Run it in the module's root:
 //
 //	go run ./internal/mutants                        # all mutants
-//	go run ./internal/mutants -sample 20 -seed 7     # a sample that needs few test binaries
 //	go run ./internal/mutants -only NAME,DIR -update # some mutants or packages, and record their killers
 //	go run ./internal/mutants -only raft -seeds 500  # with simulator seeds instead of tests
 //	go run ./internal/mutants -only NAME -drills 500 # with drills instead of tests
+//	go run ./internal/mutants -since REV             # generated mutants, in the functions that differ from REV
+//	go run ./internal/mutants -generate -only DIR    # generated mutants, in all functions of a package or file
+//
+// # Directives
 //
 // A mutant is a directive on the line above the statement that it breaks:
 //
@@ -28,6 +31,26 @@
 // All mutants of a package are compiled into the same test binary through an overlay, and the environment selects one.
 // killers.txt names the test to try first. If that does not kill the mutant, the tests of its package and of the
 // packages above it follow, and then simulator seeds.
+//
+// # Generated mutants
+//
+// With -since or -generate, the directives are ignored. Each function gets the mutants of these operators that compile:
+//
+//	true, false     force a condition, an operand of && or ||, or a boolean that is returned or assigned
+//	boundary        swap < with <=, or > with >=
+//	operand         replace x+1 or x-1 with x, and min or max with an argument
+//	similar         use another variable or field of the same type
+//	nil             return a nil error
+//	skip            skip a call, an assignment, a send, a defer, a break or a continue
+//	break           leave a loop after its first iteration, or in place of a continue
+//	stale           read a field before the lock that guards it
+//	earlier, later  move a statement that reads the clock or starts a timeout
+//
+// Logs, assertions and the arguments of messages are left alone. So are strings, because they may be paths.
+//
+// The tests of the mutant's own package run one at a time, in a temporary copy of the module, and only if they reach
+// the mutant: a condition is reached if forcing it changes its value. The command prints each mutant that survived,
+// was unreached or hung, and fails for the first two. To try those again, save the output and pass it to -rerun.
 package main
 
 import (
@@ -35,7 +58,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/signal"
 	"runtime"
@@ -46,10 +68,14 @@ import (
 )
 
 type options struct {
-	list, update          bool
-	only, workload        string
-	sample, seeds, drills int
-	seed                  uint64
+	list, update   bool
+	only, workload string
+	seeds, drills  int
+
+	// For generated mutants:
+	generate            bool
+	since, rerun, tests string
+	slow                time.Duration
 }
 
 // repeat returns the command that tries m again.
@@ -67,12 +93,15 @@ func main() {
 	var o options
 	flag.BoolVar(&o.list, "list", false, "list the mutants instead of running them")
 	flag.BoolVar(&o.update, "update", false, "record the killers in "+hintFile)
-	flag.StringVar(&o.only, "only", "", "names of mutants or package directories, separated by commas")
-	flag.IntVar(&o.sample, "sample", 0, "run a sample of this many mutants")
-	flag.Uint64Var(&o.seed, "seed", 0, "the seed of the sample")
+	flag.StringVar(&o.only, "only", "", "mutants or package directories, separated by commas; files too if generated")
 	flag.IntVar(&o.seeds, "seeds", 0, "try this many simulator seeds, and no tests")
 	flag.IntVar(&o.drills, "drills", 0, "try this many drills, and no tests")
 	flag.StringVar(&o.workload, "workload", "", "the simulator's workload")
+	flag.BoolVar(&o.generate, "generate", false, "generate mutants for all functions that -only selects")
+	flag.StringVar(&o.since, "since", "", "generate mutants for the functions that differ from this `revision`")
+	flag.StringVar(&o.rerun, "rerun", "", "run only the generated mutants that this `output` lists as not detected")
+	flag.StringVar(&o.tests, "tests", "", "run generated mutants only with the tests that match this `regexp`")
+	flag.DurationVar(&o.slow, "slow", 10*time.Second, "run generated mutants only with tests that are faster than this")
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
@@ -88,6 +117,9 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return fmt.Errorf("%w; run this command in the module's root", err)
 	}
+	if o.generate || o.since != "" || o.rerun != "" {
+		return runGenerated(ctx, ".", o, os.Stdout)
+	}
 	all, err := findMutants(".")
 	if err != nil {
 		return err
@@ -95,9 +127,6 @@ func run(ctx context.Context, o options) error {
 	chosen, err := choose(all, o.only)
 	if err != nil {
 		return err
-	}
-	if o.sample > 0 {
-		chosen = sample(chosen, known, o.sample, o.seed)
 	}
 	if o.list {
 		for _, m := range chosen {
@@ -131,22 +160,6 @@ func choose(all []*mutant, only string) ([]*mutant, error) {
 	return slices.DeleteFunc(slices.Clone(all), func(m *mutant) bool {
 		return !slices.Contains(names, m.name) && !slices.Contains(names, m.pkg())
 	}), nil
-}
-
-// sample draws n mutants from two test binaries, or from as many as it takes, because a build costs more than a run.
-func sample(all []*mutant, known hints, n int, seed uint64) []*mutant {
-	all = slices.Clone(all)
-	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	binaries := map[string]bool{}
-	var drawn []*mutant
-	for _, next := range all {
-		binaries[known.binary(next)] = true
-		drawn = slices.DeleteFunc(slices.Clone(all), func(m *mutant) bool { return !binaries[known.binary(m)] })
-		if len(binaries) >= 2 && len(drawn) >= n {
-			break
-		}
-	}
-	return drawn[:min(n, len(drawn))]
 }
 
 // killAll prints a line for each mutant, and stores the killers in known.

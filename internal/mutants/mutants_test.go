@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -118,26 +117,6 @@ func checkHang(t *testing.T, r *runner, m *mutant) {
 	r.timeout = 50 * time.Millisecond
 	if _, err := r.kill(m, r.candidates(m, test{}, "")); err == nil || errors.Is(err, errSurvived) {
 		t.Errorf("a hang gave the verdict %v, want none", err)
-	}
-}
-
-func TestSample(t *testing.T) {
-	var all []*mutant
-	for i := range 60 {
-		all = append(all, &mutant{name: fmt.Sprint(i), file: &source{path: fmt.Sprintf("p%d/f.go", i%6)}})
-	}
-	seen := map[*mutant]bool{}
-	for seed := range uint64(100) {
-		drawn, packages := sample(all, nil, 25, seed), map[string]bool{}
-		for _, m := range drawn {
-			seen[m], packages[m.pkg()] = true, true
-		}
-		if len(drawn) != 25 || len(packages) != 3 || !slices.Equal(drawn, sample(all, nil, 25, seed)) {
-			t.Fatalf("seed %d: %d mutants of %d packages, want the same 25 of 3", seed, len(drawn), len(packages))
-		}
-	}
-	if len(seen) != len(all) {
-		t.Errorf("%d of %d mutants were ever drawn", len(seen), len(all))
 	}
 }
 

@@ -15,6 +15,9 @@ type edit struct {
 	before, after string
 }
 
+// comparison is the node of an edit that also replaces the operator with a comma, to make arguments of the operands.
+type comparison struct{ *ast.BinaryExpr }
+
 // expressionCounts has the operators that take expressions.
 var expressionCounts = map[string]int{"stale": 1, "replace": 2}
 
@@ -29,7 +32,7 @@ func (t target) mutate(operator string, n int, expressions []string, switchName 
 		if !skippable(t.stmt) {
 			return edit{}, errors.New("cannot skip a declaration, a return or a case; use another operator")
 		}
-		return edit{t.stmt, "if !" + on + " { ", " }"}, nil
+		return skipStatement(t.stmt, on), nil
 	case operator == "nil" && n == 0:
 		if _, ok := t.stmt.(*ast.ReturnStmt); !ok || t.returns != "error" {
 			return edit{}, errors.New("the statement must return only an error")
@@ -37,10 +40,10 @@ func (t target) mutate(operator string, n int, expressions []string, switchName 
 		return edit{t.stmt, "if " + on + " { return nil }; ", ""}, nil
 	case operator == "true":
 		e, err := t.operand(n)
-		return edit{e, "(", " || " + on + ")"}, err
+		return forceTrue(e, on), err
 	case operator == "false":
 		e, err := t.operand(n)
-		return edit{e, "((", ") && !" + on + ")"}, err
+		return forceFalse(e, on), err
 	case operator == "boundary":
 		return t.boundary(n, on)
 	case operator == "min" && n > 0:
@@ -57,6 +60,10 @@ func (t target) mutate(operator string, n int, expressions []string, switchName 
 	}
 	return edit{}, errors.New("no such operator; see go doc ./internal/mutants")
 }
+
+func forceTrue(e ast.Expr, on string) edit        { return edit{e, "(", " || " + on + ")"} }
+func forceFalse(e ast.Expr, on string) edit       { return edit{e, "((", ") && !" + on + ")"} }
+func skipStatement(stmt ast.Stmt, on string) edit { return edit{stmt, "if !" + on + " { ", " }"} }
 
 func skippable(stmt ast.Stmt) bool {
 	switch s := stmt.(type) {

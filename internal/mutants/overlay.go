@@ -19,7 +19,7 @@ func reachedLine(mutant string) string { return "mutant reached: " + mutant + "\
 // switchSource is added to each package with mutants. It must not allocate, because some tests count allocations.
 const switchSource = `package %s
 
-import ("os"; "sync/atomic")
+import ("cmp"; "os"; "sync/atomic")
 
 type mutantSwitch struct {
 	line    string
@@ -42,12 +42,26 @@ func mutantValue[T comparable](m *mutantSwitch, right, wrong T) T {
 	}
 	return right
 }
+
+func mutantError(m *mutantSwitch, err error) error {
+	if err != nil && m.on() {
+		return nil
+	}
+	return err
+}
+
+func mutantCompare[T cmp.Ordered](m *mutantSwitch, operator string, x, y T) bool {
+	if x == y {
+		return (len(operator) == 2) != m.on()
+	}
+	return operator[0] == '<' && x < y || operator[0] == '>' && x > y
+}
 `
 
 func switchName(mutant string) string { return "mutant_" + strings.ReplaceAll(mutant, "-", "_") }
 
-// writeOverlay writes the instrumented files into dir, and returns the argument for go's -overlay flag.
-func writeOverlay(dir, root string, mutants []*mutant) (string, error) {
+// instrumentedFiles returns the contents of the mutants' files and of their switches, by path.
+func instrumentedFiles(mutants []*mutant) map[string][]byte {
 	edits, contents := map[*source][]edit{}, map[string][]byte{}
 	for _, m := range mutants {
 		edits[m.file] = append(edits[m.file], m.edit)
@@ -62,8 +76,13 @@ func writeOverlay(dir, root string, mutants []*mutant) (string, error) {
 	for file, list := range edits {
 		contents[file.path] = file.instrument(list)
 	}
+	return contents
+}
+
+// writeOverlay writes the instrumented files into dir, and returns the argument for go's -overlay flag.
+func writeOverlay(dir, root string, mutants []*mutant) (string, error) {
 	replace := map[string]string{}
-	for name, content := range contents {
+	for name, content := range instrumentedFiles(mutants) {
 		temp := filepath.Join(dir, flatten(name))
 		replace[filepath.Join(root, name)] = temp
 		if err := os.WriteFile(temp, content, 0o644); err != nil {
@@ -82,12 +101,15 @@ func (s *source) instrument(edits []edit) (out []byte) {
 	slices.SortStableFunc(edits, func(a, b edit) int {
 		return cmp.Compare(a.node.End()-a.node.Pos(), b.node.End()-b.node.Pos())
 	})
-	inserted := map[int]string{}
+	text, inserted := slices.Clone(s.text), map[int]string{}
 	for _, e := range edits {
 		from, to := s.lines.Offset(e.node.Pos()), s.lines.Offset(e.node.End())
 		inserted[from], inserted[to] = e.before+inserted[from], inserted[to]+e.after
+		if c, ok := e.node.(comparison); ok {
+			copy(text[s.lines.Offset(c.OpPos):], ", "[:len(c.Op.String())])
+		}
 	}
-	for i, c := range s.text {
+	for i, c := range text {
 		out = append(append(out, inserted[i]...), c)
 	}
 	return out

@@ -136,17 +136,22 @@ var testName = regexp.MustCompile(`(?m)^(Test|Fuzz)\w*$`)
 // fastestFirst runs each test of a package without a mutant, and sorts them by duration.
 func (r *runner) fastestFirst(pkg string) []test {
 	return r.ranked.get(pkg, func() (tests []test) {
-		if !r.hasTests(pkg) {
-			return nil
-		}
-		for _, name := range testName.FindAll(r.run(test{pkg: pkg, flags: "-test.list=."}, "").output, -1) {
-			if !bytes.Contains(name, []byte("Golden")) { // it detects change, not error
-				tests = append(tests, test{pkg: pkg, name: string(name)})
-			}
-		}
+		tests = r.listTests(pkg)
 		slices.SortFunc(tests, func(a, b test) int { return cmp.Compare(r.baseline(a).took, r.baseline(b).took) })
 		return tests
 	})
+}
+
+func (r *runner) listTests(pkg string) (tests []test) {
+	if !r.hasTests(pkg) {
+		return nil
+	}
+	for _, name := range testName.FindAll(r.run(test{pkg: pkg, flags: "-test.list=."}, "").output, -1) {
+		if !bytes.Contains(name, []byte("Golden")) { // it detects change, not error
+			tests = append(tests, test{pkg: pkg, name: string(name)})
+		}
+	}
+	return tests
 }
 
 type outcome int
@@ -176,15 +181,28 @@ func (r *runner) run(t test, mutant string) result {
 	binary := r.binary(t.pkg)
 	ctx, cancel := context.WithTimeout(r.ctx, r.timeout)
 	defer cancel()
-	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.name), "/", "$/^") + "$"
-	cmd := exec.CommandContext(ctx, binary, append(strings.Fields(t.flags), "-test.failfast", "-test.run="+pattern)...)
+	cmd := exec.CommandContext(ctx, binary, t.arguments()...)
 	cmd.Dir = filepath.Join(r.root, t.pkg)
 	// Tests that panic leave their temporary files behind.
 	cmd.Env = append(cmd.Environ(), switchVariable+"="+mutant, "LONG_TESTS=", "TMPDIR="+r.dir)
+	return execute(ctx, cmd, true)
+}
+
+func (t test) arguments() []string {
+	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.name), "/", "$/^") + "$"
+	return append(strings.Fields(t.flags), "-test.failfast", "-test.run="+pattern)
+}
+
+// execute runs a test binary. ctx is the command's.
+func execute(ctx context.Context, cmd *exec.Cmd, keepOutput bool) result {
+	var output bytes.Buffer
+	if keepOutput {
+		cmd.Stdout, cmd.Stderr = &output, &output
+	}
 	cmd.WaitDelay = time.Second
 	start := time.Now()
-	output, err := cmd.CombinedOutput()
-	res := result{aborted, output, time.Since(start)}
+	err := cmd.Run()
+	res := result{aborted, output.Bytes(), time.Since(start)}
 	if err == nil {
 		res.outcome = passed
 	} else if cmd.ProcessState.ExitCode() > 0 && ctx.Err() == nil {
