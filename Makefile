@@ -5,13 +5,19 @@ T ?= 20s
 # N is how many seeds: make sim N=10000; one again: go test ./sim -run Seeds -seed=S -v
 N ?= 1000
 
-.PHONY: quick check test race sim fuzz update bench compare dev release
+.PHONY: quick check search mutants test race sim fuzz update bench compare dev release
 
 quick: # the packages changed since the last commit, or since SINCE=main
 	bash .ci/quick $(SINCE)
 
-check: # the gate that a change must pass; make check STAGES=all runs every suite
+check: # the gate that a change must pass; make check STAGES=all runs every stale suite
 	bash .ci/run $(STAGES)
+
+search: # new seeds, drills and fuzz inputs for 15 minutes, or FOR=2h
+	bash .ci/run search $(or $(FOR),15m)
+
+mutants: # generated faults in the functions changed since the last commit, or since SINCE=main
+	go run ./internal/mutants -since $(or $(SINCE),HEAD)
 
 test:
 	go test $(P)

@@ -2,10 +2,14 @@ package hashicorp_test
 
 import (
 	"cmp"
+	"errors"
+	"flag"
 	"fmt"
+	"io/fs"
 	"io"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,15 +25,52 @@ func TestDifferentialSeeds(t *testing.T) {
 	first, _ := strconv.ParseUint(os.Getenv("FIRST_SEED"), 10, 64)
 	seeds, _ := strconv.ParseUint(os.Getenv("SEEDS"), 10, 64)
 	for seed := first; seed < first+cmp.Or(seeds, 4); seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			compare(t, nil, func(t *testing.T, c *cluster) {
-				(&walk{cluster: c, random: rand.New(rand.NewPCG(seed, 0)), notify: map[*server]chan bool{}}).run()
-			})
+		if passed := compareSeed(t, seed); !passed && *keep {
+			keepSeed(t, seed)
+		}
+	}
+}
+
+// regressionsDir has an empty file for each seed that has failed, named after the seed.
+const regressionsDir = "testdata/seeds"
+
+var keep = flag.Bool("keep", false, "add each failing seed to "+regressionsDir)
+
+func TestDifferentialRegressions(t *testing.T) {
+	files, err := os.ReadDir(regressionsDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		t.Skip("no seed has failed")
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range files {
+		seed, err := strconv.ParseUint(f.Name(), 10, 64)
+		if err != nil {
+			t.Fatalf("%s: %v", regressionsDir, err)
+		}
+		compareSeed(t, seed)
+	}
+}
+
+func compareSeed(t *testing.T, seed uint64) (passed bool) {
+	return t.Run(fmt.Sprint(seed), func(t *testing.T) {
+		defer func() { // also after t.Fatal
 			if t.Failed() {
 				t.Logf("repeat: FIRST_SEED=%d SEEDS=1 go test -C hashicorp -run DifferentialSeeds", seed)
 			}
+		}()
+		compare(t, nil, func(t *testing.T, c *cluster) {
+			(&walk{cluster: c, random: rand.New(rand.NewPCG(seed, 0)), notify: map[*server]chan bool{}}).run()
 		})
+	})
+}
+
+func keepSeed(t *testing.T, seed uint64) {
+	name := filepath.Join(regressionsDir, fmt.Sprint(seed))
+	if err := errors.Join(os.MkdirAll(regressionsDir, 0o755), os.WriteFile(name, nil, 0o644)); err != nil {
+		t.Fatal(err)
 	}
+	t.Logf("added hashicorp/%s: commit it with the fix", name)
 }
 
 // walk is one random sequence. Elections are not deterministic, so the seed picks the leader after each.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 var (
@@ -47,6 +48,7 @@ func checkScenario(t *testing.T, seed uint64, s scenario, selection string) {
 	if runtime.GOOS == "windows" {
 		t.Skip("the disks need symbolic links, and renames of open files")
 	}
+	proctest.Require(t)
 	t.Parallel()
 	defer func() {
 		if t.Failed() {

@@ -27,6 +27,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/storage/simdisk"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -36,6 +37,7 @@ var (
 	duration = flag.Duration("duration", 0, "run seeds for so long, instead of -seeds")
 	shrink   = flag.Duration("shrink", time.Minute, "how long to shrink each failing plan")
 	replay   = flag.String("plan", "", "run this plan instead of seeds: JSON, or a name in "+plansDir)
+	keep     = flag.Bool("keep", false, "add each failing plan to "+plansDir)
 	showLogs = flag.Bool("logs", false, "add the servers' logs and the commands' output to the story")
 	etcdutl  = flag.String("etcdutl", "", "the path of etcdutl; without it, balsa restores in its place")
 )
@@ -55,6 +57,7 @@ func TestDrills(t *testing.T) {
 		checkPlan(t, parsePlan(t, *replay))
 		return
 	}
+	proctest.Require(t) // here too, because only this goroutine may skip the test
 	var next, done atomic.Uint64
 	var workers sync.WaitGroup
 	started := time.Now()
@@ -156,6 +159,7 @@ func checkPlan(t *testing.T, p plan) {
 		t.Log("skipped: the disks need symbolic links, and renames of open files")
 		return
 	}
+	proctest.Require(t)
 	story, broken := play(p)
 	if broken == "" {
 		if *showLogs || *seeds == 1 || *replay != "" {
@@ -170,6 +174,18 @@ func checkPlan(t *testing.T, p plan) {
 	t.Errorf("seed %d breaks the promise %q:\n%s\nRepeat it, with -logs for more:\n"+
 		"go test ./cmd/balsa/internal/drill -run Drills -shrink=0 -plan='%s'", p.Seed, broken, cmp.Or(shorter, story),
 		p.encode())
+	if *keep {
+		keepPlan(t, p)
+	}
+}
+
+// keepPlan stores a plan where TestPlans finds it.
+func keepPlan(t *testing.T, p plan) {
+	text, err := json.MarshalIndent(p, "", "  ")
+	must(err)
+	name := filepath.Join(plansDir, fmt.Sprintf("seed-%d.json", p.Seed))
+	must(os.WriteFile(name, append(text, '\n'), 0o644))
+	t.Logf("added %s: name it after the fault, and commit it with the fix", name)
 }
 
 // shrunk simplifies a plan while it still fails. The story is empty if nothing could be dropped.

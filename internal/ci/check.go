@@ -1,0 +1,270 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// check chooses suites, runs them, and records their passes.
+type check struct {
+	repo    *repository
+	records recordDir
+	jobs    []*job // all suites, in the order of the gate
+	out     *output
+	start   time.Time
+}
+
+// job is a suite with the inputs of this checkout. Once it has started, its lane owns it.
+type job struct {
+	suite
+	inputs  []string
+	hash    string
+	touched int    // how many of the inputs the change has edited
+	record  record // as it was at the start
+
+	isStale  bool
+	isFailed bool
+	result   string // for the summary; empty unless the job was chosen
+}
+
+func newCheck(repo *repository, suites []suite, out io.Writer) (*check, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return nil, err
+	}
+	toolchain, err := exec.Command("go", "env", "GOVERSION", "GOOS", "GOARCH", "GOFLAGS", "GOEXPERIMENT").Output()
+	if err != nil {
+		return nil, fmt.Errorf("go env: %w", err)
+	}
+	changed, err := repo.changedFiles(os.Getenv("CI_BASE"))
+	if err != nil {
+		return nil, err
+	}
+	c := &check{repo: repo, out: &output{w: out}, start: time.Now()}
+	c.records = recordDir(filepath.Join(cache, "balsa", "ci"))
+	for _, s := range suites {
+		j := &job{suite: s, inputs: repo.inputs(s), record: c.records.read(s.name)}
+		j.hash = repo.hash(string(toolchain), s, j.inputs)
+		j.isStale = !j.record.hasPassed(j.hash)
+		for _, name := range changed {
+			if _, isInput := slices.BinarySearch(j.inputs, name); isInput {
+				j.touched++
+			}
+		}
+		c.jobs = append(c.jobs, j)
+	}
+	slices.SortStableFunc(c.jobs, compareUrgency)
+	return c, nil
+}
+
+// compareUrgency puts the required suites first, and then those that the change touches. Within each of these groups,
+// the suite that has not run for the longest time is first.
+func compareUrgency(a, b *job) int {
+	return cmp.Or(cmp.Compare(a.rank(), b.rank()), a.record.Ran.Compare(b.record.Ran), b.touched-a.touched)
+}
+
+func (j *job) rank() int {
+	switch {
+	case j.required:
+		return 0
+	case j.touched > 0:
+		return 1
+	}
+	return 2
+}
+
+func (c *check) filter(keep func(*job) bool) []*job {
+	return slices.DeleteFunc(slices.Clone(c.jobs), func(j *job) bool { return !keep(j) })
+}
+
+func (c *check) stale() []*job { return c.filter(func(j *job) bool { return j.isStale }) }
+
+func (c *check) named(names []string) ([]*job, error) {
+	for _, name := range names {
+		if !slices.ContainsFunc(c.jobs, func(j *job) bool { return j.name == name }) {
+			return nil, fmt.Errorf("%q is no command or suite: see bash .ci/run help, and bash .ci/run list", name)
+		}
+	}
+	return c.filter(func(j *job) bool { return slices.Contains(names, j.name) }), nil
+}
+
+// gate runs the required suites to their end, and the other stale ones until the deadline.
+func (c *check) gate(ctx context.Context, deadline time.Time) error {
+	required := c.filter(func(j *job) bool { return j.required && (j.isStale || j.name == defaultTests) })
+	inLanes(required, func(j *job) { c.run(ctx, j) })
+
+	limited, cancel := context.WithDeadlineCause(ctx, deadline, errOutOfTime)
+	defer cancel()
+	optional := c.filter(func(j *job) bool { return !j.required && j.isStale })
+	inLanes(optional, func(j *job) { c.runIfPossible(limited, j, time.Until(deadline)) })
+	return c.summarize(ctx)
+}
+
+func (c *check) all(ctx context.Context) error {
+	inLanes(c.stale(), func(j *job) { c.run(ctx, j) })
+	return c.summarize(ctx)
+}
+
+func (c *check) only(ctx context.Context, names []string) error {
+	jobs, err := c.named(names)
+	if err != nil {
+		return err
+	}
+	inLanes(jobs, func(j *job) { c.run(ctx, j) })
+	return c.summarize(ctx)
+}
+
+// inLanes runs the jobs of each lane in their order, and the lanes concurrently.
+func inLanes(jobs []*job, run func(*job)) {
+	var lanes sync.WaitGroup
+	for _, lane := range []lane{busy, waiting, background} {
+		lanes.Go(func() {
+			for _, j := range jobs {
+				if j.lane == lane {
+					run(j)
+				}
+			}
+		})
+	}
+	lanes.Wait()
+}
+
+var errOutOfTime = errors.New("stopped at the gate's deadline")
+
+// runIfPossible leaves a suite out if it has taken longer than the time that is left, or if it cannot run here.
+func (c *check) runIfPossible(ctx context.Context, j *job, left time.Duration) {
+	if j.record.Took >= left {
+		j.result = "left out: too little time"
+		return
+	}
+	if err := c.install(ctx, j); err != nil {
+		j.result = "left out: " + err.Error()
+		return
+	}
+	c.runSteps(ctx, j)
+}
+
+func (c *check) run(ctx context.Context, j *job) {
+	if ctx.Err() != nil {
+		return
+	}
+	if err := c.install(ctx, j); err != nil {
+		c.finish(j, err, 0)
+		return
+	}
+	c.runSteps(ctx, j)
+}
+
+func (c *check) install(ctx context.Context, j *job) error {
+	if j.needs == "" {
+		return nil
+	}
+	_, err := c.out.shell(ctx, c.repo.root, j.name, step{command: "bash .ci/install " + j.needs})
+	if err != nil && ctx.Err() == nil {
+		return errors.New("needs " + j.needs)
+	}
+	return err
+}
+
+// runSteps runs all steps, also after a failure, so that one run shows everything that is to be fixed.
+func (c *check) runSteps(ctx context.Context, j *job) {
+	c.out.printf(j.name, "started")
+	start := time.Now()
+	var cpu time.Duration
+	var failure error
+	for _, s := range j.steps {
+		s.variables = slices.Concat(checkVariables, []string{inputsVariable + "=" + j.hash})
+		s.isBackground = j.lane == background
+		used, err := c.out.shell(ctx, c.repo.root, j.name, s)
+		cpu += used
+		failure = cmp.Or(failure, err)
+	}
+	c.finish(j, failure, time.Since(start))
+	j.result += fmt.Sprintf(" (%.0f s, %.0f s of CPU)", time.Since(start).Seconds(), cpu.Seconds())
+	c.out.printf(j.name, "%s", j.result)
+}
+
+// finish records a result at once, so that an interrupted run resumes after it.
+func (c *check) finish(j *job, failure error, took time.Duration) {
+	var err error
+	switch edited := c.repo.firstModified(j.inputs); {
+	case errors.Is(failure, context.Canceled):
+		j.result = "interrupted"
+	case errors.Is(failure, errOutOfTime):
+		j.result = "left out: " + failure.Error()
+		err = c.records.update(j.name, func(r *record) { r.addStop(took) })
+	case failure != nil:
+		j.result = "FAILED: " + failure.Error()
+		j.isFailed = true
+		j.isStale = true
+		err = c.records.update(j.name, func(r *record) { r.dropPass(j.hash) })
+	case edited != "":
+		j.result = "passed, but not recorded: " + edited + " was edited meanwhile"
+		j.isStale = true
+	default:
+		j.result = "passed"
+		err = c.records.update(j.name, func(r *record) { r.addPass(j.hash, took) })
+		j.isStale = err != nil
+	}
+	if err != nil {
+		c.out.printf(j.name, "failed to record the result: %v", err)
+	}
+}
+
+func (c *check) summarize(ctx context.Context) error {
+	c.out.printSlowest()
+	fmt.Fprintln(c.out.w, "\n=== suites")
+	var failed []string
+	for _, j := range c.jobs {
+		if j.result != "" {
+			fmt.Fprintf(c.out.w, "%-26s %s\n", j.name, j.result)
+		}
+		if j.isFailed {
+			failed = append(failed, j.name)
+		}
+	}
+	c.printStaleCount()
+	c.out.printCounts()
+	fmt.Fprintf(c.out.w, "finished after %.0f s\n", time.Since(c.start).Seconds())
+	if len(failed) > 0 {
+		return fmt.Errorf("failed; repeat: bash .ci/run %s", strings.Join(failed, " "))
+	}
+	return context.Cause(ctx)
+}
+
+func (c *check) printStale() {
+	c.printTable(c.stale())
+	c.printStaleCount()
+}
+
+func (c *check) printStaleCount() {
+	if stale := len(c.stale()); stale > 0 {
+		fmt.Fprintf(c.out.w, "%d of %d suites are stale; bash .ci/run all runs them\n", stale, len(c.jobs))
+	} else {
+		fmt.Fprintf(c.out.w, "none of the %d suites is stale\n", len(c.jobs))
+	}
+}
+
+func (c *check) printTable(jobs []*job) {
+	for _, j := range jobs {
+		state := "passed"
+		if j.isStale {
+			state = "stale"
+		}
+		history := "no record"
+		if !j.record.Ran.IsZero() {
+			history = fmt.Sprintf("last ran %s for %.0f s", j.record.Ran.Format(time.DateTime), j.record.Took.Seconds())
+		}
+		fmt.Fprintf(c.out.w, "%-26s %-6s  %s\n", j.name, state, history)
+	}
+}

@@ -1,0 +1,259 @@
+package main
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// suite is the unit that passes, and that becomes stale. It uses fixed seeds only.
+type suite struct {
+	name     string
+	lane     lane
+	required bool   // the gate never leaves it out
+	needs    string // the arguments of .ci/install
+	steps    []step
+
+	// These are inputs besides the packages that the steps test: see repository.inputs.
+	builds []string // packages that a script compiles
+	data   string   // a regular expression for the start of file names
+}
+
+// lane says what a suite may run beside. The suites of one lane run one after the other.
+type lane int
+
+const (
+	busy       lane = iota // keeps the CPUs busy, and has timeouts in real time
+	waiting                // mostly waits for servers
+	background             // does not depend on real time, and runs at the lowest priority
+)
+
+// defaultTests is the suite of the README's test command. The gate runs it even if it is not stale.
+const defaultTests = "test"
+
+// inputsVariable is proctest.InputsVariable. That package links package testing.
+const inputsVariable = "BALSA_TEST_INPUTS"
+
+// checkVariables are set for all suites. They fix rapid's seed, make tests fail instead of skipping for a missing tool,
+// and clear what a developer's shell may have set.
+var checkVariables = []string{
+	"RAPID_SEED=1", "RELEASED_REQUIRED=1", "PLAYGROUND_REQUIRED=1", "SPIN_REQUIRED=1", "CLIENTS_REQUIRED=1",
+	"LONG_TESTS=", "BALSA_TEST_BINARY=", "GARAGE=", "FIRST_SEED=", "SEEDS=", "GOWORK=off",
+}
+
+const (
+	anyFile = "."
+	// lessGC saves a fifth of the CPU time of a build. Suites of real servers must not set it, because a server tunes
+	// its collector only if GOGC is not set.
+	lessGC = "GOGC=400"
+
+	garage       = "conda:garage=2"
+	etcdPrograms = `conformance/(build\.sh|tools/)`
+	installPage  = `\.ci/install-page|docs/operate/install\.md`
+	manualPages  = `README\.md|docs/.*\.md`
+)
+
+func suites(r *repository) []suite {
+	return slices.Concat(basicSuites(r), vetSuites(r), seededSuites(r), longSuites(r), raceSuites(r), compatSuites(r),
+		conformanceSuites(r), releaseSuites(r))
+}
+
+func basicSuites(r *repository) []suite {
+	// strace kills a process at its second execve, which is that of a child of the test binary.
+	const withoutProcesses = `-exec 'strace -f --seccomp-bpf -o /dev/null -e execve -e inject=execve:signal=KILL'`
+	return []suite{
+		{name: defaultTests, required: true, needs: "nodejs", data: anyFile,
+			steps: []step{r.goTest(lessGC, "./...", "")}},
+		{name: "lint", required: true, lane: waiting, needs: "shellcheck npm", data: anyFile,
+			steps: script("bash .ci/lint")},
+		{name: "workflows", lane: background, needs: "shellcheck conda:actionlint=1.7", data: `\.github/`,
+			steps: script("actionlint")},
+		{name: "api", required: true, lane: background, steps: script("bash .ci/api"), builds: r.publicPackages(),
+			data: `\.ci/api|internal/released/testdata/releases\.txt`},
+		{name: "short", needs: "strace", data: `.*\.go$`,
+			steps: []step{r.goTest(lessGC, "./...", "-short "+withoutProcesses)}},
+		{name: "nested", data: `\.ci/workspace|docs/embed/from-hashicorp\.md`, builds: r.publicPackages(),
+			steps: append(script("bash .ci/workspace balsaprom hashicorp"),
+				r.goTest("", "balsaprom/...", ""), r.goTest("SEEDS=20", "hashicorp/...", ""))},
+		{name: "bench", builds: []string{"cmd/balsa"}, data: etcdPrograms,
+			steps: []step{r.goTest("", "bench/...", "")}},
+	}
+}
+
+// vetSuites has a suite for each module. Only those of the released modules are required, because the others need
+// minutes to compile their dependencies.
+func vetSuites(r *repository) (all []suite) {
+	for _, module := range r.modules() {
+		environment := fmt.Sprintf(`%s GOFLAGS="$(go env GOFLAGS) %s"`, lessGC, compilerFlags(module))
+		tested := r.match(module + "/...")
+		all = append(all, suite{
+			name: strings.TrimSuffix("vet-"+path.Base(module), "-."), lane: background,
+			required: slices.Contains([]string{".", "balsaprom", "hashicorp"}, module),
+			needs:    "go:honnef.co/go/tools/cmd/staticcheck@v0.8.2", data: `(.*/)?staticcheck\.conf`,
+			steps: []step{
+				{command: fmt.Sprintf("cd %s && %s go vet ./...", module, environment), tested: tested},
+				{command: fmt.Sprintf("cd %s && %s staticcheck ./...", module, environment)},
+			},
+		})
+	}
+	return all
+}
+
+// workloads are those of the simulator besides the default, with the number of their fixed seeds.
+var workloads = []struct {
+	name  string
+	seeds int
+}{{"groups", 150}, {"archive", 100}, {"sleep", 50}, {"removals", 50}, {"reads", 50}, {"writes", 50},
+	{"placement", 50}, {"replicas", 50}}
+
+func seededSuites(r *repository) []suite {
+	simulate := func(flags string) step {
+		s := r.goTest("", "./sim", "-timeout=0 -run '^TestSeeds$' "+flags)
+		s.repeat = "go test %s " + flags
+		return s
+	}
+	var others []step
+	for _, w := range workloads {
+		others = append(others, simulate(fmt.Sprintf("-workload=%s -seeds=%d", w.name, w.seeds)))
+	}
+	for _, name := range []string{"", "groups", "archive"} {
+		others = append(others, simulate("-workload="+name+" -first=5001 -seeds=20 -twice"))
+	}
+	return []suite{
+		// These seeds have golden traces, and must reach every situation that the simulator counts.
+		{name: "simulator", lane: background, steps: []step{simulate("-seeds=1000")}},
+		{name: "simulator-workloads", lane: background, steps: others},
+		{name: "drills", data: etcdPrograms,
+			steps: []step{r.goTest("", "./"+drillPackage, "-run '^TestDrills$' -seeds=120 "+etcdutlFlag)}},
+		{name: "mutants", builds: []string{"internal/mutants"}, data: `internal/mutants/killers\.txt`,
+			steps: []step{{command: lessGC + " go run ./internal/mutants", tested: r.killerPackages()}}},
+	}
+}
+
+const (
+	drillPackage = "cmd/balsa/internal/drill"
+	etcdutlFlag  = `-etcdutl="$(bash conformance/build.sh etcdutl-3.7)/etcdutl-3.7"`
+)
+
+// longSuites divides the long tests of the root module by their files. The last suite has all that are left.
+func longSuites(r *repository) []suite {
+	files := r.testFiles()
+	long := func(pattern string) []step { return []step{r.longTests("", files.take(pattern), "")} }
+	e2e := func(name, needs, pattern string) suite {
+		return suite{name: name, lane: waiting, needs: needs, data: "cmd/balsa/e2e/testdata/",
+			steps: long("cmd/balsa/e2e/(" + pattern + ")")}
+	}
+	manyGroups := r.goTest("LONG_TESTS=1", "./test/api", "-run 'TestChaos$' -chaos.groups 10000 -chaos.faults 1")
+	return []suite{
+		{name: "models", lane: background, needs: "spin gcc", steps: long("internal/models/"),
+			data: `(raft|host|server|test/api)/.*_test\.go`},
+		{name: "long-library", steps: append(long("test/api/"), manyGroups)},
+		{name: "long-programs", data: manualPages + "|examples/", builds: r.publicPackages(),
+			steps: long("examples/|internal/testkit/pages/")},
+		{name: "long-host", steps: long("host/")},
+		{name: "long-store", steps: long("kv/")},
+		{name: "long-simulator", needs: "nodejs", steps: long("sim/|page/")},
+		{name: "long-server", steps: append(long("server/"), r.goTest("", "./server", "-store=memory"))},
+		{name: "long-drills", steps: long(drillPackage + "/")},
+		{name: "e2e-backup", lane: waiting, needs: garage, data: "cmd/balsa/e2e/testdata/",
+			steps: []step{r.longTests("GARAGE=garage", files.take("cmd/balsa/e2e/(archive|autorestore|s3)"), "")}},
+		e2e("e2e-doctor", "strace", "doctor|status|top"),
+		e2e("e2e-repair", "", "autoreplace|checkpoint|failedstart|forcenewcluster|recover|repair|storekills"),
+		e2e("e2e-resources", "", "fulldisk|memory|storememory|storespace"),
+		e2e("e2e-upgrade", "", "released|restoreinplace|rolling|upgrade"),
+		{name: "e2e-other", lane: waiting, data: `deploy/|docs/embed/`, steps: long("cmd/balsa/e2e/")},
+		{name: "long-other", steps: long(anyFile)},
+	}
+}
+
+// raceSuites divides the packages of the root module. They leave out the packages and tests that have one goroutine,
+// and would only take longer.
+func raceSuites(r *repository) []suite {
+	const sequential = `-skip '^Test(Simulated|Machines|AgainstModel|OnDisk|.*DuringRecovery)$'`
+	files := r.testFiles()
+	files.take("raft/|sim/|page/|internal/(ci|models|mutants|testkit/pages|tidy)/")
+	race := func(pattern, flags string) step {
+		return r.goTest("", localPatterns(files.take(pattern)), "-race "+sequential+" "+flags)
+	}
+	// These long tests have concurrent clients or state machines. The others wait for processes.
+	raceLong := func(pattern string) step { return r.longTests("", r.testFiles().take(pattern), "-race") }
+	all := []suite{
+		{name: "race-library", steps: []step{
+			race("[^/]*$|balsatest/|examples/(counter|jobs|ledger|shards)/", ""),
+			r.goTest("", "./sim", "-race -run '^Test(Seeds|Shrunk)$' -seeds=2")}},
+		{name: "race-api", steps: []step{race("test/api/", "")}},
+		{name: "race-store", data: "docs/operate/troubleshooting.md",
+			steps: []step{race("(kv|watch|lease|auth|backup|internal/(lifecycle|server))/", "")}},
+		{name: "race-server", steps: []step{race("(server|etcdtest|embed|examples/embedded)/", "")}},
+		{name: "race-commands", data: manualPages + "|deploy/", steps: []step{race("cmd/", "-parallel 2")}},
+		{name: "race-host", steps: []step{race(anyFile, "")}},
+		{name: "race-long", steps: []step{
+			raceLong("test/api/(chaos|rolling|tls_change)_test|examples/shards/hosts_test|server/bootstrap/"),
+			r.goTest("LONG_TESTS=1", "./sim", "-race -run '^Test(Goroutines|DiskOfMachine)$'")}},
+		{name: "race-long-kv", steps: []step{raceLong("kv/disk/|kv/(concurrent|lease)_test")}},
+	}
+	for i := range all {
+		all[i].needs = "gcc libc6-dev"
+	}
+	return all
+}
+
+// compatSuites run the tests of releases, which come from Git and never change.
+func compatSuites(r *repository) []suite {
+	compat := func(name string, lane lane, needs, variables string, arguments ...string) suite {
+		s := suite{name: name, lane: lane, needs: needs, data: `internal/released/compat/`}
+		s.builds = append(r.publicPackages(), "internal/released/compat")
+		for _, a := range arguments {
+			s.steps = append(s.steps, script(variables+"go run ./internal/released/compat "+a)...)
+		}
+		return s
+	}
+	library := func(release string) []string {
+		release = "-release " + release
+		return []string{release + " -suite api", release + " -suite adapter", release + " -suite programs"}
+	}
+	return []suite{
+		compat("compat-library", busy, "", "", library("newest")...),
+		compat("compat-library-older", busy, "", "", library("older")...),
+		compat("compat-e2e", waiting, "strace "+garage, "GARAGE=garage ", "-release newest -suite e2e"),
+		compat("compat-e2e-older", waiting, "strace "+garage, "GARAGE=garage ", "-release older -suite e2e"),
+	}
+}
+
+// conformanceSuites are in nested modules. Each builds or installs its counterpart at the first run.
+func conformanceSuites(r *repository) []suite {
+	conformance := func(name, needs, data, packages, flags string) suite {
+		return suite{name: name, lane: waiting, needs: needs, data: etcdPrograms + data,
+			steps: []step{r.goTest("", packages, flags)}}
+	}
+	return []suite{
+		conformance("conformance", "micromamba patroni openssl", `|docs/embed/dependencies\.md`, "conformance", ""),
+		conformance("clients", "npm haproxy python3-etcd3 python3-etcd3gw", "", "conformance/clients", "-parallel 4"),
+		conformance("manual", "", "|docs/operate/|deploy/systemd/", "conformance/manual", ""),
+		conformance("deployers", "", "", "conformance/deployers", "-parallel 4"),
+		conformance("etcdtests", "", "", "conformance/etcdtests", ""),
+		conformance("kubernetes", "micromamba", "", "conformance/kubernetes", ""),
+		conformance("chart", "micromamba", "", "conformance/helm", "-parallel 4 -skip '^TestImage$'"),
+		conformance("image", "micromamba bubblewrap namespaces", "|docs/operate/", "conformance/helm",
+			"-run '^TestImage$'"),
+		conformance("alerts", "", "", "conformance/alerts", ""),
+		conformance("browser", "chromium", "", "conformance/browser", ""),
+	}
+}
+
+func releaseSuites(r *repository) []suite {
+	// A release is built without cgo, so Pebble's memory is on the Go heap, and the memory tests are repeated.
+	memory := r.goTest("CGO_ENABLED=0 LONG_TESTS=1", "./cmd/balsa/e2e", "-run 'StayWithinMemory|StaysInItsMemory'")
+	const binary = `export BALSA_TEST_BINARY=$(mktemp); trap 'rm $BALSA_TEST_BINARY' EXIT; ` +
+		`CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o $BALSA_TEST_BINARY ./cmd/balsa; `
+	memory.command = binary + strings.TrimPrefix(memory.command, "CGO_ENABLED=0 ")
+	return []suite{
+		{name: "modules", needs: "zopfli nodejs", steps: script("bash .ci/modules"),
+			builds: r.publicPackages(), data: `\.ci/modules|release/|page/|` + installPage},
+		{name: "release", needs: "root micromamba", steps: script("bash .ci/release"),
+			builds: []string{"cmd/balsa", "release"},
+			data:   `\.ci/release|release/|deploy/systemd/|LICENSE|` + installPage},
+		{name: "e2e-without-cgo", lane: waiting, data: "cmd/balsa/e2e/testdata/", steps: []step{memory}},
+	}
+}
