@@ -28,10 +28,15 @@ type history struct {
 	segments []segmentName // see loadLog
 }
 
-// logListing has the segments with entries after an index.
+// logListing has the segments and gaps with entries after an index.
 type logListing struct {
 	after    raft.Index
 	segments []segmentName
+	gaps     []gap
+}
+
+func parseLogListing(history string, after raft.Index, names []string) *logListing {
+	return &logListing{after: after, segments: parseSegments(history, names), gaps: parseGaps(history, names)}
 }
 
 const (
@@ -52,11 +57,11 @@ func dataDir(history string) string { return partsDir + history + "/" }
 // segmentsAfter is listSegments, but reuses the history's last listing if it can.
 func (a *Archive) segmentsAfter(ctx context.Context, h *history, after raft.Index) ([]segmentName, error) {
 	if h.listing == nil || after < h.listing.after {
-		all, err := a.listSegments(ctx, h.id, after)
+		names, err := a.listLog(ctx, h.id, after)
 		if err != nil {
 			return nil, err
 		}
-		h.listing = &logListing{after, all}
+		h.listing = parseLogListing(h.id, after, names)
 	}
 	return slices.DeleteFunc(slices.Clone(h.listing.segments), func(s segmentName) bool { return s.last <= after }), nil
 }

@@ -68,20 +68,21 @@ func (a *Archive) dropIncomplete(ctx context.Context, h *history) error {
 // end of the log, which contiguousEnd checks, unless the uploader has continued beyond it: from a full backup that had
 // overtaken the log, or after a gap.
 func (a *Archive) loadLogWithoutFailedUploads(ctx context.Context, h *history) error {
-	names, err := a.list(ctx, logDir(h.id), hexID(uint64(h.fulls[0].Last.Index+1)))
-	if err != nil {
+	oldest := &h.fulls[0]
+	if err := a.loadLog(ctx, h, oldest); err != nil {
 		return err
 	}
 	var restarts []raft.Index
-	for _, g := range parseGaps(h.id, names) {
-		restarts = append(restarts, g.last)
+	for _, g := range h.listing.gaps {
+		if g.last > oldest.Last.Index { // a reused listing may start earlier
+			restarts = append(restarts, g.last)
+		}
 	}
 	for _, full := range h.fulls[1:] {
 		if full.Archived < full.Last.Index {
 			restarts = append(restarts, full.Last.Index)
 		}
 	}
-	h.segments = parseSegments(h.id, names)
 	suspects := slices.DeleteFunc(slices.Clone(h.segments), func(s segmentName) bool {
 		return !slices.ContainsFunc(restarts, s.contains)
 	})

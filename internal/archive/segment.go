@@ -71,8 +71,13 @@ func parseGaps(history string, names []string) (all []gap) {
 
 // listSegments lists the segments of a history that have entries after an index, by ascending first index.
 func (a *Archive) listSegments(ctx context.Context, history string, after raft.Index) ([]segmentName, error) {
-	names, err := a.list(ctx, logDir(history), hexID(uint64(after+1)))
+	names, err := a.listLog(ctx, history, after)
 	return parseSegments(history, names), err
+}
+
+// listLog returns the names of a history's segments and gaps that have entries after an index.
+func (a *Archive) listLog(ctx context.Context, history string, after raft.Index) ([]string, error) {
+	return a.list(ctx, logDir(history), hexID(uint64(after+1)))
 }
 
 func parseSegments(history string, names []string) (all []segmentName) {

@@ -252,7 +252,7 @@ func (a *Archive) loadVersions(ctx context.Context, h *history) (map[string]stri
 		}
 		maps.Copy(versions, more)
 	}
-	h.listing = &logListing{full.Index, parseSegments(h.id, slices.Sorted(maps.Keys(versions)))}
+	h.listing = parseLogListing(h.id, full.Index, slices.Sorted(maps.Keys(versions)))
 	return versions, nil
 }
 
