@@ -24,8 +24,7 @@ var errSecondCluster = errors.New("the peer may be from another bootstrap")
 // one.
 func (s *starter) askForRepair(ctx context.Context) response {
 	members, endKnown := s.readSummary()
-	own := s.step.State.Record()
-	own.Membership = lineage.MembershipOf(raft.ConfigurationAt{Configuration: members})
+	own := s.step.State.Record().WithMembers(members)
 	peers := otherAddresses(members, own.Member)
 	ask := func(ctx context.Context, peer string) (peerquery.Lookup, error) {
 		other, self, err := s.findPeerAndSelf(ctx, peer)

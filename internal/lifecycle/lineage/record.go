@@ -41,13 +41,19 @@ func MembershipOf(c raft.ConfigurationAt) Membership {
 	return Membership{ConfigurationAt: c, Complete: true}
 }
 
+// WithMembers returns r with a complete membership, for a configuration whose index is not known.
+func (r Record) WithMembers(c raft.Configuration) Record {
+	r.Membership = MembershipOf(raft.ConfigurationAt{Configuration: c})
+	return r
+}
+
 // OfDirectories returns the record of a cluster of which only the members' incarnations are known.
 func OfDirectories(incarnations []uint64) Record {
-	var c raft.ConfigurationAt
+	var c raft.Configuration
 	for _, i := range incarnations {
 		c.Members = append(c.Members, raft.Member{Incarnation: i})
 	}
-	return Record{Membership: MembershipOf(c)}
+	return Record{}.WithMembers(c)
 }
 
 // Log is what is known about the entries of a log.

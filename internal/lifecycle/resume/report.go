@@ -96,10 +96,7 @@ func (r Report) record() lineage.Record {
 }
 
 func (r Report) membership() lineage.Record {
-	return lineage.Record{
-		Member: r.Member, Incarnation: r.Incarnation,
-		Membership: lineage.MembershipOf(raft.ConfigurationAt{Configuration: r.Members()}),
-	}
+	return lineage.Record{Member: r.Member, Incarnation: r.Incarnation}.WithMembers(r.Members())
 }
 
 // IsPrefixOf reports whether another log has all entries of this one. The result need not be conclusive: a member that

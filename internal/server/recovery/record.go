@@ -61,9 +61,8 @@ func (r Report) record() lineage.Record {
 	g := r.main()
 	return lineage.Record{
 		Cluster: uint64(r.Cluster), Member: raft.NodeID(r.Member), Incarnation: uint64(r.Incarnation),
-		Membership: lineage.MembershipOf(raft.ConfigurationAt{Configuration: g.configuration()}),
-		Log:        lineage.Log{Group: raft.GroupID(g.ID), Last: g.Last, Fingerprints: r.Fingerprints},
-	}
+		Log: lineage.Log{Group: raft.GroupID(g.ID), Last: g.Last, Fingerprints: r.Fingerprints},
+	}.WithMembers(g.configuration())
 }
 
 func (g Group) configuration() (c raft.Configuration) {
