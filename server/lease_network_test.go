@@ -160,6 +160,13 @@ func (a *alteredLeases) Lease(id int64) (kv.Lease, bool) {
 
 func (m wanMember) beforeRead(f func(context.Context) error) { m.node.read.Store(&f) }
 
+func (m wanMember) rejectProposals() {
+	reject := func(context.Context, kv.Command) (balsa.Result[kv.Response], error) {
+		return balsa.Result[kv.Response]{}, errors.New("the test rejects proposals")
+	}
+	m.node.propose.Store(&reject)
+}
+
 func blockRead(ctx context.Context) error {
 	<-ctx.Done()
 	return ctx.Err()
@@ -310,22 +317,33 @@ func TestUnconfirmedRenewals(t *testing.T) {
 		"deposed":   func(a *alteredLeases) error { a.deposed.Store(true); return nil },
 		"revoked":   func(a *alteredLeases) error { a.revoked.Store(true); return nil },
 	} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, func(t *testing.T) {
-				members, id := wanCluster(t, 3)
-				members[0].beforeRead(blockRead)
-				for _, m := range slices.Backward(members[:2]) {
-					m.beforeRead(func(context.Context) error { return read(m.leases) })
-					for _, call := range []func(context.Context, int64) int64{m.renewOnce, m.grantedTTL} {
-						ctx, cancel := context.WithTimeout(t.Context(), 10*wanRoundTrip)
-						if call(ctx, id) > 0 {
-							t.Errorf("the client got an unconfirmed result; at the leader: %v", m.isLeading())
-						}
-						cancel()
-					}
-				}
+		// Each call gets its own cluster. A lessor that is already deposed has no result to confirm.
+		calls := map[string]leaseCall{"KeepAlive": wanMember.renewOnce, "TimeToLive": wanMember.grantedTTL}
+		for method, call := range calls {
+			t.Run(name+"/"+method, func(t *testing.T) {
+				simulate(t, func(t *testing.T) { expectUnconfirmed(t, read, call) })
 			})
-		})
+		}
+	}
+}
+
+// leaseCall returns the TTL of a lease, or 0 after an error.
+type leaseCall func(m wanMember, ctx context.Context, id int64) int64
+
+// expectUnconfirmed makes a call at a follower and then at the leader. read runs before each read of that member.
+func expectUnconfirmed(t *testing.T, read func(*alteredLeases) error, call leaseCall) {
+	members, id := wanCluster(t, 3)
+	members[0].beforeRead(blockRead)
+	// A deposed lessor that still leads proposes to take over again. Once that is committed, its results are valid.
+	// alteredLeases never applies the takeover, so they would be valid only between its commit and its apply.
+	members[0].rejectProposals()
+	for _, m := range slices.Backward(members[:2]) {
+		m.beforeRead(func(context.Context) error { return read(m.leases) })
+		ctx, cancel := context.WithTimeout(t.Context(), 10*wanRoundTrip)
+		if call(m, ctx, id) > 0 {
+			t.Errorf("the client got an unconfirmed result; at the leader: %v", m.isLeading())
+		}
+		cancel()
 	}
 }
 
