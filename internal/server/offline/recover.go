@@ -126,7 +126,9 @@ func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member r
 	if s != nil {
 		defer s.Close()
 	}
-	if err = cmp.Or(err, p.Check(now)); err == nil && (member == p.Survivor || !d.isFencedBy(p.NewCluster)) {
+	err = cmp.Or(err, p.Check(now))
+	needsConfirmation := member == p.Survivor || !now.IsFencedBy(p.NewCluster)
+	if err == nil && needsConfirmation {
 		err = confirm(member)
 	}
 	switch {
@@ -142,11 +144,6 @@ func (d *Dir) Apply(p *recovery.Plan, confirm func(recovery.ID) error) (member r
 		return member, errors.Join(err, os.RemoveAll(d.join(buildName)))
 	}
 	return member, swap.start()
-}
-
-func (d *Dir) isFencedBy(cluster recovery.ID) bool {
-	s, err := datadir.Inspect(readOnly, d.path)
-	return err == nil && s.Successor == uint64(cluster)
 }
 
 // build creates the new cluster's directory inside the old one, as a restore does.

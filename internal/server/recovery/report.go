@@ -55,7 +55,12 @@ type Report struct {
 	Store  *Store  `json:"store,omitempty"` // nil unless it is a server's directory
 	// Fingerprints show whether one log is a prefix of another. A plan does not keep them.
 	Fingerprints []lineage.Fingerprint `json:"fingerprints,omitempty"`
+
+	fencedBy ID // the successor of a fenced member's cluster; zero in a report that was read from a file
 }
+
+// IsFencedBy reports whether that cluster has fenced the member. Only a report from the directory itself knows.
+func (r Report) IsFencedBy(cluster ID) bool { return r.fencedBy != 0 && r.fencedBy == cluster }
 
 // Group is a member's log of one group.
 type Group struct {
@@ -123,7 +128,7 @@ func NewReport(fsys vfs.FS, dir string, id host.Identity) Report {
 	r := Report{
 		Dir: dir, Cluster: ID(id.ClusterID), Member: ID(id.Member), Incarnation: ID(id.Incarnation),
 		Fenced: s.Successor != 0, Stopped: len(s.Reverts)+len(s.LostWrites) > 0, Diverged: len(s.Divergences) > 0,
-		Corrupt: s.LacksWAL,
+		Corrupt: s.LacksWAL, fencedBy: ID(s.Successor),
 	}
 	if len(s.LostWrites) > 0 {
 		r.LostWrite = s.LostWrites[0].Committed
