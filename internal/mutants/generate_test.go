@@ -83,11 +83,14 @@ q: 8 mutants: 3 killed, 1 hung, 3 survived, 1 unreached
 	writeFile(t, filepath.Join(root, "q/new_test.go"), `package q
 import "testing"
 func TestNew(t *testing.T) {
-	tidy(nil)
-	tidy(t.SkipNow)
-	t.Fail()
+	t.Run("broken", func(t *testing.T) { t.Fail() })
+	t.Run("good", func(t *testing.T) {
+		tidy(nil)
+		tidy(t.SkipNow)
+		t.Fail()
+	})
 }`)
-	checkOutput(t, root, options{rerun: saved, tests: "New", slow: time.Minute}, true, `
+	checkOutput(t, root, options{rerun: saved, tests: "New/good", slow: time.Minute}, true, `
 unreached q/verdicts.go:7:2:skip <-done
 q: 4 mutants: 3 killed, 0 hung, 0 survived, 1 unreached
 `)

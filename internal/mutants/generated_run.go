@@ -172,13 +172,17 @@ func runPackage(ctx context.Context, root string, o options, all []*generated, o
 
 // runBaselines runs each test without a mutant, to find out how long it takes and which mutants it reaches.
 func (p *packageRun) runBaselines(pkg string, o options, out io.Writer) error {
-	selected, err := regexp.Compile(o.tests)
+	tests, subtests, hasSubtests := strings.Cut(o.tests, "/")
+	selected, err := regexp.Compile(tests)
 	if err != nil {
 		return fmt.Errorf("-tests: %w", err)
 	}
 	for _, t := range p.listTests(pkg) {
 		if !selected.MatchString(t.name) {
 			continue
+		}
+		if hasSubtests {
+			t.flags = "-test.run=^" + t.name + "$/" + subtests
 		}
 		baseline, err := p.sandbox.run(p.ctx, p.binary(pkg), t, "", o.slow)
 		switch {

@@ -100,7 +100,7 @@ func main() {
 	flag.BoolVar(&o.generate, "generate", false, "generate mutants for all functions that -only selects")
 	flag.StringVar(&o.since, "since", "", "generate mutants for the functions that differ from this `revision`")
 	flag.StringVar(&o.rerun, "rerun", "", "run only the generated mutants that this `output` lists as not detected")
-	flag.StringVar(&o.tests, "tests", "", "run generated mutants only with the tests that match this `regexp`")
+	flag.StringVar(&o.tests, "tests", "", "run generated mutants only with these `tests`, as in go test -run")
 	flag.DurationVar(&o.slow, "slow", 10*time.Second, "run generated mutants only with tests that are faster than this")
 	flag.Parse()
 

@@ -190,7 +190,7 @@ func (r *runner) run(t test, mutant string) result {
 
 func (t test) arguments() []string {
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.name), "/", "$/^") + "$"
-	return append(strings.Fields(t.flags), "-test.failfast", "-test.run="+pattern)
+	return append([]string{"-test.failfast", "-test.run=" + pattern}, strings.Fields(t.flags)...) // the last one wins
 }
 
 // execute runs a test binary. ctx is the command's.
