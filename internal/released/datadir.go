@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -63,6 +64,8 @@ func unpack(archive io.Reader, dir string) error {
 			err = os.MkdirAll(name, 0o700)
 		case tar.TypeReg:
 			err = unpackFile(files, name, h)
+		case tar.TypeSymlink:
+			err = os.Symlink(h.Linkname, name)
 		}
 		if err != nil {
 			return err
@@ -94,6 +97,8 @@ func RecordFolder(t testing.TB, name, dir string) {
 			return err
 		case d.IsDir():
 			return w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name + "/", Mode: 0o700})
+		case d.Type() == fs.ModeSymlink:
+			return packLink(w, root, name)
 		}
 		return packFile(w, root, name)
 	})
@@ -101,6 +106,19 @@ func RecordFolder(t testing.TB, name, dir string) {
 		t.Fatal(err)
 	}
 	Record(t, name+".tar.gz", packed.String())
+}
+
+// packLink rejects a link out of the recorded directory: through it, a test would write to other files of its host.
+func packLink(w *tar.Writer, root fs.FS, name string) error {
+	target, err := fs.ReadLink(root, name)
+	if err != nil {
+		return err
+	}
+	isInside := !path.IsAbs(target) && filepath.IsLocal(path.Join(path.Dir(name), target))
+	if !isInside {
+		return fmt.Errorf("%s links to %s: record only relative links within the directory", name, target)
+	}
+	return w.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: target})
 }
 
 func packFile(w *tar.Writer, root fs.FS, name string) error {

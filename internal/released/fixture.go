@@ -46,6 +46,9 @@ const Subject = "m0"
 //	PATTERN             a file or directory matches the pattern, as in filepath.Match
 //	PATTERN OFFSET HEX  a matching file has these bytes at this offset
 //	!MARKER             the opposite
+//
+// A pattern matches in the data directory and in its subdirectory member, so a marker holds for both layouts. With a
+// leading slash, it matches only in the data directory.
 type Marker string
 
 // holds reports whether the condition is true for a data directory.
@@ -69,14 +72,16 @@ func (m Marker) holds(dir string) bool {
 	return false
 }
 
-// matches also searches the member directory, to which a server may have moved the files of a release. A placeholder
-// does not count as etcd's db.
+// matches returns the files that match the pattern of a Marker. A placeholder does not count as etcd's db.
 func matches(dir, pattern string) []string {
 	const db, dbBytesMin = "member/snap/db", 4096
 	if info, err := os.Stat(filepath.Join(dir, db)); pattern == db && err == nil && info.Size() < dbBytesMin {
 		return nil
 	}
 	flat, _ := filepath.Glob(filepath.Join(dir, pattern))
+	if strings.HasPrefix(pattern, "/") {
+		return flat
+	}
 	nested, _ := filepath.Glob(filepath.Join(dir, "member", pattern))
 	return append(flat, nested...)
 }
@@ -135,6 +140,17 @@ func (f Fixture) Unpack(t testing.TB) (work string) {
 	unpackInto(t, packed, work)
 	f.expectMarkers(t, work)
 	return work
+}
+
+// MemberDir returns the directory that has the files of Subject, in a working directory where none is being moved.
+// That is its data directory or, from 0.6.0 on, a server's subdirectory member.
+func MemberDir(work string) string {
+	flat := filepath.Join(work, Subject)
+	nested := filepath.Join(flat, "member")
+	if exists(filepath.Join(nested, "identity")) {
+		return nested
+	}
+	return flat
 }
 
 func (f Fixture) expectMarkers(t testing.TB, work string) {

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // source returns a directory with the release's source, from this repository's history. If the history is missing, as
@@ -46,6 +48,7 @@ const Member = "./internal/released/member"
 // program is built once and then shared by all tests on this machine, so the caller must not modify it.
 func (r Release) Build(t testing.TB, pkg string) string {
 	t.Helper()
+	proctest.Require(t)
 	return cached(t, r.Name+"-"+r.buildKey(t, pkg), filepath.Base(pkg), func(program string) {
 		r.compile(t, pkg, program)
 	})
@@ -75,6 +78,7 @@ func (r Release) compile(t testing.TB, pkg, program string) {
 // BuildToday builds a program from the current source, and returns its path.
 func BuildToday(t testing.TB, pkg string) string {
 	t.Helper()
+	proctest.Require(t)
 	module, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}").Output() // pkg is relative to it, not to the test
 	if err != nil {
 		t.Fatalf("find the module's directory: %v", err)

@@ -68,7 +68,10 @@ func TestReleasedArchive(t *testing.T) {
 	expectArchived(t, released.Unpack(t, read("server-archive.tar.gz")), true, string(read("server-archive.txt")))
 	for _, r := range released.Since(t, "0.3.0") {
 		for name, encrypted := range archives {
-			expectArchived(t, r.Folder(t, name), encrypted, r.Text(t, name+".txt"))
+			t.Run(r.Name+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				expectArchived(t, r.Folder(t, name), encrypted, r.Text(t, name+".txt"))
+			})
 		}
 	}
 }

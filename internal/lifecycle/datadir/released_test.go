@@ -1,7 +1,6 @@
 package datadir
 
 import (
-	"path/filepath"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/released"
@@ -12,7 +11,7 @@ import (
 
 func inspectFixture(t *testing.T, r released.Release, name string) State {
 	t.Helper()
-	s, err := Inspect(vfs.OS(), filepath.Join(r.Fixture(t, name).Unpack(t), released.Subject))
+	s, err := Inspect(vfs.OS(), released.MemberDir(r.Fixture(t, name).Unpack(t)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,7 @@ func TestOrdinaryFiles(t *testing.T) {
 		starts{restartTo("identity")}, func(s *scene) {
 			s.bootstrap("", m0)
 			s.stop(m0)
-			s.wipe("m0/identity")
+			s.wipe(memberFile(m0, "identity"))
 		})
 	record(t, "single", "The first start was killed before it stored any group.", markers{"single", "!founders"},
 		starts{restartTo("founders")}, func(s *scene) {
@@ -108,13 +108,13 @@ func TestStoreOwner(t *testing.T) {
 			s.stop(m1)
 			s.bootstrap("", m0)
 			s.stop(m0)
-			s.wipe("m0/store")
-			s.copy(s.path("m1/store"), s.path("m0/store"))
+			s.wipe(memberFile(m0, "store"))
+			s.copy(s.path(memberFile(m1, "store")), s.path(memberFile(m0, "store")))
 		})
 }
 
 // bootstrapWithWALDisk bootstraps a cluster in which m0 has its WAL on another file system. It then kills all members,
-// and moves that WAL into the data directory, since a fixture has no links.
+// and moves that WAL into the data directory, since no link may lead out of a fixture.
 func (s *scene) bootstrapWithWALDisk(names ...string) {
 	disk, err := os.MkdirTemp("/dev/shm", "balsa")
 	s.check(err)
@@ -183,6 +183,12 @@ func (s *scene) restoreCluster(flags string, names ...string) {
 
 // archive leaves only the directory archive, with the keys of a cluster in a full backup and in the log after it.
 func (s *scene) archive() {
+	s.runWithArchive()
+	s.wipe(m0)
+}
+
+// runWithArchive is like archive, but also leaves the stopped member.
+func (s *scene) runWithArchive() {
 	s.bootstrap("", m0)
 	s.stop(m0)
 	s.fixture.Flags[m0] += " --backup-url=./archive"
@@ -193,7 +199,6 @@ func (s *scene) archive() {
 	})
 	s.put(m0, "third")
 	s.stop(m0) // which archives the rest of the log
-	s.wipe(m0)
 }
 
 func TestRestore(t *testing.T) {
@@ -232,6 +237,20 @@ func TestRestore(t *testing.T) {
 		starts{restartTo("archive-origin")}, func(s *scene) {
 			s.archive()
 			s.Run(s.t, "backup restore archive "+identityFlags(m0, m0))
+		})
+}
+
+// TestArchiveTrial records the objects of an archive that are not part of a backup.
+func TestArchiveTrial(t *testing.T) {
+	skipIn(t, "0.3.0", "0.4.0", "0.5.0")
+	t.Parallel()
+	const trial, signal = "../archive/log/*/*-trial", "../archive/owner/signal-*"
+	restore := released.Start{Name: "restore", Command: "backup restore archive " + identityFlags(m0, m0)}
+	record(t, "archive-trial", "The only member was killed before it deleted its trial object, and then lost its disk.",
+		markers{trial, signal}, starts{restore}, func(s *scene) {
+			s.runWithArchive()
+			s.interrupt(s.server(m0))
+			s.wipe(m0)
 		})
 }
 
@@ -329,7 +348,7 @@ func (s *scene) diverge() {
 	s.start(all...)
 	s.Run(s.t, "del third --endpoints="+clientURL(m0))
 	s.stop(m1, m2, m0)
-	revertStore := s.save("m0/store")
+	revertStore := s.save(memberFile(m0, "store"))
 	revertAll()
 	s.start(all...)
 	s.put(m0, "third")
@@ -350,7 +369,7 @@ func TestRepair(t *testing.T) {
 		s.bootstrap("--store=memory", m0, m1, m2)
 		s.put(m0, "third")
 		s.stop(m0, m1, m2)
-		s.flipBit("m0/wal/wal-*", "value of second")
+		s.flipBit(memberFile(m0, "wal/wal-*"), "value of second")
 		s.interrupt(s.server(m0))
 	})
 	record(t, "snapshot-repair", "A bit of the only snapshot was flipped, and the start that repairs it was killed.",
@@ -358,7 +377,7 @@ func TestRepair(t *testing.T) {
 		func(s *scene) {
 			s.restoreCluster(" --store=memory", m0, m1, m2)
 			s.stop(m0, m1, m2)
-			s.flipBit("m0/snapshots/snap-*", "value of second")
+			s.flipBit(memberFile(m0, "snapshots/snap-*"), "value of second")
 			s.interrupt(s.server(m0))
 		})
 	record(t, "store-corrupt", "A bit of the store was flipped, and the member was killed when it had noticed.",
@@ -368,7 +387,7 @@ func TestRepair(t *testing.T) {
 			s.fixture.Keys["large"] = strings.Repeat("in a blob file ", 20)
 			s.Put(s.t, m0, "large", s.fixture.Keys["large"])
 			s.stop(m0, m1, m2)
-			s.flipBit("m0/store/store-1/*.blob", "in a blob file")
+			s.flipBit(memberFile(m0, "store/store-1/*.blob"), "in a blob file")
 			s.start(m1, m2)
 			s.interrupt(s.server(m0) + " --scrub-interval=1s")
 		})

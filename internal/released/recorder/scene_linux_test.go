@@ -79,6 +79,19 @@ func skipIn(t *testing.T, names ...string) {
 	}
 }
 
+// flatReleases have a server's files directly in its data directory. Later ones have them in member/.
+var flatReleases = []string{"0.3.0", "0.4.0", "0.5.0"}
+
+func isFlatRelease() bool { return slices.Contains(flatReleases, *release) }
+
+// memberFile returns the path of a member's file in the working directory, in the layout of the release.
+func memberFile(member, name string) string {
+	if isFlatRelease() {
+		return filepath.Join(member, name)
+	}
+	return filepath.Join(member, "member", name)
+}
+
 // recordStages records a fixture for each stage of an operation, which play must interrupt.
 func recordStages(t *testing.T, prefix, about string, stages []stage, all starts, play func(*scene)) {
 	for i, stage := range stages {
@@ -148,6 +161,16 @@ func (s *scene) bootstrap(flags string, names ...string) {
 	}
 	s.start(names...)
 	s.put(names[0], "first", "second")
+}
+
+// adoptFlat replaces m0 with the flat directory of a fixture of 0.5.0. Later releases create no such directory.
+func (s *scene) adoptFlat(fixture string) {
+	s.t.Helper()
+	f := released.Named(s.t, "0.5.0").Fixture(s.t, fixture)
+	s.wipe(m0)
+	s.copy(f.Unpack(s.t), s.Dir)
+	s.fixture.Flags = f.Flags
+	s.fixture.Keys = f.Keys
 }
 
 // launch starts members without waiting for them.

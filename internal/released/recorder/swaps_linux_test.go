@@ -71,6 +71,44 @@ func TestRecovery(t *testing.T) {
 	}, starts{restart, again}, play)
 }
 
+// planTakeover kills a voter and its replicas m0 and m1, and writes a plan of version 2 that keeps both replicas.
+func (s *scene) planTakeover(chosen string) {
+	s.bootstrap("", m2)
+	for _, name := range []string{m0, m1} {
+		s.defineJoiner(name, m2)
+		s.fixture.Flags[name] += " --replica"
+		s.start(name)
+	}
+	s.put(m2, "third")
+	s.stop(m0, m1) // a replica that is killed may not have recorded that the last write is committed
+	s.kill(m2)
+	s.Run(s.t, "recover plan m0 m1 -o plan.json --dead=m2 --keep-site --survivor="+chosen)
+}
+
+// TestTakeover interrupts a recovery with --keep-site, on the chosen survivor and on the other one.
+func TestTakeover(t *testing.T) {
+	skipIn(t, "0.3.0", "0.4.0", "0.5.0")
+	t.Parallel()
+	const apply, ready = "recover apply plan.json ", "recovery-*.ready/plan.json"
+	applied := markers{"!recovery*", "!fenced", "before-*/identity"}
+	record(t, "takeover-chosen", "balsa recover apply was killed on the chosen survivor of a takeover.",
+		markers{ready}, starts{restart, {Name: "apply-again", Command: apply + m0, After: applied}}, func(s *scene) {
+			s.planTakeover(m0)
+			s.interrupt(apply + m0)
+		})
+	play := func(s *scene) {
+		s.planTakeover(m1)
+		s.Run(s.t, apply+m1)
+		s.interrupt(apply + m0)
+	}
+	const about = "balsa recover apply was killed on a survivor of a takeover that gets its state from the chosen one."
+	withChosen := released.Start{Name: "with-peers", Peers: []string{m1}, After: applied}
+	again := released.Start{Name: "apply-again", Command: apply + m0, Peers: []string{m1}, After: applied}
+	record(t, "takeover-other-1-ready", about, markers{ready}, starts{restart, again}, play)
+	record(t, "takeover-other-2-complete", about, append(markers{"replacing", "origin", "!store"}, applied...),
+		starts{withChosen}, play)
+}
+
 // TestAutoRestore interrupts the staging of package autorestore.
 func TestAutoRestore(t *testing.T) {
 	t.Parallel()
@@ -112,6 +150,9 @@ func TestMigration(t *testing.T) {
 	t.Parallel()
 	const fence, committed, kept = "member/wal/ffffffffffffffff-*", "migration/committed", "member.pre-balsa/"
 	converted := markers{"identity", fence, kept + "snap/db", kept + "wal/*.wal", "!member/snap/db"}
+	if !isFlatRelease() {
+		converted = append(converted, moved...)
+	}
 	finished := restartTo(append(markers{"!migration"}, converted...)...)
 	play := func(s *scene) {
 		s.runEtcd()
@@ -132,6 +173,12 @@ func TestMigration(t *testing.T) {
 	record(t, "migration-9-identity-moved", about, markers{committed + "/mirror", "identity"},
 		starts{restartTo(converted...)}, play)
 	record(t, "migrated", about, append(markers{"!migration"}, converted...), starts{finished}, play)
+	if !isFlatRelease() {
+		recordStages(t, "migration-move", about, append([]stage{
+			{"marked", markers{moveMarker, committed, "!founders"}},
+			{"installed", markers{moveMarker, "/identity", "!migration"}},
+		}, moveStages...), starts{finished}, play)
+	}
 
 	recordStages(t, "migration-restore", "etcdutl restored only member/, and the next start was killed.",
 		[]stage{
@@ -143,6 +190,9 @@ func TestMigration(t *testing.T) {
 			s.runEtcd()
 			s.Run(s.t, "snapshot save backup.db --endpoints="+clientURL(m0))
 			s.stop(m0)
+			if !isFlatRelease() { // otherwise the restore would delete the member, and leave nothing to set aside
+				s.adoptFlat("migrated")
+			}
 			s.start(m0)
 			s.Run(s.t, "del first --endpoints="+clientURL(m0)) // which the restore undoes
 			s.stop(m0)

@@ -11,7 +11,8 @@ import (
 // TestReleasedTimeline decodes the file of a server of each release that was started, took writes, and was stopped.
 func TestReleasedTimeline(t *testing.T) {
 	for _, r := range released.Since(t, "0.3.0") {
-		file, err := os.ReadFile(filepath.Join(r.Fixture(t, "timeline").Unpack(t), released.Subject, "timeline"))
+		dir := released.MemberDir(r.Fixture(t, "timeline").Unpack(t))
+		file, err := os.ReadFile(filepath.Join(dir, "timeline"))
 		if err != nil {
 			t.Fatal(err)
 		}

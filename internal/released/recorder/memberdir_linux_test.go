@@ -1,0 +1,88 @@
+package recorder
+
+import (
+	"os"
+	"testing"
+)
+
+const (
+	moveMarker = "/move-to-member"
+	stamp      = "placeholder-stamp 0 42414c5341505331" // BALSAPS1
+)
+
+// moved are the markers of a data directory whose files have all moved into member/.
+var moved = markers{"!" + moveMarker, "!/identity", "!/store", "/member/identity", "/member/" + stamp}
+
+// moveStages are the steps of memberdir.Dirs.Move.
+var moveStages = []stage{
+	{"wal-placeholder", markers{moveMarker, "/member/wal/placeholder.wal", "/member/snap", "/mirror"}},
+	{"snap-removed", markers{moveMarker, "/member/wal/placeholder.wal", "!/member/snap", "/mirror"}},
+	{"mirror-moved", markers{moveMarker, "/member/mirror", "/identity"}},
+	{"identity-moved", markers{moveMarker, "/member/identity", "/store"}},
+	{"store-moved", markers{moveMarker, "/member/store", "/founders"}},
+	{"stamped", markers{moveMarker, "/member/" + stamp}},
+}
+
+// TestMemberDirectory records what a server has in member/ besides the library's files.
+func TestMemberDirectory(t *testing.T) {
+	skipIn(t, flatReleases...)
+	t.Parallel()
+	nested := append(markers{"/member/snap/db", "/member/wal/placeholder.wal"}, moved...)
+	record(t, "member-directory", "The only member was stopped.", nested, starts{restartTo(nested...)}, func(s *scene) {
+		s.bootstrap("", m0)
+		s.stop(m0)
+	})
+	const owner = "/disk/member-dir"
+	record(t, "wal-dir", "The only member, which has a --wal-dir, was killed.",
+		markers{owner, "/disk/wal-*", "/member/wal/member-dir"}, starts{restartTo(owner)}, func(s *scene) {
+			s.bootstrap("--wal-dir=m0/disk", m0) // in the data directory, so that the link to it is relative
+		})
+}
+
+// TestPlaceholder records placeholders that a server rejects, which it can only if it reads their stamps.
+func TestPlaceholder(t *testing.T) {
+	skipIn(t, flatReleases...)
+	t.Parallel()
+	record(t, "placeholder-stale", "The placeholder was replaced with an earlier copy.",
+		markers{stamp}, starts{restart}, func(s *scene) {
+			s.bootstrap("", m0)
+			s.stop(m0)
+			revert := s.save(memberFile(m0, "snap"))
+			s.start(m0)
+			s.stop(m0)
+			revert()
+		})
+	record(t, "placeholder-foreign", "The placeholder was replaced with that of another cluster's member.",
+		markers{stamp}, starts{restart}, func(s *scene) {
+			s.bootstrap("", m1)
+			s.stop(m1)
+			s.bootstrap("", m0)
+			s.stop(m0)
+			s.copy(s.path(memberFile(m1, "snap")), s.path(memberFile(m0, "snap")))
+		})
+}
+
+// TestFlatDirectory runs the release on a directory of 0.5.0, and interrupts the move of its files into member/.
+func TestFlatDirectory(t *testing.T) {
+	skipIn(t, flatReleases...)
+	t.Parallel()
+	runFlat := func(s *scene) {
+		s.adoptFlat("migrated")
+		s.start(m0)
+		s.put(m0, "third")
+		s.stop(m0)
+	}
+	flat := markers{"/identity", "/" + stamp, "/member/snap", "!/member/identity"}
+	record(t, "flat", "The member has run on a directory that 0.5.0 had migrated.", flat, starts{restartTo(flat...)},
+		runFlat)
+
+	locked := stage{"locked", markers{moveMarker, "/member/lock", "!/member/wal/placeholder.wal"}}
+	stages := append([]stage{locked}, moveStages...)
+	stages = append(stages, stage{"flat-files-removed", markers{moveMarker, "!/lock", "!/placeholder-stamp"}})
+	recordStages(t, "move", "The operator created move-to-member in a flat directory, and the next start was killed.",
+		stages, starts{restartTo(moved...)}, func(s *scene) {
+			runFlat(s)
+			s.check(os.WriteFile(s.path(m0+moveMarker), nil, 0o600))
+			s.interrupt(s.server(m0))
+		})
+}
