@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 func TestMayFailNamesTestedReleases(t *testing.T) {
@@ -46,16 +48,28 @@ func TestExceptionsNeedAValidReason(t *testing.T) {
 	}
 }
 
-func TestSeedsRotateThroughAllParts(t *testing.T) {
+func TestSelectedReleases(t *testing.T) {
 	releases := []released.Release{{Name: "1"}, {Name: "2"}, {Name: "3"}}
-	seen := map[string]bool{}
-	for seed := range int64(len(releases) * len(suites)) {
-		for _, p := range (selection{seed: seed}).parts(releases) {
-			seen[p.String()] = true
+	for s, want := range map[selection]string{ // each release, and the one that covers it
+		{}:                          "1<2 2<3 3",
+		{release: newest}:           "3",
+		{release: older}:            "1<2 2<3",
+		{release: "2"}:              "2<3",
+		{release: older, all: true}: "1 2",
+		{release: "4"}:              "",
+	} {
+		s.suite = "api"
+		var got []string
+		for _, p := range s.parts(releases) {
+			name := p.release.Name
+			if p.coveredBy != nil {
+				name += "<" + p.coveredBy.Name
+			}
+			got = append(got, name)
 		}
-	}
-	if all := (selection{seed: -1}).parts(releases); len(all) != 12 || len(seen) != len(all) {
-		t.Errorf("of %d parts, the seeds select %v", len(all), seen)
+		if strings.Join(got, " ") != want {
+			t.Errorf("%+v selects %q, want %q", s, got, want)
+		}
 	}
 }
 
@@ -97,12 +111,7 @@ func TestBrokenToo(t *testing.T) { panic("always") }
 
 // TestOnlyListedTestsMayFail also covers tests that a panic has kept from starting.
 func TestOnlyListedTestsMayFail(t *testing.T) {
-	dir := t.TempDir()
-	for name, text := range map[string]string{"go.mod": "module planted\n", "planted_test.go": plantedTests} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	dir := plant(t, plantedTests)
 	for skip, want := range map[string]string{
 		"TestBroken":                      "TestBrokenToo",
 		"TestBroken/listed TestBrokenToo": "TestBroken",
@@ -116,4 +125,43 @@ func TestOnlyListedTestsMayFail(t *testing.T) {
 			t.Errorf("without %s: %q have failed, want %q\n%s", skip, got, want, &log)
 		}
 	}
+}
+
+const coveredTests = `package planted
+
+import "testing"
+
+func TestCovered(t *testing.T) { t.Fail() }
+
+func TestPages(t *testing.T) {
+	t.Run("docs/covered.md", func(t *testing.T) { t.Fail() })
+	t.Run("docs/covered.md", func(t *testing.T) { t.Fail() })
+	t.Run("docs/changed.md", func(t *testing.T) { t.Fail() })
+}
+`
+
+func TestCoveredTestsDoNotRun(t *testing.T) {
+	var log strings.Builder
+	planted := packageTest{
+		name: "planted", dir: plant(t, coveredTests), env: []string{"GOWORK=off"}, out: &log,
+		leftOut: []string{"TestCovered", "TestPages/docs/covered.md"},
+	}
+	r := planted.run([]string{"TestCovered/excused"})
+	got := slices.Sorted(maps.Keys(r.output))
+	if want := []string{"", "TestPages", "TestPages/docs/changed.md"}; !slices.Equal(got, want) {
+		t.Errorf("%q have failed, want %q\n%s", got, want, r.report())
+	}
+}
+
+// plant writes a module with these tests, for go test to run.
+func plant(t *testing.T, tests string) (dir string) {
+	t.Helper()
+	proctest.Require(t)
+	dir = t.TempDir()
+	for name, text := range map[string]string{"go.mod": "module planted\n", "planted_test.go": tests} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
 }

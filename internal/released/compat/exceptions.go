@@ -91,9 +91,15 @@ func (all exceptions) checkExist(tree string) error {
 
 // exactly returns a pattern for go test's -skip that matches these tests or subtests, and no others.
 func exactly(tests []string) string {
-	var alternatives []string
+	var whole, parts []string
 	for _, name := range tests {
-		alternatives = append(alternatives, "^"+strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^")+"$")
+		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^")
+		if isTopLevel(name) {
+			whole = append(whole, pattern+"$")
+		} else {
+			parts = append(parts, pattern+`(#\d+)?$`) // go test numbers the subtests that share a name
+		}
 	}
-	return strings.Join(alternatives, "|")
+	// The first alternative that matches counts, so that of a subtest would hide that of its test.
+	return strings.Join(append(whole, parts...), "|")
 }

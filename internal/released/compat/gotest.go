@@ -13,13 +13,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/testkit/proctest"
-
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // test runs the selected tests of a part.
-func (w *workspace) test(p part, s selection, excepted exceptions) error {
+func (w *workspace) test(p part, s selection, chosen plan, excepted exceptions) error {
 	if err := w.prepare(p, excepted); err != nil {
 		return err
 	}
@@ -34,7 +33,14 @@ func (w *workspace) test(p part, s selection, excepted exceptions) error {
 	var failed []string
 	passed := 0
 	for _, dir := range dirs {
-		t := packageTest{name: dir, dir: filepath.Join(w.tree, dir), env: env, pattern: s.tests, out: os.Stdout}
+		c := chosen[dir]
+		if c.isCovered() {
+			continue
+		}
+		t := packageTest{
+			name: dir, dir: filepath.Join(w.tree, dir), env: env, pattern: s.tests, out: os.Stdout,
+			leftOut: slices.Concat(c.leftOut, c.subtestsLeftOut),
+		}
 		if !s.short || dir == manualPrograms {
 			t.env = append(slices.Clip(env), "LONG_TESTS=1")
 		}
@@ -44,12 +50,14 @@ func (w *workspace) test(p part, s selection, excepted exceptions) error {
 			failed = append(failed, strings.Join(append([]string{dir}, r.failed()...), " "))
 		}
 	}
+	// What remains of an older release may be only tests that skip on this host, or examples that are only compiled.
+	mustPassOne := p.coveredBy == nil || s.tests != ""
 	switch {
 	case len(failed) > 0:
 		return fmt.Errorf("tests failed: %s\nundo the break; only a reason in may-fail.txt excuses one",
 			strings.Join(failed, "; "))
-	case passed == 0:
-		return errors.New("no test ran")
+	case passed == 0 && mustPassOne:
+		return errors.New("no test ran: check -run, or add -all for the tests that the next release covers")
 	}
 	return nil
 }
@@ -71,6 +79,7 @@ type packageTest struct {
 	name, dir string
 	env       []string
 	pattern   string
+	leftOut   []string // the tests and subtests that the next release covers
 	out       io.Writer
 }
 
@@ -106,7 +115,7 @@ func (t packageTest) runPastPanics(skip []string, flags ...string) result {
 
 func (t packageTest) run(skip []string, flags ...string) result {
 	args := []string{"test", "-json", "-count=1", "-vet=off", "-timeout=60m", "-run=" + t.pattern,
-		"-skip=" + exactly(skip)}
+		"-skip=" + exactly(slices.Concat(skip, t.leftOut))}
 	cmd := exec.Command("go", append(args, flags...)...)
 	cmd.Dir, cmd.Env, cmd.Stderr = t.dir, append(os.Environ(), t.env...), os.Stderr
 	events, err := cmd.Output()

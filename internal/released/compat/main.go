@@ -1,9 +1,10 @@
 // Command compat runs the black-box tests of Balsa's releases against the checkout. It takes them from Git, unchanged,
 // for each release in ../testdata/releases.txt from 0.4.0 on.
 //
-//	go run ./internal/released/compat                                   # all tests of all releases
-//	go run ./internal/released/compat -release 0.4.0 -suite e2e -run TestEndpoints
-//	go run ./internal/released/compat -seed 7                           # one suite of one release, as in the CI gate
+//	go run ./internal/released/compat                           # all suites of all releases
+//	go run ./internal/released/compat -release newest -suite api
+//	go run ./internal/released/compat -release older -list      # print the tests that would run
+//	go run ./internal/released/compat -release 0.4.0 -suite e2e -all -run TestEndpoints
 //
 // The suites are:
 //
@@ -20,6 +21,20 @@
 //
 // A release's tests cannot be corrected, and some assume an idle machine. So the tests that fail are repeated once, one
 // at a time, and both results are printed.
+//
+// # Tests of older releases
+//
+// All tests of the newest release run. Unless -all is given, a test of an older release is left out if the next release
+// covers it, which requires all of these:
+//
+//   - The next release has a test of that name in that package, and may-fail.txt does not excuse it.
+//   - Both have the same code. Comments, line breaks, t.Parallel, t.Helper and the markers of test tiers do not count.
+//   - The files that the test or its helpers name in a string are the same, and so is the example program that it
+//     tests. Transcripts and the manual's programs are compared one by one, and only the subtests that differ run.
+//   - For each helper, type or table in the package's test files that has changed, three of the tests that use it run,
+//     or all if there are fewer. So a weakened assertion in a helper still applies in its old form.
+//
+// Helpers in other packages, such as internal/testkit, are not compared.
 package main
 
 import (
@@ -36,10 +51,15 @@ import (
 // firstRelease is the oldest release whose tests are run.
 const firstRelease = "0.4.0"
 
+// Values of -release besides the names of releases.
+const newest, older = "newest", "older"
+
 // part is one suite of one release.
 type part struct {
 	release released.Release
 	suite   suite
+	// coveredBy is the next release, whose tests are not repeated. It is nil if all tests run.
+	coveredBy *released.Release
 }
 
 func (p part) String() string { return p.release.Name + " " + p.suite.name }
@@ -47,16 +67,16 @@ func (p part) String() string { return p.release.Name + " " + p.suite.name }
 // selection is the command line.
 type selection struct {
 	release, suite, tests string
-	seed                  int64 // negative for all parts
-	short                 bool
+	all, list, short      bool
 }
 
 func main() {
 	var s selection
-	flag.StringVar(&s.release, "release", "", "run only the tests of this release")
+	flag.StringVar(&s.release, "release", "", `run only the tests of this release, of the "newest", or of the "older"`)
 	flag.StringVar(&s.suite, "suite", "", "run only this suite: api, adapter, programs or e2e")
 	flag.StringVar(&s.tests, "run", "", "run only the tests that match, as in go test")
-	flag.Int64Var(&s.seed, "seed", -1, "run only the one suite and release that this number selects")
+	flag.BoolVar(&s.all, "all", false, "also run the tests that are the same in the next release")
+	flag.BoolVar(&s.list, "list", false, "print the tests of the selected releases and suites, and run none")
 	flag.BoolVar(&s.short, "short", false, "leave out the long tests, except for the programs of the manual")
 	flag.Parse()
 	if err := run(s); err != nil {
@@ -85,15 +105,31 @@ func run(s selection) error {
 	defer w.close()
 	var failures []error
 	for _, p := range parts {
-		fmt.Printf("--- %s\n", p)
-		start := time.Now()
-		if err := w.test(p, s, exceptions.of(p.release.Name)); err != nil {
-			failures = append(failures, fmt.Errorf("%s: %w\nrepeat: go run ./internal/released/compat -release %s "+
-				"-suite %s", p, err, p.release.Name, p.suite.name))
+		if err := w.runPart(p, s, exceptions); err != nil {
+			failures = append(failures, fmt.Errorf("%s: %w\nrepeat: %s", p, err, s.command(p)))
 		}
-		fmt.Printf("%s took %.0f s\n", p, time.Since(start).Seconds())
 	}
 	return errors.Join(failures...)
+}
+
+// runPart builds nothing if the part has no test to run.
+func (w *workspace) runPart(p part, s selection, all exceptions) error {
+	start := time.Now()
+	chosen, err := w.plan(p, all)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("--- %s: %s\n", p, chosen.summary(p))
+	switch {
+	case s.list:
+		chosen.list(os.Stdout)
+		return nil
+	case chosen.total().isCovered():
+		return nil
+	}
+	err = w.test(p, s, chosen, all.of(p.release.Name))
+	fmt.Printf("%s took %.0f s\n", p, time.Since(start).Seconds())
+	return err
 }
 
 func testedReleases() ([]released.Release, error) {
@@ -106,15 +142,41 @@ func testedReleases() ([]released.Release, error) {
 
 // parts returns the selected parts.
 func (s selection) parts(releases []released.Release) (selected []part) {
-	for _, r := range releases {
-		for _, suite := range suites {
-			if (s.release == "" || s.release == r.Name) && (s.suite == "" || s.suite == suite.name) {
-				selected = append(selected, part{r, suite})
+	for i, r := range releases {
+		isNewest := i == len(releases)-1
+		if !s.hasRelease(r.Name, isNewest) {
+			continue
+		}
+		p := part{release: r}
+		if !isNewest && !s.all {
+			p.coveredBy = &releases[i+1]
+		}
+		for _, p.suite = range suites {
+			if s.suite == "" || s.suite == p.suite.name {
+				selected = append(selected, p)
 			}
 		}
 	}
-	if s.seed >= 0 && len(selected) > 0 {
-		return []part{selected[s.seed%int64(len(selected))]}
-	}
 	return selected
+}
+
+func (s selection) hasRelease(name string, isNewest bool) bool {
+	switch s.release {
+	case "":
+		return true
+	case newest:
+		return isNewest
+	case older:
+		return !isNewest
+	}
+	return s.release == name
+}
+
+// command returns the command that runs only one part.
+func (s selection) command(p part) string {
+	command := fmt.Sprintf("go run ./internal/released/compat -release %s -suite %s", p.release.Name, p.suite.name)
+	if s.all {
+		command += " -all"
+	}
+	return command
 }
