@@ -380,3 +380,102 @@ func TestCatchUpFromTheTailPassesARead(t *testing.T) {
 		t.Errorf("%d reads are in progress", len(disk.tasks))
 	}
 }
+
+// restoredFollower skips the new changes and fails, as after a restore that has kept the history.
+type restoredFollower struct{ kv.Follower }
+
+func (f restoredFollower) Next(kv.Previous, func(*kv.Event)) (int64, error) {
+	revision, _ := f.Follower.Next(nil, nil)
+	return revision, kv.ErrCompacted
+}
+
+// TestRestoreKeepsUnreadEvents, and repeats none that were read.
+func TestRestoreKeepsUnreadEvents(t *testing.T) {
+	for _, hasRead := range []bool{false, true} {
+		store := kv.New()
+		s := NewHub(store).NewStream(1 << 20)
+		create(t, s, Request{Key: []byte("a"), Progress: true})
+		apply(store, put("a", "1"), put("a", "2"))
+		s.hub.Advance()
+		seen := int64(1)
+		if hasRead {
+			seen = readConsecutive(t, s, seen)
+		}
+		s.hub.follower = restoredFollower{s.hub.follower}
+		apply(store, put("a", "3"), put("a", "4"))
+		s.hub.Advance()
+		s.Tick()
+		if seen = readConsecutive(t, s, seen); seen != 5 {
+			t.Errorf("the events end at revision %d", seen)
+		}
+	}
+}
+
+// TestWaitForMemoryEnds with the watcher's events, or with the watcher. A server polls a stream while it is stalled.
+func TestWaitForMemoryEnds(t *testing.T) {
+	for name, end := range map[string]func(*Stream, *fakeBudget){
+		"cancel": func(s *Stream, _ *fakeBudget) { s.Cancel(1) },
+		"rewind": func(s *Stream, _ *fakeBudget) { s.rewind(s.watchers[1], 2) },
+		"memory": func(s *Stream, b *fakeBudget) { b.left = b.all; drain(t, s) },
+	} {
+		for _, isInTail := range []bool{false, true} {
+			s, disk, write := onSlowDisk(t)
+			budget := &fakeBudget{all: 1 << 30}
+			s.hub.SetBudget(budget)
+			create(t, s, Request{Key: []byte(map[bool]string{true: "a", false: "other"}[isInTail])})
+			write("a", strings.Repeat("x", 100<<10))
+			create(t, s, Request{Key: []byte("a"), Start: 2})
+			s.Cancel(0)
+			allEventCounts(s, disk)
+			wasStalled := s.Stalled()
+			if end(s, budget); !wasStalled || s.Stalled() {
+				t.Errorf("%s, in the tail: %v; stalled: %v, and then %v", name, isInTail, wasStalled, s.Stalled())
+			}
+		}
+	}
+}
+
+// TestReadHoldsItsMemory until its events are sent, or it has ended after its cancellation.
+func TestReadHoldsItsMemory(t *testing.T) {
+	s, disk, budget := startReplay(t)
+	if disk.runAll(); budget.left == budget.all {
+		t.Error("a read that has ended holds no memory")
+	}
+	s.reading.isDone = false
+	if s.Cancel(0); budget.left == budget.all {
+		t.Error("a read that is in progress has lost its memory")
+	}
+}
+
+// askingHistory records for which keys a read wants previous values. A store on disk reads no others.
+type askingHistory struct {
+	History
+	wanted []string
+}
+
+func (h *askingHistory) Events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
+	h.wanted = slices.DeleteFunc([]string{"a", "other"}, func(key string) bool { return !previous(key) })
+	return h.History.Events(from, to, previous, visit)
+}
+
+func TestReplayAsksForItsPreviousValues(t *testing.T) {
+	for previous, want := range map[bool][]string{true: {"a"}, false: nil} {
+		history := &askingHistory{History: kv.New()}
+		s := NewHub(history).NewStream(1 << 20)
+		create(t, s, Request{Key: []byte("a"), Start: 1, Previous: previous})
+		drain(t, s)
+		expect(t, "the keys", history.wanted, want...)
+	}
+}
+
+// TestCancellationNamesTheRevision after the one that never fits, and not after the first that was examined.
+func TestCancellationNamesTheRevision(t *testing.T) {
+	store := kv.New()
+	hub := NewHub(struct{ History }{store})
+	hub.SetBudget(&fakeBudget{all: 1})
+	hub.floors = floors{}
+	apply(store, put("other", ""), put("a", "1"))
+	s := hub.NewStream(1 << 20)
+	create(t, s, Request{Key: []byte("a"), Start: 2})
+	expect(t, "responses", drain(t, s), "0 compacted at 4")
+}
