@@ -6,6 +6,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -22,6 +23,9 @@ func TestLinkNested(t *testing.T) {
 		"nothing to link": {
 			given: []string{"data/member/wal/wal-1", "data/store/x"},
 			want:  []string{"no data/member/store", "no data/member/wal/member-dir"},
+		},
+		"a file in the way": {
+			wal: "disk", given: []string{"data/member/", "disk"}, fails: "disk", want: []string{"no data/member/wal"},
 		},
 		"a new --wal-dir": {
 			wal: "new/disk", given: []string{"data/member/wal/placeholder.wal", "data/member/wal.new -> stale"},
@@ -162,6 +166,21 @@ func TestMoveScenarios(t *testing.T) {
 	})
 }
 
+// TestMoveStopsAtAFailedSafeguard: after a crash, the marker resumes the move, and the placeholders stop etcd.
+func TestMoveStopsAtAFailedSafeguard(t *testing.T) {
+	for at, isDone := 1, false; !isDone; at++ {
+		fsys := &failingFS{FS: files, at: at}
+		d := Dirs{FS: fsys, Data: t.TempDir()}
+		putMember(t, files, d.Data, 1)
+		err := d.Move()
+		isDone = fsys.failed == "" || fsys.failed == "Rename "+d.flat("identity")
+		isSafeguard := strings.HasPrefix(fsys.failed, "Create ")
+		if isSafeguard && (err == nil || !datadir.IsPresent(files, d.flat("identity"))) {
+			t.Errorf("the move continues after a failure of %s: %v", fsys.failed, err)
+		}
+	}
+}
+
 func TestMoveDowngradeFile(t *testing.T) {
 	checkScenarios(t, func(d Dirs) error { return d.MoveDowngradeFile(d.nested("")) }, map[string]scenario{
 		"present": {
@@ -231,6 +250,10 @@ func TestSetAsideAll(t *testing.T) {
 			given: []string{"data/member is 1", "disk/wal-1", "data/member/wal -> disk", "disk of data/member"},
 			want:  []string{"disk/wal-1 => data/replaced/wal/wal-1", "no disk/member-dir"},
 		},
+		"a member with a link to its WAL": {
+			given: []string{"data/member is 1", "disk/wal-1", "data/member/wal -> disk", "disk of data/member"},
+			want:  []string{"disk/wal-1 => data/replaced/wal/wal-1"},
+		},
 		"the files of an earlier migration": {
 			given: with(etcd, "data/member.pre-balsa/snap/db"),
 			want:  []string{"data/member.pre-balsa/snap/db => data/replaced/member.pre-balsa/snap/db"},
@@ -276,6 +299,16 @@ func TestLockedWALIsLeftAlone(t *testing.T) {
 		t.Errorf("a move into a running member's directory returns %v", err)
 	}
 	check(t, dir.Release())
+}
+
+// TestLockWALWithoutAVolume takes no lock, and does not fail: a member may be waiting for its disk.
+func TestLockWALWithoutAVolume(t *testing.T) {
+	for _, wal := range []string{"wal/", "wal -> unmounted"} {
+		dir, err := datadir.Acquire(files, t.TempDir())
+		check(t, err)
+		create(t, dir.Dir, wal)
+		check(t, LockWAL(dir), CheckOwnWAL(dir.Dir), dir.Release())
+	}
 }
 
 // TestTargets: a start inspects the directory again if they have changed.
