@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -16,9 +17,10 @@ import (
 // TestC6_C7_StateMatchesAppliedIndex: the power fails before each disk operation. The state that the member restarts
 // with matches its applied index. So no acknowledged command is skipped, and none is applied twice.
 func TestC6_C7_StateMatchesAppliedIndex(t *testing.T) {
+	long.Sweep(t)
 	const commands = 32
 	stride := 2
-	if testing.Short() || raced {
+	if raced {
 		stride = 17
 	}
 	fromSnapshot := false // at least one restart was from a snapshot

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -148,10 +149,8 @@ func TestLeaveEnds(t *testing.T) {
 // TestGroupsComeAndGo: three members join a group, leave it, lose power and restart, at random times. One at a time
 // removes it with all its data, and rejoins. In the end all have every acknowledged command, in the same order.
 func TestGroupsComeAndGo(t *testing.T) {
+	long.Sweep(t)
 	seeds := 60
-	if testing.Short() {
-		seeds = 20
-	}
 	var left, removed, died int
 	for seed := range seeds {
 		r := &churn{c: newCluster(t, 3), rand: rand.New(rand.NewPCG(uint64(seed), 0)), acknowledged: map[string]bool{}}

@@ -328,10 +328,16 @@ func sweepElections(t *testing.T, stride int) {
 
 // TestCrashDuringRecovery: a member crashes at any point of a recovery, and then the leader is lost. No acknowledged
 // write is lost, no member votes twice or lowers its term, and all converge.
-func TestCrashDuringRecovery(t *testing.T) { sweepCrashes(t, 41, PartRest, PartWriter) }
+func TestCrashDuringRecovery(t *testing.T) {
+	long.Sweep(t)
+	sweepCrashes(t, 41, PartRest, PartWriter)
+}
 
 // TestElectionDuringRecovery is TestCrashDuringRecovery without the crash.
-func TestElectionDuringRecovery(t *testing.T) { sweepElections(t, 11) }
+func TestElectionDuringRecovery(t *testing.T) {
+	long.Sweep(t)
+	sweepElections(t, 11)
+}
 
 // TestEveryFailureDuringRecovery runs the combinations that the two tests above only sample.
 func TestEveryFailureDuringRecovery(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host/internal/queue"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // TestStepInline: a goroutine that brings the shard its only work steps it inline. Otherwise the shard's goroutine is
@@ -92,6 +93,7 @@ func testYield(t *testing.T) {
 
 // TestCrash: a step that panics crashes the process, even in the goroutine of a caller that recovers from panics.
 func TestCrash(t *testing.T) {
+	proctest.Require(t)
 	const mark = "BALSA_TEST_CRASH"
 	if os.Getenv(mark) != "" {
 		s := &Shard{host: &Host{}, inbox: queue.NewInbox[input]()}

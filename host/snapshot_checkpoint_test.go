@@ -15,6 +15,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/sender"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -241,8 +242,9 @@ func TestCheckpointAfterDowngrade(t *testing.T) {
 // TestCheckpointCrashesAnywhere: the receiver loses power before any disk operation. It always starts, never without
 // its state, and catches up.
 func TestCheckpointCrashesAnywhere(t *testing.T) {
+	long.Sweep(t)
 	stride := 1
-	if testing.Short() || raced {
+	if raced {
 		stride = 7
 	}
 	for _, walIsSlow := range []bool{false, true} {
@@ -288,6 +290,7 @@ func TestCheckpointCrashesAnywhere(t *testing.T) {
 
 // TestCheckpointDiskErrors: each operation on the received files fails once, and the transfer still succeeds.
 func TestCheckpointDiskErrors(t *testing.T) {
+	long.Sweep(t)
 	for n := 1; ; n++ {
 		c, _, away := lagBehind(t)
 		away.start()
@@ -344,6 +347,7 @@ func TestCheckpointOfNextLeader(t *testing.T) {
 
 // TestCheckpointCorruptInFlight: a bit of any chunk flips.
 func TestCheckpointCorruptInFlight(t *testing.T) {
+	long.Sweep(t)
 	for _, compressor := range []checkpoint.Compressor{nil, &dictionary{}} {
 		for n, fired := 0, true; fired; n++ {
 			c, leader, away := lagBehind(t)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 	"github.com/balsa-raft/balsa/wal"
@@ -79,9 +80,10 @@ func (c *cluster) expectNumbered(n int) {
 // machine, and any part of the unsynced writes is lost. No acknowledged command is lost, none is applied twice, and the
 // state machine is never older than the newest snapshot.
 func TestDurableCrashesAnywhere(t *testing.T) {
+	long.Sweep(t)
 	const commands = 32
 	stride := 1
-	if testing.Short() || raced {
+	if raced {
 		stride = 7
 	}
 	for n, fired := 1, true; fired; n += stride {
@@ -156,8 +158,9 @@ func isNumbered(commands []string) bool {
 // TestDurableInstallCrashes: a lagging member installs a snapshot, and crashes at each disk operation of that. It
 // reaches the same state, at the latest after a restart.
 func TestDurableInstallCrashes(t *testing.T) {
+	long.Sweep(t)
 	stride := 1
-	if testing.Short() || raced {
+	if raced {
 		stride = 20
 	}
 	restored := false

@@ -17,7 +17,10 @@ import (
 // TestReadersDuringApply: one goroutine applies transactions that write or delete many keys at once, and
 // compactions that leave no history. Meanwhile every read sees all of one transaction and nothing of the next.
 // There are so many keys that reads and commands release the lock in their middle.
-func TestReadersDuringApply(t *testing.T) { eachStoreFor(t, 60, readersDuringApply) }
+func TestReadersDuringApply(t *testing.T) {
+	long.Sweep(t)
+	eachStoreFor(t, 60, readersDuringApply)
+}
 
 func TestReadersDuringApplyOnDisk(t *testing.T) {
 	long.Test(t)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/storage/keyorder"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // scanWork counts what the readers of a scanDisk do.
@@ -194,6 +195,7 @@ func (s *scanTest) compareSnapshot() scanWork {
 
 // TestScanMatchesMemory reads random histories in one window, in many, and by seeks.
 func TestScanMatchesMemory(t *testing.T) {
+	long.Sweep(t)
 	sizes := []int{0, 1, 127, 128, 300, 300, 1000, batchedBytesMax, batchedBytesMax + 1}
 	for seed := range int64(3) {
 		s, keys := newScanTest(t, seed, 0), []int{2, 40, 600}[seed%3]
@@ -224,6 +226,7 @@ func TestScanMatchesMemory(t *testing.T) {
 
 // TestScanWork: an old store is read without seeks, in few passes, and each block of values about once.
 func TestScanWork(t *testing.T) {
+	long.Sweep(t)
 	const keys, valueBytes, blocks = 4000, 500, 4000 * 500 / (8 << 10)
 	s := newScanTest(t, 1, 128<<10)
 	defer s.store.Revisions().Close() // prevents trimming

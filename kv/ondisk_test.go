@@ -172,6 +172,7 @@ func revisionsOf(t *testing.T, s *Store) (text string) {
 // TestOnDisk: an on-disk store responds like the model, and has the same state as an in-memory store, for any batching
 // and any faults in between.
 func TestOnDisk(t *testing.T) {
+	long.Sweep(t)
 	play := func(t *testing.T, newDisk func() testDisk, from, to int64) {
 		for seed := from; seed < to; seed++ {
 			playOnDisk(t, newDisk(), seed)

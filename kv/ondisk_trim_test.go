@@ -3,11 +3,14 @@ package kv
 import (
 	"fmt"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // TestTrimOnDiskKeepsUp: on busy CPUs Trim runs only once per hundreds of writes. The store must still not grow without
 // bound.
 func TestTrimOnDiskKeepsUp(t *testing.T) {
+	long.Sweep(t)
 	s := openStore(t, pebbleDisk, snapshotOf(t, New()))
 	defer s.Close()
 	var all TxnRequest

@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // hookedDisk calls a function after each commit. The store's lock is not held then, so the function can read.
@@ -85,7 +86,10 @@ func applyLog(t *testing.T, s DurableStore, log []Command) {
 // TestPartsOnDisk: after each commit, in the middle of a batch or of a command, readers see the state after some whole
 // command. So does a member that crashes there, and it converges with the others, whether its log has the command or
 // not.
-func TestPartsOnDisk(t *testing.T) { eachDisk(t, partsOnDisk) }
+func TestPartsOnDisk(t *testing.T) {
+	long.Sweep(t)
+	eachDisk(t, partsOnDisk)
+}
 
 func partsOnDisk(t *testing.T, newDisk func() testDisk) {
 	t.Parallel()

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // TestPin: a pinned revision stays readable through compactions and restores, and is trimmed after Close.
 func TestPin(t *testing.T) {
+	long.Sweep(t)
 	testPin(t, New())
 	eachDisk(t, func(t *testing.T, newDisk func() testDisk) {
 		s := openEmpty(t, newDisk, 100_000)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // applyOne applies a command and returns its response. Then an empty batch trims, as it would after each batch.
@@ -194,6 +195,7 @@ func roundTrip(t *testing.T, c Command) Command {
 
 // TestAgainstModel compares every response of the store, and its reads and hashes in between, with the model's.
 func TestAgainstModel(t *testing.T) {
+	long.Sweep(t)
 	for seed := range int64(40) {
 		againstModel(t, seed, 300)
 		if t.Failed() {

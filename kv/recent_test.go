@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // bulkMemDisk is a memDisk that asks for large batches, and counts its calls.
@@ -104,6 +105,7 @@ func TestWritesNeedNoDisk(t *testing.T) {
 
 // TestNewKeysNeedNoDisk: new keys need no disk read, even after the index has overflowed, and after a restart.
 func TestNewKeysNeedNoDisk(t *testing.T) {
+	long.Sweep(t)
 	d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 20 << 10}
 	for _, prefix := range []string{"first", "restarted"} {
 		s, err := Open(d, 50<<10)
@@ -179,6 +181,7 @@ func TestValueInUseStays(t *testing.T) {
 }
 
 func TestWatchersDoNotFillTheValueCache(t *testing.T) {
+	long.Sweep(t)
 	const cacheBytes = 16 << 20
 	s := openBulk(t, &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << 20}, cacheBytes)
 	putKeys(s, "k", 2000, 4<<10)
@@ -267,6 +270,7 @@ func TestKeyIndex(t *testing.T) {
 // TestPointReadsBesideWrites: while the backlog is written in the background and the index evicts, reads of the latest
 // and of older revisions, of the changes and of counts get what a store in memory gives.
 func TestPointReadsBesideWrites(t *testing.T) {
+	long.Sweep(t)
 	for seed := range uint64(6) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		d := &bulkMemDisk{memDisk: newMemDisk(), bytes: 1 << (9 + seed), background: true}

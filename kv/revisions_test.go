@@ -5,6 +5,8 @@ import (
 	"math/rand"
 	"reflect"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // loadAgain makes a store from what Revisions reports about another store.
@@ -46,6 +48,7 @@ func (g *generator) change() Command {
 
 // TestLoadedHistory: a store that is made from the history of another store is equal to it, and stays equal.
 func TestLoadedHistory(t *testing.T) {
+	long.Sweep(t)
 	for seed := range int64(60) {
 		g := &generator{Rand: rand.New(rand.NewSource(seed))}
 		s := New()

@@ -16,6 +16,7 @@ import (
 
 // TestSimulated: members with the store as state machine give the same responses under any faults.
 func TestSimulated(t *testing.T) {
+	long.Sweep(t)
 	sim.Test(t, sim.Machine[Command, Response]{
 		New:       func() balsa.StateMachine[Command, Response] { return New() },
 		Command:   randomCommand,
@@ -26,6 +27,7 @@ func TestSimulated(t *testing.T) {
 
 // TestSimulatedOnDisk: the same with the store on disks that lose what was not synced, fill up and corrupt data.
 func TestSimulatedOnDisk(t *testing.T) {
+	long.Sweep(t)
 	t.Run("short", func(t *testing.T) { simulateOnDiskTwice(t, "1") })
 	t.Run("long", func(t *testing.T) {
 		long.Test(t)

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 func publish(id uint64, name string, urls ...string) Command {
@@ -188,6 +189,7 @@ func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 // possible pieces while the log continues, restores it, and applies the rest of the log to the restored store. The
 // restored state must be the state at that index, even in its memory use, and must then give the same responses.
 func TestSnapshotAgainstModel(t *testing.T) {
+	long.Sweep(t)
 	for seed := range int64(40) {
 		snapshotAgainstModel(t, seed)
 		if t.Failed() {

@@ -4,16 +4,24 @@ import (
 	"flag"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 var seeds = flag.Int("seeds", 60, "how many clusters TestHolders runs")
 
 // TestHolders: under any faults, no client loses a lease early on its own clock, and no client is wrongly notified that
 // its lease is gone. Leases that no client renews expire.
-func TestHolders(t *testing.T) { testHolders(t, false) }
+func TestHolders(t *testing.T) {
+	long.Sweep(t)
+	testHolders(t, false)
+}
 
 // TestHoldersWithBacklogs: the same holds if renewals do not wait for the applier.
-func TestHoldersWithBacklogs(t *testing.T) { testHolders(t, true) }
+func TestHoldersWithBacklogs(t *testing.T) {
+	long.Sweep(t)
+	testHolders(t, true)
+}
 
 func testHolders(t *testing.T, hasBacklogs bool) {
 	var renewed, expired, whileStalled int

@@ -17,7 +17,10 @@ import (
 
 // TestSimulated checks the same guarantees on Balsa itself, with all faults of package sim. Only clock jumps are left
 // to TestHolders: in sim they happen repeatedly, and a lease survives only one.
-func TestSimulated(t *testing.T) { simulate(t, "") }
+func TestSimulated(t *testing.T) {
+	long.Sweep(t)
+	simulate(t, "")
+}
 
 // TestSimulatedReplicas also has holders at learners, while the voters switch between two sites.
 func TestSimulatedReplicas(t *testing.T) {

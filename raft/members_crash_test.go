@@ -1,11 +1,16 @@
 package raft
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/long"
+)
 
 // TestChangeSurvivesCrashes replaces most of a cluster, and crashes each server at each step of the change. The server
 // restarts immediately, or after the others have continued without it. The change must complete under whichever server
 // then leads, and no committed entry may be lost: the checks run after every step.
 func TestChangeSurvivesCrashes(t *testing.T) {
+	long.Sweep(t)
 	for _, test := range []struct {
 		victim NodeID
 		slow   bool

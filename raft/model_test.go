@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 var (
@@ -168,6 +170,7 @@ var elected = []action{{server: 1, input: input{inputCampaign, 0}}}
 //   - A stale snapshot is installed, or a follower acknowledges more than the snapshot contains.
 //   - Saves that a snapshot has superseded count as durable.
 func TestModel(t *testing.T) {
+	long.Sweep(t)
 	for _, of := range models {
 		t.Run(of.name, func(t *testing.T) {
 			bounds := of.bounds + "," + *exploreBound

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 var (
@@ -20,6 +22,7 @@ var (
 // direction, disks are slow, and servers crash and lose their in-flight saves. Safety is checked after every step.
 // Finally the faults stop, and the cluster must make progress.
 func TestRandom(t *testing.T) {
+	long.Sweep(t)
 	if *seedFlag != 0 {
 		w, err := runSeed(*seedFlag, true)
 		t.Log("the story:\n" + w.transcript.String())

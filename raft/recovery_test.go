@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // losses are the ways in which a stopped server loses acknowledged entries. Each restarts it.
@@ -38,6 +40,7 @@ var secondFailures = map[string]func(*world, *server){
 // each step of its recovery, on slow disks, a second failure strikes. Then the server with the best log goes down, and
 // the others campaign. No committed entry may be lost, and the cluster must converge once that server is back.
 func TestRecoverySurvivesASecondFailure(t *testing.T) {
+	long.Sweep(t)
 	for loss := range losses {
 		t.Run(loss, func(t *testing.T) {
 			for failure := range secondFailures {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 var progressRequest = &pb.WatchRequest{
@@ -101,6 +103,7 @@ var watchSeeds = flag.Int("watch-seeds", 4, "how many seeds TestWatchAcrossRoute
 
 // TestWatchAcrossRoutes changes the route and the member that lags at random, under writes and watch requests.
 func TestWatchAcrossRoutes(t *testing.T) {
+	long.Sweep(t)
 	seeds := map[string]uint64{}
 	for seed := range uint64(*watchSeeds) {
 		seeds[fmt.Sprint(seed)] = seed

@@ -31,6 +31,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/callctx"
@@ -45,6 +46,7 @@ var interruptSeed = flag.Uint64("seed", 1, "selects the bytes at which TestInter
 // TestInterruptedCalls: a client may cancel any call, let it expire, or close its connection, at any stage. The member
 // keeps running, and releases the call's memory and goroutines.
 func TestInterruptedCalls(t *testing.T) {
+	long.Sweep(t)
 	t.Parallel()
 	for method := range rpcinfo.Methods {
 		c, ok := interruptCases[method]

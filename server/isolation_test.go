@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/server/internal/listener"
 	"github.com/gorilla/websocket"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -205,6 +206,7 @@ func testUnreadHTTP2ResponsesAreCharged(t *testing.T) {
 //
 // It runs on the real clock: its clients never pause, so a simulated one would never cancel their calls.
 func TestRejectionsThroughTheRelay(t *testing.T) {
+	long.Sweep(t)
 	t.Parallel()
 	s, client := startTLS(t)
 	s.Budget.Meter.Streams.SetCapacity(0)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/server"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -188,6 +189,7 @@ func (c *stored) expect(want string) {
 // TestReleasedDataDirs: the members read everything that members of each release have stored, in a snapshot and in the
 // log after it. They accept new writes, and keep them across a restart.
 func TestReleasedDataDirs(t *testing.T) {
+	long.Sweep(t)
 	if released.Recording() != "" {
 		recordDataDirs(t)
 		return

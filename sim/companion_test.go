@@ -119,7 +119,10 @@ func (c *prober) Lacks() string {
 }
 
 // TestCompanion: a companion is served by its member, and does not outlive the process.
-func TestCompanion(t *testing.T) { pass(t, probers(""), Options{}) }
+func TestCompanion(t *testing.T) {
+	long.Sweep(t)
+	pass(t, probers(""), Options{})
+}
 
 // TestCompanionPlanted: a violation that a companion reports fails the run, and so does a wait that never ends.
 func TestCompanionPlanted(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/sim/plan"
 )
 
@@ -41,6 +42,7 @@ func TestFlags(t *testing.T) {
 
 // TestWithoutOne: omitting a decision changes nothing but its own consequences.
 func TestWithoutOne(t *testing.T) {
+	long.Sweep(t)
 	run := func(seed uint64, without string) (ds []Decision, r *Report) {
 		set, err := ParseDecisions(without)
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/balsa-raft/balsa/sim"
 )
 
@@ -117,6 +118,7 @@ func ExampleTest() {
 
 // TestHarbour: the example's state machine passes without the bug.
 func TestHarbour(t *testing.T) {
+	long.Sweep(t)
 	if err := sim.Find(t, harbours(sameOrder), sim.Options{}, 4); err != nil {
 		t.Fatal(err)
 	}
@@ -133,6 +135,7 @@ func TestHarbourPlanted(t *testing.T) {
 
 // TestFlags: a failure prints the flags that reproduce it.
 func TestFlags(t *testing.T) {
+	proctest.Require(t)
 	long.Test(t)
 	if os.Getenv("HARBOUR_FAILS") != "" {
 		sim.Test(t, harbours(anyOrder), sim.Options{})

@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/node/handshake"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/internal/cluster"
 	"github.com/balsa-raft/balsa/sim/internal/whole"
@@ -87,6 +88,7 @@ func (g *guarded) isListed() bool {
 // TestHandshakesInOneCluster: however members lag, lose their disks, leave and return, the check for a second bootstrap
 // stops no directory that the cluster lists.
 func TestHandshakesInOneCluster(t *testing.T) {
+	long.Sweep(t)
 	t.Parallel()
 	meetings := 0
 	for seed := uint64(1); seed <= *handshakeSeeds; seed++ {

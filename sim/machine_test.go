@@ -151,6 +151,7 @@ func pass[C, R any](t *testing.T, m Machine[C, R], o Options) {
 
 // TestMachine: a correct state machine passes, with all checks enabled.
 func TestMachine(t *testing.T) {
+	long.Sweep(t)
 	m := ledgers(nil)
 	pass(t, m, Options{})
 	m.Model, m.SameBytes = modelLedger, true
@@ -650,6 +651,7 @@ func TestMachineRejected(t *testing.T) {
 
 // TestShrunk: a state machine's failing run is shrunk, and the printed command reproduces it.
 func TestShrunk(t *testing.T) {
+	long.Sweep(t)
 	m := ledgers(func(p *planted) {
 		p.restore = func(l *ledger, r io.Reader) error { err := l.Restore(r); l.Count = 0; return err }
 	})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // step is the command that advances a pipeline's row from one number to the next. Row 0 belongs to no pipeline.
@@ -133,7 +134,10 @@ func (w *writers) Lacks() string {
 
 // TestPipelines: whatever happens to leaders, links and callers, a pipelined command takes effect only if all before it
 // have.
-func TestPipelines(t *testing.T) { pass(t, pipelines(false), Options{}) }
+func TestPipelines(t *testing.T) {
+	long.Sweep(t)
+	pass(t, pipelines(false), Options{})
+}
 
 // TestPipelinesPlanted: without pipelines, commands of one caller overtake each other.
 func TestPipelinesPlanted(t *testing.T) { expect(t, pipelines(true), "Model does not hold") }

@@ -18,6 +18,7 @@ var keepFlag = flag.Bool("keep", false, "add each failing seed to "+regressionsF
 
 // TestRegressions runs the seeds that have failed before.
 func TestRegressions(t *testing.T) {
+	long.Sweep(t)
 	for _, o := range regressions(t) {
 		runSeed(t, o)
 	}

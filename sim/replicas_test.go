@@ -12,7 +12,10 @@ import (
 )
 
 // TestReplicas runs two sites with clients at the learners.
-func TestReplicas(t *testing.T) { runWorkload(t, "replicas", seedsOr(2)) }
+func TestReplicas(t *testing.T) {
+	long.Sweep(t)
+	runWorkload(t, "replicas", seedsOr(2))
+}
 
 // TestReplicasCoverage runs seeds until the workload has reached all of its cases.
 func TestReplicasCoverage(t *testing.T) {

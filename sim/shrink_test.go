@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/sim/internal/shrink"
 	"github.com/balsa-raft/balsa/sim/plan"
 	"github.com/balsa-raft/balsa/sim/record"
@@ -18,6 +19,7 @@ func runPlanted(o Options, a plan.Attempt) (*Report, record.Extent, error) {
 
 // TestShrink shrinks a run that fails because of one fault: a disk error counts as a failure here.
 func TestShrink(t *testing.T) {
+	long.Sweep(t)
 	o := Options{
 		Members: 3, Duration: 20 * time.Second, Faults: FaultDiskError | FaultKill | FaultLoss | FaultPause, Seed: 1,
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/sim/plan"
 	"github.com/balsa-raft/balsa/sim/record"
@@ -43,6 +44,7 @@ func TestMain(m *testing.M) {
 
 // TestSeeds runs many seeds, or one.
 func TestSeeds(t *testing.T) {
+	long.Sweep(t)
 	if *seedFlag != 0 {
 		var story io.Writer
 		if testing.Verbose() {
@@ -225,6 +227,7 @@ func compareRuns(t *testing.T, o Options, first, again *Report) {
 
 // TestDeterminism runs seeds twice: the same seed must give the same run, or failures could not be reproduced.
 func TestDeterminism(t *testing.T) {
+	long.Sweep(t)
 	for seed := uint64(1); seed <= 2; seed++ {
 		first := runSeed(t, Options{Seed: seed})
 		again := runSeed(t, Options{Seed: seed, Story: io.Discard})

@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // TestTerms: the trace has the terms of the entries that are in a member's log.
 func TestTerms(t *testing.T) {
+	long.Sweep(t)
 	changes := 0
 	var lines bytes.Buffer
 	run := func(o Options) {

@@ -12,16 +12,21 @@ import (
 
 // TestQuiescence runs clusters whose group quiesces whenever it is idle.
 func TestQuiescence(t *testing.T) {
+	long.Sweep(t)
 	runWorkload(t, "sleep", seedsOr(6), record.Sleeps, record.WakesForLeader, record.SleepsWithout)
 }
 
 // TestRemovals runs clusters whose hosts remove the group, and join it again.
 func TestRemovals(t *testing.T) {
+	long.Sweep(t)
 	runWorkload(t, "removals", seedsOr(6), record.LacksFormerLog, record.VotesWithoutLog)
 }
 
 // TestGroups runs hosts with many groups.
-func TestGroups(t *testing.T) { runWorkload(t, "groups", seedsOr(6)) }
+func TestGroups(t *testing.T) {
+	long.Sweep(t)
+	runWorkload(t, "groups", seedsOr(6))
+}
 
 // TestGroupsCoverage: runs with many groups reach all their intended situations, and are deterministic.
 func TestGroupsCoverage(t *testing.T) {
@@ -34,12 +39,21 @@ func TestGroupsCoverage(t *testing.T) {
 	)
 }
 
-func TestMemberLabels(t *testing.T) { runWorkload(t, "reads", seedsOr(6)) }
+func TestMemberLabels(t *testing.T) {
+	long.Sweep(t)
+	runWorkload(t, "reads", seedsOr(6))
+}
 
-func TestFencedWrites(t *testing.T) { runWorkload(t, "writes", seedsOr(6)) }
+func TestFencedWrites(t *testing.T) {
+	long.Sweep(t)
+	runWorkload(t, "writes", seedsOr(6))
+}
 
 // TestArchive runs clusters that back up continuously to an object store with faults.
-func TestArchive(t *testing.T) { runWorkload(t, "archive", seedsOr(6)) }
+func TestArchive(t *testing.T) {
+	long.Sweep(t)
+	runWorkload(t, "archive", seedsOr(6))
+}
 
 func TestArchiveCoverage(t *testing.T) {
 	long.Test(t)

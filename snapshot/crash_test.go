@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -278,6 +279,7 @@ func faultAtEvery(t *testing.T, fault error, final bool, seed uint64) {
 
 // D6 and N5 are the catalogue's names for crash bugs caused by a missing file or directory sync.
 func TestD6_N5_CrashAtEveryOperation(t *testing.T) {
+	long.Sweep(t)
 	for seed := range uint64(2) {
 		faultAtEvery(t, memfs.ErrCrashed, true, seed)
 	}
@@ -285,6 +287,7 @@ func TestD6_N5_CrashAtEveryOperation(t *testing.T) {
 
 // D3: a sync that follows a failed one succeeds, but does not make the earlier data durable.
 func TestD3_ErrorAtEveryOperation(t *testing.T) {
+	long.Sweep(t)
 	for seed := range uint64(2) {
 		faultAtEvery(t, syscall.EIO, false, 10+seed)
 	}
@@ -293,6 +296,7 @@ func TestD3_ErrorAtEveryOperation(t *testing.T) {
 // D3, with a process that dies before it can clean up: the next process must not assume that data in the page cache is
 // on disk.
 func TestD3_DiskFailsForGood(t *testing.T) {
+	long.Sweep(t)
 	for seed := range uint64(2) {
 		faultAtEvery(t, syscall.EIO, true, 20+seed)
 	}
@@ -300,8 +304,9 @@ func TestD3_DiskFailsForGood(t *testing.T) {
 
 // Several consecutive crashes, each on the disk that the previous one left.
 func TestCrashAfterCrash(t *testing.T) {
+	long.Sweep(t)
 	seeds := 30
-	if testing.Short() || raceEnabled {
+	if raceEnabled {
 		seeds = 5
 	}
 	fs := make(files)

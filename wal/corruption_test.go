@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -176,6 +177,7 @@ type blockID struct{ segment, block int }
 // truncated if nothing on disk confirms that the bytes were durable, which holds for the last frame until the next
 // frame, Vouch, Close or Open. And corruption of unused bytes is harmless.
 func TestD2_AnyByte(t *testing.T) {
+	long.Sweep(t)
 	const harmless, cut = "harmless", "cut"
 	for _, v := range []struct {
 		name       string
@@ -492,6 +494,7 @@ func TestReadBackFindsRot(t *testing.T) {
 
 // Random corruption of a random log never causes a panic, and never recovers a state that did not exist.
 func TestD2_RandomCorruption(t *testing.T) {
+	long.Sweep(t)
 	seeds := 40
 	if raceEnabled {
 		seeds = 5

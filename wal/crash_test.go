@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -229,12 +230,14 @@ func faultAtEvery(t *testing.T, fault error, final bool, unexpected func(error) 
 }
 
 func TestCrashAtEveryOperation(t *testing.T) {
+	long.Sweep(t)
 	faultAtEvery(t, memfs.ErrCrashed, true, func(err error) bool {
 		return err != nil && !errors.Is(err, memfs.ErrCrashed) && !errors.Is(err, ErrFailed)
 	})
 }
 
 func TestD3_ErrorAtEveryOperation(t *testing.T) {
+	long.Sweep(t)
 	faultAtEvery(t, syscall.EIO, false, func(err error) bool {
 		return err != nil && !errors.Is(err, syscall.EIO)
 	})
@@ -242,8 +245,9 @@ func TestD3_ErrorAtEveryOperation(t *testing.T) {
 
 // Several consecutive crashes, each on the disk that the previous one left.
 func TestCrashAfterCrash(t *testing.T) {
+	long.Sweep(t)
 	lives, seeds := 12, 60
-	if testing.Short() || raceEnabled {
+	if raceEnabled {
 		seeds = 10
 	}
 	for seed := range uint64(seeds) {

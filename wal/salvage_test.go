@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -86,7 +87,10 @@ func anySegment(r *rand.Rand, fsys *memfs.FS) string {
 	return path.Join("data/wal", names[r.IntN(len(names))])
 }
 
-func TestSalvageKnowsWhatWasPromised(t *testing.T) { forEachLayout(t, testSalvageKnowsWhatWasPromised) }
+func TestSalvageKnowsWhatWasPromised(t *testing.T) {
+	long.Sweep(t)
+	forEachLayout(t, testSalvageKnowsWhatWasPromised)
+}
 
 func forEachLayout(t *testing.T, test func(*testing.T, Options)) {
 	t.Run("one disk", func(t *testing.T) { test(t, withSummary) })

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -45,6 +46,7 @@ func startAfter(t *testing.T, words string) *workload {
 // sectors and names survive. If a segment was prepared, Open reuses its file, perhaps under another number: under the
 // old one it would be rejected.
 func TestCrashAtEveryOperationOfAStart(t *testing.T) {
+	long.Sweep(t)
 	seeds := 20
 	if raceEnabled {
 		seeds = 2

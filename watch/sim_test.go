@@ -16,7 +16,10 @@ import (
 
 // TestSimulated: clients watch at any member, and resume at another one when their connection closes. Under any faults,
 // they receive every change of their keys once and in order.
-func TestSimulated(t *testing.T) { simulate(t, "") }
+func TestSimulated(t *testing.T) {
+	long.Sweep(t)
+	simulate(t, "")
+}
 
 // TestSimulatedReplicas also watches at learners, while the voters switch between two sites.
 func TestSimulatedReplicas(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -238,6 +239,7 @@ func TestResponsesAreCutBetweenRevisions(t *testing.T) {
 // TestRandomWatches runs clients of all kinds against a store that is written, compacted and restored. It compares what
 // each watcher receives with the history.
 func TestRandomWatches(t *testing.T) {
+	long.Sweep(t)
 	for seed := range int64(300) {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { newWorld(t, seed).run(400) }) {
 			return

@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/balsatest"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/sim"
 )
 
@@ -20,6 +21,7 @@ func TestContract(t *testing.T) {
 
 // TestSimulated: simulated clusters count correctly under injected faults.
 func TestSimulated(t *testing.T) {
+	long.Sweep(t)
 	sim.Test(t, sim.Machine[int64, int64]{
 		New: newMachine, Command: randomNumber, SameBytes: true,
 		Model: func() func(balsa.Entry[int64, int64]) int64 {

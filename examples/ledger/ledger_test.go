@@ -19,6 +19,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/balsatest"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/sim"
 )
@@ -145,6 +146,7 @@ func model() func(balsa.Entry[transfer, string]) string {
 }
 
 func TestMachine(t *testing.T) {
+	long.Sweep(t)
 	create := func() balsa.StateMachine[transfer, string] {
 		m, err := disks(t)().Open()
 		if err != nil {
@@ -158,6 +160,7 @@ func TestMachine(t *testing.T) {
 }
 
 func TestCluster(t *testing.T) {
+	long.Sweep(t)
 	sim.Test(t, sim.Machine[transfer, string]{
 		Disk: disks(t), Command: randomTransfer, Model: model, State: balancesOf(t),
 	}, sim.Options{Duration: time.Second, Members: 3})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/balsatest"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/sim"
 )
 
@@ -50,6 +51,7 @@ func randomOrder(r *rand.Rand) order {
 }
 
 func TestMachines(t *testing.T) {
+	long.Sweep(t)
 	t.Run("store", func(t *testing.T) {
 		create := func() balsa.StateMachine[command, outcome] { return newStore() }
 		balsatest.StateMachine(t, create, randomCommand, balsatest.Options[command, outcome]{State: contents})

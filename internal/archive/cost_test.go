@@ -66,6 +66,7 @@ func hourlyBill(t *testing.T, isBusy, isOld bool) (b bill) {
 
 // TestCost is the source of the figures in docs/operate/backup.md.
 func TestCost(t *testing.T) {
+	long.Sweep(t)
 	for name, isBusy := range map[string]bool{"idle": false, "busy": true} {
 		t.Run(name, func(t *testing.T) {
 			if isBusy {
@@ -80,6 +81,7 @@ func TestCost(t *testing.T) {
 }
 
 func TestCostOfFailingPrunes(t *testing.T) {
+	long.Sweep(t)
 	withCluster(t, func(t *testing.T, c *cluster) {
 		c.age(false)
 		c.failRequests(fs.ErrPermission, "DELETE", "")

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -83,6 +84,7 @@ func TestUnneededObjects(t *testing.T) {
 
 // TestAnyObjectFails: whichever it is, backups continue, and the newest point can be restored again within minutes.
 func TestAnyObjectFails(t *testing.T) {
+	long.Sweep(t)
 	for prefix, count := range map[string]int{fullDir: 3, partsDir: 3, logsDir: 9, recordDir: 4} {
 		for i := range count {
 			withEachFault(t, fmt.Sprint(prefix, i), func(t *testing.T, c *cluster, err error, event func(*cluster)) {
@@ -116,6 +118,7 @@ func TestOnlyManifestFails(t *testing.T) {
 // TestRestoreAroundAFailingObject restores each entry without each object. It must never restore another entry, and may
 // fail only if no full backup and no log after it are left.
 func TestRestoreAroundAFailingObject(t *testing.T) {
+	long.Sweep(t)
 	withCluster(t, func(t *testing.T, c *cluster) {
 		c.fill()
 		c.kill()
@@ -191,6 +194,7 @@ func TestBriefDenialKeepsTheHistory(t *testing.T) {
 
 // TestSideRequestFails: the log is archived in spite of a request that always fails, if it does not need its result.
 func TestSideRequestFails(t *testing.T) {
+	long.Sweep(t)
 	for _, method := range []string{"PUT", "GET", "LIST", "DELETE"} {
 		withEachFault(t, method, func(t *testing.T, c *cluster, err error, event func(*cluster)) {
 			c.fill()
@@ -274,6 +278,7 @@ func TestTrialInEachDirectory(t *testing.T) {
 
 // TestOutageIsolatesNothing: the history continues after an outage of any length, even if only downloads fail.
 func TestOutageIsolatesNothing(t *testing.T) {
+	long.Sweep(t)
 	for _, length := range []time.Duration{5, 30, 65, 200} {
 		withEachFault(t, fmt.Sprint(int(length)), func(t *testing.T, c *cluster, err error, event func(*cluster)) {
 			c.fill()
@@ -292,6 +297,7 @@ func TestOutageIsolatesNothing(t *testing.T) {
 
 // TestDamageIsFound has the times of docs/guarantees.md.
 func TestDamageIsFound(t *testing.T) {
+	long.Sweep(t)
 	for _, test := range []struct {
 		seconds, position int
 		dir               string

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -49,6 +50,7 @@ func (l modelLog) at(i int) position {
 
 // TestDescent compares decideDescent with the truth, for all short logs, their reverts, and what is left of them.
 func TestDescent(t *testing.T) {
+	long.Sweep(t)
 	const archivedTo = 5
 	sameEntry := func(a, b raft.Entry) bool { return positionOf(a) == positionOf(b) }
 	forAll(func(c *choices) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -222,6 +223,7 @@ func checkPromotion(winner, loser *site) {
 
 // TestSuccessionWithEachFault fails or delays a request of the newcomer. That changes no outcome, and shortens no wait.
 func TestSuccessionWithEachFault(t *testing.T) {
+	long.Sweep(t)
 	for _, c := range []successionCase{
 		{"copy", "a:1", "killed"}, {"copy", "a:1", "running"}, {"restore", "b:1", "killed"},
 		{"older copy", "a:1", "stopped"},

@@ -186,7 +186,9 @@ func raceSuites(r *repository) []suite {
 		{name: "race-store", data: "docs/operate/troubleshooting.md",
 			steps: []step{race("(kv|watch|lease|auth|backup|internal/(lifecycle|server))/", "")}},
 		{name: "race-server", steps: []step{race("(server|etcdtest|embed|examples/embedded)/", "")}},
-		{name: "race-commands", data: manualPages + "|deploy/", steps: []step{race("cmd/", "-parallel 2")}},
+		{name: "race-commands", data: manualPages + "|deploy/", steps: []step{race("cmd/", "-parallel 2"),
+			r.goTest("LONG_TESTS=1", "./cmd/balsa/e2e",
+				"-race -parallel 2 -run '^Test(StartOnCorruptFiles|Doctor(Members|Split|UntrustedPeer))$'")}},
 		{name: "race-host", steps: []step{race(anyFile, "")}},
 		{name: "race-long", steps: []step{
 			raceLong("test/api/(chaos|rolling|tls_change)_test|examples/shards/hosts_test|server/bootstrap/"),

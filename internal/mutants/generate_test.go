@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // newRepository returns a Git repository with testdata/generated as its only commit.
@@ -39,6 +41,7 @@ func checkOutput(t *testing.T, root string, o options, fails bool, want string) 
 }
 
 func TestGeneratedOperators(t *testing.T) {
+	proctest.Require(t)
 	checkOutput(t, newRepository(t), options{list: true, only: "q/operators.go"}, false, `
 q/operators.go:19:19:stale c.n => its value before c.mu.Lock()
 q/operators.go:19:5:false next() > 0 && c.n != 9
@@ -63,6 +66,7 @@ q/operators.go:46:3:skip time.Sleep(1)
 }
 
 func TestGeneratedVerdicts(t *testing.T) {
+	proctest.Require(t)
 	root := newRepository(t)
 	const first = `
 skipped: q TestBroken fails without a mutant
@@ -98,6 +102,7 @@ q: 4 mutants: 3 killed, 0 hung, 0 survived, 1 unreached
 
 // TestRerunAfterEdit: a survivor that an edit has moved must not pass for detected.
 func TestRerunAfterEdit(t *testing.T) {
+	proctest.Require(t)
 	root, saved := newRepository(t), filepath.Join(t.TempDir(), "output")
 	writeFile(t, saved, "survived q/verdicts.go:7:2:skip <-done\n")
 	writeFile(t, filepath.Join(root, "q/verdicts.go"), "package q\nfunc wait(done chan int) { <-done }\n")
@@ -107,6 +112,7 @@ q/verdicts.go:2:28:skip <-done
 }
 
 func TestSince(t *testing.T) {
+	proctest.Require(t)
 	root := newRepository(t)
 	if err := os.Remove(filepath.Join(root, "q/verdicts.go")); err != nil {
 		t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // TestDirectives checks that every directive in the module fits its statement.
@@ -80,6 +82,7 @@ func TestInvalidDirectives(t *testing.T) {
 
 // TestVerdicts runs the mutants of a small module. The tests there fail only on the exact result of each operator.
 func TestVerdicts(t *testing.T) {
+	proctest.Require(t)
 	const root = "testdata/module"
 	all, err := findMutants(root)
 	if err != nil {

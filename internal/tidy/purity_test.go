@@ -17,6 +17,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // pure is the packages whose behaviour must depend on their inputs alone, so that a seed replays a run. So must every
@@ -241,6 +243,7 @@ func rangesOverMap(t types.Type) bool {
 // packages. It takes a tenth of a second; type-checking the standard library from source takes several.
 func exports(t *testing.T, fset *token.FileSet) types.Importer {
 	t.Helper()
+	proctest.Require(t)
 	files, err := exportFiles()
 	if err != nil {
 		t.Fatal(err)

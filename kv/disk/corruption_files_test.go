@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -44,6 +45,7 @@ func (p *modelTest) readAll(fs *memfs.FS) error {
 
 // TestCorruption: corruption in a file either is detected, with an error that names the file, or loses no data.
 func TestCorruption(t *testing.T) {
+	long.Sweep(t)
 	p := newModelTest(t, 1)
 	for i := range 100 {
 		if p.batch(); i%10 == 0 {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -98,6 +99,7 @@ func eventsIn(t *testing.T, s *kv.Store, key, end string, from, to int64, limit 
 // TestResumeCost: ten times the history does not make a resumed watch slower. Each shape writes n changes before the
 // watch's start revision, after it, or both.
 func TestResumeCost(t *testing.T) {
+	long.Sweep(t)
 	type write func(s *watchedStore, n int)
 	nothing := func(*watchedStore, int) {}
 	busy := func(s *watchedStore, n int) { s.put("busy/", n, 500) }
@@ -173,6 +175,7 @@ func TestReplayWindowCost(t *testing.T) {
 // TestEventsIn compares the events of random ranges, on disk and in memory, with a filtered scan of all events. Long
 // keys make a key scan reach its limit.
 func TestEventsIn(t *testing.T) {
+	long.Sweep(t)
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		key := func() string {

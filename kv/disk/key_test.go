@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -68,6 +69,7 @@ func same(a, b *kv.Stored) bool {
 
 // TestKeyOrder: versions are sorted by key, and then newest first.
 func TestKeyOrder(t *testing.T) {
+	long.Sweep(t)
 	type made struct {
 		key []byte
 		kv.Stored

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -427,6 +428,7 @@ func (p *modelTest) succeed() {
 }
 
 func TestModel(t *testing.T) {
+	long.Sweep(t)
 	for seed := range uint64(40) {
 		p := newModelTest(t, seed)
 		for range 100 {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -214,6 +215,7 @@ func corrupted(t testing.TB, keys int, compacted int64, fault string) (s *store,
 }
 
 func TestRebuild(t *testing.T) {
+	long.Sweep(t)
 	const keys = 2 * pageVersionsMax
 	for _, c := range []struct {
 		own, other string

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -73,6 +74,7 @@ func (s *watchedStore) rangeCalls() []func() {
 
 // TestReadCost: ten times the history does not make a get, list, count, comparison or delete slower.
 func TestReadCost(t *testing.T) {
+	long.Sweep(t)
 	for name, write := range map[string]func(s *watchedStore, n int){
 		"old versions":     func(s *watchedStore, n int) { s.put("q/", n, 3) },
 		"queue":            func(s *watchedStore, n int) { s.put("q/a", n, n); s.delete("q/a", "q/b") },
@@ -154,6 +156,7 @@ func TestReadsRemoveTombstones(t *testing.T) {
 
 // TestScansDuringChurn compares scans, counts and events with a model, while blocks are listed, split and merged.
 func TestScansDuringChurn(t *testing.T) {
+	long.Sweep(t)
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		key := func() string { return fmt.Sprintf("%02d", random.IntN(60)) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -92,6 +93,7 @@ func TestChangesSeekInKeyOrder(t *testing.T) {
 }
 
 func TestScanDoesNotFillTheCache(t *testing.T) {
+	long.Sweep(t)
 	for valueBytes, cachedMax := range map[int]int64{
 		uncachedBytesMin - 1: cacheBytesMin + 3<<20, // the cache is limited, with space for three memtables
 		8 << 10:              1 << 20,               // and large values bypass it

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // wasmPlays is the simulated time up to which runs are compared.
@@ -142,6 +143,7 @@ type call []any
 // run makes calls in node, and returns their results. An error in one fails the test.
 func (w wasm) run(t testing.TB, calls []call) (results []json.RawMessage) {
 	t.Helper()
+	proctest.Require(t)
 	if _, err := exec.LookPath("node"); err != nil && os.Getenv("PLAYGROUND_REQUIRED") == "" {
 		t.Skip("node is not installed: cannot run the playground's binary")
 	}

@@ -212,6 +212,7 @@ func TestNamesakeOfARemovedMember(t *testing.T) {
 
 // TestSilenceIsNotEnough: in each case the original is away for longer than the limit, and must stay a member.
 func TestSilenceIsNotEnough(t *testing.T) {
+	long.Sweep(t)
 	const limit = 2 * time.Minute
 	cutOff := func(p *platform, down bool, hosts ...string) {
 		for _, host := range hosts {
@@ -420,6 +421,7 @@ func TestNamesakeOfAServingMember(t *testing.T) {
 
 // TestOriginalRacesNamesake: whenever the original returns, it is either replaced, or a member beside its namesake.
 func TestOriginalRacesNamesake(t *testing.T) {
+	long.Sweep(t)
 	for reboot := 3 * time.Second; reboot <= 12*time.Second; reboot += 1500 * time.Millisecond {
 		onPlatform(t, func(p *platform) {
 			id := p.members["a"].Status().ID

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/sim"
 )
 
@@ -15,6 +16,7 @@ var seedsFlag = flag.Int("seeds", 6, "number of calm clusters to run random acti
 
 // TestGuided: observing a run between its steps does not change it.
 func TestGuided(t *testing.T) {
+	long.Sweep(t)
 	o := sim.Options{Seed: 1}
 	want, err := sim.Run(o)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/recording"
 	"github.com/balsa-raft/balsa/sim"
 )
@@ -18,6 +19,7 @@ var recordedSeeds = flag.Uint64("recordings", 3, "how many seeds TestRecordings 
 // TestRecordings records members under all faults, starting at random moments. The replay makes the same decisions, and
 // matches the member's whole state at the start of each part.
 func TestRecordings(t *testing.T) {
+	long.Sweep(t)
 	inputs := map[string]int{}
 	for seed := range *recordedSeeds {
 		g, err := Begin(sim.Options{Seed: seed + 1, Workload: []string{"", "", "sleep"}[seed%3]})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
@@ -196,6 +197,7 @@ func recordLibraryFixtures(t *testing.T) {
 
 // TestReleasedLibraryFixtures opens the directories with the marker files that no server writes.
 func TestReleasedLibraryFixtures(t *testing.T) {
+	long.Sweep(t)
 	recordOrCheck(t, "0.3.0", func() { recordLibraryFixtures(t) }, func(t *testing.T, r released.Release) {
 		unpack := func(name string) balsa.Config {
 			return soleMember(filepath.Join(r.Fixture(t, name).Unpack(t), released.Subject))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 )
 
@@ -168,6 +169,7 @@ func expectBank(t *testing.T, b bankNode, want bankContent) {
 // TestReleasedEmbedder: the data that an application stored with each release is still readable: the state, the members
 // and the sessions.
 func TestReleasedEmbedder(t *testing.T) {
+	long.Sweep(t)
 	if released.Recording() != "" {
 		recordBank(t)
 		return

@@ -171,6 +171,7 @@ func TestWaitingTwoClusters(t *testing.T) {
 
 // TestWaitingCrash: the disk fails at each operation of the join, and the server restarts with the same Config.
 func TestWaitingCrash(t *testing.T) {
+	long.Sweep(t)
 	for n, fired := 2, true; fired && !t.Failed(); n++ {
 		withSolo(t, func(t *testing.T, g *soloCluster) {
 			first, second := g.start(1), g.startWith(2, unbound)

@@ -6,13 +6,12 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // TestArchive: only the data directory of a member that its own cluster has removed is moved away.
 func TestArchive(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	proctest.Require(t)
 	t.Parallel()
 	n, other := newTestCluster(t), newTestCluster(t)
 	first, foreign := n.bootstrap(), other.bootstrap()

@@ -256,6 +256,7 @@ func TestDoctorCertificate(t *testing.T) {
 
 // TestDoctorUntrustedPeer: the network is not blamed for a peer certificate of another CA.
 func TestDoctorUntrustedPeer(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	s, other := secure(t), testcerts.NewPKI(t, "m2")
 	c := startCluster(t)

@@ -130,7 +130,10 @@ func (p *doctorClient) awaitHealthy() {
 func (c *testCluster) doctor(t *testing.T) *doctorClient { return newDoctor(t, c.processes...) }
 
 // TestDoctorMembers: the command, the status and the console's call agree while members stop and return.
-func TestDoctorMembers(t *testing.T) { plainAndSecure(t, testDoctorMembers) }
+func TestDoctorMembers(t *testing.T) {
+	long.Test(t)
+	plainAndSecure(t, testDoctorMembers)
+}
 
 func testDoctorMembers(t *testing.T) {
 	c := startCluster(t, "--cluster-name", "production")
@@ -198,7 +201,10 @@ func TestDoctorUnderLoad(t *testing.T) {
 }
 
 // TestDoctorSplit: servers were restored without --name and --initial-cluster.
-func TestDoctorSplit(t *testing.T) { plainAndSecure(t, testDoctorSplit) }
+func TestDoctorSplit(t *testing.T) {
+	long.Test(t)
+	plainAndSecure(t, testDoctorSplit)
+}
 
 func testDoctorSplit(t *testing.T) {
 	n := newTestCluster(t)

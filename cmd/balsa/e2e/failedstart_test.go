@@ -242,6 +242,7 @@ func (s *stopped) sweep(t *testing.T, offsets int) {
 }
 
 func TestStartOnCorruptFiles(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	newStopped(t, true).sweep(t, 1)
 }

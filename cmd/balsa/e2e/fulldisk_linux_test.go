@@ -32,9 +32,7 @@ const inNamespace = "BALSA_TEST_IN_NAMESPACE"
 // process.
 func ownMounts(t *testing.T) bool {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	proctest.Require(t)
 	if os.Getenv(inNamespace) != "" {
 		return true
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // keys returns the keys with a prefix, in order of creation.
@@ -22,6 +23,7 @@ func (d *devProcess) keys(prefix string) []string {
 }
 
 func TestLocks(t *testing.T) {
+	proctest.Require(t)
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
 

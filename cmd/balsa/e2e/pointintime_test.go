@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // backupCommand runs "balsa backup", and expects an exit code and a text in its output.
@@ -44,9 +45,7 @@ func awaitListed(t *testing.T, url string, revision int64) {
 }
 
 func TestBackupCommands(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	proctest.Require(t)
 	t.Parallel()
 	url, c := filepath.Join(t.TempDir(), "archive"), newTestCluster(t)
 	p := c.make("--backup-url", url)
@@ -121,9 +120,7 @@ func TestBackupCommands(t *testing.T) {
 }
 
 func TestBackupCommandsEncrypted(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	proctest.Require(t)
 	t.Parallel()
 	const ( // a test key: 32 bytes of 0x42
 		identity  = "AGE-SECRET-KEY-1GFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPYYSJZGFPQ4EGAEX"

@@ -161,6 +161,7 @@ func shellEnv(t *testing.T, more ...string) []string {
 // runPrinted runs a command in a shell until it succeeds.
 func runPrinted(t *testing.T, line string) {
 	t.Helper()
+	proctest.Require(t)
 	var out []byte
 	defer func() { t.Logf("%s\n%s", line, out) }()
 	await(t, line, func() bool {

@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -170,9 +171,7 @@ func (n *testCluster) useForeignDataDir(p *process) {
 // TestProcessAlone: the settings of a cluster's first member name no other member. If it loses its data directory, it
 // does not bootstrap a second cluster.
 func TestProcessAlone(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	proctest.Require(t)
 	t.Parallel()
 	n := newTestCluster(t)
 	first := n.bootstrap()

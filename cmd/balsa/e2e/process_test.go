@@ -188,9 +188,7 @@ func TestProcessesRespondInTime(t *testing.T) {
 }
 
 func killProcesses(t *testing.T, limit time.Duration) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	proctest.Require(t)
 	c := startCluster(t)
 	l := startLoad(c, 16)
 	defer l.wait.Wait()
@@ -270,9 +268,7 @@ func (c *testCluster) verify(t *testing.T, acked map[string]string) {
 // TestProcessStops: SIGTERM and SIGINT stop a server cleanly. A second server on the same data directory or
 // port is rejected.
 func TestProcessStops(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	proctest.Require(t)
 	t.Parallel()
 	stopProcess(t, time.Hour)
 }

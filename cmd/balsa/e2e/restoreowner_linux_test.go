@@ -6,10 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // TestRestoreWithoutChown: in a container, root may lack the capability, and the volume may belong to another user.
 func TestRestoreWithoutChown(t *testing.T) {
+	proctest.Require(t)
 	t.Parallel()
 	withoutChown := []string{"--bounding-set=-chown", "--inh-caps=-chown"}
 	if os.Geteuid() != 0 || exec.Command("setpriv", append(withoutChown, "true")...).Run() != nil {

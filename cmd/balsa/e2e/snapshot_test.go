@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 )
@@ -20,9 +21,7 @@ import (
 // TestSnapshot backs up a cluster of three under load, and restores clusters of one and of three. One of these three
 // starts with an empty data directory: it is rejected, and then joins.
 func TestSnapshot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	proctest.Require(t)
 	c := startCluster(t)
 	l := startLoad(c, 8)
 	l.awaitMore(t, 500)

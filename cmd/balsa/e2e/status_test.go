@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // TestStatusOfOneAlone: a member that was started without its peers cannot list them, but reports its own status.
@@ -30,9 +31,7 @@ func TestStatusOfOneAlone(t *testing.T) {
 
 // TestStatusSaysWhatIsWrong: a cluster loses its members one by one, and status says so each time.
 func TestStatusSaysWhatIsWrong(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	proctest.Require(t)
 	t.Parallel()
 	c := startCluster(t)
 	var endpoints []string

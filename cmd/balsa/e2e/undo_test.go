@@ -13,13 +13,12 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/etcdtest"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // TestUndo: a user with access to one prefix restores it, on servers with low limits, while the leader is killed.
 func TestUndo(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	proctest.Require(t)
 	c := startCluster(t, "--max-txn-ops=10", "--max-request-bytes=8192", "--bcrypt-cost=4")
 	index := c.leader(t)
 	leader, endpoints := c.processes[index], c.processes[index].Client
@@ -72,9 +71,7 @@ func TestUndo(t *testing.T) {
 }
 
 func TestUndoFromArchive(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
+	proctest.Require(t)
 	dir := t.TempDir()
 	endpoint := startCluster(t, "--backup-url=file://"+dir).processes[0].Client
 	run := func(line string) outcome {

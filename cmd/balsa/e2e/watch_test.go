@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // startSession runs a command at a terminal against a cluster, until the test ends.
@@ -21,6 +22,7 @@ func startSession(t *testing.T, d *devProcess, args ...string) *session {
 
 // TestWatchTyped: each typed line starts a watch, and an error in one does not stop the others.
 func TestWatchTyped(t *testing.T) {
+	proctest.Require(t)
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
 	put := func(key, value string) {

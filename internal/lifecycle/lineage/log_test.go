@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -108,6 +109,7 @@ func relationOf(a, b Log) Result { return Compare(Record{Log: a}, Record{Log: b}
 
 // TestConclusiveIsTrue: however little is known of two logs, a conclusive result is right, and both sides agree.
 func TestConclusiveIsTrue(t *testing.T) {
+	long.Sweep(t)
 	mirror := map[Relation]Relation{Same: Same, Behind: Ahead, Ahead: Behind, Forked: Forked, Unknown: Unknown}
 	logs := allLogs(5)
 	for i, a := range logs {
@@ -153,6 +155,7 @@ func TestPresumedPrefix(t *testing.T) {
 
 // TestEnoughEvidence: what members and archives usually know decides every case.
 func TestEnoughEvidence(t *testing.T) {
+	long.Sweep(t)
 	logs := allLogs(6)
 	for _, a := range logs {
 		member, readable := a.member(0), a.readable()

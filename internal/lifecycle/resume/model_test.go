@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -26,6 +27,7 @@ type model struct {
 
 // TestJudgeAgainstModel draws each field of each report on its own, so that no two inputs are always equal.
 func TestJudgeAgainstModel(t *testing.T) {
+	long.Sweep(t)
 	r, seen := rand.New(rand.NewPCG(1, 2)), map[Verdict]int{}
 	for range 6000 {
 		m := randomModel(r)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // table returns the rows of a section of the manual's page, without the header.
@@ -68,6 +69,7 @@ func (d Decision) cells() string {
 
 // TestDecisionTable compares Decide with the manual, for every input.
 func TestDecisionTable(t *testing.T) {
+	long.Sweep(t)
 	rows, states := table(t, "Decision table"), firstColumn(table(t, "Directories"))
 	split := slices.Index(states, "replaceable")
 	for kind := range stops {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
 // situation is the true state of a member, from which surveyIn derives what the doctor sees.
@@ -77,6 +78,7 @@ func surveyIn(all ...situation) (survey Survey) {
 
 // TestAdviceKeepsTheQuorum: in every combination, a member is given up only if it is faulty and the others are sound.
 func TestAdviceKeepsTheQuorum(t *testing.T) {
+	long.Sweep(t)
 	n := len(situations)
 	for i := range n * n * n {
 		all := []situation{situations[i%n], situations[i/n%n], situations[i/n/n]}

@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/internal/testkit/crashes"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -101,6 +102,7 @@ func eachKill(do func(dying vfs.FS)) {
 }
 
 func TestMoveIsKilled(t *testing.T) {
+	long.Sweep(t)
 	for _, wal := range []string{"inside", "linked", "flag", "flag for the flat WAL"} {
 		t.Run(wal, func(t *testing.T) {
 			eachKill(func(dying vfs.FS) {
@@ -150,6 +152,7 @@ func (f withoutEmptyDirs) List(dir string) ([]string, error) {
 }
 
 func TestMoveAfterPowerFailure(t *testing.T) {
+	long.Sweep(t)
 	disk := memfs.New()
 	putMember(t, disk, "data", 1, append(dataFiles, datadir.MoveName)...)
 	check(t, datadir.BlockEtcd(disk, "data/member")) // memfs cannot rename its directory atomically
@@ -178,6 +181,7 @@ func swap(t *testing.T, d Dirs, names ...string) {
 }
 
 func TestSetAsideIsKilled(t *testing.T) {
+	long.Sweep(t)
 	eachKill(func(dying vfs.FS) {
 		d := Dirs{FS: dying, Data: t.TempDir()}
 		swap(t, d)

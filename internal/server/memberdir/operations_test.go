@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -125,6 +126,7 @@ func TestLinkFlat(t *testing.T) {
 var flatMember = []string{"data is 1", "data/wal/wal-1", "data/snapshots/snap-1", "data/store/store-1/1.sst"}
 
 func TestMoveScenarios(t *testing.T) {
+	long.Sweep(t)
 	moved := []string{
 		"data/member/identity", "no data/identity", "no data/move-to-member", "data/member/snap/db",
 		"data/member/placeholder-stamp", "no data/placeholder-stamp",
@@ -216,6 +218,7 @@ func TestSetAsideFlat(t *testing.T) {
 }
 
 func TestSetAsideAll(t *testing.T) {
+	long.Sweep(t)
 	setAside := func(d Dirs) error {
 		name, err := d.SetAsideAll()
 		if err == nil && name != "" && !datadir.IsPresent(files, d.flat(name)) {

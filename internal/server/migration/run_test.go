@@ -16,6 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/server"
@@ -23,6 +25,7 @@ import (
 
 // killedEtcd returns the configuration for the directory of a sole member whose last writes are only in its WAL.
 func killedEtcd(t *testing.T, version string) Config {
+	proctest.Require(t)
 	dir := t.TempDir()
 	sample := "../../../backup/testdata/" + version + "-folder.tar.gz"
 	out, err := exec.Command("tar", "xzf", sample, "-C", dir).CombinedOutput()
@@ -102,6 +105,7 @@ func TestWALDirInDataDir(t *testing.T) {
 
 // TestResume interrupts the migration after its commit point, by a file or directory in the way of each later step.
 func TestResume(t *testing.T) {
+	long.Sweep(t)
 	for _, obstacle := range []string{
 		KeptName, "member/snap.new/x", KeptName + "/wal/0000000000000000-0000000000000000.wal/x", "founders/x",
 		"wal/wal-0000000000000001/x", "identity/x",
@@ -184,6 +188,7 @@ func TestUnknownCallersArePolled(t *testing.T) {
 
 // TestRollBackResumes interrupts a rollback by a file in the way of each step. etcd must stay fenced until the last.
 func TestRollBackResumes(t *testing.T) {
+	long.Sweep(t)
 	for _, obstacle := range []string{
 		"rollback.ready/old", "rollback.ready/old/wal", "rollback.ready/old/member", "rollback.ready/old/" + KeptName,
 		"rollback.ready/cleared/x",

@@ -24,6 +24,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/raft"
@@ -339,6 +340,7 @@ func (c crashingFS) Rename(from, to string) error {
 
 // TestApplyInterrupted stops Apply before each rename. No member may start until the last one.
 func TestApplyInterrupted(t *testing.T) {
+	long.Sweep(t)
 	dir, want := fixture(t, true)
 	d := openCopy(t, dir)
 	p := planFor(d, "2")
@@ -419,6 +421,7 @@ func TestLateSurvivor(t *testing.T) {
 
 // TestRejoinInterrupted is TestApplyInterrupted for a survivor of a takeover that is not the chosen one.
 func TestRejoinInterrupted(t *testing.T) {
+	long.Sweep(t)
 	dir, want := fixture(t, true)
 	d := openCopy(t, dir)
 	p := planFor(d, "2")

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -99,6 +100,7 @@ func TestOnlyDataDeterminesTheClusterID(t *testing.T) {
 }
 
 func TestInterruptedRestore(t *testing.T) {
+	long.Sweep(t)
 	t.Parallel()
 	config := member(t, 1)
 	rejected := func() {

@@ -25,7 +25,7 @@ func Test(t testing.TB) {
 	proctest.Require(t) // a long test may start processes without saying so
 }
 
-// Sweep skips a test under go test -short. It is for tests that play many seeds, schedules or crash points.
+// Sweep skips a test under go test -short. It is for tests that play many seeds, schedules, faults or keys.
 func Sweep(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

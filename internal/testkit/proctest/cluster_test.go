@@ -62,6 +62,7 @@ func TestClusterStop(t *testing.T) {
 }
 
 func TestOnlySharedClusterOutlivesTest(t *testing.T) {
+	Require(t)
 	shared := NewSharedCluster(t.TempDir(), fakeServer...)
 	var own *Cluster
 	t.Run("start", func(t *testing.T) {

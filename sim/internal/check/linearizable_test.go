@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/sim/record"
 )
 
@@ -38,6 +39,7 @@ func checkWithPorcupine(history []record.Operation) porcupine.CheckResult {
 // TestLinearizable compares the checker with porcupine on small random histories, about half of which are not
 // linearizable.
 func TestLinearizable(t *testing.T) {
+	long.Sweep(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	var wrong, right int
 	for range 20_000 {

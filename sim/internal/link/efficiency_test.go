@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/sim/internal/loop"
 )
 
@@ -32,6 +33,7 @@ func (c *cluster) failover(fail func(leader *member)) (split bool, pause time.Du
 }
 
 func TestElectionsPerFailure(t *testing.T) {
+	long.Sweep(t)
 	const failures = 50
 	for _, s := range []setting{
 		{}, {roundTrip: 40 * ms}, {roundTrip: 300 * ms},

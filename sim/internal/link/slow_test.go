@@ -138,6 +138,7 @@ var slowParts = []struct {
 }
 
 func TestOneSlowMember(t *testing.T) {
+	long.Sweep(t)
 	for _, p := range slowParts {
 		for _, s := range p.slowdowns {
 			for faulty, elections := range []raft.Term{1, 0} {
@@ -152,6 +153,7 @@ func TestOneSlowMember(t *testing.T) {
 }
 
 func TestStalledLeaderOnLongLinks(t *testing.T) {
+	long.Sweep(t)
 	for _, s := range []setting{{voters: 5, roundTrip: 40 * ms}, {voters: 3, roundTrip: 150 * ms}} {
 		c := newCluster(t, s)
 		c.expectMasked(c.members[0], 0, 1, func() { c.members[0].slow(host.PartWriter, stall) })
@@ -161,6 +163,7 @@ func TestStalledLeaderOnLongLinks(t *testing.T) {
 }
 
 func TestAllSlow(t *testing.T) {
+	long.Sweep(t)
 	for _, p := range slowParts {
 		for _, s := range p.slowdowns {
 			t.Run(fmt.Sprint(p.part, " ", s.name), func(t *testing.T) {
@@ -244,6 +247,7 @@ func (c *cluster) setRoundTrip(a, b int, d time.Duration) {
 }
 
 func TestOneBadLink(t *testing.T) {
+	long.Sweep(t)
 	for _, row := range []struct {
 		name      string
 		elections raft.Term

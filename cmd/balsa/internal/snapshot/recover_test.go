@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 func TestArchiveAdvice(t *testing.T) {
@@ -41,6 +42,7 @@ func TestArchiveAdvice(t *testing.T) {
 }
 
 func TestMoveCommandKeepsOtherFiles(t *testing.T) {
+	proctest.Require(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("needs a POSIX shell")
 	}
