@@ -17,11 +17,6 @@ import (
 
 var faultsOfEtcd = flag.Bool("etcd", false, "inject the faults into the real etcd instead of Balsa")
 
-var (
-	faultParts = flag.Int("faults.parts", 1, "divide the faults of TestIll into this many parts")
-	faultPart  = flag.Int("faults.part", 0, "run this part, from 0")
-)
-
 // fault is a condition that must alert an operator.
 type fault struct {
 	name string
@@ -275,10 +270,7 @@ func TestIll(t *testing.T) {
 	if *faultsOfEtcd {
 		start = startEtcd
 	}
-	for i, f := range faults {
-		if i%*faultParts != *faultPart {
-			continue
-		}
+	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
 			s := &scene{t: t, c: start(t, f.flags...), h: newHistory(), watcher: watch(allRules(t))}
 			s.load = s.c.load(t)

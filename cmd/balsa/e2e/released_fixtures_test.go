@@ -7,15 +7,17 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/long"
 )
 
-// TestReleasedFixtures starts a server on each marker file and each interrupted directory swap that the newest release
-// has left. It must serve the same keys as the release did, or exit with the same code.
+// TestReleasedFixtures starts a server on each marker file and each interrupted directory swap that a release has left.
+// It must serve the same keys as the release did, or exit with the same code.
 func TestReleasedFixtures(t *testing.T) {
 	if released.Recording() != "" {
 		t.Skip("internal/released/recorder records the fixtures")
 	}
 	long.Test(t)
 	t.Parallel()
-	checkFixtures(t, released.Latest(t))
+	for _, r := range released.Since(t, "0.3.0") {
+		checkFixtures(t, r)
+	}
 }
 
 func checkFixtures(t *testing.T, r released.Release) {

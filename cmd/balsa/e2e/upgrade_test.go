@@ -99,20 +99,6 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// TestReleasedFixturesOfEarlierReleases is TestReleasedFixtures for the other releases. In that test's file, it would
-// make every run of the CI gate longer with each release.
-func TestReleasedFixturesOfEarlierReleases(t *testing.T) {
-	if released.Recording() != "" {
-		t.Skip("internal/released/recorder records the fixtures")
-	}
-	long.Test(t)
-	t.Parallel()
-	all := released.Since(t, "0.3.0")
-	for _, r := range all[:len(all)-1] {
-		checkFixtures(t, r)
-	}
-}
-
 // joinWith adds a server of a release to a new cluster of one voter. 0.1.0 cannot read its log and exits: as a voter it
 // would take the quorum with it.
 func joinWith(t *testing.T, r released.Release, old string) {

@@ -10,8 +10,7 @@ import (
 	"testing"
 )
 
-// BinaryVariable names a balsa binary to test instead of one built from the checkout, such as a release's. CI sets it,
-// so that the binary is linked once for all suites.
+// BinaryVariable names a balsa binary to test instead of one built from the checkout, such as a release's.
 const BinaryVariable = "BALSA_TEST_BINARY"
 
 // selfVariable makes a test binary run its package's main function: see Self.
