@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
 // TestCached: concurrent callers share one complete file, also after a caller has failed halfway.
@@ -40,6 +42,7 @@ func TestCached(t *testing.T) {
 }
 
 func TestBuildKey(t *testing.T) {
+	proctest.Require(t)
 	a, b := Release{Commit: "a"}, Release{Commit: "b"}
 	keys := map[string]bool{
 		a.buildKey(t, Member): true, a.buildKey(t, "./cmd/balsa"): true, b.buildKey(t, Member): true,
