@@ -44,6 +44,7 @@ func TestStop(t *testing.T) {
 }
 
 func TestProcessEndsWithItsTest(t *testing.T) {
+	Require(t)
 	var p *Process
 	t.Run("start", func(t *testing.T) { p = Start(t, Self("0")) })
 	if !p.Exited() || p.ExitCode() != -1 {
