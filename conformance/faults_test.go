@@ -24,13 +24,15 @@ func (c *dynamicCluster) disturb(t *testing.T) {
 	for _, i := range three {
 		clients[i] = c.at(t, i)
 	}
+	random := rand.New(rand.NewPCG(*firstSeed, 0))
 	kills, moves := 0, 0
 	for started := time.Now(); time.Since(started) < *faultTime; time.Sleep(faultEvery) {
 		leader, other := c.leaderAndFollower(t, clients)
-		switch rand.IntN(4) {
+		downtime := time.Duration(random.IntN(1000)) * time.Millisecond
+		switch random.IntN(4) {
 		case 0:
 			kills++
-			c.killFor(t, other)
+			c.killFor(t, other, downtime)
 		case 1:
 			ctx, cancel := context.WithTimeout(t.Context(), faultEvery)
 			if s, err := clients[other].Status(ctx, c.client(other)); err == nil {
@@ -41,7 +43,7 @@ func (c *dynamicCluster) disturb(t *testing.T) {
 			cancel()
 		default:
 			kills++
-			c.killFor(t, leader)
+			c.killFor(t, leader, downtime)
 		}
 	}
 	for _, i := range three {
@@ -50,10 +52,10 @@ func (c *dynamicCluster) disturb(t *testing.T) {
 	say("%s: %d members killed, the lead moved %d times", t.Name(), kills, moves)
 }
 
-// killFor kills a member, and starts it again at once or a little later.
-func (c *dynamicCluster) killFor(t *testing.T, i int) {
+// killFor kills a member, and starts it again after the downtime.
+func (c *dynamicCluster) killFor(t *testing.T, i int, downtime time.Duration) {
 	c.kill(i)
-	time.Sleep(time.Duration(rand.IntN(1000)) * time.Millisecond)
+	time.Sleep(downtime)
 	c.start(t, i, "existing", three...)
 }
 

@@ -323,10 +323,11 @@ func TestMemberChangesUnderKills(t *testing.T) {
 	w := c.write(t)
 	defer w.stopAndWait()
 
+	random := rand.New(rand.NewPCG(*firstSeed, 0))
 	crash := func() {
-		i := members[rand.IntN(len(members))]
+		i := members[random.IntN(len(members))]
 		c.kill(i)
-		time.Sleep(time.Duration(rand.IntN(300)) * time.Millisecond)
+		time.Sleep(time.Duration(random.IntN(300)) * time.Millisecond)
 		state := "existing"
 		if len(states[i]) == 3 {
 			state = "new" // the flags of its first start; it still has its data directory

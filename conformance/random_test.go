@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("seed", 1, "seed of the first random sequence")
+	firstSeed = flag.Uint64("seed", 1, "seed of the faults, and of the first random sequence")
 	sequences = flag.Int("sequences", 30, "how many random sequences to compare")
 )
 

@@ -66,8 +66,9 @@ func (c *replicaCluster) faults(t *testing.T) []func(i int) (end func()) {
 // playFaults applies each fault to a replica, and then also to the leader. After each, all members must respond.
 func (c *replicaCluster) playFaults(t *testing.T) {
 	voters := map[int]*clientv3.Client{0: c.at(t, 0), 1: c.at(t, 1), 2: c.at(t, 2)}
+	random := rand.New(rand.NewPCG(*firstSeed, 0))
 	for _, start := range c.faults(t) {
-		endAtReplica := start(threeReplicas[rand.IntN(len(threeReplicas))])
+		endAtReplica := start(threeReplicas[random.IntN(len(threeReplicas))])
 		time.Sleep(faultEvery / 2)
 		leader, _ := c.leaderAndFollower(t, voters)
 		endAtLeader := start(leader)

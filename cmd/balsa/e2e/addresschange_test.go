@@ -121,12 +121,13 @@ func TestProcessesMove(t *testing.T) {
 		t.Logf("%s: healthy after %v", what, time.Since(start))
 	}
 	settle("at the start")
+	random := rand.New(rand.NewPCG(1, 0))
 	for start, first := time.Now(), true; first || time.Since(start) < *movingTime; first = false {
 		for i, how := range moves {
 			c.moveAll(t, i == 1, how.flags)
 			settle("all moved, and were given " + how.told)
 		}
-		for _, i := range rand.Perm(3) {
+		for _, i := range random.Perm(3) {
 			p := c.processes[i]
 			p.Kill()
 			c.moveTo(t, p, memberAddresses{loopback.Address(t), loopback.Address(t)})

@@ -77,9 +77,10 @@ func TestS3(t *testing.T) {
 	n.awaitArchived()
 	source := &storedServer{t: t, conn: n.conn(0)}
 	source.token, _ = source.login("root")
+	random := rand.New(rand.NewPCG(1, 0))
 	revisions := []int64{last}
 	for range 6 {
-		revisions = append(revisions, 4+rand.N(last-4))
+		revisions = append(revisions, 4+random.Int64N(last-4))
 	}
 	for _, revision := range revisions {
 		dir := filepath.Join(t.TempDir(), "data")

@@ -61,9 +61,10 @@ func TestKillsWithStoresAlone(t *testing.T) {
 		target := written.Load() + n
 		await(t, "writes", func() bool { return written.Load() >= target })
 	}
+	random := rand.New(rand.NewPCG(1, 0))
 	for round := range 8 {
-		awaitBytes(rand.Int64N(16 << 20))
-		victims := rand.Perm(3)[:1+round%3]
+		awaitBytes(random.Int64N(16 << 20))
+		victims := random.Perm(3)[:1+round%3]
 		for _, i := range victims {
 			c.processes[i].Kill()
 		}
