@@ -26,6 +26,9 @@ jobs:
       - uses: ./.github/actions/setup
       - run: bash .ci/run
         env:
-          CI_BASE: ${{ github.event.pull_request.base.sha }}
+          # A push that creates or rewrites the branch has no earlier commit in the history.
+          CI_BASE: >-
+            ${{ github.event.pull_request.base.sha
+            || (!github.event.created && !github.event.forced && github.event.before) || '' }}
       - uses: ./.github/actions/save
         if: always()

@@ -3,6 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -24,7 +26,7 @@ type check struct {
 	start   time.Time
 }
 
-// job is a suite with the inputs of this checkout. Once it has started, its lane owns it.
+// job is a suite with the inputs of this checkout. Once it has started, its queue owns it.
 type job struct {
 	suite
 	inputs  []string
@@ -42,7 +44,8 @@ func newCheck(repo *repository, suites []suite, out io.Writer) (*check, error) {
 	if err != nil {
 		return nil, err
 	}
-	toolchain, err := exec.Command("go", "env", "GOVERSION", "GOOS", "GOARCH", "GOFLAGS", "GOEXPERIMENT").Output()
+	toolchain, err := exec.Command("go", "env", "GOVERSION", "GOOS", "GOARCH", "GOFLAGS", "GOEXPERIMENT",
+		"CGO_ENABLED").Output()
 	if err != nil {
 		return nil, fmt.Errorf("go env: %w", err)
 	}
@@ -101,17 +104,15 @@ func (c *check) named(names []string) ([]*job, error) {
 // gate runs the required suites to their end, and the other stale ones until the deadline.
 func (c *check) gate(ctx context.Context, deadline time.Time) error {
 	required := c.filter(func(j *job) bool { return j.required && (j.isStale || j.name == defaultTests) })
-	inLanes(required, func(j *job) { c.run(ctx, j) })
+	inQueues(required, func(j *job) { c.run(ctx, j) })
 
-	limited, cancel := context.WithDeadlineCause(ctx, deadline, errOutOfTime)
-	defer cancel()
 	optional := c.filter(func(j *job) bool { return !j.required && j.isStale })
-	inLanes(optional, func(j *job) { c.runIfPossible(limited, j, time.Until(deadline)) })
+	inQueues(optional, func(j *job) { c.runIfPossible(ctx, j, deadline) })
 	return c.summarize(ctx)
 }
 
 func (c *check) all(ctx context.Context) error {
-	inLanes(c.stale(), func(j *job) { c.run(ctx, j) })
+	inQueues(c.stale(), func(j *job) { c.run(ctx, j) })
 	return c.summarize(ctx)
 }
 
@@ -120,78 +121,97 @@ func (c *check) only(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
-	inLanes(jobs, func(j *job) { c.run(ctx, j) })
+	inQueues(jobs, func(j *job) { c.run(ctx, j) })
 	return c.summarize(ctx)
 }
 
-// inLanes runs the jobs of each lane in their order, and the lanes concurrently.
-func inLanes(jobs []*job, run func(*job)) {
-	var lanes sync.WaitGroup
-	for _, lane := range []lane{busy, waiting, background} {
-		lanes.Go(func() {
+// inQueues runs the jobs of each queue in their order, and the queues concurrently.
+func inQueues(jobs []*job, run func(*job)) {
+	var queues sync.WaitGroup
+	for _, queue := range []queue{busy, waiting, background} {
+		queues.Go(func() {
 			for _, j := range jobs {
-				if j.lane == lane {
+				if j.queue == queue {
 					run(j)
 				}
 			}
 		})
 	}
-	lanes.Wait()
+	queues.Wait()
 }
 
 var errOutOfTime = errors.New("stopped at the gate's deadline")
 
+// errUnavailable means that a suite needs something that .ci/install cannot provide on this host.
+var errUnavailable = errors.New("this host lacks what it needs")
+
 // runIfPossible leaves a suite out if it has taken longer than the time that is left, or if it cannot run here.
-func (c *check) runIfPossible(ctx context.Context, j *job, left time.Duration) {
-	if j.record.Took >= left {
+func (c *check) runIfPossible(ctx context.Context, j *job, deadline time.Time) {
+	mayOverrun := j.changesHost && j.record.Took == 0
+	if j.record.Took >= time.Until(deadline) || mayOverrun {
 		j.result = "left out: too little time"
 		return
 	}
-	if err := c.install(ctx, j); err != nil {
-		j.result = "left out: " + err.Error()
-		return
+	if !j.changesHost {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadlineCause(ctx, deadline, errOutOfTime)
+		defer cancel()
 	}
-	c.runSteps(ctx, j)
+	if err := c.run(ctx, j); errors.Is(err, errUnavailable) {
+		j.result = "left out: needs " + j.needs
+		j.isFailed = false
+	}
 }
 
-func (c *check) run(ctx context.Context, j *job) {
+func (c *check) run(ctx context.Context, j *job) error {
 	if ctx.Err() != nil {
-		return
+		return ctx.Err()
 	}
-	if err := c.install(ctx, j); err != nil {
-		c.finish(j, err, 0)
-		return
+	c.out.printf(j.name, "started")
+	start := time.Now()
+	var cpu time.Duration
+	err := c.install(ctx, j)
+	if err == nil {
+		cpu, err = c.runSteps(ctx, j)
 	}
-	c.runSteps(ctx, j)
+	took := time.Since(start)
+	c.finish(j, err, took)
+	j.result += fmt.Sprintf(" (%.0f s, %.0f s of CPU)", took.Seconds(), cpu.Seconds())
+	c.out.printf(j.name, "%s", j.result)
+	return err
 }
 
 func (c *check) install(ctx context.Context, j *job) error {
+	const exitUnavailable = 3
 	if j.needs == "" {
 		return nil
 	}
 	_, err := c.out.shell(ctx, c.repo.root, j.name, step{command: "bash .ci/install " + j.needs})
-	if err != nil && ctx.Err() == nil {
-		return errors.New("needs " + j.needs)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == exitUnavailable {
+		return errUnavailable
 	}
 	return err
 }
 
 // runSteps runs all steps, also after a failure, so that one run shows everything that is to be fixed.
-func (c *check) runSteps(ctx context.Context, j *job) {
-	c.out.printf(j.name, "started")
-	start := time.Now()
-	var cpu time.Duration
-	var failure error
+func (c *check) runSteps(ctx context.Context, j *job) (cpu time.Duration, failure error) {
+	// A test that is stopped leaves its files behind. The name is short, because tests create Unix sockets there, and
+	// constant, because Go's test cache compares it.
+	key := sha256.Sum256([]byte(c.repo.root + " " + j.name))
+	temp := filepath.Join(os.TempDir(), fmt.Sprintf("ci%x", key[:3]))
+	if err := errors.Join(os.RemoveAll(temp), os.Mkdir(temp, 0o755)); err != nil {
+		return 0, err
+	}
+	defer os.RemoveAll(temp)
+	variables := slices.Concat(checkVariables, []string{"TMPDIR=" + temp, runVariable + "=" + rand.Text()})
 	for _, s := range j.steps {
-		s.variables = slices.Concat(checkVariables, []string{inputsVariable + "=" + j.hash})
-		s.isBackground = j.lane == background
+		s.variables = variables
+		s.isBackground = j.queue == background
 		used, err := c.out.shell(ctx, c.repo.root, j.name, s)
 		cpu += used
 		failure = cmp.Or(failure, err)
 	}
-	c.finish(j, failure, time.Since(start))
-	j.result += fmt.Sprintf(" (%.0f s, %.0f s of CPU)", time.Since(start).Seconds(), cpu.Seconds())
-	c.out.printf(j.name, "%s", j.result)
+	return cpu, failure
 }
 
 // finish records a result at once, so that an interrupted run resumes after it.

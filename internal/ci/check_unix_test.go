@@ -22,7 +22,7 @@ type machine struct {
 
 func newMachine(t *testing.T, names ...string) *machine {
 	m := &machine{}
-	files := map[string]string{".gitignore": "ran\nfails\n", ".ci/install": `[ "$1" != missing ]`}
+	files := map[string]string{".gitignore": "ran\nfails\n", ".ci/install": `exit "$1"`}
 	for _, name := range names {
 		files[name+".txt"] = ""
 		m.suites = append(m.suites, suite{name: name, data: name + `\.txt`,
@@ -167,15 +167,19 @@ func TestGateOrder(t *testing.T) {
 
 func TestGateLeavesOut(t *testing.T) {
 	m := newMachine(t, "slow", "tool", "quick")
-	m.suites[1].needs = "missing"
+	m.suites[1].needs = "3"
 	noError(t, m.check().records.update("slow", func(r *record) { r.Took = 2 * time.Hour }))
 	noError(t, m.gate(time.Hour))
 	m.expectRan("quick")
 	m.expectOutput("slow left out: too little time")
-	m.expectOutput("tool left out: needs missing")
+	m.expectOutput("tool left out: needs 3")
 	m.expectOutput("2 of 3 suites are stale")
 	if m.all() == nil {
 		t.Error("all passes without a suite's tool")
+	}
+	m.suites[1].needs = "1"
+	if m.gate(time.Hour) == nil {
+		t.Error("the gate passes although an installation has failed")
 	}
 }
 
@@ -187,9 +191,7 @@ func TestGateDeadline(t *testing.T) {
 	m.expectRan("vet")
 
 	c := m.check()
-	expired, cancel := context.WithTimeoutCause(t.Context(), 10*time.Millisecond, errOutOfTime)
-	defer cancel()
-	c.runIfPossible(expired, c.stale()[0], time.Hour)
+	c.runIfPossible(t.Context(), c.stale()[0], time.Now().Add(time.Second))
 	m.expectOutput("[endless] left out: stopped at the gate's deadline")
 	if stale := m.check().stale(); len(stale) != 2 || stale[0].name != "quick" {
 		t.Error("the stopped suite has passed, or would starve the other one")

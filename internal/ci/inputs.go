@@ -15,7 +15,7 @@ import (
 //   - the other files of the tested packages, such as testdata, and what their tests name with a relative path;
 //   - the files that match the suite's data.
 //
-// A test that names the repository's root may read any file. Then all files are inputs, unless the suite has data.
+// A test that names the repository's root may read any file. Then all files are inputs, unless the suite lists them.
 func (r *repository) inputs(s suite) []string {
 	c := closure{repo: r, files: map[string]bool{}, visited: map[string]bool{}}
 	for _, dir := range s.builds {
@@ -26,7 +26,7 @@ func (r *repository) inputs(s suite) []string {
 			c.addTests(dir)
 		}
 	}
-	if c.namesRoot && s.data == "" {
+	if c.namesRoot && !s.listsRootFiles {
 		return r.names
 	}
 	if s.data != "" {

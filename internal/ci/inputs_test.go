@@ -98,8 +98,9 @@ func TestInputs(t *testing.T) {
 		{"the binary", suite{steps: tests("./e2e")}, "go.mod e2e/a_test.go cmd/balsa/main.go"},
 		{"another program", suite{steps: tests("./build")}, "go.mod build/a_test.go kit/kit.go"},
 		{"a pattern", suite{steps: tests("./glob")}, "go.mod glob/a_test.go deploy/a.yaml"},
-		{"any file", suite{steps: tests("./walk")}, strings.Join(r.names, " ")},
-		{"listed files", suite{steps: tests("./walk"), data: "docs/"}, "go.mod walk/a_test.go docs/page.md"},
+		{"any file", suite{steps: tests("./walk"), data: "docs/"}, strings.Join(r.names, " ")},
+		{"listed files", suite{steps: tests("./walk"), data: "docs/", listsRootFiles: true},
+			"go.mod walk/a_test.go docs/page.md"},
 		{"a nested module", suite{steps: tests("nested/...")}, "go.mod nested/go.mod nested/a_test.go kit/kit.go"},
 	} {
 		want := slices.Sorted(strings.FieldsSeq(c.want))

@@ -43,7 +43,11 @@ func main() {
 
 func run(ctx context.Context, args []string) error {
 	start := time.Now()
-	repo, err := loadRepository(".")
+	root, err := os.Getwd()
+	if err != nil {
+		return err
+	}
+	repo, err := loadRepository(root)
 	if err != nil {
 		return err
 	}

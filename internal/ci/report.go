@@ -12,7 +12,7 @@ import (
 	"sync"
 )
 
-// output is shared by the lanes. Each line starts with the name of its suite.
+// output is shared by the queues. Each line starts with the name of its suite.
 type output struct {
 	w io.Writer
 

@@ -8,8 +8,11 @@ import (
 	"time"
 )
 
-// stepTimeout only ends a hang. A step in the background lane can wait long for a CPU.
-const stepTimeout = 3 * time.Hour
+// These limits only end a hang. A step in the background can wait long for a CPU.
+const (
+	stepTimeout       = time.Hour
+	backgroundTimeout = 4 * time.Hour
+)
 
 // step is a command for bash, which runs in the repository's root.
 type step struct {
@@ -25,12 +28,14 @@ type step struct {
 // shell runs a step, prints its output under a name, and returns its CPU time. If ctx ends the step before a test has
 // failed, the error is the cause of that.
 func (o *output) shell(ctx context.Context, dir, name string, s step) (cpu time.Duration, err error) {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
-	defer cancel()
+	timeout := stepTimeout
 	args := []string{"bash", "-eu", "-o", "pipefail", "-c", s.command}
 	if s.isBackground {
 		args = append([]string{"nice", "-n", "19"}, args...)
+		timeout = backgroundTimeout
 	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(), s.variables...)

@@ -10,36 +10,42 @@ import (
 // suite is the unit that passes, and that becomes stale. It uses fixed seeds only.
 type suite struct {
 	name     string
-	lane     lane
-	required bool   // the gate never leaves it out
-	needs    string // the arguments of .ci/install
-	steps    []step
+	queue    queue
+	required bool // the gate never leaves it out
+	// changesHost is set if a run that is stopped would leave something installed. The gate then never stops it.
+	changesHost bool
+	needs       string // the arguments of .ci/install
+	steps       []step
 
 	// These are inputs besides the packages that the steps test: see repository.inputs.
 	builds []string // packages that a script compiles
 	data   string   // a regular expression for the start of file names
+	// listsRootFiles says that data has all files that the tests find from the repository's root. Without it, a test
+	// that names the root makes every file an input.
+	listsRootFiles bool
 }
 
-// lane says what a suite may run beside. The suites of one lane run one after the other.
-type lane int
+// queue says what a suite may run beside. The suites of one queue run one after the other.
+type queue int
 
 const (
-	busy       lane = iota // keeps the CPUs busy, and has timeouts in real time
-	waiting                // mostly waits for servers
-	background             // does not depend on real time, and runs at the lowest priority
+	busy       queue = iota // keeps the CPUs busy, and has timeouts in real time
+	waiting                 // mostly waits for servers
+	background              // does not depend on real time, and runs at the lowest priority
 )
 
 // defaultTests is the suite of the README's test command. The gate runs it even if it is not stale.
 const defaultTests = "test"
 
-// inputsVariable is proctest.InputsVariable. That package links package testing.
-const inputsVariable = "BALSA_TEST_INPUTS"
+// runVariable is proctest.RunVariable. That package links package testing.
+const runVariable = "BALSA_TEST_RUN"
 
 // checkVariables are set for all suites. They fix rapid's seed, make tests fail instead of skipping for a missing tool,
 // and clear what a developer's shell may have set.
 var checkVariables = []string{
 	"RAPID_SEED=1", "RELEASED_REQUIRED=1", "PLAYGROUND_REQUIRED=1", "SPIN_REQUIRED=1", "CLIENTS_REQUIRED=1",
-	"LONG_TESTS=", "BALSA_TEST_BINARY=", "GARAGE=", "FIRST_SEED=", "SEEDS=", "GOWORK=off",
+	"LONG_TESTS=", "BALSA_TEST_BINARY=", "GARAGE=", "FIRST_SEED=", "SEEDS=", "GOWORK=off", "GOGC=", "GODEBUG=",
+	"RAPID_CHECKS=100", "UPDATE_RIGHTS=", "RELEASED_RECORD=",
 }
 
 const (
@@ -51,6 +57,7 @@ const (
 	garage       = "conda:garage=2"
 	etcdPrograms = `conformance/(build\.sh|tools/)`
 	installPage  = `\.ci/install-page|docs/operate/install\.md`
+	apiFiles     = `\.ci/api|internal/released/testdata/releases\.txt`
 	manualPages  = `README\.md|docs/.*\.md`
 )
 
@@ -63,19 +70,21 @@ func basicSuites(r *repository) []suite {
 	// strace kills a process at its second execve, which is that of a child of the test binary.
 	const withoutProcesses = `-exec 'strace -f --seccomp-bpf -o /dev/null -e execve -e inject=execve:signal=KILL'`
 	return []suite{
-		{name: defaultTests, required: true, needs: "nodejs", data: anyFile,
+		{name: defaultTests, required: true, needs: "nodejs gcc libc6-dev", data: anyFile,
 			steps: []step{r.goTest(lessGC, "./...", "")}},
-		{name: "lint", required: true, lane: waiting, needs: "shellcheck npm", data: anyFile,
+		{name: "lint", required: true, queue: waiting, needs: "shellcheck npm", data: anyFile,
 			steps: script("bash .ci/lint")},
-		{name: "workflows", lane: background, needs: "shellcheck conda:actionlint=1.7", data: `\.github/`,
+		{name: "workflows", queue: background, needs: "shellcheck conda:actionlint=1.7", data: `\.github/`,
 			steps: script("actionlint")},
-		{name: "api", required: true, lane: background, steps: script("bash .ci/api"), builds: r.publicPackages(),
-			data: `\.ci/api|internal/released/testdata/releases\.txt`},
-		{name: "short", needs: "strace", data: `.*\.go$`,
+		{name: "api", required: true, queue: background, steps: script("bash .ci/api newest"),
+			builds: r.publicPackages(), data: apiFiles},
+		{name: "api-all", queue: background, steps: script("bash .ci/api"), builds: r.publicPackages(), data: apiFiles},
+		{name: "workspace", required: true, queue: waiting, steps: script("bash .ci/workspace balsaprom hashicorp"),
+			data: `.*\.go$|(.*/)?go\.(mod|sum)$|\.ci/workspace`},
+		{name: "short", needs: "strace", listsRootFiles: true, // the suite of the default tests has the other files
 			steps: []step{r.goTest(lessGC, "./...", "-short "+withoutProcesses)}},
-		{name: "nested", data: `\.ci/workspace|docs/embed/from-hashicorp\.md`, builds: r.publicPackages(),
-			steps: append(script("bash .ci/workspace balsaprom hashicorp"),
-				r.goTest("", "balsaprom/...", ""), r.goTest("SEEDS=20", "hashicorp/...", ""))},
+		{name: "nested", listsRootFiles: true,
+			steps: []step{r.goTest("", "balsaprom/...", ""), r.goTest("SEEDS=20", "hashicorp/...", "")}},
 		{name: "bench", builds: []string{"cmd/balsa"}, data: etcdPrograms,
 			steps: []step{r.goTest("", "bench/...", "")}},
 	}
@@ -88,9 +97,10 @@ func vetSuites(r *repository) (all []suite) {
 		environment := fmt.Sprintf(`%s GOFLAGS="$(go env GOFLAGS) %s"`, lessGC, compilerFlags(module))
 		tested := r.match(module + "/...")
 		all = append(all, suite{
-			name: strings.TrimSuffix("vet-"+path.Base(module), "-."), lane: background,
+			name: strings.TrimSuffix("vet-"+path.Base(module), "-."), queue: background,
 			required: slices.Contains([]string{".", "balsaprom", "hashicorp"}, module),
 			needs:    "go:honnef.co/go/tools/cmd/staticcheck@v0.8.2", data: `(.*/)?staticcheck\.conf`,
+			listsRootFiles: true,
 			steps: []step{
 				{command: fmt.Sprintf("cd %s && %s go vet ./...", module, environment), tested: tested},
 				{command: fmt.Sprintf("cd %s && %s staticcheck ./...", module, environment)},
@@ -122,11 +132,12 @@ func seededSuites(r *repository) []suite {
 	}
 	return []suite{
 		// These seeds have golden traces, and must reach every situation that the simulator counts.
-		{name: "simulator", lane: background, steps: []step{simulate("-seeds=1000")}},
-		{name: "simulator-workloads", lane: background, steps: others},
+		{name: "simulator", queue: background, steps: []step{simulate("-seeds=1000")}},
+		{name: "simulator-workloads", queue: background, steps: others},
 		{name: "drills", data: etcdPrograms,
 			steps: []step{r.goTest("", "./"+drillPackage, "-run '^TestDrills$' -seeds=120 "+etcdutlFlag)}},
-		{name: "mutants", builds: []string{"internal/mutants"}, data: `internal/mutants/killers\.txt`,
+		{name: "mutants", builds: []string{"internal/mutants"}, listsRootFiles: true,
+			data:  `internal/mutants/killers\.txt`,
 			steps: []step{{command: lessGC + " go run ./internal/mutants", tested: r.killerPackages()}}},
 	}
 }
@@ -141,28 +152,29 @@ func longSuites(r *repository) []suite {
 	files := r.testFiles()
 	long := func(pattern string) []step { return []step{r.longTests("", files.take(pattern), "")} }
 	e2e := func(name, needs, pattern string) suite {
-		return suite{name: name, lane: waiting, needs: needs, data: "cmd/balsa/e2e/testdata/",
+		return suite{name: name, queue: waiting, needs: needs, listsRootFiles: true,
 			steps: long("cmd/balsa/e2e/(" + pattern + ")")}
 	}
 	manyGroups := r.goTest("LONG_TESTS=1", "./test/api", "-run 'TestChaos$' -chaos.groups 10000 -chaos.faults 1")
 	return []suite{
-		{name: "models", lane: background, needs: "spin gcc", steps: long("internal/models/"),
-			data: `(raft|host|server|test/api)/.*_test\.go`},
+		{name: "models", queue: background, needs: "spin gcc", steps: long("internal/models/"),
+			data: `(raft|host|server|test/api)/.*_test\.go`, listsRootFiles: true},
 		{name: "long-library", steps: append(long("test/api/"), manyGroups)},
-		{name: "long-programs", data: manualPages + "|examples/", builds: r.publicPackages(),
+		{name: "long-programs", data: manualPages + "|examples/", listsRootFiles: true, builds: r.publicPackages(),
 			steps: long("examples/|internal/testkit/pages/")},
 		{name: "long-host", steps: long("host/")},
 		{name: "long-store", steps: long("kv/")},
 		{name: "long-simulator", needs: "nodejs", steps: long("sim/|page/")},
 		{name: "long-server", steps: append(long("server/"), r.goTest("", "./server", "-store=memory"))},
 		{name: "long-drills", steps: long(drillPackage + "/")},
-		{name: "e2e-backup", lane: waiting, needs: garage, data: "cmd/balsa/e2e/testdata/",
+		{name: "e2e-backup", queue: waiting, needs: garage, listsRootFiles: true,
 			steps: []step{r.longTests("GARAGE=garage", files.take("cmd/balsa/e2e/(archive|autorestore|s3)"), "")}},
 		e2e("e2e-doctor", "strace", "doctor|status|top"),
 		e2e("e2e-repair", "", "autoreplace|checkpoint|failedstart|forcenewcluster|recover|repair|storekills"),
 		e2e("e2e-resources", "", "fulldisk|memory|storememory|storespace"),
 		e2e("e2e-upgrade", "", "released|restoreinplace|rolling|upgrade"),
-		{name: "e2e-other", lane: waiting, data: `deploy/|docs/embed/`, steps: long("cmd/balsa/e2e/")},
+		{name: "e2e-other", queue: waiting, data: `deploy/|docs/embed/`, listsRootFiles: true,
+			steps: long("cmd/balsa/e2e/")},
 		{name: "long-other", steps: long(anyFile)},
 	}
 }
@@ -183,10 +195,11 @@ func raceSuites(r *repository) []suite {
 			race("[^/]*$|balsatest/|examples/(counter|jobs|ledger|shards)/", ""),
 			r.goTest("", "./sim", "-race -run '^Test(Seeds|Shrunk)$' -seeds=2")}},
 		{name: "race-api", steps: []step{race("test/api/", "")}},
-		{name: "race-store", data: "docs/operate/troubleshooting.md",
+		{name: "race-store", data: "docs/operate/troubleshooting.md", listsRootFiles: true,
 			steps: []step{race("(kv|watch|lease|auth|backup|internal/(lifecycle|server))/", "")}},
 		{name: "race-server", steps: []step{race("(server|etcdtest|embed|examples/embedded)/", "")}},
-		{name: "race-commands", data: manualPages + "|deploy/", steps: []step{race("cmd/", "-parallel 2"),
+		{name: "race-commands", data: manualPages + "|deploy/", listsRootFiles: true, steps: []step{
+			race("cmd/", "-parallel 2"),
 			r.goTest("LONG_TESTS=1", "./cmd/balsa/e2e",
 				"-race -parallel 2 -run '^Test(StartOnCorruptFiles|Doctor(Members|Split|UntrustedPeer))$'")}},
 		{name: "race-host", steps: []step{race(anyFile, "")}},
@@ -203,8 +216,8 @@ func raceSuites(r *repository) []suite {
 
 // compatSuites run the tests of releases, which come from Git and never change.
 func compatSuites(r *repository) []suite {
-	compat := func(name string, lane lane, needs, variables string, arguments ...string) suite {
-		s := suite{name: name, lane: lane, needs: needs, data: `internal/released/compat/`}
+	compat := func(name string, queue queue, needs, variables string, arguments ...string) suite {
+		s := suite{name: name, queue: queue, needs: needs, data: `internal/released/compat/`}
 		s.builds = append(r.publicPackages(), "internal/released/compat")
 		for _, a := range arguments {
 			s.steps = append(s.steps, script(variables+"go run ./internal/released/compat "+a)...)
@@ -226,7 +239,7 @@ func compatSuites(r *repository) []suite {
 // conformanceSuites are in nested modules. Each builds or installs its counterpart at the first run.
 func conformanceSuites(r *repository) []suite {
 	conformance := func(name, needs, data, packages, flags string) suite {
-		return suite{name: name, lane: waiting, needs: needs, data: etcdPrograms + data,
+		return suite{name: name, queue: waiting, needs: needs, data: etcdPrograms + data, listsRootFiles: true,
 			steps: []step{r.goTest("", packages, flags)}}
 	}
 	return []suite{
@@ -245,17 +258,17 @@ func conformanceSuites(r *repository) []suite {
 }
 
 func releaseSuites(r *repository) []suite {
-	// A release is built without cgo, so Pebble's memory is on the Go heap, and the memory tests are repeated.
-	memory := r.goTest("CGO_ENABLED=0 LONG_TESTS=1", "./cmd/balsa/e2e", "-run 'StayWithinMemory|StaysInItsMemory'")
-	const binary = `export BALSA_TEST_BINARY=$(mktemp); trap 'rm $BALSA_TEST_BINARY' EXIT; ` +
-		`CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o $BALSA_TEST_BINARY ./cmd/balsa; `
-	memory.command = binary + strings.TrimPrefix(memory.command, "CGO_ENABLED=0 ")
 	return []suite{
 		{name: "modules", needs: "zopfli nodejs", steps: script("bash .ci/modules"),
 			builds: r.publicPackages(), data: `\.ci/modules|release/|page/|` + installPage},
-		{name: "release", needs: "root micromamba", steps: script("bash .ci/release"),
+		{name: "release", needs: "root micromamba", changesHost: true, steps: script("bash .ci/release"),
 			builds: []string{"cmd/balsa", "release"},
-			data:   `\.ci/release|release/|deploy/systemd/|LICENSE|` + installPage},
-		{name: "e2e-without-cgo", lane: waiting, data: "cmd/balsa/e2e/testdata/", steps: []step{memory}},
+			data:   `\.ci/release|release/|deploy/systemd/|LICENSE|docs/reference/(cli|settings)\.md|` + installPage},
+		// A release is built without cgo, so Pebble's memory is on the Go heap, and the memory tests are repeated. The
+		// flags are those of a release, whose build cache this shares.
+		{name: "e2e-without-cgo", queue: waiting, listsRootFiles: true, steps: append(
+			script(`CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o "$TMPDIR/balsa" ./cmd/balsa`),
+			r.goTest("LONG_TESTS=1 BALSA_TEST_BINARY=$TMPDIR/balsa", "./cmd/balsa/e2e",
+				"-run 'StayWithinMemory|StaysInItsMemory'"))},
 	}
 }

@@ -23,9 +23,9 @@ func realSuites(t *testing.T) (*repository, []suite) {
 	return r, suites(r)
 }
 
-func TestInputsVariable(t *testing.T) {
-	if inputsVariable != proctest.InputsVariable {
-		t.Errorf("CI sets %s, but the tests read %s", inputsVariable, proctest.InputsVariable)
+func TestRunVariable(t *testing.T) {
+	if runVariable != proctest.RunVariable {
+		t.Errorf("CI sets %s, but the tests read %s", runVariable, proctest.RunVariable)
 	}
 }
 
@@ -90,6 +90,8 @@ func TestEditMakesSuitesStale(t *testing.T) {
 		{"deploy/helm/balsa/values.yaml", "chart image", "simulator race-server e2e-repair"},
 		{"page/live/live.go", "browser", "long-store"},
 		{"conformance/tools/etcd-3.7.mod", "conformance drills etcdtests deployers", "race-api"},
+		{"internal/modpin/modpin.go", "workspace", "race-api"},
+		{"docs/reference/cli.md", "release", "simulator"},
 		{"internal/ci/suites.go", "test vet", "compat-e2e mutants race-host release"},
 	} {
 		if _, exists := r.files[c.file]; !exists {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// InputsVariable has a hash of all inputs of a CI suite: see Require.
-const InputsVariable = "BALSA_TEST_INPUTS"
+// RunVariable has another value in each run of a CI suite: see Require.
+const RunVariable = "BALSA_TEST_RUN"
 
 // Require declares that a test starts a process, and skips the test under go test -short. Start, NewCluster and Balsa
 // call it. A test that starts a process in another way calls it first.
@@ -17,5 +17,5 @@ func Require(t testing.TB) {
 	}
 	// Go's test cache knows the variables that a test reads, but not the files that another process reads. Without
 	// this line, CI would reuse a result after a change to the source of a program that the test builds.
-	_ = os.Getenv(InputsVariable)
+	_ = os.Getenv(RunVariable)
 }
