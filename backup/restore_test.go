@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -114,6 +115,7 @@ func TestRestoreVerifies(t *testing.T) {
 // TestReadReleasedDataDir: Read recovers the members' state at each revision from the data directories of each release,
 // and does not modify them.
 func TestReadReleasedDataDir(t *testing.T) {
+	long.Sweep(t)
 	for _, release := range released.All(t) {
 		_, want, _ := strings.Cut(release.Text(t, "server.txt"), "\nrevision ")
 		for _, name := range []string{"a", "b", "c"} {

@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/raft"
 )
 
 // TestLab runs the scenarios of the Raft lab of MIT's 6.5840. Here a crash loses the saves in flight, and time is
 // simulated. The test drives raft as a host does, so it is also the shortest example of a host.
 func TestLab(t *testing.T) {
+	long.Sweep(t)
 	const seeds = 3
 	for _, test := range []struct {
 		name    string

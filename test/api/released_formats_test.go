@@ -106,6 +106,7 @@ func recordLiveArchive(t *testing.T, name, dir string) {
 // TestReleasedBankArchive: a continuous backup, plain or encrypted, restores the newest state with its sessions, and an
 // earlier state.
 func TestReleasedBankArchive(t *testing.T) {
+	long.Sweep(t)
 	kinds := map[string]bool{"embedder-archive": false, "embedder-archive-encrypted": true}
 	recordOrCheck(t, "0.3.0", func() {
 		for name, encrypted := range kinds {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	"github.com/balsa-raft/balsa/recording"
 )
@@ -102,6 +103,7 @@ func joinBank(t *testing.T, h *balsa.Host, config balsa.GroupConfig) bankNode {
 // TestReleasedHost: a host's directory has all its groups, with and without a snapshot, and not the one that was
 // removed.
 func TestReleasedHost(t *testing.T) {
+	long.Sweep(t)
 	recordOrCheck(t, "0.2.0", func() {
 		config := soleMember(t.TempDir())
 		h := orFatal(balsa.OpenHost(t.Context(), config))(t)
@@ -211,6 +213,7 @@ func (f *fileBank) KeepsAlone() (int64, bool)                 { return 0, f.alon
 // TestReleasedDurable: a Durable state machine continues from its own file and the log after it, with a full snapshot
 // and with the small one of an OnDemandSnapshotter.
 func TestReleasedDurable(t *testing.T) {
+	long.Sweep(t)
 	kinds := map[string]bool{"durable": false, "solekeeper": true}
 	recordOrCheck(t, "0.2.0", func() {
 		for name, alone := range kinds {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/internal/testkit/loopback"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -51,6 +52,7 @@ func recordArchive(t *testing.T, name string, encrypted bool) {
 
 // TestReleasedArchive restores the archives of each release from 0.3.0 on, and one in the first format.
 func TestReleasedArchive(t *testing.T) {
+	long.Sweep(t)
 	if released.Recording() != "" {
 		for name, encrypted := range archives {
 			recordArchive(t, name, encrypted)

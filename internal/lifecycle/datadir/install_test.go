@@ -11,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
+	"github.com/balsa-raft/balsa/internal/testkit/long"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -78,6 +79,7 @@ func (c clusterName) String() string { return string(c) }
 
 // TestInstallCrashes interrupts each kind of installation at every operation, and repeats it.
 func TestInstallCrashes(t *testing.T) {
+	long.Sweep(t)
 	old, next := Identity{1, 1, 1}, Identity{1, 1, 2}
 	layouts := map[string]Layout{
 		"replacement": Replacement, "restore": Restore, "migration": Migration,
