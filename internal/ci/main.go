@@ -76,7 +76,7 @@ func run(ctx context.Context, args []string) error {
 	case slices.Contains([]string{"help", "-h", "--help"}, command):
 		fmt.Println(usage)
 	case args[0] == "search" || args[0] == "inputs":
-		return errors.New(usage)
+		return errors.New("search needs a duration, and inputs a suite: see bash .ci/run help")
 	default:
 		return c.only(ctx, args)
 	}
