@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 )
 
@@ -70,19 +71,10 @@ func (p *Printer) Paragraph(mark, text string) {
 	fmt.Fprintln(p.W, line)
 }
 
-// BytesText formats a size in the units that etcdctl uses.
+// BytesText formats a size as etcdctl does, which uses the same library.
 func BytesText(n int64) string {
-	const units = "kMGTPE"
-	if n < 1000 {
+	if n < 0 {
 		return fmt.Sprintf("%d B", n)
 	}
-	value, unit := float64(n)/1000, 0
-	for value >= 999.5 && unit < len(units)-1 {
-		value /= 1000
-		unit++
-	}
-	if value < 9.95 {
-		return fmt.Sprintf("%.1f %cB", value, units[unit])
-	}
-	return fmt.Sprintf("%.0f %cB", value, units[unit])
+	return humanize.Bytes(uint64(n))
 }
