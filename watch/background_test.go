@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -15,10 +16,12 @@ import (
 // slowDisk makes a store in memory look like one on disk, whose reads end when the test says so.
 type slowDisk struct {
 	kv.Follower
-	isCached    func(key string) bool
-	fails       func() bool
+	isCached func(key string) bool
+	fails    func() bool
+	tasks    []func()
+
+	mu          sync.Mutex        // the race detector cannot see that pause.AtLock has stopped a read
 	values      map[string][]byte // by key and revision
-	tasks       []func()
 	pins, reads int
 }
 
@@ -50,21 +53,31 @@ func (d *slowDisk) NextLazily(previous func(string) bool, visit func(*kv.Event, 
 		if !previous(e.Key) {
 			e.Before.Value = nil
 		} else if !d.isCached(e.Key) {
+			d.mu.Lock()
 			d.values[fmt.Sprint(e.Key, "@", e.Before.ModRevision)] = e.Before.Value
+			d.mu.Unlock()
 			unread, e.Before.Value = len(e.Before.Value), nil
 		}
 		visit(e, unread)
 	})
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	d.pins++
 	return revision, d, err
 }
 
-func (d *slowDisk) Close() { d.pins-- }
+func (d *slowDisk) Close() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.pins--
+}
 
 func (d *slowDisk) Read(values []capability.UnreadValue) error {
 	if d.fails() {
 		return errors.New("injected")
 	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	for _, v := range values {
 		d.reads++
 		v.Version.Value = d.values[fmt.Sprint(v.Key, "@", v.Version.ModRevision)]
