@@ -175,10 +175,19 @@ func (c *check) run(ctx context.Context, j *job) error {
 		cpu, err = c.runSteps(ctx, j)
 	}
 	took := time.Since(start)
-	c.finish(j, err, took)
+	c.finish(j, err, j.expectedTime(took, cpu))
 	j.result += fmt.Sprintf(" (%.0f s, %.0f s of CPU)", took.Seconds(), cpu.Seconds())
 	c.out.printf(j.name, "%s", j.result)
 	return err
+}
+
+// expectedTime estimates the next run from this one. A suite in the background may have waited for a CPU many times as
+// long as it has worked. If that counted, the gate would leave the suite out after every run of all suites.
+func (j *job) expectedTime(took, cpu time.Duration) time.Duration {
+	if j.queue == background {
+		return min(took, cpu)
+	}
+	return took
 }
 
 func (c *check) install(ctx context.Context, j *job) error {

@@ -206,3 +206,12 @@ func TestStepWithoutTestsFails(t *testing.T) {
 	}
 	m.expectRan("second")
 }
+
+func TestWaitingInTheBackgroundDoesNotCount(t *testing.T) {
+	for q, want := range map[queue]time.Duration{background: time.Minute, waiting: time.Hour} {
+		j := job{suite: suite{queue: q}}
+		if got := j.expectedTime(time.Hour, time.Minute); got != want {
+			t.Errorf("queue %d: the next run is expected to take %v, want %v", q, got, want)
+		}
+	}
+}
