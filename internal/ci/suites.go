@@ -171,7 +171,9 @@ func longSuites(r *repository) []suite {
 			steps: []step{r.longTests("GARAGE=garage", files.take("cmd/balsa/e2e/(archive|autorestore|s3)"), "")}},
 		e2e("e2e-doctor", "strace", "doctor|status|top"),
 		e2e("e2e-repair", "", "autoreplace|checkpoint|failedstart|forcenewcluster|recover|repair|storekills"),
-		e2e("e2e-resources", "", "fulldisk|memory|storememory|storespace"),
+		// These tests keep the CPUs busy, and a server that is starved of CPU time can overshoot its memory limit.
+		{name: "e2e-resources", listsRootFiles: true,
+			steps: long("cmd/balsa/e2e/(fulldisk|memory|storememory|storespace)")},
 		e2e("e2e-upgrade", "", "released|restoreinplace|rolling|upgrade"),
 		{name: "e2e-other", queue: waiting, data: `deploy/|docs/embed/`, listsRootFiles: true,
 			steps: long("cmd/balsa/e2e/")},
@@ -266,7 +268,7 @@ func releaseSuites(r *repository) []suite {
 			data:   `\.ci/release|release/|deploy/systemd/|LICENSE|docs/reference/(cli|settings)\.md|` + installPage},
 		// A release is built without cgo, so Pebble's memory is on the Go heap, and the memory tests are repeated. The
 		// flags are those of a release, whose build cache this shares.
-		{name: "e2e-without-cgo", queue: waiting, listsRootFiles: true, steps: append(
+		{name: "e2e-without-cgo", listsRootFiles: true, steps: append(
 			script(`CGO_ENABLED=0 go build -trimpath -ldflags='-s -w' -o "$TMPDIR/balsa" ./cmd/balsa`),
 			r.goTest("LONG_TESTS=1 BALSA_TEST_BINARY=$TMPDIR/balsa", "./cmd/balsa/e2e",
 				"-run 'StayWithinMemory|StaysInItsMemory'"))},
