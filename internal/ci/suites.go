@@ -171,7 +171,7 @@ func longSuites(r *repository) []suite {
 			steps: []step{r.longTests("GARAGE=garage", files.take("cmd/balsa/e2e/(archive|autorestore|s3)"), "")}},
 		e2e("e2e-doctor", "strace", "doctor|status|top"),
 		e2e("e2e-repair", "", "autoreplace|checkpoint|failedstart|forcenewcluster|recover|repair|storekills"),
-		// These tests keep the CPUs busy, and a server that is starved of CPU time can overshoot its memory limit.
+		// These tests load their servers fully, so they are in the busy queue.
 		{name: "e2e-resources", listsRootFiles: true,
 			steps: long("cmd/balsa/e2e/(fulldisk|memory|storememory|storespace)")},
 		e2e("e2e-upgrade", "", "released|restoreinplace|rolling|upgrade"),
