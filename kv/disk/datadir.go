@@ -50,6 +50,7 @@ type dataDir struct {
 	cachedFiles int               // of all stores
 	fileCache   *pebble.FileCache // see sharedFileCache
 	rawBytes    int64             // see rawValueBytes
+	longReads   longReads
 	lock        io.Closer
 	undoLock    func() // removes what taking the lock has created, if nothing was written
 	flushLog    func()
@@ -75,6 +76,7 @@ func openDataDirWith(o Options, findCurrent func(*dataDir) error) (*dataDir, err
 	}
 	f := &dataDir{Options: o, stage: stagefs.New(files), writable: make(chan struct{}), open: map[uint64]*store{}}
 	f.files, f.foundSignal, f.delays = files, make(chan struct{}), newDelays()
+	f.longReads = newLongReads(o.CacheBytes)
 	f.Logger, f.flushLog = asynclog.Wrap(o.Logger) // Pebble logs with its locks held
 	f.commit = sync.OnceValue(func() error {
 		defer f.timeWrite()()

@@ -55,7 +55,7 @@ func (s *watchedStore) reopen() {
 	noError(s.t, err)
 }
 
-func applyCommands(t *testing.T, s *kv.Store, n int, command func(i int) kv.Command) {
+func applyCommands(t testing.TB, s *kv.Store, n int, command func(i int) kv.Command) {
 	entries := make([]balsa.Entry[kv.Command, kv.Response], n)
 	for i := range entries {
 		entries[i].Command = command(i)

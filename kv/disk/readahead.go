@@ -130,7 +130,7 @@ func (a *lookahead) recycle() {
 
 // fetchInto copies values into b. Unlike the reader's other methods, it may be called concurrently.
 func (r *reader) fetchInto(b []byte, blocks [][]aheadValue) error {
-	own := newUncachedValues(r.uncached.files, r.uncached.readers)
+	own := r.uncached.sibling()
 	for _, v := range slices.Concat(blocks...) {
 		value, err := own.fetch(v.Handle, v.length)
 		if err != nil {

@@ -38,6 +38,10 @@ type uncachedValues struct {
 	readers blob.ReaderProvider
 	fetcher blob.ValueFetcher
 	buffers sstblock.BufferPool
+
+	long     longReads
+	isKeeper bool   // it counts in long.keepers
+	copied   []byte // the result of copyValue
 }
 
 // blobFetcher returns nil unless the value is in a blob file.
@@ -55,6 +59,9 @@ func (r *reader) largeValue(v pebble.LazyValue) ([]byte, error) {
 		value, _, err := v.Value(nil)
 		return value, err
 	}
+	if length := int(v.Fetcher.Attribute.ValueLen); !r.uncached.mayKeep(length) {
+		return r.uncached.copyValue(handleOf(v), length)
+	}
 	value, _, err := r.uncached.fetcher.FetchHandle(context.Background(), v.ValueOrHandle, v.Fetcher.BlobFileID,
 		v.Fetcher.Attribute.ValueLen, nil)
 	return value, err
@@ -67,24 +74,34 @@ func (r *reader) openUncached(v pebble.LazyValue) bool {
 		return false
 	}
 	if r.uncached == nil {
-		r.uncached = newUncachedValues(filesField(fetcher), readersField(fetcher))
+		r.uncached = newUncachedValues(filesField(fetcher), readersField(fetcher), r.s.dataDir.longReads)
 	}
 	return true
 }
 
-func newUncachedValues(files blob.FileMapping, readers blob.ReaderProvider) *uncachedValues {
-	u := &uncachedValues{files: files, readers: readers}
+func newUncachedValues(files blob.FileMapping, readers blob.ReaderProvider, long longReads) *uncachedValues {
+	u := &uncachedValues{files: files, readers: readers, long: long}
 	u.buffers.Init(8) // a fetcher keeps a block of each of five files
 	u.fetcher.Init(files, withBuffers(readers.GetValueReader, &u.buffers), sstblock.ReadEnv{})
 	return u
+}
+
+// sibling returns another reader of the same files, with its own buffers.
+func (u *uncachedValues) sibling() *uncachedValues {
+	return newUncachedValues(u.files, u.readers, u.long)
 }
 
 func (u *uncachedValues) close() error {
 	if u == nil {
 		return nil
 	}
-	defer u.buffers.Release()
-	return u.fetcher.Close()
+	err := u.fetcher.Close()
+	u.buffers.Release()
+	if u.isKeeper {
+		u.isKeeper = false
+		<-u.long.keepers
+	}
+	return err
 }
 
 // readerProvider is a blob.ReaderProvider. It is generic because Pebble does not export the type of a file's number.

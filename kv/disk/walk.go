@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable/blob"
 
 	"github.com/balsa-raft/balsa/internal/storage/keyorder"
@@ -42,8 +43,13 @@ func (r *reader) Locate() (keyorder.Handle, error) {
 	if !r.openUncached(v) {
 		return keyorder.Handle{}, r.value(r.it)
 	}
+	return handleOf(v), nil
+}
+
+// handleOf returns the location of a value in a blob file.
+func handleOf(v pebble.LazyValue) keyorder.Handle {
 	h := blob.DecodeHandleSuffix(v.ValueOrHandle)
-	return keyorder.Handle{File: uint64(v.Fetcher.BlobFileID), Block: uint32(h.BlockID), Index: uint32(h.ValueID)}, nil
+	return keyorder.Handle{File: uint64(v.Fetcher.BlobFileID), Block: uint32(h.BlockID), Index: uint32(h.ValueID)}
 }
 
 // Fetch implements keyorder.Reader.
@@ -52,6 +58,13 @@ func (r *reader) Fetch(h keyorder.Handle, length int) ([]byte, error) {
 }
 
 func (u *uncachedValues) fetch(h keyorder.Handle, length int) ([]byte, error) {
+	if !u.mayKeep(length) {
+		return u.copyValue(h, length)
+	}
+	return u.fetchIntoBuffers(h, length)
+}
+
+func (u *uncachedValues) fetchIntoBuffers(h keyorder.Handle, length int) ([]byte, error) {
 	at := blob.Handle{BlockID: blob.BlockID(h.Block), ValueID: blob.BlockValueID(h.Index)}
 	setFileID(&at.BlobFileID, h.File)
 	value, _, err := u.fetcher.Fetch(context.Background(), at.BlobFileID, at.BlockID, at.ValueID)
