@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,40 +24,10 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// inNamespace is the environment variable that is set when a test runs in its own mount namespace.
-const inNamespace = "BALSA_TEST_IN_NAMESPACE"
-
-// ownMounts reruns the test in a private mount namespace, which needs no privileges. It reports whether this is that
-// process.
+// ownMounts is proctest.OwnMounts, without a second build of the binary.
 func ownMounts(t *testing.T) bool {
 	t.Helper()
-	proctest.Require(t)
-	if os.Getenv(inNamespace) != "" {
-		return true
-	}
-	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v")
-	cmd.Env = append(os.Environ(), inNamespace+"=1", proctest.BinaryVariable+"="+binary(t))
-	cmd.SysProcAttr = &syscall.SysProcAttr{
-		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
-		UidMappings: []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}},
-		GidMappings: []syscall.SysProcIDMap{{HostID: os.Getgid(), Size: 1}},
-		Pdeathsig:   syscall.SIGKILL,
-	}
-	out := &proctest.Buffer{}
-	cmd.Stdout, cmd.Stderr = out, out
-	if err := cmd.Start(); err != nil {
-		t.Skipf("this system gives no namespace to a process without privileges: %v", err)
-	}
-	err := cmd.Wait()
-	switch {
-	case err != nil:
-		t.Errorf("%v\n%s", err, out)
-	case strings.Contains(out.String(), "--- SKIP"):
-		t.Skip(out)
-	default:
-		t.Log(out)
-	}
-	return false
+	return proctest.OwnMounts(t, proctest.BinaryVariable+"="+binary(t))
 }
 
 // smallDisk mounts an empty file system of size MiB.

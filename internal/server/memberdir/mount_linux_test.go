@@ -3,7 +3,6 @@ package memberdir
 import (
 	"errors"
 	"os"
-	"os/exec"
 	"path"
 	"syscall"
 	"testing"
@@ -12,25 +11,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 	"github.com/balsa-raft/balsa/vfs"
 )
-
-// inOwnMounts runs the test again in a private mount namespace. It reports whether this is that process.
-func inOwnMounts(t *testing.T) bool {
-	const variable = "BALSA_TEST_IN_NAMESPACE"
-	proctest.Require(t)
-	if os.Getenv(variable) != "" {
-		return true
-	}
-	unshare := []string{"--map-root-user", "--mount"}
-	if err := exec.Command("unshare", append(unshare, "true")...).Run(); err != nil {
-		t.Skipf("this system has no mount namespaces for tests: %v", err)
-	}
-	cmd := exec.Command("unshare", append(unshare, os.Args[0], "-test.run=^"+t.Name()+"$")...)
-	cmd.Env = append(os.Environ(), variable+"=1")
-	cmd.Stdout = os.Stderr
-	cmd.Stderr = os.Stderr
-	check(t, cmd.Run())
-	return false
-}
 
 // lockWithMountedWAL returns a new member directory with disk mounted at its WAL's directory.
 func lockWithMountedWAL(t *testing.T, disk string) *datadir.Locked {
@@ -43,7 +23,7 @@ func lockWithMountedWAL(t *testing.T, disk string) *datadir.Locked {
 }
 
 func TestMountedWAL(t *testing.T) {
-	if !inOwnMounts(t) {
+	if !proctest.OwnMounts(t) {
 		return
 	}
 	disk := t.TempDir()
