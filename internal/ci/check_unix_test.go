@@ -15,7 +15,7 @@ import (
 
 // machine has a checkout and an empty cache. Its suite a has the input a.txt, and so on.
 type machine struct {
-	checkout
+	workTree
 	suites []suite
 	out    strings.Builder
 }
@@ -28,7 +28,7 @@ func newMachine(t *testing.T, names ...string) *machine {
 		m.suites = append(m.suites, suite{name: name, data: name + `\.txt`,
 			steps: script("echo " + name + " >>ran; ! grep -qs " + name + " fails")})
 	}
-	m.checkout = newCheckout(t, files)
+	m.workTree = newWorkTree(t, files)
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("CI_BASE", "")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/checkout"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
@@ -17,15 +18,15 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-// checkout is a Git repository with one commit.
-type checkout struct {
+// workTree is a Git repository with one commit.
+type workTree struct {
 	t    *testing.T
 	root string
 }
 
-func newCheckout(t *testing.T, files map[string]string) checkout {
+func newWorkTree(t *testing.T, files map[string]string) workTree {
 	proctest.Require(t)
-	c := checkout{t, t.TempDir()}
+	c := workTree{t, t.TempDir()}
 	for name, text := range files {
 		c.write(name, text)
 	}
@@ -35,20 +36,20 @@ func newCheckout(t *testing.T, files map[string]string) checkout {
 	return c
 }
 
-func (c checkout) git(args ...string) {
+func (c workTree) git(args ...string) {
 	c.t.Helper()
-	_, err := (&repository{root: c.root}).git(args...)
+	_, err := checkout.Output(c.root, "git", args...)
 	noError(c.t, err)
 }
 
-func (c checkout) write(name, text string) {
+func (c workTree) write(name, text string) {
 	c.t.Helper()
 	name = filepath.Join(c.root, name)
 	noError(c.t, os.MkdirAll(filepath.Dir(name), 0o755))
 	noError(c.t, os.WriteFile(name, []byte(text), 0o644))
 }
 
-func (c checkout) load() *repository {
+func (c workTree) load() *repository {
 	c.t.Helper()
 	r, err := loadRepository(c.root)
 	noError(c.t, err)
@@ -58,7 +59,7 @@ func (c checkout) load() *repository {
 func importing(dir string) string { return `package p; import _ "` + modulePath + dir + "\"\n" }
 
 func TestInputs(t *testing.T) {
-	r := newCheckout(t, map[string]string{
+	r := newWorkTree(t, map[string]string{
 		"go.mod": "", "root.go": "package p", "README.md": "", "docs/page.md": "", "deploy/a.yaml": "",
 
 		"low/low.go":      "package p\n//go:embed all:static\nvar f embed.FS",
@@ -111,7 +112,7 @@ func TestInputs(t *testing.T) {
 }
 
 func TestHash(t *testing.T) {
-	c := newCheckout(t, map[string]string{"in/a": "1", "other": "1"})
+	c := newWorkTree(t, map[string]string{"in/a": "1", "other": "1"})
 	s, toolchain := suite{data: "in/", steps: script("true")}, "go1"
 	hash := func() string {
 		r := c.load()

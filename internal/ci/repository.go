@@ -2,17 +2,15 @@ package main
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io/fs"
-	"maps"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/checkout"
 )
 
 // repository is a snapshot of the files that Git does not ignore, with their uncommitted changes.
@@ -31,24 +29,22 @@ type file struct {
 
 func loadRepository(root string) (*repository, error) {
 	r := &repository{root: root, files: map[string]file{}, packages: map[string][]*source{}}
-	names, err := r.git("ls-files", "-z", "--cached", "--others", "--exclude-standard")
+	names, err := checkout.Files(root)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {
-		err := r.load(name)
-		isDeleted := errors.Is(err, fs.ErrNotExist)
-		if err != nil && !isDeleted {
+		if err := r.load(name); err != nil {
 			return nil, err
 		}
 	}
-	r.names = slices.Sorted(maps.Keys(r.files))
+	r.names = names
 	return r, nil
 }
 
 func (r *repository) load(name string) error {
 	info, err := os.Stat(filepath.Join(r.root, name))
-	if err != nil || info.IsDir() { // Git lists a nested repository as one entry
+	if err != nil {
 		return err
 	}
 	text, err := os.ReadFile(filepath.Join(r.root, name))
@@ -64,19 +60,6 @@ func (r *repository) load(name string) error {
 }
 
 func isTestdata(name string) bool { return strings.Contains("/"+name, "/testdata/") }
-
-// git returns the words of a command's output, which are separated by NUL or newlines.
-func (r *repository) git(args ...string) ([]string, error) {
-	var stderr strings.Builder
-	cmd := exec.Command("git", args...)
-	cmd.Dir = r.root
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("git %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(stderr.String()))
-	}
-	return strings.FieldsFunc(string(out), func(c rune) bool { return c == 0 || c == '\n' }), nil
-}
 
 // changedFiles returns the files that differ from the base, or else from origin's main branch. A fresh clone has none,
 // and then the last commit is the best guess.
@@ -97,11 +80,11 @@ func (r *repository) changedFiles(base string) ([]string, error) {
 }
 
 func (r *repository) changedSince(base string) ([]string, error) {
-	changed, err := r.git("diff", "-z", "--name-only", "--no-renames", "--merge-base", base, "--")
+	changed, err := checkout.Names(r.root, "diff", "--name-only", "--no-renames", "--merge-base", base, "--")
 	if err != nil {
 		return nil, err
 	}
-	added, err := r.git("ls-files", "-z", "--others", "--exclude-standard")
+	added, err := checkout.Names(r.root, "ls-files", "--others", "--exclude-standard")
 	return append(changed, added...), err
 }
 

@@ -1,20 +1,17 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"go/ast"
 	"go/scanner"
 	"go/token"
 	"maps"
-	"os"
-	"os/exec"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/balsa-raft/balsa/internal/checkout"
 )
 
 // selection is the functions that get generated mutants.
@@ -25,9 +22,9 @@ type selection struct {
 
 // selectFunctions selects the functions in the directories and files of only that differ from the revision since.
 // Either may be empty.
-func selectFunctions(ctx context.Context, root, since, only string) (selection, error) {
+func selectFunctions(root, since, only string) (selection, error) {
 	s := selection{old: map[string]map[string]bool{}}
-	files, err := workingFiles(ctx, root)
+	files, err := checkout.Files(root)
 	if err != nil {
 		return s, err
 	}
@@ -35,11 +32,11 @@ func selectFunctions(ctx context.Context, root, since, only string) (selection, 
 	if err != nil || since == "" {
 		return selection{files: files}, err
 	}
-	changed, err := gitFiles(ctx, root, "diff", "-z", "--name-only", "--no-renames", "--relative", since, "--")
+	changed, err := gitFiles(root, "diff", "--name-only", "--no-renames", "--relative", since, "--")
 	if err != nil {
 		return s, err
 	}
-	existed, err := gitFiles(ctx, root, "ls-tree", "-z", "-r", "--name-only", since)
+	existed, err := gitFiles(root, "ls-tree", "-r", "--name-only", since)
 	if err != nil {
 		return s, err
 	}
@@ -52,7 +49,7 @@ func selectFunctions(ctx context.Context, root, since, only string) (selection, 
 	// A function that has only moved to another file of its package is unchanged.
 	for name := range changed {
 		if old := s.old[path.Dir(name)]; old != nil && existed[name] && isSource(name) {
-			err = errors.Join(err, addOldFunctions(ctx, root, since, name, old))
+			err = errors.Join(err, addOldFunctions(root, since, name, old))
 		}
 	}
 	return s, err
@@ -100,12 +97,12 @@ func filterSources(files []string, only string) ([]string, error) {
 	return slices.Sorted(maps.Keys(selected)), nil
 }
 
-func addOldFunctions(ctx context.Context, root, revision, name string, old map[string]bool) error {
-	text, err := commandOutput(ctx, root, "git", "show", revision+":./"+name)
+func addOldFunctions(root, revision, name string, old map[string]bool) error {
+	text, err := checkout.Output(root, "git", "show", revision+":./"+name)
 	if err != nil {
 		return err
 	}
-	file, err := parseSource(token.NewFileSet(), name, text)
+	file, err := parseSource(token.NewFileSet(), name, []byte(text))
 	if err != nil {
 		return err
 	}
@@ -141,32 +138,11 @@ func (s *source) tokensOf(n ast.Node) string {
 	}
 }
 
-// workingFiles returns the regular files that Git does not ignore, whether tracked or not.
-func workingFiles(ctx context.Context, root string) ([]string, error) {
-	files, err := gitFiles(ctx, root, "ls-files", "-z", "--cached", "--others", "--exclude-standard")
-	maps.DeleteFunc(files, func(name string, _ bool) bool {
-		info, err := os.Lstat(filepath.Join(root, name))
-		return err != nil || !info.Mode().IsRegular()
-	})
-	return slices.Sorted(maps.Keys(files)), err
-}
-
-func gitFiles(ctx context.Context, root string, arguments ...string) (map[string]bool, error) {
-	output, err := commandOutput(ctx, root, "git", arguments...)
+func gitFiles(root, command string, arguments ...string) (map[string]bool, error) {
+	names, err := checkout.Names(root, command, arguments...)
 	files := map[string]bool{}
-	for name := range strings.FieldsFuncSeq(string(output), func(r rune) bool { return r == 0 }) {
+	for _, name := range names {
 		files[name] = true
 	}
 	return files, err
-}
-
-func commandOutput(ctx context.Context, dir, program string, arguments ...string) ([]byte, error) {
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, arguments...)
-	cmd.Dir, cmd.Stderr = dir, &stderr
-	output, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("%v: %w\n%s", cmd, err, &stderr)
-	}
-	return output, nil
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/checkout"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
@@ -18,7 +19,7 @@ func newRepository(t *testing.T) string {
 	}
 	const commit = "-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -m first"
 	for _, arguments := range []string{"init", "add .", commit} {
-		if _, err := commandOutput(t.Context(), root, "git", strings.Fields(arguments)...); err != nil {
+		if _, err := checkout.Output(root, "git", strings.Fields(arguments)...); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -30,7 +30,7 @@ func runGenerated(ctx context.Context, root string, o options, out io.Writer) er
 	if o.update || o.seeds > 0 || o.drills > 0 {
 		return errors.New("-update, -seeds and -drills are for directives; leave them out")
 	}
-	all, err := chooseGenerated(ctx, root, o, out)
+	all, err := chooseGenerated(root, o, out)
 	if err != nil {
 		return err
 	}
@@ -57,8 +57,8 @@ func runGenerated(ctx context.Context, root string, o options, out io.Writer) er
 }
 
 // chooseGenerated returns the mutants of each package that has any.
-func chooseGenerated(ctx context.Context, root string, o options, out io.Writer) (all [][]*generated, err error) {
-	s, err := selectFunctions(ctx, root, o.since, o.only)
+func chooseGenerated(root string, o options, out io.Writer) (all [][]*generated, err error) {
+	s, err := selectFunctions(root, o.since, o.only)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func chooseGenerated(ctx context.Context, root string, o options, out io.Writer)
 		s.files = filesOf(wanted, s.files)
 	}
 	for _, dir := range s.packages() {
-		p, err := loadPackage(ctx, root, dir)
+		p, err := loadPackage(root, dir)
 		if errors.Is(err, errNotBuilt) {
 			fmt.Fprintln(out, "skipped:", err)
 			continue
@@ -150,7 +150,7 @@ func runPackage(ctx context.Context, root string, o options, all []*generated, o
 	}
 	defer r.close()
 	p := &packageRun{runner: r}
-	if p.sandbox, err = newSandbox(ctx, root, r.dir); err != nil {
+	if p.sandbox, err = newSandbox(root, r.dir); err != nil {
 		return nil, err
 	}
 	if err := p.runBaselines(all[0].pkg(), o, out); err != nil {

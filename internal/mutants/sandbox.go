@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/checkout"
 )
 
 // limits is a shell script that bounds the memory (2 GiB) and the size of each file (1 GiB) of a run. A mutant that
@@ -24,8 +26,8 @@ type sandbox struct {
 	listings  map[string]string // of each package's copy before its first run
 }
 
-func newSandbox(ctx context.Context, root, dir string) (*sandbox, error) {
-	files, err := workingFiles(ctx, root)
+func newSandbox(root, dir string) (*sandbox, error) {
+	files, err := checkout.Files(root)
 	if err != nil {
 		return nil, err
 	}

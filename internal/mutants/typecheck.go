@@ -1,8 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +13,9 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
+
+	"github.com/balsa-raft/balsa/internal/checkout"
 )
 
 // errNotBuilt is returned for a directory of a nested module, or of another platform. The caller skips it.
@@ -37,8 +38,8 @@ type listedPackage struct {
 	DepOnly, Standard  bool
 }
 
-func loadPackage(ctx context.Context, root, dir string) (*checkedPackage, error) {
-	own, exports, err := listPackage(ctx, root, dir)
+func loadPackage(root, dir string) (*checkedPackage, error) {
+	own, exports, err := listPackage(root, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -69,14 +70,14 @@ func loadPackage(ctx context.Context, root, dir string) (*checkedPackage, error)
 }
 
 // listPackage returns a package, and the export data of all that it and the switches import.
-func listPackage(ctx context.Context, root, dir string) (own listedPackage, exports map[string]string, err error) {
-	output, err := commandOutput(ctx, root, "go", "list", "-e", "-deps", "-export",
+func listPackage(root, dir string) (own listedPackage, exports map[string]string, err error) {
+	output, err := checkout.Output(root, "go", "list", "-e", "-deps", "-export",
 		"-json=ImportPath,Export,GoFiles,DepOnly,Standard", "./"+dir, "cmp", "os", "sync/atomic")
 	if err != nil {
 		return own, nil, err
 	}
 	exports = map[string]string{}
-	for decoder := json.NewDecoder(bytes.NewReader(output)); decoder.More(); {
+	for decoder := json.NewDecoder(strings.NewReader(output)); decoder.More(); {
 		var listed listedPackage
 		if err := decoder.Decode(&listed); err != nil {
 			return own, nil, err

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/checkout"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
@@ -38,7 +39,12 @@ func (r Release) archive() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return Output(top, "git", "archive", "--format=tar", r.Commit)
+	return r.Archive(top)
+}
+
+// Archive returns the release's source as a tar file, from the history of a repository.
+func (r Release) Archive(repository string) (string, error) {
+	return checkout.Output(repository, "git", "archive", "--format=tar", r.Commit)
 }
 
 // Member is a program in the current source that can be built with the library of each release.

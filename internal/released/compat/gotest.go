@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/released"
+	"github.com/balsa-raft/balsa/internal/checkout"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
 
@@ -66,7 +66,7 @@ func (w *workspace) test(p part, s selection, chosen plan, excepted exceptions) 
 func (w *workspace) testedPackages(s suite) ([]string, error) {
 	const format = "{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}"
 	args := append([]string{"list", "-f", format}, s.packages...)
-	paths, err := released.Output(filepath.Join(w.tree, s.module), "go", args...)
+	paths, err := checkout.Output(filepath.Join(w.tree, s.module), "go", args...)
 	var dirs []string
 	for path := range strings.FieldsSeq(paths) {
 		dirs = append(dirs, filepath.Clean("."+strings.TrimPrefix(path, "github.com/balsa-raft/balsa")))

@@ -20,7 +20,7 @@ type tree map[string]string
 
 // readTree reads a release from the history of a repository.
 func readTree(repository string, r released.Release) (tree, error) {
-	archive, err := released.Output(repository, "git", "archive", "--format=tar", r.Commit)
+	archive, err := r.Archive(repository)
 	if err != nil {
 		return nil, fmt.Errorf("%w\nif the history is missing, run git fetch --unshallow", err)
 	}

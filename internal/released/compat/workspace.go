@@ -4,11 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
+	"github.com/balsa-raft/balsa/internal/checkout"
 	"github.com/balsa-raft/balsa/internal/released"
 )
 
@@ -66,10 +65,10 @@ func (w *workspace) cloneRelease(commit string) error {
 	if err := os.RemoveAll(w.tree); err != nil {
 		return err
 	}
-	if _, err := released.Output("", "git", "clone", "--shared", "--no-checkout", w.checkout, w.tree); err != nil {
+	if _, err := checkout.Output("", "git", "clone", "--shared", "--no-checkout", w.checkout, w.tree); err != nil {
 		return err
 	}
-	_, err := released.Output(w.tree, "git", "checkout", "--detach", commit)
+	_, err := checkout.Output(w.tree, "git", "checkout", "--detach", commit)
 	return err
 }
 
@@ -80,9 +79,6 @@ func (w *workspace) copyFromCheckout(wanted func(name string) bool) error {
 			return nil
 		}
 		content, err := os.ReadFile(filepath.Join(w.checkout, name))
-		if errors.Is(err, fs.ErrNotExist) { // deleted, but still in Git's index
-			return nil
-		}
 		return errors.Join(err, w.write(name, content))
 	})
 }
@@ -94,18 +90,18 @@ func (w *workspace) write(name string, content []byte) error {
 
 // buildBinary links the checkout's binary with the version of a release's source, which its tests expect in outputs.
 func (w *workspace) buildBinary(release string) error {
-	_, err := released.Output(w.checkout, "go", "build", "-ldflags=-s -w -X main.version="+release+"-dev",
+	_, err := checkout.Output(w.checkout, "go", "build", "-ldflags=-s -w -X main.version="+release+"-dev",
 		"-o", w.binary, "./cmd/balsa")
 	return err
 }
 
 // eachFile calls f with the relative path of each file in a repository that Git does not ignore.
 func eachFile(repository string, f func(name string) error) error {
-	names, err := released.Output(repository, "git", "ls-files", "-z", "--cached", "--others", "--exclude-standard")
+	names, err := checkout.Files(repository)
 	if err != nil {
 		return err
 	}
-	for name := range strings.SplitSeq(strings.TrimSuffix(names, "\x00"), "\x00") {
+	for _, name := range names {
 		if err := f(name); err != nil {
 			return err
 		}
