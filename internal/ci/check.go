@@ -34,9 +34,10 @@ type job struct {
 	touched int    // how many of the inputs the change has edited
 	record  record // as it was at the start
 
-	isStale  bool
-	isFailed bool
-	result   string // for the summary; empty unless the job was chosen
+	isOptional bool // the gate may leave it out
+	isStale    bool
+	isFailed   bool
+	result     string // for the summary; empty unless the job was chosen
 }
 
 func newCheck(repo *repository, suites []suite, out io.Writer) (*check, error) {
@@ -147,8 +148,11 @@ var errUnavailable = errors.New("this host lacks what it needs")
 
 // runIfPossible leaves a suite out if it has taken longer than the time that is left, or if it cannot run here.
 func (c *check) runIfPossible(ctx context.Context, j *job, deadline time.Time) {
-	mayOverrun := j.changesHost && j.record.Took == 0
-	if j.record.Took >= time.Until(deadline) || mayOverrun {
+	if j.changesHost && j.record.Took == 0 {
+		j.result = "left out: it cannot be stopped, and its duration is not known"
+		return
+	}
+	if j.record.Took >= time.Until(deadline) {
 		j.result = "left out: too little time"
 		return
 	}
@@ -157,15 +161,13 @@ func (c *check) runIfPossible(ctx context.Context, j *job, deadline time.Time) {
 		ctx, cancel = context.WithDeadlineCause(ctx, deadline, errOutOfTime)
 		defer cancel()
 	}
-	if err := c.run(ctx, j); errors.Is(err, errUnavailable) {
-		j.result = "left out: needs " + j.needs
-		j.isFailed = false
-	}
+	j.isOptional = true
+	c.run(ctx, j)
 }
 
-func (c *check) run(ctx context.Context, j *job) error {
+func (c *check) run(ctx context.Context, j *job) {
 	if ctx.Err() != nil {
-		return ctx.Err()
+		return
 	}
 	c.out.printf(j.name, "started")
 	start := time.Now()
@@ -178,7 +180,6 @@ func (c *check) run(ctx context.Context, j *job) error {
 	c.finish(j, err, j.expectedTime(took, cpu))
 	j.result += fmt.Sprintf(" (%.0f s, %.0f s of CPU)", took.Seconds(), cpu.Seconds())
 	c.out.printf(j.name, "%s", j.result)
-	return err
 }
 
 // expectedTime estimates the next run from this one. A suite in the background may have waited for a CPU many times as
@@ -232,6 +233,8 @@ func (c *check) finish(j *job, failure error, took time.Duration) {
 	case errors.Is(failure, errOutOfTime):
 		j.result = "left out: " + failure.Error()
 		err = c.records.update(j.name, func(r *record) { r.addStop(took) })
+	case errors.Is(failure, errUnavailable) && j.isOptional:
+		j.result = "left out: needs " + j.needs
 	case failure != nil:
 		j.result = "FAILED: " + failure.Error()
 		j.isFailed = true

@@ -38,7 +38,7 @@ const (
 const defaultTests = "test"
 
 // runVariable is proctest.RunVariable. That package links package testing.
-const runVariable = "BALSA_TEST_RUN"
+const runVariable = "TEST_RUN_ID"
 
 // checkVariables are set for all suites. They fix rapid's seed, make tests fail instead of skipping for a missing tool,
 // and clear what a developer's shell may have set.
@@ -55,6 +55,7 @@ const (
 	lessGC = "GOGC=400"
 
 	garage       = "conda:garage=2"
+	goreleaser   = "conda:goreleaser=2.11.2"
 	etcdPrograms = `conformance/(build\.sh|tools/)`
 	installPage  = `\.ci/install-page|docs/operate/install\.md`
 	apiFiles     = `\.ci/api|internal/released/testdata/releases\.txt`
@@ -263,7 +264,7 @@ func releaseSuites(r *repository) []suite {
 	return []suite{
 		{name: "modules", needs: "zopfli nodejs", steps: script("bash .ci/modules"),
 			builds: r.publicPackages(), data: `\.ci/modules|release/|page/|` + installPage},
-		{name: "release", needs: "root micromamba", changesHost: true, steps: script("bash .ci/release"),
+		{name: "release", needs: "root skopeo jq " + goreleaser, changesHost: true, steps: script("bash .ci/release"),
 			builds: []string{"cmd/balsa", "release"},
 			data:   `\.ci/release|release/|deploy/systemd/|LICENSE|docs/reference/(cli|settings)\.md|` + installPage},
 		// A release is built without cgo, so Pebble's memory is on the Go heap, and the memory tests are repeated. The

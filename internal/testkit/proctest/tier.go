@@ -6,7 +6,7 @@ import (
 )
 
 // RunVariable has another value in each run of a CI suite: see Require.
-const RunVariable = "BALSA_TEST_RUN"
+const RunVariable = "TEST_RUN_ID"
 
 // Require declares that a test starts a process, and skips the test under go test -short. Start, NewCluster and Balsa
 // call it. A test that starts a process in another way calls it first.
