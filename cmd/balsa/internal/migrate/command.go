@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // Command returns "balsa migrate".
@@ -67,7 +68,7 @@ unreachable.`,
 			return r.print(client.NewPrinter(a, c))
 		},
 	}
-	cmd.Flags().StringVar(&configFile, "config-file", "", "etcd's configuration file, to check its settings")
+	cmd.Flags().StringVar(&configFile, "config-file", "", "the member's configuration file, or its environment file")
 	client.AddFlags(a, cmd, c)
 	cmd.Flag("write-out").Usage = "output format: simple or json"
 	return cmd
@@ -81,7 +82,11 @@ func (r *report) checkSettings(a *cli.App, configFile string, args []string) {
 	if configFile != "" {
 		args = append([]string{"--config-file=" + configFile}, args...)
 	}
-	_, warnings, err := serverflags.LoadArgs(a, args)
+	var warnings []string
+	in, err := serverflags.MemberInput(a, args)
+	if err == nil {
+		_, warnings, err = settings.Load(in)
+	}
 	if err != nil {
 		r.block("settings", `Balsa would not start: %v ("balsa config check" lists all errors)`, err)
 	}

@@ -151,15 +151,6 @@ func Load(a *cli.App, cmd *cobra.Command) (*settings.Server, []string, error) {
 	return c, warnings, cli.WithExitCode(err)
 }
 
-// LoadArgs is Load for a command line of the server that is not the program's own.
-func LoadArgs(a *cli.App, args []string) (*settings.Server, []string, error) {
-	cmd, err := ParseArgs(args)
-	if err != nil {
-		return nil, nil, err
-	}
-	return Load(a, cmd)
-}
-
 // ParseArgs returns a server command that has parsed args.
 func ParseArgs(args []string) (*cobra.Command, error) {
 	cmd := NewServerCommand()

@@ -26,7 +26,11 @@ func read(t *testing.T, args, environ []string, file string) (*settings.Server, 
 		}
 		args = append(args, "--config-file", path)
 	}
-	return LoadArgs(a, args)
+	cmd, err := ParseArgs(args)
+	if err != nil {
+		return nil, nil, err
+	}
+	return Load(a, cmd)
 }
 
 func TestEtcdsSyntax(t *testing.T) {

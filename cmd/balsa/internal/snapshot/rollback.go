@@ -24,6 +24,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -62,7 +63,7 @@ served as Balsa gets etcd's own files back. Nothing is deleted.`,
 			return cli.WithExitCode(r.run(cmd.Context()))
 		},
 	}
-	cmd.Flags().String("config-file", "", "the member's configuration file")
+	cmd.Flags().String("config-file", "", "the member's configuration file, or its environment file")
 	cmd.Flags().String("data-dir", "", "the member's data directory")
 	cmd.Flags().String("wal-dir", "", "etcd's --wal-dir, if it has one")
 	cmd.Flags().StringVar(&r.from, "from", "", "use this snapshot `file` on all hosts, and --initial-cluster")
@@ -70,6 +71,9 @@ served as Balsa gets etcd's own files back. Nothing is deleted.`,
 	cmd.Flags().StringVar(&r.etcdutl, "etcdutl", "etcdutl", "`path` of the etcdutl of the etcd that is to run")
 	return cmd
 }
+
+// defaultPeerURL is etcd's default for --initial-advertise-peer-urls.
+const defaultPeerURL = "http://localhost:2380"
 
 type rollback struct {
 	*cli.App
@@ -97,14 +101,19 @@ func initialCluster(all []etcdMember) (cluster []string) {
 }
 
 func (r *rollback) loadSettings(args []string) error {
-	cmd, err := serverflags.ParseArgs(args)
+	in, err := serverflags.MemberInput(r.App, args)
 	if err != nil {
 		return err
 	}
-	in := serverflags.Input(r.App, cmd)
 	in.Offline = true // or commandFrom would need the certificates
 	r.server, _, err = settings.Load(in)
-	return cli.WithExitCode(err)
+	if err != nil {
+		return cli.WithExitCode(err)
+	}
+	if len(r.server.PeerURLs) == 0 { // Load drops the default for a member with data
+		r.server.PeerURLs = []string{defaultPeerURL}
+	}
+	return nil
 }
 
 func (r *rollback) run(ctx context.Context) error {
@@ -145,7 +154,7 @@ func (r *rollback) install(ctx context.Context, d *offline.Dir, state datadir.St
 	isUsable := state.Kind == datadir.Usable || state.Kind == datadir.Moving
 	switch intact := err == nil && isUsable && !state.Replacing; {
 	case r.from != "":
-		build = func(dir string) (string, error) { return r.buildFromFile(ctx, dir) }
+		build = func(dir string) (string, error) { return r.buildFromFile(ctx, dir, report) }
 	case d == nil, intact && report.Migrated: // it has never served as Balsa
 	case intact && s != nil && len(s.Losses.Summary()) == 0:
 		build = func(dir string) (string, error) { return r.buildFromMember(ctx, dir, report, s.Store) }
@@ -215,9 +224,21 @@ func (r *rollback) commandFrom(file string, self etcdMember, all []etcdMember) s
 		"--initial-cluster", shell.Quote(strings.Join(initialCluster(all), ","))), " ")
 }
 
-func (r *rollback) buildFromFile(ctx context.Context, dir string) (result string, err error) {
+// defaultCluster returns the --initial-cluster of a sole member at the default URL, which never had to set it.
+func defaultCluster(name string, of recovery.Report) []server.Member {
+	isSole := len(of.Groups) > 0 && len(of.Groups[0].Members) == 1
+	if !isSole || of.Groups[0].Members[0].Address != transport.AddressOf(defaultPeerURL) {
+		return nil
+	}
+	return []server.Member{{Name: name, PeerURLs: []string{defaultPeerURL}}}
+}
+
+func (r *rollback) buildFromFile(ctx context.Context, dir string, of recovery.Report) (result string, err error) {
 	start := r.server.Bootstrap()
 	start.Existing, start.Join = false, nil
+	if len(start.InitialCluster) == 0 {
+		start.InitialCluster = defaultCluster(start.Server.Name, of)
+	}
 	if err := start.Check(); err != nil || len(start.InitialCluster) == 0 {
 		return "", cli.InputError("--from needs --name, --initial-advertise-peer-urls, and all members in " +
 			`--initial-cluster, after "--"`)
@@ -245,7 +266,7 @@ func (r *rollback) build(
 		return "", cli.InputError("this member is no voter: roll back the others, and add it to etcd as a new member")
 	}
 	if _, err := exec.LookPath(r.etcdutl); err != nil {
-		return "", cli.InputError("%w: install etcd's tools, or set --etcdutl", err)
+		return "", cli.InputError("%w: install etcd's tools, or set --etcdutl (for etcd 3.4, to its etcdctl)", err)
 	}
 	store.Detach()
 	if err := store.Raise(r.bump); err != nil {
