@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -252,11 +251,12 @@ func probeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	probe := filepath.Join(dir, datadir.ProbeName)
-	if err := os.WriteFile(probe, []byte("Balsa looks whether it may write here"), 0o600); err != nil {
+	probe, err := os.CreateTemp(dir, "probe-*.tmp")
+	if err != nil {
 		return err
 	}
-	return os.Remove(probe)
+	_, err = probe.WriteString("Balsa looks whether it may write here")
+	return errors.Join(err, probe.Close(), os.Remove(probe.Name()))
 }
 
 // configureExisting configures the server as a member of an existing cluster.

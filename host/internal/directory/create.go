@@ -157,14 +157,14 @@ func removeWAL(fsys vfs.FS, dir string) error {
 	return errors.Join(RemoveFiles(fsys, dir), fsys.SyncDir(dir))
 }
 
-// RemoveFiles empties a directory, if it exists. It may be a mount point, whose lost+found stays.
+// RemoveFiles deletes Balsa's files in a directory, if it exists. It may be a mount point, whose lost+found stays.
 func RemoveFiles(fsys vfs.FS, dir string) error {
 	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, name := range names {
-		if name != datadir.LostAndFound {
+		if name != datadir.LostAndFound && !datadir.IsForeign(dir, name) {
 			err = errors.Join(err, fsys.Remove(path.Join(dir, name)))
 		}
 	}

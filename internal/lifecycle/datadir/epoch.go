@@ -32,8 +32,11 @@ func NextEpoch(fsys vfs.FS, dir string, clock uint64) (uint64, error) {
 	return epoch, epochFile.Write(fsys, dir, binary.LittleEndian.AppendUint64(nil, epoch))
 }
 
+// EpochPath returns the file that each start in a member directory writes.
+func EpochPath(dir string) string { return path.Join(dir, epochFile.Name) }
+
 // HasRun reports whether a member has started in dir.
 func HasRun(fsys vfs.FS, dir string) bool {
-	has, _ := exists(fsys, path.Join(dir, epochFile.Name))
+	has, _ := exists(fsys, EpochPath(dir))
 	return has
 }

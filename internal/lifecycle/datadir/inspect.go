@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"io/fs"
 	"path"
 	"slices"
 
@@ -139,6 +140,9 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 func (s State) Is(o State) bool {
 	return s.Dir == o.Dir && s.Kind == o.Kind && s.Identity == o.Identity && s.HasEtcdDir == o.HasEtcdDir
 }
+
+// LacksIdentity reports whether the identity file is missing, as opposed to valid, corrupt or unreadable.
+func (s State) LacksIdentity() bool { return errors.Is(s.Err, fs.ErrNotExist) }
 
 // isAlmostRestored reports whether a committed Restore has moved its identity into place.
 func isAlmostRestored(fsys vfs.FS, dir string) bool {

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"io/fs"
 	"path"
 
 	"github.com/balsa-raft/balsa/internal/remedy"
@@ -28,7 +29,7 @@ func InspectWithEtcd(fsys vfs.FS, dataDir string) (State, error) {
 	if err != nil {
 		return State{}, err
 	}
-	s, err := Inspect(fsys, dir)
+	s, err := inspectMemberDir(fsys, dataDir, dir)
 	if err != nil || s.Kind == RollingBack {
 		return s, err
 	}
@@ -37,6 +38,23 @@ func InspectWithEtcd(fsys vfs.FS, dataDir string) (State, error) {
 	if s.Kind == Usable && dir == dataDir && s.isDueToMove(fsys) {
 		s.Kind = Moving
 	}
+	return s, nil
+}
+
+// inspectMemberDir is Inspect, except that it does not read an operator's files beside etcd's as if they were Balsa's.
+func inspectMemberDir(fsys vfs.FS, dataDir, dir string) (State, error) {
+	if dir != dataDir || !HasEtcdDB(fsys, dataDir) && !IsMigrating(fsys, dataDir) {
+		return Inspect(fsys, dir)
+	}
+	isFlat, err := HasFlatMember(fsys, dataDir)
+	if err != nil {
+		return State{}, err
+	}
+	if isFlat || IsPresent(fsys, path.Join(dir, Rollback.Clearing)) {
+		return Inspect(fsys, dir)
+	}
+	s := State{Dir: dir, Kind: Empty, Err: fs.ErrNotExist}
+	s.readServerFiles(fsys)
 	return s, nil
 }
 
@@ -114,7 +132,7 @@ func (s State) isDueToMove(fsys vfs.FS) bool {
 	return IsPresent(fsys, path.Join(s.Dir, MoveName)) || isUnstarted(fsys, s.Dir) && !IsNested(fsys, s.Dir)
 }
 
-// IsMigrating reports whether a migration from etcd is committed, and has not moved all files into place.
+// IsMigrating reports whether a migration from etcd is committed, and has not moved its identity into place.
 func IsMigrating(fsys vfs.FS, dir string) bool {
-	return IsPresent(fsys, path.Join(dir, Migration.Filling))
+	return IsPresent(fsys, path.Join(dir, Migration.Filling, IdentityName))
 }

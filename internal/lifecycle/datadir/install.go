@@ -18,6 +18,8 @@ type Layout struct {
 	Filling string
 	// Work is deleted at the end. It is Filling, or contains it.
 	Work string
+	// Scratch, if set, are the only entries of Work to delete, because an operator's directory may have its name.
+	Scratch []string
 	// Stay are old files that are copied to Old instead of moved, because they keep a member from starting meanwhile.
 	Stay []string
 }
@@ -30,7 +32,10 @@ var (
 	// interrupted restore by 0.3.0 has left.
 	Restore = Layout{Filling: "auto-restore/committed", Work: "auto-restore", Old: "auto-restore/old"}
 	// Migration installs a directory that was converted from etcd's.
-	Migration = Layout{Filling: "migration/committed", Work: "migration"}
+	Migration = Layout{
+		Filling: "migration/committed", Work: "migration",
+		Scratch: []string{"vote", "vote.new", "prepared", "new", LockName, "committed"},
+	}
 	// EtcdRestore makes way for the migration of files that etcdutl has restored beside a member's.
 	EtcdRestore = Layout{Clearing: "migration/replaced", Old: "migration/replaced"}
 	// Rollback makes way for etcd's files. Package migration moves those, because their WAL may be elsewhere.
@@ -101,13 +106,28 @@ func (in Install) Finish() error {
 	if err := errors.Join(err, errFilling); err != nil || !filling {
 		return err
 	}
-	if err := in.fill(); err != nil {
+	if err := in.Fill(in.Dir); err != nil {
 		return errorf("move the new files into %s: %w", in.Dir, err)
 	}
-	return RemoveAll(in.FS, in.path(in.Work))
+	return in.RemoveWork()
 }
 
-// Clear moves the old member's files to Old, and also the entries that also names.
+// RemoveWork deletes the temporary files.
+func (in Install) RemoveWork() error {
+	work := in.path(in.Work)
+	if in.Scratch == nil {
+		return RemoveAll(in.FS, work)
+	}
+	if err := removeEach(in.FS, work, in.Scratch); err != nil {
+		return err
+	}
+	if !IsLink(work) {
+		_ = in.FS.Remove(work) // anything else in it is the operator's
+	}
+	return in.FS.SyncDir(in.Dir)
+}
+
+// Clear moves the old member's files to Old, and all of each entry that also names.
 func (in Install) Clear(also ...string) error {
 	present, err := in.FS.List(in.Dir)
 	if err == nil {
@@ -115,20 +135,21 @@ func (in Install) Clear(also ...string) error {
 	}
 	moved, errMoved := List(in.FS, in.path(in.Old))
 	err = errors.Join(err, errMoved)
-	for _, name := range append(Entries(), also...) {
+	others := slices.DeleteFunc(slices.Clone(also), func(name string) bool { return slices.Contains(Entries(), name) })
+	for _, name := range append(Entries(), others...) {
 		from, to := in.path(name), path.Join(in.Dir, in.Old, name)
 		switch {
 		case err != nil, !slices.Contains(present, name), name == in.Clearing, strings.HasPrefix(in.Old, name+"/"):
 		case slices.Contains(in.Stay, name):
 			err = Copy(in.FS, from, to)
-		case name == WALDir: // it may be a mount point, or have etcd's WAL too
-			err = MoveFiles(in.FS, from, to, segmentPrefix+"*")
+		// These were moved, and then recreated before a crash.
+		case slices.Contains(moved, name) && !isDir(in.FS, from) && !IsLink(from),
+			name == MirrorDir && len(in.Stay) == 0 && slices.Contains(moved, IdentityName):
+			err = removeOwn(in.FS, from)
+		case !slices.Contains(also, name):
+			err = MoveOwn(in.FS, from, to)
 		case slices.Contains(Volumes(), name) && IsLink(from): // the next member uses the same disk
 			err = MoveFiles(in.FS, from, to, "*")
-		// These were moved, and then recreated before a crash.
-		case slices.Contains(moved, name) && !isDir(in.FS, from),
-			name == MirrorDir && len(in.Stay) == 0 && slices.Contains(moved, IdentityName):
-			err = RemoveAll(in.FS, from)
 		default:
 			err = Move(in.FS, from, to)
 		}
@@ -136,8 +157,8 @@ func (in Install) Clear(also ...string) error {
 	return err
 }
 
-// fill moves the identity and its mirror last, because either makes the directory a member's.
-func (in Install) fill() error {
+// Fill moves the new files into dir. The identity and its mirror are last, because either makes it a member's.
+func (in Install) Fill(dir string) error {
 	names, err := in.FS.List(in.path(in.Filling))
 	if err != nil {
 		return err
@@ -146,7 +167,7 @@ func (in Install) fill() error {
 	last := []string{IdentityName, MirrorDir}
 	//mutant:skip identity-installed-first
 	slices.SortStableFunc(names, func(a, b string) int { return slices.Index(last, a) - slices.Index(last, b) })
-	return moveAll(in.FS, in.path(in.Filling), in.Dir, names)
+	return moveAll(in.FS, in.path(in.Filling), dir, names)
 }
 
 // Owner says whose the entries of a data directory are that Balsa has not created.
@@ -206,7 +227,7 @@ func (in Install) discard(all bool) error {
 		return err
 	}
 	if !slices.Contains(names, in.Clearing) { // otherwise Old has the first part of these files
-		if err := RemoveAll(in.FS, in.path(in.Old)); err != nil {
+		if err := in.removeOld(all); err != nil {
 			return err
 		}
 	}
@@ -215,10 +236,23 @@ func (in Install) discard(all bool) error {
 		return err
 	}
 	return in.Clear(slices.DeleteFunc(names, func(name string) bool {
-		// A migration and a recovery keep these for a rollback. The next replacement would delete them.
-		kept := name == EtcdFilesDir || strings.HasPrefix(name, "before-") || strings.HasPrefix(name, ReplacedPrefix)
-		isKnown := name == LockName || name == LostAndFound || slices.Contains(Entries(), name)
+		// The WAL's directory may be a mount point. The next replacement would delete what is kept for a rollback.
+		stays := name == LockName || name == LostAndFound || name == WALDir || IsKept(name)
 		//mutant:false 1 replacement-moves-other-files
-		return !all || kept || isKnown
+		return !all || stays
 	})...)
+}
+
+// removeOld deletes what the last replacement has kept. Up to 0.6.0, that may include an operator's files.
+func (in Install) removeOld(all bool) error {
+	old := in.path(in.Old)
+	if all {
+		return RemoveAll(in.FS, old)
+	}
+	for _, name := range Entries() {
+		if err := removeOwn(in.FS, path.Join(old, name)); err != nil {
+			return err
+		}
+	}
+	return nil
 }

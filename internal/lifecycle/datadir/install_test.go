@@ -46,7 +46,10 @@ func (c crashFS) Create(name string) (f vfs.File, err error) {
 	return f, c.try(func() error { f, err = c.FS.Create(name); return err })
 }
 
-var memberFiles = []string{"wal/wal-1", "snapshots/snap-1", "store/store-1/1.sst", SummaryName}
+var memberFiles = []string{
+	"wal/wal-1", "snapshots/snap-0000000000000001-0000000000000001-0000000000000001", "store/store-1/1.sst",
+	SummaryName,
+}
 
 func put(t *testing.T, dir, content string, names ...string) {
 	for _, name := range names {

@@ -39,7 +39,10 @@ func dataDirOf(fsys vfs.FS, dir string) string {
 // while that has etcd's files, and while files move in or out of EtcdDir.
 func MemberDir(fsys vfs.FS, dataDir string) (string, error) {
 	outer, err := List(fsys, dataDir)
-	if err != nil || staysFlat(outer) {
+	if err != nil {
+		return dataDir, err
+	}
+	if isFlat, err := staysFlat(fsys, dataDir, outer); isFlat || err != nil {
 		return dataDir, err
 	}
 	nested := Nested(dataDir)
@@ -54,8 +57,23 @@ func MemberDir(fsys vfs.FS, dataDir string) (string, error) {
 }
 
 // staysFlat reports whether a data directory with these entries is the member directory, whatever EtcdDir has.
-func staysFlat(names []string) bool {
-	return hasMember(names) || hasAny(names, Rollback.Clearing, MoveName)
+func staysFlat(fsys vfs.FS, dataDir string, names []string) (bool, error) {
+	if hasAny(names, Rollback.Clearing, MoveName) {
+		return true, nil
+	}
+	if !hasMember(names) {
+		return false, nil
+	}
+	// Without EtcdDir, a file with one of these names may be all that is left of a corrupt member.
+	for _, name := range []string{IdentityName, Replacement.Clearing} {
+		if hasAny(names, name) && !hasAny(names, EtcdDir) && !isDir(fsys, path.Join(dataDir, name)) {
+			return true, nil
+		}
+	}
+	if hasAny(names, Replacement.Clearing) && isDir(fsys, path.Join(dataDir, Replacement.Old)) {
+		return true, nil
+	}
+	return HasFlatMember(fsys, dataDir)
 }
 
 // chooseMemberDir is MemberDir for a data directory whose EtcdDir has the entries inner.
@@ -78,7 +96,10 @@ func Find(fsys vfs.FS, dir string) (string, error) {
 		return dir, nil
 	}
 	outer, err := listAccessible(fsys, dir)
-	if err != nil || len(outer) == 0 || staysFlat(outer) {
+	if err != nil || !hasAny(outer, EtcdDir) {
+		return dir, err
+	}
+	if isFlat, err := staysFlat(fsys, dir, outer); isFlat || err != nil {
 		return dir, err
 	}
 	inner, err := listAccessible(fsys, Nested(dir))
@@ -110,7 +131,8 @@ func FindStore(fsys vfs.FS, store string) (string, error) {
 	if path.Base(store) != StoreDir {
 		return store, nil
 	}
-	if names, err := listAccessible(fsys, store); err != nil || slices.ContainsFunc(names, isVolumeData) {
+	isOwn := func(name string) bool { return !IsForeign(store, name) }
+	if names, err := listAccessible(fsys, store); err != nil || slices.ContainsFunc(names, isOwn) {
 		return store, err
 	}
 	dir, err := Find(fsys, path.Dir(path.Clean(store)))
@@ -118,17 +140,37 @@ func FindStore(fsys vfs.FS, store string) (string, error) {
 }
 
 // HasFlatData reports whether a data directory has a member's data outside EtcdDir and the volumes that it links to.
+// That includes data which is being set aside.
 func HasFlatData(fsys vfs.FS, dataDir string) (bool, error) {
-	for _, pattern := range []string{
-		IdentityName, MirrorDir, SummaryName, Segments, Snapshots, Stores, Restore.Work + "/*", EtcdRestore.Old,
-	} {
-		in := path.Dir(pattern)
-		has, err := hasFile(fsys, dataDir, pattern)
-		if err != nil && !errors.Is(err, syscall.ENOTDIR) { // the operator's file may have such a name
+	if has, err := exists(fsys, path.Join(dataDir, EtcdRestore.Old)); has || err != nil && !isOthersFile(err) {
+		return has, err
+	}
+	return hasFlatFiles(fsys, dataDir, IdentityName)
+}
+
+// HasFlatMember reports whether the entries beside EtcdDir are a member's, or the rest of one.
+func HasFlatMember(fsys vfs.FS, dataDir string) (bool, error) {
+	return hasFlatFiles(fsys, dataDir, Checksummed()...)
+}
+
+// hasFlatFiles looks for a member's data, and for the given metadata files.
+func hasFlatFiles(fsys vfs.FS, dataDir string, metadata ...string) (bool, error) {
+	names, err := List(fsys, dataDir)
+	if err != nil || hasAny(names, SummaryName) {
+		return err == nil, err
+	}
+	for _, name := range append(metadata, path.Join(MirrorDir, IdentityName)) {
+		if has, err := hasMagicPrefix(fsys, path.Join(dataDir, name)); has || err != nil && !isOthersFile(err) {
+			return has, err
+		}
+	}
+	for _, name := range append(Volumes(), Restore.Work) {
+		has, err := hasOwnData(fsys, path.Join(dataDir, name))
+		if err != nil && !isOthersFile(err) {
 			return false, err
 		}
 		//mutant:true 2 linked-volume-taken-for-another-member
-		if has && !IsSameDir(path.Join(dataDir, in), path.Join(Nested(dataDir), in)) {
+		if has && !IsSameDir(path.Join(dataDir, name), path.Join(Nested(dataDir), name)) {
 			return true, nil
 		}
 	}

@@ -116,6 +116,15 @@ func createEmpty(fsys vfs.FS, name string) error {
 	return file.Close()
 }
 
+func removeEach(fsys vfs.FS, dir string, names []string) error {
+	for _, name := range names {
+		if err := RemoveAll(fsys, path.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // RemoveAll deletes the files at and below name, if there are any.
 func RemoveAll(fsys vfs.FS, name string) error {
 	err := fsys.Remove(name) // first, because List would follow a symbolic link

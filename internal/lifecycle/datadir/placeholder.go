@@ -68,13 +68,16 @@ func readStart(fsys vfs.FS, name string) string {
 // IsPlaceholder reports whether a file that starts with this text is a placeholder.
 func IsPlaceholder(start string) bool { return strings.HasPrefix(start, placeholderStart) }
 
+// DBPath returns where a data directory has etcd's db, or its placeholder.
+func DBPath(dataDir string) string { return path.Join(Nested(dataDir), dbName) }
+
 // HasEtcdDB reports whether a data directory has the directory of etcd's db, and not only Balsa's placeholder there.
 func HasEtcdDB(fsys vfs.FS, dataDir string) bool {
 	nested := Nested(dataDir)
 	if !isDir(fsys, path.Join(nested, SnapDir)) {
 		return false
 	}
-	db := readStart(fsys, path.Join(nested, dbName))
+	db := readStart(fsys, DBPath(dataDir))
 	if names, _ := fsys.List(nested); hasMember(names) { // its placeholder may be corrupt
 		return len(db) >= dbBytesMin
 	}
@@ -85,7 +88,7 @@ func HasEtcdDB(fsys vfs.FS, dataDir string) bool {
 func findPlaceholder(fsys vfs.FS, dataDir string) string {
 	name := path.Join(Nested(dataDir), SnapDir)
 	if isDir(fsys, name) {
-		name = path.Join(Nested(dataDir), dbName)
+		name = DBPath(dataDir)
 	} else if !IsPlaceholder(readStart(fsys, name)) && !IsPresent(fsys, path.Join(dataDir, StampName)) {
 		return "" // an application may have a file of its own with this name
 	}

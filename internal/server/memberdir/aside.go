@@ -29,7 +29,8 @@ func (d Dirs) SetAsideAll() (name string, err error) {
 	}
 	err = inOrder(
 		func() error { return d.ClearNested(datadir.EtcdRestore) },
-		func() error { return d.aside().Clear(datadir.EtcdFilesDir) },
+		func() error { return d.ClearFlat(datadir.EtcdRestore) },
+		d.setAsideEtcdFiles,
 		d.setAsideEtcdWAL)
 	if err != nil {
 		return "", err
@@ -38,8 +39,9 @@ func (d Dirs) SetAsideAll() (name string, err error) {
 }
 
 func (d Dirs) hasOldFiles() (bool, error) {
-	has, err := datadir.HasFlatData(d.FS, d.Data)
+	has, err := datadir.HasFlatMember(d.FS, d.Data)
 	has = has || datadir.IsPresent(d.FS, d.nested(datadir.IdentityName)) ||
+		datadir.IsPresent(d.FS, d.flat(datadir.EtcdRestore.Old)) ||
 		datadir.IsPresent(d.FS, d.flat(datadir.EtcdFilesDir))
 	if has || err != nil || d.WAL == "" {
 		return has, err
@@ -50,6 +52,16 @@ func (d Dirs) hasOldFiles() (bool, error) {
 
 func (d Dirs) aside() datadir.Install {
 	return datadir.Install{FS: d.FS, Dir: d.Data, Layout: datadir.EtcdRestore}
+}
+
+// ClearFlat moves the files of a flat member to l.Old, if the data directory has one.
+func (d Dirs) ClearFlat(l datadir.Layout) error {
+	isFlat, err := datadir.HasFlatMember(d.FS, d.Data)
+	//mutant:false 2 operators-files-set-aside
+	if err != nil || !isFlat {
+		return err
+	}
+	return datadir.Install{FS: d.FS, Dir: d.Data, Layout: l}.Clear()
 }
 
 // ClearNested moves Balsa's files from the member directory and --wal-dir to l.Old in the data directory.
@@ -78,6 +90,15 @@ func (d Dirs) ClearNested(l datadir.Layout) error {
 	}
 	return errors.Join(datadir.RemoveAll(d.FS, d.nested(datadir.StampName)),
 		datadir.RemoveAll(d.FS, d.flat(datadir.StampName)))
+}
+
+// setAsideEtcdFiles moves what an earlier migration has kept in the data directory.
+func (d Dirs) setAsideEtcdFiles() error {
+	kept := d.flat(datadir.EtcdFilesDir)
+	if !datadir.IsPresent(d.FS, kept) {
+		return nil
+	}
+	return datadir.Move(d.FS, kept, d.flat(path.Join(datadir.EtcdRestore.Old, datadir.EtcdFilesDir)))
 }
 
 // setAsideEtcdWAL moves what an earlier migration has kept in --wal-dir.

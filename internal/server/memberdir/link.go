@@ -52,9 +52,15 @@ func (d Dirs) linkWAL(dir string) error {
 	if dir == d.Data && (hasOwn || !hasGiven) {
 		return err
 	}
+	err = errors.Join(err, errGiven)
+	isCopied := false
+	if err == nil && hasOwn && !dirpin.IsMountPoint(own) {
+		isCopied, err = d.completeWALCopy(dir)
+	}
 	switch {
-	case err != nil || errGiven != nil:
-		return errors.Join(err, errGiven)
+	case err != nil:
+		return err
+	case isCopied:
 	case hasOwn && hasGiven && !datadir.IsLink(own):
 		return condition.Invalidf("both %s and --wal-dir %s have a WAL: keep the newer one, and move the files "+
 			"wal-* of the other away", own, d.WAL)
@@ -76,15 +82,37 @@ func (d Dirs) linkVolumes() error {
 		if !isVolume(d.flat(name)) || isVolume(d.nested(name)) {
 			continue
 		}
-		isEmpty, err := datadir.IsEmptyVolume(d.FS, d.nested(name))
-		if isEmpty {
-			err = d.link(d.nested(name), d.flat(name))
-		}
-		if err != nil {
+		if err := d.linkVolume(name); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (d Dirs) linkVolume(name string) error {
+	if isEmpty, err := datadir.IsEmptyVolume(d.FS, d.nested(name)); !isEmpty {
+		return err
+	}
+	if isOperators, err := d.isOperatorsVolume(name); isOperators || err != nil {
+		return err
+	}
+	return d.link(d.nested(name), d.flat(name))
+}
+
+// isOperatorsVolume reports whether a volume in the data directory has another use, such as backups in snapshots/.
+func (d Dirs) isOperatorsVolume(name string) (bool, error) {
+	if name == datadir.WALDir { // its other files are etcd's
+		return false, nil
+	}
+	own, _, err := datadir.ListByOwner(d.FS, d.flat(name))
+	if name == datadir.SnapshotsDir && errors.Is(err, os.ErrPermission) {
+		return true, nil
+	}
+	if err != nil || len(own) > 0 {
+		return false, err
+	}
+	isEmpty, err := datadir.IsEmptyVolume(d.FS, d.flat(name))
+	return !isEmpty, err
 }
 
 func isVolume(dir string) bool { return datadir.IsLink(dir) || dirpin.IsMountPoint(dir) }

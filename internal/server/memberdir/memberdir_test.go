@@ -17,9 +17,14 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
+// snapshotName is spelled snap-1 in a scenario.
+const snapshotName = "snap-0000000000000001-0000000000000001-0000000000000001"
+
 var (
 	files     = nosyncfs.OS()
-	dataFiles = []string{"wal/wal-1", "wal/wal-2", "snapshots/snap-1", "store/store-1/1.sst", "wal-summary", "epoch"}
+	dataFiles = []string{
+		"wal/wal-1", "wal/wal-2", "snapshots/" + snapshotName, "store/store-1/1.sst", "wal-summary", "epoch",
+	}
 )
 
 func check(t *testing.T, errs ...error) {

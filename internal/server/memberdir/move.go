@@ -20,7 +20,7 @@ func (d Dirs) Move() error {
 	defer nested.Release()
 	err = inOrder(
 		func() error { return datadir.SetMarker(d.FS, d.flat(datadir.MoveName), true) },
-		datadir.Install{FS: d.FS, Dir: d.Data, Layout: datadir.Migration}.Finish,
+		d.migration().Finish,
 		d.prepareMove,
 		d.moveEntries,
 		d.stamp,
@@ -34,10 +34,16 @@ func (d Dirs) Move() error {
 
 // MoveDowngradeFile moves the file that an operator has created in the data directory to the member directory dir.
 func (d Dirs) MoveDowngradeFile(dir string) error {
-	if dir == d.Data || !datadir.IsPresent(d.FS, d.flat(datadir.DowngradeName)) {
+	const bytesMax = 32 // the file is empty, or has a cluster's ID; a longer one may be the operator's script
+	if dir == d.Data || !isShortFile(d.flat(datadir.DowngradeName), bytesMax) {
 		return nil
 	}
 	return datadir.Move(d.FS, d.flat(datadir.DowngradeName), d.nested(datadir.DowngradeName))
+}
+
+func isShortFile(name string, bytesMax int64) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.Mode().IsRegular() && info.Size() <= bytesMax
 }
 
 // prepareMove creates the links and the placeholders. Without those, an older release would take a directory whose
@@ -68,17 +74,11 @@ func (d Dirs) checkOneWAL() error {
 }
 
 func (d Dirs) moveEntries() error {
-	present, err := d.FS.List(d.Data)
+	present, err := d.flatEntries()
 	for _, name := range datadir.Entries() {
 		from, to := d.flat(name), d.nested(name)
-		switch {
-		case err != nil, !slices.Contains(present, name), datadir.IsSameDir(from, to):
-		case name == datadir.WALDir: // it may have etcd's WAL too
-			err = datadir.MoveFiles(d.FS, from, to, path.Base(datadir.Segments))
-		case slices.Contains(datadir.Volumes(), name) && isVolume(from):
-			err = datadir.MoveFiles(d.FS, from, to, "*")
-		default:
-			err = datadir.Move(d.FS, from, to)
+		if err == nil && slices.Contains(present, name) && !datadir.IsSameDir(from, to) {
+			err = datadir.MoveOwn(d.FS, from, to)
 		}
 	}
 	if err != nil {
@@ -87,6 +87,16 @@ func (d Dirs) moveEntries() error {
 	d.removeFlatWAL(d.nested(datadir.WALDir))
 	d.removeFlatWAL(d.nested(path.Join(datadir.Replacement.Old, datadir.WALDir)))
 	return nil
+}
+
+// flatEntries lists the data directory, unless all of it is the operator's: a directory may be marked a second time.
+func (d Dirs) flatEntries() ([]string, error) {
+	isFlat, err := datadir.HasFlatMember(d.FS, d.Data)
+	hasMoved := datadir.IsPresent(d.FS, d.nested(datadir.StampName))
+	if err != nil || hasMoved && !isFlat {
+		return nil, err
+	}
+	return d.FS.List(d.Data)
 }
 
 // removeFlatWAL removes the flat WAL directory if its segments are in movedTo. One that had none may be the mount point
@@ -108,6 +118,8 @@ func (d Dirs) stamp() error {
 
 // removeFlatFiles leaves nothing beside the member directory: deployers take only an empty directory for a new one.
 func (d Dirs) removeFlatFiles() error {
-	_ = d.FS.Remove(d.flat(datadir.LockName)) // Windows keeps a file that is open
+	if info, err := os.Stat(d.flat(datadir.LockName)); err != nil || info.Size() == 0 { // Balsa's is empty
+		_ = d.FS.Remove(d.flat(datadir.LockName)) // Windows keeps a file that is open
+	}
 	return datadir.RemoveAll(d.FS, d.flat(datadir.StampName))
 }

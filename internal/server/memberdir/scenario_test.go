@@ -77,7 +77,7 @@ func (s scenario) run(t *testing.T, do func(Dirs) error, fsys *failingFS) {
 
 func create(t *testing.T, root, line string) {
 	f := strings.Fields(line)
-	name := path.Join(root, f[0])
+	name := path.Join(root, strings.Replace(f[0], "snap-1", snapshotName, 1))
 	check(t, os.MkdirAll(path.Dir(name), 0o700))
 	switch {
 	case strings.HasSuffix(line, "/"):
@@ -111,6 +111,7 @@ func readTree(t *testing.T, root string) map[string]string {
 			b, err = os.ReadFile(path.Join(root, name))
 			content, _, _ = strings.Cut(string(b), "\n")
 		}
+		name = strings.Replace(name, snapshotName, "snap-1", 1)
 		tree[replacedName.ReplaceAllString(name, "replaced")] = strings.TrimPrefix(content, root)
 		return err
 	}))

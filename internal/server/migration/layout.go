@@ -21,6 +21,7 @@ import (
 type layout struct {
 	dir    string
 	walDir string // etcd's --wal-dir, if it has one
+	ownWAL string // Balsa's, which differs if only one of them reads the setting
 }
 
 // KeptName is the directory to which etcd's files are moved.
@@ -54,7 +55,10 @@ func (l layout) fence() error {
 func (l layout) isFenced() bool { return exists(filepath.Join(l.wal(), etcddata.FenceName)) }
 
 // isCommitted reports whether this member has become the initial member or joined it, and only finish is left to do.
-func (l layout) isCommitted() bool { return exists(l.work("committed")) && l.isFenced() }
+func (l layout) isCommitted() bool {
+	hasMovedFence := l.ownWAL != "" && exists(filepath.Join(l.ownWAL, etcddata.FenceName)) && !etcddata.IsDir(l.dir)
+	return datadir.IsMigrating(vfs.OS(), l.dir) && (l.isFenced() || hasMovedFence)
+}
 
 // readVote returns the stored vote. Without a fence it is from an attempt that was rolled back, and does not count.
 func (l layout) readVote() (v vote, err error) {
@@ -80,7 +84,12 @@ func (l layout) writeVote(v vote) error {
 }
 
 // commit makes work("new") the future content of the data directory.
-func (l layout) commit() error { return l.install(datadir.Migration).Commit(l.work("new")) }
+func (l layout) commit() error {
+	if err := os.RemoveAll(l.work("committed")); err != nil { // an earlier migration may have left the empty directory
+		return err
+	}
+	return l.install(datadir.Migration).Commit(l.work("new"))
+}
 
 func (l layout) install(as datadir.Layout) datadir.Install {
 	return datadir.Install{FS: vfs.OS(), Dir: l.dir, Layout: as}
@@ -90,7 +99,7 @@ func (l layout) dirs() memberdir.Dirs {
 	return memberdir.Dirs{FS: vfs.OS(), Data: l.dir, WAL: l.walDir}
 }
 
-// finish moves etcd's files aside, and Balsa's into the data directory. The start then moves them into member/.
+// finish moves etcd's files aside, and Balsa's into their place.
 func (l layout) finish() error {
 	snap := etcddata.SnapDir(l.dir)
 	if err := errors.Join(vfs.OS().MkdirAll(filepath.Dir(l.keptSnap())), vfs.OS().MkdirAll(l.keptWAL())); err != nil {
@@ -102,19 +111,13 @@ func (l layout) finish() error {
 		}
 	}
 	// After a crash here, an etcd that failed to start may have created an empty db.
-	if err := os.RemoveAll(snap); err != nil {
-		return err
-	}
-	if err := datadir.BlockEtcd(vfs.OS(), l.dir); err != nil {
+	if err := l.dirs().RemoveDB(l.keptSnap()); err != nil {
 		return err
 	}
 	if err := moveWAL(l.wal(), l.keptWAL()); err != nil {
 		return err
 	}
-	if err := datadir.SetMarker(vfs.OS(), filepath.Join(l.dir, datadir.MoveName), true); err != nil {
-		return err
-	}
-	return l.install(datadir.Migration).Finish()
+	return memberdir.Dirs{FS: vfs.OS(), Data: l.dir, WAL: l.ownWAL}.InstallMigration()
 }
 
 // moveWAL moves etcd's segments, but not the fence, whose name starts with a letter.
@@ -144,8 +147,36 @@ func moveDir(from, to string) error {
 	return errors.Join(err, os.RemoveAll(spent))
 }
 
+// checkWork rejects an operator's file where a migration has a temporary one. Those are created after the lock file.
+func (l layout) checkWork() error {
+	if exists(l.work(datadir.LockName)) || l.isFenced() {
+		return nil
+	}
+	for _, name := range datadir.Migration.Scratch {
+		if exists(l.work(name)) {
+			return fatal("a migration needs the path %s for its own files: move what is there away", l.work(name))
+		}
+	}
+	return nil
+}
+
+// checkOwnWAL keeps the new segments from overwriting another member's.
+func (l layout) checkOwnWAL() error {
+	if l.ownWAL == "" {
+		return nil
+	}
+	has, err := datadir.HasWAL(vfs.OS(), l.ownWAL)
+	if has {
+		return fatal("%s has another WAL than this member's: move its files wal-* away", l.ownWAL)
+	}
+	return err
+}
+
 // lock excludes another migration or rollback.
 func (l layout) lock() (io.Closer, error) {
+	if err := l.checkWork(); err != nil {
+		return nil, err
+	}
 	if err := vfs.OS().MkdirAll(l.work("")); err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ func TestSetAsideMovesMarkers(t *testing.T) {
 		"server.crt": false,
 	}
 	for name := range moves {
-		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("BALSAID1"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}

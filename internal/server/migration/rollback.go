@@ -28,7 +28,7 @@ const FormerFiles = "before-rollback-TIME"
 // build creates a new data directory of etcd, and describes it. If it is nil, etcd gets its own files back. After a
 // crash, neither etcd nor Balsa starts until RollBack is called again; build is then not called.
 func RollBack(dir, walDir string, build func(dir string) (string, error)) (result string, _ error) {
-	l := layout{dir, walDir}
+	l := layout{dir: dir, walDir: walDir}
 	in := l.install(datadir.Rollback)
 	lock, err := l.lock()
 	if err != nil {
@@ -40,7 +40,7 @@ func RollBack(dir, walDir string, build func(dir string) (string, error)) (resul
 	} else if !committed {
 		belongsToEtcd := !l.isFenced() && !exists(l.keptSnap()) && etcddata.IsDir(dir)
 		if build == nil && belongsToEtcd {
-			return dir + " is etcd's data directory already. Nothing was changed.", os.RemoveAll(l.work(""))
+			return dir + " is etcd's data directory already. Nothing was changed.", l.removeWork()
 		}
 		if err := l.stageRollback(in, build); err != nil {
 			return "", errors.Join(err, os.RemoveAll(filepath.Join(dir, in.Work)))
@@ -115,7 +115,7 @@ func (l layout) finishRollback(in datadir.Install, old string) error {
 	steps := []func() error{
 		l.fence,
 		func() error { return l.dirs().ClearNested(in.Layout) },
-		func() error { return in.Clear() },
+		func() error { return l.dirs().ClearFlat(in.Layout) },
 		func() error { return datadir.SetMarker(fsys, filepath.Join(l.dir, datadir.MoveName), false) },
 	}
 	if exists(built) { // move etcd's old files aside
@@ -127,9 +127,9 @@ func (l layout) finishRollback(in datadir.Install, old string) error {
 			func() error { return datadir.Rename(fsys, built, cleared) })
 	}
 	steps = append(steps,
-		func() error { return ifExists(filepath.Join(cleared, "snap"), snap) },
+		func() error { return l.replaceDB(filepath.Join(cleared, "snap")) },
 		func() error { return moveWAL(filepath.Join(cleared, filepath.Base(etcddata.WALDir("", ""))), l.wal()) },
-		func() error { return ifExists(l.keptSnap(), snap) },
+		func() error { return l.replaceDB(l.keptSnap()) },
 		func() error { return moveWAL(l.keptWAL(), l.wal()) },
 		func() error {
 			for _, empty := range []string{l.keptWAL(), filepath.Dir(l.keptSnap())} {
@@ -144,7 +144,20 @@ func (l layout) finishRollback(in datadir.Install, old string) error {
 			return fmt.Errorf("roll back %s: %w; fix the cause, and run this command again", l.dir, err)
 		}
 	}
-	return os.RemoveAll(l.work(""))
+	return l.removeWork()
+}
+
+func (l layout) removeWork() error { return l.install(datadir.Migration).RemoveWork() }
+
+// replaceDB puts a directory with etcd's db in the place of the placeholder's, unless that is done.
+func (l layout) replaceDB(from string) error {
+	if !exists(from) {
+		return nil
+	}
+	if err := l.dirs().RemoveDB(from); err != nil {
+		return err
+	}
+	return moveDir(from, etcddata.SnapDir(l.dir))
 }
 
 // adviseRollback completes an error that advises to run etcd, which a fence prevents.

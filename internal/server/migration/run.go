@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"path/filepath"
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
@@ -22,6 +23,8 @@ import (
 type Config struct {
 	server.Config
 	WALDir string // etcd's --wal-dir
+	// OwnWALDir is Balsa's --wal-dir. With a configuration file etcd ignores the flag, and Balsa does not.
+	OwnWALDir string
 	// Alone makes this member the only one, as --force-new-cluster does.
 	Alone bool
 	// OpenStore opens an empty store in a directory, which the initial member then moves into Dir.
@@ -50,7 +53,7 @@ func (m *member) report(message, members string) {
 // others stay Mixed: an etcd that was started there by mistake must not replace Balsa's data.
 func Inspect(dir, walDir string) (datadir.State, error) {
 	s, err := datadir.InspectWithEtcd(vfs.OS(), dir)
-	if s.Kind == datadir.Mixed && (layout{dir, walDir}).withRestoredWAL().isRestored() {
+	if s.Kind == datadir.Mixed && (layout{dir: dir, walDir: walDir}).withRestoredWAL().isRestored() {
 		s.Kind = datadir.Etcd
 	}
 	return s, err
@@ -59,7 +62,7 @@ func Inspect(dir, walDir string) (datadir.State, error) {
 // Run makes c.Dir a Balsa data directory. It waits for the other members as long as it takes. Until a majority of them
 // is swapped, it modifies none of etcd's files. The caller holds the directory's lock.
 func Run(ctx context.Context, c Config) error {
-	given := layout{c.Dir, c.WALDir}
+	given := layout{dir: c.Dir, walDir: c.WALDir, ownWAL: c.OwnWALDir}
 	files := given.withRestoredWAL()
 	c.WALDir = files.walDir
 	lock, err := files.lock()
@@ -72,6 +75,13 @@ func Run(ctx context.Context, c Config) error {
 			return err
 		} else if name != "" {
 			c.Logger.Warn("found a restored snapshot in member/; moved the previous data aside", "directory", name)
+		}
+		if err := files.checkOwnWAL(); err != nil {
+			return err
+		}
+		// The marker of a member that was set aside would send the new files through the data directory.
+		if err := datadir.SetMarker(vfs.OS(), filepath.Join(c.Dir, datadir.MoveName), false); err != nil {
+			return err
 		}
 		if err := convert(ctx, c, files); err != nil {
 			return files.adviseRollback(err)

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -90,6 +91,27 @@ func TestSoleMember(t *testing.T) {
 	}
 }
 
+func TestOperatorsFilesOutlastMigrationAndRollback(t *testing.T) {
+	c := killedEtcd(t, "3.7.3")
+	theirs := fstest.MapFS{
+		"snapshots/monday.db": {}, "store/x": {}, "mirror/x": {}, "history": {}, "migration/before.db": {},
+	}
+	expectInPlace := func(err error) {
+		t.Helper()
+		for name := range theirs {
+			if err != nil || !exists(filepath.Join(c.Dir, name)) {
+				t.Fatalf("%s is gone, or: %v", name, err)
+			}
+		}
+	}
+	expectInPlace(os.CopyFS(c.Dir, theirs))
+	expectInPlace(Run(t.Context(), c))
+	theirs["member/snap/tuesday.db"] = nil
+	expectInPlace(os.WriteFile(filepath.Join(c.Dir, "member/snap/tuesday.db"), nil, 0o600))
+	_, err := RollBack(c.Dir, "", nil)
+	expectInPlace(err)
+}
+
 // TestWALDirInDataDir: etcd's --wal-dir may be the directory that Balsa uses for its own WAL.
 func TestWALDirInDataDir(t *testing.T) {
 	c := killedEtcd(t, "3.7.3")
@@ -107,8 +129,8 @@ func TestWALDirInDataDir(t *testing.T) {
 func TestResume(t *testing.T) {
 	long.Sweep(t)
 	for _, obstacle := range []string{
-		KeptName, "member/snap.new/x", KeptName + "/wal/0000000000000000-0000000000000000.wal/x", "founders/x",
-		"wal/wal-0000000000000001/x", "identity/x",
+		KeptName, "member/snap.tmp", KeptName + "/wal/0000000000000000-0000000000000000.wal/x",
+		"member/founders/x", "member/store", "member/wal/wal-0000000000000001/x",
 	} {
 		t.Run(obstacle, func(t *testing.T) {
 			c := killedEtcd(t, "3.7.3")

@@ -21,6 +21,9 @@ func (s *starter) link(dir *datadir.Locked) (changed bool, _ error) {
 	if err := s.Dirs().Link(dir.Dir); err != nil {
 		return false, err
 	}
+	if err := s.Dirs().CleanUpMigration(dir.Dir); err != nil {
+		return false, err
+	}
 	if err := s.Dirs().MoveDowngradeFile(dir.Dir); err != nil {
 		return false, err
 	}

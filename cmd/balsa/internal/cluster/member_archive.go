@@ -13,7 +13,9 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/vfs"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -24,7 +26,8 @@ func memberArchiveCommand(a *cli.App) *cobra.Command {
 		Use: "archive DIR", Short: "Move away the data directory of a removed member",
 		Long: `Rename the data directory DIR to DIR.removed if its member was removed from the
 cluster, so that "balsa server --join" can add the server again as a new member.
-An earlier DIR.removed is deleted.
+An earlier DIR.removed is deleted or, if it has other files than a member's,
+renamed to DIR.removed-TIME.
 
 The directory is renamed only if a quorum of its own cluster confirms the
 removal within --command-timeout. Otherwise the command changes nothing and
@@ -85,8 +88,16 @@ func archiveDir(dir string) (archive string, err error) {
 		return "", err
 	}
 	archive = dir + ".removed"
-	if err := os.RemoveAll(archive); err != nil {
+	if err := makeWayForArchive(archive); err != nil {
 		return "", err
 	}
 	return archive, os.Rename(dir, archive)
+}
+
+// makeWayForArchive deletes an earlier archive, unless that would delete an operator's files, such as backups.
+func makeWayForArchive(archive string) error {
+	if datadir.HasOnlyOwnFiles(vfs.OS(), archive) {
+		return os.RemoveAll(archive)
+	}
+	return os.Rename(archive, archive+"-"+time.Now().UTC().Format("20060102-150405.000"))
 }

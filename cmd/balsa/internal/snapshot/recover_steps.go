@@ -91,8 +91,11 @@ func moveCommand(dir, name string) string {
 	files := append(datadir.Entries(), datadir.EtcdDir, datadir.EtcdFilesDir, datadir.Restore.Work,
 		datadir.SnapDir, datadir.StampName, datadir.WALDir+"/"+datadir.WALPlaceholderName)
 	files[slices.Index(files, datadir.WALDir)] = datadir.Segments
-	const format = `(cd %s && mkdir -m 700 %s %[2]s/%s && for f in %s; do [ ! -e $f ] || mv $f %[2]s/$f || exit; done)`
-	return fmt.Sprintf(format, shell.Path(dir), name, datadir.WALDir, strings.Join(files, " "))
+	// These are the snapshots and checkpoints of the server's group. An operator's backups may be beside them.
+	files[slices.Index(files, datadir.SnapshotsDir)] = datadir.SnapshotsDir + "/????-0000000000000001-*"
+	const format = `(cd %s && mkdir -m 700 %s %[2]s/%s %[2]s/%[4]s && ` +
+		`for f in %s; do [ ! -e $f ] || mv $f %[2]s/$f || exit; done)`
+	return fmt.Sprintf(format, shell.Path(dir), name, datadir.WALDir, datadir.SnapshotsDir, strings.Join(files, " "))
 }
 
 func joinStep(a *cli.App, p *recovery.Plan, urls []string) string {

@@ -1,0 +1,190 @@
+package datadir
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// An operator's files may have the names of a member's entries. For example, a job saves etcd's backups as
+// snapshots/monday.db, because the data directory is the only volume. Two rules keep such files in place:
+//
+//   - Nothing beside EtcdDir is Balsa's, unless HasFlatMember finds files that only Balsa writes.
+//   - In a member's subdirectories, only the files with generated names are Balsa's: see ownNames.
+
+const (
+	snapshotNames = `(snap|ckpt)(-[0-9a-f]{16}){3,4}(\..*)?`
+	storeNames    = `store-[0-9]{1,7}` // a date has more digits
+	magicPrefix   = "BALSA"
+)
+
+var (
+	storeName = wholeName(storeNames)
+	// ownNames matches what any release creates in each subdirectory of a member directory.
+	ownNames = map[string]*regexp.Regexp{
+		WALDir:       wholeName(segmentPrefix + `([0-9a-f]+|.*\.tmp)`),
+		SnapshotsDir: wholeName(snapshotNames),
+		OutgoingDir:  wholeName(snapshotNames),
+		CopiesDir:    wholeName(snapshotNames),
+		StoreDir:     wholeName(storeNames, `current(\.copy)?`, LockName, ownerFile.Name, "scrub"),
+		RemovedDir:   wholeName(`[0-9a-f]{16}(\.joined)?`),
+		MirrorDir:    wholeName(append(Checksummed(), RemovedDir, SnapshotsDir)...),
+		EvidenceDir:  wholeName("segment", "snapshot", "replaced", StoreDir, `wal-[0-9]{8}`, `group-[0-9a-f]{16}`),
+		Restore.Work: wholeName("committed", "old", "manual", "partial", "prepared-.*"),
+	}
+)
+
+// wholeName matches any of the patterns, and its temporary file: see WriteFile.
+func wholeName(patterns ...string) *regexp.Regexp {
+	return regexp.MustCompile(`^(` + strings.Join(patterns, "|") + `)(\.new)?$`)
+}
+
+// IsForeign reports whether a file in one of a member's subdirectories was not created by Balsa.
+func IsForeign(dir, name string) bool {
+	own := ownNames[path.Base(dir)]
+	return own != nil && !own.MatchString(name)
+}
+
+// ListByOwner lists one of a member's subdirectories, which need not exist. It omits lost+found.
+func ListByOwner(fsys vfs.FS, dir string) (own, foreign []string, _ error) {
+	names, err := List(fsys, dir)
+	// An application's kv.Disk names its files itself. Left in place, they would be the next member's state.
+	isCustomStore := path.Base(dir) == StoreDir && slices.Contains(names, ownerFile.Name) &&
+		!slices.ContainsFunc(names, storeName.MatchString)
+	for _, name := range names {
+		switch {
+		case name == LostAndFound:
+		//mutant:false 1 operators-file-taken-for-own
+		case IsForeign(dir, name) && !isCustomStore:
+			foreign = append(foreign, name)
+		default:
+			own = append(own, name)
+		}
+	}
+	return own, foreign, err
+}
+
+// ownParts returns what is Balsa's of one of a member's Entries, relative to the entry: "." for the whole entry, or
+// some of its files.
+func ownParts(fsys vfs.FS, entry string) ([]string, error) {
+	name := path.Base(entry)
+	if ownNames[name] == nil {
+		if isDir(fsys, entry) { // Balsa's entry with this name is a file
+			return nil, nil
+		}
+		return []string{"."}, nil
+	}
+	own, foreign, err := ListByOwner(fsys, entry)
+	if errors.Is(err, syscall.ENOTDIR) {
+		return nil, nil
+	}
+	// The next member uses the same disk. The WAL's directory may be the mount point of a disk that is missing.
+	staysInPlace := name == WALDir || slices.Contains(Volumes(), name) && IsLink(entry)
+	if err != nil || staysInPlace || len(foreign) > 0 {
+		return own, err
+	}
+	return []string{"."}, nil
+}
+
+// MoveOwn is Move for one of a member's Entries. It leaves what Balsa has not created.
+func MoveOwn(fsys vfs.FS, from, to string) error {
+	parts, err := ownParts(fsys, from)
+	if err != nil || len(parts) == 0 {
+		return err
+	}
+	if parts[0] == "." {
+		return Move(fsys, from, to)
+	}
+	return moveAll(fsys, from, to, parts)
+}
+
+// removeOwn is RemoveAll for one of a member's Entries. It leaves what Balsa has not created.
+func removeOwn(fsys vfs.FS, entry string) error {
+	parts, err := ownParts(fsys, entry)
+	if err != nil {
+		return err
+	}
+	return removeEach(fsys, entry, parts)
+}
+
+// hasOwnData reports whether a member's subdirectory has a log, a snapshot, a store or a restore.
+func hasOwnData(fsys vfs.FS, dir string) (bool, error) {
+	names, err := List(fsys, dir)
+	isData := ownNames[path.Base(dir)]
+	if path.Base(dir) == StoreDir {
+		isData = storeName
+	}
+	return slices.ContainsFunc(names, isData.MatchString), err
+}
+
+// hasMagicPrefix reports whether a file starts as Balsa's metadata files do.
+func hasMagicPrefix(fsys vfs.FS, name string) (bool, error) {
+	start, err := (&File{Name: name, Magic: magicPrefix}).readIn(fsys, "")
+	return strings.HasPrefix(string(start), magicPrefix), ioError(err)
+}
+
+// isOthersFile reports whether an error says that a file is another user's, or of another type than Balsa's would be.
+func isOthersFile(err error) bool {
+	return errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.EISDIR) || errors.Is(err, fs.ErrPermission)
+}
+
+// IsKept reports whether a directory has old files, which a migration, a restore or a recovery has kept.
+func IsKept(name string) bool {
+	return name == EtcdFilesDir || strings.HasPrefix(name, "before-") || strings.HasPrefix(name, ReplacedPrefix)
+}
+
+// ForeignEntries returns the paths of the files that are among a member's own, although Balsa has not created them. It
+// includes the old files that the member directory keeps, and omits hidden files and other disks.
+func ForeignEntries(fsys vfs.FS, dir string) (paths []string) {
+	names, _ := fsys.List(dir)
+	for _, name := range names {
+		entry := path.Join(dir, name)
+		switch {
+		case IsLink(entry), name == WALDir, !isDir(fsys, entry): // the WAL's directory has files of etcd too
+		case IsKept(name):
+			paths = append(paths, ForeignEntries(fsys, entry)...)
+		case ownNames[name] != nil:
+			paths = append(paths, visibleForeignFiles(fsys, entry)...)
+		case slices.Contains(Entries(), name):
+			paths = append(paths, entry)
+		}
+	}
+	if slices.Contains(names, EvidenceDir) {
+		paths = append(paths, ForeignEntries(fsys, path.Join(dir, Replacement.Old))...)
+	}
+	return paths
+}
+
+func visibleForeignFiles(fsys vfs.FS, dir string) (paths []string) {
+	_, foreign, _ := ListByOwner(fsys, dir)
+	for _, name := range foreign {
+		if !strings.HasPrefix(name, ".") {
+			paths = append(paths, path.Join(dir, name))
+		}
+	}
+	return paths
+}
+
+// HasOnlyOwnFiles reports whether a data directory is missing, or has a member's files and nothing else.
+func HasOnlyOwnFiles(fsys vfs.FS, dataDir string) bool {
+	dir, err := Find(fsys, dataDir)
+	if err != nil || len(ForeignEntries(fsys, dir)) > 0 {
+		return false
+	}
+	outer := []string{EtcdDir, CertsDir, LockName}
+	inner := slices.Concat(outer, Entries(), []string{SnapDir, StampName})
+	return hasOnly(fsys, dir, inner...) && hasOnly(fsys, path.Join(dir, SnapDir), path.Base(dbName)) &&
+		(dir == dataDir || hasOnly(fsys, dataDir, outer...))
+}
+
+func hasOnly(fsys vfs.FS, dir string, allowed ...string) bool {
+	names, err := List(fsys, dir)
+	isOther := func(name string) bool { return !slices.Contains(allowed, strings.TrimSuffix(name, ".new")) }
+	return err == nil && !slices.ContainsFunc(names, isOther)
+}

@@ -1,0 +1,64 @@
+package datadir
+
+import (
+	"path"
+	"slices"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
+)
+
+// TestNamesProveNothing gives an operator's file, and then a directory, the name of each entry of a member.
+func TestNamesProveNothing(t *testing.T) {
+	for _, name := range append(Entries(), Restore.Work, Migration.Work) {
+		for _, file := range []string{name, name + "/snap-monday.db"} {
+			if name == SummaryName { // no operator would choose it, and it may be all that shows a flat member
+				continue
+			}
+			etcds, balsas := t.TempDir(), t.TempDir()
+			put(t, etcds, "etcd", "member/snap/db")
+			putMember(t, Nested(balsas), "", Identity{1, 1, 1})
+			for dir, want := range map[string]Kind{etcds: Etcd, balsas: Usable} {
+				put(t, dir, "operator", file)
+				if s, err := InspectWithEtcd(nosyncfs.OS(), dir); err != nil || s.Kind != want {
+					t.Errorf("beside %s: got %q, %v, want %q", file, s.Kind, err, want)
+				}
+			}
+		}
+	}
+}
+
+func TestReplacementsKeepOperatorsFiles(t *testing.T) {
+	fsys, dir := nosyncfs.OS(), t.TempDir()
+	putMember(t, dir, "old", Identity{1, 1, 1})
+	if !HasOnlyOwnFiles(fsys, dir) {
+		t.Errorf("a member's own files count as foreign: %q", ForeignEntries(fsys, dir))
+	}
+	theirs := []string{"copies/db", "snapshots/snap-monday.db", "store/notes", Replacement.Old + "/snapshots/sunday.db"}
+	put(t, dir, "operator", theirs...)
+	for incarnation := range uint64(2) {
+		check(t, Replace(fsys, dir, Identity{1, 1, 2 + incarnation}, OfOperator, func() error { return nil }))
+	}
+	for name, content := range contents(dir) {
+		if content == "old" {
+			t.Errorf("%s has outlived two replacements", name)
+		}
+	}
+	var want []string
+	for _, name := range theirs {
+		want = append(want, path.Join(dir, name))
+	}
+	if got := ForeignEntries(fsys, dir); !slices.Equal(got, want) || HasOnlyOwnFiles(fsys, dir) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestCustomStoreIsReplaced(t *testing.T) {
+	fsys, dir := nosyncfs.OS(), t.TempDir()
+	_, err := Open(fsys, dir, Identity{1, 1, 1})
+	put(t, dir, "old", "store/state.db")
+	check(t, err, ClaimStore(fsys, dir), Replace(fsys, dir, Identity{1, 1, 2}, OfOperator, func() error { return nil }))
+	if IsPresent(fsys, path.Join(dir, "store/state.db")) {
+		t.Error("the new member has the old one's state")
+	}
+}

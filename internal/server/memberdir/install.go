@@ -1,0 +1,76 @@
+package memberdir
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"syscall"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+)
+
+// InstallMigration moves the files that a migration has committed into the member directory, which etcd's have left.
+func (d Dirs) InstallMigration() error {
+	isFlat, err := datadir.HasFlatMember(d.FS, d.Data)
+	if err != nil {
+		return err
+	}
+	//mutant:false half-done-flat-migration-abandoned
+	if isFlat || datadir.IsPresent(d.FS, d.flat(datadir.MoveName)) { // 0.6.0 and earlier install beside member/
+		return d.Move()
+	}
+	nested, err := datadir.Acquire(d.FS, d.nested(""))
+	if err != nil {
+		return err
+	}
+	defer nested.Release()
+	return inOrder(
+		func() error { return d.Link(nested.Dir) },
+		func() error { return datadir.BlockEtcd(d.FS, nested.Dir) },
+		func() error { return d.migration().Fill(nested.Dir) },
+		d.stamp,
+		d.removeMigrationFiles)
+}
+
+// CleanUpMigration removes what a migration leaves if it is interrupted after it has installed the member in dir.
+func (d Dirs) CleanUpMigration(dir string) error {
+	committed := d.flat(datadir.Migration.Filling)
+	if dir == d.Data || !datadir.IsPresent(d.FS, committed) || !datadir.HasOnlyOwnFiles(d.FS, committed) {
+		return nil
+	}
+	own, errOwn := datadir.ReadManifest(d.FS, dir)
+	left, errLeft := datadir.ReadManifest(d.FS, committed)
+	isInstalled := errOwn == nil && (errors.Is(errLeft, fs.ErrNotExist) || left.Identity == own.Identity)
+	if !isInstalled {
+		return nil
+	}
+	return d.removeMigrationFiles()
+}
+
+func (d Dirs) removeMigrationFiles() error {
+	return inOrder(d.removeFlatFiles, d.migration().RemoveWork)
+}
+
+func (d Dirs) migration() datadir.Install {
+	return datadir.Install{FS: d.FS, Dir: d.Data, Layout: datadir.Migration}
+}
+
+// RemoveDB removes the directory of etcd's db, or Balsa's placeholder. Any other file in it moves to keep.
+func (d Dirs) RemoveDB(keep string) error {
+	db := datadir.DBPath(d.Data)
+	snap := path.Dir(db)
+	names, err := datadir.List(d.FS, snap)
+	if err != nil && !errors.Is(err, syscall.ENOTDIR) { // the placeholder of a flat directory is a file
+		return err
+	}
+	for _, name := range names {
+		file := path.Join(snap, name)
+		if file == db || file == db+".new" {
+			continue
+		}
+		if err := datadir.Move(d.FS, file, path.Join(keep, name)); err != nil {
+			return err
+		}
+	}
+	return datadir.RemoveAll(d.FS, snap)
+}
