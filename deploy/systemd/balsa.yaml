@@ -8,6 +8,10 @@ advertise-client-urls: http://10.0.0.1:2379
 listen-peer-urls: http://10.0.0.1:2380
 initial-advertise-peer-urls: http://10.0.0.1:2380
 
+# To use another directory, stop the member, move its files there, and add the directory to the unit as ReadWritePaths=
+# and RequiresMountsFor=.
+data-dir: /var/lib/balsa
+
 # These are all members of a new cluster, the same on each host. Once the cluster runs, the list need not be kept up
 # to date.
 initial-cluster: n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380

@@ -17,6 +17,8 @@ type Restart struct {
 	Ambiguous []string `json:"ambiguous,omitzero"`
 	// Risks are the settings in use that are doubtful, but may be deliberate.
 	Risks []string `json:"risks,omitzero"`
+	// ForeignFiles are some paths in member/ that are not Balsa's.
+	ForeignFiles []string `json:"foreignFiles,omitzero"`
 	// Dials replace Handshakes without peer TLS.
 	Dials []Handshake `json:"dials,omitzero"`
 	// Settings are what Report.Settings would be.

@@ -123,6 +123,7 @@ var Checks = []Check{
 	{"lagging-member", "a-member-is-lagging", checkLag},
 	{"member-error", "a-member-reports-an-error", checkErrors},
 	{"backup", "backups-are-failing-or-old", checkBackup},
+	{"misplaced-files", "other-files-are-in-the-member-directory", checkForeignFiles},
 	{"clock-skew", "clock-skew", checkClocks},
 	{"no-compaction", "the-history-is-never-compacted", checkCompaction},
 	{"heavy-client", "one-client-takes-most-of-the-load", checkClients},

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,6 +27,18 @@ func (c *Server) defaultDataDir() {
 			c.Config.Dir = etcds
 		}
 	}
+}
+
+// foreignFilesMax bounds the paths in a report. The others are only counted.
+const foreignFilesMax = 5
+
+// foreignFiles returns an operator's files that are among the member's own in member/.
+func (c *Server) foreignFiles() []string {
+	paths := datadir.ForeignEntries(vfs.OS(), absPath(datadir.Nested(c.Config.Dir)))
+	if len(paths) <= foreignFilesMax {
+		return paths
+	}
+	return append(paths[:foreignFilesMax], fmt.Sprintf("and %d more", len(paths)-foreignFilesMax))
 }
 
 // checkWALDir rejects a directory in which the WAL would mix with the member's other files. Earlier releases have

@@ -19,9 +19,8 @@ import (
 
 // etcdDirs are the directories that may hold a member's data, other than the one that Balsa opens.
 type etcdDirs struct {
-	data     []string
-	wal      string
-	restores []string // where etcdutl restores by default, whatever the server's variables and file say
+	data []string
+	wal  string
 }
 
 // findEtcdDirs returns the directories that etcd would open with these settings. With a configuration file, etcd
@@ -42,9 +41,6 @@ func findEtcdDirs(values, file map[string]sourcedValue, getenv func(string) stri
 	if values["data-dir"].value == "" {
 		d.data = slices.Insert(d.data, 0, values["name"].value+".etcd")
 	}
-	if values["data-dir"].origin != fromFlag {
-		d.restores = []string{values["name"].value + ".etcd", "default.etcd"}
-	}
 	return d
 }
 
@@ -61,11 +57,13 @@ func (c *Server) EtcdWALDir() string { return c.etcdDirs.wal }
 
 // Migration returns how to convert the data directory. Call ConfigureStore and ConfigureTLS first.
 func (c *Server) Migration() migration.Config {
-	return migration.Config{Config: c.Config, WALDir: c.etcdDirs.wal, Alone: c.ForceNew, OpenStore: c.openStoreAt}
+	return migration.Config{
+		Config: c.Config, WALDir: c.etcdDirs.wal, OwnWALDir: c.walDir, Alone: c.ForceNew, OpenStore: c.openStoreAt,
+	}
 }
 
 // InspectDataDir is the inspection of a start. It also finds a directory in which the server would start empty,
-// although etcd with the same settings would start with data.
+// although its settings lead to data elsewhere.
 func (c *Server) InspectDataDir() (datadir.State, error) {
 	state, err := migration.Inspect(c.Config.Dir, c.etcdDirs.wal)
 	if err != nil {
@@ -75,7 +73,7 @@ func (c *Server) InspectDataDir() (datadir.State, error) {
 		state.Kind, state.Err = datadir.StrayEtcd, cause
 	}
 	hasNoMember := state.Kind == datadir.Empty || state.Kind == datadir.Unidentified
-	if hasNoMember && c.walDir != "" && errors.Is(state.Err, fs.ErrNotExist) { // the link to it may be gone too
+	if hasNoMember && c.walDir != "" && state.LacksIdentity() { // the link to it may be gone too
 		var hasWAL bool
 		//mutant:false wal-without-its-member-taken-for-empty
 		if hasWAL, err = datadir.HasWAL(vfs.OS(), c.walDir); hasWAL {
@@ -93,10 +91,10 @@ func (c *Server) checkStrayEtcd(kind datadir.Kind) error {
 		return Invalid("--store memory cannot convert etcd's data directory %s: use --store disk, or "+
 			"\"balsa snapshot restore %[1]s --data-dir NEW-DIR\"", shell.Path(dir))
 	}
-	if kind != datadir.Empty {
+	if kind != datadir.Empty || c.joins() {
 		return nil
 	}
-	if found, remedy := c.etcdDirs.find(); found != "" && !c.joins() {
+	if found, remedy := c.findOtherData(); found != "" {
 		return Invalid("%s, and this member would start empty in %s: %s, or move that directory away", found, dir,
 			remedy)
 	}
@@ -105,9 +103,12 @@ func (c *Server) checkStrayEtcd(kind datadir.Kind) error {
 
 func (c *Server) joins() bool { return c.join != nil || c.state == "existing" }
 
-// UnusedEtcdData returns a warning if a new member ignores etcd's data, because it gets its own from the cluster.
+// UnusedEtcdData returns a warning if a new member ignores other data, because it gets its own from the cluster.
 func (c *Server) UnusedEtcdData() (warnings []string) {
-	if found, _ := c.etcdDirs.find(); found != "" && c.joins() && !c.HasDataDir() {
+	if !c.joins() || c.HasDataDir() {
+		return nil
+	}
+	if found, _ := c.findOtherData(); found != "" {
 		return []string{found + ": not used, because this member joins a cluster"}
 	}
 	return nil
@@ -126,11 +127,6 @@ func (d etcdDirs) find() (found, remedy string) {
 		// etcd makes its directory unreadable to other users.
 		if _, exists := os.Stat(dir); exists == nil && errors.Is(err, fs.ErrPermission) {
 			return dir + " may be etcd's data directory (permission denied)", "run as its owner"
-		}
-	}
-	for _, dir := range d.restores {
-		if member, err := datadir.Find(vfs.OS(), dir); err == nil && datadir.IsFreshRestore(vfs.OS(), member) {
-			return dir + " has a restored snapshot that has never run", "restore it again with this --data-dir"
 		}
 	}
 	files, _ := os.ReadDir(d.wal) // none if there is no such setting

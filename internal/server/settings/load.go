@@ -89,7 +89,8 @@ func combine(in Input, f *configFile, fileErr error, compare func(*loadResult)) 
 	if path != "" && len(file) == 0 && len(r.errs) == 0 { // a failed export leaves an empty file
 		r.warnings = append(r.warnings, fmt.Sprintf("--config-file %s sets nothing", path))
 	}
-	r.fail(checkDataDirConflict(in, file))
+	r.settings.otherDirs = findOtherDirs(in, r.values, file)
+	r.fail(r.chooseDataDir(in, file))
 	r.apply()
 	r.suspendDeletions()
 	warnings, errs := checkEtcdFlags(r.values, r.settings.isBootstrapped())

@@ -48,7 +48,7 @@ var overrideRisks = func() map[string]func(override) risk {
 	// The member's own certificates are for others to verify. For data-dir see checkDataDirConflict and
 	// InspectDataDir.
 	add(func(override) risk { return noRisk }, `
-		name data-dir store heartbeat-interval election-timeout clock-drift memory store-cache-bytes
+		name data-dir fallback-data-dir store heartbeat-interval election-timeout clock-drift memory store-cache-bytes
 		quota-backend-bytes max-txn-ops max-request-bytes max-learners max-concurrent-streams
 		watch-progress-notify-interval grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout
 		max-client-connections max-client-streams max-client-watches max-client-request-rate max-client-answer-bytes

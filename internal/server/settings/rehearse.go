@@ -26,6 +26,7 @@ func (c *Server) restartLoader(in Input) rehearsal.Loader {
 		next.notes, next.peer.optional = nil, false
 		l.Ambiguous, l.Risks, l.Issuers = started.concerns, started.risks, map[string]*x509.Certificate{}
 		l.InUse, l.Plaintext = started.shared(), !started.hasPeerTLS()
+		l.ForeignFiles = started.foreignFiles()
 		var invalid error
 		if rereads {
 			if r := loadWith(in, (*loadResult).checkRestart); len(r.errs) > 0 {

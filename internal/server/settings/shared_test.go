@@ -22,7 +22,8 @@ var ownSettings = map[string]string{
 		self-signed-cert-validity host-whitelist`,
 	"the handshakes test it": `peer-cert-file peer-key-file peer-client-cert-file peer-client-key-file peer-server-name
 		peer-client-cert-auth peer-auto-tls`,
-	"it depends on the host": `data-dir wal-dir store memory store-cache-bytes max-client-answer-bytes scrub-interval
+	"it depends on the host": `data-dir fallback-data-dir wal-dir
+		store memory store-cache-bytes max-client-answer-bytes scrub-interval
 		audit-log-bytes grpc-keepalive-interval grpc-keepalive-timeout leader-priority replica auto-reroute
 		shutdown-quorum-wait`,
 	"only a start reads it": `initial-cluster initial-cluster-token initial-cluster-state join auto-replace

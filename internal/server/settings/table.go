@@ -43,6 +43,8 @@ var groups = []group{
 		textSetting("name", "default", "name of this member", func(c *Server) *string { return &c.Config.Name }),
 		textSetting("data-dir", "", "data directory (default NAME.balsa)",
 			func(c *Server) *string { return &c.Config.Dir }),
+		textSetting("fallback-data-dir", "", "for service units: data directory if data-dir is not set, or while the "+
+			"member is still there", func(*Server) *string { return new(string) }), // see chooseDataDir
 		textSetting("wal-dir", "", "directory for the WAL, usually on its own disk (default: member/wal in --data-dir)",
 			func(c *Server) *string { return &c.walDir }),
 		wordSetting("store", "disk", "storage engine for the keys: disk or memory", []string{"disk", "memory"},
@@ -444,6 +446,8 @@ type Server struct {
 
 	walDir           string
 	etcdDirs         etcdDirs
+	otherDirs        otherDirs
+	serviceDir       string // see CheckServiceDir
 	compactionMode   string
 	compactHashCheck time.Duration // interval, if CompactHashCheck is on
 	notes            []string      // warnings about settings that are allowed

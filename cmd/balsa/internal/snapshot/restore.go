@@ -125,6 +125,9 @@ func (r *restoreFlags) newMember(a *cli.App, cmd *cobra.Command) (*newMember, er
 	if err != nil {
 		return nil, cli.WithExitCode(err)
 	}
+	if err := c.CheckServiceDir(); err != nil {
+		return nil, cli.WithExitCode(err)
+	}
 	for _, text := range warnings {
 		fmt.Fprintf(a.Stderr, "Warning: %s\n", text)
 	}
