@@ -30,7 +30,11 @@ func New(c *settings.Server, notifier Notifier) *Supervisor {
 	}
 	start := &starter{Server: c, notifier: notifier, force: c.ForceNew}
 	rejoins := len(c.Bootstrap().Join) > 0 && c.Config.Replica && c.Config.AutoReplace
-	return &Supervisor{Config: c.Config, Notifier: notifier, Start: start.start, rejoinsIfFenced: rejoins}
+	return &Supervisor{
+		Config: c.Config, Notifier: notifier, Start: start.start, rejoinsIfFenced: rejoins,
+		mayBootstrap:     len(c.Bootstrap().Join) == 0 && !c.Bootstrap().Existing,
+		refillsDirectory: c.Config.AutoReplace || c.Backup.AutoRestore,
+	}
 }
 
 func (s *starter) start(ctx context.Context) (Member, error) {

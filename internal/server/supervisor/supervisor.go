@@ -29,7 +29,9 @@ type Supervisor struct {
 	Notifier Notifier
 	Start    func(context.Context) (Member, error)
 
-	rejoinsIfFenced bool // see startup.Settings
+	rejoinsIfFenced  bool // see startup.Settings
+	mayBootstrap     bool // on an empty directory
+	refillsDirectory bool // a start gets a lost directory's data from the peers or from the archive
 
 	pause       time.Duration // the last backoff delay
 	restartedAt time.Time
@@ -62,7 +64,7 @@ func (s *Supervisor) runOnce(ctx context.Context) (restarts bool, _ error) {
 	}
 	s.Notifier.Follow(m)
 	err = m.Wait(ctx)
-	restarts = s.mayRestart(err)
+	restarts = s.mayRestart(err) || s.hasLostDirectory(err)
 	if s.Notifier.Stopping(err, restarts); err != nil {
 		return restarts, errors.Join(err, m.Close())
 	}
@@ -107,6 +109,9 @@ func (s *Supervisor) await(ctx context.Context, cause error) error {
 		ports.Wait(condition.DiskFull, "disk full, waiting for free space")
 		// There may be free bytes, but no inodes or no quota for this user.
 		return server.AwaitRoom(ctx, s.Config, cause, s.backoff(time.Second, time.Minute))
+	}
+	if !s.refillsDirectory && s.hasLostDirectory(cause) {
+		return s.awaitDirectory(ctx, ports)
 	}
 	pause := s.backoff(20*time.Millisecond, 5*time.Second)
 	log.Warn("restarting this member to repair its data directory", "pause", pause.String())
