@@ -63,6 +63,8 @@ func (s *starter) listed(cluster, id uint64, hasDirectory bool) response {
 
 func (s *starter) ask(ctx context.Context) (response, error) {
 	switch kind := s.step.State.Kind; {
+	case kind == datadir.Usable && len(s.Join) == 0:
+		return s.askIfAddedElsewhere(ctx), nil
 	case kind == datadir.Usable:
 		return s.askAboutDirectory(ctx), nil
 	case kind == datadir.NoWAL:
@@ -259,6 +261,23 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 		return response{peers: startup.Unlisted, cause: s.removed(), endpoints: all.ClientURLs(s.Server.ID)}
 	}
 	return response{peers: startup.Known, responded: all.peerAddresses(s.Server.ID)}
+}
+
+// askIfAddedElsewhere finds a cluster that awaits this server as a new member, as after --force-new-cluster on a peer.
+// If the servers with old directories ran instead, their cluster would accept writes beside the new one.
+func (s *starter) askIfAddedElsewhere(ctx context.Context) response {
+	own := s.step.State.Identity
+	for _, reply := range s.askAt(ctx, s.others(), askTimeout) {
+		p := reply.Value
+		isAwaited := reply.Err == nil && p.Version > 0 && p.Member != 0 && p.Member != own.Member && p.Incarnation == 0
+		if isAwaited && s.compareCluster(p.Cluster).Is(lineage.Unrelated) {
+			return negative(startup.OtherCluster, "%s still has a member of cluster %x, but %s is in cluster %x, "+
+				"which has added this server as a new member. To join that cluster, move all contents of %[1]s aside: "+
+				"the member's files are not in member/. To run the old member, remove --initial-cluster-state existing",
+				s.Server.Dir, own.ClusterID, reply.Address, p.Cluster)
+		}
+	}
+	return response{peers: startup.Expected}
 }
 
 // askForReplacement checks whether this server is the member that owns its data directory. If the directory has lost

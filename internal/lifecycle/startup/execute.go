@@ -198,6 +198,7 @@ func (e *executor) decide() Step {
 	k := e.known
 	s := Step{State: k.state, Settings: e.settings, Survivor: k.survivor}
 	s.Settings.HasPlaceholder = k.state.BlocksEtcd
+	s.Settings.IsFlat = e.actions.Link != nil && k.state.Dir == e.dataDir
 	if k.failure != nil {
 		s.State.Kind, s.State.Err = failedAs(k.failure), k.failure
 	}
