@@ -14,6 +14,10 @@ func TestQuotesStayWithAWarning(t *testing.T) {
 		{`ETCD_NAME='a'`, `'a'.balsa`, "set --data-dir"},
 		{`BALSA_AUDIT_LOG="-"`, "default.balsa", "remove them"},
 		{`BALSA_BACKUP_URL="/b"`, "default.balsa", ""},
+		{"ETCD_NAME=n2 # note", "n2 # note.balsa", "the comment after the value of ETCD_NAME"},
+		{"ETCD_DATA_DIR=data\t#note", "data\t#note", "move the files"},
+		{"ETCD_NAME=n2# note", "n2# note.balsa", "the comment"}, // systemd's reading of "n2" # note
+		{"ETCD_NAME=n#2", "n#2.balsa", ""},
 		{`ETCD_NAME=o'neill`, "o'neill.balsa", ""},
 	} {
 		s, warnings, err := read(t, nil, []string{c.env}, "")
