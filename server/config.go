@@ -22,6 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/internal/server/rehearsal"
 	"github.com/balsa-raft/balsa/internal/server/renewal"
+	"github.com/balsa-raft/balsa/internal/server/requests"
 	"github.com/balsa-raft/balsa/internal/server/serverenv"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
@@ -232,6 +233,10 @@ type Config struct {
 	BcryptCost int
 	// ClientCertAuth authenticates a client as the user named by the common name in its certificate.
 	ClientCertAuth bool
+	// AuthOpenCalls are the calls that any client may make while authentication is on, as in etcd before 3.6.9:
+	// AlarmList, Compact, LeaseGrant, LeaseKeepAlive, LeaseLeases, LeaseTimeToLive, MemberList or Status. By default
+	// there are none.
+	AuthOpenCalls []string
 
 	// Pprof serves Go's profiles on /debug/pprof/ of the client port.
 	Pprof bool
@@ -314,6 +319,9 @@ func (c Config) withDefaults() (Config, error) {
 	if c.BcryptCost < BcryptCostMin || c.BcryptCost > BcryptCostMax || c.AuthTokenTTL < 0 {
 		return c, fmt.Errorf("server: Config.BcryptCost is %d, and must be between %d and %d; AuthTokenTTL is %v, and "+
 			"must not be negative", c.BcryptCost, BcryptCostMin, BcryptCostMax, c.AuthTokenTTL)
+	}
+	if err := requests.CheckOpenCalls(c.AuthOpenCalls); err != nil {
+		return c, fmt.Errorf("server: Config.AuthOpenCalls %w", err)
 	}
 	var err error
 	if c.signer, err = authn.NewSigner(c.AuthToken); err != nil {
@@ -482,6 +490,7 @@ func (c Config) memberConfig() member.Config {
 		AuthTokenTTL:             c.AuthTokenTTL,
 		BcryptCost:               c.BcryptCost,
 		ClientCertAuth:           c.ClientCertAuth,
+		AuthOpenCalls:            c.AuthOpenCalls,
 		Metrics:                  c.metrics,
 		Disk:                     c.disk,
 		Signer:                   c.signer,

@@ -54,6 +54,7 @@ func (c Config) sharedSettings() map[string]string {
 		"grpc-keepalive-min-time":        c.KeepAliveMinTime,
 		"client-cert-auth":               c.ClientCertAuth,
 		"bcrypt-cost":                    c.BcryptCost,
+		"auth-open-calls":                cmp.Or(joinSet(c.AuthOpenCalls), "none"),
 	} {
 		shared[name] = fmt.Sprint(value)
 	}
@@ -64,6 +65,11 @@ func (c Config) sharedSettings() map[string]string {
 	maps.Copy(shared, c.sharedAuditSettings())
 	maps.Copy(shared, c.sharedBackupSettings())
 	return shared
+}
+
+func joinSet(names []string) string {
+	sorted := slices.Sorted(slices.Values(names))
+	return strings.Join(slices.Compact(sorted), ",")
 }
 
 func (c Config) sharedTokenSettings() map[string]string {
@@ -82,7 +88,7 @@ func (c Config) sharedAuditSettings() map[string]string {
 	if c.AuditLog == "" {
 		return map[string]string{"audit-log": "not set"}
 	}
-	calls := strings.Join(slices.Compact(slices.Sorted(slices.Values(c.AuditCalls))), ",")
+	calls := joinSet(c.AuditCalls)
 	if slices.Contains(c.AuditCalls, AuditAll) {
 		calls = AuditAll
 	}

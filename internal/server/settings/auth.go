@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/server/requests"
 	"github.com/balsa-raft/balsa/server"
 )
 
@@ -19,6 +20,8 @@ var authentication = group{"Authentication", []Setting{
 		applyTokenTTL},
 	{"bcrypt-cost", "", "bcrypt cost of password hashes, from 4 to 31 (default: 10); each step doubles the work",
 		kindNumber, nil, applyBcryptCost},
+	{"auth-open-calls", "", "calls that need no login, as in etcd before 3.6.9, such as MemberList,LeaseKeepAlive " +
+		"for Patroni (default: none)", kindList, nil, applyOpenCalls},
 }}
 
 var kindSeconds = kind{"seconds", "duration (seconds without a unit)",
@@ -31,6 +34,15 @@ var kindSeconds = kind{"seconds", "duration (seconds without a unit)",
 		}
 		return parseTime(v, time.Second)
 	}}
+
+// applyOpenCalls leaves the list nil only without a value: "balsa migrate check" takes "none" for a decision.
+func applyOpenCalls(c *Server, v string) error {
+	c.Config.AuthOpenCalls = items(v)
+	if v == "none" {
+		c.Config.AuthOpenCalls = []string{}
+	}
+	return requests.CheckOpenCalls(c.Config.AuthOpenCalls)
+}
 
 func applyTokenTTL(c *Server, v string) (err error) {
 	if v != "" {

@@ -57,6 +57,7 @@ type Config struct {
 	AuthTokenTTL   time.Duration
 	BcryptCost     int
 	ClientCertAuth bool
+	AuthOpenCalls  []string
 
 	// The server creates these before it opens the node.
 	Metrics *metrics.Metrics

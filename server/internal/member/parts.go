@@ -38,7 +38,7 @@ func (s *Member) addReadPath(c Config) {
 		HeartbeatInterval: c.HeartbeatInterval, Node: s.Node, View: s.View, Metrics: s.Metrics,
 	})
 	s.Access = access.New(access.Config{
-		ID: c.ID, ClientCertAuth: c.ClientCertAuth,
+		ID: c.ID, ClientCertAuth: c.ClientCertAuth, OpenCalls: c.AuthOpenCalls,
 		Node: s.Node, Store: s.Store, Peers: s.Peers, Tokens: s.Tokens, Reads: s.Reads,
 	})
 	s.Responses = responses.New(responses.Config{

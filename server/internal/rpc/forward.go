@@ -138,6 +138,9 @@ func (s *Interceptor) confirmPermission(ctx context.Context, m *rpcinfo.Method, 
 	case rpcinfo.Admin:
 		method, request = pb.Auth_RoleList_FullMethodName, &pb.AuthRoleListRequest{}
 	}
+	if s.access.IsOpen(request) { // the proxy would confirm any client
+		method, request = pb.Lease_LeaseTimeToLive_FullMethodName, &pb.LeaseTimeToLiveRequest{Keys: true}
+	}
 	ctx, cancel := route.Bind(ctx)
 	defer cancel()
 	defer time.AfterFunc(s.config.ElectionTimeout, cancel).Stop()

@@ -65,7 +65,11 @@ func (u *userStream) authorize(m any) error {
 // checkToken ends the stream if a request arrives after its token has expired. A watch rejects only the request.
 func (u *userStream) checkToken(request any) error {
 	_, isWatch := request.(*pb.WatchRequest)
-	if !isWatch && u.method.Permission != rpcinfo.Anyone && u.interceptor.access.TokenExpired(u.ctx) {
+	if isWatch || u.method.Permission == rpcinfo.Anyone {
+		return nil
+	}
+	// TokenExpired comes first, because it also extends the lifetime of a valid token.
+	if access := u.interceptor.access; access.TokenExpired(u.ctx) && !access.IsOpen(request) {
 		return rpctypes.ErrGRPCInvalidAuthToken
 	}
 	return nil

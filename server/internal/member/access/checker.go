@@ -27,6 +27,7 @@ type Store interface {
 type Config struct {
 	ID             uint64
 	ClientCertAuth bool
+	OpenCalls      []string
 
 	Node   Node
 	Store  Store

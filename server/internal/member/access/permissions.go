@@ -95,6 +95,9 @@ func (s *Checker) decide(
 
 // Permits returns an error of package auth unless the user has the permission.
 func (s *Checker) Permits(a *auth.State, who *authn.Identity, needed rpcinfo.Permission, request any) error {
+	if s.IsOpen(request) {
+		return nil
+	}
 	if who.Err != nil {
 		return who.Err
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/proposaltag"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
-	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
@@ -26,7 +25,7 @@ func (s *Proposer) Propose(ctx context.Context, request proto.Message, command k
 	if shared.Result != nil {
 		return s.responseOf(ctx, shared.Result)
 	}
-	command.Caller = authn.CallerOf(ctx)
+	command.Caller = s.Access.CallerOf(ctx, request)
 	if err := command.Check(s.TxnLimits()); err != nil {
 		return nil, etcdapi.StoreError(err)
 	}
