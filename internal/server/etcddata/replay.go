@@ -46,12 +46,18 @@ func (a alarms) Corrupt() bool {
 
 // Replay applies entries of etcd's WAL to a store that was loaded from its db.
 type Replay struct {
+	// HashPassword, if set, hashes the passwords that etcd 3.4 logs in plaintext. Salts are random, so set it only if
+	// all members get a copy of this one store.
+	HashPassword func(string) ([]byte, error)
+
 	store *kv.Store
 	alarms
 }
 
 // Replay returns a Replay for the store that Load has returned.
-func (db *DB) Replay(store *kv.Store) *Replay { return &Replay{store, maps.Clone(db.alarms)} }
+func (db *DB) Replay(store *kv.Store) *Replay {
+	return &Replay{store: store, alarms: maps.Clone(db.alarms)}
+}
 
 // Apply applies the next entries.
 func (r *Replay) Apply(entries []Entry) error {
@@ -121,7 +127,7 @@ func (r *Replay) command(q *pb.InternalRaftRequest) (c kv.Command, ok bool, err 
 		r.alarms.set(q.Alarm)
 		return c, false, nil
 	default:
-		if c.Auth, err = authChange(q); c.Auth == nil && err == nil {
+		if c.Auth, err = authChange(q, r.loggedHash); c.Auth == nil && err == nil {
 			err = checkKnown(q)
 		}
 		return c, c.Auth != nil, err

@@ -130,7 +130,7 @@ var errPassword = errors.New("the WAL has a password written by an etcd before 3
 	"so that it applies the WAL to its db, or save a snapshot from it")
 
 // authChange returns a request's change to users and roles, or nil if it is not an auth request.
-func authChange(q *pb.InternalRaftRequest) (*auth.Change, error) {
+func authChange(q *pb.InternalRaftRequest, loggedHash func(_, _ string) ([]byte, error)) (*auth.Change, error) {
 	switch {
 	case q.AuthEnable != nil:
 		return &auth.Change{Op: auth.Enable}, nil
@@ -170,11 +170,14 @@ func authChange(q *pb.InternalRaftRequest) (*auth.Change, error) {
 	return nil, nil
 }
 
-func loggedHash(password, hashed string) ([]byte, error) {
-	if password != "" && hashed == "" {
+func (r *Replay) loggedHash(password, hashed string) ([]byte, error) {
+	if password == "" || hashed != "" {
+		return base64.StdEncoding.DecodeString(hashed)
+	}
+	if r.HashPassword == nil {
 		return nil, errPassword
 	}
-	return base64.StdEncoding.DecodeString(hashed)
+	return r.HashPassword(password)
 }
 
 // setCaller sets the user who made a request. It returns false if etcd rejected the request because users or roles had

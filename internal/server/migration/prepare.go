@@ -1,12 +1,15 @@
 package migration
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
+
+	"golang.org/x/crypto/bcrypt"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
@@ -95,6 +98,7 @@ var errCorruptAlarm = fatal("etcd has raised the alarm CORRUPT, so its members m
 // catchUp applies the entries of the best log that a prepared store is missing. After an error the store is unusable.
 func (m *member) catchUp(ctx context.Context, store *kv.Store, best status) error {
 	replay, applied := m.etcd.Replay(store), m.etcd.Index
+	replay.HashPassword = m.hashPassword
 	// The entries are applied with Balsa's semantics, so the result is compared with etcd's.
 	verify := func() error {
 		got := etcddata.Summary{Index: applied, AuthRevision: max(int64(store.Auth().Revision()), 1)}
@@ -137,6 +141,12 @@ func (m *member) catchUp(ctx context.Context, store *kv.Store, best status) erro
 		return errCorruptAlarm
 	}
 	return nil
+}
+
+func (m *member) hashPassword(password string) ([]byte, error) {
+	const significantBytes = 72 // the bcrypt of etcd 3.4 ignores the rest, and this one would reject it
+	significant := password[:min(len(password), significantBytes)]
+	return bcrypt.GenerateFromPassword([]byte(significant), cmp.Or(m.BcryptCost, bcrypt.DefaultCost))
 }
 
 // seal gives the store the members' attributes, and the position at which Balsa's log starts.
