@@ -318,9 +318,15 @@ func (m *member) removed() error {
 		"to add this server again, empty %s and start it with --join", m.log.Member, m.Dir), nil)
 }
 
+// restoredWithOtherTool is needed because etcdutl and Balsa derive different cluster IDs from the same snapshot.
+const restoredWithOtherTool = "cannot join the other members: etcd's own etcdutl has restored this data directory, " +
+	"and not theirs. If they are still to be restored, use that program there too. Otherwise stop this member, move " +
+	"its data directory aside, and restore it with their program, snapshot and flags"
+
 // reportMissing names the voters that are not swapped.
 func (m *member) reportMissing(best etcddata.Log, view map[uint64]peer) {
 	var missing []string
+	message := "waiting for a majority of the etcd cluster to be restarted as Balsa"
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(best.Voters...)))) {
 		switch p := view[id]; {
 		case id == m.log.Member || p.swapped != nil:
@@ -330,13 +336,16 @@ func (m *member) reportMissing(best etcddata.Log, view map[uint64]peer) {
 		case p.running != nil && p.running.Incarnation != 0:
 			missing = append(missing, nameOf(best, id)+" (it runs Balsa, and knows this member with another data "+
 				"directory: run \"balsa doctor\" with all endpoints)")
+		case p.err == errOtherCluster && m.log.Restored:
+			message = restoredWithOtherTool
+			fallthrough
 		case p.err != nil:
 			missing = append(missing, fmt.Sprintf("%s (%s: %v)", nameOf(best, id), p.address(), rootCause(p.err)))
 		default:
 			missing = append(missing, nameOf(best, id))
 		}
 	}
-	m.report("waiting for a majority of the etcd cluster to be restarted as Balsa", strings.Join(missing, ", "))
+	m.report(message, strings.Join(missing, ", "))
 }
 
 // rootCause drops the parts of an error that differ from one attempt to the next, such as a local port.

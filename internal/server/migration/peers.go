@@ -3,6 +3,7 @@ package migration
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -24,6 +25,9 @@ const (
 	// peersMax is the number of polled members at which further unknown callers get a response, but are not polled.
 	peersMax = 64
 )
+
+// errOtherCluster is the result of polling a Balsa member that will never take part in this migration.
+var errOtherCluster = errors.New("it runs Balsa with another cluster ID")
 
 // peer is the result of the latest poll of another member.
 type peer struct {
@@ -181,7 +185,10 @@ func (m *member) pollAt(ctx context.Context, id uint64, at string) poll {
 		}
 		return poll{running: &membership, origin: datadir.OriginOf(end), at: at}
 	}
-	//mutant:earlier 3 migration-request-sent-to-a-running-member
+	if err == nil {
+		return poll{err: errOtherCluster}
+	}
+	//mutant:earlier 4 migration-request-sent-to-a-running-member
 	s, err := m.call(ctx, at, request{Op: opStatus, To: id}, nil)
 	if err != nil {
 		return poll{err: err}
