@@ -251,6 +251,8 @@ func TestMigrateUnderLoad(t *testing.T) {
 		order               []int // 0 is the leader
 		kill, walDir, again bool  // again: etcd is started again on the first member while that waits
 	}{
+		{version: "3.4", order: []int{1, 2, 0}},
+		{version: "3.4", order: []int{0, 1, 2}, kill: true, walDir: true},
 		{version: "3.5", order: []int{1, 2, 0}},
 		{version: "3.6", order: []int{0, 1, 2}, kill: true, walDir: true},
 		{version: "3.7", order: []int{1, 0, 2}, again: true},

@@ -44,7 +44,7 @@ type Log struct {
 
 // Log reads the member's Raft state.
 func (d *Dir) Log() (Log, error) {
-	l, err := d.newestSnapshot()
+	l, err := newestSnapshot(d.snap, d.Index)
 	if err != nil {
 		return Log{}, err
 	}
@@ -178,18 +178,18 @@ func (db *DB) storedMembers() (map[uint64]*Member, error) {
 }
 
 // newestSnapshot returns the log up to the newest snapshot that the db has applied, or an empty log.
-func (d *Dir) newestSnapshot() (Log, error) {
-	files, err := os.ReadDir(d.snap)
+func newestSnapshot(dir string, applied uint64) (Log, error) {
+	files, err := os.ReadDir(dir)
 	if err != nil {
 		return Log{}, err
 	}
 	for _, f := range slices.Backward(files) {
 		var term, index uint64
 		_, err := fmt.Sscanf(f.Name(), "%016x-%016x.snap", &term, &index)
-		if err != nil || filepath.Ext(f.Name()) != ".snap" || index > d.Index {
+		if err != nil || filepath.Ext(f.Name()) != ".snap" || index > applied {
 			continue
 		}
-		name := filepath.Join(d.snap, f.Name())
+		name := filepath.Join(dir, f.Name())
 		b, err := os.ReadFile(name)
 		if err != nil {
 			return Log{}, err

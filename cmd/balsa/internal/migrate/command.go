@@ -40,8 +40,10 @@ be left behind, the order in which to restart the members as Balsa, and an
 estimate of the write pause. The command changes nothing and reads no v3 keys.
 If authentication is enabled, log in as a user with the root role.
 
-To check a member's settings too, pass its flags after "--", or --config-file.
-The ETCD_ variables of the environment are then included.
+Run it on each host, as root or as etcd's user, to check that member's settings,
+data directory and permissions too. Pass its flags after "--", or --config-file
+with its YAML file or an environment file such as /etc/default/etcd. The ETCD_
+and BALSA_ variables of the environment are then included.
 
 Exit codes: 0 nothing blocks the migration, 1 something does, 2 etcd is
 unreachable.`,
@@ -61,9 +63,11 @@ unreachable.`,
 			}
 			r := assess(state)
 			if configFile != "" || cmd.ArgsLenAtDash() == 0 {
-				r.checkSettings(a, configFile, args)
+				r.checkSettings(a, memberArgs(configFile, args), state)
 			} else {
-				r.note("settings", `etcd's settings were not checked: pass its flags after "--", or --config-file`)
+				r.note("settings", `no member's settings and files were checked: on each host, pass etcd's flags `+
+					`after "--", or --config-file`)
+				r.checkOpenCalls(state.openCalls, nil)
 			}
 			return r.print(client.NewPrinter(a, c))
 		},
@@ -74,25 +78,33 @@ unreachable.`,
 	return cmd
 }
 
-// checkSettings loads etcd's settings as "balsa server" would.
-func (r *report) checkSettings(a *cli.App, configFile string, args []string) {
+func memberArgs(configFile string, args []string) []string {
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		args = args[1:] // a pasted command line starts with the program
 	}
 	if configFile != "" {
 		args = append([]string{"--config-file=" + configFile}, args...)
 	}
-	var warnings []string
+	return args
+}
+
+// checkSettings loads etcd's settings as "balsa server" would, and checks a start with them.
+func (r *report) checkSettings(a *cli.App, args []string, cluster clusterState) {
 	in, err := serverflags.MemberInput(a, args)
-	if err == nil {
-		_, warnings, err = settings.Load(in)
-	}
 	if err != nil {
-		r.block("settings", `Balsa would not start: %v ("balsa config check" lists all errors)`, err)
+		r.block("settings", "Balsa would not start: %v", err)
+		return
+	}
+	server, warnings, err := settings.Load(in)
+	if err != nil {
+		r.block("settings", "Balsa would not start: %v", err)
+		return
 	}
 	for _, text := range warnings {
 		r.note("settings", "%s", text)
 	}
+	r.checkStart(server, cluster)
+	r.checkOpenCalls(cluster.openCalls, server.Config.AuthOpenCalls)
 }
 
 // print writes the report, and returns an error if something blocks the migration.

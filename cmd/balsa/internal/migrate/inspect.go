@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -22,7 +23,17 @@ type clusterState struct {
 	auth    bool
 	leases  int
 	v2Keys  bool
-	err     error // set if auth and leases could not be read
+	// openCalls are the values of --auth-open-calls that some member serves without a login, although auth is set.
+	openCalls []string
+	err       error // set if auth, leases or openCalls could not be read
+}
+
+// id returns the cluster ID, or zero if no member has responded.
+func (s clusterState) id() (id uint64) {
+	for _, m := range s.members {
+		id = cmp.Or(id, m.Status.GetHeader().GetClusterId())
+	}
+	return id
 }
 
 // inspect queries the cluster. It reads no v3 keys: etcd walks its whole index for each page of a scan, which would
@@ -45,8 +56,25 @@ func inspect(ctx context.Context, c *client.Client) (s clusterState, err error) 
 		s.leases = len(r.GetLeases())
 		return err
 	})
-	s.v2Keys = hasV2Keys(ctx, c, s.members[i].Endpoint)
+	for _, m := range s.members { // their flags and patch releases may differ
+		if m.Status != nil && !m.Learner && !m.Balsa {
+			s.probe(ctx, c, m.Endpoint)
+		}
+	}
 	return s, nil
+}
+
+// probe adds what a member offers its clients, and Balsa would not.
+func (s *clusterState) probe(ctx context.Context, c *client.Client, endpoint string) {
+	s.v2Keys = s.v2Keys || hasV2Keys(ctx, c, endpoint)
+	if !s.auth {
+		return
+	}
+	open, err := probeOpenCalls(ctx, c, endpoint)
+	s.err = cmp.Or(s.err, err)
+	open = append(open, s.openCalls...)
+	slices.Sort(open)
+	s.openCalls = slices.Compact(open)
 }
 
 func isLeader(m cluster.Member) bool {
@@ -63,7 +91,7 @@ func authEnabled(ctx context.Context, conn *grpc.ClientConn) (bool, error) {
 	return r.GetEnabled(), err
 }
 
-// hasV2Keys reports whether the member serves the v2 API, and has keys in it.
+// hasV2Keys reports whether the member serves the v2 API, and has keys in it or hides them behind a v2 login.
 func hasV2Keys(ctx context.Context, c *client.Client, endpoint string) bool {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -71,6 +99,9 @@ func hasV2Keys(ctx context.Context, c *client.Client, endpoint string) bool {
 	response, body, err := c.Get(ctx, endpoint, "/v2/keys/", limit)
 	if err != nil {
 		return false
+	}
+	if response.StatusCode == http.StatusUnauthorized {
+		return true
 	}
 	var root struct{ Node struct{ Nodes []struct{} } }
 	_ = json.Unmarshal(body, &root) // a listing that exceeds the limit has keys too

@@ -113,7 +113,8 @@ func (r *report) checkCluster(members []cluster.Member) {
 			"disarm the alarm")
 	}
 	if etcderr.HasAlarm(problems, "NOSPACE") {
-		r.note("nospace", "the NOSPACE alarm is not migrated: Balsa raises it again if its own quota is exceeded")
+		r.block("nospace", "the NOSPACE alarm is active, and Balsa may reject writes too: compact and defragment, "+
+			`or raise --quota-backend-bytes, and run "etcdctl alarm disarm"`)
 	}
 	if len(versions) > 0 && versions[0] != "3.7" {
 		r.note("version", "Balsa behaves like etcd 3.7: the changes since etcd %s apply to your clients", versions[0])
@@ -131,7 +132,8 @@ func (r *report) checkData(s clusterState) {
 		r.note("leases", "leases are kept (%d now), and restart with their full TTL", s.leases)
 	}
 	if s.v2Keys {
-		r.note("v2", "the v2 API has keys, which are left behind: move its clients to the v3 API first")
+		r.block("v2", "the v2 API has keys, and Balsa neither converts nor serves them: move its clients to the v3 "+
+			"API (Patroni: from etcd to etcd3). Then delete the keys, or restart etcd with --enable-v2=false")
 	}
 }
 

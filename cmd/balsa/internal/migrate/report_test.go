@@ -33,11 +33,11 @@ func TestFindings(t *testing.T) {
 		"block corrupt":     func(s state) { s.members[1].Status.Errors = []string{"memberID:2 alarm:CORRUPT"} },
 		"block downgrade":   func(s state) { s.members[1].Status.DowngradeInfo = &pb.DowngradeInfo{Enabled: true} },
 		"block access":      func(s state) { s.err = errors.New("permission denied") },
-		"note nospace":      func(s state) { s.members[1].Status.Errors = []string{"memberID:2 alarm:NOSPACE"} },
+		"block nospace":     func(s state) { s.members[1].Status.Errors = []string{"memberID:2 alarm:NOSPACE"} },
 		"note version":      func(s state) { s.members[1].Status.Version = "3.4.37" },
 		"note auth":         func(s state) { s.auth = true },
 		"note leases":       func(s state) { s.leases = 1 },
-		"note v2":           func(s state) { s.v2Keys = true },
+		"block v2":          func(s state) { s.v2Keys = true },
 
 		"note learner, note even": func(s state) { s.members[1].Learner = true },
 	} {
