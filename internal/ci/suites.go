@@ -246,7 +246,8 @@ func conformanceSuites(r *repository) []suite {
 			steps: []step{r.goTest("", packages, flags)}}
 	}
 	return []suite{
-		conformance("conformance", "micromamba patroni openssl", `|docs/embed/dependencies\.md`, "conformance", ""),
+		conformance("conformance", "micromamba patroni python3-etcd postgresql openssl",
+			`|docs/embed/dependencies\.md`, "conformance", ""),
 		conformance("clients", "npm haproxy python3-etcd3 python3-etcd3gw", "", "conformance/clients", "-parallel 4"),
 		conformance("manual", "", "|docs/operate/|deploy/systemd/", "conformance/manual", ""),
 		conformance("deployers", "", "", "conformance/deployers", "-parallel 4"),
