@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -251,12 +253,17 @@ func probeDir(dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	probe, err := os.CreateTemp(dir, "probe-*.tmp")
-	if err != nil {
+	probe := filepath.Join(dir, datadir.ProbeName)
+	const text = "Balsa looks whether it may write here"
+	found, err := os.ReadFile(probe)
+	isFree := errors.Is(err, fs.ErrNotExist) || err == nil && strings.HasPrefix(text, string(found))
+	if !isFree { // the operator's file would be deleted
+		probe += ".balsa.tmp"
+	}
+	if err := os.WriteFile(probe, []byte(text), 0o600); err != nil {
 		return err
 	}
-	_, err = probe.WriteString("Balsa looks whether it may write here")
-	return errors.Join(err, probe.Close(), os.Remove(probe.Name()))
+	return os.Remove(probe)
 }
 
 // configureExisting configures the server as a member of an existing cluster.

@@ -114,7 +114,7 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	switch {
 	case has(Rollback.Clearing):
 		s.Kind = RollingBack
-	case has(MoveName) && !hasMember(names):
+	case has(MoveName) && s.LacksIdentity() && !has(Replacement.Clearing):
 		s.Kind = Moving
 	case len(s.LostWrites) > 0:
 		s.Kind = Forked

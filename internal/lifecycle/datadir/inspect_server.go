@@ -35,7 +35,9 @@ func InspectWithEtcd(fsys vfs.FS, dataDir string) (State, error) {
 	}
 	s.DetectEtcd(fsys, dataDir)
 	s.DetectSwap(fsys, dataDir)
-	if s.Kind == Usable && dir == dataDir && s.isDueToMove(fsys) {
+	// If 0.6.0 has resumed a later release's migration, the WAL may be in EtcdDir already.
+	isSplit := s.Kind == NoWAL && s.HasEtcdFiles && !HasRun(fsys, dir)
+	if (s.Kind == Usable || isSplit) && dir == dataDir && s.isDueToMove(fsys) {
 		s.Kind = Moving
 	}
 	return s, nil

@@ -148,7 +148,8 @@ func HasFlatData(fsys vfs.FS, dataDir string) (bool, error) {
 	return hasFlatFiles(fsys, dataDir, IdentityName)
 }
 
-// HasFlatMember reports whether the entries beside EtcdDir are a member's, or the rest of one.
+// HasFlatMember reports whether the entries beside EtcdDir are a member's. Unlike HasFlatData, it is also true if
+// only metadata is left, as during a move.
 func HasFlatMember(fsys vfs.FS, dataDir string) (bool, error) {
 	return hasFlatFiles(fsys, dataDir, Checksummed()...)
 }
@@ -159,7 +160,11 @@ func hasFlatFiles(fsys vfs.FS, dataDir string, metadata ...string) (bool, error)
 	if err != nil || hasAny(names, SummaryName) {
 		return err == nil, err
 	}
-	for _, name := range append(metadata, path.Join(MirrorDir, IdentityName)) {
+	isCopyOfMember := IsPresent(fsys, path.Join(dataDir, MirrorDir, WALDir))
+	if !isCopyOfMember {
+		metadata = append(metadata, path.Join(MirrorDir, IdentityName))
+	}
+	for _, name := range metadata {
 		if has, err := hasMagicPrefix(fsys, path.Join(dataDir, name)); has || err != nil && !isOthersFile(err) {
 			return has, err
 		}

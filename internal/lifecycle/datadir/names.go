@@ -41,7 +41,7 @@ const (
 	ReplacedPrefix = "replaced-"        // with a time: the files of a member that a restore has displaced
 
 	// Temporary.
-	RestoreScratchDir, RecoveryScratchDir = "restore.tmp", "recovery.tmp"
+	ProbeName, RestoreScratchDir, RecoveryScratchDir = "probe", "restore.tmp", "recovery.tmp"
 
 	// LostAndFound is in the top directory of a volume.
 	LostAndFound = "lost+found"

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
-// InstallMigration moves the files that a migration has committed into the member directory, which etcd's have left.
+// InstallMigration moves a migration's committed files into the member directory, after etcd's files have left it.
 func (d Dirs) InstallMigration() error {
 	isFlat, err := datadir.HasFlatMember(d.FS, d.Data)
 	if err != nil {
@@ -34,17 +34,33 @@ func (d Dirs) InstallMigration() error {
 
 // CleanUpMigration removes what a migration leaves if it is interrupted after it has installed the member in dir.
 func (d Dirs) CleanUpMigration(dir string) error {
-	committed := d.flat(datadir.Migration.Filling)
-	if dir == d.Data || !datadir.IsPresent(d.FS, committed) || !datadir.HasOnlyOwnFiles(d.FS, committed) {
+	if dir == d.Data || !d.hasCommittedFiles() {
 		return nil
 	}
 	own, errOwn := datadir.ReadManifest(d.FS, dir)
-	left, errLeft := datadir.ReadManifest(d.FS, committed)
+	left, errLeft := datadir.ReadManifest(d.FS, d.flat(datadir.Migration.Filling))
 	isInstalled := errOwn == nil && (errors.Is(errLeft, fs.ErrNotExist) || left.Identity == own.Identity)
 	if !isInstalled {
 		return nil
 	}
 	return d.removeMigrationFiles()
+}
+
+// finishFlatMigration installs the files that an earlier release has not moved into the data directory yet.
+func (d Dirs) finishFlatMigration() error {
+	if !d.hasCommittedFiles() {
+		return nil
+	}
+	if err := d.migration().Fill(d.nested("")); err != nil {
+		return err
+	}
+	return d.migration().RemoveWork()
+}
+
+func (d Dirs) hasCommittedFiles() bool {
+	committed := d.flat(datadir.Migration.Filling)
+	isLeftOver := datadir.IsPresent(d.FS, committed) && datadir.HasOnlyOwnFiles(d.FS, committed)
+	return isLeftOver || datadir.IsMigrating(d.FS, d.Data)
 }
 
 func (d Dirs) removeMigrationFiles() error {

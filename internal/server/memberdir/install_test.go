@@ -1,6 +1,7 @@
 package memberdir
 
 import (
+	"errors"
 	"os"
 	"path"
 	"slices"
@@ -39,6 +40,10 @@ func TestOperatorsFilesStay(t *testing.T) {
 		},
 	})
 	checkScenarios(t, func(d Dirs) error { return d.Link(d.nested("")) }, map[string]scenario{
+		"an empty volume for etcd's backups": {
+			given: []string{"nfs/", "data/snapshots -> nfs", "data/member/", "data/member.pre-balsa/"},
+			want:  []string{"no data/member/snapshots"},
+		},
 		"a volume with backups": {
 			given: []string{"nfs/monday.db", "data/snapshots -> nfs", "data/member/"},
 			want:  []string{"no data/member/snapshots"},
@@ -80,7 +85,14 @@ func TestMigrationIsKilled(t *testing.T) {
 		"today": Dirs.InstallMigration, "with --wal-dir": Dirs.InstallMigration,
 		"0.6.0": func(d Dirs) error {
 			check(t, datadir.SetMarker(files, d.flat(datadir.MoveName), true))
-			return d.migration().Finish()
+			return errors.Join(d.migration().Finish(), d.Move())
+		},
+		"today, and then 0.6.0": func(d Dirs) error {
+			d.InstallMigration()
+			if d.FS = files; !datadir.IsMigrating(files, d.Data) || datadir.IsPresent(files, d.nested("identity")) {
+				return nil
+			}
+			return errors.Join(datadir.SetMarker(files, d.flat(datadir.MoveName), true), d.migration().Finish())
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -61,7 +61,7 @@ func (d Dirs) linkWAL(dir string) error {
 	case err != nil:
 		return err
 	case isCopied:
-	case hasOwn && hasGiven && !datadir.IsLink(own):
+	case hasOwn && hasGiven && (!datadir.IsLink(own) || d.hasMovedPlaceholder(own)):
 		return condition.Invalidf("both %s and --wal-dir %s have a WAL: keep the newer one, and move the files "+
 			"wal-* of the other away", own, d.WAL)
 	//mutant:false wal-dir-hides-the-wal
@@ -110,6 +110,12 @@ func (d Dirs) isOperatorsVolume(name string) (bool, error) {
 	}
 	if err != nil || len(own) > 0 {
 		return false, err
+	}
+	// etcd and an existing member have not needed it, so an empty one may be waiting for its first backup.
+	hasPredecessor := datadir.IsPresent(d.FS, d.flat(datadir.EtcdFilesDir)) ||
+		datadir.IsPresent(d.FS, d.nested(datadir.IdentityName))
+	if name == datadir.SnapshotsDir && hasPredecessor {
+		return true, nil
 	}
 	isEmpty, err := datadir.IsEmptyVolume(d.FS, d.flat(name))
 	return !isEmpty, err

@@ -20,9 +20,9 @@ func (d Dirs) Move() error {
 	defer nested.Release()
 	err = inOrder(
 		func() error { return datadir.SetMarker(d.FS, d.flat(datadir.MoveName), true) },
-		d.migration().Finish,
 		d.prepareMove,
 		d.moveEntries,
+		d.finishFlatMigration,
 		d.stamp,
 		d.removeFlatFiles,
 		func() error { return datadir.SetMarker(d.FS, d.flat(datadir.MoveName), false) })
@@ -49,7 +49,8 @@ func isShortFile(name string, bytesMax int64) bool {
 // prepareMove creates the links and the placeholders. Without those, an older release would take a directory whose
 // identity has moved for an empty one.
 func (d Dirs) prepareMove() error {
-	if _, err := datadir.ReadManifest(d.FS, d.Data); errors.Is(err, os.ErrNotExist) {
+	_, err := datadir.ReadManifest(d.FS, d.Data)
+	if errors.Is(err, os.ErrNotExist) && !datadir.IsMigrating(d.FS, d.Data) {
 		return nil
 	}
 	return inOrder(d.checkOneWAL, d.linkVolumes,
@@ -59,6 +60,10 @@ func (d Dirs) prepareMove() error {
 
 // checkOneWAL keeps the segments that are about to move from overwriting others with the same names.
 func (d Dirs) checkOneWAL() error {
+	isJustMigrated := datadir.IsPresent(d.FS, d.flat(datadir.EtcdFilesDir)) && !datadir.HasRun(d.FS, d.Data)
+	if isJustMigrated || datadir.IsMigrating(d.FS, d.Data) { // it may have installed its own segments already
+		return nil
+	}
 	own := d.flat(datadir.WALDir)
 	for _, target := range []string{d.WAL, d.nested(datadir.WALDir)} {
 		if target == "" || datadir.IsSameDir(own, target) {

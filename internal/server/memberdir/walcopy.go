@@ -36,7 +36,7 @@ func (d Dirs) completeWALCopy(dir string) (isComplete bool, _ error) {
 		return true, nil
 	}
 	hasOtherSegments := len(copies)+len(missing) > len(originals)
-	if hasOtherSegments || !datadir.IsPresent(d.FS, path.Join(d.WAL, datadir.WALPlaceholderName)) {
+	if hasOtherSegments || !d.hasPlaceholder(d.WAL) {
 		return false, nil
 	}
 	if err := errors.Join(d.checkWALFree(dir, own), d.checkWALFree(dir, d.WAL)); err != nil {
@@ -48,6 +48,15 @@ func (d Dirs) completeWALCopy(dir string) (isComplete bool, _ error) {
 		}
 	}
 	return true, nil
+}
+
+// hasMovedPlaceholder reports whether an operator has meant to move the WAL in own to --wal-dir.
+func (d Dirs) hasMovedPlaceholder(own string) bool {
+	return d.hasPlaceholder(d.WAL) && !d.hasPlaceholder(own)
+}
+
+func (d Dirs) hasPlaceholder(wal string) bool {
+	return datadir.IsPresent(d.FS, path.Join(wal, datadir.WALPlaceholderName))
 }
 
 // segments lists a WAL, without its temporary files.

@@ -149,19 +149,21 @@ func moveDir(from, to string) error {
 
 // checkWork rejects an operator's file where a migration has a temporary one. Those are created after the lock file.
 func (l layout) checkWork() error {
-	if exists(l.work(datadir.LockName)) || l.isFenced() {
+	if exists(l.work(datadir.LockName)) || l.isCommitted() {
 		return nil
 	}
 	for _, name := range datadir.Migration.Scratch {
-		if exists(l.work(name)) {
+		// A crash during the removal of these files may have left some without the lock file.
+		isLeftOver := name == "vote" || datadir.HasOnlyOwnFiles(vfs.OS(), l.work(name))
+		if exists(l.work(name)) && !isLeftOver {
 			return fatal("a migration needs the path %s for its own files: move what is there away", l.work(name))
 		}
 	}
 	return nil
 }
 
-// checkOwnWAL keeps the new segments from overwriting another member's.
-func (l layout) checkOwnWAL() error {
+// checkWALDirEmpty keeps the new segments from overwriting another member's.
+func (l layout) checkWALDirEmpty() error {
 	if l.ownWAL == "" {
 		return nil
 	}
@@ -181,8 +183,8 @@ func (l layout) lock() (io.Closer, error) {
 		return nil, err
 	}
 	lock, err := vfs.OS().Lock(l.work(datadir.LockName))
-	if err != nil {
+	if errors.Is(err, vfs.ErrLocked) {
 		return nil, fmt.Errorf("another process is converting %s; stop it first: %w", l.dir, err)
 	}
-	return lock, nil
+	return lock, err
 }

@@ -29,5 +29,5 @@ func (c Config) CheckPaths() error {
 	if c.OwnWALDir != c.WALDir { // in etcd's directory, Run sets an old WAL aside
 		l.ownWAL = c.OwnWALDir
 	}
-	return cmp.Or(l.checkWork(), l.checkOwnWAL())
+	return cmp.Or(l.checkWork(), l.checkWALDirEmpty())
 }

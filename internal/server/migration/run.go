@@ -76,7 +76,7 @@ func Run(ctx context.Context, c Config) error {
 		} else if name != "" {
 			c.Logger.Warn("found a restored snapshot in member/; moved the previous data aside", "directory", name)
 		}
-		if err := files.checkOwnWAL(); err != nil {
+		if err := files.checkWALDirEmpty(); err != nil {
 			return err
 		}
 		// The marker of a member that was set aside would send the new files through the data directory.

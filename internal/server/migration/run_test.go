@@ -108,6 +108,12 @@ func TestOperatorsFilesOutlastMigrationAndRollback(t *testing.T) {
 	expectInPlace(Run(t.Context(), c))
 	theirs["member/snap/tuesday.db"] = nil
 	expectInPlace(os.WriteFile(filepath.Join(c.Dir, "member/snap/tuesday.db"), nil, 0o600))
+	inTheWay := filepath.Join(c.Dir, "migration/new")
+	expectInPlace(os.CopyFS(inTheWay, fstest.MapFS{"wednesday.db": {}}))
+	if _, err := RollBack(c.Dir, "", nil); err == nil || !exists(inTheWay) {
+		t.Fatalf("the rollback has used %s: %v", inTheWay, err)
+	}
+	expectInPlace(os.RemoveAll(inTheWay))
 	_, err := RollBack(c.Dir, "", nil)
 	expectInPlace(err)
 }
