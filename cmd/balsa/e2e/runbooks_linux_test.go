@@ -19,6 +19,9 @@ func TestDirectoryIsSwappedWhileRunning(t *testing.T) {
 	r.awaitReady(t)
 	r.sh("mv m0 old")
 	r.AwaitLog(t, "waiting for the data directory to return")
+	if got := try(t, "", "--endpoints", r.Client, "doctor"); !strings.Contains(got.out, "has lost its data") {
+		t.Errorf("the doctor: %+v", got)
+	}
 	r.sh("[ ! -e m0 ]; mv restored m0")
 	r.awaitReady(t)
 	noError(t, r.Stop())

@@ -35,11 +35,7 @@ func (r *loadResult) checkDataDirState() {
 	if len(r.errs) > 0 {
 		return // invalid settings may point to the wrong directory
 	}
-	r.warnings = append(r.warnings, c.UnusedEtcdData()...)
-	if files := c.foreignFiles(); len(files) > 0 {
-		r.warnings = append(r.warnings, "member/ has files that Balsa has not created, and that a restore would "+
-			"delete; move them elsewhere: "+strings.Join(files, ", "))
-	}
+	r.warnings = append(r.warnings, c.DataDirWarnings()...)
 	if err := c.CheckServiceDir(); err != nil { // the service's start would differ
 		r.warnings = append(r.warnings, err.Error())
 		return

@@ -29,6 +29,16 @@ func (c *Server) defaultDataDir() {
 	}
 }
 
+// DataDirWarnings returns the warnings about files in and around the data directory.
+func (c *Server) DataDirWarnings() []string {
+	warnings := c.unusedData()
+	if files := c.foreignFiles(); len(files) > 0 {
+		warnings = append(warnings, "member/ has files that Balsa has not created, and that a restore would "+
+			"delete; move them elsewhere: "+strings.Join(files, ", "))
+	}
+	return warnings
+}
+
 // foreignFilesMax bounds the paths in a report. The others are only counted.
 const foreignFilesMax = 5
 

@@ -69,7 +69,7 @@ func (c *Server) InspectDataDir() (datadir.State, error) {
 	if err != nil {
 		return state, err
 	}
-	if cause := c.checkStrayEtcd(state.Kind); cause != nil {
+	if cause := c.checkStrayData(state.Kind); cause != nil {
 		state.Kind, state.Err = datadir.StrayEtcd, cause
 	}
 	hasNoMember := state.Kind == datadir.Empty || state.Kind == datadir.Unidentified
@@ -85,7 +85,7 @@ func (c *Server) InspectDataDir() (datadir.State, error) {
 	return state, err
 }
 
-func (c *Server) checkStrayEtcd(kind datadir.Kind) error {
+func (c *Server) checkStrayData(kind datadir.Kind) error {
 	dir := c.Config.Dir
 	if kind == datadir.Etcd && c.InMemory() {
 		return Invalid("--store memory cannot convert etcd's data directory %s: use --store disk, or "+
@@ -103,13 +103,16 @@ func (c *Server) checkStrayEtcd(kind datadir.Kind) error {
 
 func (c *Server) joins() bool { return c.join != nil || c.state == "existing" }
 
-// UnusedEtcdData returns a warning if a new member ignores other data, because it gets its own from the cluster.
-func (c *Server) UnusedEtcdData() (warnings []string) {
-	if !c.joins() || c.HasDataDir() {
+// unusedData returns a warning if a new member starts although it ignores other data.
+func (c *Server) unusedData() (warnings []string) {
+	if c.HasDataDir() {
 		return nil
 	}
-	if found, _ := c.findOtherData(); found != "" {
+	if found, _ := c.findOtherData(); found != "" && c.joins() {
 		return []string{found + ": not used, because this member joins a cluster"}
+	}
+	if found := c.findNearbyData(); found != "" && !c.joins() {
+		return []string{found + ": not used, because a server reads only " + datadir.Nested(c.Config.Dir)}
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/migration"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -33,21 +34,31 @@ func (r *loadResult) chooseDataDir(in Input, file map[string]sourcedValue) error
 	if datadir.IsSameDir(named.value, fallback.value) {
 		return nil
 	}
-	if hasMemberFiles(named.value) && !hasStartedSince(fallback.value, lastUse(named.value)) {
-		return Invalid("%s names %s, but %s has a member's data too: move the outdated member away, or correct the "+
-			"setting", named.where, named.value, fallback.value)
+	remedy := "correct the setting, or stop the member and move its files"
+	if hasMemberFiles(named.value) {
+		if !isOutdatedBy(named.value, fallback.value) {
+			return Invalid(`%s names %s, but %s has a member's data too: compare them with "balsa snapshot status `+
+				`DIR", and move the outdated member away`, named.where, named.value, fallback.value)
+		}
+		remedy = named.value + " has older data, so correct the setting"
 	}
 	r.values["data-dir"] = fallback
 	r.settings.concerns = append(r.settings.concerns, fmt.Sprintf("%s names %s, but the member is in %s, and keeps "+
-		"running there: correct the setting, or stop the member and move its files", named.where, named.value,
-		fallback.value))
+		"running there: %s", named.where, named.value, fallback.value, remedy))
 	return nil
 }
 
-// hasStartedSince reports whether the member in a data directory was last started after t.
-func hasStartedSince(dataDir string, t time.Time) bool {
-	dir, _ := datadir.Find(vfs.OS(), dataDir)
-	return modTime(datadir.EpochPath(dir)).After(t)
+// isOutdatedBy reports whether old has the source or a copy of the member in current, which has started since.
+// Another member may have the real data, however old it is: the member in current may have bootstrapped empty.
+func isOutdatedBy(old, current string) bool {
+	oldState, errOld := migration.Inspect(old, "")
+	state, err := migration.Inspect(current, "")
+	if errOld != nil || err != nil {
+		return false
+	}
+	isSource := oldState.Kind == datadir.Etcd && state.Origin.Kind != 0
+	isCopy := oldState.Member != 0 && oldState.Identity == state.Identity
+	return (isSource || isCopy) && modTime(datadir.EpochPath(state.Dir)).After(lastUse(old))
 }
 
 // lastUse returns when Balsa or etcd has last run in a data directory, or when the directory was copied or restored.

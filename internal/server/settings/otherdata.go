@@ -1,7 +1,10 @@
 package settings
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -48,7 +51,12 @@ func (c *Server) findOtherData() (found, remedy string) {
 	for _, dir := range c.otherDirs.data {
 		if hasMemberFiles(dir.value) && !c.isPeersDir(dir.value) {
 			return fmt.Sprintf("%s names %s, which has a member's data", dir.where, dir.value),
-				"remove the wrong setting"
+				"remove the setting that overrides it"
+		}
+		// The image's variable names packageDataDir, which a container with another user cannot read.
+		if isUnreadable(dir.value) && dir.value != packageDataDir {
+			return fmt.Sprintf("%s names %s, which may have a member's data (permission denied)", dir.where,
+				dir.value), "give this user access to it"
 		}
 	}
 	if c.serviceDir != "" && hasMemberFiles(c.serviceDir) {
@@ -56,15 +64,37 @@ func (c *Server) findOtherData() (found, remedy string) {
 	}
 	for _, dir := range c.otherDirs.wal {
 		if has, _ := datadir.HasWAL(vfs.OS(), dir.value); has && !datadir.IsSameDir(dir.value, c.walDir) {
-			return fmt.Sprintf("%s names %s, which has a WAL", dir.where, dir.value), "remove the wrong setting"
+			return fmt.Sprintf("%s names %s, which has a WAL", dir.where, dir.value),
+				"remove the setting that overrides it"
 		}
 	}
 	for _, dir := range slices.Concat(c.otherDirs.restores, subdirectories(c.Config.Dir)) {
 		if isUnusedRestore(dir) && !c.isPeersDir(dir) {
-			return dir + " has a restored snapshot that has never run", "restore it again with this --data-dir"
+			return dir + " has a restored snapshot that has never run",
+				"make its member directory " + datadir.Nested(c.Config.Dir)
 		}
 	}
 	return "", ""
+}
+
+// findNearbyData describes a directory that may have the data, but is no reason to stop: a deliberate wipe may keep
+// the old member in a subdirectory, and another user's directory may have backups.
+func (c *Server) findNearbyData() string {
+	for _, dir := range subdirectories(c.Config.Dir) {
+		if isUnreadable(dir) {
+			return dir + " may have a member's data (permission denied)"
+		}
+		if hasData(dir, "") {
+			return dir + " has a member's data"
+		}
+	}
+	return ""
+}
+
+func isUnreadable(dir string) bool {
+	info, errStat := os.Stat(dir)
+	_, err := os.ReadDir(dir)
+	return errStat == nil && info.IsDir() && errors.Is(err, fs.ErrPermission)
 }
 
 // hasMemberFiles is hasData, but also true for a member that is corrupt or incomplete.
@@ -87,7 +117,7 @@ func (c *Server) isPeersDir(dir string) bool {
 func subdirectories(dataDir string) (paths []string) {
 	names, _ := vfs.OS().List(dataDir) // the inspection reports an error
 	for _, name := range names {
-		if !datadir.IsKept(name) {
+		if !datadir.IsKept(name) && name != datadir.LostAndFound {
 			paths = append(paths, filepath.Join(dataDir, name))
 		}
 	}

@@ -13,14 +13,14 @@ import (
 )
 
 // putMembers creates members in a new working directory, each an hour after the one before. A name with a leading + is
-// a restore that has never run.
+// a restore that has never run. Names of the same length are copies of one member.
 func putMembers(t *testing.T, names string) {
 	t.Chdir(t.TempDir())
 	for i, name := range strings.Fields(names) {
 		name, isRestore := strings.CutPrefix(name, "+")
 		fsys, dir, at := nosyncfs.OS(), datadir.Nested(name), time.Unix(int64(i+1)*3600, 0)
 		err := fsys.MkdirAll(dir)
-		_, errOpen := datadir.Open(fsys, dir, datadir.Identity{ClusterID: 1, Member: 1, Incarnation: 1})
+		_, errOpen := datadir.Open(fsys, dir, datadir.Identity{ClusterID: 1, Member: 1, Incarnation: uint64(len(name))})
 		err = errors.Join(err, errOpen, datadir.Origin{Kind: datadir.FromBackup}.Write(fsys, dir, 1))
 		if !isRestore {
 			_, errEpoch := datadir.NextEpoch(fsys, dir, 1)
@@ -54,6 +54,7 @@ func TestWhichDirectoryStarts(t *testing.T) {
 		{"ssd", unit, "", ssd, "ssd is usable []"},
 		{"lib", unit, "", ssd, "the member is in lib"},
 		{"ssd lib", unit, "", ssd, "the member is in lib"},
+		{"real lib", unit, "", "data-dir: real", "lib has a member's data too"},
 		{"lib ssd", unit, "", ssd, "lib has a member's data too"},
 		{"lib +ssd", unit, "", ssd, "lib has a member's data too"},
 		{"ssd +lib", unit, "", ssd, "lib has a member's data too"},

@@ -25,7 +25,7 @@ type starter struct {
 
 // New returns the supervisor of the member with these settings. Its logger, store, TLS and backup must be configured.
 func New(c *settings.Server, notifier Notifier) *Supervisor {
-	for _, w := range c.UnusedEtcdData() {
+	for _, w := range c.DataDirWarnings() {
 		c.Config.Logger.Warn(w)
 	}
 	start := &starter{Server: c, notifier: notifier, force: c.ForceNew}
