@@ -17,7 +17,7 @@ import (
 // operatorsFiles are in directories that a flat member has too.
 var operatorsFiles = []string{
 	"data/snapshots/monday.db", "data/snapshots/snap-20270101", "data/store/store-20270101", "data/mirror/notes",
-	"data/copies/db", "data/history/log", "data/host/key", "data/migration/before.db", "data/corrupt/db",
+	"data/copies/db", "data/timeline/log", "data/host/key", "data/migration/before.db", "data/corrupt/db",
 }
 
 func TestOperatorsFilesStay(t *testing.T) {
@@ -89,7 +89,8 @@ func TestMigrationIsKilled(t *testing.T) {
 		},
 		"today, and then 0.6.0": func(d Dirs) error {
 			d.InstallMigration()
-			if d.FS = files; !datadir.IsMigrating(files, d.Data) || datadir.IsPresent(files, d.nested("identity")) {
+			d.FS = files
+			if !datadir.IsMigrating(files, d.Data) || datadir.IsPresent(files, d.nested("identity")) {
 				return nil
 			}
 			return errors.Join(datadir.SetMarker(files, d.flat(datadir.MoveName), true), d.migration().Finish())
