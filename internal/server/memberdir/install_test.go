@@ -36,7 +36,7 @@ func TestOperatorsFilesStay(t *testing.T) {
 	checkScenarios(t, func(d Dirs) error { _, err := d.SetAsideAll(); return err }, map[string]scenario{
 		"first migration": {given: with(operatorsFiles, "data/identity"), want: []string{"no data/replaced"}},
 		"second migration": {
-			given: with(operatorsFiles, "data/timeline", "data/member is 1"), want: []string{"data/replaced/identity"},
+			given: with(operatorsFiles, "data/history", "data/member is 1"), want: []string{"data/replaced/identity"},
 		},
 	})
 	checkScenarios(t, func(d Dirs) error { return d.Link(d.nested("")) }, map[string]scenario{
