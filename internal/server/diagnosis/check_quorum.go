@@ -15,7 +15,7 @@ import (
 
 func checkSplit(c *cluster) []Finding {
 	if len(c.histories) < 2 {
-		return nil
+		return checkBootstrappedAlone(c)
 	}
 	f := Finding{
 		Severity: Critical,
@@ -122,6 +122,9 @@ func checkQuorum(c *cluster) []Finding {
 }
 
 func (c *cluster) adviseRecovery() remedy.Remedy {
+	if c.hasNeverElected() {
+		return c.adviseNewBootstrap()
+	}
 	if len(c.runningVoters()) == 0 && len(c.runningReplicas()) > 0 {
 		return c.adviseTakeover()
 	}

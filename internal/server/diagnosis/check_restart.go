@@ -27,6 +27,8 @@ type Restart struct {
 	// server.Config does not show, such as the contents of the files that a running member reloads.
 	InUse    map[string]string `json:"-"`
 	TokenKey KeyDigest         `json:"-"`
+	// InitialPeers are the other names in --initial-cluster: see Report.NeverAdded.
+	InitialPeers []string `json:"-"`
 	// Issuers expire before the member's own certificates. It reports them in Report.Certificates, by side.
 	Issuers map[string]*x509.Certificate `json:"-"`
 }

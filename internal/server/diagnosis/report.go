@@ -55,6 +55,8 @@ type Report struct {
 	Peers     []Peer     `json:"peers,omitzero"`
 	Elections []Election `json:"elections,omitzero"` // of the last ElectionWindow, oldest first
 	Unapplied *Lag       `json:"unapplied,omitzero"` // only from a replica
+	// NeverAdded are the other names in the --initial-cluster of a member that has bootstrapped alone, and stayed so.
+	NeverAdded []string `json:"neverAdded,omitzero"`
 
 	Alarms []Alarm `json:"alarms,omitzero"`
 	// See balsa.Status and balsa.Node.CheckCaughtUp.

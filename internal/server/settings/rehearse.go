@@ -44,8 +44,23 @@ func (c *Server) restartLoader(in Input) rehearsal.Loader {
 		if err := next.rehearseTLS(&l, startedSides); err != nil {
 			l.TLS = append(l.TLS, err.Error())
 		}
+		l.InitialPeers = next.initialPeers()
 		return l
 	}
+}
+
+// initialPeers returns the names of the other members in --initial-cluster.
+func (c *Server) initialPeers() (names []string) {
+	members, err := parseCluster(c.clusterText, c.state == "existing")
+	if err != nil || len(members) == 1 { // a single entry may have this member's previous name
+		return nil
+	}
+	for _, m := range members {
+		if m.Name != c.Config.Name {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
 // checkChange returns an error for valid settings with which this member could not return to its cluster.

@@ -18,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
+	"github.com/balsa-raft/balsa/server/internal/history"
 	"github.com/balsa-raft/balsa/server/internal/member/alarms"
 )
 
@@ -78,9 +79,23 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 		r.Store.OldBytes = s.sampler.old.get(ctx, r.Store.Compacted)
 	}
 	r.Restart = <-restart
+	if r.Restart != nil && s.hasAlwaysBeenAlone(n) {
+		r.NeverAdded = r.Restart.InitialPeers
+	}
 	s.addCertificates(r)
 	s.addShared(r)
 	return r
+}
+
+// hasAlwaysBeenAlone reports whether this member has bootstrapped a cluster of one, and has had no peer since. A
+// cluster that was forced, restored, migrated or bootstrapped with more members has another ID.
+func (s *Reporter) hasAlwaysBeenAlone(n balsa.Status) bool {
+	alone := balsa.Config{ClusterID: etcdapi.ClusterID([]uint64{uint64(n.ID)}), Members: []balsa.Member{{ID: n.ID}}}
+	if len(n.Members) != 1 || n.Cluster != alone.Cluster() {
+		return false
+	}
+	showsPeer := func(e history.Event) bool { return e.Kind == history.MemberRemoved }
+	return !slices.ContainsFunc(s.History.Events(time.Time{}), showsPeer)
 }
 
 // dirCondition returns why a member without a log waits, or "".
