@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/server/dial"
 	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/internal/server/priority"
@@ -54,12 +55,14 @@ type Client struct {
 	*Forwarder
 	route  *routing.Route
 	Origin rpcinfo.Origin
+
+	isRelay bool // the client has chosen the member: see Relay
 }
 
 // NewClient returns a client for the call of ctx, whose identity must be in ctx.
 func (f *Forwarder) NewClient(ctx context.Context, route *routing.Route) Client {
 	who := authn.IdentityOf(ctx)
-	return Client{f, route, rpcinfo.Origin{
+	return Client{Forwarder: f, route: route, Origin: rpcinfo.Origin{
 		Member: f.View.SelfID, Address: rpcinfo.ClientAddress(ctx), CertificateUser: f.Access.CertificateUser(ctx),
 		WantsNote: WantsNote(ctx, f.Audit), OwnsExpiry: who != nil && who.Token != nil,
 	}}
@@ -76,6 +79,9 @@ func (p Client) Open(ctx context.Context, method string) (grpc.ClientStream, err
 	for _, key := range clientMetadata {
 		md.Set(key, metadata.ValueFromIncomingContext(ctx, key)...)
 	}
+	if p.isRelay {
+		md.Set(dial.MetadataMember, p.route.Proxy.Hex())
+	}
 	conn.StartRequest()
 	context.AfterFunc(ctx, conn.FinishRequest)
 	clientStreams, isStream := p.Budget.Meter.ClientStreams[method]
@@ -85,7 +91,9 @@ func (p Client) Open(ctx context.Context, method string) (grpc.ClientStream, err
 	if err != nil {
 		return nil, ErrUnserved
 	}
-	p.Metrics.Forwarded.Inc()
+	if !p.isRelay { // the metric is a sign of a degraded member
+		p.Metrics.Forwarded.Inc()
+	}
 	return upstream, nil
 }
 

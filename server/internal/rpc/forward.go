@@ -30,6 +30,9 @@ func (s *Interceptor) routeUnary(call *unaryCall, handle grpc.UnaryHandler) (any
 		call.Shared = &callctx.SharedWrite{Request: call.request, Tag: origin.Tag}
 		return s.serveUnary(call, call.request, handle)
 	}
+	if id := rpcinfo.RequestedMember(call); id != "" && id != etcdapi.HexID(s.config.ID) {
+		return s.relayToMember(call, id)
+	}
 	if route := s.routing.Route(); route != nil {
 		if response, err := s.serveDegraded(call, route, handle); err != forward.ErrUnserved {
 			call.WasForwarded = true

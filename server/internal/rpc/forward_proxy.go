@@ -27,9 +27,19 @@ func NewProxyServer(m *member.Member, h *health.Server, start func(func())) *grp
 	return newServer(m, s, raftnode.ForwardedKeepalive(), h, start)
 }
 
+func isServedByProxy(ctx context.Context, method string) bool {
+	if rpcinfo.RequestedMember(ctx) != "" {
+		return rpcinfo.IsRelayable(method, nil)
+	}
+	return rpcinfo.IsForwardable(method)
+}
+
 // setOriginID names the member that the client has called in a response's header. That member can then pass the
 // response on without decoding it.
 func setOriginID(ctx context.Context, response any) {
+	if rpcinfo.RequestedMember(ctx) != "" {
+		return // the client has called this member, through a relay
+	}
 	origin, _ := rpcinfo.OriginOf(ctx)
 	var header *pb.ResponseHeader
 	switch r := response.(type) {

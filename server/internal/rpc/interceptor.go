@@ -114,6 +114,7 @@ type Interceptor struct {
 	config     *member.Config
 	node       raftnode.Node
 	store      raftnode.Store
+	peers      raftnode.Peers
 	view       *view.View
 	metrics    *metrics.Metrics
 	budget     *membudget.Budget
@@ -142,7 +143,7 @@ func NewInterceptor(m *member.Member) *Interceptor {
 		config: &m.Config, node: m.Node, store: m.Store, view: m.View, metrics: m.Metrics, budget: m.Budget,
 		clients: m.Clients, tokens: m.Tokens, passwords: m.Passwords, recentKeys: m.RecentKeys, slowLog: m.SlowLog,
 		reads: m.Reads, routing: m.Routing, faults: m.Faults, access: m.Access, responses: m.Responses,
-		membership: m.Membership, forwarder: m.Forwarder, status: newStatusBuilder(m),
+		membership: m.Membership, forwarder: m.Forwarder, peers: m.Peers, status: newStatusBuilder(m),
 	}
 }
 
@@ -329,7 +330,7 @@ func (s *Interceptor) tap(ctx context.Context, call *tap.Info) (context.Context,
 		grpcmem.ConnOf(ctx).BeginUnmetered()
 		return ctx, nil
 	}
-	if s.isProxy && !rpcinfo.IsForwardable(call.FullMethodName) {
+	if s.isProxy && !isServedByProxy(ctx, call.FullMethodName) {
 		return ctx, errNotForwardable
 	}
 	if err := s.budget.Admit(call.FullMethodName); err != nil {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/dial"
 	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/member"
@@ -69,8 +70,19 @@ func (s *statusBuilder) build(
 		response.Errors = append(response.Errors, fault.Error())
 	}
 	response.Errors = append(response.Errors, alarms...)
-	grpc.SetHeader(ctx, metadata.MD{etcderr.MetadataWarnings: s.warnings(st)})
+	grpc.SetHeader(ctx, metadata.MD{
+		etcderr.MetadataWarnings: s.warnings(st), dial.MetadataIncarnations: incarnations(st),
+	})
 	return response
+}
+
+func incarnations(st balsa.Status) (all []string) {
+	for _, m := range st.Members {
+		if m.Incarnation != 0 {
+			all = append(all, etcdapi.HexID(m.Incarnation))
+		}
+	}
+	return all
 }
 
 // warnings are not faults. Low disk space becomes one when it raises the NOSPACE alarm.
