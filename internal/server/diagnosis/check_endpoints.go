@@ -79,15 +79,31 @@ func (c *cluster) unlistedServers() (found []Finding) {
 	return found
 }
 
+func (c *cluster) clientURLOmissions() []Omission {
+	untested := c.filter(func(m *member) bool {
+		isOutOfReach := func(o Observation) bool { return o.ID == m.ID && o.URLOutOfReach }
+		return slices.ContainsFunc(c.survey.Observations, isOutOfReach)
+	})
+	if len(untested) == 0 {
+		return nil
+	}
+	return []Omission{{
+		What: "the advertised client URLs of " + list(titles(untested)),
+		Reason: "they do not lead to these members from here, which is normal behind a published port or a tunnel; " +
+			"to test them, run the doctor where the clients run",
+	}}
+}
+
 // brokenClientURL is about a member that its peers reach.
 func (c *cluster) brokenClientURL(m *member) Finding {
 	f := Finding{
 		Severity: Warning, Members: []string{m.title},
 		Problem:  sprintf("%s is running, but its advertised client URL does not work from here.", m.title),
 		Evidence: []string{m.failed.describe()},
-		advice: remedy.Do(remedy.FixSettings, "Clients that discover the members cannot use it. Correct its "+
-			"--advertise-client-urls or --listen-client-urls, open the port, and check that no other server has that "+
-			"address."),
+		advice: remedy.Do(remedy.FixSettings, "If you reach the cluster through a published port or a tunnel, first "+
+			"run the doctor where the clients run. If the URL fails there, clients that discover the members cannot "+
+			"use it: correct its --advertise-client-urls or --listen-client-urls, open the port, and check that no "+
+			"other server has that address."),
 		commands: c.command(remedy.ListMembers),
 	}
 	if m.failed.Failure == BadTLS {

@@ -28,6 +28,7 @@ func (c *cluster) omissions(ignored []string) (all []Omission) {
 		func(m *member) bool { return isPartial(m) && m.seen.Report.Version == "" })
 	all = append(all, c.restartOmissions()...)
 	all = append(all, c.tokenKeyOmissions()...)
+	all = append(all, c.clientURLOmissions()...)
 	if c.mayHaveQuorumElsewhere() {
 		all = append(all, Omission{"whether the other members have a quorum", "they were not reached from here"})
 	}

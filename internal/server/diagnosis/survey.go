@@ -39,6 +39,8 @@ type Observation struct {
 	Condition condition.Kind   `json:"condition,omitzero"`
 	Detail    condition.Detail `json:"detail,omitzero"`
 	Failure   Failure          `json:"failure,omitzero"`
+	// URLOutOfReach means that the client cannot test the member's advertised client URL, as from behind a tunnel.
+	URLOutOfReach bool `json:"urlOutOfReach,omitzero"`
 	// LargePacketsLostFrom is the member that has queried, if its path to this one drops large packets.
 	LargePacketsLostFrom ID `json:"largePacketsLostFrom,omitzero"`
 	// Lag is the number of entries that were committed some time ago, and that the member has not applied.

@@ -37,6 +37,8 @@ type Client struct {
 	Login                *dial.Login // nil: anonymous
 	// Hint is the advice if no server is reachable. The default is startHint.
 	Hint string
+	// Member, unless it is zero, serves the unary requests, whichever member an endpoint leads to.
+	Member uint64
 
 	asEtcdctl bool
 	limits    grpc.DialOption // of message sizes, as etcdctl
@@ -176,6 +178,9 @@ type ConnectError = dial.Error
 func (c *Client) Dial(ctx context.Context, endpoint string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	d := dial.Dialer{Timeout: c.dialTimeout, TLS: c.TLS.Config}
 	options = append(options, cmp.Or(c.limits, grpc.WithChainUnaryInterceptor(explainTooLarge)))
+	if c.Member != 0 {
+		options = append(options, dial.ToMember(c.Member))
+	}
 	conn, err := d.Endpoint(ctx, endpoint, append(c.Login.DialOptions(), options...)...)
 	if errors.Is(err, dial.ErrNoGRPC) {
 		if reason := c.standbyReason(ctx, endpoint); reason != nil {

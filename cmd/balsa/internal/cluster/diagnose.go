@@ -7,7 +7,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -34,40 +33,34 @@ type examination struct {
 // examine queries the given endpoints, and the members that they list. It needs no quorum.
 func examine(ctx context.Context, c *client.Client) *examination {
 	e := &examination{}
-	given := make([]*memberStatus, len(c.Endpoints))
-	var wait sync.WaitGroup
-	for i, at := range givenTargets(c) {
-		given[i] = &memberStatus{Endpoint: at.address, at: at}
-		wait.Go(func() { fetchWithSurvey(ctx, c, given[i]) })
+	l := newLocator(ctx, c, fetchWithSurvey)
+	e.members, e.err = l.discover(ctx)
+	var queries []*memberStatus
+	for _, result := range l.given {
+		queries = append(queries, e.match(result()))
 	}
-	e.members, e.err = discover(ctx, c)
 	for _, m := range e.members {
-		switch {
-		case m.unstarted:
-			m.Error = unstartedText
-		case !slices.Contains(c.Endpoints, m.Endpoint):
-			wait.Go(func() { fetchWithSurvey(ctx, c, m) })
+		queries = append(queries, m)
+		if m.brokenURL != nil {
+			queries = append(queries, m.brokenURL)
 		}
 	}
-	wait.Wait()
-	e.match(given)
 	if slices.ContainsFunc(e.members, func(m *memberStatus) bool { return m.Status != nil && m.survey == nil }) {
 		findLagging(ctx, c, e.members) // older releases do not report it
 	}
-	e.survey = mergeSurveys(slices.Concat(given, e.members), e.members)
+	e.survey = mergeSurveys(queries, e.members)
 	return e
 }
 
-// match merges each given endpoint with the member at its address, and adds the remaining ones to e.others.
-func (e *examination) match(given []*memberStatus) {
-	for _, g := range given {
-		i := slices.IndexFunc(e.members, func(m *memberStatus) bool { return m.Endpoint == g.Endpoint })
-		if i < 0 {
-			e.others = append(e.others, g)
-			continue
+// match returns the member that was queried at a given endpoint. Without one, it adds the endpoint to e.others.
+func (e *examination) match(given *memberStatus) *memberStatus {
+	for _, m := range e.members {
+		if m.isGiven && m.Endpoint == given.Endpoint {
+			return m
 		}
-		g.Name, g.member, e.members[i] = e.members[i].Name, e.members[i].member, g
 	}
+	e.others = append(e.others, given)
+	return given
 }
 
 // fetchWithSurvey fetches a member's status and, unless it runs an older release, its survey.
@@ -76,8 +69,10 @@ func fetchWithSurvey(ctx context.Context, c *client.Client, m *memberStatus) {
 	if m.Status != nil { // older releases send them there, and "balsa status" prints both as errors
 		m.Status.Errors = append(m.Status.Errors, m.warnings...)
 	}
-	one, method := *c, diagnosis.MethodSurvey
-	one.Endpoints, one.Timeout = []string{m.Endpoint}, c.Timeout+diagnosis.ReportTimeout
+	one, method := m.at.client(c), diagnosis.MethodSurvey
+	one.Timeout += diagnosis.ReportTimeout
+	// A load balancer could otherwise pair one member's status with the survey of another.
+	one.Member = cmp.Or(one.Member, m.Status.GetHeader().GetMemberId())
 	if m.Status == nil {
 		if !m.failure.Responded() {
 			return
@@ -86,10 +81,10 @@ func fetchWithSurvey(ctx context.Context, c *client.Client, m *memberStatus) {
 		one.Login, one.Timeout, method = nil, 2*diagnosis.ReportTimeout, diagnosis.MethodQuorum
 	}
 	var s diagnosis.Survey
-	switch err := callJSON(ctx, &one, method, &s); {
+	switch err := callJSON(ctx, one, method, &s); {
 	case err == nil && len(s.Observations) > 0 && s.Observations[0].Report != nil:
 		m.survey = &s
-	case err == errOlderRelease && m.failure == diagnosis.Connected && isEtcd(ctx, c, m.Endpoint):
+	case err == errOlderRelease && m.failure == diagnosis.Connected && isEtcd(ctx, c, m.at.address):
 		m.failure = diagnosis.Etcd
 	}
 }
@@ -133,10 +128,14 @@ func mergeSurveys(all, members []*memberStatus) diagnosis.Survey {
 			o, peers = m.survey.Observations[0], append(peers, m.survey.Observations[1:]...)
 		case m.Status != nil:
 			o.Report, o.Lag = partialReport(m, members), m.lag
+		case m.at.member != 0: // a relay has failed, and its own survey has the cause
 		default:
 			o.Error, o.Condition, o.Detail, o.Failure = m.Error, m.Condition, m.detail, m.failure
 		}
-		o.Endpoint = m.Endpoint
+		if m.isGiven || !m.urlOutOfReach { // otherwise no endpoint leads to the member
+			o.Endpoint = m.Endpoint
+		}
+		o.URLOutOfReach = m.urlOutOfReach
 		merged.Observations = append(merged.Observations, o)
 	}
 	merged.Observations = append(merged.Observations, peers...)

@@ -90,12 +90,11 @@ func (b *bundle) fetch(ctx context.Context, c *client.Client, e *examination) {
 			b.note(m.title(), errors.New(m.Error))
 			continue
 		}
-		responding.Endpoints = append(responding.Endpoints, m.Endpoint)
+		responding.Endpoints = append(responding.Endpoints, m.at.address)
 		wait.Go(func() {
-			one := *c
-			one.Endpoints = []string{m.Endpoint}
+			one := m.at.client(c)
 			var debug diagnosis.Debug
-			if b.note("log, metrics and goroutines of "+m.title(), callJSON(ctx, &one, diagnosis.MethodDebug, &debug)) {
+			if b.note("log, metrics and goroutines of "+m.title(), callJSON(ctx, one, diagnosis.MethodDebug, &debug)) {
 				dir := fmt.Sprintf("member-%d-%s/", i+1, m.id()) // a member name could escape the directory
 				b.add(dir+"log.txt", []byte(debug.Log))
 				b.add(dir+"metrics.txt", []byte(debug.Metrics))

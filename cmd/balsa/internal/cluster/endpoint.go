@@ -55,6 +55,14 @@ type target struct {
 	name    string // as the user typed it
 	address string // host:port
 	err     error  // set if it has no usable address
+	member  uint64 // set if the server at address may have to relay the requests to this member
+}
+
+// client returns a copy of c that contacts only the target.
+func (t target) client(c *client.Client) *client.Client {
+	one := *c
+	one.Endpoints, one.Member = []string{t.address}, t.member
+	return &one
 }
 
 func eachEndpointCommand(a *cli.App, verb, short string, cluster *bool,
@@ -83,7 +91,32 @@ func selectTargets(ctx context.Context, a *cli.App, c *client.Client, cluster bo
 	if err != nil && a.Tool != "" {
 		return nil, rosterError(err)
 	}
-	return members.endpoints(c), err
+	if err != nil || a.Tool != "" { // scripts test the advertised URLs with etcdctl's --cluster
+		return members.endpoints(c), err
+	}
+	return members.routes(ctx, c), nil
+}
+
+// routes is like endpoints, but replaces the URLs that do not lead to their members from here.
+func (r roster) routes(ctx context.Context, c *client.Client) (all []target) {
+	located := newLocator(ctx, c, fetchStatus).locate(ctx, r.Roster)
+	for _, member := range r.Members {
+		i := slices.IndexFunc(located, func(m *memberStatus) bool { return m.member == member })
+		if i < 0 { // an invalid URL must still fail the command
+			all = append(all, memberTargets(c, member)...)
+			continue
+		}
+		all = append(all, located[i].targets(c)...)
+	}
+	return all
+}
+
+// targets returns all advertised URLs of a located member, or else the route that replaces them.
+func (m *memberStatus) targets(c *client.Client) []target {
+	if m.at.member != 0 || m.at.err == errOtherCluster {
+		return []target{m.at}
+	}
+	return memberTargets(c, m.member)
 }
 
 // givenTargets returns the servers of --endpoints.
@@ -116,7 +149,7 @@ func memberTargets(c *client.Client, m *pb.Member) (all []target) {
 		if err == nil && secure && !endpoint.IsSecure(address) && c.Login.DialOptions() != nil {
 			err = errPlaintextOnly
 		}
-		all = append(all, target{u, address, err})
+		all = append(all, target{name: u, address: address, err: err})
 	}
 	rank := func(e target) int {
 		switch {
@@ -144,9 +177,7 @@ func callEach(ctx context.Context, c *client.Client, all []target,
 			continue
 		}
 		wait.Go(func() {
-			one := *c
-			one.Endpoints = []string{e.address}
-			errs[i] = one.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
+			errs[i] = e.client(c).Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
 				return ask(ctx, i, conn)
 			})
 		})
@@ -173,7 +204,10 @@ const retryInterval = 250 * time.Millisecond
 func runEndpointHealth(ctx context.Context, a *cli.App, c *client.Client, all []target, wait time.Duration) error {
 	deadline := time.Now().Add(wait)
 	health, unhealthy := checkHealth(ctx, a, c, all)
+	reported := map[string]string{}
 	for unhealthy && time.Now().Before(deadline) && wakeup.Sleep(ctx, retryInterval) {
+		addStatusErrors(ctx, c, all, health)
+		printWaiting(a, health, reported)
 		health, unhealthy = checkHealth(ctx, a, c, all)
 	}
 	addStatusErrors(ctx, c, all, health)
@@ -184,6 +218,16 @@ func runEndpointHealth(ctx context.Context, a *cli.App, c *client.Client, all []
 		return err
 	}
 	return errors.New("unhealthy cluster")
+}
+
+// printWaiting prints the errors that have changed. reported has the previous error of each endpoint.
+func printWaiting(a *cli.App, all []endpointHealth, reported map[string]string) {
+	for _, h := range all {
+		if !h.Health && h.Error != reported[h.Endpoint] {
+			fmt.Fprintf(a.Stderr, "Waiting for %s: %s\n", h.Endpoint, h.Error)
+		}
+		reported[h.Endpoint] = h.Error
+	}
 }
 
 func checkHealth(ctx context.Context, a *cli.App, c *client.Client, all []target) (_ []endpointHealth, unhealthy bool) {

@@ -53,8 +53,8 @@ func listMembers(ctx context.Context, a *cli.App, c *client.Client, linearizable
 		return err
 	}
 	if list.Pending != "" { // the leader's view is more accurate
-		all := roster{bootstrap.Roster{Members: list.Members}}
-		if leader, err := clientFor(c, all, list.Leader); err == nil {
+		all := roster{bootstrap.Roster{Cluster: list.GetHeader().GetClusterId(), Members: list.Members}}
+		if leader, err := clientFor(ctx, c, all, list.Leader); err == nil {
 			if at, err := fetchMemberList(ctx, leader, false); err == nil {
 				list.Pending = at.Pending
 			}

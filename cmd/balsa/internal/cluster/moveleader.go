@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
@@ -48,7 +49,7 @@ func moveLeader(ctx context.Context, a *cli.App, c *client.Client, nameOrID stri
 			fmt.Fprintf(a.Stdout, "Member %s is the leader.\n", memberText(target))
 			return nil
 		}
-		there, err := clientFor(c, all, leader)
+		there, err := clientFor(ctx, c, all, leader)
 		if err != nil {
 			return err
 		}
@@ -85,23 +86,24 @@ func fetchLeader(ctx context.Context, c *client.Client) (id uint64, err error) {
 	return id, err
 }
 
-// clientFor returns a client that contacts only the member id.
-func clientFor(c *client.Client, all roster, id uint64) (*client.Client, error) {
+// clientFor returns a client that contacts only the leader, whose ID is id.
+func clientFor(ctx context.Context, c *client.Client, all roster, id uint64) (*client.Client, error) {
+	// Without the other members, the locator uses a relay even if only the leader's URL fails.
+	all.Members = slices.DeleteFunc(slices.Clone(all.Members), func(m *pb.Member) bool { return m.ID != id })
 	one := *c
 	one.Endpoints = nil
-	for _, m := range all.Members {
-		if m.ID != id {
-			continue
+	for _, m := range newLocator(ctx, c, fetchStatus).locate(ctx, all.Roster) {
+		mayBeLoadBalancer := m.at.err == errOtherMember // a later attempt can reach the leader
+		if m.at.err != nil && !mayBeLoadBalancer {
+			return nil, fmt.Errorf("cannot contact the leader %s: %w", memberText(m.member), m.at.err)
 		}
-		for _, e := range memberTargets(c, m) {
-			if e.err == errPlaintextOnly {
-				return nil, fmt.Errorf("cannot contact the leader %s: %w", memberText(m), e.err)
-			}
+		for _, e := range m.targets(c) {
 			if e.err == nil {
 				one.Endpoints = append(one.Endpoints, e.address)
 			}
 		}
-		one.Hint = "member " + memberText(m) + " is the leader, and must be reachable at its advertised client URLs"
+		one.Member = m.at.member
+		one.Hint = "member " + memberText(m.member) + " is the leader: add an address of it to --endpoints"
 	}
 	return &one, nil
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 	"syscall"
 	"time"
@@ -28,6 +27,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/dial"
 	"github.com/balsa-raft/balsa/internal/server/etcderr"
 	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/server/bootstrap"
 )
 
 // memberStatus is one member's status, or the error from fetching it.
@@ -61,6 +61,13 @@ type memberStatus struct {
 	warnings  []string          // see etcderr.MetadataWarnings
 	survey    *diagnosis.Survey // nil unless it has sent one
 	lag       uint64            // number of entries that were committed some time ago and are not applied yet
+
+	// See locator.
+	incarnations  []string      // see dial.MetadataIncarnations
+	isGiven       bool          // Endpoint is one of --endpoints
+	sharesURL     bool          // another member advertises the same URL
+	urlOutOfReach bool          // its advertised URL does not lead to it from here, which is no fault
+	brokenURL     *memberStatus // the failed query of its advertised URL, if that is a fault, and another route works
 }
 
 // StatusCommand returns "balsa status".
@@ -100,6 +107,7 @@ func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
 	if e.err != nil {
 		return e.err
 	}
+	e.addReportedStatuses()
 	if err := printStatus(p, e, d); err != nil {
 		return err
 	}
@@ -117,12 +125,39 @@ func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
 	return checkResponses(c, e.members)
 }
 
+// addReportedStatuses completes the members that only their peers have reached. Older releases relay no requests.
+func (e *examination) addReportedStatuses() {
+	for _, m := range e.members {
+		if m.Status != nil || !m.urlOutOfReach {
+			continue
+		}
+		for _, o := range e.survey.Observations {
+			r := o.Report
+			isRunning := r != nil && r.Term > 0 && r.Stopped == ""
+			if isRunning && uint64(r.ID) == m.member.ID {
+				m.Status, m.Error = reportedStatus(r, m.member), ""
+			}
+		}
+	}
+}
+
+func reportedStatus(r *diagnosis.Report, member *pb.Member) *pb.StatusResponse {
+	return &pb.StatusResponse{
+		Header: &pb.ResponseHeader{
+			ClusterId: uint64(r.Cluster), MemberId: member.ID, Revision: r.Store.Revision, RaftTerm: r.Term,
+		},
+		Leader: uint64(r.Leader), RaftTerm: r.Term, RaftIndex: r.Commit, RaftAppliedIndex: r.Applied,
+		DbSize: r.Store.Bytes, DbSizeInUse: r.Store.Bytes, IsLearner: member.IsLearner,
+	}
+}
+
 // checkResponses returns an error if a member has not responded.
 func checkResponses(c *client.Client, all []*memberStatus) error {
 	var down []string
 	for _, m := range all {
 		if m.Error != "" && !m.unstarted {
-			down = append(down, strings.TrimSpace(m.Name+" "+m.Endpoint))
+			route := strings.TrimPrefix(m.Endpoint, m.Name+" ") // that of a relay starts with the name
+			down = append(down, strings.TrimSpace(m.Name+" "+route))
 		}
 	}
 	if len(down) > 0 && c.Format == "text" { // the text output has the details
@@ -140,61 +175,48 @@ const discoverTimeout = 2500 * time.Millisecond
 
 // discover returns the members that the endpoints know, or else the endpoints themselves. The reads are serializable,
 // because "balsa status" must work without a quorum.
-func discover(ctx context.Context, c *client.Client) ([]*memberStatus, error) {
-	var all []*memberStatus
-	seen := map[string]bool{}
-	add := func(e target, member *pb.Member) {
-		if !seen[e.address] {
-			seen[e.address] = true
-			all = append(all, &memberStatus{Endpoint: e.address, Name: member.GetName(), at: e, member: member})
-		}
-	}
-	list, err := anyMemberList(ctx, c)
+func (l *locator) discover(ctx context.Context) ([]*memberStatus, error) {
+	list, err := anyMemberList(ctx, l.client)
 	if err != nil {
 		return nil, err
 	}
-	for _, m := range list {
-		if unstartedMember(m) {
-			all = append(all, &memberStatus{member: m, unstarted: true})
-		}
-		if targets := memberTargets(c, m); len(targets) > 0 && targets[0].address != "" {
-			add(targets[0], m) // one URL of each member is enough
-		}
-	}
+	all := l.locate(ctx, list)
 	// No member has published its URLs yet.
 	if !slices.ContainsFunc(all, func(m *memberStatus) bool { return !m.unstarted }) {
-		for _, e := range givenTargets(c) {
-			add(e, nil)
+		for i, address := range l.client.Endpoints {
+			if slices.Index(l.client.Endpoints, address) == i {
+				all = append(all, l.given[i]())
+			}
 		}
 	}
-	sort.SliceStable(all, func(i, j int) bool { return all[i].Name < all[j].Name })
+	slices.SortStableFunc(all, func(a, b *memberStatus) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
 }
 
 // anyMemberList returns the member list of the first endpoint that has one. It queries all endpoints concurrently: dead
 // hosts do not respond, and sequential attempts would use up the timeout. The list is empty if no reachable endpoint
 // knows the members yet.
-func anyMemberList(ctx context.Context, c *client.Client) ([]*pb.Member, error) {
-	lists, responses := make([][]*pb.Member, len(c.Endpoints)), make([]bool, len(c.Endpoints))
+func anyMemberList(ctx context.Context, c *client.Client) (bootstrap.Roster, error) {
+	lists, responses := make([]bootstrap.Roster, len(c.Endpoints)), make([]bool, len(c.Endpoints))
 	errs := callEach(ctx, c, givenTargets(c), func(ctx context.Context, i int, conn *grpc.ClientConn) error {
 		ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
 		defer cancel()
 		r, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{})
-		lists[i] = r.GetMembers()
+		lists[i] = bootstrap.Roster{Cluster: r.GetHeader().GetClusterId(), Members: r.GetMembers()}
 		code := status.Code(err)
 		responses[i] = err == nil || code == codes.Unavailable || code == codes.FailedPrecondition ||
 			etcderr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner)
 		return err
 	})
 	for _, list := range lists {
-		if len(list) > 0 {
+		if len(list.Members) > 0 {
 			return list, nil
 		}
 	}
 	if slices.Contains(responses, true) {
-		return nil, nil
+		return bootstrap.Roster{}, nil
 	}
-	return nil, allUnreachable(errs)
+	return bootstrap.Roster{}, allUnreachable(errs)
 }
 
 // allUnreachable merges the errors of several endpoints into one.
@@ -215,15 +237,14 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 		m.Error = m.at.err.Error()
 		return
 	}
-	one := *c
-	one.Endpoints = []string{m.Endpoint}
-	err := one.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
+	err := m.at.client(c).Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
 		var header metadata.MD
 		r, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header))
 		m.Status, m.CatchingUp, m.Pending = r, header.Get(server.MetadataCatchingUp),
 			strings.Join(header.Get(server.MetadataPending), "; ")
 		m.setLevels(header)
 		m.warnings = header.Get(etcderr.MetadataWarnings)
+		m.incarnations = header.Get(dial.MetadataIncarnations)
 		m.failure = callFailure(err)
 		m.version = strings.Join(header.Get(server.MetadataVersion), "")
 		m.BackupAge = strings.Join(header.Get(server.MetadataBackupAge), "")
@@ -235,6 +256,12 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 		m.Status, m.Error, m.Condition = nil, reason(err), diagnosis.KindOf(err)
 		m.detail = condition.DetailOf(err)
 	}
+}
+
+// hasFoundServer reports whether anything has responded to the query, if only with an error.
+func (m *memberStatus) hasFoundServer() bool {
+	hasFailedAtServer := m.failure.Responded() || m.failure == diagnosis.BadTLS || m.Condition != ""
+	return m.Status != nil || hasFailedAtServer
 }
 
 // callFailure classifies the error of a request on an established connection.

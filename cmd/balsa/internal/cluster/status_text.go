@@ -40,7 +40,7 @@ func findLagging(ctx context.Context, c *client.Client, all []*memberStatus) {
 			return
 		}
 		for _, m := range lagging {
-			again := &memberStatus{Endpoint: m.Endpoint}
+			again := &memberStatus{at: m.at}
 			if fetchStatus(ctx, c, again); again.Status == nil {
 				return
 			}

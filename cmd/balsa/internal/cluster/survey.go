@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"sync"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -10,25 +9,26 @@ import (
 
 // Member is the state of one member, as "balsa status" sees it.
 type Member struct {
-	Name, Endpoint string
-	Learner        bool
-	Unstarted      bool               // it was added, and has never connected
-	Balsa          bool               // it runs Balsa, not etcd
-	Status         *pb.StatusResponse // nil if it has not responded
-	Error          string             // why it has not responded
-	Lag            uint64             // number of entries that were committed some time ago and are not applied yet
+	Name      string
+	Endpoint  string // for a member that is reached through a relay, that of the relay
+	Learner   bool
+	Unstarted bool               // it was added, and has never connected
+	Balsa     bool               // it runs Balsa, not etcd
+	Status    *pb.StatusResponse // nil if it has not responded
+	Error     string             // why it has not responded
+	Lag       uint64             // number of entries that were committed some time ago and are not applied yet
 }
 
 // Survey discovers the members through the client's endpoints, and queries each one. It needs no quorum.
 func Survey(ctx context.Context, c *client.Client) (members []Member, err error) {
-	all, err := fetchAll(ctx, c)
+	all, err := newLocator(ctx, c, fetchStatus).discover(ctx)
 	if err != nil {
 		return nil, err
 	}
 	findLagging(ctx, c, all)
 	for _, m := range all {
 		members = append(members, Member{
-			Name: m.title(), Endpoint: m.Endpoint, Learner: m.member.GetIsLearner() || m.Status.GetIsLearner(),
+			Name: m.title(), Endpoint: m.at.address, Learner: m.member.GetIsLearner() || m.Status.GetIsLearner(),
 			Unstarted: m.unstarted, Balsa: m.Level > 0, Status: m.Status, Error: m.Error, Lag: m.lag,
 		})
 	}
@@ -36,21 +36,3 @@ func Survey(ctx context.Context, c *client.Client) (members []Member, err error)
 }
 
 const unstartedText = "not started, or catching up"
-
-// fetchAll returns all members, each with its status or an error.
-func fetchAll(ctx context.Context, c *client.Client) ([]*memberStatus, error) {
-	all, err := discover(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	var wait sync.WaitGroup
-	for _, m := range all {
-		if m.unstarted {
-			m.Error = unstartedText
-			continue
-		}
-		wait.Go(func() { fetchStatus(ctx, c, m) })
-	}
-	wait.Wait()
-	return all, nil
-}

@@ -144,7 +144,7 @@ type memberRequests struct {
 
 // fetchRequests queries all members concurrently. It fails if none responds.
 func (u *usage) fetchRequests(ctx context.Context, c *client.Client) error {
-	all, err := discover(ctx, c)
+	all, err := newLocator(ctx, c, fetchStatus).discover(ctx)
 	if err != nil {
 		return err
 	}
