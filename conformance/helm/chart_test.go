@@ -52,6 +52,18 @@ func TestLint(t *testing.T) {
 	}
 }
 
+func TestHookPods(t *testing.T) {
+	t.Parallel()
+	jobs := mustTool(t, nil, "helm", "template", "balsa", chart, "--show-only", "templates/hooks.yaml",
+		"--set", "image.repository=balsa,hooks.podLabels.team=a,hooks.podAnnotations.mesh=none",
+		"--set", `hooks.serviceAccountName=jobs,hooks.podLabels.app\.kubernetes\.io/component=member`)
+	for _, want := range []string{"team: a", `{"mesh":"none"}`, `serviceAccountName: "jobs"`, "component: hook"} {
+		if strings.Count(jobs, want) != strings.Count(jobs, "kind: Job") {
+			t.Errorf("a Job lacks %s:\n%s", want, jobs)
+		}
+	}
+}
+
 func TestChart(t *testing.T) {
 	t.Parallel()
 	api := startControlPlane(t)

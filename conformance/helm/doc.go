@@ -9,5 +9,6 @@
 // TestRollout runs Kubernetes' own controllers for StatefulSets and disruption budgets. TestImage needs bubblewrap: it
 // runs the manual's commands on the release image's files, with the user and the mounts of each manifest.
 //
-// TestReadReplicas runs those controllers too, and a kube-apiserver whose only endpoint is a replica.
+// TestRepair and TestReadReplicas run those controllers too, the latter with a kube-apiserver whose only endpoint is a
+// replica.
 package helm

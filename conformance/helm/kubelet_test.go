@@ -34,8 +34,8 @@ type kubelet struct {
 	hookLog                proctest.Buffer
 	ready                  [podsMax]atomic.Bool
 	running                sync.WaitGroup
-	jobs                   map[string]bool // by UID; those that were started
-	status                 string          // the last status that was reported for the StatefulSet
+	jobs                   map[string]context.CancelFunc // by UID; those that were started
+	status                 string                        // the last status that was reported for the StatefulSet
 
 	mu   sync.Mutex
 	pods [podsMax]*pod
@@ -66,7 +66,7 @@ type workload struct {
 
 func startKubelet(t *testing.T, api *controlPlane, namespace string) *kubelet {
 	k := &kubelet{t: t, api: api, namespace: namespace, subnet: reserveSubnet(t), dir: t.TempDir(),
-		jobs: map[string]bool{}}
+		jobs: map[string]context.CancelFunc{}}
 	check(t, api.call("POST", "/api/v1/namespaces", object{"metadata": object{"name": namespace,
 		"labels": object{"pod-security.kubernetes.io/enforce": "restricted"}}}, nil))
 	showOnFailure(t, "hooks", &k.hookLog)
@@ -284,26 +284,35 @@ func (k *kubelet) syncJobs() error {
 	if err := k.api.call("GET", k.path("/apis/batch/v1", "jobs"), nil, &jobs); err != nil {
 		return err
 	}
+	for uid, stop := range k.jobs {
+		if !slices.ContainsFunc(jobs.Items, func(job workload) bool { return job.Metadata.UID == uid }) {
+			stop() // or a deleted Job would report its result as that of its successor
+		}
+	}
 	for _, job := range jobs.Items {
-		if k.jobs[job.Metadata.UID] {
+		if k.jobs[job.Metadata.UID] != nil {
 			continue
 		}
-		k.jobs[job.Metadata.UID] = true
+		ctx, stop := context.WithCancel(k.t.Context())
+		k.jobs[job.Metadata.UID] = stop
 		p, err := k.admit(job.Metadata.Name, job.Spec.Template, "")
 		if err != nil {
 			return err
 		}
-		k.running.Go(func() { k.runJob(p, job.Spec.BackoffLimit) })
+		k.running.Go(func() { k.runJob(ctx, p, job.Spec.BackoffLimit) })
 	}
 	return nil
 }
 
-func (k *kubelet) runJob(p *pod, retries int) {
-	ctx, containers := k.t.Context(), slices.Concat(p.spec.InitContainers, p.spec.Containers)
+func (k *kubelet) runJob(ctx context.Context, p *pod, retries int) {
+	containers := slices.Concat(p.spec.InitContainers, p.spec.Containers)
 	err := k.run(ctx, p, containers, &k.hookLog)
 	for i := 0; i < retries && err != nil && ctx.Err() == nil; i++ {
 		time.Sleep(time.Second << i)
 		err = k.run(ctx, p, containers, &k.hookLog)
+	}
+	if ctx.Err() != nil {
+		return
 	}
 	now := time.Now().UTC().Format(time.RFC3339)
 	condition := func(kind string) object { return object{"type": kind, "status": "True"} }

@@ -54,6 +54,9 @@ func (k *kubelet) syncPod(o podObject) error {
 	if k.ready[i].Store(c.probe(c.ReadinessProbe, k.podIP(i)) == nil); k.ready[i].Load() {
 		ready = "True"
 	}
-	return k.api.call("PATCH", path+"/status",
-		object{"status": object{"phase": "Running", "conditions": []object{{"type": "Ready", "status": ready}}}}, nil)
+	container := object{"name": "balsa", "started": c.probe(c.LivenessProbe, k.podIP(i)) == nil}
+	return k.api.call("PATCH", path+"/status", object{"status": object{
+		"phase": "Running", "conditions": []object{{"type": "Ready", "status": ready}},
+		"containerStatuses": []object{container},
+	}}, nil)
 }

@@ -134,6 +134,12 @@ extraInitContainers: []
 podAnnotations: {}
 podLabels: {}
 
+# For the pods of the Jobs that Helm runs. They do not inherit these values from the members.
+hooks:
+  podAnnotations: {}
+  podLabels: {}
+  serviceAccountName: ""
+
 # These meet the "restricted" Pod Security Standard.
 podSecurityContext:
   runAsNonRoot: true

@@ -42,3 +42,39 @@ true
 {{- fail (printf "only %d of %d pods are ready, so a rollout could lose the quorum: %s" $ready $replicas $advice) -}}
 {{- end -}}
 {{- end -}}
+
+{{/* Identifies the voters' pod template. The installed one cannot be compared, because Kubernetes adds defaults. */}}
+{{- define "balsa.templateHash" -}}
+{{- include "balsa.statefulSet" . | fromYaml | dig "spec" "template" dict | toJson | sha256sum -}}
+{{- end -}}
+
+{{/*
+Fails if a rollout could never end. A rollout replaces the last pod, and waits until that is ready, which takes a
+quorum. So it does not repair the other pods if too many of them cannot start.
+*/}}
+{{- define "balsa.checkStuckPods" -}}
+{{- $name := include "balsa.name" . -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $replicas := dig "spec" "replicas" 0 $set | int -}}
+{{- if and $replicas (not (dig "status" "readyReplicas" 0 $set)) -}}
+{{- $installed := include "balsa.installed" . | fromJson -}}
+{{- $changesPods := ne (get $installed "balsa/pod-template") (include "balsa.templateHash" .) -}}
+{{- $stuck := list -}}
+{{- range $i := until (sub $replicas 1 | int) -}}
+{{- with lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name $i) -}}
+{{- $revision := dig "metadata" "labels" "controller-revision-hash" "" . -}}
+{{- $isOutdated := or $changesPods (ne $revision (dig "status" "updateRevision" "" $set)) -}}
+{{- $runs := false -}}
+{{- range dig "status" "containerStatuses" list . -}}
+{{- if and (eq .name "balsa") .started }}{{ $runs = true }}{{ end -}}
+{{- end -}}
+{{- if and $isOutdated (not $runs) }}{{ $stuck = append $stuck .metadata.name }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- if le (sub $replicas (len $stuck)) (div $replicas 2) -}}
+{{- $cause := printf "a rollout would wait forever for a quorum, because no server runs in %s" (join ", " $stuck) -}}
+{{- $command := printf "kubectl -n %s delete statefulset %s" .Release.Namespace $name -}}
+{{- fail (printf "%s: delete the pods with %q, which keeps the volumes, and repeat this upgrade" $cause $command) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

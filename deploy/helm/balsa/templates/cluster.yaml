@@ -18,9 +18,12 @@ change of replicas. As a hook, NAME-joined survives a rollback and an uninstall,
 {{- end }}
 {{- with get $installed "balsa/replicas" }}
 {{- if and (ne . $replicas) (not $bootstrapped) }}
-{{- fail (printf "the installation has not completed: upgrade with replicas=%s first, and scale afterwards" .) }}
+{{- $advice := printf "upgrade with replicas=%s first, and scale afterwards" . }}
+{{- $docs := "docs/operate/helm.md#repair-a-failed-installation" }}
+{{- fail (printf "the installation has not completed: %s, or start over: see %s" $advice $docs) }}
 {{- end }}
 {{- end }}
+{{- include "balsa.checkStuckPods" . }}
 {{- $members := list }}
 {{- range $i := until (int $replicas) }}
 {{- $pod := printf "%s-%d" $name $i }}
@@ -35,6 +38,7 @@ metadata: {{- include "balsa.metadata" (list . "-cluster") | nindent 2 }}
     {{- with include "balsa.readReplicas" . | int }}
     balsa/read-replicas: {{ quote . }}
     {{- end }}
+    balsa/pod-template: {{ include "balsa.templateHash" . | quote }}
     balsa/bootstrapped: {{ $bootstrapped | default "false" | quote }}
 data:
   {{- if $bootstrapped }}

@@ -2,6 +2,9 @@
 {{- define "balsa.hook" }}
 {{- $ := .root }}
 {{- $withUsers := .withUsers }}
+{{- /* After "helm upgrade --reuse-values" from an earlier chart, the value is missing. */}}
+{{- $values := $.Values.hooks | default dict }}
+{{- $labels := set (include "balsa.release" $ | fromYaml) "app.kubernetes.io/component" "hook" }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -14,9 +17,14 @@ spec:
   backoffLimit: {{ .retries }}
   template:
     metadata:
-      labels: {{- include "balsa.release" $ | nindent 8 }}
-        app.kubernetes.io/component: hook
+      labels: {{- merge $labels ($values.podLabels | default dict) | toYaml | nindent 8 }}
+      {{- with $values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
     spec: {{- include "balsa.pod" $ | nindent 6 }}
+      {{- with $values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       restartPolicy: Never
       {{- $commands := .commands }}
       {{- range $i, $args := $commands }}
