@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -205,14 +204,11 @@ func (c *check) install(ctx context.Context, j *job) error {
 
 // runSteps runs all steps, also after a failure, so that one run shows everything that is to be fixed.
 func (c *check) runSteps(ctx context.Context, j *job) (cpu time.Duration, failure error) {
-	// A test that is stopped leaves its files behind. The name is short, because tests create Unix sockets there, and
-	// constant, because Go's test cache compares it.
-	key := sha256.Sum256([]byte(c.repo.root + " " + j.name))
-	temp := filepath.Join(os.TempDir(), fmt.Sprintf("ci%x", key[:3]))
-	if err := errors.Join(os.RemoveAll(temp), os.Mkdir(temp, 0o755)); err != nil {
+	temp, release, err := claimTempDir(c.repo.root + " " + j.name)
+	if err != nil {
 		return 0, err
 	}
-	defer os.RemoveAll(temp)
+	defer release()
 	variables := slices.Concat(checkVariables, []string{"TMPDIR=" + temp, runVariable + "=" + rand.Text()})
 	for _, s := range j.steps {
 		s.variables = variables

@@ -215,3 +215,25 @@ func TestWaitingInTheBackgroundDoesNotCount(t *testing.T) {
 		}
 	}
 }
+
+func TestConcurrentRunsHaveTheirOwnTempDir(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	first, releaseFirst, err := claimTempDir("suite")
+	noError(t, err)
+	file := filepath.Join(first, "file")
+	noError(t, os.WriteFile(file, nil, 0o600))
+	_, releaseSecond, err := claimTempDir("suite")
+	noError(t, err)
+	releaseSecond()
+	if _, err := os.Stat(file); err != nil {
+		t.Errorf("the second run has deleted a file of the first: %v", err)
+	}
+	releaseFirst()
+
+	next, release, err := claimTempDir("suite")
+	noError(t, err)
+	defer release()
+	if next != first {
+		t.Errorf("the next run has %s instead of %s, and so misses the test cache", next, first)
+	}
+}
