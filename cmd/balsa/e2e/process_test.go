@@ -232,7 +232,7 @@ func killProcesses(t *testing.T, limit time.Duration) {
 // revisions.
 func (c *testCluster) verify(t *testing.T, acked map[string]string) {
 	t.Helper()
-	all := func(member int, serializable bool) map[string]string {
+	all := func(member int, serializable bool) (_ map[string]string, revision int64) {
 		ctx, cancel := context.WithTimeout(context.Background(), clitest.Timeout)
 		defer cancel()
 		everything := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, Serializable: serializable}
@@ -244,12 +244,27 @@ func (c *testCluster) verify(t *testing.T, acked map[string]string) {
 		for _, kv := range r.Kvs {
 			got[string(kv.Key)] = fmt.Sprintf("%d %d %d %s", kv.CreateRevision, kv.ModRevision, kv.Version, kv.Value)
 		}
-		return got
+		return got, r.Header.Revision
 	}
-	want := all(0, false)
+	want, revision := all(0, false)
+	expectAcknowledged(t, want, acked)
+	for i := range c.conns {
+		await(t, c.processes[i].Name+" to have what the first has", func() bool {
+			got, at := all(i, true)
+			if at > revision { // a put that its client has canceled may commit after the first read
+				want, revision = all(0, false)
+				expectAcknowledged(t, want, acked)
+			}
+			return maps.Equal(got, want)
+		})
+	}
+}
+
+func expectAcknowledged(t *testing.T, keys, acked map[string]string) {
+	t.Helper()
 	lost := 0
 	for _, key := range slices.Sorted(maps.Keys(acked)) {
-		got, ok := want[key]
+		got, ok := keys[key]
 		if !ok || !strings.HasSuffix(got, " "+acked[key]) {
 			if lost++; lost <= 5 {
 				t.Errorf("the acknowledged write %s is lost: got %q", key, got)
@@ -258,10 +273,6 @@ func (c *testCluster) verify(t *testing.T, acked map[string]string) {
 	}
 	if lost > 0 {
 		t.Errorf("%d of %d acknowledged writes are lost", lost, len(acked))
-	}
-	for i := range c.conns {
-		await(t, c.processes[i].Name+" to have what the first has",
-			func() bool { return maps.Equal(all(i, true), want) })
 	}
 }
 
