@@ -88,7 +88,7 @@ const credentialsFile = "[default]\naws_access_key_id = id\naws_secret_access_ke
 func TestCredentials(t *testing.T) {
 	for _, text := range []string{"", "[default]\nhunter2\n", "[default]\naws_secret_access_key = hunter2\n"} {
 		setCredentialsFile(t, text)
-		if _, err := newCredentials(false); err == nil || strings.Contains(err.Error(), "hunter2") {
+		if _, err := newCredentials(nil); err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -43,7 +43,9 @@ func (s *s3Store) Put(ctx context.Context, name string, data []byte) error {
 	}
 	r, err := s.client.do(ctx, s3Request{method: http.MethodPut, key: s.prefix + name, header: header, body: data})
 	if err == nil && !r.isAcknowledgement() {
-		err = r.failure()
+		failure := r.failure()
+		failure.uploadBytes = len(data)
+		err = failure
 	}
 	return s.wrap(ctx, "put", name, err)
 }

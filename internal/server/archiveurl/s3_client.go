@@ -65,7 +65,7 @@ func (c *s3Client) do(ctx context.Context, q s3Request) (*s3Response, error) {
 // sendIn sends a request in a region, which is empty while it is unknown.
 func (c *s3Client) sendIn(ctx context.Context, region string, q s3Request) (*s3Response, error) {
 	meter := archive.MeterOf(ctx)
-	keys, err := c.credentials.get(ctx, c.http)
+	keys, err := c.credentials.get(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -137,7 +137,14 @@ func openS3(l s3Location, o Options) (*s3Store, error) {
 	if client.http, err = newHTTPClient(l, o); err != nil {
 		return nil, err
 	}
-	if client.credentials, err = newCredentials(l.iam); err != nil {
+	var iam *iamSource
+	if l.iam {
+		iam, err = newIAMSource(client.http, client.region.configured, l.caBundle)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if client.credentials, err = newCredentials(iam); err != nil {
 		return nil, err
 	}
 	s := &s3Store{client: client, prefix: l.prefix, failed: o.Failed}

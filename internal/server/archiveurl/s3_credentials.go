@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -23,39 +22,64 @@ const credentialsAdvice = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or A
 // credentialsTTL is how soon a rotated credentials file takes effect.
 const credentialsTTL = time.Minute
 
+// refreshPause is the time between two attempts to refresh credentials that are still valid.
+const refreshPause = 30 * time.Second
+
 // credentialsCache holds no lock during a refresh. minio-go's does, so one stalled refresh would block its own retries.
 type credentialsCache struct {
-	iam     bool
+	iam     *iamSource // nil for static credentials
 	current atomic.Pointer[retrievedCredentials]
 }
 
 type retrievedCredentials struct {
 	value    credentials.Value
-	provider credentials.Provider // knows when the value expires
+	provider credentials.Provider // knows when a refresh is due
+	triedAt  time.Time            // the start of the last refresh
 }
 
-func newCredentials(iam bool) (c *credentialsCache, err error) {
+// isValid is false for static credentials, which have no expiration.
+func (r *retrievedCredentials) isValid() bool {
+	return r != nil && time.Now().Before(r.value.Expiration)
+}
+
+func newCredentials(iam *iamSource) (c *credentialsCache, err error) {
 	c = &credentialsCache{iam: iam}
-	if !iam {
-		_, err = c.get(context.Background(), nil)
+	if iam == nil {
+		_, err = c.get(context.Background())
 	}
 	return c, err
 }
 
-func (c *credentialsCache) get(ctx context.Context, client *http.Client) (credentials.Value, error) {
-	if current := c.current.Load(); current != nil && !current.provider.IsExpired() {
+func (c *credentialsCache) get(ctx context.Context) (credentials.Value, error) {
+	current := c.current.Load()
+	if current != nil && !current.provider.IsExpired() {
 		return current.value, nil
 	}
-	expiry := credentials.Expiry{CurrentTime: time.Now} // or concurrent calls of IsExpired would set the field
-	var provider credentials.Provider = &staticProvider{expiry}
-	if c.iam {
-		provider = &credentials.IAM{Expiry: expiry}
+	if current.isValid() {
+		if time.Since(current.triedAt) < refreshPause {
+			return current.value, nil
+		}
+		// Before the refresh, so that a request that is repeated because it has stalled here gets the old value.
+		c.current.CompareAndSwap(current, &retrievedCredentials{current.value, current.provider, time.Now()})
 	}
-	value, err := provider.RetrieveWithCredContext(&credentials.CredContext{Context: ctx, Client: client})
-	if err == nil {
-		c.current.Store(&retrievedCredentials{value, provider})
+	next, err := c.retrieve(ctx)
+	switch {
+	case err == nil:
+		c.current.Store(next)
+		return next.value, nil
+	case current.isValid():
+		return current.value, nil
 	}
-	return value, err
+	return credentials.Value{}, err
+}
+
+func (c *credentialsCache) retrieve(ctx context.Context) (*retrievedCredentials, error) {
+	if c.iam != nil {
+		return c.iam.retrieve(ctx)
+	}
+	provider := &staticProvider{newExpiry()}
+	value, err := provider.Retrieve()
+	return &retrievedCredentials{value: value, provider: provider}, err
 }
 
 func (c *credentialsCache) expire() { c.current.Store(nil) }

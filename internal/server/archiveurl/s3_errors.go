@@ -21,6 +21,7 @@ type s3Error struct {
 	code, message string // may be empty
 	otherRegion   string // the bucket's region, if the request had another
 	isForeign     bool   // nothing shows that the store has sent it
+	uploadBytes   int    // zero for other requests
 }
 
 // Error codes that mean the same with any status.
@@ -71,6 +72,10 @@ func (e *s3Error) isBusy() bool {
 // isOverQuota includes Backblaze B2's daily caps, which have the code AccessDenied.
 func (e *s3Error) isOverQuota() bool { return e.isIn(quotaCodes) || e.mentions("cap exceeded") }
 
+func (e *s3Error) isTooLarge() bool {
+	return e.uploadBytes > 0 && (e.status == http.StatusRequestEntityTooLarge || e.code == "EntityTooLarge")
+}
+
 func (e *s3Error) isRedirect() bool { return e.status/100 == 3 }
 
 func (e *s3Error) rejectsCredentials() bool { return e.isIn(expiryCodes) || e.isIn(keyCodes) }
@@ -85,6 +90,8 @@ func (e *s3Error) kind() error {
 	switch {
 	case e.isBusy():
 		return archive.ErrBusy
+	case e.isTooLarge() && !e.isOverQuota():
+		return fs.ErrPermission
 	case e.isForeign, e.status < 400, e.isIn(transferCodes), e.isIn(expiryCodes), e.isIn(clockCodes), e.isOverQuota():
 		return nil
 	}
@@ -97,6 +104,10 @@ func (e *s3Error) advice() string {
 		return "raise the quota or the cap of the bucket or its account"
 	case e.isBusy():
 		return "the store is throttling requests or is unavailable; if that lasts, check its status and rate limits"
+	case e.isTooLarge():
+		const usualMiB = 16 // a part of a full backup has a little more than 8 MiB
+		return fmt.Sprintf("the upload has %d bytes; let the store and any proxy accept bodies of at least %d MiB "+
+			"(in nginx, client_max_body_size %[2]dm)", e.uploadBytes, max(usualMiB, e.uploadBytes>>20+1))
 	case e.otherRegion != "":
 		return fmt.Sprintf("set region=%s in the URL, and correct any region in the endpoint", e.otherRegion)
 	case e.isForeign:

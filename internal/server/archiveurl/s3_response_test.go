@@ -196,3 +196,16 @@ func FuzzResponse(f *testing.F) {
 		}
 	})
 }
+
+func TestProxyLimitsTheBody(t *testing.T) {
+	setCredentialsFile(t, credentialsFile)
+	nginx := respond(413, "<html><head><title>413 Request Entity Too Large</title></head></html>")
+	withMock(t, mockURL, script{nginx}, func(t *testing.T, m *mock) {
+		for size, want := range map[int]string{2 << 20: "client_max_body_size 16m", 20<<20 + 1: "at least 21 MiB"} {
+			err := m.retrying.Put(t.Context(), "a", make([]byte, size))
+			if !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want a final error with %q", err, want)
+			}
+		}
+	})
+}

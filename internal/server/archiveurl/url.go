@@ -73,7 +73,7 @@ func Open(url string, o Options) (*balsa.Archive, error) {
 	a, s := &balsa.Archive{}, store{zstdCodec: newZstdCodec()}
 	s.URL, s.History, s.Listed = cmp.Or(l.dir, strings.TrimSpace(url)), o.History, o.Listed
 	if l.dir != "" {
-		s.ObjectStore, s.IsDir = balsa.DirStore(l.dir), true
+		s.ObjectStore, s.IsDir = openDir(l.dir), true
 	} else {
 		bucket, err := openS3(l.s3, o)
 		if err != nil {
