@@ -20,6 +20,7 @@ type Runner struct {
 	done   chan struct{}
 
 	interrupt context.CancelFunc // cancels the current step, and all later ones
+	failing   stepBackoff        // owned by run
 }
 
 // Start runs an uploader until Stop, or until ctx is done. fulls is a semaphore for the full backups of all groups.
@@ -60,7 +61,7 @@ func (r *Runner) run(ctx, steps context.Context, fulls chan struct{}) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			step = r.StepLog
+			step = r.stepWithBackoff
 		case <-r.wake:
 			step = r.StepLog
 		case <-polls:
@@ -82,7 +83,7 @@ func (r *Runner) stepPoll(ctx context.Context) {
 			r.poll(ctx, false) // the next StepLog reports an error
 		}
 	default:
-		r.StepLog(ctx)
+		r.stepWithBackoff(ctx)
 	}
 }
 

@@ -163,6 +163,9 @@ func (a *Archive) retry(ctx context.Context, request func() error) (err error) {
 	return err
 }
 
+// errReadBack marks the failure of an upload that has probably left its object.
+var errReadBack = errors.New("read back")
+
 // put stores an object, and reads it back. It returns the version that it has read, if that is known.
 func (a *Archive) put(ctx context.Context, name string, data []byte) (version string, err error) {
 	err = a.retry(ctx, func() error {
@@ -171,7 +174,7 @@ func (a *Archive) put(ctx context.Context, name string, data []byte) (version st
 		}
 		stored, err := a.getVersion(ctx, name)
 		if err != nil {
-			return fmt.Errorf("read back %s: %w", name, err)
+			return fmt.Errorf("%w %s: %w", errReadBack, name, err)
 		}
 		//mutant:false archive-upload-not-verified
 		if !bytes.Equal(stored.Data, data) {

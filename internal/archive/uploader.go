@@ -88,6 +88,7 @@ type Uploader struct {
 	checkedAt, comparedAt time.Time  // see seesInStore
 	undeleted             string     // see deleteRecord
 	hasFailedRecord       bool       // see write
+	hasUnreadSegment      bool       // see putSegment
 	stale                 bool       // the cursor must be checked against the store
 	rounds                int        // steps as a follower
 	lastGap               raft.Index // the cursor's index when the last gap was reported

@@ -121,6 +121,12 @@ func (u *Uploader) ship(ctx context.Context, applied Point, limit time.Duration)
 }
 
 func (u *Uploader) putSegment(ctx context.Context, c cursor, entries []raft.Entry) error {
+	// Otherwise a store that accepts uploads, but denies reads, would get another segment after each write.
+	if u.hasUnreadSegment {
+		if err, _ := u.tryWrite(ctx, logDir(c.full.History)); err != nil {
+			return err
+		}
+	}
 	s := segment{entries: entries}
 	s.History, s.Incarnations, s.After = c.full.History, u.source.Incarnations(), c.shipped
 	u.timeline.describe(&s)
@@ -134,6 +140,7 @@ func (u *Uploader) putSegment(ctx context.Context, c cursor, entries []raft.Entr
 	//mutant:later archive-cursor-moves-before-the-upload
 	if err == nil {
 		err = u.put(ctx, u.archive, s.name(data), data)
+		u.hasUnreadSegment = errors.Is(err, errReadBack)
 	}
 	if err == nil {
 		u.update(func() { u.shipped, u.logBytes = s.Last, u.logBytes+int64(len(plain)) })

@@ -12,10 +12,14 @@ import (
 // trialRounds is the number of LogIntervals between two successful trials.
 const trialRounds = 450
 
+// failedTrialRoundsMax is the number to which those between two failed trials grow.
+const failedTrialRoundsMax = 15
+
 // trialResult is written with Uploader.mu held.
 type trialResult struct {
 	at       time.Time
 	err      error
+	failures int    // consecutive
 	manifest string // the newest one at the last success
 	deletes  bool   // the object could be deleted
 }
@@ -27,7 +31,7 @@ func (u *Uploader) isTrialDue() bool {
 	defer u.mu.Unlock()
 	rounds := time.Duration(trialRounds)
 	if u.trial.err != nil {
-		rounds = followRounds
+		rounds = min(followRounds+time.Duration(u.trial.failures/4), failedTrialRoundsMax)
 	}
 	return !u.options.Quiet && u.manifest != "" && u.logErr == nil && u.hasPassed(u.trial.at, rounds)
 }
@@ -55,6 +59,10 @@ func (u *Uploader) runTrial(ctx context.Context) {
 	}
 	u.report(ctx, "write a trial object", &u.trial.err, err)
 	u.update(func() {
+		u.trial.failures++
+		if err == nil {
+			u.trial.failures = 0
+		}
 		if u.trial.at, u.trial.deletes = u.timeline.Now(), undeleted == nil; err == nil && u.trial.deletes {
 			u.trial.manifest = c.manifest
 		}
