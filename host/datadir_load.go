@@ -144,7 +144,22 @@ func (l *loader) resume() error {
 		return ErrStateElsewhere
 	}
 	l.resumeIndex = max(p.Index, l.group.Snapshot.Index)
-	return p.CanResume(required, l.group.Snapshot)
+	if err := p.CanResume(required, l.group.Snapshot); err != nil {
+		return err
+	}
+	return l.checkContinues(p)
+}
+
+// checkContinues rejects a log whose later entries do not follow the state at p. In a copy of a running member, a new
+// leader may have overwritten the log before the state was copied.
+func (l *loader) checkContinues(p directory.Position) error {
+	term, ok := l.Log.Group(l.group.ID).Term(p.Index)
+	isFollowed := ok && p.Index > l.group.Snapshot.Index && p.Index < l.group.Log.Last
+	if !isFollowed || p.Term == 0 || term == p.Term {
+		return nil
+	}
+	return errorf("%w: the state machine has applied entry %d of term %d, but the log has term %d there",
+		datadir.ErrCorrupt, p.Index, p.Term, term)
 }
 
 // apply applies the entries that are commands. It skips duplicates in sessions, as the member did.

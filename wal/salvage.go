@@ -26,6 +26,8 @@ type Salvaged struct {
 	Summarized bool
 	// Complete: the ends of the logs are known too. Otherwise any group may have had more entries, up to its term.
 	Complete bool
+	// Sealed: the summary records that no batch follows, as it does after Close.
+	Sealed bool
 
 	logDir
 	summary summary
@@ -67,6 +69,7 @@ func Salvage(fsys vfs.FS, dir string, o Options) (*Salvaged, error) {
 	}
 	//mutant:true wal-salvage-trusts-the-tail
 	s.Complete = known.intact && len(scan.unsure) == 0 && (known.sealed || scan.atEnd)
+	s.Sealed = known.intact && known.sealed
 	for id := range s.extents {
 		s.trimExtents(id)
 	}

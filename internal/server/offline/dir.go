@@ -1,5 +1,5 @@
 // Package offline works on the data directory of a stopped member, which may be corrupt. It verifies the files,
-// salvages a server's keys, and applies a recovery plan. Only Apply changes the directory.
+// salvages a server's keys, reads a live copy, and applies a recovery plan. Only Apply changes the directory.
 package offline
 
 import (
@@ -43,6 +43,23 @@ type Dir struct {
 
 // Open locks a data directory. temp is an empty directory, which the caller removes after Close.
 func Open(dataDir, temp string) (*Dir, error) {
+	d, err := find(dataDir, temp)
+	if err != nil {
+		return nil, err
+	}
+	if exists(d.join(datadir.LockName)) { // locking would create it
+		switch lock, err := vfs.OS().Lock(d.join(datadir.LockName)); {
+		case errors.Is(err, vfs.ErrLocked):
+			return nil, err
+		case err == nil: // a failing disk is often mounted read-only
+			d.lock = lock
+		}
+	}
+	return d, nil
+}
+
+// find is Open without the lock.
+func find(dataDir, temp string) (*Dir, error) {
 	path, err := datadir.Find(readOnly, dataDir)
 	if err != nil {
 		return nil, err
@@ -59,14 +76,6 @@ func Open(dataDir, temp string) (*Dir, error) {
 	mirrored := datadir.MirrorDir + "/" + datadir.IdentityName
 	if len(d.glob(datadir.IdentityName, mirrored, datadir.Segments, datadir.Snapshots, datadir.Stores)) == 0 {
 		return nil, fs.ErrNotExist
-	}
-	if exists(d.join(datadir.LockName)) { // locking would create it
-		switch lock, err := vfs.OS().Lock(d.join(datadir.LockName)); {
-		case errors.Is(err, vfs.ErrLocked):
-			return nil, err
-		case err == nil: // a failing disk is often mounted read-only
-			d.lock = lock
-		}
 	}
 	return d, nil
 }

@@ -24,6 +24,8 @@ type serverLog struct {
 	openEnd    bool        // it may have had more entries
 	summarized bool
 	intact     bool // the current WAL has no corruption
+	sealed     bool // the member has closed it
+	repairing  bool
 	members    raft.Configuration
 	close      func() error
 }
@@ -50,6 +52,7 @@ func (d *Dir) readLog() (*serverLog, error) {
 		return nil, err
 	}
 	l := &serverLog{openEnd: !current.Complete, summarized: current.Summarized, close: func() error { return nil }}
+	l.sealed = current.Sealed
 	w := walReader{current.Group(serverGroup), current.Entries}
 	if intact, err := wal.Read(readOnly, d.join(datadir.WALDir), o); err == nil {
 		l.openEnd = len(d.glob(datadir.LiveSegments)) == 0 && datadir.HasRun(readOnly, d.path)
@@ -79,6 +82,7 @@ func (d *Dir) readLog() (*serverLog, error) {
 	}
 	f, _ := host.ReadFolder(readOnly, d.path)
 	for _, g := range f.Groups {
+		l.repairing = l.repairing || !g.Log.IsOutgrown()
 		if g.Log.Former.LastIndex == raft.UnknownIndex {
 			l.openEnd = true
 		} else {

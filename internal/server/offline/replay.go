@@ -97,6 +97,7 @@ func (d *Dir) replay(s *Salvaged, log *serverLog, stopAtGap bool) error {
 			}
 			s.last = recovery.Position{Term: e.Term, Index: e.Index}
 		}
+		s.replayed += len(es)
 		d.Progress("replaying the log", int64(s.last.Index-s.base), int64(log.last-s.base))
 	}
 	if log.openEnd {

@@ -28,6 +28,7 @@ type Salvaged struct {
 	Losses Losses
 
 	base      raft.Index // the entry after which the replay started
+	replayed  int        // entries
 	last      recovery.Position
 	members   raft.Configuration
 	published []kv.MemberAttributes
@@ -204,8 +205,10 @@ func (d *Dir) fromCheckpoint() (*Salvaged, error) {
 	return &Salvaged{Store: s.Store, Source: "the store", last: last}, nil
 }
 
-func (d *Dir) fromStore() (*Salvaged, error) {
-	s, err := d.openStore()
+func (d *Dir) fromStore() (*Salvaged, error) { return d.baseOf(d.openStore()) }
+
+// baseOf takes the result of opening a copy of the store.
+func (d *Dir) baseOf(s kv.DurableStore, err error) (*Salvaged, error) {
 	if err != nil {
 		return nil, unusable(err)
 	}
