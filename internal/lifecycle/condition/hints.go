@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
@@ -174,6 +175,8 @@ func (m Member) salvage() remedy.Remedy {
 	args := remedy.Args{Dir: m.Dir}
 	return remedy.Join(
 		args.Show(remedy.CheckData, "This member cannot repair itself. To list what is corrupt"),
+		remedy.Text("\n"+shell.Step("If the directory was copied while its server ran, restore it as a new cluster",
+			"balsa snapshot restore "+shell.Path(m.Dir)+" --data-dir NEW-DIR")),
 		args.Show(remedy.Salvage, "\nIf this is the last copy, save what is readable"),
 		remedy.Do(remedy.RestoreBackup, "\nThe only member of a cluster continues by restoring that file or a backup"))
 }

@@ -20,6 +20,8 @@ type Snapshot struct {
 	EtcdWAL       string // etcd's --wal-dir, if it had one
 	SkipHashCheck bool   // accept a file without a checksum
 	Progress      func(done, total int64)
+	// Fallback, if set, reads a source that backup.Read has rejected with cause. It returns a store on a disk in temp.
+	Fallback func(cause error, temp string) (*kv.Store, error)
 
 	skipHistory bool
 }
@@ -45,6 +47,9 @@ func (s Snapshot) load(w *workspace) (kv.DurableStore, error) {
 	read, info, err := backup.Read(s.Path, backup.Options{
 		WAL: s.EtcdWAL, OpenDisk: open, SkipHash: true, SkipHistory: s.skipHistory, Progress: s.Progress,
 	})
+	if err != nil && s.Fallback != nil {
+		return s.loadFallback(w, err)
+	}
 	if err != nil {
 		return kv.DurableStore{}, err
 	}
@@ -57,6 +62,19 @@ func (s Snapshot) load(w *workspace) (kv.DurableStore, error) {
 	}
 	defer store.Close()
 	return w.copy(store.Store, s.Progress)
+}
+
+func (s Snapshot) loadFallback(w *workspace, cause error) (kv.DurableStore, error) {
+	if err := w.clear(); err != nil { // the first attempt may have loaded a part of the source
+		return kv.DurableStore{}, errors.Join(cause, err)
+	}
+	read, err := s.Fallback(cause, w.path(scratchDir))
+	if err != nil {
+		return kv.DurableStore{}, err
+	}
+	store, _ := read.OnDisk()
+	defer store.Close()
+	return w.copy(read, s.Progress)
 }
 
 // copy loads a store whose files belong to the source.

@@ -56,7 +56,7 @@ func (u *etcdutl) whenStopped(ctx context.Context, do func() error) error {
 func (u *etcdutl) inspect(cmd *cobra.Command, path string,
 	show func(*client.Printer, *kv.Store, backup.Info) error) error {
 	p := &client.Printer{W: u.app.Stdout, Format: text(cmd.Flags(), "write-out"), AsTool: true}
-	path = sourceOf(path)
+	path = snapshot.SourceOf(path)
 	_, missing := os.Stat(path)
 	if err := cmp.Or(missing, checkFormat(p.Format)); err != nil {
 		return failure(err)

@@ -13,34 +13,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 func dbOf(dataDir string) string { return filepath.Join(etcddata.SnapDir(dataDir), "db") }
-
-func isBalsaDir(dir string) bool {
-	_, _, err := balsa.DataDirOwner(dir)
-	return err == nil && !etcddata.IsDir(dir)
-}
-
-// sourceOf returns the data directory for member/snap/db of a Balsa server, or else path. That file holds no data, and
-// the directories of 0.5.0 lack it.
-func sourceOf(path string) string {
-	file, err := filepath.Abs(path)
-	member := filepath.Join(file, "..", "..")
-	if dir := filepath.Dir(member); err == nil && file == dbOf(dir) && isBalsaDir(dir) {
-		return dir
-	}
-	isRenamed := file == filepath.Join(member, datadir.SnapDir, "db") && isBalsaDir(member) // as in member.bak
-	if isRenamed && etcddata.IsPlaceholder(file) {
-		return member
-	}
-	return path
-}
 
 func checkStopped(dir string) error {
 	dir, err := datadir.Find(vfs.OS(), dir)
@@ -71,7 +51,7 @@ func (u *etcdutl) defragCommand() *cobra.Command {
 
 func (u *etcdutl) defrag(ctx context.Context, dir string) error {
 	err := u.whenStopped(ctx, func() error {
-		if isBalsaDir(dir) {
+		if snapshot.IsBalsaDir(dir) {
 			return checkStopped(dir)
 		}
 		if _, err := os.Stat(dbOf(dir)); err != nil {
@@ -125,12 +105,12 @@ func migrate(dir, target string, force bool) error {
 	switch current, err := schemaOf(dir); {
 	case err != nil, current == target:
 		return err
-	case force && !isBalsaDir(dir):
+	case force && !snapshot.IsBalsaDir(dir):
 	case !strings.HasPrefix(target, "3."):
 		return errors.New(noPlan + "changing major storage version is not supported")
 	case !slices.Contains(schemas, target), !slices.Contains(schemas, current):
 		return errors.New(noPlan + `version "3.8.0" is not supported`)
-	case isBalsaDir(dir):
+	case snapshot.IsBalsaDir(dir):
 		return fmt.Errorf(`cannot downgrade storage, %s is Balsa's data directory: to run etcd on it, use "balsa `+
 			`migrate rollback"`, dir)
 	case target < current:
@@ -144,7 +124,7 @@ func migrate(dir, target string, force bool) error {
 }
 
 func schemaOf(dir string) (string, error) {
-	if isBalsaDir(dir) {
+	if snapshot.IsBalsaDir(dir) {
 		return apiVersion(), checkStopped(dir)
 	}
 	if _, err := os.Stat(dbOf(dir)); err != nil {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
@@ -31,7 +32,7 @@ func (u *etcdutl) restoreCommand() *cobra.Command {
 			if len(args) != 1 {
 				return badArgs("snapshot restore requires exactly one argument")
 			}
-			return failure(u.restore(cmd.Context(), cmd.LocalFlags(), sourceOf(args[0])))
+			return failure(u.restore(cmd.Context(), cmd.LocalFlags(), args[0]))
 		},
 	}
 	fs := cmd.Flags()
@@ -48,14 +49,19 @@ func (u *etcdutl) restoreCommand() *cobra.Command {
 	return cmd
 }
 
-func (u *etcdutl) restore(ctx context.Context, fs *pflag.FlagSet, source string) error {
+func (u *etcdutl) restore(ctx context.Context, fs *pflag.FlagSet, path string) error {
 	if err := u.completeFlags(fs); err != nil {
 		return err
 	}
 	if wal := text(fs, "wal-dir"); hasEntries(wal) && !hasEntries(text(fs, "data-dir")) {
 		return fmt.Errorf("wal-dir %q exists", wal)
 	}
-	err := u.runRestore(ctx, fs, source)
+	source := snapshot.SourceOf(path)
+	err := u.whenStopped(ctx, func() error { return u.runRestore(ctx, fs, source) })
+	// Only after the wait, or the last writes of a server that is stopping would be lost.
+	if errors.Is(err, balsa.ErrLocked) && source != path && ctx.Err() == nil {
+		err = u.runRestore(ctx, fs, path)
+	}
 	if err != nil && ctx.Err() == nil {
 		err = u.restoreFailed(ctx, fs, source, err)
 	}
@@ -80,7 +86,7 @@ func (u *etcdutl) completeFlags(fs *pflag.FlagSet) error {
 		return nil
 	}
 	name := text(fs, "name")
-	if isBalsaDir(name + ".balsa") {
+	if snapshot.IsBalsaDir(name + ".balsa") {
 		return fmt.Errorf("%s.balsa exists, and a server would prefer it to %[1]s.etcd: move it away, or set "+
 			"--data-dir", name)
 	}
@@ -130,16 +136,14 @@ func (u *etcdutl) runRestore(ctx context.Context, fs *pflag.FlagSet, source stri
 		isEtcds := func(pair string) bool { return strings.HasPrefix(pair, "ETCD_") }
 		return slices.DeleteFunc(slices.Clone(u.app.Environ()), isEtcds)
 	}
-	return u.whenStopped(ctx, func() error {
-		cmd := snapshot.Command(&a)
-		cmd.SilenceErrors, cmd.SilenceUsage = true, true
-		cmd.SetArgs(slices.Concat([]string{"restore"}, changedFlags(fs), []string{"--", source}))
-		restore, err := cmd.ExecuteContextC(ctx)
-		if err == nil {
-			u.logRestore(fs, restoredDir(&a, restore))
-		}
-		return err
-	})
+	cmd := snapshot.Command(&a)
+	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SetArgs(slices.Concat([]string{"restore"}, changedFlags(fs), []string{"--", source}))
+	restore, err := cmd.ExecuteContextC(ctx)
+	if err == nil {
+		u.logRestore(fs, restoredDir(&a, restore))
+	}
+	return err
 }
 
 // restoredDir returns the directory that a restore has created. Without the flag, BALSA_ variables have chosen it.

@@ -47,7 +47,8 @@ func snapshotRestoreCommand(a *cli.App) *cobra.Command {
 		Short: "Restore a backup into the data directory of a new cluster",
 		Long: `Create the data directory for a member of a new cluster from a backup. FILE is a
 snapshot from "balsa snapshot save" or etcdctl; DIR is the data directory of a
-stopped Balsa or etcd server.
+stopped Balsa or etcd server. Of a copy that was made while Balsa was running,
+the newest consistent state is restored.
 
 For several members, run the command on each host with the same FILE and the
 same --initial-cluster, or restore one member and let the others join it. The
@@ -132,8 +133,8 @@ func (r *restoreFlags) newMember(a *cli.App, cmd *cobra.Command) (*newMember, er
 		fmt.Fprintf(a.Stderr, "Warning: %s\n", text)
 	}
 	if c.HasDataDir() { // an existing data directory changes what some settings mean
-		return nil, dirInUse(fmt.Errorf("%s is already the data directory of a server, and was not changed",
-			c.Config.Dir))
+		return nil, dirInUse(c.Config.Dir,
+			fmt.Errorf("%s is already the data directory of a server, and was not changed", c.Config.Dir))
 	}
 	start := c.Bootstrap()
 	if start.Existing { // kubeadm and kubespray leave it in the settings of a running member
@@ -181,8 +182,10 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 		m.options.Above = archivedRevision(cmd.Context(), a, url)
 	}
 	progress := newByteProgress(a, "reading "+source)
+	in := newRestoreSource(a, source)
 	from := restore.Snapshot{
-		Path: source, EtcdWAL: r.etcdWAL, SkipHashCheck: r.skipHashCheck, Progress: progress.update,
+		Path: in.path, EtcdWAL: r.etcdWAL, SkipHashCheck: r.skipHashCheck, Progress: progress.update,
+		Fallback: in.readLiveCopy,
 	}
 	result, err := m.create(cmd.Context(), a, progress, func(o restore.Options) (restore.Result, error) {
 		return restore.FromSnapshot(cmd.Context(), m.config, from, o)
@@ -194,6 +197,7 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 	if err != nil {
 		return err
 	}
+	in.printRevision(result.Revision - result.Raised)
 	// Without a revision the archive is empty, or its error was reported, and a second timeout would add nothing.
 	mayHaveWrites := m.options.Above > 0 || url != "" && m.options.KeepRevisions
 	if mayHaveWrites && !r.drill {
@@ -235,7 +239,7 @@ func (m *newMember) create(ctx context.Context, a *cli.App, progress *byteProgre
 		return err
 	})
 	if errors.Is(err, balsa.ErrDataDirNotEmpty) {
-		err = dirInUse(err)
+		err = dirInUse(m.config.Dir, err)
 	}
 	if err != nil {
 		return restore.Result{}, err
@@ -259,10 +263,26 @@ func describeContent(c detach.Content) string {
 	return contentOf(backup.Info{Keys: c.Keys, Leases: c.Leases, Revision: c.Revision})
 }
 
-func dirInUse(err error) error {
+func dirInUse(dir string, err error) error {
 	move := remedy.Do(remedy.ClearTarget,
 		"move that one away. Of a mount point or a symbolic link, move only the contents")
+	if s, ok := unusedRestore(dir); ok {
+		return cli.InputError("%w. It has a complete restore of revision %d, as cluster %x, that has never run. If "+
+			"that is this restore, which was interrupted at its end, give the directory to the server's user, and "+
+			"start the server. Otherwise choose a new directory with --data-dir, or %w",
+			err, s.Origin.Revision, s.ClusterID, move.Err())
+	}
 	return cli.InputError("%w: choose a new directory with --data-dir, or %w", err, move.Err())
+}
+
+// unusedRestore reports whether a data directory has a complete restore, on which no server has started.
+func unusedRestore(dataDir string) (_ datadir.State, ok bool) {
+	dir, err := datadir.Find(vfs.OS(), dataDir)
+	if err != nil {
+		return datadir.State{}, false
+	}
+	s, err := datadir.Inspect(vfs.OS(), dir)
+	return s, err == nil && s.Origin.Kind == datadir.FromBackup && !datadir.HasRun(vfs.OS(), dir)
 }
 
 // chownCommand also names the targets of symbolic links, which "chown -R" does not follow.
