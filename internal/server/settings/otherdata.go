@@ -29,10 +29,9 @@ func findOtherDirs(in Input, values, file map[string]sourcedValue) otherDirs {
 		}
 		return slices.DeleteFunc(all, func(v sourcedValue) bool { return v.value == "" })
 	}
-	name := values["name"].value
-	d := otherDirs{
-		data: sources("data-dir", "DATA_DIR"), wal: sources("wal-dir", "WAL_DIR"),
-		restores: []string{name + ".etcd", name + ".balsa"},
+	d := otherDirs{data: sources("data-dir", "DATA_DIR"), wal: sources("wal-dir", "WAL_DIR")}
+	if name := values["name"]; name.origin != fromDefault {
+		d.restores = []string{name.value + ".etcd", name.value + ".balsa"}
 	}
 	if fallback := values["fallback-data-dir"]; fallback.value != "" {
 		d.data = append(d.data, fallback)
