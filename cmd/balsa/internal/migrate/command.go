@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/dustin/go-humanize"
@@ -95,6 +96,7 @@ func (r *report) checkSettings(a *cli.App, args []string, cluster clusterState) 
 		r.block("settings", "Balsa would not start: %v", err)
 		return
 	}
+	exportCloudVariables(in.Environ)
 	server, warnings, err := settings.Load(in)
 	if err != nil {
 		r.block("settings", "Balsa would not start: %v", err)
@@ -105,6 +107,15 @@ func (r *report) checkSettings(a *cli.App, args []string, cluster clusterState) 
 	}
 	r.checkStart(server, cluster)
 	r.checkOpenCalls(cluster.openCalls, server.Config.AuthOpenCalls)
+}
+
+// exportCloudVariables applies the AWS_ variables of an environment file, which the S3 client reads from the process.
+func exportCloudVariables(environ []string) {
+	for _, pair := range environ {
+		if name, value, _ := strings.Cut(pair, "="); strings.HasPrefix(name, "AWS_") {
+			_ = os.Setenv(name, value) // the check then reports the missing credentials
+		}
+	}
 }
 
 // print writes the report, and returns an error if something blocks the migration.

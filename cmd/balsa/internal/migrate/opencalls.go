@@ -95,5 +95,5 @@ func (r *report) checkOpenCalls(open, kept []string) {
 			"a valid login and the permission", strings.Join(closed, ","))
 	}
 	r.note("open-calls", "set --auth-open-calls on every member. Whatever it lists, revoking a lease or listing its "+
-		"keys will need a user, and changing alarms or moving the leader the root role")
+		"keys will need a user. Changing alarms or moving the leader will need the root role")
 }

@@ -133,7 +133,8 @@ func (r *report) checkData(s clusterState) {
 	}
 	if s.v2Keys {
 		r.block("v2", "the v2 API has keys, and Balsa neither converts nor serves them: move its clients to the v3 "+
-			"API (Patroni: from etcd to etcd3). Then delete the keys, or restart etcd with --enable-v2=false")
+			"API (Patroni: from etcd to etcd3). Then delete the keys and directories, or restart etcd with "+
+			"--enable-v2=false")
 	}
 }
 

@@ -78,3 +78,15 @@ func TestPlan(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckLogFile(t *testing.T) {
+	dir := t.TempDir()
+	for _, c := range []struct {
+		name                   string
+		createsParent, isValid bool
+	}{{"/log", false, true}, {"", true, false}, {"/new/log", false, false}, {"/new/log", true, true}} {
+		if err := checkLogFile(dir+c.name, c.createsParent); (err == nil) != c.isValid {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

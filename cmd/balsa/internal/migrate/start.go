@@ -73,10 +73,21 @@ func (c startCheck) checkLogs() {
 		if slices.Contains(streams, path) {
 			continue
 		}
-		if err := checkAccess(nearestExisting(path), mayWrite); err != nil {
+		createsParent := path == c.server.Config.AuditLog
+		if err := checkLogFile(path, createsParent); err != nil {
 			c.block("permissions", "%s cannot write the log %s: %v; change the path or its owner", c.user, path, err)
 		}
 	}
+}
+
+func checkLogFile(path string, createsParent bool) error {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		return errors.New("it is a directory")
+	}
+	if _, err := os.Stat(filepath.Dir(path)); err != nil && !createsParent {
+		return err
+	}
+	return checkAccess(nearestExisting(path), mayWrite)
 }
 
 func nearestExisting(path string) string {
