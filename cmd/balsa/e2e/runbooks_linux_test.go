@@ -69,3 +69,18 @@ func TestFlatDirectoryAfterForcedCluster(t *testing.T) {
 	r.sh("mv m0 old")
 	r.run("a", "b")
 }
+
+// TestRestoreWarnsOfUncertainLog: the log of such a copy may end later, or earlier, than its operator assumes.
+func TestRestoreWarnsOfUncertainLog(t *testing.T) {
+	r := newRunbook(t)
+	r.SetFlag("--wal-dir", r.path("disk"))
+	r.run("", "a")
+	r.sh("cp -r m0 linked; cp -rL m0 whole; cp -rL m0 partial; rm partial/member/wal-summary")
+	for name, want := range map[string]string{"linked": "only links to", "partial": "lacks the file", "whole": ""} {
+		got := try(t, "", "snapshot", "restore", r.path(name), "--data-dir", r.path(name+".new"))
+		warns := strings.Contains(got.err, "Warning")
+		if got.code != cli.ExitOK || !strings.Contains(got.err, want) || warns != (want != "") {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}

@@ -20,7 +20,10 @@ import (
 // temp is an empty directory, which the caller removes after it has closed the state.
 //
 // It takes no lock, so the member may be running. A file that changes meanwhile fails its checksums.
-func ReadLiveCopy(dataDir, temp string) (*Salvaged, error) {
+//
+// An invalid frame before the end of the WAL may be a write that the copy has missed, or corruption that hides most of
+// the data. Only with stopAtCorruption does the state end there.
+func ReadLiveCopy(dataDir, temp string, stopAtCorruption bool) (*Salvaged, error) {
 	d, err := find(dataDir, temp)
 	if err != nil {
 		return nil, err
@@ -40,6 +43,10 @@ func ReadLiveCopy(dataDir, temp string) (*Salvaged, error) {
 	err = d.replay(s, log, true)
 	if err == nil {
 		err = s.checkReplay(log, isOutdated)
+	}
+	if err == nil && !log.intact && len(s.Losses.Entries) > 0 && !stopAtCorruption {
+		err = fmt.Errorf("the WAL is corrupt before its end, and --skip-hash-check would restore only %d of %d log "+
+			"entries", s.last.Index, log.last)
 	}
 	if err != nil {
 		s.Close()

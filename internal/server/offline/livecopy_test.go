@@ -86,7 +86,7 @@ func replaceDir(d *Dir, name, from string) {
 // read returns the number of entries in the copy's state, which must be the member's after those, or the error.
 func (m moments) read(t *testing.T, d *Dir) string {
 	before := checksums(d.path)
-	s, err := ReadLiveCopy(d.path, t.TempDir())
+	s, err := ReadLiveCopy(d.path, t.TempDir(), true)
 	if err != nil {
 		return err.Error()
 	}
@@ -159,6 +159,11 @@ func TestLiveCopyWithFaults(t *testing.T) {
 		if got := m.read(t, d); !strings.HasSuffix(got, c.want) && !strings.Contains(got, " "+c.want) {
 			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
+	}
+	d := m.mix(t, 1, 1, 1)
+	tear(d)
+	if _, err := ReadLiveCopy(d.path, t.TempDir(), false); !strings.Contains(fmt.Sprint(err), "before its end") {
+		t.Errorf("corruption passes for the end of the log: %v", err)
 	}
 }
 

@@ -173,7 +173,11 @@ type logWriter struct{ app *cli.App }
 
 func (w logWriter) Write(b []byte) (int, error) {
 	if line := strings.TrimSpace(string(b)); line != "" {
-		w.app.ToolLog("info", line, nil)
+		level := "info"
+		if strings.HasPrefix(line, "Warning:") {
+			level = "warn"
+		}
+		w.app.ToolLog(level, line, nil)
 	}
 	return len(b), nil
 }

@@ -47,8 +47,8 @@ func snapshotRestoreCommand(a *cli.App) *cobra.Command {
 		Short: "Restore a backup into the data directory of a new cluster",
 		Long: `Create the data directory for a member of a new cluster from a backup. FILE is a
 snapshot from "balsa snapshot save" or etcdctl; DIR is the data directory of a
-stopped Balsa or etcd server. Of a copy that was made while Balsa was running,
-the newest consistent state is restored.
+stopped Balsa or etcd server. For a copy of a running member, the command
+restores the newest consistent state.
 
 For several members, run the command on each host with the same FILE and the
 same --initial-cluster, or restore one member and let the others join it. The
@@ -182,7 +182,7 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 		m.options.Above = archivedRevision(cmd.Context(), a, url)
 	}
 	progress := newByteProgress(a, "reading "+source)
-	in := newRestoreSource(a, source)
+	in := newRestoreSource(a, source, r.skipHashCheck)
 	from := restore.Snapshot{
 		Path: in.path, EtcdWAL: r.etcdWAL, SkipHashCheck: r.skipHashCheck, Progress: progress.update,
 		Fallback: in.readLiveCopy,

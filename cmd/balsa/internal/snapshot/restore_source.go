@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // restoreSource is the file or directory that "snapshot restore" reads.
@@ -19,13 +20,14 @@ type restoreSource struct {
 	app  *cli.App
 	path string
 	// mayRun is set for member/snap/db, which etcd's runbooks also restore while its server runs.
-	mayRun  bool
-	warning string // set by readLiveCopy
+	mayRun        bool
+	skipHashCheck bool
+	warning       string // set by readLiveCopy
 }
 
-func newRestoreSource(a *cli.App, argument string) *restoreSource {
+func newRestoreSource(a *cli.App, argument string, skipHashCheck bool) *restoreSource {
 	path := SourceOf(argument)
-	return &restoreSource{app: a, path: path, mayRun: path != argument}
+	return &restoreSource{app: a, path: path, mayRun: path != argument, skipHashCheck: skipHashCheck}
 }
 
 // readLiveCopy is a restore.Snapshot.Fallback.
@@ -37,7 +39,7 @@ func (s *restoreSource) readLiveCopy(cause error, temp string) (*kv.Store, error
 	if !mayBeLive || !IsBalsaDir(s.path) {
 		return nil, cause
 	}
-	state, err := offline.ReadLiveCopy(s.path, temp)
+	state, err := offline.ReadLiveCopy(s.path, temp, s.skipHashCheck)
 	switch {
 	case err != nil && isRunning:
 		return nil, fmt.Errorf("%w; reading it meanwhile failed: %v", cause, err)
@@ -48,8 +50,9 @@ func (s *restoreSource) readLiveCopy(cause error, temp string) (*kv.Store, error
 	case isRunning:
 		s.warning = "its server is running, and any later writes are not restored."
 	default:
-		s.warning = "its files do not match, as in a copy of a running member. That revision is its newest " +
-			"consistent state, and any later writes are not restored." + s.describeGap(state.Losses)
+		s.warning = "its files do not match: they were copied while the member ran, or some are lost. That " +
+			"revision is its newest consistent state, and any later writes are not restored." +
+			s.describeGap(state.Losses)
 	}
 	return state.Store, nil
 }
@@ -68,6 +71,23 @@ func (s *restoreSource) printRevision(revision int64) {
 		fmt.Fprintf(s.app.Stderr, "Warning: restored revision %d of %s: %s\n", revision, s.path, s.warning)
 	} else if info, err := os.Stat(s.path); err == nil && info.IsDir() {
 		fmt.Fprintf(s.app.Stderr, "Restored revision %d of %s.\n", revision, s.path)
+	}
+	if IsBalsaDir(s.path) {
+		s.warnOfLog()
+	}
+}
+
+// warnOfLog reports a log that may end later or earlier than the copy that the operator has made.
+func (s *restoreSource) warnOfLog() {
+	dir, _ := datadir.Find(vfs.OS(), s.path)
+	has := func(name string) bool { return datadir.IsPresent(vfs.OS(), filepath.Join(dir, name)) }
+	if target, err := os.Readlink(filepath.Join(dir, datadir.WALDir)); err == nil && filepath.IsAbs(target) {
+		fmt.Fprintf(s.app.Stderr, "Warning: %s only links to its WAL, which is in %s. If it is a copy, the restore "+
+			"also has the writes that the original has made since.\n", s.path, target)
+	}
+	if has(datadir.MirrorDir) && datadir.HasRun(vfs.OS(), dir) && !has(datadir.SummaryName) {
+		fmt.Fprintf(s.app.Stderr, "Warning: %s lacks the file %s. If it is an incomplete copy, its last writes may "+
+			"be missing: check the revision.\n", s.path, datadir.SummaryName)
 	}
 }
 
