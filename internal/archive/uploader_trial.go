@@ -12,7 +12,7 @@ import (
 // trialRounds is the number of LogIntervals between two successful trials.
 const trialRounds = 450
 
-// failedTrialRoundsMax is the number to which those between two failed trials grow.
+// failedTrialRoundsMax is the maximum number of LogIntervals between two failed trials.
 const failedTrialRoundsMax = 15
 
 // trialResult is written with Uploader.mu held.

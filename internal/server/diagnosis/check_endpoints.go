@@ -90,7 +90,7 @@ func (c *cluster) clientURLOmissions() []Omission {
 	return []Omission{{
 		What: "the advertised client URLs of " + list(titles(untested)),
 		Reason: "they do not lead to these members from here, which is normal behind a published port or a tunnel; " +
-			"to test them, run the doctor where the clients run",
+			"if clients that discover the members run here, they cannot use these URLs either",
 	}}
 }
 
