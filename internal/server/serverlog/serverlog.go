@@ -2,6 +2,7 @@
 package serverlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +21,7 @@ const LevelFatal = slog.LevelError + 4
 // Streams are the outputs that are not files.
 type Streams struct {
 	Stdout, Stderr io.Writer
+	Default        io.Writer                 // the output "default"; nil for Stderr
 	OpenJournal    func() (io.Writer, error) // nil if there is none
 }
 
@@ -92,7 +94,9 @@ func Open(s Streams, outputs []string, level slog.Leveler, format string) (_ *sl
 // append to.
 func openOutput(s Streams, name string) (io.Writer, error) {
 	switch name {
-	case "default", "stderr", "":
+	case "default", "":
+		return cmp.Or(s.Default, s.Stderr), nil
+	case "stderr":
 		return s.Stderr, nil
 	case "stdout":
 		return s.Stdout, nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/server/serverlog"
 )
@@ -43,7 +44,7 @@ func PrintError(w io.Writer, err error) {
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
-		fmt.Fprintf(w, "Error: %v\n", cli.WithHint(err))
+		fmt.Fprintf(systemd.WithErrorPriority(w), "Error: %v\n", cli.WithHint(err))
 	}()
 	select {
 	case <-written:

@@ -15,7 +15,12 @@ import (
 
 // Open returns a logger that never waits for its outputs. closeLog writes the queued lines, and closes the files.
 func Open(a *cli.App, outputs []string, level slog.Leveler, format string) (_ *slog.Logger, closeLog func(), _ error) {
-	streams := serverlog.Streams{Stdout: a.Stdout, Stderr: a.Stderr, OpenJournal: systemd.OpenJournal}
+	streams := serverlog.Streams{
+		Stdout:      a.Stdout,
+		Stderr:      a.Stderr,
+		Default:     systemd.WithPriorities(a.Stderr),
+		OpenJournal: systemd.OpenJournal,
+	}
 	log, closeLog, err := serverlog.Open(streams, outputs, level, format)
 	return log, closeLog, cli.WithExitCode(err)
 }

@@ -16,10 +16,10 @@ type journalWriter struct {
 }
 
 // OpenJournal returns a writer to the journal. If stderr leads there already, as it usually does under systemd, it
-// returns stderr: otherwise each line would be there twice.
+// writes to stderr: otherwise each line would be there twice.
 func OpenJournal() (io.Writer, error) {
-	if isJournal, _ := journal.StderrIsJournalStream(); isJournal {
-		return os.Stderr, nil
+	if isJournalStream(os.Stderr) {
+		return WithPriorities(os.Stderr), nil
 	}
 	if !journal.Enabled() {
 		return nil, errors.New("cannot connect to the systemd journal: choose another output, such as stderr")
@@ -35,12 +35,17 @@ var priorities = map[string]journal.Priority{
 	"fatal": journal.PriCrit,
 }
 
-func (j journalWriter) Write(line []byte) (int, error) {
-	text, priority := strings.TrimRight(string(line), "\n"), journal.PriInfo
-	if m := lineLevel.FindStringSubmatch(text); m != nil {
-		priority = priorities[m[1]]
+func linePriority(line []byte) journal.Priority {
+	match := lineLevel.FindSubmatch(line)
+	if match == nil {
+		return journal.PriInfo
 	}
-	err := j.write(text, priority, map[string]string{"SYSLOG_IDENTIFIER": "balsa"})
+	return priorities[string(match[1])]
+}
+
+func (j journalWriter) Write(line []byte) (int, error) {
+	text := strings.TrimRight(string(line), "\n")
+	err := j.write(text, linePriority(line), map[string]string{"SYSLOG_IDENTIFIER": "balsa"})
 	if err != nil {
 		return 0, err
 	}

@@ -3,8 +3,6 @@ package systemd
 import (
 	"errors"
 	"fmt"
-	"os"
-	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -27,18 +25,6 @@ func TestJournalPriorities(t *testing.T) {
 		if got != fmt.Sprintln(line, want, "map[SYSLOG_IDENTIFIER:balsa]") {
 			t.Errorf("got %s, want priority %d", got, want)
 		}
-	}
-}
-
-// TestJournalIsStderr: if stderr leads to the journal already, the lines go there, and only there.
-func TestJournalIsStderr(t *testing.T) {
-	var stat syscall.Stat_t
-	if err := syscall.Fstat(syscall.Stderr, &stat); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("JOURNAL_STREAM", fmt.Sprintf("%d:%d", stat.Dev, stat.Ino))
-	if w, err := OpenJournal(); w != os.Stderr {
-		t.Errorf("got %v, %v", w, err)
 	}
 }
 
