@@ -1,7 +1,6 @@
 package manual
 
 import (
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -33,22 +32,13 @@ func readManual(t *testing.T) *manual {
 		if !slices.Contains(covered, page) {
 			continue
 		}
-		id := blockID{page: page, heading: headingAbove(t, b)}
+		id := blockID{page: page, heading: b.Heading}
 		for m.blocks[id].Page != "" {
 			id.index++
 		}
 		m.blocks[id] = b
 	}
 	return m
-}
-
-func headingAbove(t *testing.T, b pages.Block) (heading string) {
-	for _, line := range strings.Split(readFile(t, filepath.Join(repository, b.Page)), "\n")[:b.Line] {
-		if strings.HasPrefix(line, "##") { // a single # is the title, or a comment in a block
-			heading = strings.TrimLeft(line, "# ")
-		}
-	}
-	return heading
 }
 
 // block returns the text of a block, which the caller must run.

@@ -14,6 +14,7 @@ import (
 type Block struct {
 	Page     string // its path, relative to the module's directory
 	Line     int    // the line of the page at which Text starts
+	Heading  string // the nearest heading above it, other than the title
 	Language string // what follows the first ```
 	Text     string
 }
@@ -57,6 +58,7 @@ var languages = []string{"go", "sh", "text", "json", "yaml", "ini"}
 // parse returns the blocks of one page.
 func parse(page, text string) (all []Block, err error) {
 	var open *Block
+	var heading string
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
@@ -65,13 +67,15 @@ func parse(page, text string) (all []Block, err error) {
 		case isFence && open != nil:
 			all, open = append(all, *open), nil
 		case isFence:
-			open = &Block{Page: page, Line: number + 1, Language: fence}
+			open = &Block{Page: page, Line: number + 1, Heading: heading, Language: fence}
 			if !slices.Contains(languages, fence) {
 				return nil, fmt.Errorf("%s:%d: the code is of the language %q, and must be of one of %q",
 					page, number, fence, languages)
 			}
 		case open != nil:
 			open.Text += line
+		case strings.HasPrefix(line, "##"):
+			heading = strings.Trim(line, "# \n")
 		}
 	}
 	if open != nil {

@@ -243,7 +243,7 @@ func codeOf(file *ast.File) (all []string) {
 // TestParsePlanted: if a test would silently skip a block of code, that is an error.
 func TestParsePlanted(t *testing.T) {
 	for text, want := range map[string]string{
-		"a\n```go\nx\n```\nb\n```sh\ny\n```\n": "[{p 3 go x\n} {p 7 sh y\n}] <nil>",
+		"a\n```go\nx\n```\n## b\n```sh\ny\n```\n": "[{p 3  go x\n} {p 7 b sh y\n}] <nil>",
 		"```\nx\n```\n": `[] p:1: the code is of the language "", and must be of one of ["go" ` +
 			`"sh" "text" "json" "yaml" "ini"]`,
 		"```golang\nx\n```\n": `[] p:1: the code is of the language "golang", and must be of one of ` +
