@@ -42,9 +42,9 @@ func (r Release) buildKey(t testing.TB, pkg string) string {
 	return fmt.Sprintf("%x", hash.Sum(nil)[:12])
 }
 
-// cached returns the path of a file in the user's cache directory. If it is missing, exactly one of the concurrent
+// Cached returns the path of a file in the user's cache directory. If it is missing, exactly one of the concurrent
 // callers, across processes, calls create with a path to write it to.
-func cached(t testing.TB, key, name string, create func(path string)) string {
+func Cached(t testing.TB, key, name string, create func(path string)) string {
 	t.Helper()
 	dir, err := CacheDir(filepath.Join("released", key))
 	if err != nil { // a home directory may be missing or read-only
@@ -63,7 +63,7 @@ func cached(t testing.TB, key, name string, create func(path string)) string {
 		return path
 	}
 	partial := path + ".new"
-	os.Remove(partial) // go build may treat the output of an interrupted build as up to date
+	os.RemoveAll(partial) // go build may treat the output of an interrupted build as up to date
 	create(partial)
 	if err := os.Rename(partial, path); err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ func TestCached(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	var callers sync.WaitGroup
 	callers.Go(func() {
-		cached(t, "key", "program", func(path string) {
+		Cached(t, "key", "program", func(path string) {
 			os.WriteFile(path, []byte("partial"), 0o600)
 			runtime.Goexit() // as t.Fatal does
 		})
@@ -26,7 +26,7 @@ func TestCached(t *testing.T) {
 	var created atomic.Int64
 	for range 8 {
 		callers.Go(func() {
-			path := cached(t, "key", "program", func(path string) {
+			path := Cached(t, "key", "program", func(path string) {
 				created.Add(1)
 				os.WriteFile(path, []byte("complete"), 0o600)
 			})

@@ -55,7 +55,7 @@ const Member = "./internal/released/member"
 func (r Release) Build(t testing.TB, pkg string) string {
 	t.Helper()
 	proctest.Require(t)
-	return cached(t, r.Name+"-"+r.buildKey(t, pkg), filepath.Base(pkg), func(program string) {
+	return Cached(t, r.Name+"-"+r.buildKey(t, pkg), filepath.Base(pkg), func(program string) {
 		r.compile(t, pkg, program)
 	})
 }
