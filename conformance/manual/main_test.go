@@ -17,12 +17,24 @@ var skipped = map[blockID]string{
 	{"install", "With go install", 0}:              ".ci/modules runs it",
 	{"install", "Build from source", 0}:            ".ci/modules runs it",
 	{"install", "Install a deb or rpm package", 0}: ".ci/release runs it",
-	{"install", "Run under the name etcd", 1}:      ".ci/release runs it",
 	{"install", "Release image", 0}:                "needs Docker and a registry",
 	{"install", "Dockerfile image", 0}:             "needs Docker",
 	{"deploy", "Docker and Docker Compose", 0}:     "needs Docker",
 	{"deploy", "Kubernetes", 0}:                    "needs a Kubernetes cluster",
+
+	{"install", "Upgrade or remove the package", 0}:    inGuest,
+	{"install", "Divert etcd's binary", 0}:             inGuest,
+	{"install", "Divert etcd's binary", 1}:             inGuest,
+	{"install", "Move the member to balsa.service", 1}: inGuest,
+	{"install", "Purge etcd-server", 0}:                inGuest,
+	{"install", "Roll back to Debian's etcd", 0}:       inGuest,
+	{"install", "Roll back to Debian's etcd", 1}:       inGuest,
+	{"install", "Roll back to Debian's etcd", 2}:       inGuest,
+	{"deploy", "Move the data to another disk", 1}:     inGuest,
+	{"deploy", "Restore a snapshot under systemd", 0}:  inGuest,
 }
+
+const inGuest = "conformance/guest runs it"
 
 var procedures = map[string]func(*cluster){
 	"replica":           addReplica,
