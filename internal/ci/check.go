@@ -147,6 +147,10 @@ var errUnavailable = errors.New("this host lacks what it needs")
 
 // runIfPossible leaves a suite out if it has taken longer than the time that is left, or if it cannot run here.
 func (c *check) runIfPossible(ctx context.Context, j *job, deadline time.Time) {
+	if j.neverInGate {
+		j.result = "left out: it never runs in the gate"
+		return
+	}
 	if j.changesHost && j.record.Took == 0 {
 		j.result = "left out: it cannot be stopped, and its duration is not known"
 		return

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -181,6 +182,26 @@ func TestGateLeavesOut(t *testing.T) {
 	if m.gate(time.Hour) == nil {
 		t.Error("the gate passes although an installation has failed")
 	}
+}
+
+func TestGateNeverRunsTheGuest(t *testing.T) {
+	_, all := realSuites(t)
+	guest := all[slices.IndexFunc(all, func(s suite) bool { return s.name == "guest" })]
+	m := newMachine(t, "guest")
+	guest.needs = ""
+	guest.data = m.suites[0].data
+	guest.steps = m.suites[0].steps
+	m.suites[0] = guest
+
+	noError(t, m.gate(time.Hour))
+	m.expectRan("")
+	noError(t, m.all())
+	m.expectRan("guest")
+
+	m.write("guest.txt", "edited") // now the change touches the suite, and its record shows that it would fit
+	noError(t, m.gate(time.Hour))
+	m.expectRan("")
+	m.expectOutput("guest left out: it never runs in the gate")
 }
 
 func TestGateDeadline(t *testing.T) {

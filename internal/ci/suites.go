@@ -9,9 +9,10 @@ import (
 
 // suite is the unit that passes, and that becomes stale. It uses fixed seeds only.
 type suite struct {
-	name     string
-	queue    queue
-	required bool // the gate never leaves it out
+	name        string
+	queue       queue
+	required    bool // the gate never leaves it out
+	neverInGate bool // it runs only with "all", or by its name
 	// changesHost is set if a run that is stopped would leave something installed. The gate then never stops it.
 	changesHost bool
 	needs       string // the arguments of .ci/install
@@ -268,6 +269,11 @@ func releaseSuites(r *repository) []suite {
 		{name: "release", needs: "root skopeo jq " + goreleaser, changesHost: true, steps: script("bash .ci/release"),
 			builds: []string{"cmd/balsa", "release"},
 			data:   `\.ci/release|release/|deploy/systemd/|LICENSE|docs/reference/(cli|settings)\.md|` + installPage},
+		// This suite and "release" both build into dist/, so they must be in the same queue.
+		{name: "guest", neverInGate: true, needs: "root qemu-system-x86 mmdebstrap fdisk e2fsprogs " + goreleaser,
+			builds: []string{"cmd/balsa", "release"}, listsRootFiles: true,
+			data:  `release/|deploy/systemd/|docs/operate/(install|deploy|restore|migrate-from-etcd)\.md`,
+			steps: []step{r.goTest("GUEST_PACKAGE=", "conformance/guest", "-timeout=2h")}},
 		// A release is built without cgo, so Pebble's memory is on the Go heap, and the memory tests are repeated. The
 		// flags are those of a release, whose build cache this shares.
 		{name: "e2e-without-cgo", listsRootFiles: true, steps: append(

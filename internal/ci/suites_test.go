@@ -91,6 +91,8 @@ func TestEditMakesSuitesStale(t *testing.T) {
 		{"page/live/live.go", "browser", "long-store"},
 		{"conformance/tools/etcd-3.7.mod", "conformance drills etcdtests deployers", "race-api"},
 		{"internal/modpin/modpin.go", "workspace", "race-api"},
+		{"deploy/systemd/balsa.service", "guest manual release", "simulator"},
+		{"docs/operate/install.md", "guest manual release", "simulator"},
 		{"docs/reference/cli.md", "release", "simulator"},
 		{"internal/ci/suites.go", "test vet", "compat-e2e mutants race-host release"},
 	} {
