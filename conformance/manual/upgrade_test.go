@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/balsa-raft/balsa/internal/checkout"
 	"github.com/balsa-raft/balsa/internal/released"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
 )
@@ -18,8 +19,10 @@ func upgrade(c *cluster) {
 		h.link(proctest.Balsa(c.t), "balsa")
 		// A copy, because a page that wrote through a link would overwrite the binary that all tests share.
 		h.run("rm /usr/local/bin/balsa; install old/balsa /usr/local/bin/")
+		h.write("etc/systemd/system/balsa.service", releasedFile(c, "deploy/systemd/balsa.service"))
+		h.write(balsaConfig, h.substitute(h.adapt(releasedFile(c, "deploy/systemd/balsa.yaml"), c.n1)))
 	}
-	c.bootstrapUnits("")
+	c.bootstrap(c.n1.execStart("balsa"))
 	version := strings.TrimPrefix(c.find(`Balsa Version: \S+`, c.n4.run("balsa version")), "Balsa Version: ")
 
 	for _, h := range c.initial {
@@ -32,6 +35,13 @@ func upgrade(c *cluster) {
 		c.contains(h.run("curl -fsS http://"+h.ip+":2379/version"), version)
 	}
 	c.n1.put("second")
+}
+
+// releasedFile returns a file of the latest release, whose binary may not know the flags of today's unit.
+func releasedFile(c *cluster, name string) string {
+	text, err := checkout.Output(repository, "git", "show", released.Latest(c.t).Commit+":"+name)
+	check(c.t, err)
+	return text
 }
 
 func migrateAndRollBack(c *cluster) {
@@ -92,7 +102,7 @@ func installEtcd(c *cluster) {
 		for _, name := range []string{"etcd", "etcdctl", "etcdutl"} {
 			h.link(filepath.Join(strings.TrimSpace(string(dir)), name+"-3.7"), "usr/local/bin/"+name)
 		}
-		h.write("etc/etcd/etcd.yaml", h.config("data-dir: /var/lib/etcd\n"))
+		h.write("etc/etcd/etcd.yaml", strings.ReplaceAll(h.config(""), "/var/lib/balsa", "/var/lib/etcd"))
 		h.write("etc/systemd/system/etcd.service", "ExecStart=/usr/local/bin/etcd --config-file /etc/etcd/etcd.yaml")
 	}
 }
