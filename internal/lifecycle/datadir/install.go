@@ -148,6 +148,8 @@ func (in Install) Clear(also ...string) error {
 			err = removeOwn(in.FS, from)
 		case !slices.Contains(also, name):
 			err = MoveOwn(in.FS, from, to)
+		case name == WALDir: // it may be a mount point, or have etcd's WAL too
+			err = MoveFiles(in.FS, from, to, segmentPrefix+"*")
 		case slices.Contains(Volumes(), name) && IsLink(from): // the next member uses the same disk
 			err = MoveFiles(in.FS, from, to, "*")
 		default:
@@ -236,8 +238,8 @@ func (in Install) discard(all bool) error {
 		return err
 	}
 	return in.Clear(slices.DeleteFunc(names, func(name string) bool {
-		// The WAL's directory may be a mount point. The next replacement would delete what is kept for a rollback.
-		stays := name == LockName || name == LostAndFound || name == WALDir || IsKept(name)
+		// The next replacement would delete what is kept for a rollback.
+		stays := name == LockName || name == LostAndFound || IsKept(name)
 		//mutant:false 1 replacement-moves-other-files
 		return !all || stays
 	})...)
