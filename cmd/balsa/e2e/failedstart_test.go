@@ -34,6 +34,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
+const leftOver = "snap-0000000000000001-0000000000000001-0000000000000001.tmp"
+
 // stopped is the data directory of a stopped member, with all that a crash can leave for a start to clean up.
 type stopped struct {
 	dir, peer string
@@ -80,7 +82,7 @@ func newStopped(t *testing.T, lease bool, others ...balsa.Member) *stopped {
 	s.cluster = n.Status().Cluster
 	noError(t, errors.Join(n.Close(), st.Close()))
 	for _, name := range []string{
-		"epoch.new", "wal/wal-prepare.tmp", "offers/left", "copies/left", "store/store-1/009999.sst",
+		"epoch.new", "wal/wal-prepare.tmp", "offers/" + leftOver, "copies/" + leftOver, "store/store-1/009999.sst",
 		"store/store-7/000004.sst", "audit.log",
 	} {
 		name = filepath.Join(s.dir, name)
@@ -289,7 +291,7 @@ func TestStartWithWrongSettings(t *testing.T) {
 		t.Errorf("with a corrupt snapshot: %v", err)
 	}
 	noError(t, errors.Join(s.start(t, nil), old.start(t, nil)))
-	for _, name := range []string{"store/store-7", "epoch.new", "offers/left"} {
+	for _, name := range []string{"store/store-7", "epoch.new", "offers/" + leftOver} {
 		if _, err := os.Stat(filepath.Join(s.dir, name)); err == nil {
 			t.Errorf("%s is left after a start", name)
 		}

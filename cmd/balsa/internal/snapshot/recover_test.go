@@ -49,13 +49,15 @@ func TestMoveCommandKeepsOtherFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "a b")
 	err := os.CopyFS(dir, fstest.MapFS{
 		"identity": {}, "wal/wal-1": {}, "wal/lost+found": {}, "before-1/a": {}, "tls/peer.key": {}, "fixtures/a": {},
+		"snapshots/snap-monday.db": {}, "snapshots/snap-0000000000000001-0000000000000001-0000000000000001": {},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	out, err := exec.Command("sh", "-c", moveCommand(dir, "before-2")).CombinedOutput()
 	got, _ := fs.Glob(os.DirFS(dir), "*/*")
-	const want = "[before-1/a before-2/identity before-2/wal fixtures/a tls/peer.key wal/lost+found]"
+	const want = "[before-1/a before-2/identity before-2/snapshots before-2/wal fixtures/a " +
+		"snapshots/snap-monday.db tls/peer.key wal/lost+found]"
 	if err != nil || len(out) > 0 || fmt.Sprint(got) != want {
 		t.Errorf("got the files %v, the output %q and the error %v", got, out, err)
 	}
