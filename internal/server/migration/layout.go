@@ -154,7 +154,7 @@ func (l layout) checkWork() error {
 	}
 	for _, name := range datadir.Migration.Scratch {
 		// A crash during the removal of these files may have left some without the lock file.
-		isLeftOver := name == "vote" || datadir.HasOnlyOwnFiles(vfs.OS(), l.work(name))
+		isLeftOver := name == "vote" || name == "committed" && datadir.HasOnlyOwnFiles(vfs.OS(), l.work(name))
 		if exists(l.work(name)) && !isLeftOver {
 			return fatal("a migration needs the path %s for its own files: move what is there away", l.work(name))
 		}
