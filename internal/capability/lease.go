@@ -26,6 +26,8 @@ type LeaseStore interface {
 	Count() int64
 	// AffectsLeases reports whether an encoded command changes leases, the lessor, alarms or auth.
 	AffectsLeases(command []byte) bool
+	// IsEnding reports whether a lease exists, and must not be renewed: see Store.EndLeases.
+	IsEnding(id int64) bool
 	// CheckWriter returns the result of check, which verifies that a user may write all keys of a lease. It skips the
 	// call if that is already known for this auth revision.
 	CheckWriter(id int64, user string, authRevision uint64, check func() error) error

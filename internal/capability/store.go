@@ -3,6 +3,8 @@ package capability
 // Store is what a *kv.Store offers, through package private.
 type Store interface {
 	LeaseStore
+	// EndLeases makes the leases that exist now impossible to renew. Call it before anything else uses the store.
+	EndLeases() error
 	// IsBuildingResponse reports whether the applier is in an operation that reads for a caller at this member. The
 	// other members skip those reads. It does not lock the store.
 	IsBuildingResponse() bool

@@ -6,6 +6,8 @@ package renewal
 import (
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/kv"
 )
 
@@ -15,6 +17,12 @@ type Store interface {
 	Keeper() kv.Keeper
 }
 
+// IsEnding reports whether a lease is from before a recovery that may have lost its keys, and must not be renewed.
+func IsEnding(store Store, id int64) bool {
+	leases := private.Of[capability.Store](store)
+	return leases != nil && leases.IsEnding(id)
+}
+
 // TTLNotYet is the TTL of a renewal that must be retried.
 const TTLNotYet = -1
 
@@ -22,7 +30,7 @@ const TTLNotYet = -1
 // client may see a Result before it is confirmed. Its fields, in this order, are the format between members.
 type Result struct {
 	Token uint64        // the committed fencing token, which the lessor read before the renewal
-	TTL   int64         // the granted TTL in seconds; 0 if there is no such lease; or TTLNotYet
+	TTL   int64         // the granted TTL in seconds; 0 if there is no such lease to renew; or TTLNotYet
 	Left  time.Duration // the remaining TTL
 }
 
@@ -33,6 +41,10 @@ func (r Result) IsConfirmedBy(store Store, id int64) bool {
 	//mutant:later lease-read-before-the-token
 	token := store.Keeper().Token
 	granted, _ := store.Lease(id)
+	// A holder learns at once that a lease cannot be renewed, although its keys stay until it expires.
+	if r.TTL == 0 && IsEnding(store, id) {
+		return token == r.Token
+	}
 	//mutant:true 1 revoked-lease-renewed
 	//mutant:true 2 lease-renewed-by-a-deposed-lessor
 	return granted.TTL == r.TTL && token == r.Token

@@ -16,6 +16,7 @@ func FromArchive(
 	ctx context.Context, config balsa.Config, a *balsa.Archive, t balsa.ArchiveTarget, o Options,
 ) (Result, error) {
 	var from balsa.ReplayResult
+	o.EndLeases = !o.KeepRevisions // an archive always lacks the last writes
 	result, err := run(ctx, config, o, func(w *workspace) (store kv.DurableStore, err error) {
 		store, from, err = w.replay(a, t)
 		w.origin = archive.OriginAt(from.History, archive.Point(from.ArchivePoint))

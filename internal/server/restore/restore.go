@@ -19,6 +19,8 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/server/restore/detach"
@@ -34,6 +36,8 @@ type Options struct {
 	Above int64
 	// KeepRevisions keeps the revisions and the history instead.
 	KeepRevisions bool
+	// EndLeases lets the leases run out their TTL, because keys that their holders have written may be missing.
+	EndLeases bool
 	// WithoutUsers drops the users and roles, and disables authentication.
 	WithoutUsers bool
 	// Memory is for a server that cannot use the disk store as the only copy, such as one with --store memory. The
@@ -156,6 +160,11 @@ func (j *job) detach(store kv.DurableStore) (detach.Summary, error) {
 	}
 	if j.WithoutUsers {
 		store.ForgetUsers()
+	}
+	if j.EndLeases {
+		if err := private.Of[capability.Store](store.Store).EndLeases(); err != nil {
+			return detach.Summary{}, err
+		}
 	}
 	revision, _ := store.Revision()
 	j.origin.Kind, j.origin.Revision = cmp.Or(j.origin.Kind, datadir.FromBackup), uint64(revision)

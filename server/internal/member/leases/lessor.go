@@ -160,7 +160,7 @@ func (l *lessor) renew(r *renewals) ([]renewal.Result, error) {
 	token, now := l.committed.Keeper().Token, l.clock.now()
 	items := make([]*lease.Renewal, len(r.ids))
 	for i, id := range r.ids {
-		items[i] = &lease.Renewal{ID: id, Look: r.look}
+		items[i] = &lease.Renewal{ID: id, Look: r.look || renewal.IsEnding(l.store, id)}
 	}
 	l.core.Renew(now, items...)
 	l.core.ReadEnded(now, nil)
@@ -177,6 +177,10 @@ func (l *lessor) renew(r *renewals) ([]renewal.Result, error) {
 		default:
 			results[i].TTL = renewal.TTLNotYet
 			l.requestTick() // only a tick makes this member the active lessor, once there is a lease
+		}
+		// The store is read again, because it may have been restored from a snapshot in between.
+		if !r.look && (item.Look || renewal.IsEnding(l.store, item.ID)) {
+			results[i] = renewal.Result{Token: token}
 		}
 	}
 	return results, nil
