@@ -31,7 +31,11 @@ func CheckFence(fsys vfs.FS, dir string, cluster uint64) error {
 // this one, the host stops, now and at all later starts.
 func (h *Host) MeetCluster(other uint64) {
 	own, dir := h.Identity().ClusterID, h.config.Dir
-	if !lineage.Compare(lineage.Record{Cluster: own}, lineage.Record{Cluster: other}).Is(lineage.Fenced) {
+	record := lineage.Record{Cluster: own, Member: h.config.ID}
+	if groups := h.registry.all(); len(groups) == 1 { // only a server's recovery lists other members
+		record.Membership = lineage.MembershipOf(groups[0].Configuration())
+	}
+	if !record.YieldsTo(other) {
 		return
 	}
 	wasRunning := h.halt("stopped this member permanently", datadir.FencedError(dir, own, other))

@@ -84,24 +84,3 @@ func (c *catalog) lossIn(
 	}
 	return decideLoss(o, previous, h.id, h.newest().Cluster, end.Last), end.Last.Point, nil
 }
-
-// Comparison is the result of RecoveryLoss.
-type Comparison struct {
-	Loss    lineage.Loss
-	End     Point  // of the current history
-	Cluster uint64 // that wrote it
-}
-
-// RecoveryLoss compares the survivor of a cluster with the current history.
-func (a *Archive) RecoveryLoss(ctx context.Context, cluster uint64, survivor datadir.Origin) (Comparison, error) {
-	c, err := a.read(ctx, "")
-	if err != nil {
-		return Comparison{}, err
-	}
-	h, err := c.pick(ctx, "")
-	if err != nil {
-		return Comparison{}, err
-	}
-	loss, end, err := c.lossIn(ctx, h, survivor, []uint64{cluster})
-	return Comparison{loss, end, h.newest().Cluster}, err
-}

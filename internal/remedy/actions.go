@@ -97,6 +97,7 @@ const (
 	AbandonRestore     Action = "abandon-restore" // by deleting File in Dir
 	ChooseMember       Action = "choose-member"
 	ChooseNewHistory   Action = "choose-new-history" // instead of History, or promote that
+	AbortRecovery      Action = "abort-recovery"     // if the new cluster has never started
 	ChooseCluster      Action = "choose-cluster"     // among those that the endpoints belong to
 	CompareHistories   Action = "compare-histories"
 	CompleteRecovery   Action = "complete-recovery"    // if it was interrupted
@@ -120,6 +121,8 @@ const (
 	ChooseSurvivor Action = "choose-survivor"
 	ClearTarget    Action = "clear-target" // the directory to restore into
 	CompareArchive Action = "compare-archive"
+	SkipArchive    Action = "skip-archive"   // if it cannot be read
+	TakeArchive    Action = "take-archive"   // if its writes matter more than the survivor's
 	DeclareDead    Action = "declare-dead"   // if its data is lost permanently
 	DropReports    Action = "drop-reports"   // all but one for each member of one cluster
 	ForceRecovery  Action = "force-recovery" // if the survivors cannot start

@@ -114,6 +114,7 @@ var commands = map[Action]string{
 	ReplaceMember: "balsa members replace {member} {peer-url} {flags}",
 	SeparateCopy:  "balsa snapshot restore {dir} --data-dir {new-dir} --drill --initial-advertise-peer-urls {peer-url}",
 
+	AbortRecovery:    "balsa recover abort {file} {dir}",
 	CompareHistories: "balsa recover plan",
 	CompleteRecovery: "balsa recover apply {file} {dir}",
 	PlanRecovery:     "balsa recover plan",
@@ -130,4 +131,6 @@ var commands = map[Action]string{
 	DeclareDead:    "--dead {member}",
 	ForceRecovery:  "--force",
 	RestoreOthers:  "{flags}",
+	SkipArchive:    "--backup-url ''",
+	TakeArchive:    "--from-archive",
 }

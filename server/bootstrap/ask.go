@@ -73,6 +73,8 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 		return s.askAsReverted(ctx), nil
 	case kind == datadir.Fenced:
 		return s.askAsFenced(ctx)
+	case kind == datadir.Pending:
+		return s.askAsPending(ctx)
 	case kind != datadir.Empty:
 		return s.askForReplacement(ctx, nil), nil
 	case len(s.PeerURLs) == 0:

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
@@ -55,7 +56,7 @@ func (s *starter) explain(err error, others []string) error {
 	switch err, reason := condition.ForServer(err, s.describe(others)), reasons[kind.ExitCode()]; {
 	case kind == condition.Diverged:
 		return &Error{Diverged, err}
-	case reason == 0 || kind == condition.Fenced:
+	case reason == 0 || errors.Is(err, balsa.ErrFenced):
 		return err
 	default:
 		return &Error{reason, err}

@@ -15,7 +15,8 @@ func (s *starter) askAsFenced(ctx context.Context) (response, error) {
 	if err != nil {
 		return s.failedCall(err)
 	}
-	if !s.compareCluster(all.Cluster).Is(lineage.Fenced) {
+	hasFenced := all.Cluster == s.step.State.Successor // it may be a rival recovery
+	if !hasFenced && !s.compareCluster(all.Cluster).Is(lineage.Fenced) {
 		return negative(startup.OtherCluster, "%s is in cluster %x: replace --join %s by the client URLs of the new "+
 			"cluster", endpoint, all.Cluster, strings.Join(s.Join, ",")), nil
 	}

@@ -142,6 +142,8 @@ func (s *starter) wait(ctx context.Context, step startup.Step, cause error) erro
 		message = "waiting for the other members, because this data directory was reverted"
 	case kind == condition.NoWAL:
 		message = "waiting for the WAL's disk, or for another member"
+	case kind == condition.Recovering:
+		message = "waiting for the recovered cluster to start"
 	case step.State.Kind != datadir.Empty || kind == condition.Replacing:
 		kind, message = condition.Replacing, "waiting to replace this member's data directory"
 	default:

@@ -37,6 +37,11 @@ func (m Member) hintWhileWaiting(k Kind) remedy.Remedy {
 	case Replacing, Unlisted:
 		return remedy.Join(m.do(remedy.MountVolume, "If its volume is not mounted, stop it and mount that. "),
 			startOthers())
+	case Recovering:
+		return remedy.Join(
+			m.do(remedy.StartMembers, "If the old cluster is lost, start the survivor that the plan has chosen. "),
+			remedy.Args{Dir: m.Dir, File: "plan.json"}.Do(remedy.AbortRecovery,
+				`If the old cluster serves again, stop each survivor, run "{command}" there, and start it`))
 	case Restarting:
 		return m.do(remedy.Wait, "Wait until it has repaired itself, and check its disk")
 	case Restoring:
@@ -57,6 +62,7 @@ func (m Member) hintAfterExit(k Kind) remedy.Remedy {
 		return remedy.Join(
 			m.do(remedy.CompleteRecovery, "If that command was interrupted on this host, run it again. "+
 				"If the plan lists this member as a voter, apply it here too. "),
+			m.do(remedy.AbortRecovery, `If the new cluster has never started, "balsa recover abort" undoes the plan. `),
 			remedy.Text("Otherwise join the new cluster:\n"),
 			m.rejoin("Move all contents of {dir} aside, and keep them: they may have writes that the new cluster "+
 				"lacks."),

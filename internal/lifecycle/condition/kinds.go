@@ -16,6 +16,7 @@ const (
 	Migrating   Kind = "migrating"   // it converts etcd's data, or waits for the others to do so
 	NoWAL       Kind = "wal-missing" // it waits for the WAL's disk, or for a peer to repair it from
 	Replacing   Kind = "replacing"   // it waits for a quorum to replace its data directory
+	Recovering  Kind = "recovering"  // it waits for the chosen survivor of a takeover to start
 	Restarting  Kind = "restarting"
 	Restoring   Kind = "restoring" // it restores the backup archive, or waits for the others to do so
 	Unlisted    Kind = "unlisted"  // as Replacing, but the members that respond do not list it: see Refine
@@ -66,6 +67,9 @@ const (
 	ForeignFiles      Kind = "foreign-files" // they may be the only copy of another member's data
 	Diverged          Kind = "diverged"
 	LostWrite         Kind = "lost-write" // it has committed entries that the leader is missing
+
+	RecoveryInterrupted Kind = "recovery-interrupted" // while its files were moving
+	RecoveryCanceled    Kind = "recovery-canceled"    // another cluster was serving at its first start
 )
 
 // These explain why there is no connection to a member.
@@ -100,6 +104,9 @@ var kinds = map[Kind]struct {
 	Diverged:          {exit: 22, mayNeedReplacement: true},
 	LostWrite:         {exit: 22},
 	OtherDirectory:    {mayNeedReplacement: true},
+
+	RecoveryInterrupted: {exit: 20},
+	RecoveryCanceled:    {exit: 20},
 }
 
 // ExitCode returns the exit code of a server.

@@ -22,10 +22,11 @@ func TestRemovalOfANamesake(t *testing.T) {
 func TestRemedies(t *testing.T) {
 	m := Member{Dir: "-my data", PeerURL: "https://[::1]:2380", Endpoints: "https://[::2]:2379"}
 	waiting := []Kind{DiskFull, Joining, Migrating, Namesake, NoWAL, NoWALSource, Replacing, Restarting, Restoring,
-		Unlisted}
+		Unlisted, Recovering}
 	for _, kind := range slices.AppendSeq(append(waiting, SecondCluster), maps.Keys(kinds)) {
 		text := kind.Remedy(m).String()
-		if hasOwn := kind == Invalid || kind == Unreachable; !hasOwn && len(kind.Hint(m).Actions()) == 0 {
+		hasOwn := slices.Contains([]Kind{Invalid, Unreachable, RecoveryInterrupted, RecoveryCanceled}, kind)
+		if !hasOwn && len(kind.Hint(m).Actions()) == 0 {
 			t.Errorf("%s has no action", kind)
 		}
 		for _, unwanted := range []string{"balsa members", "http://", " https://", "'-my", " -my", "{", "%!", `""`} {

@@ -31,8 +31,9 @@ func (s State) Condition() error {
 		return condition.New(condition.HalfReplaced, fmt.Errorf("balsa: the replacement of %s was interrupted", s.Dir),
 			remedy.Do(remedy.EnableAutoReplace, "Call balsa.Replace, or set Config.AutoReplace"), ErrReplaced)
 	case Recovering:
-		return condition.New(condition.Fenced, errorf(`%w: "balsa recover apply" was interrupted`, ErrFenced),
-			remedy.Args{File: s.Plan, Dir: s.Dir}.Do(remedy.CompleteRecovery, "Complete it with\n  {command}"))
+		return s.interruptedRecovery()
+	case Canceled:
+		return s.canceledRecovery()
 	case RollingBack:
 		return invalid(`the rollback of %s to etcd was interrupted: run "balsa migrate rollback" again`, s.Dir)
 	case Restoring, Restored:

@@ -33,7 +33,7 @@ const (
 	Forked Kind = "lost write"
 	// Discarding is in the middle of Replace, which has to be called again.
 	Discarding Kind = "half replaced"
-	// Recovering is in the middle of "balsa recover apply", which has to be run again.
+	// Recovering is in the middle of "balsa recover apply" or "abort", which has to be run again.
 	Recovering Kind = "recovering"
 	// Unreadable has an identity file that cannot be read, or is of a later version or of a partial restore.
 	Unreadable Kind = "unreadable"
@@ -45,6 +45,8 @@ const (
 	Unidentified Kind = "unidentified"
 	// Empty has no member.
 	Empty Kind = "empty"
+	// Canceled was Pending, and has found another cluster in place of its own.
+	Canceled Kind = "canceled recovery"
 	// Fenced belongs to a cluster that a recovery has replaced.
 	Fenced Kind = "fenced"
 	// BootstrappedTwice has started a second cluster with the ID of an existing one.
@@ -59,6 +61,8 @@ const (
 	ForeignStore Kind = "foreign store"
 	// NoWAL had a WAL, and has none of its segments. Their disk may not be mounted.
 	NoWAL Kind = "no WAL"
+	// Pending was created by "balsa recover apply", and its member has never started.
+	Pending Kind = "pending recovery"
 	// Usable has no marker that keeps it from starting. Its WAL, snapshots and store may still be corrupt.
 	Usable Kind = "usable"
 	// Unusable and ForeignFiles looked Usable, but a start has failed with that condition. Inspect returns neither.
@@ -74,7 +78,7 @@ type State struct {
 	Err       error       // from ReadManifest, or why it is Mixed, StrayEtcd, Unusable or ForeignFiles
 	Replacing bool        // see ReplacingName
 	Plan      string      // if Recovering: the path of the plan
-	Successor uint64      // if Fenced: the new cluster
+	Successor uint64      // if Fenced or Canceled: the cluster that serves in place of its own
 	Witness   raft.NodeID // if BootstrappedTwice: a member of the existing cluster
 	LacksWAL  bool        // as in NoWAL, whatever the Kind
 	Mirrored  bool        // it has MirrorDir, which 0.1.0 and 0.2.0 do not create; a full disk may leave it empty
@@ -131,7 +135,8 @@ func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	case has(Restore.Work) && isAlmostRestored(fsys, dir):
 		s.Kind = Restored
 	default:
-		s.Kind = s.kindWithIdentity()
+		isPending := has(AppliedPlanName) && s.Origin.Kind == Recovered && IsUnstarted(fsys, dir)
+		s.Kind = s.kindWithIdentity(isPending)
 	}
 	return s, err
 }
@@ -172,8 +177,10 @@ func LacksWAL(fsys vfs.FS, dir string, incarnation uint64) (bool, error) {
 	return len(history) >= identityBytes && identityOf(history).Incarnation == incarnation, ioError(err)
 }
 
-func (s *State) kindWithIdentity() Kind {
+func (s *State) kindWithIdentity(isPending bool) Kind {
 	switch {
+	case s.Successor != 0 && isPending:
+		return Canceled
 	case s.Successor != 0:
 		return Fenced
 	case s.Witness != 0:
@@ -188,6 +195,8 @@ func (s *State) kindWithIdentity() Kind {
 		return ForeignStore
 	case s.LacksWAL:
 		return NoWAL
+	case isPending:
+		return Pending
 	}
 	return Usable
 }

@@ -131,7 +131,7 @@ func (s State) hasSecondMember(fsys vfs.FS) bool {
 
 // isDueToMove reports whether a flat directory is marked, or has a new member, which no older release has run.
 func (s State) isDueToMove(fsys vfs.FS) bool {
-	return IsPresent(fsys, path.Join(s.Dir, MoveName)) || isUnstarted(fsys, s.Dir) && !IsNested(fsys, s.Dir)
+	return IsPresent(fsys, path.Join(s.Dir, MoveName)) || IsUnstarted(fsys, s.Dir) && !IsNested(fsys, s.Dir)
 }
 
 // IsMigrating reports whether a migration from etcd is committed, and has not moved its identity into place.

@@ -42,19 +42,6 @@ var (
 	Rollback = Layout{Clearing: "rollback.ready", Old: "rollback.ready/old", Work: "rollback.tmp"}
 )
 
-// Recovery returns the layout of "balsa recover apply" for a new cluster.
-func Recovery(cluster fmt.Stringer) Layout {
-	id := cluster.String()
-	filling := "recovery-" + id + ".install"
-	return Layout{
-		Clearing: "recovery-" + id + ".ready", Old: "before-" + id, Filling: filling, Work: filling,
-		Stay: []string{IdentityName, FenceFile.Name},
-	}
-}
-
-// PlanName is the recovery plan among the new files. It is not installed.
-const PlanName = "plan.json"
-
 // Install replaces the member in a data directory. The directory itself may be a mount point, so it cannot be renamed.
 //
 //  1. The caller builds the new directory in a subdirectory.

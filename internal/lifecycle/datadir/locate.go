@@ -184,15 +184,15 @@ func hasFlatFiles(fsys vfs.FS, dataDir string, metadata ...string) (bool, error)
 
 // IsFreshRestore reports whether a member directory was restored from a backup, and has never run.
 func IsFreshRestore(fsys vfs.FS, dir string) bool {
-	if !isUnstarted(fsys, dir) {
+	if !IsUnstarted(fsys, dir) {
 		return false
 	}
 	m, err := ReadManifest(fsys, dir)
 	return err == nil && ReadOrigin(fsys, dir, m.ClusterID).Kind == FromBackup
 }
 
-// isUnstarted is the opposite of HasRun, except that one lost file does not make it true.
-func isUnstarted(fsys vfs.FS, dir string) bool {
+// IsUnstarted is the opposite of HasRun, except that one lost file does not make it true.
+func IsUnstarted(fsys vfs.FS, dir string) bool {
 	names, err := fsys.List(dir)
 	hasWAL, errWAL := HasWAL(fsys, path.Join(dir, WALDir))
 	return err == nil && errWAL == nil && !hasWAL && !hasAny(names, epochFile.Name, historyFile.Name, SummaryName)

@@ -24,6 +24,7 @@ const (
 	StoreDir           = "store"
 	TimelineName       = "timeline"
 	DowngradeName      = "downgrade"
+	AppliedPlanName    = "recovery-plan" // the plan that has created the directory
 	ClientSnapshotName = "client-snapshot.tmp"
 	// SnapDir has etcd's db, or a placeholder for it. StampName has the placeholder's stamp.
 	SnapDir, dbName, StampName = "snap", SnapDir + "/db", "placeholder-stamp"
@@ -78,7 +79,7 @@ var entries = []struct {
 	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed}, {OriginName, checksummed},
 	{archiveOriginName, 0}, {ClientSnapshotName, 0}, {CopiesDir, 0}, {EvidenceDir, 0}, {DowngradeName, 0},
 	{HostName, 0}, {OutgoingDir, 0}, {ProxiedName, 0}, {RemovedDir, 0}, {ReplacingName, 0}, {SingleName, 0},
-	{TimelineName, 0},
+	{TimelineName, 0}, {AppliedPlanName, 0},
 }
 
 // Entries returns the names of all entries that belong to a member.

@@ -19,12 +19,14 @@ const (
 
 // next returns the ID of a successor, without its nonce.
 func next(cluster uint64) uint64 {
-	if high := cluster >> nonceBits; cluster>>56 == marker && high&lastGeneration < lastGeneration {
+	if high := cluster >> nonceBits; isRecovered(cluster) && high&lastGeneration < lastGeneration {
 		return high + 1
 	}
 	sum := sha256.Sum256(binary.LittleEndian.AppendUint64(nil, cluster))
 	return (marker<<32 | uint64(binary.LittleEndian.Uint32(sum[:]))) << generationBits
 }
+
+func isRecovered(cluster uint64) bool { return cluster>>56 == marker }
 
 // RecoveredID returns an ID for the cluster that replaces another. The nonce distinguishes two recoveries of it.
 func RecoveredID(cluster, nonce uint64) uint64 {
@@ -44,5 +46,14 @@ const drillMarker = 0xd7111d71
 // uploading.
 func Drill(cluster uint64) uint64 { return drillMarker<<32 | uint64(uint32(cluster)) }
 
-// IsDrill reports whether an ID is a result of Drill.
-func IsDrill(cluster uint64) bool { return cluster>>32 == drillMarker }
+// IsDrill reports whether an ID is a result of Drill or of Rehearsal.
+func IsDrill(cluster uint64) bool { return cluster>>32 == drillMarker || IsRehearsal(cluster) }
+
+// rehearsalMarker is the upper half of the ID of a cluster that rehearses a takeover.
+const rehearsalMarker = 0xd7111d72
+
+// Rehearsal returns an ID for a cluster that rehearses a takeover. It is no successor's, so it fences nobody.
+func Rehearsal(nonce uint64) uint64 { return rehearsalMarker<<32 | uint64(uint32(nonce)) }
+
+// IsRehearsal reports whether an ID is a result of Rehearsal.
+func IsRehearsal(cluster uint64) bool { return cluster>>32 == rehearsalMarker }

@@ -107,7 +107,7 @@ var stops = map[datadir.Kind]condition.Kind{
 	datadir.Reverted: condition.Reverted, datadir.Superseded: condition.Superseded,
 	datadir.Discarding: condition.HalfReplaced, datadir.Unidentified: condition.Unusable,
 	datadir.ForeignStore: condition.Unusable, datadir.Unusable: condition.Unusable,
-	datadir.ForeignFiles: condition.ForeignFiles,
+	datadir.ForeignFiles: condition.ForeignFiles, datadir.Canceled: condition.RecoveryCanceled,
 }
 
 // Decide returns the next step for a data directory. It does no I/O.
@@ -122,7 +122,7 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 	case dir == datadir.Unreadable:
 		return exit("")
 	case dir == datadir.Recovering:
-		return exit(condition.Fenced)
+		return exit(condition.RecoveryInterrupted)
 	case conflictsWithEtcd(dir), dir == datadir.Restoring && !s.AutoRestore:
 		return exit(condition.Invalid)
 	case s.Force:
@@ -143,6 +143,8 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return Decision{Action: Ask}
 	case stopped:
 		return decideReplace(stop, peers)
+	case dir == datadir.Pending:
+		return decidePending(peers)
 	case dir == datadir.Empty:
 		return decideEmpty(s, peers)
 	case dir == datadir.Usable && s.Mode == ModeExisting && peers != OtherCluster:
@@ -191,6 +193,18 @@ func decideFenced(peers Peers) Decision {
 		return Decision{Action: SetAside}
 	}
 	return Decision{Wait, condition.Replacing, 0}
+}
+
+// decidePending decides on the first start after a recovery. The fence makes the cancellation final: otherwise a server
+// that restarts in a loop would take over as soon as a link fails, with data that is outdated by then.
+func decidePending(peers Peers) Decision {
+	switch peers {
+	case OtherCluster:
+		return Decision{Action: Fence}
+	case Silent:
+		return Decision{Wait, condition.Recovering, 0}
+	}
+	return Decision{Action: Run}
 }
 
 // decideReplace decides what to do with an unusable directory, given AutoReplace.

@@ -283,7 +283,9 @@ func (e *executor) fence(s Step) error {
 		return err
 	}
 	// Some states hide the fence, and the start would write it again and again.
-	if s.Settings.RejoinsIfFenced() && e.inspect() == nil && e.known.state.Kind == datadir.Fenced {
+	isInspected := e.inspect() == nil
+	rejoins := s.Settings.RejoinsIfFenced() && e.known.state.Kind == datadir.Fenced
+	if isInspected && (rejoins || e.known.state.Kind == datadir.Canceled) {
 		return nil
 	}
 	return datadir.FencedError(e.dataDir, own, successor)

@@ -19,6 +19,7 @@ var problems = map[condition.Kind]string{
 	condition.Lost:           "has lost its data directory, and waits for it to return; a restart would start empty",
 	condition.Unlisted:       "has no usable data directory, and the members that it reaches do not list it",
 	condition.Reverted:       "has an older copy of its data directory, and waits to compare it with the others",
+	condition.Recovering:     "has left its cluster for a takeover, and waits for the new cluster to start",
 	condition.Restarting:     "is restarting to repair its data directory",
 	condition.Restoring:      "waits to restore its data directory from the backup archive",
 	condition.Diverged:       "has stopped, because its state has diverged from the majority's",
@@ -44,9 +45,6 @@ func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
 		f.Severity = Critical
 	}
 	f.advice = remedy.Join(kind.Hint(condition.Member{}), remedy.Text("."))
-	if kind == condition.Replacing && c.leader == nil {
-		f.advise(remedy.Text("\nIn a takeover, this is normal until the survivor that the plan has chosen runs."))
-	}
 	if kind.MayNeedReplacement() {
 		giveUp := remedy.Do(remedy.GiveUpDirectory, "To continue without this directory")
 		f.advise(remedy.Text("\n"), c.adviseReplacement(m, giveUp))

@@ -284,7 +284,7 @@ func TestIncompleteRepair(t *testing.T) {
 	if stopped.Close(); stopped.Losses.Entries[0][1] != entries {
 		t.Errorf("lost entries with stopAtGap: %v", stopped.Losses.Entries)
 	}
-	must(d.Apply(planFor(d, "2"), func(recovery.ID) error { return nil }))
+	must(d.Apply(t.Context(), planFor(d, "2"), ApplyOptions{}))
 	if got := must(d.Check()).Problems; len(got) > 0 {
 		t.Errorf("check of the new cluster: %v", got)
 	}
@@ -303,15 +303,15 @@ func TestApplyToHost(t *testing.T) {
 		return must(node.Propose(t.Context(), kv.Command{Put: &kv.PutRequest{Key: []byte("k")}})).Value.Put.Revision
 	}
 	put()
-	d, confirm := must(Open(config.Dir, t.TempDir())), func(recovery.ID) error { return nil }
+	d := must(Open(config.Dir, t.TempDir()))
 	defer d.Close()
 	stale := planFor(d)
 	put()
-	if _, err := d.Apply(stale, confirm); !errors.Is(err, recovery.ErrStale) {
+	if _, err := d.Apply(t.Context(), stale, ApplyOptions{}); !errors.Is(err, recovery.ErrStale) {
 		t.Fatalf("stale plan: %v", err)
 	}
 	p := planFor(d)
-	must(d.Apply(p, confirm))
+	must(d.Apply(t.Context(), p, ApplyOptions{}))
 	if revision := put(); revision != 4 || must(d.Report()).Cluster != p.NewCluster {
 		t.Errorf("revision %d in %v", revision, must(d.Report()).Cluster)
 	}
@@ -349,7 +349,7 @@ func TestApplyInterrupted(t *testing.T) {
 	defer func() { writable = original }()
 	writable.FS = crashingFS{original, &budget}
 	apply := func() error {
-		_, err := d.Apply(p, func(recovery.ID) error { return nil })
+		_, err := d.Apply(t.Context(), p, ApplyOptions{})
 		return err
 	}
 	for config.FS = original; errors.Is(apply(), errCrash); budget = 1 {
@@ -383,7 +383,7 @@ func TestChosenSurvivorOfATakeover(t *testing.T) {
 	d := openCopy(t, dir)
 	p := planFor(d, "2")
 	p.Reports, p.Voters = append(p.Reports, recovery.Report{Member: 2}), []recovery.ID{1, 2}
-	must(d.Apply(p, func(recovery.ID) error { return nil }))
+	must(d.Apply(t.Context(), p, ApplyOptions{}))
 	node := must(balsa.Open(t.Context(), balsa.Config{
 		Dir: d.path, FS: writable, ID: 1, Join: 7, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
 	}, kv.New()))
@@ -413,7 +413,8 @@ func TestLateSurvivor(t *testing.T) {
 			successor++
 		}
 		check(host.Fence(writable, d.path, successor))
-		if _, err := d.Apply(p, func(recovery.ID) error { return errRunning }); !errors.Is(err, test.want) {
+		options := ApplyOptions{Confirm: func(recovery.ID) error { return errRunning }}
+		if _, err := d.Apply(t.Context(), p, options); !errors.Is(err, test.want) {
 			t.Errorf("%+v: %v", test, err)
 		}
 	}
@@ -431,7 +432,7 @@ func TestRejoinInterrupted(t *testing.T) {
 	defer func() { writable = original }()
 	writable.FS = crashingFS{original, &budget}
 	apply := func() error {
-		_, err := d.Apply(p, func(recovery.ID) error { return nil })
+		_, err := d.Apply(t.Context(), p, ApplyOptions{})
 		return err
 	}
 	for ; errors.Is(apply(), errCrash); budget = 1 {

@@ -1,8 +1,6 @@
 package offline
 
 import (
-	"bytes"
-
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
@@ -28,10 +26,11 @@ func (s swap) start() error {
 	if err := datadir.HealIdentity(writable, s.path); err != nil { // its mirror is about to move
 		return err
 	}
-	// No other plan can complete the swap.
-	plan := bytes.NewReader(recovery.File{Plan: s.plan}.Encode())
-	if err := datadir.WriteFile(writable, s.join(buildName+"/"+datadir.PlanName), plan); err != nil {
-		return err
+	// No other plan can complete the swap. The second copy is installed, for the first start.
+	for _, name := range []string{datadir.PlanName, datadir.AppliedPlanName} {
+		if err := writePlan(s.join(buildName+"/"+name), s.plan); err != nil {
+			return err
+		}
 	}
 	if err := host.Fence(writable, s.path, uint64(s.plan.NewCluster)); err != nil {
 		return err

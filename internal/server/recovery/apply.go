@@ -15,7 +15,7 @@ var ErrStale = errors.New("the plan is stale, or is for other directories")
 // Check returns an error unless a directory is still as the plan's report describes it.
 func (p *Plan) Check(now Report) error {
 	var why string
-	switch then, ok := p.report(now.Member); {
+	switch then, ok := p.Report(now.Member); {
 	case now.Cluster != p.Chosen().Cluster:
 		why = fmt.Sprintf("belongs to cluster %v, not to %v", now.Cluster, p.Chosen().Cluster)
 	case !ok:

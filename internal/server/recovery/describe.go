@@ -11,8 +11,12 @@ import (
 // the playground, which never calls it.
 func (p *Plan) Describe() string {
 	var b strings.Builder
+	if p.IsRehearsal() {
+		fmt.Fprint(&b, "This is a rehearsal. Its cluster accepts no writes, uploads nothing, and fences nobody. "+
+			"It serves outdated data, so keep clients away from it. A real takeover would do this:\n\n")
+	}
 	fmt.Fprintf(&b, "Cluster %v is replaced by cluster %v, with the data of %s.\n\n",
-		p.Chosen().Cluster, p.NewCluster, p.label(p.Survivor))
+		p.Chosen().Cluster, p.NewCluster, p.source())
 	table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "MEMBER\tADDRESS\tACTION\tDATA")
 	for _, r := range p.Reports {
@@ -38,11 +42,33 @@ func (p *Plan) Describe() string {
 	}
 	section("Lost", p.lost())
 	section("Uncertain", p.uncertain())
-	if s := p.Chosen().Store; s != nil {
-		fmt.Fprintf(&b, "\nThe revision is bumped from %d to %d, and the history is compacted.\n",
-			s.Revision, p.Revision)
+	if p.Chosen().Store == nil {
+		return b.String()
+	}
+	fmt.Fprintf(&b, "\nThe revision is bumped from %d to %d, and the history is compacted.\n",
+		p.KeptRevision(), p.Revision)
+	if p.MayLoseWrites() {
+		fmt.Fprintln(&b, "The existing leases cannot be renewed, and expire after their TTL.")
 	}
 	return b.String()
+}
+
+// MayLoseWrites reports whether the new cluster may lack a write that the old one has acknowledged.
+func (p *Plan) MayLoseWrites() bool {
+	isMarked := func(r Report) bool { return r.Stopped || r.Fenced || r.Diverged }
+	// If the survivors' logs end before the archive, the reasoning about their quorum does not hold.
+	isInDoubt := p.TakesArchive() || slices.ContainsFunc(p.Reports, isMarked)
+	return isInDoubt || len(p.lost()) > 0 || slices.ContainsFunc(p.Chosen().Groups, p.hasLostQuorum)
+}
+
+// hasLostQuorum reports whether the members without an intact report may have committed entries by themselves.
+func (p *Plan) hasLostQuorum(g Group) bool {
+	history, chosen := p.history(), p.Chosen().record()
+	return g.mayHaveCommitted(func(id ID) bool {
+		return !slices.ContainsFunc(history, func(r Report) bool {
+			return r.Member == id && !r.Corrupt && r.agreesWith(chosen)
+		})
+	})
 }
 
 // prefix names a multi-raft group at the start of a line. The low 48 bits of its ID are the application's.
@@ -56,16 +82,17 @@ func (g Group) prefix() string {
 	return fmt.Sprintf("Group %d: ", uint64(g.ID)&(1<<48-1))
 }
 
-func (p *Plan) lost() []string {
-	chosen := p.Chosen()
-	lines := slices.Clone(chosen.unreadable())
+func (p *Plan) lost() (lines []string) {
+	if !p.TakesArchive() {
+		lines = slices.Clone(p.Chosen().unreadable())
+	}
 	for _, id := range p.Foreign {
 		lines = append(lines, fmt.Sprintf("All writes that only %s has: its directory is from another bootstrap.",
 			p.label(id)))
 	}
 	for _, r := range p.history() {
 		for _, g := range r.Groups {
-			switch kept := chosen.group(g.ID).Last; {
+			switch kept := p.keptEnd(g.ID); {
 			case g.Last.Compare(kept) > 0 && kept.Index == 0:
 				lines = append(lines, fmt.Sprintf("%sAll of its state. %s has a replica.",
 					g.prefix(), p.label(r.Member)))
@@ -82,19 +109,13 @@ func (p *Plan) lost() []string {
 }
 
 func (p *Plan) uncertain() (lines []string) {
-	history, chosen := p.history(), p.Chosen().record()
-	unknown := func(id ID) bool {
-		return !slices.ContainsFunc(history, func(r Report) bool {
-			return r.Member == id && !r.Corrupt && r.agreesWith(chosen)
-		})
-	}
 	for _, g := range p.Chosen().Groups {
-		if g.mayHaveCommitted(unknown) {
+		if p.hasLostQuorum(g) {
 			lines = append(lines, fmt.Sprintf("%sThe lost members were a quorum. Any writes that they committed after "+
-				"index %d are lost.", g.prefix(), g.Last.Index))
+				"index %d are lost.", g.prefix(), p.keptEnd(g.ID).Index))
 			lines = append(lines, p.takeoverRisks()...)
 		}
-		if g.Committed < g.Last.Index {
+		if g.Committed < g.Last.Index && !p.TakesArchive() {
 			lines = append(lines, fmt.Sprintf("%sEntries %d to %d are kept. The last of them may be writes that were "+
 				"never acknowledged.", g.prefix(), g.Committed+1, g.Last.Index))
 		}
@@ -103,7 +124,7 @@ func (p *Plan) uncertain() (lines []string) {
 		lines = append(lines, "A disk was reverted. Any writes that are newer than all of these directories are lost.")
 	}
 	if slices.ContainsFunc(p.Reports, func(r Report) bool { return r.Fenced }) {
-		lines = append(lines, "An earlier plan was applied. If its cluster exists, it has newer data: join it instead.")
+		lines = append(lines, "An earlier plan was applied. If its cluster has started, it has newer data: join it instead.")
 	}
 	return lines
 }

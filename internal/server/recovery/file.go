@@ -5,12 +5,17 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 )
 
-// Only the plan of a takeover has the later version, which 0.5.0 and earlier reject.
-const fileVersion, takeoverVersion = 1, 2
+// A file has the lowest version that can express it. Releases reject the versions that they do not know.
+const (
+	fileVersion     = 1
+	takeoverVersion = 2 // since 0.6.0
+	archiveVersion  = 3 // a plan with an archive, or a rehearsal
+)
 
 // File is a report or a plan as operators copy it between hosts.
 type File struct {
@@ -22,7 +27,12 @@ type File struct {
 }
 
 func (f File) version() int {
-	if f.Plan != nil && f.Plan.IsTakeover() {
+	switch p := f.Plan; {
+	case p == nil:
+		return fileVersion
+	case p.Archive != nil || p.IsRehearsal():
+		return archiveVersion
+	case p.IsTakeover():
 		return takeoverVersion
 	}
 	return fileVersion
@@ -30,12 +40,24 @@ func (f File) version() int {
 
 func (f File) checksum() string {
 	f.Checksum = ""
-	if f.Report != nil { // 0.4.0 and older skip the fingerprints, and would reject the report
-		f.Report = new(*f.Report)
-		f.Report.Fingerprints = nil
+	if f.Report != nil {
+		f.Report = new(f.Report.checksummed())
+	}
+	if f.Plan != nil {
+		f.Plan = new(*f.Plan)
+		f.Plan.Reports = slices.Clone(f.Plan.Reports)
+		for i, r := range f.Plan.Reports {
+			f.Plan.Reports[i] = r.checksummed()
+		}
 	}
 	b, _ := json.Marshal(f) // no field can fail
 	return fmt.Sprintf("%.8x", sha256.Sum256(b))
+}
+
+// checksummed omits the fields that older releases skip. Those releases would otherwise reject the file.
+func (r Report) checksummed() Report {
+	r.Fingerprints, r.Replica = nil, false
+	return r
 }
 
 // Encode returns the file's content.
@@ -52,7 +74,7 @@ func (f File) Encode() []byte {
 // Decode parses and verifies a file.
 func Decode(b []byte) (f File, err error) {
 	switch err := json.Unmarshal(textfile.Decode(b), &f); {
-	case f.Version > takeoverVersion:
+	case f.Version > archiveVersion:
 		return f, errors.New("a newer version of Balsa wrote it: use the same version on all hosts")
 	case err != nil:
 		return f, fmt.Errorf(`it is not a complete file of "balsa recover" (%w): copy it again`, err)
@@ -66,6 +88,17 @@ func Decode(b []byte) (f File, err error) {
 	return f, nil
 }
 
+// DecodePlan is Decode for a file that must be a plan.
+func DecodePlan(b []byte) (*Plan, error) {
+	f, err := Decode(b)
+	if err == nil && f.Plan == nil {
+		err = errors.New("it is a report, not a plan")
+	}
+	return f.Plan, err
+}
+
 func (p *Plan) isConsistent() bool {
-	return p.fencesOldCluster() && (!p.IsTakeover() || p.Chosen().Store != nil)
+	needsServers := p.IsTakeover() || p.Archive != nil
+	hasValidID := p.fencesOldCluster() || p.IsRehearsal() && p.IsTakeover()
+	return hasValidID && (!needsServers || p.Chosen().Store != nil)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
@@ -17,6 +18,7 @@ type Options struct {
 	Survivor string // empty: the one with the newest log
 	Force    bool   // plan even though the survivors are a quorum
 	KeepSite bool   // the other survivors become voters, instead of being fenced
+	Rehearse bool   // the new cluster fences nobody, and accepts no writes
 	Bump     int64  // what is added to a server's revision
 	Nonce    uint64 // random
 }
@@ -32,6 +34,8 @@ type Plan struct {
 	Foreign []ID `json:"foreign,omitempty"`
 	// Voters are those of the new cluster after a takeover, including the chosen survivor. Other plans have none.
 	Voters []ID `json:"voters,omitempty"`
+	// Archive is nil unless the old cluster's backup archive was compared.
+	Archive *Archive `json:"archive,omitempty"`
 }
 
 // NewPlan chooses the survivor. Its errors say which option or report is missing.
@@ -45,7 +49,7 @@ func NewPlan(reports []Report, o Options) (*Plan, error) {
 		return nil, err
 	}
 	for i := range p.Reports {
-		p.Reports[i].Fingerprints = nil // see File.checksum
+		p.Reports[i].Fingerprints = nil // they are large, and only the choice needs them
 	}
 	if err := p.declareDead(o.Dead); err != nil {
 		return nil, err
@@ -55,12 +59,18 @@ func NewPlan(reports []Report, o Options) (*Plan, error) {
 			"replace the dead members. %w",
 			remedy.Do(remedy.ForceRecovery, "If they cannot start, add {command}").Err())
 	}
+	if o.Rehearse && !o.KeepSite {
+		return nil, errors.New("--rehearse is only for a takeover: add --keep-site")
+	}
 	if o.KeepSite {
 		if err := p.keepSite(); err != nil {
 			return nil, err
 		}
 	}
 	p.NewCluster = ID(lineage.RecoveredID(uint64(p.Chosen().Cluster), o.Nonce))
+	if o.Rehearse {
+		p.NewCluster = ID(lineage.Rehearsal(o.Nonce))
+	}
 	for _, r := range p.Reports {
 		if r.Store != nil { // clients may have seen the revisions of any survivor
 			p.Revision = max(p.Revision, r.Store.Revision+o.Bump)
@@ -73,8 +83,8 @@ func (p *Plan) checkReports() error {
 	for i := 1; i < len(p.Reports); i++ {
 		switch a, b := p.Reports[i-1], p.Reports[i]; {
 		case a.Cluster != b.Cluster:
-			return fmt.Errorf("%s belongs to cluster %v, but %s to cluster %v: %w", p.label(a.Member), a.Cluster,
-				p.label(b.Member), b.Cluster,
+			return fmt.Errorf("%s belongs to cluster %v, but %s to cluster %v: %s%w", p.label(a.Member), a.Cluster,
+				p.label(b.Member), b.Cluster, earlierPlanHint(a, b),
 				remedy.Do(remedy.DropReports, "pass only the reports of the cluster to recover").Err())
 		case a.Member == b.Member:
 			return fmt.Errorf("there are two reports of %s, (%v) and (%v): %w", p.label(a.Member), a, b,
@@ -84,13 +94,34 @@ func (p *Plan) checkReports() error {
 	return nil
 }
 
+// earlierPlanHint is for two reports of which one may be from after the apply of a plan.
+func earlierPlanHint(a, b Report) string {
+	isAfter := func(later, earlier Report) bool {
+		isSuccessor := lineage.Compare(earlier.record(), later.record()).Is(lineage.Fenced)
+		return isSuccessor || lineage.IsRehearsal(uint64(later.Cluster))
+	}
+	if !isAfter(a, b) && !isAfter(b, a) {
+		return ""
+	}
+	return `an earlier plan was applied on one of them. Complete that plan, or undo it with "balsa recover abort", ` +
+		"and make new reports. Otherwise "
+}
+
+// Origin returns the origin of a server's new cluster.
+func (p *Plan) Origin() datadir.Origin {
+	origin, last := p.Chosen().Origin(), p.keptEnd(p.Chosen().main().ID)
+	origin.Index, origin.Term, origin.Revision = uint64(last.Index), uint64(last.Term), uint64(p.KeptRevision())
+	return origin
+}
+
 // Chosen returns the report of the survivor that becomes the new cluster.
 func (p *Plan) Chosen() Report {
-	r, _ := p.report(p.Survivor)
+	r, _ := p.Report(p.Survivor)
 	return r
 }
 
-func (p *Plan) report(id ID) (Report, bool) {
+// Report returns the report of a survivor.
+func (p *Plan) Report(id ID) (Report, bool) {
 	if i := slices.IndexFunc(p.Reports, func(r Report) bool { return r.Member == id }); i >= 0 {
 		return p.Reports[i], true
 	}
@@ -128,7 +159,7 @@ func (p *Plan) find(name string) (ID, error) {
 	for _, r := range append([]Report{p.Chosen()}, p.Reports...) {
 		var found ID
 		for _, m := range r.main().Members {
-			_, isReported := p.report(found)
+			_, isReported := p.Report(found)
 			matches := p.isNamed(m.ID, name) && !slices.Contains(p.Dead, m.ID)
 			if matches && (found == 0 || isReported) {
 				found = m.ID
@@ -156,9 +187,9 @@ func (p *Plan) isRebootstrap(r Report) bool {
 func (p *Plan) choose(wanted string) error {
 	candidates := slices.DeleteFunc(slices.Clone(p.Reports), func(r Report) bool {
 		if wanted != "" {
-			return r.isEmpty() || !p.isNamed(r.Member, wanted)
+			return r.IsEmpty() || !p.isNamed(r.Member, wanted)
 		}
-		return r.isEmpty() || p.isRebootstrap(r)
+		return r.IsEmpty() || p.isRebootstrap(r)
 	})
 	switch {
 	case len(candidates) == 0 && wanted != "":
@@ -242,14 +273,14 @@ func (p *Plan) declareDead(names []string) error {
 		if err != nil {
 			return fmt.Errorf("--dead: %w", err)
 		}
-		if _, ok := p.report(id); ok {
+		if _, ok := p.Report(id); ok {
 			return fmt.Errorf("%s has a report, and is also declared dead: remove it from --dead", p.label(id))
 		}
 		p.Dead = append(p.Dead, id)
 	}
 	var missing, described []string
 	for _, m := range p.Others() {
-		if _, ok := p.report(m.ID); !ok && !slices.Contains(p.Dead, m.ID) {
+		if _, ok := p.Report(m.ID); !ok && !slices.Contains(p.Dead, m.ID) {
 			missing, described = append(missing, m.Label()), append(described, m.Label()+" ("+m.Address+")")
 		}
 	}
@@ -272,7 +303,7 @@ func (p *Plan) history() []Report {
 func (p *Plan) hasQuorum() bool {
 	chosen := p.Chosen().record()
 	intact := func(id ID) bool {
-		r, ok := p.report(id)
+		r, ok := p.Report(id)
 		isMarked := r.Fenced || r.Diverged || r.Stopped
 		canStart := ok && !r.Corrupt && !isMarked
 		return canStart && r.agreesWith(chosen)

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
@@ -55,6 +56,8 @@ type Report struct {
 	Store  *Store  `json:"store,omitempty"` // nil unless it is a server's directory
 	// Fingerprints show whether one log is a prefix of another. A plan does not keep them.
 	Fingerprints []lineage.Fingerprint `json:"fingerprints,omitempty"`
+	// Replica means that the member is a learner that serves clients. It only changes the wording.
+	Replica bool `json:"replica,omitempty"`
 
 	fencedBy ID // the successor of a fenced member's cluster; zero in a report that was read from a file
 }
@@ -86,6 +89,8 @@ type Member struct {
 	Name       string   `json:"name,omitempty"`
 	ClientURLs []string `json:"client_urls,omitempty"`
 	PeerURLs   []string `json:"peer_urls,omitempty"`
+
+	isReplica bool // false in a report that was read from a file
 }
 
 // Label returns the member's name, or its ID if it has none.
@@ -117,7 +122,7 @@ func Inspect(fsys vfs.FS, dir string) (Report, error) {
 		r.Groups = append(r.Groups, g)
 	}
 	s, _ := datadir.Inspect(fsys, dir) // ReadFolder has done so too
-	neverHadState := r.isEmpty() && !s.Replacing && !r.Corrupt
+	neverHadState := r.IsEmpty() && !s.Replacing && !r.Corrupt
 	r.Migrated = s.HasEtcdFiles && neverHadState
 	return r, nil
 }
@@ -145,8 +150,14 @@ func (g *Group) Configure(c raft.Configuration) {
 		g.Members = append(g.Members, Member{
 			ID: ID(m.ID), Incarnation: ID(m.Incarnation), Address: m.Address,
 			Voter: m.Suffrage == raft.Voter, OldVoter: m.Old == raft.Voter,
+			isReplica: m.Target == raft.Learner && m.Data == health.ReplicaLabel,
 		})
 	}
+}
+
+// IsReplica reports whether the configuration from Configure has a member as a replica.
+func (g Group) IsReplica(id ID) bool {
+	return slices.ContainsFunc(g.Members, func(m Member) bool { return m.ID == id && m.isReplica && !m.Voter })
 }
 
 // Origin returns the origin of a cluster that is recovered from this directory, which must be a server's.
@@ -155,6 +166,16 @@ func (r Report) Origin() datadir.Origin {
 	return datadir.Origin{
 		Kind: datadir.Recovered, Index: uint64(last.Index), Term: uint64(last.Term), Revision: uint64(r.Store.Revision),
 	}
+}
+
+// Incarnations returns those that the directory records of its cluster's members.
+func (r Report) Incarnations() (all []uint64) {
+	for _, m := range r.main().Members {
+		if m.Incarnation != 0 {
+			all = append(all, uint64(m.Incarnation))
+		}
+	}
+	return all
 }
 
 func (r Report) main() Group {
@@ -183,7 +204,8 @@ func (r Report) member(id ID) (m Member) {
 	return m
 }
 
-func (r Report) isEmpty() bool {
+// IsEmpty reports whether no group has an entry.
+func (r Report) IsEmpty() bool {
 	return !slices.ContainsFunc(r.Groups, func(g Group) bool { return g.Last.Index > 0 })
 }
 
@@ -204,14 +226,16 @@ func (r Report) mayHaveLossesOf(o Report) bool {
 func (r Report) String() string {
 	s := "log ends at " + r.main().Last.String()
 	switch {
-	case r.isEmpty():
+	case r.IsEmpty():
 		s = "empty log"
 	case len(r.Groups) > 1:
 		s = fmt.Sprintf("groups: %d", len(r.Groups)-1)
 	case r.Store != nil:
 		s += fmt.Sprintf("; revision %d; keys: %d", r.Store.Revision, r.Store.Keys)
 	}
-	if self := r.member(r.Member); self.ID != 0 && !self.Voter {
+	if self := r.member(r.Member); r.Replica {
+		s += "; replica"
+	} else if self.ID != 0 && !self.Voter {
 		s += "; learner"
 	}
 	if len(r.unreadable()) > 0 {

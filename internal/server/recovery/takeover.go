@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -26,6 +27,9 @@ func (p *Plan) keepSite() error {
 
 // IsTakeover reports whether the plan was made with Options.KeepSite.
 func (p *Plan) IsTakeover() bool { return len(p.Voters) > 0 }
+
+// IsRehearsal reports whether the plan was made with Options.Rehearse.
+func (p *Plan) IsRehearsal() bool { return lineage.IsRehearsal(uint64(p.NewCluster)) }
 
 // Rejoins reports whether a survivor stays a member, and gets its state from the chosen one.
 func (p *Plan) Rejoins(id ID) bool { return id != p.Survivor && slices.Contains(p.Voters, id) }
@@ -63,7 +67,7 @@ func (p *Plan) takeoverRisks() []string {
 	}
 	return []string{
 		fmt.Sprintf("That includes acknowledged writes: the quorum did not wait for these survivors. The last "+
-			"revision that is kept is %d.", p.Chosen().Store.Revision),
+			"revision that is kept is %d.", p.KeptRevision()),
 		"If the lost members are only cut off, they accept writes until they reach the new cluster. Those are lost " +
 			"too: stop these members, or keep clients away from them.",
 	}

@@ -26,11 +26,34 @@ type Survivor struct {
 
 // Create creates the data directory of the survivor whose state is kept.
 func (s Survivor) Create(ctx context.Context, state *kv.Store, members raft.Configuration, o Options) error {
-	j := &job{Options: o, workspace: workspace{ctx: ctx, dir: s.Dir}}
-	load := func(w *workspace) (kv.DurableStore, error) {
-		w.origin, w.cluster, w.previousIDs = s.Origin, s.Cluster, s.Former
-		return w.copy(state, o.Verifying)
+	return s.create(ctx, members, o, func(w *workspace) (kv.DurableStore, error) { return w.copy(state, o.Verifying) })
+}
+
+// CreateFromArchive is Create with the newest state in a history, which must reach the target's index. The old cluster
+// may have uploaded more since the plan was made.
+func (s Survivor) CreateFromArchive(
+	ctx context.Context, a *balsa.Archive, atLeast balsa.ArchiveTarget, members raft.Configuration, o Options,
+) error {
+	ranges, err := a.Ranges(ctx, 0)
+	if err != nil {
+		return err
 	}
+	target := atLeast
+	for _, r := range ranges {
+		if r.History == target.History {
+			target.Index = max(target.Index, r.To.Index)
+		}
+	}
+	return s.create(ctx, members, o, func(w *workspace) (kv.DurableStore, error) {
+		store, from, err := w.replay(a, target)
+		w.origin.Index, w.origin.Term = uint64(from.Index), uint64(from.Term)
+		return store, err
+	})
+}
+
+func (s Survivor) create(ctx context.Context, members raft.Configuration, o Options, load source) error {
+	w := workspace{ctx: ctx, dir: s.Dir, origin: s.Origin, cluster: s.Cluster, previousIDs: s.Former}
+	j := &job{Options: o, workspace: w}
 	_, err := j.run(load, func(initial balsa.InitialState) error {
 		// balsa.InitDataDir cannot list a learner that awaits its promotion.
 		_, err := host.Begin(vfs.OS(), s.Dir, host.Beginning{

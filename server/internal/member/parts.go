@@ -1,6 +1,7 @@
 package member
 
 import (
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/forward"
 	"github.com/balsa-raft/balsa/server/internal/member/access"
@@ -60,7 +61,7 @@ func (s *Member) addWritePath(c Config, start func(func())) {
 	})
 	s.Writes = writes.New(writes.Config{
 		Timeout: c.Timeout, MaxTxnOps: c.MaxTxnOps, MaxRequestBytes: c.MaxRequestBytes, MemoryBytes: c.MemoryBytes,
-		OnDisk: c.OnDisk, Disk: c.Disk,
+		OnDisk: c.OnDisk, Disk: c.Disk, IsRehearsal: lineage.IsRehearsal(s.Node.Status().Cluster),
 		Node: s.Node, Store: s.Store, Metrics: s.Metrics, Budget: s.Budget, Reads: s.Reads, Access: s.Access,
 		Responses: s.Responses, Levels: s.Levels, Quota: s.Quota,
 	})

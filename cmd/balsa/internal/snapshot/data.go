@@ -263,3 +263,14 @@ func (out *salvageJSON) print(a *cli.App, file string) {
 	fmt.Fprintf(a.Stdout, "%s\nTo start a new cluster from it, if no quorum has the data:\n%s\n",
 		strings.Join(summary, "\n"), restoreSteps(a.Program+" snapshot restore "+shell.Path(file)))
 }
+
+// restoreSteps returns the procedure around a restore command. Without the server's settings, that command would create
+// a member named "default" at localhost, in the working directory.
+func restoreSteps(command string) string {
+	return shell.Steps(
+		"Stop all members. Move their data directories aside, and keep them.",
+		shell.Step("Restore the first member, as the server's user. SERVER-FLAGS are its usual flags or "+
+			"--config-file, without --join, and with the members of the new cluster in --initial-cluster",
+			command+" SERVER-FLAGS"),
+		"Follow the steps that it prints.")
+}

@@ -1,14 +1,12 @@
 package snapshot
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"sync"
-	"time"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -16,11 +14,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 const recoverHelp = `Recover a cluster that has permanently lost its quorum. Stop all members first.
@@ -29,8 +24,10 @@ const recoverHelp = `Recover a cluster that has permanently lost its quorum. Sto
   2. On any host:       balsa recover plan n1.json --dead n2,n3
   3. On each survivor:  balsa recover apply plan.json DIR
 
-To take over with a standby site, add --keep-site in step 2.
-Only the last step changes data. See docs/operate/disaster-recovery.md.`
+With continuous backup, add --backup-url in step 2. To take over with a standby
+site, add --keep-site. Only the last step changes data, and "balsa recover abort"
+undoes it until the new cluster has started.
+See docs/operate/disaster-recovery.md.`
 
 // RecoverCommand returns "balsa recover".
 func RecoverCommand(a *cli.App) *cobra.Command {
@@ -41,7 +38,7 @@ func RecoverCommand(a *cli.App) *cobra.Command {
 		Args:  cli.UnknownCommand,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(recoverReportCommand(a), recoverPlanCommand(a), recoverApplyCommand(a))
+	cmd.AddCommand(recoverReportCommand(a), recoverPlanCommand(a), recoverApplyCommand(a), recoverAbortCommand(a))
 	return cmd
 }
 
@@ -113,7 +110,11 @@ func recoverPlanCommand(a *cli.App) *cobra.Command {
 		Long: `Compare the survivors, choose the one that becomes the new cluster, show what is
 lost or uncertain, and write the plan to a file. Each argument is a file of
 "balsa recover report", or a data directory on this host. Every member,
-including learners, must either have one or be listed in --dead.`,
+including learners, must either have one or be listed in --dead.
+
+With --backup-url, the new cluster gets the archive's state if that is newer than
+the survivors'. To find out whether the old cluster is still uploading, the
+command writes a question into the archive, and waits a few seconds.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return nil
@@ -130,7 +131,12 @@ including learners, must either have one or be listed in --dead.`,
 	fs.BoolVar(&o.KeepSite, "keep-site", false, "make all survivors voters, which start with unchanged settings")
 	fs.Int64Var(&o.Bump, "bump-revision", backup.RaiseDefault, "amount to add to the revision")
 	out := fs.StringP("out", "o", "plan.json", "file to write the plan to")
-	url := fs.String("backup-url", "", "the servers' archive, which may have lost writes (default: BALSA_BACKUP_URL)")
+	fs.BoolVar(&o.Rehearse, "rehearse", false, "with --keep-site: plan a read-only cluster that fences nobody")
+	var archive archiveOptions
+	fs.StringVar(&archive.url, "backup-url", "",
+		"the servers' archive, whose newer writes are kept (default: BALSA_BACKUP_URL)")
+	fs.BoolVar(&archive.fromArchive, "from-archive", false,
+		"keep the archive's state, even if the survivors have other writes")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if o.Bump < 1 || o.Bump > 1<<60 {
 			return cli.InputError("--bump-revision %d must be between 1 and 2^60", o.Bump)
@@ -143,15 +149,23 @@ including learners, must either have one or be listed in --dead.`,
 		if err != nil {
 			return cli.InputError("%w", err)
 		}
-		advice := compareArchive(cmd, a, p, cmp.Or(*url, a.Getenv("BALSA_BACKUP_URL")))
+		if !fs.Changed("backup-url") {
+			archive.url = a.Getenv("BALSA_BACKUP_URL")
+		}
+		archive.namesSurvivor, archive.bump, archive.hasOwnBump = o.Survivor != "", o.Bump, fs.Changed("bump-revision")
+		chosen := slices.IndexFunc(reports, func(r recovery.Report) bool { return r.Member == p.Survivor })
+		advice, err := planArchive(cmd.Context(), a, p, reports[chosen], archive)
+		if err != nil {
+			return err
+		}
 		if err := writeRecoveryFile(*out, recovery.File{Plan: p}); err != nil {
 			return err
 		}
 		fmt.Fprintf(a.Stdout, "%v%s%s\nNothing has changed yet. Copy %s to each survivor, and run in order:\n",
 			p.Describe(), keepSiteHint(p), advice, *out)
 		for _, r := range applyOrder(p, reports) {
-			fmt.Fprintf(a.Stdout, "  %s recover apply %s %s%s\n",
-				a.Program, shell.Path(*out), shell.Path(r.Dir), onMember(p, r.Member))
+			fmt.Fprintf(a.Stdout, "  %s recover apply %s %s%s%s\n",
+				a.Program, shell.Path(*out), shell.Path(r.Dir), identityFlag(p, r.Member), onMember(p, r.Member))
 		}
 		return nil
 	}
@@ -176,83 +190,4 @@ func readReports(ctx context.Context, a *cli.App, paths []string) (reports []rec
 		reports = append(reports, *f.Report)
 	}
 	return reports, nil
-}
-
-func recoverApplyCommand(a *cli.App) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "apply PLAN DIR",
-		Short: "Carry out a recovery plan on a survivor",
-		Long: `Turn the chosen survivor's data directory into a new cluster, or fence that of
-any other survivor. If the plan was made with --keep-site, the others become
-members of the new cluster instead. The plan is rejected if DIR has changed since
-its report, or if a member of the old cluster is running. If the command is
-interrupted, run it again.`,
-		Args: cli.ArgCount(2, 2, "recover apply PLAN DIR [flags]"),
-	}
-	skip := cmd.Flags().Bool("skip-peer-check", false, "do not check that the other members are stopped")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		f, err := readRecoveryFile(args[0])
-		if err != nil {
-			return err
-		}
-		if f.Plan == nil {
-			return cli.InputError(`%s is a report, not a plan: pass it to "%s recover plan"`, args[0], a.Program)
-		}
-		var member recovery.ID
-		err = withDataDir(cmd.Context(), a, args[1], args[1], func(d *offline.Dir) (err error) {
-			member, err = d.Apply(f.Plan, func(self recovery.ID) error {
-				if *skip {
-					return nil
-				}
-				return checkStopped(cmd.Context(), f.Plan, self)
-			})
-			return err
-		})
-		if errors.Is(err, recovery.ErrStale) {
-			return cli.InputError("%w", err)
-		}
-		if err == nil {
-			printApplied(a, f.Plan, member, args[1])
-		}
-		return err
-	}
-	return cmd
-}
-
-const peerCheckTimeout = 3 * time.Second
-
-// checkStopped returns an error if another old member is running: its report is stale, or it is not dead.
-func checkStopped(ctx context.Context, p *recovery.Plan, self recovery.ID) error {
-	probing, cancel := context.WithTimeout(ctx, peerCheckTimeout)
-	defer cancel()
-	others, old := p.Others(), uint64(p.Chosen().Cluster)
-	errs := make([]error, len(others))
-	var probes sync.WaitGroup
-	for i, m := range others {
-		probes.Go(func() {
-			conn, err := transport.Config{}.Connect(probing, m.Address)
-			if err != nil {
-				return
-			}
-			conn.Close()
-			peer, err := peerquery.At(probing, transport.Config{}, m.Address).Identify()
-			switch relation := lineage.Compare(lineage.Record{Cluster: old}, lineage.Record{Cluster: peer.Cluster}); {
-			case err != nil && self != p.Survivor: // stopping a member of the new cluster could cost it its quorum
-				errs[i] = fmt.Errorf("something listens at the peer address of %s, %s: if the new cluster is already "+
-					"running, or this is only a proxy, add --skip-peer-check; otherwise stop it", m.Label(), m.Address)
-			case err != nil: // with TLS, only a member can query the peer port
-				errs[i] = fmt.Errorf("something listens at the peer address of %s, %s: stop it or, if it is not a "+
-					"member of the old cluster, add --skip-peer-check", m.Label(), m.Address)
-			case peer.Cluster == old:
-				errs[i] = fmt.Errorf("%s is running at %s: stop it and, if it has data, make a new plan with its "+
-					"report", m.Label(), m.Address)
-			case p.Rejoins(m.ID) && peer.Cluster == uint64(p.NewCluster) && peer.Version == 0: // it awaits the state
-			case relation.Is(lineage.Fenced) && self == p.Survivor:
-				errs[i] = fmt.Errorf("the cluster was already recovered, as cluster %x at %s: join that one",
-					peer.Cluster, m.Address)
-			}
-		})
-	}
-	probes.Wait()
-	return cmp.Or(ctx.Err(), errors.Join(errs...))
 }

@@ -3,82 +3,185 @@ package snapshot
 import (
 	"context"
 	"fmt"
+	"strings"
+	"time"
 
-	"github.com/spf13/cobra"
-
-	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
+	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/raft"
 )
 
-// compareArchive raises the plan's revision above those in the archive, and says whether that has newer writes.
-func compareArchive(cmd *cobra.Command, a *cli.App, p *recovery.Plan, url string) string {
-	store := p.Chosen().Store
-	if store == nil {
-		return ""
+// archiveOptions are the flags of "balsa recover plan" that concern the archive.
+type archiveOptions struct {
+	url           string
+	fromArchive   bool
+	namesSurvivor bool
+	bump          int64
+	hasOwnBump    bool
+}
+
+// planArchive lets the plan take the archive's state if that is newer, and raises its revision above the archive's.
+// survivor is the chosen one's report, with its fingerprints. It returns what to tell the operator.
+func planArchive(
+	ctx context.Context, a *cli.App, p *recovery.Plan, survivor recovery.Report, o archiveOptions,
+) (string, error) {
+	switch {
+	case o.fromArchive && (survivor.Store == nil || o.url == ""):
+		return "", cli.InputError("--from-archive needs the reports of servers, and their --backup-url")
+	case survivor.Store == nil:
+		return "", nil
+	case o.url == "":
+		return a.Advise(remedy.Do(remedy.CompareArchive, "\nIf the cluster has continuous backup, the archive may "+
+			"have newer writes: pass {command} to keep them.\n")), nil
 	}
-	if url == "" {
-		return a.Advise(remedy.Do(remedy.CompareArchive,
-			"\nIf the cluster has continuous backup, the archive may have newer writes: pass {command} to compare.\n"))
+	isUploading := isUploading(ctx, o.url) // first, so that the comparison sees the latest upload
+	highest := archivedRevision(ctx, a, o.url)
+	if highest > survivor.Store.Revision && !o.hasOwnBump {
+		p.Revision = max(p.Revision, highest+o.bump)
 	}
-	highest := archivedRevision(cmd.Context(), a, url)
-	if highest > store.Revision && !cmd.Flags().Changed("bump-revision") {
-		p.Revision = max(p.Revision, highest+backup.RaiseDefault)
+	c, err := compareArchive(ctx, o.url, survivor)
+	if err != nil && o.fromArchive {
+		return "", ExplainArchive(a, err)
 	}
-	c, err := recoveryLoss(cmd.Context(), url, p.Chosen())
 	if err != nil {
-		return fmt.Sprintf("\nThe archive was not compared, and may have newer writes: %v.\n", err)
+		return fmt.Sprintf("\nThe archive was not compared, and may have newer writes: %v.\n", err), ctx.Err()
 	}
-	return "\n" + archiveAdvice(c, p.Chosen(), a.Program+" backup restore "+cli.Quote(url)) + "\n"
+	verdict := judgeArchive(c, survivor, o.namesSurvivor)
+	if o.fromArchive && verdict == archiveIsForeign {
+		return "", cli.InputError("--from-archive: the archive's current history is not of the survivors' cluster: " +
+			`check --backup-url, or make that cluster's history current with "balsa backup promote"`)
+	}
+	isSource := verdict == archiveIsNewer || o.fromArchive
+	if isSource || verdict == archiveHasNothingNew {
+		p.Archive = archiveInPlan(o.url, c, isSource)
+	}
+	if isSource {
+		p.Revision = max(p.Revision, c.End.Revision+o.bump)
+	}
+	advice := a.Advise(archiveAdvice(verdict, c, survivor, isSource))
+	if isUploading && verdict != archiveIsForeign && !p.IsRehearsal() {
+		advice += "\nWarning: the old cluster is running, and still uploading. It accepts writes until it reaches " +
+			"the new cluster, and those are lost. Stop it or its clients first, or repair the link instead."
+	}
+	return "\n" + advice + "\n", nil
 }
 
-// archiveAdvice recommends the restore command only if that keeps what the survivor has.
-func archiveAdvice(c archive.Comparison, survivor recovery.Report, restore string) string {
+func archiveInPlan(url string, c archive.Comparison, isSource bool) *recovery.Archive {
+	if archiveurl.IsRelative(url) { // the plan is applied in another working directory
+		url, _ = archiveurl.Dir(url)
+	}
+	return &recovery.Archive{
+		URL: strings.TrimSpace(url), History: c.History, Last: recovery.Position{Term: c.End.Term, Index: c.End.Index},
+		Revision: c.End.Revision, Encrypted: c.Encrypted, IsSource: isSource,
+	}
+}
+
+// archiveVerdict says whether the archive or the chosen survivor has the better data.
+type archiveVerdict int
+
+const (
+	archiveHasNothingNew archiveVerdict = iota
+	archiveIsNewer                      // it has each committed write of the survivor, and maybe more
+	archiveDiffers                      // each may have writes that the other lacks
+	archiveIsForeign                    // another cluster has written its current history
+)
+
+// judgeArchive compares the two logs as an election does (§3.6.1). That holds only within one history: after a revert,
+// a later term or index does not show that a log has the commits of another.
+func judgeArchive(c archive.Comparison, survivor recovery.Report, isNamed bool) archiveVerdict {
+	origin := survivor.Origin()
+	own := recovery.Position{Term: raft.Term(origin.Term), Index: raft.Index(origin.Index)}
+	archived := recovery.Position{Term: c.End.Term, Index: c.End.Index}
+	// An operator names a survivor to keep its side of a fork.
+	mayHaveForked := c.OtherElection || !c.SameElection && (c.HasOtherBranch || survivor.Stopped || isNamed)
+	isIntact := len(survivor.Store.Unreadable) == 0 && !survivor.Diverged
+	switch {
+	case !c.IsOwn:
+		return archiveIsForeign
+	case c.Loss == lineage.LossNone && isIntact && !c.OtherElection:
+		return archiveHasNothingNew
+	//mutant:true 1 recovery-takes-an-older-archive
+	//mutant:true 2 recovery-takes-another-branch
+	case archived.Compare(own) >= 0 && !mayHaveForked:
+		return archiveIsNewer
+	}
+	return archiveDiffers
+}
+
+func archiveAdvice(v archiveVerdict, c archive.Comparison, survivor recovery.Report, isSource bool) remedy.Remedy {
 	archived, own := c.End.Revision, survivor.Store.Revision
-	var lost string
 	switch {
-	case c.Cluster != uint64(survivor.Cluster):
-		return fmt.Sprintf("The archive's current history, up to revision %d, is of cluster %v, and the survivor is "+
-			"of cluster %v.\nThis plan loses the writes that only that cluster has, and a restore would lose those "+
-			"that only the survivor has. Check --backup-url, and which cluster the clients used last.", archived,
-			recovery.ID(c.Cluster), survivor.Cluster)
-	case archived > own:
-		lost = fmt.Sprintf("The archive has revision %d, and the survivor only %d. This plan loses the writes in "+
-			"between.", archived, own)
-	case c.Loss == lineage.LossCertain:
-		lost = "The archive has newer writes than the survivor, such as changes of leases, users or roles. This " +
-			"plan loses them."
-	case c.Loss != lineage.LossNone || len(survivor.Store.Unreadable) > 0:
-		lost = fmt.Sprintf("The archive ends at revision %d, and may have writes that the survivor lacks. This "+
-			"plan would lose them.", archived)
-	default:
-		return fmt.Sprintf("The archive ends at revision %d, and has no newer writes.", archived)
+	case v == archiveIsForeign:
+		return remedy.Text("The archive's current history, up to revision %d, is not of the survivor's cluster, but "+
+			"of another with the ID %v.\nThis plan loses the writes that only that cluster has. Check --backup-url, "+
+			"and which cluster the clients used last.", archived, recovery.ID(c.Cluster))
+	case isSource:
+		text := fmt.Sprintf("The archive has revision %d, and the survivor %d. This plan keeps the archive's newer "+
+			"writes, including changes of leases, users and roles.", archived, own)
+		if v != archiveIsNewer {
+			text = fmt.Sprintf("This plan keeps the archive's state, at revision %d. It loses any writes that only "+
+				"the survivor has, at revision %d.", archived, own)
+		}
+		if c.Encrypted {
+			text += "\nThe archive is encrypted: the chosen survivor needs its private key."
+		}
+		return remedy.Text("%s", text)
+	case v == archiveHasNothingNew:
+		return remedy.Text("The archive ends at revision %d, and has no newer writes.", archived)
 	}
-	const compare = "To compare the data, restore the archive to another directory with --drill."
-	last := survivor.Origin()
-	// The entries of an older term that follow the archive's end were never committed.
-	hasLaterEntries := last.Index > uint64(c.End.Index) && last.Term >= uint64(c.End.Term)
-	switch {
-	case own > archived:
-		return fmt.Sprintf("%s\nA restore would lose the survivor's writes after revision %d, up to %d. %s", lost,
-			archived, own, compare)
-	case hasLaterEntries:
-		return fmt.Sprintf("%s\nA restore would lose any writes in the survivor's log after index %d, up to %d. %s",
-			lost, c.End.Index, last.Index, compare)
-	}
-	return lost + "\nTo keep them, restore the archive instead of applying this plan:\n" + restoreSteps(restore)
+	return remedy.Do(remedy.TakeArchive, "The archive, at revision %d, and the survivor, at revision %d, may each "+
+		"have writes that the other lacks. This plan loses those of the archive. To lose the survivor's instead, add "+
+		"{command}.\nTo compare the data, restore the archive to another directory with --drill.", archived, own)
 }
 
-func recoveryLoss(ctx context.Context, url string, survivor recovery.Report) (archive.Comparison, error) {
+// checkArchiveUnchanged rejects a plan that keeps the survivor's state, if the archive has overtaken that since.
+func checkArchiveUnchanged(ctx context.Context, a *cli.App, p *recovery.Plan, url string) error {
+	c, err := compareArchive(ctx, url, p.Chosen())
+	if err != nil { // this host needs no access to the archive, because the plan takes nothing from it
+		fmt.Fprintf(a.Stderr, "Warning: cannot tell whether the archive has grown since the plan was made: %v\n", err)
+		return ctx.Err()
+	}
+	hasGrown := c.History == p.Archive.History && c.End.Index > p.Archive.Last.Index
+	if hasGrown && c.Loss != lineage.LossNone {
+		return fmt.Errorf("%w: the old cluster has uploaded newer writes, up to revision %d. Nothing was changed. "+
+			"Stop that cluster, and make a new plan", recovery.ErrStale, c.End.Revision)
+	}
+	return nil
+}
+
+func compareArchive(ctx context.Context, url string, survivor recovery.Report) (archive.Comparison, error) {
 	ctx, cancel := context.WithTimeout(ctx, archiveCheckMax)
 	defer cancel()
 	from, err := archiveurl.Open(url, archiveurl.Options{})
 	if err != nil {
 		return archive.Comparison{}, err
 	}
-	return archiveurl.Objects(from).RecoveryLoss(ctx, uint64(survivor.Cluster), survivor.Origin())
+	return archiveurl.Objects(from).Compare(ctx, archive.Survivor{
+		Cluster: uint64(survivor.Cluster), Incarnations: survivor.Incarnations(), Origin: survivor.Origin(),
+		Fingerprints: survivor.Fingerprints,
+	})
+}
+
+// A running leader polls the archive every two seconds at most, so it responds within these looks.
+const uploadLooks, uploadLookPause = 4, time.Second
+
+// isUploading reports whether a cluster is known to write the archive. The comparison reports an unreadable archive.
+func isUploading(ctx context.Context, url string) bool {
+	ctx, cancel := context.WithTimeout(ctx, archiveCheckMax)
+	defer cancel()
+	from, err := archiveurl.Open(url, archiveurl.Options{})
+	if err != nil {
+		return false
+	}
+	looks := 0
+	isRunning, _ := archiveurl.Objects(from).IsUploading(ctx, func() bool {
+		looks++
+		return looks <= uploadLooks && wakeup.Sleep(ctx, uploadLookPause)
+	})
+	return isRunning
 }

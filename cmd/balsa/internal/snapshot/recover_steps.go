@@ -36,8 +36,8 @@ func printApplied(a *cli.App, p *recovery.Plan, member recovery.ID, dir string) 
 		return
 	}
 	memberDir, _ := datadir.Find(vfs.OS(), dir) // the plan is applied, so the next steps must be printed anyway
-	fmt.Fprintf(a.Stdout, "It has %s at revision %d. Its old files are in %s.\n\n", counted(store.Keys, "key"),
-		p.Revision, filepath.Join(memberDir, offline.OldFiles(p)))
+	fmt.Fprintf(a.Stdout, "It has %s. Its old files are in %s.\n\n", keptData(p),
+		filepath.Join(memberDir, offline.OldFiles(p)))
 	fmt.Fprintln(a.Stdout, shell.Steps(
 		"Start "+self.Label()+" as its usual user, and with its usual configuration, which has its settings for TLS "+
 			"and backups.",
@@ -48,12 +48,17 @@ func printApplied(a *cli.App, p *recovery.Plan, member recovery.ID, dir string) 
 
 func checkStep(a *cli.App, p *recovery.Plan) string {
 	urls := shell.Quote(cmp.Or(strings.Join(p.Member(p.Survivor).ClientURLs, ","), "CLIENT-URL"))
-	check := "Check the cluster, and take a backup"
+	check, commands := "Check the cluster", []string{a.Program + " status --endpoints " + urls}
+	if !p.IsRehearsal() {
+		check += ", and take a backup"
+		commands = []string{
+			a.Program + " doctor --endpoints " + urls, a.Program + " snapshot save recovered.db --endpoints " + urls,
+		}
+	}
 	if p.Chosen().Store.Auth || strings.Contains(urls, "s://") {
 		check += ", with the TLS flags and --user that its clients need"
 	}
-	return shell.Step(check, a.Program+" doctor --endpoints "+urls,
-		a.Program+" snapshot save recovered.db --endpoints "+urls)
+	return shell.Step(check, commands...)
 }
 
 // applyOrder puts the chosen survivor of a takeover first: if it fails, the others are intact for another plan.
@@ -63,6 +68,14 @@ func applyOrder(p *recovery.Plan, reports []recovery.Report) []recovery.Report {
 		return slices.Insert(others, 0, p.Chosen())
 	}
 	return append(others, p.Chosen())
+}
+
+// identityFlag returns the flag that the apply on a member needs to read the archive, if any.
+func identityFlag(p *recovery.Plan, id recovery.ID) string {
+	if id == p.Survivor && p.TakesArchive() && p.Archive.Encrypted {
+		return " --identity KEY-FILE"
+	}
+	return ""
 }
 
 // onMember returns the comment that says where to run a command. Names alone need not be unique.
@@ -117,13 +130,10 @@ func joinStep(a *cli.App, p *recovery.Plan, urls []string) string {
 	return step + " For later starts, list all other members in --join."
 }
 
-// restoreSteps returns the procedure around a restore command. Without the server's settings, that command would create
-// a member named "default" at localhost, in the working directory.
-func restoreSteps(command string) string {
-	return shell.Steps(
-		"Stop all members. Move their data directories aside, and keep them.",
-		shell.Step("Restore the first member, as the server's user. SERVER-FLAGS are its usual flags or "+
-			"--config-file, without --join, and with the members of the new cluster in --initial-cluster",
-			command+" SERVER-FLAGS"),
-		"Follow the steps that it prints.")
+// keptData describes the state of the new cluster.
+func keptData(p *recovery.Plan) string {
+	if p.TakesArchive() { // it may have grown since the plan was made
+		return fmt.Sprintf("the archive's keys, at revision %d or later", p.Revision)
+	}
+	return fmt.Sprintf("%s at revision %d", counted(p.Chosen().Store.Keys, "key"), p.Revision)
 }

@@ -26,8 +26,7 @@ func printTakeover(a *cli.App, p *recovery.Plan, member recovery.ID, dir string)
 	chosen, join := p.Member(p.Survivor).Label(), "--join "+shell.Quote(voterURLs(p))
 	switch {
 	case member == p.Survivor:
-		fmt.Fprintf(a.Stdout, "%s is now a member of cluster %v, and has %s at revision %d.\n", chosen, p.NewCluster,
-			counted(p.Chosen().Store.Keys, "key"), p.Revision)
+		fmt.Fprintf(a.Stdout, "%s is now a member of cluster %v, and has %s.\n", chosen, p.NewCluster, keptData(p))
 	case p.Rejoins(member):
 		fmt.Fprintf(a.Stdout, "%s is now a member of cluster %v, and gets its data from %s.\n",
 			p.Member(member).Label(), p.NewCluster, chosen)
@@ -38,13 +37,24 @@ func printTakeover(a *cli.App, p *recovery.Plan, member recovery.ID, dir string)
 	}
 	memberDir, _ := datadir.Find(vfs.OS(), dir) // the plan is applied, so the next steps must be printed anyway
 	fmt.Fprintf(a.Stdout, "Its old files are in %s.\n\n", filepath.Join(memberDir, offline.OldFiles(p)))
-	fmt.Fprintln(a.Stdout, shell.Steps(
-		"Apply the plan on the remaining survivors.",
-		fmt.Sprintf("Start %s with unchanged settings, in any order. None is ready before %s runs.",
-			p.VoterNames(), chosen),
+	abort := a.Program + " recover abort " + shell.Path(datadir.AppliedPlanPath(memberDir)) + " " + shell.Path(dir)
+	steps := []string{
+		"Apply the plan on any survivor that still lacks it.",
+		fmt.Sprintf("Start each of %s that is not running yet, with unchanged settings, in any order. The others wait "+
+			"until %s runs.", p.VoterNames(), chosen),
 		checkStep(a, p),
+	}
+	if p.IsRehearsal() {
+		end := shell.Step("End the rehearsal on each host: stop its member, run this, and start it again", abort)
+		fmt.Fprintln(a.Stdout, shell.Steps(append(steps, end)...))
+		return
+	}
+	fmt.Fprintln(a.Stdout, shell.Steps(append(steps,
 		"To bring a lost member back as a replica, start it with --replica --auto-replace "+join+" in place of "+
-			"--initial-cluster. It keeps its old files. With authentication, also set BALSA_USER and BALSA_PASSWORD."))
+			"--initial-cluster. It keeps its old files. With authentication, also set BALSA_USER and BALSA_PASSWORD.")...))
+	if member == p.Survivor {
+		fmt.Fprintf(a.Stdout, "\nUntil %s has started, this undoes the plan on this host:\n  %s\n", chosen, abort)
+	}
 }
 
 func voterURLs(p *recovery.Plan) string {

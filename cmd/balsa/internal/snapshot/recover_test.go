@@ -15,28 +15,58 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
+	"github.com/balsa-raft/balsa/raft"
 )
 
-func TestArchiveAdvice(t *testing.T) {
-	survivor := recovery.Report{Cluster: 1, Store: &recovery.Store{Revision: 5}, Groups: make([]recovery.Group, 1)}
-	survivor.Groups[0].Last.Index = 10
-	for _, c := range []struct {
-		cluster uint64
-		loss    lineage.Loss
-		end     archive.Point
-		want    string
+// TestJudgeArchive: the survivor's log ends at term 2, index 10.
+func TestJudgeArchive(t *testing.T) {
+	type change = func(*archive.Comparison, *recovery.Report)
+	endsAt := func(term raft.Term, index raft.Index, loss lineage.Loss) change {
+		return func(c *archive.Comparison, _ *recovery.Report) { c.End.Term, c.End.Index, c.Loss = term, index, loss }
+	}
+	ahead, equal := endsAt(2, 11, lineage.LossCertain), endsAt(2, 10, lineage.LossNone)
+	behind := endsAt(2, 8, lineage.LossNone)
+	foreign := func(c *archive.Comparison, _ *recovery.Report) { c.IsOwn = false }
+	reverted := func(c *archive.Comparison, _ *recovery.Report) { c.HasOtherBranch = true }
+	sameElection := func(c *archive.Comparison, _ *recovery.Report) { c.SameElection = true }
+	otherElection := func(c *archive.Comparison, _ *recovery.Report) { c.OtherElection = true }
+	stopped := func(_ *archive.Comparison, r *recovery.Report) { r.Stopped = true }
+	corrupt := func(_ *archive.Comparison, r *recovery.Report) { r.Store.Unreadable = []string{"a key"} }
+	for name, test := range map[string]struct {
+		changes []change
+		isNamed bool
+		want    archiveVerdict
 	}{
-		{1, lineage.LossNone, archive.Point{Index: 8, Revision: 3}, "no newer writes"},
-		{1, lineage.LossCertain, archive.Point{Index: 11, Revision: 6}, "RESTORE"},
-		{1, lineage.LossCertain, archive.Point{Index: 11, Revision: 5}, "RESTORE"},
-		{1, lineage.LossPossible, archive.Point{Index: 9, Term: 1, Revision: 5}, "RESTORE"},
-		{1, lineage.LossPossible, archive.Point{Index: 9, Revision: 5}, "after index 9, up to 10"},
-		{1, lineage.LossPossible, archive.Point{Index: 8, Revision: 3}, "after revision 3, up to 5"},
-		{2, lineage.LossCertain, archive.Point{Index: 11, Revision: 6}, "Check --backup-url"},
+		"behind":                       {[]change{behind}, false, archiveHasNothingNew},
+		"equal":                        {[]change{equal}, false, archiveHasNothingNew},
+		"ahead":                        {[]change{ahead}, false, archiveIsNewer},
+		"shorter, in a later term":     {[]change{endsAt(3, 9, lineage.LossPossible)}, false, archiveIsNewer},
+		"longer, in an earlier term":   {[]change{endsAt(1, 12, lineage.LossCertain)}, false, archiveDiffers},
+		"of another cluster":           {[]change{ahead, foreign}, false, archiveIsForeign},
+		"after a revert":               {[]change{ahead, reverted}, false, archiveDiffers},
+		"after a revert, with a proof": {[]change{ahead, reverted, sameElection}, false, archiveIsNewer},
+		"ahead, on another branch":     {[]change{ahead, otherElection}, false, archiveDiffers},
+		"behind, on another branch":    {[]change{behind, otherElection}, false, archiveDiffers},
+		"a stopped survivor":           {[]change{ahead, stopped}, false, archiveDiffers},
+		"a named survivor":             {[]change{ahead}, true, archiveDiffers},
+		"a named one, with a proof":    {[]change{ahead, sameElection}, true, archiveIsNewer},
+		"equal to a corrupt survivor":  {[]change{equal, corrupt}, false, archiveIsNewer},
+		"behind a corrupt survivor":    {[]change{behind, corrupt}, false, archiveDiffers},
 	} {
-		got := archiveAdvice(archive.Comparison{Loss: c.loss, End: c.end, Cluster: c.cluster}, survivor, "RESTORE")
-		if !strings.Contains(got, c.want) || strings.Contains(got, "RESTORE") != (c.want == "RESTORE") {
-			t.Errorf("%+v: got %q", c, got)
+		c := archive.Comparison{IsOwn: true}
+		survivor := recovery.Report{Store: &recovery.Store{}}
+		survivor.Groups = []recovery.Group{{Last: recovery.Position{Term: 2, Index: 10}}}
+		for _, apply := range test.changes {
+			apply(&c, &survivor)
+		}
+		got := judgeArchive(c, survivor, test.isNamed)
+		if got != test.want {
+			t.Errorf("%s: got the verdict %d, want %d", name, got, test.want)
+		}
+		advice := archiveAdvice(got, c, survivor, got == archiveIsNewer).String()
+		offersChoice := strings.Contains(advice, "--from-archive")
+		if strings.Contains(advice, "backup restore") || offersChoice != (got == archiveDiffers) {
+			t.Errorf("%s: the advice is %q", name, advice)
 		}
 	}
 }

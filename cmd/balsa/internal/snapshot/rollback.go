@@ -151,7 +151,7 @@ func (r *rollback) install(ctx context.Context, d *offline.Dir, state datadir.St
 	}
 	var build func(dir string) (string, error)
 	// A quorum with identical data has every acknowledged write, but only if none of its members has lost data.
-	isUsable := state.Kind == datadir.Usable || state.Kind == datadir.Moving
+	isUsable := state.Kind == datadir.Usable || state.Kind == datadir.Pending || state.Kind == datadir.Moving
 	switch intact := err == nil && isUsable && !state.Replacing; {
 	case r.from != "":
 		build = func(dir string) (string, error) { return r.buildFromFile(ctx, dir, report) }

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa"
@@ -18,8 +20,15 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 
+var errRehearsal = status.Error(codes.FailedPrecondition, "balsa: this cluster only rehearses a takeover, and "+
+	"accepts no writes: use the endpoints of the production cluster")
+
 // Propose replicates a command and returns the store's response. It returns errors for the client.
 func (s *Proposer) Propose(ctx context.Context, request proto.Message, command kv.Command) (*kv.Response, error) {
+	//mutant:false rehearsal-accepts-writes
+	if s.IsRehearsal {
+		return nil, errRehearsal
+	}
 	shared := callctx.TakeSharedWrite(ctx, request)
 	//mutant:false forwarded-write-proposed-twice
 	if shared.Result != nil {

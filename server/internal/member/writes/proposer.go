@@ -41,6 +41,7 @@ type Config struct {
 	MemoryBytes     int64
 	OnDisk          bool
 	Disk            *resources.Disk
+	IsRehearsal     bool // the cluster rehearses a takeover
 
 	Node      Node
 	Store     Store

@@ -1,0 +1,76 @@
+package snapshot
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/server/offline"
+	"github.com/balsa-raft/balsa/internal/server/recovery"
+)
+
+func recoverAbortCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "abort PLAN DIR",
+		Short: "Undo a recovery plan whose cluster has not started",
+		Long: `Return a stopped survivor's data directory to the old cluster, as it was before
+"balsa recover apply". Run it on each survivor, first on the chosen one. It also
+ends a rehearsal.
+
+The command is rejected once the new cluster has started, because that may have
+acknowledged writes. If it is interrupted, run it again.`,
+		Args: cli.ArgCount(2, 2, "recover abort PLAN DIR"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p, err := readPlan(a, args[0])
+			if err != nil {
+				return err
+			}
+			return abortRecovery(cmd.Context(), a, p, args[1])
+		},
+	}
+}
+
+func abortRecovery(ctx context.Context, a *cli.App, p *recovery.Plan, dir string) error {
+	var aborted offline.Aborted
+	err := withDataDir(ctx, a, dir, dir, func(d *offline.Dir) (err error) {
+		aborted, err = d.Abort(p, func() error { return checkNotStarted(ctx, p) })
+		return err
+	})
+	if errors.Is(err, offline.ErrNotAbortable) {
+		return cli.InputError("%w", err)
+	}
+	if err != nil {
+		return err
+	}
+	name := p.Member(aborted.Member).Label()
+	if aborted.IsFenced {
+		fmt.Fprintf(a.Stdout, "%s is as it was before this plan: fenced by an earlier one. Join that plan's cluster, "+
+			"or make a new plan.\n", name)
+		return nil
+	}
+	fmt.Fprintf(a.Stdout, "%s is a member of cluster %v, as it was before the plan.\n\n%s\n", name, p.Chosen().Cluster,
+		shell.Steps(
+			"Abort the plan on any survivor that still has it.",
+			"If the old cluster serves, start the survivors with unchanged settings. Otherwise make new reports, and "+
+				"a new plan."))
+	return nil
+}
+
+// checkNotStarted returns an error if a member of the new cluster responds. Only the chosen survivor's directory shows
+// whether that cluster has ever started.
+func checkNotStarted(ctx context.Context, p *recovery.Plan) error {
+	if p.IsRehearsal() {
+		return nil
+	}
+	for _, l := range findListeners(ctx, append(p.Others(), p.Member(p.Survivor))) {
+		if l.identity.Cluster == uint64(p.NewCluster) && p.IsStartedRecovery(l.identity) {
+			return fmt.Errorf("%w: the new cluster is running at %s, and may have acknowledged writes. Keep this "+
+				"member in it, or join it. Nothing was changed", offline.ErrNotAbortable, l.Address)
+		}
+	}
+	return ctx.Err()
+}
