@@ -53,6 +53,7 @@ var procedures = map[remedy.Action]func(*drill, advice) bool{
 	remedy.PlanRecovery:     (*drill).recoverOrForce,
 	remedy.StartRecovery:    (*drill).recoverOrForce,
 	remedy.CompleteRecovery: (*drill).recoverOrForce,
+	remedy.AbortRecovery:    (*drill).abortRecovery,
 	remedy.RecoverReadable:  (*drill).recoverIfRepairFails,
 	remedy.Salvage:          (*drill).salvageLastCopy,
 	remedy.SalvageSuccessor: (*drill).salvageSuccessor,

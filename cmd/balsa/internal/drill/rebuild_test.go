@@ -203,10 +203,7 @@ func (d *drill) restoreArchive() { d.restoreArchiveTo(target(d.random.IntN(int(t
 
 // restoreArchiveTo starts with the command of docs/operate/restore.md.
 func (d *drill) restoreArchiveTo(choice target) bool {
-	return d.restoreArchiveBy("balsa backup restore "+shell.Quote(archiveURL)+" SERVER-FLAGS", choice)
-}
-
-func (d *drill) restoreArchiveBy(command string, choice target) bool {
+	command := "balsa backup restore " + shell.Quote(archiveURL) + " SERVER-FLAGS"
 	if !d.Backup {
 		return false
 	}

@@ -30,12 +30,10 @@ func readRecoveryFile(path string) recovery.File {
 }
 
 // recoverCluster runs the commands of a recovery, each as the previous one has printed it. chosen is nil unless the
-// operator wants that host's data. Half of the operators restore the archive instead, if the plan recommends that.
-func (d *drill) recoverCluster(chosen *host) bool {
-	return d.recoverOrRestore(chosen, chosen == nil && d.Seed%2 == 0)
-}
+// operator wants that host's data.
+func (d *drill) recoverCluster(chosen *host) bool { return d.recoverWith(chosen, nil) }
 
-func (d *drill) recoverOrRestore(chosen *host, mayRestore bool) bool {
+func (d *drill) recoverWith(chosen *host, flags []string) bool {
 	reachable := d.shutDown()
 	d.fixS3()
 	survivors := d.reportSurvivors(reachable)
@@ -48,7 +46,6 @@ func (d *drill) recoverOrRestore(chosen *host, mayRestore bool) bool {
 	if i := slices.IndexFunc(survivors, func(s survivor) bool { return s.host == chosen }); i >= 0 {
 		best = survivors[i]
 	}
-	var flags []string
 	if best.host == chosen {
 		flags = append(flags, "--survivor", best.report.Member.String())
 	}
@@ -58,18 +55,25 @@ func (d *drill) recoverOrRestore(chosen *host, mayRestore bool) bool {
 	} else if p.code != 0 {
 		return d.restoreAnything()
 	}
-	id := readRecoveryFile("plan.json").Plan.Survivor
-	kept := survivors[slices.IndexFunc(survivors, func(s survivor) bool { return s.report.Member == id })]
+	plan := readRecoveryFile("plan.json").Plan
+	kept := survivors[slices.IndexFunc(survivors, func(s survivor) bool { return s.report.Member == plan.Survivor })]
 	d.checkComparison(p, kept)
-	if restore := commandsIn(p.stdout.String(), "balsa backup restore"); mayRestore && len(restore) > 0 {
-		return d.restoreArchiveBy(restore[0], newest) || d.recoverOrRestore(chosen, false)
-	}
 	promised := best.has.among(d.required)
 	if strings.Contains(p.stdout.String(), "\nLost:") || d.mayFork() {
 		promised = kept.has.among(d.required)
 		d.allowGaps()
 	}
-	d.startRecovered(d.applyPlan(p, survivors), kept, reachable, promised)
+	var archived contents
+	if plan.TakesArchive() {
+		archived, _ = d.restoreTest()
+		promised = append(promised, archived.among(d.required)...)
+	}
+	apply := d.applyPlan(p, survivors)
+	if skip := stepOf(apply.advice(), remedy.SkipArchive); skip.Command != "" && archived == nil {
+		return d.recoverWith(chosen, d.flagsIn(skip))
+	}
+	d.expectSuccess(apply)
+	d.startRecovered(apply, kept, reachable, promised)
 	return true
 }
 
@@ -103,25 +107,28 @@ func (d *drill) reportSurvivors(hosts []*host) (survivors []survivor) {
 // isFor reports whether the comment of a command names a member.
 func isFor(line, member string) bool { return strings.HasSuffix(line, "(member "+member+")") }
 
-// applyPlan runs the commands that a plan has printed, and returns the last one.
+// applyPlan runs the commands that a plan has printed, up to the first that fails. It returns the last one.
 func (d *drill) applyPlan(plan *process, survivors []survivor) (last *process) {
 	commands := commandsIn(plan.stdout.String(), "balsa recover apply")
 	if len(commands) != len(survivors) {
 		d.fail(adviceWorks, "there are %d survivors, but the plan says: %s", len(survivors), plan)
 	}
 	for _, line := range commands {
-		on := filter(survivors, func(s survivor) bool { return isFor(line, s.report.Member.String()) })
-		if len(on) != 1 {
-			d.fail(adviceWorks, "the plan does not say where to run %s", line)
+		if _, last = d.runApply(line, survivors); last.code != 0 {
+			break
 		}
-		p := d.runPrinted(on[0].host, line)
-		if p.code != 0 {
-			d.fail(adviceWorks, "the plan cannot be applied on %s: %s", on[0], p.failure())
-		}
-		d.checkServerCommands(p)
-		last = p
+		d.checkServerCommands(last)
 	}
 	return last
+}
+
+// runApply runs one of those commands on the host that its comment names.
+func (d *drill) runApply(line string, survivors []survivor) (*host, *process) {
+	on := filter(survivors, func(s survivor) bool { return isFor(line, s.report.Member.String()) })
+	if len(on) != 1 {
+		d.fail(adviceWorks, "the plan does not say where to run %s", line)
+	}
+	return on[0].host, d.run(on[0].host, d.parse(line, values{"KEY-FILE": {d.identityFile}})...)
 }
 
 var clientAddress = regexp.MustCompile(`[\d.]+:2379`)

@@ -48,6 +48,11 @@ var siteActions = []action{
 	{"lose all replicas", 2, all((*drill).loseReplicas)},
 	{"take over from a lost site", 4, all((*drill).takeOverLostSite)},
 	{"take over from a site that still serves", 4, all((*drill).takeOverServingSite)},
+	{archiveIsAhead, 2, all((*drill).takeOverBehindArchive)},
+	{abandonTakeover, 4, all((*drill).abandonTakeover)},
+	{rehearseTakeover, 2, all((*drill).rehearseTakeover)},
+	{planTakeoverTwice, 2, all((*drill).planTakeoverTwice)},
+	{loseLock, 1, all((*drill).loseLock)},
 }
 
 // withSites are the other actions of these plans. The model of the rest assumes that all members vote.

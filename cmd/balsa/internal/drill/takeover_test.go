@@ -2,6 +2,7 @@ package drill
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -45,25 +46,49 @@ func (d *drill) takeOverServingSite() {
 	d.returnAsReplicas(old)
 }
 
-// takeOver follows docs/operate/disaster-recovery.md. The new cluster must have every write that any replica had.
-func (d *drill) takeOver(old []*host) {
-	site := d.replicas()
+// planTakeover stops and reports the standby's members, and makes a plan.
+func (d *drill) planTakeover(site []*host, flags ...string) (*process, []survivor) {
 	d.stop(site...)
 	survivors := d.reportSurvivors(site)
 	if len(survivors) != len(site) {
 		d.fail(adviceWorks, "not all of %s have a report", names(site))
 	}
-	var promised []*write
-	for _, s := range survivors {
-		promised, s.cut = append(promised, s.has.among(d.required)...), false
+	for _, h := range site {
+		h.cut = false
 	}
 	d.updateLinks()
 	d.fixS3()
-	p, survivors := d.planRecovery([]string{"--dead", names(old), "--keep-site"}, survivors, survivors[0])
+	p, survivors := d.planRecovery(append(flags, "--keep-site"), survivors, survivors[0])
 	if p.code != 0 {
 		d.fail(adviceWorks, "there is no plan for a takeover: %s", p.failure())
 	}
-	d.applyPlan(p, survivors)
+	return p, survivors
+}
+
+func (d *drill) takeOver(old []*host) { d.takeOverWith(d.replicas(), old) }
+
+// takeOverWith follows docs/operate/disaster-recovery.md. The new cluster must have every write that any replica or the
+// archive had.
+func (d *drill) takeOverWith(site, old []*host) {
+	promised := d.archivedWrites()
+	wasUploading := d.Backup && d.isOldSiteUploading(old)
+	var p *process
+	var survivors []survivor
+	// A site that still serves can overtake the plan.
+	for attempts := 3; p == nil; attempts-- {
+		p, survivors = d.planTakeover(site, "--dead", names(old))
+		if apply := d.applyPlan(p, survivors); apply.code != 0 && attempts > 0 && wasUploading {
+			p = nil
+		} else {
+			d.expectSuccess(apply)
+		}
+	}
+	if wasUploading && !strings.Contains(p.stdout.String(), "still uploading") {
+		d.fail(adviceWorks, "the old site is uploading, but the plan says: %s", p)
+	}
+	for _, s := range survivors {
+		promised = append(promised, s.has.among(d.required)...)
+	}
 
 	d.abandon()
 	d.round = round{faulty: true, reconfigured: true}
@@ -80,6 +105,28 @@ func (d *drill) takeOver(old []*host) {
 		d.expectServing(h)
 		h.joinsAt = nil
 	}
+}
+
+// archivedWrites returns those of production's writes that a restore would have now.
+func (d *drill) archivedWrites() []*write {
+	if !d.Backup {
+		return nil
+	}
+	d.fixS3()
+	archived, _ := d.restoreTest()
+	return archived.among(d.required)
+}
+
+// isOldSiteUploading reports whether the old voters are certain to notice a question in the archive.
+func (d *drill) isOldSiteUploading(old []*host) bool {
+	isServing := !slices.ContainsFunc(old, func(h *host) bool { return d.write(h) == nil })
+	if !isServing {
+		return false
+	}
+	before := len(d.archivedWrites())
+	d.write(old[0])
+	d.sleep(3 * time.Second)
+	return len(d.archivedWrites()) > before
 }
 
 // expectFenced fails if the old cluster keeps acknowledging writes, although it reaches the new one.

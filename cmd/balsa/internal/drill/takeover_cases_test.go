@@ -1,0 +1,286 @@
+package drill
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// These actions play the cases of internal/models/takeover.pml.
+const (
+	archiveIsAhead    = "take over while the archive is ahead"
+	abandonTakeover   = "abandon a takeover when the old site returns"
+	rehearseTakeover  = "rehearse a takeover"
+	planTakeoverTwice = "plan again without the chosen survivor"
+	loseLock          = "take over without a lock's key"
+)
+
+func TestTakeoverKeepsTheArchive(t *testing.T) { checkCase(t, archiveIsAhead) }
+func TestAbandonedTakeover(t *testing.T)       { checkCase(t, abandonTakeover) }
+func TestRehearsal(t *testing.T)               { checkCase(t, rehearseTakeover) }
+func TestRivalTakeovers(t *testing.T)          { checkCase(t, planTakeoverTwice) }
+func TestTakeoverEndsLeases(t *testing.T)      { checkCase(t, loseLock) }
+
+func checkCase(t *testing.T, action string) {
+	t.Parallel()
+	checkPlan(t, plan{
+		Seed: *first, Members: 3, Replicas: 3, Backup: true, Encrypt: true, TLS: true,
+		Steps: []step{{Action: action, Seed: *first}, {Action: checkAction}},
+	})
+}
+
+// takeOverBehindArchive loses the link long before the site. takeOver then requires the archive's writes.
+func (d *drill) takeOverBehindArchive() {
+	if !d.hasStandby() {
+		return
+	}
+	old := d.voters()
+	d.cutSites()
+	d.sleep(reactionTime)
+	d.powerOff(old...)
+	d.takeOver(old)
+	d.heal()
+	d.start(old...)
+	d.expectFenced(old)
+	d.returnAsReplicas(old)
+}
+
+// abandonTakeover applies a plan on the chosen survivor and some others. The old site then returns, and must keep
+// serving whichever members start, also if it is unreachable at a later start.
+func (d *drill) abandonTakeover() {
+	if !d.hasStandby() || !d.isSound() {
+		return
+	}
+	old, site := d.voters(), d.replicas()
+	d.faulty = true
+	d.powerOff(old...)
+	p, survivors := d.planTakeover(site, "--dead", names(old))
+	commands := commandsIn(p.stdout.String(), "balsa recover apply")
+	var applied []*host
+	for _, line := range commands[:2+d.random.IntN(2)] {
+		h, apply := d.runApply(line, survivors)
+		d.expectSuccess(apply)
+		h.intact, applied = false, append(applied, h)
+	}
+	chosen := applied[0]
+	d.start(applied[1:]...)
+	d.start(old...)
+	d.expectOldSite(old)
+	d.start(site...)
+	d.expectExit(chosen)
+	d.cutSites()
+	d.start(chosen)
+	d.expectExit(chosen)
+	d.heal()
+	d.expectOldSite(old)
+}
+
+func (d *drill) expectSuccess(p *process) {
+	if p.code != 0 {
+		d.fail(adviceWorks, "the command fails on %s: %s", p.host, p.failure())
+	}
+}
+
+// expectOldSite fails unless the old voters serve, long after they would have been fenced.
+func (d *drill) expectOldSite(old []*host) {
+	d.sleep(reactionTime)
+	for _, h := range old {
+		if !d.await(3*reactionTime, func() bool { return d.write(h) != nil }) {
+			d.fail(noExchange, "%s no longer serves, although no other cluster has: %s", h, h.exit)
+		}
+	}
+}
+
+// expectExit fails unless a server exits with a code that keeps systemd from restarting it.
+func (d *drill) expectExit(h *host) {
+	var last *process
+	hasExited := func() bool {
+		if h.server != nil {
+			last = h.server
+		}
+		return h.server == nil && h.restartAt.IsZero()
+	}
+	if !d.await(3*reactionTime, hasExited) || last.code != cli.ExitRemoved {
+		d.fail(noExchange, "%s runs beside another cluster, or has exited for another reason: %s", h, h.exit)
+	}
+}
+
+// abortRecovery returns the members whose new cluster has never started to the old one, if that serves.
+func (d *drill) abortRecovery(a advice) bool {
+	waiting := filter(a.about, func(h *host) bool {
+		state, _ := datadir.Inspect(vfs.OS(), h.member())
+		return state.Kind == datadir.Pending || state.Kind == datadir.Canceled
+	})
+	if !a.hasLeader || len(waiting) == 0 {
+		return false
+	}
+	d.abortOn(waiting, a.Command)
+	return true
+}
+
+func (d *drill) abortOn(hosts []*host, command string) {
+	d.stop(hosts...)
+	for _, h := range hosts {
+		args := d.parse(command, values{"DATA-DIR": {dataDir}})
+		p := d.run(h, args...)
+		if p.code != 0 && !exists(strings.Replace(args[2], hostRoot, h.dir, 1)) {
+			args[2] = "plan.json" // the command has crashed after it had moved the directory's copy
+			p = d.run(h, args...)
+		}
+		d.expectSuccess(p)
+		h.intact = true
+	}
+	d.start(hosts...)
+}
+
+// rehearseTakeover follows docs/operate/disaster-recovery.md while production serves, and reaches the standby.
+func (d *drill) rehearseTakeover() {
+	if !d.hasStandby() || !d.isSound() {
+		return
+	}
+	old, site, promised := d.voters(), d.replicas(), slices.Clone(d.required)
+	d.faulty = true
+	d.sleep(time.Second)
+	p, survivors := d.planTakeover(site, "--dead", names(old), "--rehearse")
+	apply := d.applyPlan(p, survivors)
+	d.expectSuccess(apply)
+	d.start(site...)
+	for _, h := range site {
+		d.expectServing(h)
+		if missing := d.read(h, false).missing(promised); len(missing) > 0 {
+			d.fail(nothingLost, "the rehearsal's %s lacks %s", h, describe(missing))
+		}
+		if d.write(h) != nil {
+			d.fail(nothingLost, "%s acknowledges a write during a rehearsal", h)
+		}
+	}
+	d.expectOldSite(old)
+	d.abortOn(site, d.commandIn(apply.stdout.String(), "balsa recover abort"))
+	for _, h := range site {
+		d.expectServing(h)
+	}
+}
+
+// planTakeoverTwice loses the chosen survivor's host before its first start. The operator aborts the plan, and takes
+// over with the other two. That host then starts while it is cut off, and so serves a cluster of its own.
+func (d *drill) planTakeoverTwice() {
+	if !d.hasStandby() || !d.isSound() {
+		return
+	}
+	old, site := d.voters(), d.replicas()
+	d.faulty = true
+	d.powerOff(old...)
+	p, survivors := d.planTakeover(site, "--dead", names(old))
+	lost, _ := d.runApply(d.commandIn(p.stdout.String(), "balsa recover apply"), survivors)
+	d.expectSuccess(d.applyPlan(p, survivors))
+	d.powerOff(lost)
+	site = filter(site, func(h *host) bool { return h != lost })
+	for _, h := range site {
+		d.expectSuccess(d.run(h, "recover", "abort", "plan.json", dataDir))
+	}
+	old = append(old, lost)
+	d.takeOverWith(site, old)
+	lost.cut = true
+	d.updateLinks()
+	d.start(lost)
+	d.expectServing(lost)
+	d.heal()
+	d.expectExit(lost)
+	d.returnAsReplicas(old)
+	d.expectSuccess(d.command("members", "voters", names(append(site, lost))))
+	d.setVoters(append(site, lost))
+}
+
+// loseLock takes over without the key that a client has attached to its lease. That client must learn of the loss, and
+// its other keys must stay for one more TTL.
+func (d *drill) loseLock() {
+	if !d.hasStandby() || !d.isSound() {
+		return
+	}
+	const ttl = 3 * time.Minute
+	old, site := d.voters(), d.replicas()
+	d.last += 2
+	older, newer := int64(d.last-1), int64(d.last)
+	d.grant(old[0], older, ttl)
+	d.sleep(time.Second)
+	d.powerOff(old...)
+	d.takeOver(old)
+	d.returnAsReplicas(old)
+	d.grant(site[0], newer, ttl)
+	for _, h := range filter(d.members, func(h *host) bool { return d.connect(h) != nil }) {
+		if d.renew(h, older) != 0 || d.renew(h, newer) == 0 {
+			d.fail(consistent, "%s renews the lease from before the takeover, or not the one from after it", h)
+		}
+		if left := d.timeToLive(h, older); left <= 0 {
+			d.fail(leasesSurvive, "at %s, the lease from before the takeover has ended before its TTL", h)
+		}
+	}
+	pace := d.pace
+	d.pace = 0
+	expires := func() bool {
+		d.sleep(ttl / 4)
+		d.renew(site[0], older)
+		return d.timeToLive(site[0], older) < 0
+	}
+	if !d.await(2*ttl, expires) {
+		d.fail(consistent, "the lease from before the takeover does not expire")
+	}
+	d.pace = pace
+}
+
+// callLeases repeats a call until it succeeds.
+func (d *drill) callLeases(h *host, call func(context.Context, pb.LeaseClient) error) {
+	var err error
+	succeeds := func() bool {
+		if d.connect(h) == nil {
+			return false
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+		defer cancel()
+		err = call(ctx, pb.NewLeaseClient(h.client.conn))
+		return err == nil
+	}
+	if !d.await(3*reactionTime, succeeds) {
+		d.fail(quiet, "%s does not serve leases: %v", h, err)
+	}
+}
+
+func (d *drill) grant(h *host, id int64, ttl time.Duration) {
+	d.callLeases(h, func(ctx context.Context, c pb.LeaseClient) error {
+		_, err := c.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id, TTL: int64(ttl.Seconds())})
+		return err
+	})
+}
+
+func (d *drill) renew(h *host, id int64) (ttl int64) {
+	d.callLeases(h, func(ctx context.Context, c pb.LeaseClient) error {
+		stream, err := c.LeaseKeepAlive(ctx)
+		if err != nil {
+			return err
+		}
+		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: id}); err != nil {
+			return err
+		}
+		response, err := stream.Recv()
+		ttl = response.GetTTL()
+		return err
+	})
+	return ttl
+}
+
+func (d *drill) timeToLive(h *host, id int64) (ttl int64) {
+	d.callLeases(h, func(ctx context.Context, c pb.LeaseClient) error {
+		response, err := c.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id})
+		ttl = response.GetTTL()
+		return err
+	})
+	return ttl
+}
