@@ -51,6 +51,8 @@ var procedures = map[string]func(*cluster){
 	"restore-archive":   restoreArchive,
 	"disaster-recovery": recoverFromQuorumLoss,
 	"takeover":          takeOver,
+	"abort-takeover":    abortTakeover,
+	"rehearse-takeover": rehearseTakeover,
 	"migrate":           migrateAndRollBack,
 	"upgrade":           upgrade,
 }

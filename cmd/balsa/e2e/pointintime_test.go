@@ -11,9 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/testkit/proctest"
+	"github.com/balsa-raft/balsa/kv"
 )
 
 // backupCommand runs "balsa backup", and expects an exit code and a text in its output.
@@ -70,6 +74,17 @@ func TestBackupCommands(t *testing.T) {
 		st := statusOf(t, dir)
 		if st.HashKV != hashKV(t, c.conns[0], revision).Hash || st.Users != 1 || (st.Leases == 1) != (revision < 5) {
 			t.Errorf("revision %d: %+v", revision, st)
+		}
+	}
+
+	for bump, want := range map[string]bool{"0": false, "1000": true} {
+		dir, store := t.TempDir(), kv.New()
+		backupCommand(t, cli.ExitOK, "", "restore", url, "--data-dir", dir, "--revision", "2", "--bump-revision", bump)
+		_, err := balsa.LoadDataDir(balsa.Config{Dir: dir}, store)
+		noError(t, err)
+		id := store.LeasesAfter(0, 1)[0].ID
+		if isEnding := private.Of[capability.Store](store).IsEnding(id); isEnding != want {
+			t.Errorf("--bump-revision %s: the lease is ending: %v", bump, isEnding)
 		}
 	}
 

@@ -41,7 +41,8 @@ func (m Member) hintWhileWaiting(k Kind) remedy.Remedy {
 		return remedy.Join(
 			m.do(remedy.StartMembers, "If the old cluster is lost, start the survivor that the plan has chosen. "),
 			remedy.Args{Dir: m.Dir, File: "plan.json"}.Do(remedy.AbortRecovery,
-				`If the old cluster serves again, stop each survivor, run "{command}" there, and start it`))
+				`If the old cluster serves again, stop each survivor, run "{command}" there, and start it. `),
+			remedy.Do(remedy.PlanRecovery, `If the chosen survivor is lost too, abort likewise, and run "{command}"`))
 	case Restarting:
 		return m.do(remedy.Wait, "Wait until it has repaired itself, and check its disk")
 	case Restoring:

@@ -24,7 +24,7 @@ const (
 	StoreDir           = "store"
 	TimelineName       = "timeline"
 	DowngradeName      = "downgrade"
-	AppliedPlanName    = "recovery-plan" // the plan that has created the directory
+	AppliedPlanName    = "applied-plan" // the plan that has created the directory
 	ClientSnapshotName = "client-snapshot.tmp"
 	// SnapDir has etcd's db, or a placeholder for it. StampName has the placeholder's stamp.
 	SnapDir, dbName, StampName = "snap", SnapDir + "/db", "placeholder-stamp"

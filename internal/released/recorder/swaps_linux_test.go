@@ -71,6 +71,23 @@ func TestRecovery(t *testing.T) {
 	}, starts{restart, again}, play)
 }
 
+// TestRecoveryAbort interrupts the undo of package offline.
+func TestRecoveryAbort(t *testing.T) {
+	skipIn(t, "0.3.0", "0.4.0", "0.5.0", "0.6.0")
+	t.Parallel()
+	const abort, aborting, reverting = "recover abort plan.json m0", "recovery-*.abort", "recovery-*.revert"
+	again := released.Start{Name: "abort-again", Command: abort,
+		After: markers{"!recovery*", "!fenced", "!before-*", "!applied-plan", "wal/wal-*"}}
+	recordStages(t, "recovery-abort", "balsa recover abort was killed.", []stage{
+		{"pending", markers{"applied-plan", "before-*/plan.json"}},
+		{"committed", markers{aborting, "applied-plan"}},
+		{"moving-in", markers{reverting + "/identity", "founders"}},
+	}, starts{restart, again}, func(s *scene) {
+		s.Run(s.t, s.planRecovery(m0, "m1,m2"))
+		s.interrupt(abort)
+	})
+}
+
 // planTakeover kills a voter and its replicas m0 and m1, and writes a plan of version 2 that keeps both replicas.
 func (s *scene) planTakeover(chosen string) {
 	s.bootstrap("", m2)

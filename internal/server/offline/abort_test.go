@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/balsa-raft/balsa"
@@ -35,16 +36,25 @@ func chooseOther(p *recovery.Plan) {
 	p.Reports[1].Member, p.Survivor = 2, 2
 }
 
-// filesOf returns the contents of a directory, without the files that any command may add.
+// filesOf returns the contents of a directory, without the lock and the temporary files that a crash may leave.
 func filesOf(dir string) map[string]string {
 	files := map[string]string{}
 	check(fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
-		if err == nil && !e.IsDir() && name != datadir.LockName {
+		if err == nil && !e.IsDir() && name != datadir.LockName && filepath.Ext(name) != ".new" {
 			files[name] = string(must(os.ReadFile(filepath.Join(dir, name))))
 		}
 		return err
 	}))
 	return files
+}
+
+func expectFiles(t *testing.T, dir string, want map[string]string) {
+	t.Helper()
+	got := filesOf(dir)
+	if !maps.Equal(got, want) {
+		t.Fatalf("the files or their contents differ:\n%v\n%v", slices.Sorted(maps.Keys(got)),
+			slices.Sorted(maps.Keys(want)))
+	}
 }
 
 func abort(d *Dir, p *recovery.Plan) error {
@@ -91,9 +101,7 @@ func TestAbortInterrupted(t *testing.T) {
 					t.Fatalf("after a crash: %+v", s)
 				}
 			})
-			if !maps.Equal(filesOf(d.path), before) {
-				t.Error("the directory is not as it was before the plan")
-			}
+			expectFiles(t, d.path, before)
 			must(d.Apply(t.Context(), p, ApplyOptions{}))
 		})
 	}
@@ -113,9 +121,7 @@ func TestAbortOfAnInterruptedApply(t *testing.T) {
 	withCrashes(apply, func() {
 		interrupted := openCopy(t, d.path)
 		check(abort(interrupted, p))
-		if !maps.Equal(filesOf(interrupted.path), before) {
-			t.Fatal("the directory is not as it was before the plan")
-		}
+		expectFiles(t, interrupted.path, before)
 	})
 }
 
@@ -139,9 +145,7 @@ func TestAbortAfterStart(t *testing.T) {
 			if err := abort(d, p); !errors.Is(err, test.want) {
 				t.Fatalf("got %v, want %v", err, test.want)
 			}
-			if !maps.Equal(filesOf(d.path), want) {
-				t.Error("the directory has other files")
-			}
+			expectFiles(t, d.path, want)
 		})
 	}
 }

@@ -112,7 +112,7 @@ func (d *Dir) build(ctx context.Context, p *recovery.Plan, member recovery.ID, s
 	}
 	survivor := restore.Survivor{
 		Dir: d.join(buildName), ID: raft.NodeID(member), Cluster: uint64(p.NewCluster),
-		Former: append(former, uint64(p.Chosen().Cluster)), Origin: p.Origin(),
+		Former: append(former, p.Replaced()...), Origin: p.Origin(),
 	}
 	if p.Rejoins(member) {
 		return survivor.CreateEmpty()

@@ -1,11 +1,16 @@
 package recovery
 
-import "fmt"
+import (
+	"fmt"
 
-// Archive is the end of the old cluster's history in its backup archive, when the plan was made.
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+)
+
+// Archive is the end of the current history in the backup archive, when the plan was made.
 type Archive struct {
 	URL       string   `json:"url"` // it has no credentials
 	History   string   `json:"history"`
+	Cluster   ID       `json:"cluster"` // the old one, or one that an earlier plan has recovered from it
 	Last      Position `json:"last"`
 	Revision  int64    `json:"revision"`
 	Encrypted bool     `json:"encrypted,omitempty"`
@@ -15,6 +20,28 @@ type Archive struct {
 
 // TakesArchive reports whether the new cluster starts with the state in the archive.
 func (p *Plan) TakesArchive() bool { return p.Archive != nil && p.Archive.IsSource }
+
+// TakeArchive makes the archive's state that of the new cluster, whose revision is bumped above it.
+func (p *Plan) TakeArchive(a Archive, bump int64) {
+	a.IsSource = true
+	p.Archive, p.Revision = &a, max(p.Revision, a.Revision+bump)
+	if p.takesSuccessor() && !p.IsRehearsal() { // the members of both clusters have to be fenced
+		p.NewCluster = ID(lineage.RecoveredID(uint64(a.Cluster), uint64(p.NewCluster)))
+	}
+}
+
+// takesSuccessor reports whether the new cluster gets the state of an earlier recovery, which has since been lost.
+func (p *Plan) takesSuccessor() bool {
+	return p.TakesArchive() && p.Archive.Cluster != p.Chosen().Cluster
+}
+
+// Replaced returns the clusters that the new one replaces, oldest first.
+func (p *Plan) Replaced() []uint64 {
+	if p.takesSuccessor() {
+		return []uint64{uint64(p.Chosen().Cluster), uint64(p.Archive.Cluster)}
+	}
+	return []uint64{uint64(p.Chosen().Cluster)}
+}
 
 // KeptRevision returns the last revision of the old cluster that a server's new cluster has.
 func (p *Plan) KeptRevision() int64 {

@@ -93,6 +93,7 @@ func (p *Plan) lost() (lines []string) {
 	for _, r := range p.history() {
 		for _, g := range r.Groups {
 			switch kept := p.keptEnd(g.ID); {
+			case p.takesSuccessor(): // its indexes are those of another log
 			case g.Last.Compare(kept) > 0 && kept.Index == 0:
 				lines = append(lines, fmt.Sprintf("%sAll of its state. %s has a replica.",
 					g.prefix(), p.label(r.Member)))

@@ -10,6 +10,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/released"
@@ -50,6 +52,21 @@ func applying(commands ...kv.Command) source {
 
 func put(value string) kv.Command {
 	return kv.Command{Put: &kv.PutRequest{Key: []byte("key"), Value: bytes.Repeat([]byte(value), 200)}}
+}
+
+// TestLeasesEndOnlyOnRequest: a restore of a snapshot keeps the leases, as etcd's does.
+func TestLeasesEndOnlyOnRequest(t *testing.T) {
+	grant := kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 1, TTL: 60}}
+	for _, endLeases := range []bool{false, true} {
+		config, store := member(t, 1), kv.New()
+		_, err := run(t.Context(), config, Options{EndLeases: endLeases}, applying(grant))
+		check(t, err)
+		_, err = balsa.LoadDataDir(config, store)
+		check(t, err)
+		if got := private.Of[capability.Store](store).IsEnding(1); got != endLeases {
+			t.Errorf("EndLeases: %v; the lease is ending: %v", endLeases, got)
+		}
+	}
 }
 
 // The cluster ID is a hash of the whole state, so this compares the state with that of a restore through memory.

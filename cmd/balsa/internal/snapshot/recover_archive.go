@@ -57,27 +57,27 @@ func planArchive(
 			`check --backup-url, or make that cluster's history current with "balsa backup promote"`)
 	}
 	isSource := verdict == archiveIsNewer || o.fromArchive
-	if isSource || verdict == archiveHasNothingNew {
-		p.Archive = archiveInPlan(o.url, c, isSource)
-	}
 	if isSource {
-		p.Revision = max(p.Revision, c.End.Revision+o.bump)
+		p.TakeArchive(archiveInPlan(o.url, c), o.bump)
+	} else if verdict == archiveHasNothingNew {
+		p.Archive = new(archiveInPlan(o.url, c))
 	}
 	advice := a.Advise(archiveAdvice(verdict, c, survivor, isSource))
 	if isUploading && verdict != archiveIsForeign && !p.IsRehearsal() {
-		advice += "\nWarning: the old cluster is running, and still uploading. It accepts writes until it reaches " +
-			"the new cluster, and those are lost. Stop it or its clients first, or repair the link instead."
+		advice += fmt.Sprintf("\nWarning: cluster %v is running, and still uploading. It accepts writes until it "+
+			"reaches the new cluster, and those are lost. Stop it or its clients first, or repair the link instead.",
+			recovery.ID(c.Cluster))
 	}
 	return "\n" + advice + "\n", nil
 }
 
-func archiveInPlan(url string, c archive.Comparison, isSource bool) *recovery.Archive {
+func archiveInPlan(url string, c archive.Comparison) recovery.Archive {
 	if archiveurl.IsRelative(url) { // the plan is applied in another working directory
 		url, _ = archiveurl.Dir(url)
 	}
-	return &recovery.Archive{
-		URL: strings.TrimSpace(url), History: c.History, Last: recovery.Position{Term: c.End.Term, Index: c.End.Index},
-		Revision: c.End.Revision, Encrypted: c.Encrypted, IsSource: isSource,
+	return recovery.Archive{
+		URL: strings.TrimSpace(url), History: c.History, Cluster: recovery.ID(c.Cluster),
+		Last: recovery.Position{Term: c.End.Term, Index: c.End.Index}, Revision: c.End.Revision, Encrypted: c.Encrypted,
 	}
 }
 
@@ -88,6 +88,7 @@ const (
 	archiveHasNothingNew archiveVerdict = iota
 	archiveIsNewer                      // it has each committed write of the survivor, and maybe more
 	archiveDiffers                      // each may have writes that the other lacks
+	archiveIsOfSuccessor                // an earlier plan has recovered the cluster, and the new one has uploaded
 	archiveIsForeign                    // another cluster has written its current history
 )
 
@@ -100,7 +101,10 @@ func judgeArchive(c archive.Comparison, survivor recovery.Report, isNamed bool) 
 	// An operator names a survivor to keep its side of a fork.
 	mayHaveForked := c.OtherElection || !c.SameElection && (c.HasOtherBranch || survivor.Stopped || isNamed)
 	isIntact := len(survivor.Store.Unreadable) == 0 && !survivor.Diverged
+	writer := lineage.Compare(lineage.Record{Cluster: uint64(survivor.Cluster)}, lineage.Record{Cluster: c.Cluster})
 	switch {
+	case writer.Is(lineage.Fenced):
+		return archiveIsOfSuccessor
 	case !c.IsOwn:
 		return archiveIsForeign
 	case c.Loss == lineage.LossNone && isIntact && !c.OtherElection:
@@ -131,6 +135,10 @@ func archiveAdvice(v archiveVerdict, c archive.Comparison, survivor recovery.Rep
 			text += "\nThe archive is encrypted: the chosen survivor needs its private key."
 		}
 		return remedy.Text("%s", text)
+	case v == archiveIsOfSuccessor:
+		return remedy.Do(remedy.TakeArchive, "The cluster was already recovered: cluster %v has uploaded up to "+
+			"revision %d, and this plan loses those writes.\nIf that cluster still exists, join it instead. If it is "+
+			"lost too, add {command}.", recovery.ID(c.Cluster), archived)
 	case v == archiveHasNothingNew:
 		return remedy.Text("The archive ends at revision %d, and has no newer writes.", archived)
 	}

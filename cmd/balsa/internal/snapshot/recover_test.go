@@ -27,6 +27,7 @@ func TestJudgeArchive(t *testing.T) {
 	ahead, equal := endsAt(2, 11, lineage.LossCertain), endsAt(2, 10, lineage.LossNone)
 	behind := endsAt(2, 8, lineage.LossNone)
 	foreign := func(c *archive.Comparison, _ *recovery.Report) { c.IsOwn = false }
+	recovered := func(c *archive.Comparison, _ *recovery.Report) { c.Cluster = lineage.RecoveredID(1, 0) }
 	reverted := func(c *archive.Comparison, _ *recovery.Report) { c.HasOtherBranch = true }
 	sameElection := func(c *archive.Comparison, _ *recovery.Report) { c.SameElection = true }
 	otherElection := func(c *archive.Comparison, _ *recovery.Report) { c.OtherElection = true }
@@ -43,6 +44,7 @@ func TestJudgeArchive(t *testing.T) {
 		"shorter, in a later term":     {[]change{endsAt(3, 9, lineage.LossPossible)}, false, archiveIsNewer},
 		"longer, in an earlier term":   {[]change{endsAt(1, 12, lineage.LossCertain)}, false, archiveDiffers},
 		"of another cluster":           {[]change{ahead, foreign}, false, archiveIsForeign},
+		"of a successor":               {[]change{ahead, foreign, recovered}, false, archiveIsOfSuccessor},
 		"after a revert":               {[]change{ahead, reverted}, false, archiveDiffers},
 		"after a revert, with a proof": {[]change{ahead, reverted, sameElection}, false, archiveIsNewer},
 		"ahead, on another branch":     {[]change{ahead, otherElection}, false, archiveDiffers},
@@ -53,8 +55,8 @@ func TestJudgeArchive(t *testing.T) {
 		"equal to a corrupt survivor":  {[]change{equal, corrupt}, false, archiveIsNewer},
 		"behind a corrupt survivor":    {[]change{behind, corrupt}, false, archiveDiffers},
 	} {
-		c := archive.Comparison{IsOwn: true}
-		survivor := recovery.Report{Store: &recovery.Store{}}
+		c := archive.Comparison{Cluster: 1, IsOwn: true}
+		survivor := recovery.Report{Cluster: 1, Store: &recovery.Store{}}
 		survivor.Groups = []recovery.Group{{Last: recovery.Position{Term: 2, Index: 10}}}
 		for _, apply := range test.changes {
 			apply(&c, &survivor)
@@ -64,8 +66,9 @@ func TestJudgeArchive(t *testing.T) {
 			t.Errorf("%s: got the verdict %d, want %d", name, got, test.want)
 		}
 		advice := archiveAdvice(got, c, survivor, got == archiveIsNewer).String()
+		isUndecided := got == archiveDiffers || got == archiveIsOfSuccessor
 		offersChoice := strings.Contains(advice, "--from-archive")
-		if strings.Contains(advice, "backup restore") || offersChoice != (got == archiveDiffers) {
+		if strings.Contains(advice, "backup restore") || offersChoice != isUndecided {
 			t.Errorf("%s: the advice is %q", name, advice)
 		}
 	}
