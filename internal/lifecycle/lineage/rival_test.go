@@ -9,7 +9,8 @@ import (
 func TestYieldsTo(t *testing.T) {
 	const old = 7
 	own, rival := RecoveredID(old, 1), RecoveredID(old, 2)
-	planned := raft.Configuration{Members: []raft.Member{{ID: 1, Suffrage: raft.Voter}, {ID: 2, Suffrage: raft.Learner}}}
+	planned := raft.NewConfiguration(1, 2)
+	planned.Members[1].Suffrage = raft.Learner
 	promoted, extended := raft.NewConfiguration(1, 2), planned
 	extended.Change = 1
 	for name, test := range map[string]struct {

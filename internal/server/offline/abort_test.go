@@ -97,7 +97,8 @@ func TestAbortInterrupted(t *testing.T) {
 			withCrashes(func() error { return abort(d, p) }, func() {
 				s := must(datadir.Inspect(readOnly, d.path))
 				isOld := s.Kind == datadir.Usable && s.ClusterID == 7
-				if !isOld && s.Kind != datadir.Pending && (s.Kind != datadir.Recovering || s.InterruptedCommand() != "abort") {
+				isAborting := s.Kind == datadir.Recovering && s.InterruptedCommand() == "abort"
+				if !isOld && !isAborting && s.Kind != datadir.Pending {
 					t.Fatalf("after a crash: %+v", s)
 				}
 			})
@@ -132,7 +133,10 @@ func TestAbortAfterStart(t *testing.T) {
 	for name, test := range map[string]struct {
 		assign func(*recovery.Plan)
 		want   error
-	}{"chosen": {roles["chosen"], ErrNotAbortable}, "rejoining": {roles["rejoining"], nil}, "rehearsal": {rehearse, nil}} {
+	}{
+		"chosen": {roles["chosen"], ErrNotAbortable}, "rejoining": {roles["rejoining"], nil},
+		"rehearsal": {rehearse, nil},
+	} {
 		t.Run(name, func(t *testing.T) {
 			d := openCopy(t, dir)
 			want, p := filesOf(d.path), planFor(d, "2")

@@ -125,7 +125,8 @@ func (p *Plan) uncertain() (lines []string) {
 		lines = append(lines, "A disk was reverted. Any writes that are newer than all of these directories are lost.")
 	}
 	if slices.ContainsFunc(p.Reports, func(r Report) bool { return r.Fenced }) {
-		lines = append(lines, "An earlier plan was applied. If its cluster has started, it has newer data: join it instead.")
+		lines = append(lines, "An earlier plan was applied. If its cluster has started, it has newer data: join it "+
+			"instead.")
 	}
 	return lines
 }

@@ -49,9 +49,10 @@ func printTakeover(a *cli.App, p *recovery.Plan, member recovery.ID, dir string)
 		fmt.Fprintln(a.Stdout, shell.Steps(append(steps, end)...))
 		return
 	}
-	fmt.Fprintln(a.Stdout, shell.Steps(append(steps,
-		"To bring a lost member back as a replica, start it with --replica --auto-replace "+join+" in place of "+
-			"--initial-cluster. It keeps its old files. With authentication, also set BALSA_USER and BALSA_PASSWORD.")...))
+	rejoin := "To bring a lost member back as a replica, start it with --replica --auto-replace " + join + " in " +
+		"place of --initial-cluster. It keeps its old files. With authentication, also set BALSA_USER and " +
+		"BALSA_PASSWORD."
+	fmt.Fprintln(a.Stdout, shell.Steps(append(steps, rejoin)...))
 	if member == p.Survivor {
 		fmt.Fprintf(a.Stdout, "\nUntil %s has started, this undoes the plan on this host:\n  %s\n", chosen, abort)
 	}
