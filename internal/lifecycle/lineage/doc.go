@@ -5,7 +5,7 @@
 //
 //   - A recovery, a restore or a forced start replaces the cluster. The cluster IDs show that: clusterid.go.
 //   - Members with empty disks bootstrap the cluster again, under the same ID. Each data directory has a random
-//     incarnation, which the configuration records, so the configurations show that: bootstrap.go.
+//     incarnation, which the configuration records, so the configurations show that: bootstrap.go, displaced.go.
 //   - Disks are reverted, and the members use a term again. Each command has a random number, so the logs show that:
 //     log.go.
 //
