@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/balsa-raft/balsa/host"
@@ -41,13 +42,15 @@ func newGuarded(m *cluster.Member) *guarded {
 func (g *guarded) State() handshake.State {
 	s := handshake.StateOf(g.m.Host, g.m.Group)
 	g.wasLost = g.wasLost || s.IsReplacing
-	s.WasLost = g.wasLost
+	s.WasLost, s.Membership.Members = g.wasLost, withAddresses(s.Membership.Members)
 	return s
 }
 
 func (g *guarded) IsRejectedBy(raft.NodeID) bool { return true }
 func (g *guarded) BegunTwice(raft.NodeID)        { g.stops = true }
 func (g *guarded) Supersede(raft.NodeID)         { g.stops = true }
+
+func (g *guarded) Lost(raft.NodeID) { g.stops = g.stops || !g.State().IsReplacing }
 
 func (g *guarded) Identify() peerquery.Lookup {
 	s := g.State()
@@ -60,6 +63,21 @@ func (g *guarded) FindID(id raft.NodeID) peerquery.Lookup {
 	return peerquery.Lookup{Member: m.ID, Incarnation: m.Incarnation, Version: c.Index}
 }
 
+// FindAddress relies on withAddresses.
+func (g *guarded) FindAddress(address string) peerquery.Lookup {
+	id, _ := strconv.ParseUint(address, 16, 64)
+	return g.FindID(raft.NodeID(id))
+}
+
+// withAddresses gives each member its ID as its address.
+func withAddresses(members []raft.Member) []raft.Member {
+	members = slices.Clone(members)
+	for i, m := range members {
+		members[i].Address = m.ID.Hex()
+	}
+	return members
+}
+
 func (g *guarded) Replace(q peerquery.Replace) peerquery.Replacement {
 	if s := g.State(); !s.HasLeader || g.FindID(s.Member).Incarnation != s.Incarnation {
 		return peerquery.Replacement{}
@@ -67,8 +85,10 @@ func (g *guarded) Replace(q peerquery.Replace) peerquery.Replacement {
 	return peerquery.Replacement{State: peerquery.Pending, Incarnation: g.FindID(q.Member).Incarnation}
 }
 
-func (g *guarded) dial(peer *guarded) error {
-	return g.guard.Vet(transport.Meeting{Peer: peer.m.ID, Ask: func(form string) (wire.Answer, error) {
+func (g *guarded) dial(peer *guarded) error { return g.vet(peer, false) }
+
+func (g *guarded) vet(peer *guarded, isCalled bool) error {
+	return g.guard.Vet(transport.Meeting{Peer: peer.m.ID, Called: isCalled, Ask: func(form string) (wire.Answer, error) {
 		a := wire.Answer{ClusterID: peer.State().Cluster}
 		a.Member, a.Incarnation, a.At = peerquery.Serve(peer, form)
 		return a, nil
@@ -95,7 +115,7 @@ func TestHandshakesInOneCluster(t *testing.T) {
 		w, running := whole.New(Options{Seed: seed}, plan.Attempt{}, nil), map[*cluster.Member]*guarded{}
 		meet := func(g, peer *guarded) {
 			g.stops = false
-			err := g.dial(peer)
+			err := errors.Join(g.dial(peer), g.vet(peer, true))
 			if meetings++; g.stops && g.isListed() {
 				w.Fail("Liveness", "n%d would stop at a handshake with n%d: %v\n%+v\n%+v", g.m.ID, peer.m.ID, err,
 					g.State(), peer.State())

@@ -216,6 +216,7 @@ func (t *Transport) acceptHello(conn net.Conn, accepted *unidentifiedConn) (wire
 		return h, t.serveQuery(conn, h)
 	}
 	if err := t.admitHello(conn, h); err != nil {
+		t.vetMisdirected(conn, h)
 		return h, err
 	}
 	if err := t.vetInbound(h); err != nil {

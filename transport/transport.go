@@ -23,6 +23,9 @@ import (
 
 // Config identifies this member and its peers. ID and Listen are required.
 type Config struct {
+	//lint:ignore U1000 it is reached through private.OptionOf
+	misdirectedHook
+
 	ID        raft.NodeID
 	ClusterID uint64
 	// Bind, if it is set and ClusterID is zero, makes this member adopt the cluster of the first peer that dials it by

@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/node/handshake"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/wire"
 )
 
 // guarded implements handshake.Member.
@@ -31,6 +32,10 @@ func (p guarded) IsRejectedBy(id raft.NodeID) bool {
 func (p guarded) BegunTwice(witness raft.NodeID) { p.Host.BegunTwice(witness) }
 func (p guarded) Supersede(witness raft.NodeID)  { p.Directories().Supersede(witness) }
 
+func (p guarded) Lost(witness raft.NodeID) {
+	p.Host.Refused(witness, wire.WrongIncarnation, "it lists another data directory")
+}
+
 // Directories returns the host's record of unusable data directories.
 func (p *Process) Directories() stamp.Directories { return stamp.TrackerOf(p.Host).(stamp.Directories) }
 
@@ -48,11 +53,32 @@ func (p *Process) vet(m transport.Meeting) error {
 	return p.guard.Vet(m)
 }
 
-func (p *Process) signalMembersChanged(n host.Notice) {
-	if n.Kind == host.NoticeMembers {
+// signalChange wakes reviewBootstrap and awaitVoter.
+func (p *Process) signalChange(n host.Notice) {
+	switch n.Kind {
+	case host.NoticeMembers:
+		signal(p.membersChanged)
+		signal(p.reviewDue)
+	case host.NoticeLeader:
+		signal(p.reviewDue)
+	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// reviewBootstrap passes each change of the leader or the members to the guard.
+func (p *Process) reviewBootstrap() {
+	for {
 		select {
-		case p.membersChanged <- struct{}{}:
-		default:
+		case <-p.reviewDue:
+			p.guard.Review()
+		case <-p.Ctx.Done():
+			return
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/node/handshake"
@@ -38,6 +39,7 @@ type Process struct {
 	beganAlone     bool
 	guard          *handshake.Guard
 	membersChanged chan struct{} // capacity 1: signals a membership change in any group
+	reviewDue      chan struct{} // capacity 1: signals that too, and a change of a leader
 
 	replacer *replacer
 	down     sync.Map // the keys are the IDs of the peers that are down
@@ -56,10 +58,11 @@ func Open(ctx context.Context, config Config, hostConfig host.Config) (*Process,
 		return nil, err
 	}
 	files, notify := cancelfs.New(ctx, hostConfig.FS), hostConfig.Notify
-	p := &Process{config: config, stage: stagefs.New(files), bound: bound, membersChanged: make(chan struct{}, 1)}
+	p := &Process{config: config, stage: stagefs.New(files), bound: bound}
+	p.membersChanged, p.reviewDue = make(chan struct{}, 1), make(chan struct{}, 1)
 	hostConfig.FS, hostConfig.Progress = p.stage, newStartLog(config, time.Now).report
 	hostConfig.Notify = func(group raft.GroupID, n host.Notice) {
-		p.signalMembersChanged(n)
+		p.signalChange(n)
 		notify(group, n)
 	}
 	if config.ManyGroups {
@@ -124,6 +127,7 @@ func (p *Process) Start(members *host.Group, editor AddressEditor) error {
 	p.Host.Start()
 	p.Go(p.watchPeers)
 	p.Go(func() { p.publishAddress(p.Ctx, editor) })
+	p.Go(p.reviewBootstrap)
 	if p.beganAlone {
 		p.Go(p.awaitVoter)
 	}
@@ -141,6 +145,7 @@ func (p *Process) listen() (err error) {
 	}
 	t.Admit, t.Vet, t.Bind = p.admit, p.vet, p.bindCluster
 	t.MeetCluster = p.Host.MeetCluster
+	*private.OptionOf[func(transport.Meeting)](&t) = p.guard.VetMisdirected
 	listening := make(chan struct{})
 	t.Find = func(query string) (raft.NodeID, uint64, raft.Index) {
 		// A query may arrive before Listen has returned.

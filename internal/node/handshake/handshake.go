@@ -3,6 +3,7 @@
 //
 //   - It has bootstrapped alone, and there is no other voter yet. It may have lost the disk of an earlier bootstrap.
 //   - It meets another initial voter for the first time. A majority may have bootstrapped again while that was down.
+//   - Its cluster still has its initial members, and an unknown peer dials it. Their hosts may have been reinstalled.
 //   - It has no leader, and the peer rejects it.
 package handshake
 
@@ -11,6 +12,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/errprefix"
@@ -29,6 +31,8 @@ type Member interface {
 	// BegunTwice and Supersede stop it, now and at all later starts.
 	BegunTwice(witness raft.NodeID)
 	Supersede(witness raft.NodeID)
+	// Lost reports that the cluster lists another data directory. An empty member stops, or asks to replace that.
+	Lost(witness raft.NodeID)
 }
 
 // State is a member's state at one moment.
@@ -56,8 +60,14 @@ func StateOf(h *host.Host, members *host.Group) State {
 // Guard is safe for concurrent use.
 type Guard struct {
 	member    Member
+	previous  []uint64
 	migration lineage.Migration
-	alone     atomic.Bool
+	newUntil  time.Time // zero unless the log was empty at startup
+
+	alone        atomic.Bool
+	hasHadLeader atomic.Bool
+	isLost       atomic.Bool                       // an unknown peer has listed another directory for this empty one
+	unknownPeer  atomic.Pointer[transport.Meeting] // the last one that has dialed
 	// unverified has the IDs of the voters that had no recorded incarnation at startup, and have not passed the check
 	// since. The current configuration cannot be used instead: the leader records a survivor as soon as it dials.
 	unverified sync.Map
@@ -65,8 +75,11 @@ type Guard struct {
 
 // NewGuard returns the guard of a member that is about to connect, given its record.
 func NewGuard(m Member, start lineage.Record) *Guard {
-	g := &Guard{member: m, migration: start.Migration}
+	g := &Guard{member: m, previous: start.Previous, migration: start.Migration}
 	g.alone.Store(start.Alone)
+	if !m.State().HasLog {
+		g.newUntil = time.Now().Add(newDirectoryTime)
+	}
 	if len(start.Previous) > 0 || m.State().IsReplacing { // in neither case is this an empty directory that bootstraps
 		return g
 	}
@@ -86,6 +99,12 @@ func (g *Guard) Vet(m transport.Meeting) error {
 	if g.alone.Load() {
 		return g.vetAlone(m)
 	}
+	if err := g.vetUnknownPeer(m); err != nil {
+		return err
+	}
+	if err := g.vetWhileLost(m); err != nil {
+		return err
+	}
 	if _, unverified := g.unverified.Load(m.Peer); unverified && !g.member.State().IsReplacing {
 		if err := g.vetMigration(m); err != nil {
 			return err
@@ -95,6 +114,13 @@ func (g *Guard) Vet(m transport.Meeting) error {
 		}
 	}
 	return g.vetRejection(m)
+}
+
+// state adds what the guard knows to the member's state.
+func (g *Guard) state() State {
+	s := g.member.State()
+	s.Previous, s.Migration, s.Alone = g.previous, g.migration, g.alone.Load()
+	return s
 }
 
 // gather returns both sides' records. It reads its own last: an earlier state could lack a configuration that the peer
@@ -198,6 +224,8 @@ func confirmsReplacement(m transport.Meeting, own State, peer lineage.Record) bo
 	a, _ := peerquery.Peer(m.Ask).Replace(peerquery.Replace{Member: own.Member, Cluster: own.Cluster})
 	return a.Incarnation == listed.Incarnation && a.State.HasQuorum()
 }
+
+var errAwaitsReplacement = errors.New("this member has lost its data directory, and waits for a cluster that lists it")
 
 func errOtherBootstrap(self, peer raft.NodeID) error {
 	return condition.New(condition.SecondCluster,

@@ -2,6 +2,7 @@ package handshake
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -21,6 +22,7 @@ func membership(index raft.Index, members string) lineage.Membership {
 	for i, letter := range members {
 		if letter != '-' {
 			m := raft.Member{ID: raft.NodeID(i + 1), Suffrage: raft.Voter, Incarnation: uint64(letter - '0')}
+			m.Address = fmt.Sprint("host", i%4) // member 5 is at the address of member 1
 			c.Members = append(c.Members, m)
 		}
 	}
@@ -39,6 +41,9 @@ type pair struct {
 
 func newPair(facts, own, theirs string) *pair {
 	p := &pair{facts: strings.Fields(facts), own: membership(5, own), theirs: membership(9, theirs), onQuery: func() {}}
+	if p.has("initial") {
+		p.own.Index = 0
+	}
 	start := lineage.Record{Membership: p.own, Alone: p.has("alone")}
 	if p.has("migrated") {
 		start.Migration.Index = 1
@@ -64,6 +69,7 @@ func (p *pair) State() State {
 
 func (p *pair) IsRejectedBy(raft.NodeID) bool { return p.has("rejected") }
 func (p *pair) BegunTwice(raft.NodeID)        { p.stoppedAs = ", stops as a duplicate" }
+func (p *pair) Lost(raft.NodeID)              { p.stoppedAs = ", stops as lost" }
 func (p *pair) Supersede(raft.NodeID)         { p.stoppedAs = ", stops as superseded" }
 
 func (p *pair) Identify() peerquery.Lookup {

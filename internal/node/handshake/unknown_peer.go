@@ -1,0 +1,87 @@
+package handshake
+
+import (
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport"
+)
+
+// An initial cluster that is dialed by a server that it has never had may be a second bootstrap: see lineage.Rival.
+// Which side stops follows from two facts, because the records alone are symmetric:
+//
+//   - The dialer's cluster has a leader. Otherwise the dialer may be left over from a cluster that was wiped on purpose.
+//   - This member's cluster has had a leader. Otherwise this may be an original volume that was mounted late, and it
+//     serves nothing anyway.
+//
+// A directory that has just been created needs neither: it has next to nothing to lose.
+
+// newDirectoryTime is how long a directory counts as new. It covers several dials of a peer at its longest backoff.
+const newDirectoryTime = 10 * time.Second
+
+// VetMisdirected handles a hello that the transport has rejected, because it is for another member or cluster.
+func (g *Guard) VetMisdirected(m transport.Meeting) { _ = g.vetUnknownPeer(m) }
+
+// Review is called after each change of the leader or the members. It checks the last unknown peer again, or this
+// member would serve until that peer's next dial.
+func (g *Guard) Review() {
+	if g.member.State().HasLeader {
+		g.hasHadLeader.Store(true)
+	}
+	if m := g.unknownPeer.Load(); m != nil {
+		_ = g.vetUnknownPeer(*m) // there is no connection to reject
+	}
+}
+
+// vetUnknownPeer stops this member if a peer that is not in its configuration has dialed it, and has the real cluster.
+func (g *Guard) vetUnknownPeer(m transport.Meeting) error {
+	own := g.state()
+	if !m.Called || own.Err != nil || !own.IsInitialCluster() || own.Lists(m.Peer) {
+		return nil
+	}
+	g.unknownPeer.Store(&m)
+	peer, err := peerquery.Peer(m.Ask).DescribeMembers(own.Record)
+	if err != nil || peer.Member != m.Peer {
+		return nil // a peer that lists another directory closes the connection, and dials again
+	}
+	own = g.state() // after the queries, as in gather
+	rival := own.Rival(peer)
+	switch {
+	case rival.ID == own.Member && !own.HasLog:
+		g.isLost.Store(true)
+		g.member.Lost(m.Peer)
+		return nil
+	// The start of the real log does not tell a replacement from a bootstrap.
+	case !own.IsDisplacedBy(peer), own.HasLog && own.Membership.Index == 0:
+		return nil
+	case g.isNew(own), g.serves(own) && isAwaitedByLeader(m, peer, rival):
+		g.member.BegunTwice(m.Peer)
+	}
+	return errOtherBootstrap(own.Member, m.Peer)
+}
+
+func (g *Guard) isNew(own State) bool { return !own.HasLog || time.Now().Before(g.newUntil) }
+
+func (g *Guard) serves(own State) bool { return own.HasLeader || g.hasHadLeader.Load() }
+
+// isAwaitedByLeader asks whether the peer has a leader, and no connection to its own member of this address.
+func isAwaitedByLeader(m transport.Meeting, peer lineage.Record, rival raft.Member) bool {
+	a, _ := peerquery.Peer(m.Ask).Replace(peerquery.Replace{Member: rival.ID, Cluster: peer.Cluster})
+	return a.State == peerquery.Pending && a.Incarnation == rival.Incarnation
+}
+
+// vetWhileLost keeps an empty member that waits for its replacement from other empty initial members. They may yet
+// bootstrap, and would send it their log.
+func (g *Guard) vetWhileLost(m transport.Meeting) error {
+	own := g.state()
+	if !g.isLost.Load() || own.HasLog || !own.Lists(m.Peer) {
+		return nil
+	}
+	listed, err := peerquery.Peer(m.Ask).FindID(own.Member)
+	if err == nil && listed.Incarnation == 0 {
+		return errAwaitsReplacement
+	}
+	return nil
+}

@@ -1,0 +1,28 @@
+package transport
+
+import (
+	"net"
+
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// misdirectedHook is a part of Config: the function that vetMisdirected calls, if it is set.
+type misdirectedHook = private.Option[func(Meeting)]
+
+// vetMisdirected reports a rejected hello that is for another member of this cluster, or of one that was recovered from
+// it. This server may have bootstrapped at that member's address.
+func (t *Transport) vetMisdirected(conn net.Conn, h wire.Hello) {
+	vet := *private.OptionOf[func(Meeting)](&t.config)
+	if vet == nil || h.To == t.config.ID || h.Address == "" {
+		return
+	}
+	own, other := lineage.Record{Cluster: t.cluster.Load()}, lineage.Record{Cluster: h.ClusterID}
+	isRelated := own.Cluster == other.Cluster || lineage.Compare(own, other).Is(lineage.Fenced)
+	if !isRelated || t.verify(conn, h.From) != nil {
+		return
+	}
+	ask := func(about string) (wire.Answer, error) { return t.Ask(t.ctx, h.Address, about) }
+	vet(Meeting{Peer: h.From, Called: true, Address: h.Address, Ask: ask})
+}
