@@ -75,6 +75,8 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 		return s.askAsFenced(ctx)
 	case kind == datadir.Pending:
 		return s.askAsPending(ctx)
+	case kind == datadir.BootstrappedTwice:
+		return s.askAsDuplicate(ctx), nil
 	case kind != datadir.Empty:
 		return s.askForReplacement(ctx, nil), nil
 	case len(s.PeerURLs) == 0:
@@ -110,10 +112,11 @@ func (s *starter) askInitialMembers(ctx context.Context) response {
 	p, self := known.Value, s.Server.ID
 	member := uint64(p.Member)
 	mayBeRestored := s.Server.AutoReplace && member == self // a restored cluster has another ID, but the same members
+	isRecovered := s.Server.AutoReplace && isSameOrRecovered(p.Cluster, s.Server.Cluster())
 	switch {
 	case !ok: // most likely they have not started yet
 		return response{peers: startup.Silent}
-	case p.Incarnation != 0 && (s.isOwnCluster(p.Cluster) || mayBeRestored):
+	case p.Incarnation != 0 && (s.isOwnCluster(p.Cluster) || mayBeRestored || isRecovered):
 		r := s.listed(p.Cluster, member, true)
 		r.responded = []string{known.Address}
 		return r
@@ -259,6 +262,10 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 	case all.Cluster != own:
 		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x. %w", s.Server.Dir,
 			own, all.Cluster, condition.WrongCluster(s.describe(nil)).Err())
+	case !all.has(s.Server.ID) && s.isOtherBootstrap(ctx, all): // they stop once this member has a leader, and dials
+		s.log.Warn("the members in --join have other data directories than this member knows, and do not list it; " +
+			"starting from the data directory")
+		return response{peers: startup.Silent}
 	case !all.has(s.Server.ID):
 		return response{peers: startup.Unlisted, cause: s.removed(), endpoints: all.ClientURLs(s.Server.ID)}
 	}

@@ -36,6 +36,8 @@ type starter struct {
 	last    response     // of the latest query
 	checked bool         // preflight has succeeded
 	running *server.Server
+	// original has peer addresses in the original cluster, after a duplicate bootstrap.
+	original []string
 
 	reverted   atomic.Pointer[reverted] // the peer port reads it
 	failedRead failedRead

@@ -107,6 +107,9 @@ func newest(replies []peerReply) (best peerReply, ok bool) {
 
 // others returns the addresses of the other members that are known without a query.
 func (s *starter) others() []string {
+	if len(s.original) > 0 { // those in the settings may still be in the second cluster
+		return slices.Clone(s.original)
+	}
 	addresses := s.Config.others()
 	if survivor := s.step.Survivor; survivor != nil && !slices.Contains(addresses, survivor.Address) {
 		addresses = append(addresses, survivor.Address)

@@ -145,14 +145,24 @@ func TestBlockEtcdCrashes(t *testing.T) {
 
 // TestSetAsideFencedAfterPowerFailure: the old member never starts, and its files outlast two replacements.
 func TestSetAsideFencedAfterPowerFailure(t *testing.T) {
+	testSetAside(t, Fenced, "data/before-2-3", func(disk *memfs.FS) error { return Fence(disk, "data", 1, 2) })
+}
+
+func TestSetAsideDuplicateAfterPowerFailure(t *testing.T) {
+	testSetAside(t, BootstrappedTwice, "data/before-1-3", func(disk *memfs.FS) error {
+		return AloneFile.Write(disk, "data", []byte{4, 7: 0})
+	})
+}
+
+func testSetAside(t *testing.T, kind Kind, keptDir string, mark func(*memfs.FS) error) {
 	old, disk := Identity{1, 1, 3}, memfs.New()
 	check(t, disk.MkdirAll("data/wal"), WriteFile(disk, "data/wal/wal-1", strings.NewReader("old")))
 	_, err := Open(disk, "data", old)
-	check(t, err, Fence(disk, "data", 1, 2))
+	check(t, err, mark(disk))
 	setAside := func(d *memfs.FS) {
 		s, err := Inspect(d, "data")
-		if s.Kind == Fenced {
-			_, err = SetAsideFenced(d, s)
+		if s.Kind == kind {
+			_, err = SetAside(d, s)
 		} else if s.Kind != Empty {
 			t.Fatalf("the directory is %q:\n%v", s.Kind, d)
 		}
@@ -163,9 +173,9 @@ func TestSetAsideFencedAfterPowerFailure(t *testing.T) {
 		for i := range uint64(3) {
 			check(t, Replace(crashed, "data", Identity{2, 2, 4 + i}, OfOperator, func() error { return nil }))
 		}
-		kept, err := Inspect(crashed, "data/before-2-3")
+		kept, err := Inspect(crashed, keptDir)
 		check(t, err)
-		if kept.Identity != old || kept.Kind != Fenced || readStart(crashed, "data/before-2-3/wal/wal-1") != "old" {
+		if kept.Identity != old || kept.Kind != kind || readStart(crashed, keptDir+"/wal/wal-1") != "old" {
 			t.Fatalf("the old files are incomplete:\n%v", crashed)
 		}
 	}

@@ -31,12 +31,16 @@ func CheckFence(fsys vfs.FS, dir string, cluster uint64) error {
 	return FencedError(dir, cluster, binary.LittleEndian.Uint64(body[8:]))
 }
 
-// SetAsideFenced empties a Fenced directory, and returns the subdirectory that has its files. No replacement deletes
-// that. After a crash the directory is Empty, or still Fenced.
-func SetAsideFenced(fsys vfs.FS, s State) (kept string, _ error) {
+// SetAside empties a Fenced or BootstrappedTwice directory, and returns the subdirectory that has its files. No
+// replacement deletes that. After a crash the directory is Empty, or still of its kind.
+func SetAside(fsys vfs.FS, s State) (kept string, _ error) {
+	marker, joins := FenceFile, s.Successor
+	if s.Kind == BootstrappedTwice {
+		marker, joins = AloneFile, s.ClusterID
+	}
 	// With the incarnation, the files of two directories are never merged.
-	old := fmt.Sprintf("before-%x-%x", s.Successor, s.Incarnation)
-	in := Install{fsys, s.Dir, Layout{Old: old, Stay: []string{IdentityName, FenceFile.Name}}}
+	old := fmt.Sprintf("before-%x-%x", joins, s.Incarnation)
+	in := Install{fsys, s.Dir, Layout{Old: old, Stay: []string{IdentityName, marker.Name}}}
 	if err := HealIdentity(fsys, s.Dir); err != nil { // its mirror is about to move
 		return "", err
 	}
@@ -46,5 +50,5 @@ func SetAsideFenced(fsys vfs.FS, s State) (kept string, _ error) {
 	if err := RemoveAll(fsys, in.path(IdentityName)); err != nil { // first, or the member could start without its files
 		return "", err
 	}
-	return in.path(old), RemoveAll(fsys, in.path(FenceFile.Name))
+	return in.path(old), RemoveAll(fsys, in.path(marker.Name))
 }

@@ -76,7 +76,7 @@ const (
 	Add       Action = "add"       // add this server to the cluster, and decide again
 	Replace   Action = "replace"   // replace the directory, once a quorum has committed that, and join
 	Fence     Action = "fence"     // fence the directory
-	SetAside  Action = "set aside" // move the files of a fenced directory to a subdirectory
+	SetAside  Action = "set aside" // move the files of another cluster to a subdirectory
 	Bootstrap Action = "bootstrap" // bootstrap a new cluster
 	Join      Action = "join"      // join the cluster, as the member that it lists
 	Run       Action = "run"       // run the directory's member, which repairs corrupt files
@@ -98,6 +98,8 @@ const (
 	addedLimit = 3 * time.Second
 	// dialLimit is for a peer to dial, which each does about once per second.
 	dialLimit = 5 * time.Second
+	// originalLimit is for a member of the original cluster to dial, and for an election there.
+	originalLimit = 10 * time.Second
 )
 
 // stops maps the states in which no member may run to their conditions.
@@ -135,6 +137,8 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return decideReverted(s, peers)
 	case dir == datadir.Fenced && s.RejoinsIfFenced():
 		return decideFenced(peers)
+	case dir == datadir.BootstrappedTwice && s.AutoReplace:
+		return decideDuplicate(peers)
 	case stopped && !(stop.Replaceable() && s.AutoReplace):
 		return exit(stop)
 	case dir == datadir.Usable && !s.verifiesCluster():
@@ -205,6 +209,19 @@ func decidePending(peers Peers) Decision {
 		return Decision{Wait, condition.Recovering, 0}
 	}
 	return Decision{Action: Run}
+}
+
+// decideDuplicate leaves the files of a second bootstrap in place unless the original cluster has a quorum.
+func decideDuplicate(peers Peers) Decision {
+	switch peers {
+	case Unasked:
+		return Decision{Action: Ask}
+	case Known:
+		return Decision{Action: SetAside}
+	case OtherCluster:
+		return Decision{Wait, condition.Replacing, 0}
+	}
+	return Decision{Wait, condition.BootstrappedTwice, originalLimit}
 }
 
 // decideReplace decides what to do with an unusable directory, given AutoReplace.

@@ -292,13 +292,17 @@ func (e *executor) fence(s Step) error {
 }
 
 func (e *executor) setAside(s Step) error {
-	kept, err := datadir.SetAsideFenced(s.Locked, s.State)
+	kept, err := datadir.SetAside(s.Locked, s.State)
 	if err != nil {
-		return fmt.Errorf("move the files of the fenced data directory %s aside: %w", s.State.Dir, err)
+		return fmt.Errorf("move the files of the data directory %s aside: %w", s.State.Dir, err)
 	}
 	e.settings.AutoRestore = false // it would wait for the members of the old cluster
-	e.actions.Logger.Warn("moved the files of this fenced member aside; joining the new cluster", "directory", kept,
-		"advice", "keep them until you know that they have no writes that the new cluster lacks")
+	message := "moved the files of this fenced member aside; joining the new cluster"
+	if s.State.Kind == datadir.BootstrappedTwice {
+		message = "moved the files of the second cluster aside; joining the original cluster"
+	}
+	e.actions.Logger.Warn(message, "directory", kept,
+		"advice", "keep them until you know that they have no writes that the cluster lacks")
 	return nil
 }
 

@@ -43,7 +43,8 @@ func (s *Supervisor) Run(ctx context.Context) error {
 		restarts, err := s.runOnce(ctx)
 		// The fence is written while the member stops. Without it, the member would serve the old cluster again.
 		lacksFence := condition.Of(err) == condition.Fenced && s.inspect().Kind != datadir.Fenced
-		if !restarts || lacksFence {
+		lacksMarker := condition.Of(err) == condition.BootstrappedTwice && s.inspect().Kind != datadir.BootstrappedTwice
+		if !restarts || lacksFence || lacksMarker {
 			return err
 		}
 		if s.await(ctx, err) != nil {
@@ -82,6 +83,8 @@ func (s *Supervisor) mayRestart(err error) bool {
 		return len(s.inspect().Reverts) > 0 && (kind == condition.Reverted || s.Config.AutoReplace)
 	case kind == condition.Fenced:
 		return s.rejoinsIfFenced
+	case kind == condition.BootstrappedTwice:
+		return s.Config.AutoReplace
 	case server.IsDiskFull(err), kind == condition.Corrupt, kind == condition.Unusable:
 		return true
 	default:

@@ -145,6 +145,8 @@ func (d *drill) do(name string, h *host) {
 		faults[i].do(d, h)
 	} else if i := slices.IndexFunc(siteActions, named); i >= 0 {
 		siteActions[i].do(d, h)
+	} else if i := slices.IndexFunc(reinstallActions, named); i >= 0 {
+		reinstallActions[i].do(d, h)
 	} else if name == checkAction {
 		d.check()
 	} else {
