@@ -48,6 +48,7 @@ var procedures = map[string]func(*cluster){
 	"replace-member":    replaceAndMoveMember,
 	"replace-host":      replaceLostHost,
 	"restore-snapshot":  restoreSnapshot,
+	"restore-replicas":  restoreWithReplicas,
 	"restore-archive":   restoreArchive,
 	"disaster-recovery": recoverFromQuorumLoss,
 	"takeover":          takeOver,

@@ -2,6 +2,7 @@ package manual
 
 import (
 	"regexp"
+	"strings"
 	"time"
 )
 
@@ -18,6 +19,38 @@ func restoreSnapshot(c *cluster) {
 		h.run(h.adapt(c.block("restore", "Restore a backup", 0), c.n1))
 	}
 	startRestored(c)
+}
+
+// restoreWithReplicas restores the voters while n4 runs, and n5 restarts before it is moved.
+func restoreWithReplicas(c *cluster) {
+	const step = "restore.md#rejoin-the-replicas"
+	standby := c.bootstrapTwoSites()
+	c.n4.run(c.block("backup", "Save a snapshot", 0))
+	c.n1.put("second")
+	for _, h := range c.initial {
+		h.loseDisk()
+	}
+	for _, h := range c.initial {
+		h.fetch(c.n4, "backup.db")
+		h.run(h.adapt(c.block("restore", "Restore a backup", 0), c.n1))
+	}
+	startRestored(c)
+
+	c.n4.await("true", func(string) bool { return strings.Contains(c.n4.server.Log.String(), step) })
+	c.n4.rejects(c.n4.client("doctor"), step)
+	n5 := standby[1]
+	n5.stop()
+	n5.serve(n5.execStart("balsa"))
+	if err := n5.server.Wait(); n5.server.ExitCode() != 3 {
+		c.t.Fatalf("n5 has not rejected the restored cluster: %v", err)
+	}
+	c.contains(n5.server.Log.String(), step)
+
+	for _, h := range standby {
+		h.run(c.block("restore", "Rejoin the replicas", 0))
+		h.expect("third")
+	}
+	c.n1.awaitMembers("n1", "n2", "n3", "n4 (learner)", "n5 (learner)", "n6 (learner)")
 }
 
 func restoreArchive(c *cluster) {

@@ -261,7 +261,7 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 		return response{peers: startup.Successor, cluster: all.Cluster}
 	case all.Cluster != own:
 		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x. %w", s.Server.Dir,
-			own, all.Cluster, condition.WrongCluster(s.describe(nil)).Err())
+			own, all.Cluster, s.adviseOnOtherCluster())
 	case !all.has(s.Server.ID) && s.isOtherBootstrap(ctx, all): // they stop once this member has a leader, and dials
 		s.log.Warn("the members in --join have other data directories than this member knows, and do not list it; " +
 			"starting from the data directory")

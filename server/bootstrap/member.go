@@ -21,7 +21,7 @@ type Member struct {
 	start    *starter
 	flushLog func()
 
-	stop    context.CancelFunc // cancels awaitRemoval
+	stop    context.CancelFunc // cancels the goroutines of watched
 	watched sync.WaitGroup
 	removed chan struct{} // closed when the other members report that this one was removed
 }
@@ -34,6 +34,9 @@ func newMember(s *starter, running *server.Server, flushLog func()) *Member {
 			close(m.removed)
 		}
 	})
+	if s.Server.Replica {
+		m.watched.Go(func() { m.warnWhileLeftBehind(ctx) })
+	}
 	return m
 }
 

@@ -80,6 +80,13 @@ func WrongCluster(m Member) remedy.Remedy {
 				"is no longer in use, move {dir} aside, and start this server again")))
 }
 
+// RestoredWithoutReplica returns the remedy for a replica whose voters are in another cluster.
+func RestoredWithoutReplica() remedy.Remedy {
+	return remedy.Text("If the voters were restored from a backup, each replica must join them again: stop it, move " +
+		"the contents of its data directory aside, and start it with --replica and --join. Keep those files: they " +
+		"may have later writes than the backup. See docs/operate/restore.md#rejoin-the-replicas.")
+}
+
 // LogContinues reports whether a log that starts at index first continues a state with the given applied index. Only
 // such a state can repair the store. If the doctor had its own rule, it could promise a repair that never starts.
 func LogContinues(first, applied uint64) bool { return first <= applied+1 }

@@ -43,6 +43,9 @@ func checkSplit(c *cluster) []Finding {
 		save := remedy.Args{File: sprintf("cluster-%d.db", len(ids)), Flags: flags}
 		f.commands = remedy.Join(f.commands, save.Run(remedy.SaveSnapshot))
 	}
+	if c.hasClusterOfReplicas() {
+		f.advise(remedy.Text(" "), condition.RestoredWithoutReplica(), remedy.Text("\nOtherwise:"))
+	}
 	f.advise(c.adviseOnSplit())
 	return []Finding{f}
 }
@@ -126,7 +129,7 @@ func (c *cluster) adviseRecovery() remedy.Remedy {
 		return c.adviseNewBootstrap()
 	}
 	if len(c.runningVoters()) == 0 && len(c.runningReplicas()) > 0 {
-		return c.adviseTakeover()
+		return remedy.Join(c.adviseRejectedReplicas(), c.adviseTakeover())
 	}
 	return remedy.Do(remedy.StartRecovery, ` Only if their data is lost permanently, stop all members and recover `+
 		`from the survivors, starting with "{command}". Do not delete any data directory.`)

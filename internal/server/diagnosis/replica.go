@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
@@ -193,6 +194,28 @@ func (c *cluster) adviseTakeover() remedy.Remedy {
 				`one host, under different names. Every replica with a report becomes a voter.`),
 			remedy.Do(remedy.PlanRecovery, `Run "{command} REPORT... --dead %s --keep-site". It says what may be `+
 				`lost, and how to continue. Do not delete any data directory.`, commaList(c.voters()))))
+}
+
+// adviseRejectedReplicas comes before the advice to take over, which would create a second cluster beside restored
+// voters.
+func (c *cluster) adviseRejectedReplicas() remedy.Remedy {
+	for _, m := range c.runningReplicas() {
+		for _, voter := range c.voters() {
+			if p := m.seen.Report.peer(voter.ID); p.Down && p.Rejected {
+				return remedy.Join(remedy.Text("\nA server runs at the address of %s, and rejects %s. ", voter.title,
+					m.title), condition.RestoredWithoutReplica())
+			}
+		}
+	}
+	return nil
+}
+
+// hasClusterOfReplicas reports whether only replicas respond for one of several clusters, while another has a quorum.
+func (c *cluster) hasClusterOfReplicas() bool {
+	return len(c.quorums()) > 0 && slices.ContainsFunc(c.histories, func(history []Observation) bool {
+		other := newCluster(Survey{Observations: history}, "")
+		return len(other.runningVoters()) == 0 && len(other.runningReplicas()) > 0
+	})
 }
 
 // addReplicas adds them to the evidence of a lost quorum, where they would otherwise seem to be overlooked.
