@@ -78,10 +78,12 @@ type faultyNode struct {
 	lead    atomic.Pointer[func(balsa.NodeID) error]
 	status  atomic.Pointer[func(balsa.Status) balsa.Status]
 	behind  atomic.Pointer[error]
+	delay   atomic.Int64 // of CheckCaughtUp, and so of a report
 	close   func() error
 }
 
 func (n *faultyNode) CheckCaughtUp() error {
+	time.Sleep(time.Duration(n.delay.Load()))
 	if why := n.behind.Load(); why != nil {
 		return *why
 	}

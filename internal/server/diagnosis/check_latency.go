@@ -134,7 +134,7 @@ func (c *cluster) elections() []Election {
 		for _, e := range m.seen.Report.Elections {
 			e.At = e.At.Add(-m.seen.Skew)
 			if other, ok := byTerm[e.Term]; ok {
-				e.Transfer = e.Transfer || other.Transfer
+				e.Transfer, e.Requested = e.Transfer || other.Transfer, e.Requested || other.Requested
 				e.At = slices.MinFunc([]time.Time{e.At, other.At}, time.Time.Compare)
 			}
 			byTerm[e.Term] = e
@@ -144,7 +144,7 @@ func (c *cluster) elections() []Election {
 }
 
 func checkElections(c *cluster) []Finding {
-	all := c.elections()
+	all := slices.DeleteFunc(c.elections(), func(e Election) bool { return e.Transfer && e.Requested })
 	counted := slices.DeleteFunc(slices.Clone(all), func(e Election) bool { return e.Transfer })
 	mayLead := len(c.members) - len(c.replicas())
 	areMostlyTransfers := false

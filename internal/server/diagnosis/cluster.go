@@ -140,7 +140,7 @@ func (c *cluster) addFailure(o Observation) {
 	case o.Endpoint != "":
 		m.failed = o
 	case !m.runs():
-		m.seen.Error = cmp.Or(m.seen.Error, o.Error)
+		m.seen.Error, m.seen.TimedOut = cmp.Or(m.seen.Error, o.Error), o.TimedOut
 	}
 }
 

@@ -27,7 +27,7 @@ func (c *cluster) notes() (all []string) {
 			all = append(all, m.title+": "+risk)
 		}
 	}
-	return append(all, c.standbyNotes()...)
+	return slices.Concat(all, c.promotionNotes(), c.standbyNotes())
 }
 
 // allReport reports whether there are complete reports, and something holds for all of them.

@@ -32,6 +32,7 @@ type Report struct {
 	ClusterName string `json:"clusterName,omitzero"`
 	Version     string `json:"version,omitzero"`
 	Platform    string `json:"platform,omitzero"`
+	StartedAs   Role   `json:"startedAs,omitzero"` // by its settings; empty from 0.6.0 and older
 	// Partial marks a report that was derived from an older release's status. Most of its fields are unknown.
 	Partial bool `json:"partial,omitzero"`
 	// Etcd marks the partial report of a member that runs etcd.
@@ -106,6 +107,12 @@ type Report struct {
 	TokenKeys KeyDigests `json:"-"`
 }
 
+// Role is what a server's settings ask for. Its cluster may have given it another.
+type Role string
+
+// The roles, without and with --replica.
+const RoleVoter, RoleReplica Role = "voter", "replica"
+
 // Member is an entry of the membership.
 type Member struct {
 	ID         ID       `json:"id"`
@@ -152,6 +159,8 @@ type Election struct {
 	Leader   ID        `json:"leader"`
 	Term     uint64    `json:"term"`
 	Transfer bool      `json:"transfer,omitzero"` // the previous leader had asked for it
+	// Requested means that a client of this member had asked for that leader.
+	Requested bool `json:"requested,omitzero"`
 }
 
 // Pause is a period in which the process did not run.

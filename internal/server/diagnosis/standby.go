@@ -41,6 +41,19 @@ func CheckVoters(s Survey, voters []ID) (unready, risks []string) {
 	return unready, risks
 }
 
+// LateMembers names those whose reports CheckVoters needs, and that are connected, but have not responded in time.
+func LateMembers(s Survey, voters []ID) string {
+	c := newCluster(s, "")
+	return list(titles(c.filter(func(m *member) bool {
+		isNeeded := slices.Contains(voters, m.ID) || c.leader == nil && !m.Learner
+		isConnected := slices.ContainsFunc(c.running(), func(o *member) bool {
+			p := o.seen.Report.peer(m.ID)
+			return !p.Down && !p.LastContact.IsZero()
+		})
+		return isNeeded && m.seen.TimedOut && isConnected
+	})))
+}
+
 // beforeReplicas does not match 0.5.1-0.DATE, which is Go's pseudo-version of a later commit.
 var beforeReplicas = regexp.MustCompile(`^v?0\.([1-4]\.|5\.0)`)
 
@@ -188,4 +201,21 @@ func (c *cluster) standbyNotes() []string {
 	return []string{sprintf("There is no --backup-url on %s %s, so backups would stop after a switchover or a "+
 		"takeover. Give a standby site the voters' backup settings.",
 		pick(len(without), "the replica", "the replicas"), list(titles(without)))}
+}
+
+// promotionNotes find a replica that was promoted by itself. A switchover and a takeover change a whole site, and leave
+// an odd number of voters that were all started in the same way.
+func (c *cluster) promotionNotes() []string {
+	startedAs := func(role Role) []*member {
+		return c.filter(func(m *member) bool { return m.runs() && !m.Learner && m.seen.Report.StartedAs == role })
+	}
+	promoted := startedAs(RoleReplica)
+	isWholeSite := len(startedAs(RoleVoter)) == 0 && len(c.voters())%2 == 1
+	if len(promoted) == 0 || isWholeSite {
+		return nil
+	}
+	return []string{sprintf("%s %s with --replica, but %s among the %d voters, as after a promotion. Writes and the "+
+		`quorum may now depend on another site. If that is not intended, run "balsa members voters" with the names `+
+		"of the members that are to vote: see docs/operate/deployers.md#replicas.", list(titles(promoted)),
+		pick(len(promoted), "runs", "run"), pick(len(promoted), "is", "are"), len(c.voters()))}
 }

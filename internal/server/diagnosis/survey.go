@@ -35,6 +35,8 @@ type Observation struct {
 	Endpoint string  `json:"endpoint,omitzero"`
 	Report   *Report `json:"report,omitzero"`
 	Error    string  `json:"error,omitzero"`
+	// TimedOut means that a peer has waited for the report in vain.
+	TimedOut bool `json:"-"`
 	// Condition is the kind of the error, if it has one.
 	Condition condition.Kind   `json:"condition,omitzero"`
 	Detail    condition.Detail `json:"detail,omitzero"`

@@ -48,6 +48,7 @@ type surveyor struct {
 	node    raftnode.Node
 	peers   raftnode.Peers
 	reports *reports.Reporter
+	timeout time.Duration // for each report
 
 	semaphore chan struct{} // one call queries the members, and the others wait for its result
 
@@ -59,13 +60,18 @@ type surveyor struct {
 
 func newSurveyor(m *member.Member) *surveyor {
 	return &surveyor{
-		config: &m.Config, node: m.Node, peers: m.Peers, reports: m.Reports, semaphore: make(chan struct{}, 1),
+		config: &m.Config, node: m.Node, peers: m.Peers, reports: m.Reports, timeout: diagnosis.ReportTimeout,
+		semaphore: make(chan struct{}, 1),
 	}
 }
 
 // Surveyor returns a function that queries all members, without a cache. It is safe for concurrent use.
-func Surveyor(m *member.Member) func(context.Context) diagnosis.Survey {
-	return func(ctx context.Context) diagnosis.Survey { return newSurveyor(m).survey(ctx) }
+func Surveyor(m *member.Member) func(_ context.Context, timeout time.Duration) diagnosis.Survey {
+	return func(ctx context.Context, timeout time.Duration) diagnosis.Survey {
+		s := newSurveyor(m)
+		s.timeout = timeout
+		return s.survey(ctx)
+	}
 }
 
 // get returns a survey whose first observation is of this member. The caller must not change it.
@@ -95,12 +101,19 @@ func (s *surveyor) survey(ctx context.Context) diagnosis.Survey {
 	var asked sync.WaitGroup
 	var drops []bool
 	asked.Go(func() { drops = s.testPaths(ctx, ids[1:]) })
-	reporting, cancel := context.WithTimeout(ctx, diagnosis.ReportTimeout)
+	reporting, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	for i, id := range ids[1:] {
-		asked.Go(func() { all[i+1] = s.observe(reporting, id) })
+	began := time.Now()
+	record := func(i int, o diagnosis.Observation) {
+		if o.Report != nil && time.Since(began) > diagnosis.LagMin { // the earlier reports would seem to lag
+			o.Report.Settled = 0
+		}
+		all[i] = o
 	}
-	all[0] = diagnosis.Observation{ID: diagnosis.ID(ids[0]), Report: s.reports.Report(reporting)}
+	for i, id := range ids[1:] {
+		asked.Go(func() { record(i+1, s.observe(reporting, id)) })
+	}
+	record(0, diagnosis.Observation{ID: diagnosis.ID(ids[0]), Report: s.reports.Report(reporting)})
 	asked.Wait()
 	for i := range drops {
 		if drops[i] {
@@ -123,11 +136,11 @@ func (s *surveyor) observe(ctx context.Context, id balsa.NodeID) diagnosis.Obser
 		}
 		err = raftnode.Explain(conn, err)
 	}
-	text := status.Convert(err).Message()
+	o := diagnosis.Observation{ID: diagnosis.ID(id), Error: status.Convert(err).Message()}
 	if status.Code(err) == codes.DeadlineExceeded || ctx.Err() != nil {
-		text = "no response within " + diagnosis.ReportTimeout.String()
+		o.Error, o.TimedOut = "no response within "+s.timeout.String(), true
 	}
-	return diagnosis.Observation{ID: diagnosis.ID(id), Error: text}
+	return o
 }
 
 // olderReport queries the state of a member that runs 0.2.0. For 0.1.0 it learns only that the member is up.

@@ -117,10 +117,12 @@ func (s *MaintenanceService) moveLeader(ctx context.Context, to balsa.NodeID) er
 	if err := s.node.TransferLeadership(waiting, to); err != nil {
 		return etcdapi.TransferError(ctx, err)
 	}
-	if leader := s.node.Status().Leader; leader != to {
+	after := s.node.Status()
+	if after.Leader != to {
 		return status.Errorf(codes.Aborted, "balsa: member %s became leader instead of the requested one",
-			etcdapi.HexID(uint64(leader)))
+			etcdapi.HexID(uint64(after.Leader)))
 	}
+	s.membership.Requested.Add(after.Term)
 	return nil
 }
 

@@ -114,6 +114,7 @@ func (s *Manager) awaitRemoved(ctx context.Context, id uint64) error {
 }
 
 func (s *Manager) Promote(ctx context.Context, id uint64) error {
+	wasReplica := replica.Is(s.Roster().member(id))
 	err := s.ChangeMembers(ctx, func(now Roster, retry bool) (balsa.Change, error) {
 		m := now.Find(id)
 		switch {
@@ -132,6 +133,10 @@ func (s *Manager) Promote(ctx context.Context, id uint64) error {
 	})
 	if err != nil {
 		return err
+	}
+	if wasReplica {
+		s.Logger.Warn("promoting a replica to a voter", "member-id", balsa.NodeID(id).Hex(), "advice",
+			`if a tool has taken it for a learner, run "balsa members voters" with the members that are to vote`)
 	}
 	return s.awaitMember(ctx, id, func(m balsa.Member) bool { return !m.Learner })
 }

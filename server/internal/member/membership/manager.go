@@ -52,7 +52,10 @@ type Config struct {
 }
 
 // Manager combines the Raft configuration with what the members have published. It is safe for concurrent use.
-type Manager struct{ Config }
+type Manager struct {
+	Config
+	Requested RequestedTerms
+}
 
 // New returns a Manager.
 func New(c Config) *Manager { return &Manager{Config: c} }

@@ -30,9 +30,6 @@ var (
 		`another command or because a voter did not keep up: run "balsa doctor", and try again`)
 )
 
-// Surveyor queries all members, without a cache.
-type Surveyor func(context.Context) diagnosis.Survey
-
 // SetVoters serves a MemberUpdate that has replica.MetadataVoters. It returns once one of those voters leads.
 func (s *Manager) SetVoters(ctx context.Context, r *pb.MemberUpdateRequest, list string, survey Surveyor) error {
 	voters, err := parseVoters(list)
@@ -42,13 +39,17 @@ func (s *Manager) SetVoters(ctx context.Context, r *pb.MemberUpdateRequest, list
 	if r.ID != 0 || len(r.PeerURLs) > 0 {
 		return status.Error(codes.InvalidArgument, "balsa: update the voters and a member in separate calls")
 	}
-	err = s.startChange(ctx, func(now Roster, _ bool) (balsa.Change, error) {
-		return s.planSwitchover(ctx, now, voters, survey)
-	})
-	if err != nil {
+	before := s.Node.Status().Term
+	if err := s.startSwitchover(ctx, voters, survey); err != nil {
 		return err
 	}
-	return s.awaitVoters(ctx, voters)
+	if err := s.awaitVoters(ctx, voters); err != nil {
+		return err
+	}
+	if term := s.Node.Status().Term; term != before {
+		s.Requested.Add(term)
+	}
+	return nil
 }
 
 // parseVoters returns the IDs in ascending order, like Status.Members.
@@ -66,7 +67,7 @@ func parseVoters(list string) (voters []balsa.NodeID, _ error) {
 }
 
 func (s *Manager) planSwitchover(
-	ctx context.Context, now Roster, voters []balsa.NodeID, survey Surveyor,
+	ctx context.Context, now Roster, voters []balsa.NodeID, survey func() diagnosis.Survey,
 ) (none balsa.Change, _ error) {
 	switch {
 	case slices.ContainsFunc(voters, func(id balsa.NodeID) bool { return now.Find(uint64(id)) == nil }):
@@ -83,21 +84,7 @@ func (s *Manager) planSwitchover(
 	case s.Levels.AllowsRollback():
 		return none, errLabelBlocksRollback
 	}
-	return switchTo(now.status, voters), checkVoters(survey(ctx), voters, forced(ctx))
-}
-
-func checkVoters(survey diagnosis.Survey, voters []balsa.NodeID, isForced bool) error {
-	var ids []diagnosis.ID
-	for _, id := range voters {
-		ids = append(ids, diagnosis.ID(id))
-	}
-	switch unready, risks := diagnosis.CheckVoters(survey, ids); {
-	case len(unready) > 0:
-		return rejectVoters(strings.Join(unready, "; ") + `. Run "balsa doctor", and try again once that is resolved`)
-	case len(risks) > 0 && !isForced:
-		return rejectVoters(strings.Join(risks, "; ") + ". Try again once that is resolved, or accept it with --force")
-	}
-	return nil
+	return switchTo(now.status, voters), checkVoters(survey(), voters, forced(ctx))
 }
 
 func rejectVoters(reason string) error {

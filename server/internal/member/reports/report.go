@@ -46,6 +46,10 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 		DiskTrouble: n.Disk, Unsafe: s.Unsafe(n), Heartbeat: s.HeartbeatInterval,
 		Store: st.store(), Auth: s.Store.Auth().Enabled(), Listeners: s.Listeners,
 	}
+	r.StartedAs = diagnosis.RoleVoter
+	if s.Membership.Replica {
+		r.StartedAs = diagnosis.RoleReplica
+	}
 	if resume.IsCatchingUp(n.Repair) {
 		r.Repair, r.Resuming = "", true
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
 	"github.com/balsa-raft/balsa/server/internal/history"
 )
@@ -25,6 +26,9 @@ func (s *Reporter) addHistory(r *diagnosis.Report) {
 		r.Peers[i].RTT = latency(w.RTT[uint64(p.ID)])
 	}
 	addEvents(r, s.History.Events(time.Now().Add(-repairWindow)))
+	for i, e := range r.Elections {
+		r.Elections[i].Requested = s.Membership.Requested.Has(balsa.Term(e.Term))
+	}
 
 	var store, used []diagnosis.Point
 	for _, size := range s.History.Sizes(diagnosis.TrendSpanMax) {
