@@ -88,11 +88,12 @@ func (g *guarded) Replace(q peerquery.Replace) peerquery.Replacement {
 func (g *guarded) dial(peer *guarded) error { return g.vet(peer, false) }
 
 func (g *guarded) vet(peer *guarded, isCalled bool) error {
-	return g.guard.Vet(transport.Meeting{Peer: peer.m.ID, Called: isCalled, Ask: func(form string) (wire.Answer, error) {
+	ask := func(form string) (wire.Answer, error) {
 		a := wire.Answer{ClusterID: peer.State().Cluster}
 		a.Member, a.Incarnation, a.At = peerquery.Serve(peer, form)
 		return a, nil
-	}})
+	}
+	return g.guard.Vet(transport.Meeting{Peer: peer.m.ID, Called: isCalled, Ask: ask})
 }
 
 // isListed reports whether the leader's configuration has this member with its directory.

@@ -85,8 +85,8 @@ func recordAt(m raft.Member, c raft.ConfigurationAt) Record {
 	return Record{Cluster: 7, Member: m.ID, Incarnation: m.Incarnation, Membership: MembershipOf(c)}
 }
 
-// TestNoMemberIsDisplaced: whoever lags or was removed, no directory that its cluster lists gives way to another of that
-// cluster. A peer counts only once it knows of its own addition, because only then does it report a leader.
+// TestNoMemberIsDisplaced: whoever lags or was removed, no directory that its cluster lists gives way to another of
+// that cluster. A peer counts only once it knows of its own addition, because only then does it report a leader.
 func TestNoMemberIsDisplaced(t *testing.T) {
 	for _, log := range slices.Concat(allChanges(1), allChanges(3)) {
 		all := log.directories()
@@ -131,14 +131,18 @@ func TestSecondBootstrapIsDisplaced(t *testing.T) {
 
 func TestWhatIsNotDisplaced(t *testing.T) {
 	for name, change := range map[string]func(own, other *Record){
-		"a restored cluster":       func(own, _ *Record) { own.Previous = []uint64{8} },
-		"a migrated cluster":       func(own, _ *Record) { own.Migration.Index = 1 },
-		"a changed cluster":        func(own, _ *Record) { own.Membership.Change = 1 },
-		"a replacement":            func(own, _ *Record) { own.Incarnation++ },
-		"beside an unrelated one":  func(_, other *Record) { other.Cluster = 8 },
-		"beside its predecessor":   func(own, _ *Record) { own.Cluster = RecoveredID(7, 1) },
-		"a member that has moved":  func(own, other *Record) { other.Membership.Members[0].Incarnation = own.Incarnation },
-		"with most of its members": func(own, other *Record) { copy(other.Membership.Members[1:], own.Membership.Members[1:]) },
+		"a restored cluster":      func(own, _ *Record) { own.Previous = []uint64{8} },
+		"a migrated cluster":      func(own, _ *Record) { own.Migration.Index = 1 },
+		"a changed cluster":       func(own, _ *Record) { own.Membership.Change = 1 },
+		"a replacement":           func(own, _ *Record) { own.Incarnation++ },
+		"beside an unrelated one": func(_, other *Record) { other.Cluster = 8 },
+		"beside its predecessor":  func(own, _ *Record) { own.Cluster = RecoveredID(7, 1) },
+		"a directory that is listed": func(own, other *Record) {
+			other.Membership.Members[0].Incarnation = own.Incarnation
+		},
+		"with most of its members": func(own, other *Record) {
+			copy(other.Membership.Members[1:], own.Membership.Members[1:])
+		},
 	} {
 		first, second := bootstrapOf(1, 3).successors()[0].last(), bootstrapOf(2, 3).last()
 		own, other := recordAt(second.Members[0], second), recordAt(first.Members[3], first)

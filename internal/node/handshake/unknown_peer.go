@@ -12,7 +12,7 @@ import (
 // An initial cluster that is dialed by a server that it has never had may be a second bootstrap: see lineage.Rival.
 // Which side stops follows from two facts, because the records alone are symmetric:
 //
-//   - The dialer's cluster has a leader. Otherwise the dialer may be left over from a cluster that was wiped on purpose.
+//   - The dialer's cluster has a leader. Otherwise it may be left over from a cluster that was wiped on purpose.
 //   - This member's cluster has had a leader. Otherwise this may be an original volume that was mounted late, and it
 //     serves nothing anyway.
 //

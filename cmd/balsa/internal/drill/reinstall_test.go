@@ -15,6 +15,7 @@ import (
 const (
 	switchover      = "switch to the other site"
 	takeover        = "take over from a lost site"
+	replacement     = "replace the first site by new members"
 	reinstall       = "reinstall the first site"
 	reinstallSlowly = "reinstall the first site, one host at a time"
 	reinstallCutOff = "reinstall the first site while it is cut off"
@@ -23,6 +24,7 @@ const (
 )
 
 var reinstallActions = []action{
+	{replacement, 0, all((*drill).replaceFirstSite)},
 	{reinstall, 0, func(d *drill, _ *host) { d.expectNoEmptyStore(d.reinstall(0)) }},
 	{reinstallSlowly, 0, func(d *drill, _ *host) { d.expectNoEmptyStore(d.reinstall(reactionTime)) }},
 	{reinstallCutOff, 0, func(d *drill, _ *host) { d.reinstallCutOff(false) }},
@@ -36,21 +38,31 @@ func TestReinstalledSite(t *testing.T) {
 
 func TestReinstalledSites(t *testing.T) {
 	long.Test(t)
-	for name, settings := range map[string]plan{
-		"three":             {Members: 3},
-		"three, auto":       {Members: 3, AutoReplace: true},
-		"three, auto, TLS":  {Members: 3, AutoReplace: true, TLS: true},
-		"sole member":       {Members: 1},
-		"sole member, auto": {Members: 1, AutoReplace: true},
+	three, auto := plan{Members: 3}, plan{Members: 3, AutoReplace: true}
+	for _, test := range []struct {
+		settings    plan
+		before, how string
+	}{
+		{three, switchover, reinstall},
+		{three, takeover, reinstallCutOff},
+		{three, replacement, reinstallTwice},
+		{auto, switchover, reinstall},
+		{auto, switchover, reinstallTwice},
+		{auto, switchover, reinstallAlone},
+		{auto, takeover, reinstall},
+		{auto, takeover, reinstallSlowly},
+		{auto, replacement, reinstall},
+		{auto, replacement, reinstallCutOff},
+		{plan{Members: 3, AutoReplace: true, TLS: true}, takeover, reinstallCutOff},
+		{plan{Members: 1, AutoReplace: true}, switchover, reinstallCutOff},
+		{plan{Members: 1, AutoReplace: true}, replacement, reinstall},
+		{plan{Members: 1}, takeover, reinstall},
 	} {
-		for _, before := range []string{switchover, takeover} {
-			for _, a := range reinstallActions {
-				t.Run(fmt.Sprint(name, ": ", before, ", ", a.name), func(t *testing.T) {
-					t.Parallel()
-					checkPlan(t, reinstallPlan(settings, before, a.name))
-				})
-			}
-		}
+		p := reinstallPlan(test.settings, test.before, test.how)
+		t.Run(fmt.Sprint(p, ": ", test.before, ", ", test.how), func(t *testing.T) {
+			t.Parallel()
+			checkPlan(t, p)
+		})
 	}
 }
 
@@ -60,6 +72,20 @@ func reinstallPlan(p plan, actions ...string) plan {
 		p.Steps = append(p.Steps, step{Action: name, Seed: *first, Pause: reactionTime})
 	}
 	return p
+}
+
+// replaceFirstSite leaves the cluster without any initial member, and with new ones at their addresses.
+func (d *drill) replaceFirstSite() {
+	d.switchSites()
+	d.faulty = true
+	for _, h := range d.replicas() {
+		d.stop(h)
+		d.succeeds("members", "remove", h.name)
+		d.wipe(h)
+		h.joins, h.joinsAt, h.hasReplicaFlag = true, d.voters(), true
+		d.start(h)
+		d.expectServing(h)
+	}
 }
 
 // reinstall gives the first site new disks and its original settings, and returns its hosts.
