@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -64,25 +63,18 @@ func TestRequestedElections(t *testing.T) { simulate(t, testRequestedElections) 
 
 func testRequestedElections(t *testing.T) {
 	main, standby := twoSites(t)
-	expectNoFinding := func() {
+	expectRequested := func(at *testServer, want bool) {
 		t.Helper()
-		time.Sleep(2 * time.Second)
-		for _, f := range main[0].diagnose(t).Findings {
-			if f.Check == "frequent-elections" {
-				t.Fatalf("%+v", f)
-			}
+		time.Sleep(time.Second)
+		if term := at.node.Status().Term; at.Membership.Requested.Has(term) != want {
+			t.Fatalf("term %d is requested: %v", term, !want)
 		}
 	}
-	for range 8 {
-		expectText(t, main[1].setVoters(t, standby), "header")
-		main, standby = standby, main
-		expectNoFinding()
-	}
-	for range 8 {
-		i := slices.IndexFunc(main, (*testServer).isLeading)
-		caller{t, main[i].conn}.mustCall("MoveLeader", fmt.Sprint("targetID: ", main[(i+1)%3].config.ID))
-		expectNoFinding()
-	}
+	expectRequested(main[0], false)
+	caller{t, main[0].conn}.mustCall("MoveLeader", fmt.Sprint("targetID: ", main[1].config.ID))
+	expectRequested(main[0], true)
+	expectText(t, main[2].setVoters(t, standby), "header")
+	expectRequested(main[2], true)
 }
 
 func TestPromotedReplicaIsNoted(t *testing.T) { simulate(t, testPromotedReplicaIsNoted) }

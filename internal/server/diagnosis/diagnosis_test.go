@@ -115,6 +115,12 @@ func TestFindings(t *testing.T) {
 		{"a rolling restart", func(r []*Report) { r[0].Elections = electionsAt(true, 3*m, 2*m, m, s) }, "", ""},
 		{"endless transfers", func(r []*Report) { r[0].Elections = electionsAt(true, 7*s, 6*s, 5*s, 4*s, 3*s, 2*s, s) },
 			"warning frequent-elections", "7 times in the last 7.0 s, mostly by transfers"},
+		{"requested transfers", func(r []*Report) {
+			r[0].Elections = electionsAt(true, 7*s, 6*s, 5*s, 4*s, 3*s, 2*s, s)
+			for _, e := range r[0].Elections { // a replica does not see that they are transfers
+				r[1].Elections = append(r[1].Elections, Election{At: e.At, Leader: 1, Term: e.Term, Requested: true})
+			}
+		}, "", ""},
 		{"all members see two elections", each(func(r *Report) { r.Elections = electionsAt(false, m, s) }), "", ""},
 		{"elections are over", func(r []*Report) { r[2].Elections = electionsAt(false, 190*s, 185*s, 3*m) },
 			"notice frequent-elections", ""},
