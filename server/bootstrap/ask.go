@@ -100,15 +100,25 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 	if err := s.Check(); err != nil {
 		return response{}, invalid("the initial cluster %v", err)
 	}
-	if s.configureInitial(); len(s.others()) == 0 {
-		return s.listenForPeers(ctx), nil
-	}
-	return s.askInitialMembers(ctx), nil
+	s.configureInitial()
+	return s.askBeforeBootstrap(ctx), nil
 }
 
-// askInitialMembers finds out whether the cluster that this server is about to bootstrap exists already.
-func (s *starter) askInitialMembers(ctx context.Context) response {
-	known, ok := newest(s.askAt(ctx, s.others(), askTimeout))
+// askBeforeBootstrap finds out whether the cluster that this server is about to bootstrap exists already. An initial
+// member that responds has either listened for that cluster too, or is in it.
+func (s *starter) askBeforeBootstrap(ctx context.Context) response {
+	if r := s.askInitialMembers(ctx, s.others()); r.peers != startup.Silent {
+		return r
+	}
+	if r := s.listenForPeers(ctx); r.peers != startup.None || len(s.others()) == 0 {
+		return r
+	}
+	return s.askInitialMembers(ctx, s.others()) // they may have started meanwhile
+}
+
+// askInitialMembers compares the settings with how the servers at some addresses list this one.
+func (s *starter) askInitialMembers(ctx context.Context, addresses []string) response {
+	known, ok := newest(s.askAt(ctx, addresses, askTimeout))
 	p, self := known.Value, s.Server.ID
 	member := uint64(p.Member)
 	mayBeRestored := s.Server.AutoReplace && member == self // a restored cluster has another ID, but the same members

@@ -9,13 +9,15 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/standby"
+	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// If a cluster was bootstrapped with one member and has grown since, the settings of that member name no peer. With an
-// empty data directory it would bootstrap a second cluster with the same ID, and acknowledge writes that no other
-// member has. But its previous peers keep dialing it. So before it bootstraps, it listens for them (ADR 32).
+// The members of a cluster may all be others than its initial ones: it has grown from one member, or its voters have
+// moved to another site. Initial members with empty data directories then find no peer in their settings. They would
+// bootstrap a second cluster with the same ID, and acknowledge writes that no other member has. But their previous
+// peers keep dialing them. So before a server bootstraps, it listens for those (ADR 32).
 
 const (
 	// peerWait is longer than the peers' backoff between two dials, also after a host has been down.
@@ -62,23 +64,44 @@ func (s *starter) listenForPeers(ctx context.Context) response {
 		s.log.Info("about to bootstrap a new cluster; first listening for an existing cluster that has this member",
 			"for", wait.String())
 	}
-	isPreviousPeer := func(h wire.Hello) bool {
-		return s.isOwnCluster(h.ClusterID) && uint64(h.To) == s.Server.ID && h.From != h.To
-	}
+	hasHeardPeer := func() bool { return slices.ContainsFunc(port.Callers(), s.isPreviousPeer) }
 	step := time.NewTicker(peerWaitStep)
 	defer step.Stop()
-	for ; wait > 0 && ctx.Err() == nil && !slices.ContainsFunc(port.Callers(), isPreviousPeer); wait -= peerWaitStep {
+	for ; wait > 0 && ctx.Err() == nil && !hasHeardPeer(); wait -= peerWaitStep {
 		<-step.C
 	}
 	if !s.step.Settings.WasMember {
 		port.Close() // waits for the handshakes, or a slow one would hide a peer that dialed in time
 	}
-	for _, h := range port.Callers() {
-		if isPreviousPeer(h) {
-			r := s.listed(h.ClusterID, s.Server.ID, true)
-			r.responded = []string{h.Address}
+	callers := port.Callers()
+	if i := slices.IndexFunc(callers, s.isPreviousPeer); i >= 0 {
+		return s.askPreviousPeer(ctx, callers[i])
+	}
+	return response{peers: startup.None}
+}
+
+// isPreviousPeer reports whether a hello is from a member that was added to this server's cluster after its bootstrap,
+// or from a cluster that was recovered from it.
+func (s *starter) isPreviousPeer(h wire.Hello) bool {
+	isSender := func(m server.Member) bool { return m.ID == uint64(h.From) }
+	isInitialMember := h.From == h.To || slices.ContainsFunc(s.Server.Members, isSender)
+	isRelated := s.isOwnCluster(h.ClusterID) || isSameOrRecovered(h.ClusterID, s.Server.Cluster())
+	return isRelated && !isInitialMember
+}
+
+// askPreviousPeer returns how the cluster of a previous peer lists this server.
+func (s *starter) askPreviousPeer(ctx context.Context, h wire.Hello) response {
+	isForThisMember := s.isOwnCluster(h.ClusterID) && uint64(h.To) == s.Server.ID
+	// One of several initial members may be starting late, for the first time. A sole one has certainly run.
+	if !isForThisMember || len(s.others()) > 0 {
+		if r := s.askInitialMembers(ctx, []string{h.Address}); r.peers != startup.Silent {
 			return r
 		}
 	}
-	return response{peers: startup.None}
+	if !isForThisMember {
+		return response{peers: startup.None}
+	}
+	r := s.listed(h.ClusterID, s.Server.ID, true)
+	r.responded = []string{h.Address}
+	return r
 }

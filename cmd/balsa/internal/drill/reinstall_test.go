@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/testkit/long"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // The ways in which the first site stops voting, and in which it is reinstalled with its usual --initial-cluster.
@@ -25,7 +27,7 @@ const (
 
 var reinstallActions = []action{
 	{replacement, 0, all((*drill).replaceFirstSite)},
-	{reinstall, 0, func(d *drill, _ *host) { d.expectNoEmptyStore(d.reinstall(0)) }},
+	{reinstall, 0, all((*drill).reinstallInReach)},
 	{reinstallSlowly, 0, func(d *drill, _ *host) { d.expectNoEmptyStore(d.reinstall(reactionTime)) }},
 	{reinstallCutOff, 0, func(d *drill, _ *host) { d.reinstallCutOff(false) }},
 	{reinstallTwice, 0, func(d *drill, _ *host) { d.reinstallCutOff(true) }},
@@ -44,6 +46,7 @@ func TestReinstalledSites(t *testing.T) {
 		before, how string
 	}{
 		{three, switchover, reinstall},
+		{three, takeover, reinstall},
 		{three, takeover, reinstallCutOff},
 		{three, replacement, reinstallTwice},
 		{auto, switchover, reinstall},
@@ -105,6 +108,23 @@ func (d *drill) reinstall(pause time.Duration) []*host {
 	return site
 }
 
+// reinstallInReach requires that the site does not serve an empty store for a moment either.
+func (d *drill) reinstallInReach() {
+	site := d.reinstall(0)
+	d.await(reactionTime, func() bool {
+		for _, h := range site {
+			if state, _ := datadir.Inspect(vfs.OS(), h.member()); state.Member != 0 && !d.AutoReplace {
+				d.fail(noExchange, "%s has bootstrapped, although the real cluster reaches it", h)
+			}
+			if has := d.read(h, true); has != nil && len(has) == 0 {
+				d.fail(noExchange, "%s serves an empty store", h)
+			}
+		}
+		return false
+	})
+	d.expectNoEmptyStore(site)
+}
+
 func (d *drill) reinstallCutOff(restarts bool) {
 	d.cutSites()
 	site := d.reinstall(0)
@@ -157,7 +177,9 @@ func (d *drill) expectNoEmptyStore(site []*host) {
 	}
 	for _, h := range site {
 		if !d.AutoReplace {
-			if isRunning(h) && d.read(h, true) != nil || !isRunning(h) && !strings.Contains(h.exit, "empty") {
+			isExplained := strings.Contains(h.exit, "empty") || strings.Contains(h.exit, "--join") ||
+				strings.Contains(h.exit, "has replaced this server")
+			if isRunning(h) && d.read(h, true) != nil || !isRunning(h) && !isExplained {
 				d.fail(noExchange, "%s has not stopped because of its empty directory: %s", h, h.exit)
 			}
 			continue
