@@ -43,6 +43,8 @@ type starter struct {
 	failedRead failedRead
 	silence    silence
 	probe      atomic.Pointer[probe] // the peer port reads it
+	// isEmptyJoiner means that the directory was empty at the last step, and --join is set. The peer port reads it.
+	isEmptyJoiner atomic.Bool
 	// isDuplicate means that another server has responded at this one's peer URL, as its member.
 	isDuplicate bool
 }
@@ -121,6 +123,8 @@ func (s *starter) begin(step startup.Step) {
 		s.failedRead = failedRead{}
 	}
 	s.step = step
+	// A directory that was not empty before may only have been unmounted.
+	s.isEmptyJoiner.Store(step.State.Kind == datadir.Empty && len(s.Join) > 0 && !step.Settings.WasMember)
 	if step.State.Member != 0 {
 		s.configureExisting(step.State.ClusterID, uint64(step.State.Member))
 	}

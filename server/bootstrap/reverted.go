@@ -157,6 +157,9 @@ func (s *starter) readLog() (resume.Report, error) {
 func (s *starter) servePeer(conn net.Conn) {
 	query := s.standby.Greet(conn)
 	s.probe.Load().observe(query)
+	if s.isEmptyJoiner.Load() {
+		peerquery.ServeEmptyJoiner(conn, query, s.Server.Name)
+	}
 	if v := s.reverted.Load(); v != nil && peerquery.IsLogReport(query) {
 		conn.Write(v.served.Load().Encode()) // if that fails, the peer asks again
 	}

@@ -208,6 +208,32 @@ func TestAutoRestoreSoleMember(t *testing.T) {
 	n.expectFailure(cli.ExitFailure, "members that --initial-cluster lacks")
 }
 
+// TestAutoRestoreWithReplica: the voters do not list the replica. It prevents a restore until it is known to be empty.
+func TestAutoRestoreWithReplica(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	n := newBackedUpCluster(t, 1, nil, "--backup-url", t.TempDir())
+	voter := n.processes[0]
+	n.put("archived")
+	n.awaitArchived() // so only the log has the replica
+	replica := n.make("--replica", "--join", voter.Client)
+	n.start(replica)
+	n.expect("archived")
+	n.awaitArchived()
+	if out := try(t, "", "doctor", "--endpoints", voter.Client).out; strings.Contains(out, "restore would fail") {
+		t.Errorf("the doctor says:\n%s", out)
+	}
+
+	replica.Kill()
+	n.wipe(voter)
+	n.expectFailure(cli.ExitFailure, "may still have their data ("+replica.Name+")")
+
+	n.wipe(replica)
+	n.restart(replica, voter)
+	n.expect("archived")
+	n.awaitOutput("replica", "members", "-w", "table")
+}
+
 // TestAutoRestoreHistory: an encrypted archive with two unrelated histories needs a choice and a key.
 func TestAutoRestoreHistory(t *testing.T) {
 	long.Test(t)

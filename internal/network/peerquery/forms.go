@@ -2,6 +2,8 @@ package peerquery
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -28,6 +30,7 @@ const (
 	originForm    = "+origin" // a response holds only two numbers, so a Migration takes two queries
 	revisionForm  = "+origin.revision"
 	restoreForm   = "+restore"
+	joinerForm    = "+joiner"
 	archivedForm  = "+archived:%x.%x.%x"
 	logForm       = "+log"
 	streamsForm   = wire.AboutConversations
@@ -257,6 +260,25 @@ func ServeRestore(w io.Writer, form string, r Restore) {
 		a := wire.Answer{Verdict: wire.Told, Member: r.Member, ClusterID: r.Prepared, At: raft.Index(r.Archive)}
 		w.Write(wire.AppendAnswer(nil, a)) // if that fails, the peer asks again
 	}
+}
+
+// IsEmptyJoiner reports whether the peer is the server with this name, has an empty directory, and waits to join.
+func (p Peer) IsEmptyJoiner(name string) bool {
+	a, _ := p(joinerForm)
+	return a.Member != 0 && a.Incarnation == hashOfName(name)
+}
+
+// ServeEmptyJoiner responds to Peer.IsEmptyJoiner, and ignores other forms.
+func ServeEmptyJoiner(w io.Writer, form, name string) {
+	if form == joinerForm {
+		a := wire.Answer{Verdict: wire.Told, Member: 1, Incarnation: hashOfName(name)}
+		w.Write(wire.AppendAnswer(nil, a)) // if that fails, the peer asks again
+	}
+}
+
+func hashOfName(name string) uint64 {
+	sum := sha256.Sum256([]byte(name))
+	return binary.LittleEndian.Uint64(sum[:])
 }
 
 // LogReport returns the query for a resume.Report. That is too large for a handshake response, and is sent as JSON.

@@ -97,11 +97,11 @@ func TestWaitingPeer(t *testing.T) {
 	}
 }
 
-func TestCheckListed(t *testing.T) {
+func TestUnlistedMembers(t *testing.T) {
 	listed := []server.Member{{Name: "a"}, {Name: "b"}}
 	for second, ok := range map[string]bool{"b": true, "": true, "a": false, "c": false} {
-		if err := checkListed([]kv.MemberAttributes{{Name: "a"}, {Name: second}}, listed); (err == nil) != ok {
-			t.Errorf("a and %q: %v", second, err)
+		if got := unlistedMembers([]kv.MemberAttributes{{Name: "a"}, {Name: second}}, listed); (got == nil) != ok {
+			t.Errorf("a and %q: %v", second, got)
 		}
 	}
 }

@@ -15,5 +15,6 @@
 // it, and a member that crashes resumes with the same state as the others.
 //
 // The configured member list may be outdated. Three checks cover members that it lacks: the archived state must name
-// no other member, no other member may dial this one, and the archive must not advance during the restore.
+// no other member except replicas that report an empty directory, no other member may dial this one, and the archive
+// must not advance during the restore.
 package autorestore

@@ -92,7 +92,7 @@ func (r *restorer) restore(ctx context.Context, dir string, from archive.Choice)
 	target := balsa.ArchiveTarget{History: from.History, Progress: s.Progress}
 	_, err := restore.FromArchive(ctx, config, s.Archive, target, restore.Options{
 		Memory: s.OpenStore == nil, Above: from.RevisionMax, Named: r.History != "", Staged: true,
-		Check: func(store *kv.Store) error { return checkListed(store.Members(), r.members) },
+		Check: func(store *kv.Store) error { return r.checkUnlisted(ctx, from.History, store.Members()) },
 	})
 	if errors.Is(err, balsa.ErrNotArchived) || errors.Is(err, balsa.ErrBadBackup) {
 		return fmt.Errorf(`%w: to accept the loss of later writes, run "balsa backup restore" with --revision`, err)
@@ -103,10 +103,9 @@ func (r *restorer) restore(ctx context.Context, dir string, from archive.Choice)
 	return err
 }
 
-// checkListed fails if the archived cluster has a member that was not queried, and so may still have its data. Members
-// are matched by name, because their replacements may have other addresses.
-func checkListed(archived []kv.MemberAttributes, listed []server.Member) error {
-	var missing []string
+// unlistedMembers returns the members of the archived cluster that were not queried. Members are matched by name,
+// because their replacements may have other addresses.
+func unlistedMembers(archived []kv.MemberAttributes, listed []server.Member) (unlisted []kv.MemberAttributes) {
 	matched := map[string]bool{}
 	for _, a := range archived {
 		switch {
@@ -114,12 +113,18 @@ func checkListed(archived []kv.MemberAttributes, listed []server.Member) error {
 		case !matched[a.Name] && slices.ContainsFunc(listed, func(m server.Member) bool { return m.Name == a.Name }):
 			matched[a.Name] = true
 		default:
-			missing = append(missing, a.Name)
+			unlisted = append(unlisted, a)
 		}
 	}
-	if len(missing) == 0 {
-		return nil
+	return unlisted
+}
+
+func errUnlisted(members []kv.MemberAttributes) error {
+	var names []string
+	for _, m := range members {
+		names = append(names, m.Name)
 	}
 	return fmt.Errorf("the archived cluster has members that --initial-cluster lacks, and that may still have their "+
-		`data (%s): start them, list all members, or run "balsa backup restore"`, strings.Join(missing, ", "))
+		`data (%s): start them, list all voters, or run "balsa backup restore". If a replica has data, take over with `+
+		"it: see docs/operate/disaster-recovery.md#take-over-with-a-standby-site", strings.Join(names, ", "))
 }

@@ -48,7 +48,8 @@ func checkBackup(c *cluster) (found []Finding) {
 			Severity: Warning, Members: titles(outdated),
 			Problem:  sprintf("The automatic restore would fail on %s.", list(titles(outdated))),
 			Evidence: []string{"--initial-cluster lacks " + list(outdated[0].seen.Report.Backup.Unlisted)},
-			advice:   c.adviseListingMembers(),
+			advice: remedy.Do(remedy.ListAllMembers,
+				"List all members except replicas in --initial-cluster, and restart them one at a time."),
 			commands: c.command(remedy.ListMembers),
 		})
 	}
@@ -65,15 +66,6 @@ func checkBackup(c *cluster) (found []Finding) {
 		})
 	}
 	return found
-}
-
-func (c *cluster) adviseListingMembers() remedy.Remedy {
-	advice := "List all members in --initial-cluster, and restart them one at a time."
-	if len(c.replicas()) > 0 {
-		advice += ` That changes no role now. But a restore makes the replicas voters: undo that with "balsa members ` +
-			`voters".`
-	}
-	return remedy.Do(remedy.ListAllMembers, advice)
 }
 
 func (b *Backup) listCommand() remedy.Remedy {

@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/internal/server/grpcjson"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
@@ -99,8 +100,9 @@ func (s *Manager) Report(a balsa.ArchiveStatus) *diagnosis.Backup {
 		LogInterval: s.watchdog.logInterval, Overdue: s.overdue.Load(),
 	}
 	for _, m := range s.Store.Members() {
-		if listed := s.Backup.Listed; listed != nil && m.Name != "" && !slices.Contains(listed, m.Name) &&
-			slices.ContainsFunc(s.Node.Status().Members, func(o balsa.Member) bool { return uint64(o.ID) == m.ID }) {
+		isUnlisted := s.Backup.Listed != nil && m.Name != "" && !slices.Contains(s.Backup.Listed, m.Name)
+		needsListing := func(o balsa.Member) bool { return uint64(o.ID) == m.ID && !replica.Is(o) }
+		if isUnlisted && slices.ContainsFunc(s.Node.Status().Members, needsListing) {
 			b.Unlisted = append(b.Unlisted, m.Name)
 		}
 	}
