@@ -33,4 +33,4 @@ func (s *Sender) Busy() bool { return s.part.Busy() }
 type Receiver struct{ part *receiver.Receiver }
 
 // Step steps the part.
-func (r *Receiver) Step() (more bool) { return r.part.Step() }
+func (r *Receiver) Step() (more bool) { return r.part.Step(0) }

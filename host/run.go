@@ -37,7 +37,8 @@ func (h *Host) Start() {
 	h.snapshotter.throttle = func(g *Group) func() error { return (&throttle{group: g, since: time.Now()}).pause }
 	runPool(h, h.snapshotter.pool)
 	h.runner.stopped.Go(h.runSender)
-	h.runner.stopped.Go(func() { h.loop(h.receiver.Woken(), h.receiver.Step) })
+	receive := func() bool { return h.receiver.Step(time.Since(start)) }
+	h.runner.stopped.Go(func() { h.loop(h.receiver.Woken(), receive) })
 }
 
 // onceBound delays a part that writes on its own until Bind. Before that, its writes would accumulate in memory.

@@ -50,7 +50,7 @@ func (h *Host) Step(p Part, now time.Duration) (more bool) {
 	case PartSender:
 		return h.sender.Step(now)
 	case PartReceiver:
-		return h.receiver.Step()
+		return h.receiver.Step(now)
 	}
 	return false
 }

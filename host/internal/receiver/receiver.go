@@ -105,7 +105,7 @@ func (r *Receiver) Idle() bool { return r.inbox.Empty() }
 func (r *Receiver) Woken() <-chan struct{} { return r.inbox.Woken() }
 
 // Step writes the queued chunks. It reports whether there is more to do.
-func (r *Receiver) Step() (more bool) {
+func (r *Receiver) Step(now time.Duration) (more bool) {
 	r.batch = r.inbox.Take(r.batch)
 	for i := range r.batch {
 		switch work := &r.batch[i]; {
@@ -115,7 +115,7 @@ func (r *Receiver) Step() (more bool) {
 		case work.release > 0:
 			r.release(work.group, work.release)
 		default:
-			r.handleChunk(work)
+			r.handleChunk(work, now)
 		}
 	}
 	return !r.inbox.Empty()

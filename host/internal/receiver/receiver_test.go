@@ -91,7 +91,7 @@ func (m *member) receive(term raft.Term, file []byte, from, to int) string {
 		Term: term, LeaderID: 1, LastIncludedIndex: meta.Index, LastIncludedTerm: meta.Term,
 		Size: uint64(len(file)), Offset: uint64(from), Data: file[from:to],
 	})
-	m.receiver.Step()
+	m.receiver.Step(0)
 	return strings.Join(m.calls, " ")
 }
 

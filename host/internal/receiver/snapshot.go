@@ -18,23 +18,38 @@ type incoming struct {
 	files    *checkpoint.Receiver
 	started  time.Duration // by Host.Now
 	buffer   []byte        // for decompressed chunks
+	origin   origin
 }
 
-func (r *Receiver) handleChunk(work *receiveWork) {
+func (r *Receiver) handleChunk(work *receiveWork, now time.Duration) {
 	g, c := work.group, &work.chunk
 	//mutant:replace c.Term c.LastIncludedTerm chunk-judged-by-the-snapshots-term
-	if g.replica.Err() != nil || r.host.Err() != nil || c.Term < g.replica.Term() {
+	isStale := c.Term < g.replica.Term() && !g.incoming.isContinuedBy(work.from, c)
+	if g.replica.Err() != nil || r.host.Err() != nil || isStale {
 		return // this member has stopped, or the leader was deposed
 	}
-	if c.LastIncludedIndex == checkpoint.ProbeIndex {
+	switch {
+	case c.LastIncludedIndex == checkpoint.ProbeIndex:
 		r.respondToProbe(g, work.from, c)
-		return
+	case !r.keepsPreviousTransfer(work, now):
+		r.acceptChunk(work, now)
+	case g.incoming.isComplete(g.incoming.meta):
+		r.installInstead(work)
 	}
-	meta := snapshot.Meta{
-		Group: g.id, Index: c.LastIncludedIndex, Term: c.LastIncludedTerm, Configuration: c.Configuration,
+}
+
+func metaOf(group raft.GroupID, c *raft.InstallSnapshot) snapshot.Meta {
+	return snapshot.Meta{
+		Group: group, Index: c.LastIncludedIndex, Term: c.LastIncludedTerm, Configuration: c.Configuration,
 	}
+}
+
+func (r *Receiver) acceptChunk(work *receiveWork, now time.Duration) {
+	g, c := work.group, &work.chunk
+	meta := metaOf(g.id, c)
 	wasComplete := g.incoming.isComplete(meta)
 	offset, err := r.write(g, meta, c)
+	g.incoming.origin = origin{work.from, c.Term, now}
 	if err != nil && g.replica.Interrupted() != nil {
 		g.incoming.drop()
 		return

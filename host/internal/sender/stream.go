@@ -17,7 +17,7 @@ import (
 type stream struct {
 	group      *Group
 	peer       raft.NodeID
-	term       raft.Term   // the stream is aborted when the term changes
+	term       raft.Term   // see followLeader
 	leader     raft.NodeID // the leader of term: this member, or a peer that has lost its state
 	file       streamFile
 	sent       uint64
@@ -32,6 +32,7 @@ type stream struct {
 	resent     uint64        // one more than the offset that had been sent by the last retransmission
 	losing     bool          // chunks were lost, and none has been acknowledged since
 	verified   bool          // the file was checked for corruption
+	outlived   bool          // it has outlived a term
 	paused     time.Duration // until then no chunk is sent
 	outgoing   *outgoing     // nil unless the file is an outgoing snapshot or checkpoint
 
@@ -156,14 +157,16 @@ func (st *stream) abort(now time.Duration) { st.ackedAt = now - StreamTimeout - 
 // of snapshots.
 func (s *Sender) advance(st *stream, rate int64, now time.Duration) bool {
 	g := st.group
-	if s.hasEnded(st, now) {
+	if !s.followLeader(st) || s.hasEnded(st, now) {
 		return s.closeStream(st, now)
 	}
 	if st.isCheckpoint() {
 		s.pace.use(g, now)
 	}
-	// The commitPace lets commits take up to slowCommit. Only a future voter is worth that.
-	isCapped := st.isCheckpoint() && g.isReadReplica(st.peer) && !g.cannotPinLong
+	// The commitPace lets commits take up to slowCommit. Only a future voter is worth that, or a transfer that may
+	// be in vain if it is slow: the next leader keeps only the tail of its log.
+	isUrgent := g.cannotPinLong || st.outlived
+	isCapped := st.isCheckpoint() && g.isReadReplica(st.peer) && !isUrgent
 	st.tokens.refill(rate, 1, now)
 	ok := s.probeIfSilent(st, now)
 	for ok && s.tokensFor(st).bytes > 0 && (!isCapped || st.tokens.bytes > 0) && s.maySend(st, now) {
@@ -205,10 +208,26 @@ func (s *Sender) charge(st *stream, read, sent int) {
 	}
 }
 
+// followLeader reports whether a stream continues under the current leader. Only one to a read replica outlives its
+// term. The next leader would start over, and a quorum that waits for its receiver must not depend on a deposed leader.
+func (s *Sender) followLeader(st *stream) bool {
+	if s.leaderFor(st.group, st.peer, st.term) == st.leader {
+		return true
+	}
+	if st.leader != s.config.ID || !st.group.isReadReplica(st.peer) {
+		return false
+	}
+	st.outlived = true
+	// A replica that has restarted, or runs 0.6.0, ignores the old term, and this member starts no second stream.
+	if term, leader := st.group.replica.Leadership(); leader == s.config.ID {
+		st.term = term
+	}
+	return true
+}
+
 // hasEnded reports whether a stream is complete, or cannot continue.
 func (s *Sender) hasEnded(st *stream, now time.Duration) bool {
-	leaderChanged := s.leaderFor(st.group, st.peer, st.term) != st.leader
-	if leaderChanged || s.isStopped(st.group) || st.isRevoked() {
+	if s.isStopped(st.group) || st.isRevoked() {
 		return true
 	}
 	complete, timedOut := st.acked >= st.size(), now-st.ackedAt > StreamTimeout
@@ -222,7 +241,7 @@ func (s *Sender) probeIfSilent(st *stream, now time.Duration) bool {
 		return true
 	}
 	st.quietSince = now
-	if !st.group.isPeerActive(st.peer) {
+	if !st.outlived && !st.group.isPeerActive(st.peer) { // only a leader knows which peers are active
 		return true
 	}
 	if st.losing { // the window is at its smallest, so its chunks serve as the probe
