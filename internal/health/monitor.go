@@ -116,6 +116,7 @@ func (m *Monitor) EndInterval(s *raft.Status, now time.Duration) View {
 	m.own.Score = uint16(m.verdict.score)
 	m.own.Reach, m.own.Distance = m.reach(s), m.distance.update(m.quorumDistance())
 	m.measureWaits()
+	m.measureCongestion()
 	m.proxy = m.chooseProxy()
 	m.request()
 	return m.view(s)
@@ -142,17 +143,17 @@ func (m *Monitor) measure() {
 }
 
 func (m *Monitor) view(s *raft.Status) View {
-	member := func(id raft.NodeID, r *report) Member {
-		return Member{id, r.Delays, r.cause(), r.Stalled, r.Degraded != None && r.HasRecovered}
+	member := func(id raft.NodeID, r *report, distance time.Duration) Member {
+		return Member{id, r.Delays, r.cause(), r.Stalled, r.Degraded != None && r.HasRecovered, distance}
 	}
-	v := View{Self: member(m.id, &m.own), WritesStalled: m.areWritesStalled(s)}
+	v := View{Self: member(m.id, &m.own, 0), WritesStalled: m.areWritesStalled(s)}
 	for _, p := range m.peers {
 		if m.reports(p) {
-			v.Peers = append(v.Peers, member(p.id, &p.report))
+			v.Peers = append(v.Peers, member(p.id, &p.report, p.link.distance()))
 		}
 	}
 	if m.proxy != nil && !m.signal.NoReroute {
-		v.Proxy = m.proxy.id
+		v.Proxy, v.IsProxyCongested = m.proxy.id, m.now < m.proxy.congestedUntil
 	}
 	return v
 }

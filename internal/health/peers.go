@@ -17,6 +17,9 @@ type peer struct {
 	reportedAt  time.Duration
 	waits       waits // of a request that is forwarded to it
 	leaderless  int   // intervals since it last reported a leader
+
+	queueing       int // consecutive intervals in which the link had a queue
+	congestedUntil time.Duration
 }
 
 func (m *Monitor) peer(id raft.NodeID) *peer {

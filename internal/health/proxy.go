@@ -12,6 +12,11 @@ const (
 	waitMargin = 20 * time.Millisecond
 	// electionIntervals is how long a member reports no leader in an ordinary election.
 	electionIntervals = 3 * Intervals / 2
+	// queueingIntervals in a row make a link congested.
+	queueingIntervals = 2
+	// congestionTimeouts is for how long it then counts as congested. Its queue is gone as soon as no reads are
+	// forwarded, and each new attempt brings it back.
+	congestionTimeouts = 2
 )
 
 // waits is how long a request would have waited at a member in each of the last intervals.
@@ -40,6 +45,19 @@ func (m *Monitor) measureWaits() {
 		p.leaderless++
 		if p.report.Leader != 0 {
 			p.leaderless = 0
+		}
+	}
+}
+
+func (m *Monitor) measureCongestion() {
+	for _, p := range m.peers {
+		queued := p.link.delay(m.now) - p.link.distance() - 2*m.lateness()
+		p.queueing++
+		if queued <= OrdinaryDelay {
+			p.queueing = 0
+		}
+		if p.queueing >= queueingIntervals {
+			p.congestedUntil = m.now + congestionTimeouts*m.timeout
 		}
 	}
 }

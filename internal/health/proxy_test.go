@@ -124,3 +124,20 @@ func TestReplicaForwardsOnlyInAStall(t *testing.T) {
 	c.pass(time.Second)
 	c.expectProxy(t, 1, time.Second)
 }
+
+func TestCongestedProxy(t *testing.T) {
+	c := forwardingCluster(t)
+	m := &c.members[2]
+	for i, want := range []bool{false, true} {
+		m.proxy.link.roundTrip = 2 * OrdinaryDelay
+		m.measureCongestion()
+		if got := m.now < m.proxy.congestedUntil; got != want {
+			t.Errorf("after %d intervals with a queue, it is congested: %v", i+1, got)
+		}
+	}
+	for _, want := range []bool{true, false} {
+		if c.pass(1500 * ms); m.view.IsProxyCongested != want {
+			t.Errorf("at %v: %+v", c.now, m.view)
+		}
+	}
+}

@@ -46,6 +46,8 @@ type Member struct {
 	Stalled Component
 	// HasRecovered means that the member is fast again, and Degraded only for its hold time.
 	HasRecovered bool
+	// Distance is the round trip to a peer without queueing, or zero if it is unknown.
+	Distance time.Duration
 }
 
 // IsSlowNow ignores the hold time, which only delays the member's own return.
@@ -63,6 +65,18 @@ type View struct {
 	// Proxy is a voter that can serve this member's clients at least as soon, by their current delays. It may be in its
 	// hold time, and have a proxy itself. It is zero unless this member is degraded, and not just by its CPU.
 	Proxy raft.NodeID
+	// IsProxyCongested reports that the link to Proxy has had a standing queue recently.
+	IsProxyCongested bool
 	// WritesStalled reports that so many voters have a stalled WAL that no write can commit.
 	WritesStalled bool
+}
+
+// DistanceTo returns a peer's Distance.
+func (v *View) DistanceTo(id raft.NodeID) time.Duration {
+	for i := range v.Peers {
+		if v.Peers[i].ID == id {
+			return v.Peers[i].Distance
+		}
+	}
+	return 0
 }

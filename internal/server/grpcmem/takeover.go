@@ -37,8 +37,11 @@ func (c *Call) SetRelease(release func()) {
 	}
 }
 
-// Release frees what a blocked handler has reserved for its response, so that another response fits.
+// Release frees what the handler or a takeover has reserved for its response, so that the other's fits. c may be nil.
 func (c *Call) Release() {
+	if c == nil {
+		return
+	}
 	if release := c.release.Load(); release != nil {
 		(*release)()
 	}
@@ -53,6 +56,15 @@ func (c *Call) Claim() bool {
 		<-*done
 	}
 	return done == nil
+}
+
+// IsTakenOver reports whether another goroutine responds in the handler's place. c may be nil.
+func (c *Call) IsTakenOver() bool {
+	if c == nil {
+		return false
+	}
+	responder := c.responder.Load()
+	return responder != nil && responder != unclaimed
 }
 
 // TakeOver ends the call with the result of respond, which cancels its context. It does nothing if the call is claimed.
@@ -73,7 +85,7 @@ func (c *Call) TakeOver(stream grpc.ServerStream, respond func() error) {
 func (m *Meter) warnOfNoTakeover() {
 	m.warnedOfNoTakeover.Do(func() {
 		m.Logger.Warn("failed to take over a blocked call: this version of grpc-go has no compatible WriteStatus, so "+
-			"calls in flight wait for a stalled disk", "grpc-version", grpc.Version,
+			"reads wait for a stalled disk", "grpc-version", grpc.Version,
 			"advice", "build with the version of google.golang.org/grpc in Balsa's go.mod, or upgrade Balsa")
 	})
 }

@@ -127,9 +127,6 @@ func (p Client) Call(ctx context.Context, method string, request any) *Reply {
 	r := &Reply{}
 	r.Header, _ = upstream.Header()
 	bytes := numberOf(r.Header, metadataResponseBytes)
-	if bytes > 0 {
-		grpcmem.Of(ctx).Release()
-	}
 	done, err := p.Responses.ReserveBytes(ctx, 0, bytes) // until RecvMsg, flow control keeps the response at the proxy
 	if err != nil {
 		return &Reply{Err: p.dropped(ctx, method, request, err)}

@@ -32,12 +32,29 @@ const forwardingPrefix = "F"
 // trailerBytesMax bounds the trailer of a forwarded call, which can list the keys of a lease for the audit log.
 const trailerBytesMax = 64 << 20
 
+// A connection's flow control window bounds the responses that queue up in front of a thin link, where they delay
+// replication. So it is no larger than windowBytesPerSecond needs at the proxy's distance. Each class doubles it.
+const (
+	windowBytesPerSecond = 4 << 20
+	windowClasses        = 5
+)
+
+func windowBytes(class int) int32 { return grpcmem.StreamWindowBytes << class }
+
+func windowClass(distance time.Duration) (class int) {
+	for class < windowClasses-1 && float64(windowBytes(class)) < windowBytesPerSecond*distance.Seconds() {
+		class++
+	}
+	return class
+}
+
 // ProxyConn implements Peers.
-func (b *PeerTransport) ProxyConn(to balsa.NodeID) (*PeerConn, error) {
-	return b.connIn(b.proxyConns, to, connKind{checkIntervalMin, forwardingPrefix, []grpc.DialOption{
+func (b *PeerTransport) ProxyConn(to balsa.NodeID, distance time.Duration) (*PeerConn, error) {
+	class := windowClass(distance)
+	return b.connIn(b.proxyConns[class], to, connKind{checkIntervalMin, forwardingPrefix, []grpc.DialOption{
 		// A window that grows would hold megabytes outside the memory budget for each client that does not read.
 		grpc.WithStaticStreamWindowSize(grpcmem.StreamWindowBytes),
-		grpc.WithStaticConnWindowSize(grpcmem.ConnWindowBytes),
+		grpc.WithStaticConnWindowSize(windowBytes(class)),
 		grpc.WithMaxHeaderListSize(trailerBytesMax),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)),
 	}})

@@ -32,9 +32,9 @@ type PeerTransport struct {
 	forwarded *forwardedListener
 
 	mu         sync.Mutex
-	Conns      map[balsa.NodeID]*PeerConn // of members that were called, until they are removed
-	leaseConns map[balsa.NodeID]*PeerConn // likewise, for LeaseConn
-	proxyConns map[balsa.NodeID]*PeerConn // likewise, for ProxyConn
+	Conns      map[balsa.NodeID]*PeerConn                // of members that were called, until they are removed
+	leaseConns map[balsa.NodeID]*PeerConn                // likewise, for LeaseConn
+	proxyConns [windowClasses]map[balsa.NodeID]*PeerConn // likewise, for ProxyConn
 	closed     bool
 }
 
@@ -54,7 +54,9 @@ func NewPeerTransport(n Node) *PeerTransport {
 	b := &PeerTransport{
 		node: n, forwarded: &forwardedListener{conns: make(chan net.Conn), closed: make(chan struct{})},
 		Conns: map[balsa.NodeID]*PeerConn{}, leaseConns: map[balsa.NodeID]*PeerConn{},
-		proxyConns: map[balsa.NodeID]*PeerConn{},
+	}
+	for class := range b.proxyConns {
+		b.proxyConns[class] = map[balsa.NodeID]*PeerConn{}
 	}
 	b.grpc = grpc.NewServer(
 		grpc.Creds(demux{insecure.NewCredentials(), n, b.forwarded}),
@@ -232,7 +234,7 @@ func (b *PeerTransport) Close() {
 	b.mu.Lock()
 	b.closed = true
 	var conns []*PeerConn
-	for _, byMember := range []map[balsa.NodeID]*PeerConn{b.Conns, b.leaseConns, b.proxyConns} {
+	for _, byMember := range append(b.proxyConns[:], b.Conns, b.leaseConns) {
 		conns = slices.AppendSeq(conns, maps.Values(byMember))
 		clear(byMember)
 	}
@@ -250,6 +252,7 @@ type Peers interface {
 	Conn(to balsa.NodeID) (grpc.ClientConnInterface, error)
 	// LeaseConn is like Conn, but returns a separate connection, on which renewals do not wait behind large calls.
 	LeaseConn(to balsa.NodeID) (*PeerConn, error)
-	// ProxyConn is like Conn, but leads to the client services, for forwarded calls.
-	ProxyConn(to balsa.NodeID) (*PeerConn, error)
+	// ProxyConn is like Conn, but leads to the client services, for forwarded calls. distance is the round trip to
+	// the member without queueing.
+	ProxyConn(to balsa.NodeID, distance time.Duration) (*PeerConn, error)
 }

@@ -33,37 +33,42 @@ func (s *Interceptor) routeUnary(call *unaryCall, handle grpc.UnaryHandler) (any
 	if id := rpcinfo.RequestedMember(call); id != "" && id != etcdapi.HexID(s.config.ID) {
 		return s.relayToMember(call, id)
 	}
-	if route := s.routing.Route(); route != nil {
+	isRead := m.WhenDegraded == rpcinfo.Forward && m.IsReadOnly(call.request)
+	switch route := s.routing.Route(); {
+	case route != nil && isRead:
+		return s.serveDegradedRead(call, route, handle)
+	case route != nil:
 		if response, err := s.serveDegraded(call, route, handle); err != forward.ErrUnserved {
 			call.WasForwarded = true
 			return response, err
 		}
-	}
-	if m.WhenDegraded == rpcinfo.Forward && m.IsReadOnly(call.request) {
+	case isRead:
 		call.Memory.AllowTakeover(call)
 	}
 	return s.serveUnary(call, call.request, handle)
 }
 
-// serveDegraded applies the client's limits, and leaves the other checks to the proxy. It returns ErrUnserved if the
-// call is to be served as on a healthy member.
+// serveDegraded returns ErrUnserved if the call is to be served as on a healthy member.
 func (s *Interceptor) serveDegraded(call *unaryCall, route *routing.Route, handle grpc.UnaryHandler) (any, error) {
 	m := call.counted.Method
-	call.Identity = s.presumedIdentity(call.Context, m)
-	if err := s.admitUnary(call); err != nil {
+	if err := s.admitDegraded(call); err != nil {
 		return nil, err
 	}
-	switch {
-	case m.WhenDegraded == rpcinfo.Local:
+	switch m.WhenDegraded {
+	case rpcinfo.Local:
 		return nil, cmp.Or(s.confirmPermission(call, m, route), forward.ErrUnserved)
-	case m.WhenDegraded == rpcinfo.InSteps:
+	case rpcinfo.InSteps:
 		response, err := handle(&call.Unary, call.request)
 		return response, s.budget.ClientError(err)
-	case m.IsReadOnly(call.request):
-		return s.forwardRead(call, route)
 	}
 	write := forward.NewWrite(s.forwarder.NewClient(call, route), call.method, call.request)
 	return write.Run(call, func(r *forward.Reply) (any, error) { return s.relay(call, r) }, handle)
+}
+
+// admitDegraded applies the client's limits, and leaves the other checks to the member that serves the call.
+func (s *Interceptor) admitDegraded(call *unaryCall) error {
+	call.Identity = s.presumedIdentity(call.Context, call.counted.Method)
+	return s.admitUnary(call)
 }
 
 // presumedIdentity authenticates a client against the local state, which may be stale. It returns nil if that fails.

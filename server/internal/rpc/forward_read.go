@@ -2,25 +2,27 @@ package rpc
 
 import (
 	"context"
-	"errors"
-	"io"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/forward"
-	"github.com/balsa-raft/balsa/server/internal/member/reads"
 	"github.com/balsa-raft/balsa/server/internal/member/routing"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
 )
 
 // A read has no effect, so it can be in flight here and at a proxy. The first result counts.
+
+// abandonedReadsMax bounds the handlers that are still blocked although the proxy has responded for them. At the bound,
+// new reads start only at the proxy. Otherwise a stalled store would collect handlers until no memory is left.
+const abandonedReadsMax = 16
 
 // readWouldWait reports whether a degraded member is unlikely to serve a read at once.
 func (s *Interceptor) readWouldWait(ctx context.Context, request any) bool {
@@ -44,54 +46,125 @@ func isSerializable(request any, revision int64) bool {
 	return false
 }
 
-// forwardRead returns ErrUnserved if the read is to be served here. The proxy's result may then still come first.
-func (s *Interceptor) forwardRead(call *unaryCall, route *routing.Route) (any, error) {
-	needed := call.counted.Method.Permission
-	if !s.readWouldWait(call, call.request) && !s.access.IsDeniedLocally(call, needed, call.request) {
-		return nil, forward.ErrUnserved
+// serveDegradedRead serves a read here while the proxy serves it too. If the proxy is first, it takes the call over.
+func (s *Interceptor) serveDegradedRead(call *unaryCall, route *routing.Route, handle grpc.UnaryHandler) (any, error) {
+	if err := s.admitDegraded(call); err != nil {
+		return nil, err
 	}
-	replies, twin := make(chan *forward.Reply), call.twin(call.Identity)
-	go func() {
-		r := twin.readAt(route)
+	isDenied := s.access.IsDeniedLocally(call, call.counted.Method.Permission, call.request)
+	if !isDenied && !s.readWouldWait(call, call.request) {
+		call.Memory.AllowTakeover(call)
+		return s.serveUnary(call, call.request, handle)
+	}
+	call.forwardedClient = call.client
+	call.Memory.AllowTakeover(call)
+	call.Hedge(route)
+	if s.asksProxyFirst(call) {
+		call.awaitProxy(nil)
+	}
+	s.awaitFewAbandoned(call)
+	if err := call.Err(); err != nil {
+		return nil, etcdapi.ReadError(call, err)
+	}
+	return s.serveBesideProxy(call, handle)
+}
+
+// serveBesideProxy fails only if the proxy has no result either. A local error may be due to the degradation, or to
+// stale permissions.
+func (s *Interceptor) serveBesideProxy(call *unaryCall, handle grpc.UnaryHandler) (any, error) {
+	for {
+		response, err := s.serveUnary(call, call.request, handle)
+		if err == nil {
+			return response, nil
+		}
+		var retry <-chan time.Time
+		if code := status.Code(err); code == codes.Unavailable || code == codes.FailedPrecondition {
+			retry = time.After(s.config.HeartbeatInterval) // this member may catch up before the proxy responds
+		}
+		if hasEnded := call.awaitProxy(retry); hasEnded {
+			return nil, err
+		}
+	}
+}
+
+// asksProxyFirst is true for a backup, which must not be taken twice, and for the status of a member that may have
+// missed an alarm.
+func (s *Interceptor) asksProxyFirst(call *unaryCall) bool {
+	isStatus := call.method == pb.Maintenance_Status_FullMethodName
+	return call.method == rpcinfo.BackupMethod || isStatus && !s.metrics.Health.View().Self.HasRecovered
+}
+
+func (s *Interceptor) awaitFewAbandoned(call *unaryCall) {
+	for s.abandonedReads.Load() >= abandonedReadsMax {
+		if hasEnded := call.awaitProxy(time.After(s.config.HeartbeatInterval / 5)); hasEnded {
+			return
+		}
+	}
+}
+
+// awaitProxy waits until the call has ended, or no proxy has a result for it. It reports false if the timeout, which
+// may be nil, is earlier.
+func (c *unaryCall) awaitProxy(timeout <-chan time.Time) bool {
+	for {
+		route := c.interceptor.routing.Route()
+		if route == nil || c.Err() != nil {
+			return true
+		}
 		select {
-		case replies <- r:
+		case <-c.hedgeOn(route).ended:
+			return true
+		case <-timeout:
+			return false
 		case <-route.Done():
-			twin.takeOver(r)
-		}
-	}()
-	select {
-	case r := <-replies:
-		if r.KeepRejection(s.forwarder); forward.IsResult(r.Err) {
-			return s.relay(call, r)
-		}
-	case <-route.Done():
-		if next := s.routing.Route(); next != nil {
-			return s.forwardRead(call, next)
+		case <-c.Done():
 		}
 	}
-	return nil, forward.ErrUnserved
+}
+
+// hedge is an attempt to get the result of a read from a proxy.
+type hedge struct {
+	route *routing.Route
+	ended chan struct{}
 }
 
 // Hedge implements forward.Hedger.
 func (c *unaryCall) Hedge(route *routing.Route) {
 	s := c.interceptor
 	isOverdue := time.Since(c.Began) >= s.config.ElectionTimeout/2
-	if !isOverdue && !s.readWouldWait(c.Context, c.request) || c.hedgedOn.Swap(route) == route {
-		return
+	if (isOverdue || s.readWouldWait(c.Context, c.request)) && s.routing.ForwardsReads() {
+		c.hedgeOn(route)
 	}
-	go func() { // it ends with the call
-		twin := c.twin(s.presumedIdentity(c.Context, c.counted.Method))
-		twin.takeOver(twin.readAt(route))
-		if wakeup.Sleep(c.Context, s.config.ElectionTimeout) {
-			c.hedgedOn.CompareAndSwap(route, nil)
+}
+
+// hedgeOn returns the call's hedge on a route, and starts one if there is none.
+func (c *unaryCall) hedgeOn(route *routing.Route) *hedge {
+	for {
+		latest := c.hedge.Load()
+		if latest != nil && latest.route == route {
+			return latest
 		}
-	}()
+		if h := (&hedge{route, make(chan struct{})}); c.hedge.CompareAndSwap(latest, h) {
+			go c.runHedge(h) // it ends with the call
+			return h
+		}
+	}
+}
+
+func (c *unaryCall) runHedge(h *hedge) {
+	s := c.interceptor
+	twin := c.twin(s.presumedIdentity(c.Context, c.counted.Method))
+	twin.takeOver(twin.readAt(h.route))
+	close(h.ended)
+	if wakeup.Sleep(c.Context, s.config.ElectionTimeout) {
+		c.hedge.CompareAndSwap(h, nil)
+	}
 }
 
 // twin returns a copy of the call for another goroutine. The handler still writes to c.
 func (c *unaryCall) twin(who *authn.Identity) *unaryCall {
-	return &unaryCall{unaryRequest: c.unaryRequest, Unary: callctx.Unary{
+	return &unaryCall{unaryRequest: c.unaryRequest, client: c.forwardedClient, Unary: callctx.Unary{
 		Context: c.Context, Memory: c.Memory, Began: c.Began, Term: c.Term, Identity: who,
+		WasForwarded: c.forwardedClient != nil,
 	}}
 }
 
@@ -114,6 +187,7 @@ func (c *unaryCall) takeOver(r *forward.Reply) {
 		return
 	}
 	c.Memory.TakeOver(c.stream, func() error {
+		c.interceptor.abandonedReads.Add(1) // until the handler returns
 		response, err := c.interceptor.relay(c, r)
 		encoded, err := c.interceptor.endUnary(c, response, err)
 		if err != nil {
@@ -121,58 +195,4 @@ func (c *unaryCall) takeOver(r *forward.Reply) {
 		}
 		return c.Memory.Send(c.stream, encoded)
 	})
-}
-
-// routeRangeStream serves a RangeStream through the proxy if it would wait here. user authorizes the stream.
-func (s *Interceptor) routeRangeStream(kv pb.KVServer, stream grpc.ServerStream, user *userStream) error {
-	ctx, r := stream.Context(), &pb.RangeRequest{}
-	user.defersAuthorization = true
-	if err := stream.RecvMsg(r); err != nil {
-		return err
-	}
-	wouldWait := s.readWouldWait(ctx, r) || s.access.IsDeniedLocally(ctx, rpcinfo.PerMessage, r)
-	for route := s.routing.Route(); wouldWait && route != nil; route = s.routing.Route() {
-		if err := s.relayParts(stream, route, r); forward.IsResult(err) {
-			return err
-		}
-		wouldWait = route.Err() != nil // the next proxy may do better
-	}
-	if err := user.authorize(r); err != nil {
-		return err
-	}
-	return kv.RangeStream(r, &grpc.GenericServerStream[pb.RangeRequest, pb.RangeStreamResponse]{ServerStream: stream})
-}
-
-// relayParts gives up with the route only before the first part, because no other member knows the revision.
-func (s *Interceptor) relayParts(stream grpc.ServerStream, route *routing.Route, r *pb.RangeRequest) error {
-	ctx, cancel := context.WithCancel(stream.Context())
-	defer cancel()
-	outliveRoute := context.AfterFunc(route, cancel)
-	defer outliveRoute()
-	upstream, err := s.forwarder.NewClient(ctx, route).Open(ctx, pb.KV_RangeStream_FullMethodName)
-	if err != nil {
-		return err
-	}
-	upstream.SendMsg(r) // RecvMsg returns the errors of both
-	var part grpcmem.Raw
-	defer part.Free()
-	err = forward.Classify(upstream, upstream.RecvMsg(&part))
-	if !forward.IsResult(err) || !outliveRoute() {
-		return forward.ErrInterrupted
-	}
-	for s.reads.NoteRelayed(reads.Position{}); err == nil; {
-		if err := stream.SendMsg(&part); err != nil {
-			return err
-		}
-		stalled := time.AfterFunc(s.config.Timeout, cancel)
-		err = forward.Classify(upstream, upstream.RecvMsg(&part))
-		stalled.Stop()
-	}
-	switch {
-	case errors.Is(err, io.EOF):
-		return nil
-	case !forward.IsResult(err):
-		return etcdapi.ReadError(stream.Context(), context.DeadlineExceeded)
-	}
-	return err
 }

@@ -134,6 +134,8 @@ type Interceptor struct {
 	status  *statusBuilder
 	isProxy bool // it serves the calls that other members forward
 
+	abandonedReads atomic.Int64 // see abandonedReadsMax
+
 	application applicationCalls
 }
 
@@ -151,8 +153,8 @@ func NewInterceptor(m *member.Member) *Interceptor {
 type unaryCall struct {
 	callctx.Unary
 	unaryRequest
-	client   *clientlimit.Client           // nil until the call is admitted
-	hedgedOn atomic.Pointer[routing.Route] // the latest route on which a hedge is in flight
+	client *clientlimit.Client   // nil until the call is admitted
+	hedge  atomic.Pointer[hedge] // the latest; nil if another may start
 }
 
 // unaryRequest is constant once the call can be taken over. So no handler may modify its request.
@@ -162,6 +164,8 @@ type unaryRequest struct {
 	method      string
 	counted     *metrics.MethodMetrics
 	request     any
+
+	forwardedClient *clientlimit.Client // nil unless the read was meant for the proxy from its start
 }
 
 // interceptUnary runs around the handler of every unary RPC.
@@ -182,6 +186,7 @@ func (s *Interceptor) interceptUnary(
 	defer func() { clientlimit.EndCall(call.client) }()
 	response, err = s.routeUnary(call, handle)
 	if !call.Memory.Claim() {
+		s.abandonedReads.Add(-1)
 		return nil, rpctypes.ErrGRPCCanceled // the client has the proxy's response
 	}
 	return s.endUnary(call, response, err)

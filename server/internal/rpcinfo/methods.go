@@ -226,6 +226,9 @@ func IsReadOnlyTxn(r *pb.TxnRequest) bool {
 // RecordMethod has NeedsCatchUp, because a member that has just started may not know yet that authentication is on.
 const RecordMethod = "/balsa.usage.Recorder/Record"
 
+// BackupMethod changes nothing in the cluster, but each call takes a backup.
+const BackupMethod = "/balsa.Backup/Now"
+
 // LargeReads are the methods that are shed first.
 var LargeReads = map[string]bool{
 	pb.KV_Range_FullMethodName: true, pb.KV_RangeStream_FullMethodName: true,

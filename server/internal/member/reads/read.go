@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/grpcmem"
 	"github.com/balsa-raft/balsa/server/internal/callctx"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/rpcinfo"
@@ -46,7 +47,9 @@ func (s *Barrier) AwaitReadable(ctx context.Context, serializable bool) error {
 	waiting, cancel := callctx.Deadline(ctx, s.Timeout)
 	defer cancel()
 	if _, err := s.Node.Read(waiting, balsa.Linearizable); err != nil {
-		s.Metrics.ReadFailed(err)
+		if !grpcmem.Of(ctx).IsTakenOver() {
+			s.Metrics.ReadFailed(err)
+		}
 		return etcdapi.ReadError(ctx, err)
 	}
 	recordReadIndex(ctx)

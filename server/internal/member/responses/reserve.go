@@ -55,12 +55,13 @@ func (s *Reserver) ReserveList(ctx context.Context, charged, total int64) (done 
 func (s *Reserver) reserveLarge(ctx context.Context, bytes, unread int64) (done func(), err error) {
 	done = NothingHeld
 	if max(bytes, unread) <= s.Budget.Capacity() { // otherwise waiting for the client would only delay the rejection
+		grpcmem.Of(ctx).Release() // a read that also runs at a proxy gets only one response
 		client := s.Clients.ResponseOwner(ctx)
 		if err := s.acquireResponseBytes(ctx, client, unread); err != nil {
 			return nil, err
 		}
 		done = sync.OnceFunc(func() { client.Held[clientlimit.ResponseBytes].Add(-unread) })
-		grpcmem.Of(ctx).SetRelease(done) // or a blocked handler would get the repeated read rejected
+		grpcmem.Of(ctx).SetRelease(done)
 	}
 	if err := memory.Of(ctx).Reserve(ctx, bytes); err != nil {
 		done()

@@ -49,6 +49,14 @@ func (s *Router) HasSlowReads() bool {
 	return self.Degraded == health.StoreRead || self.Delays[health.StoreRead] > health.OrdinaryDelay
 }
 
+// ForwardsReads is false while a read would be slower at the proxy, and its response would delay the entries that the
+// other reads wait for here. A member that cannot serve reads at all has nothing to lose.
+func (s *Router) ForwardsReads() bool {
+	view := s.Metrics.Health.View()
+	hasStalledDisk := view.Self.Stalled != health.None && view.Self.Stalled < health.Link
+	return !view.IsProxyCongested || hasStalledDisk || !s.View.HasLeader()
+}
+
 // Run sets the route according to the health signal, until ctx ends.
 func (s *Router) Run(ctx context.Context) {
 	for ctx.Err() == nil {
@@ -81,7 +89,7 @@ func (s *Router) updateRoute(ctx context.Context, view *health.View) {
 func (s *Router) startForwarding(ctx context.Context, proxy balsa.NodeID) bool {
 	dialing, cancel := context.WithTimeout(ctx, s.ElectionTimeout)
 	defer cancel()
-	conn, err := s.Peers.ProxyConn(proxy)
+	conn, err := s.Peers.ProxyConn(proxy, s.Metrics.Health.View().DistanceTo(proxy))
 	if err != nil || !conn.AwaitReady(dialing) {
 		return false
 	}
