@@ -37,6 +37,8 @@ const (
 	serverTimeout = 7 * time.Second
 	// jitter is by how much a call's latency differs between equal runs: heartbeats and retries have other phases.
 	jitter = 2 * tick
+	// slowerMax also covers the link's queue, in which forwarded responses delay the entries that a read waits for.
+	slowerMax = jitter + 3*tick
 )
 
 // hasTimedOut is false for a call that was interrupted, whatever its error says.
@@ -51,11 +53,15 @@ type comparison struct {
 	off, on report
 }
 
-// regressions returns the names of what fails only with the setting on, the earliest first.
+// regressions returns the names of what fails or is slow only with the setting on, the earliest first.
 func (c comparison) regressions() (names []string, allowed int) {
 	for name, on := range c.on.Results {
 		switch off := c.off.Results[name]; {
-		case on.Error == "" || off.Error != "":
+		case off.Error != "" || on.Error == "" && !isMuchSlower(off, on):
+		case c.waitedToBeMonotonic(on):
+			allowed++
+		case on.Error == "":
+			names = append(names, name)
 		case on.hasTimedOut() && (wasClose(off, on) || c.hadOtherLeader(on) || !c.on.HasRerouted):
 			allowed++
 		default:
@@ -64,6 +70,17 @@ func (c comparison) regressions() (names []string, allowed int) {
 	}
 	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(c.on.Results[a].Ended, c.on.Results[b].Ended) })
 	return names, allowed
+}
+
+func isMuchSlower(off, on result) bool { return on.isLargeRead() && on.Ended > off.Ended+slowerMax }
+
+// waitedToBeMonotonic reports whether a large serializable range ended no later than a pause. The member's clients had
+// seen newer state through the proxy, so its own state could not serve the range, and the link was too thin for it.
+func (c comparison) waitedToBeMonotonic(on result) bool {
+	overlaps := func(e event) bool {
+		return e.Slow.Factor == infinite && e.At < on.Sent && on.Ended <= e.At+e.Slow.Length+slowerMax
+	}
+	return on.Kind == largeSerializableRange && slices.ContainsFunc(c.Events, overlaps)
 }
 
 // wasClose reports whether a call succeeded at about the time at which it timed out in the other run.
@@ -95,7 +112,8 @@ func (c comparison) describe(names []string) string {
 			continue
 		}
 		listed[on.Kind+on.Error] = true
-		fmt.Fprintf(&text, "\n%s: fails at %v: %s", name, on.Ended.Round(time.Millisecond), on.Error)
+		why := cmp.Or(on.Error, "it succeeds too late")
+		fmt.Fprintf(&text, "\n%s: fails at %v: %s", name, on.Ended.Round(time.Millisecond), why)
 		if off, has := c.off.Results[name]; has {
 			fmt.Fprintf(&text, " (off: succeeds at %v)", off.Ended.Round(time.Millisecond))
 		}

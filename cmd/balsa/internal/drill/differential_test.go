@@ -18,9 +18,14 @@ var (
 	control   = flag.Bool("control", false, "turn --auto-reroute off in both runs, to find false alarms")
 )
 
+const mbit4 = 500_000 // bytes per second
+
+var shortPause = slowdown{Component: wholeDisk, Factor: infinite, Length: 2500 * time.Millisecond}
+
 func TestDifferential(t *testing.T) {
 	pause := slowAt(firstEvent, 1, wholeDisk, infinite, 3*time.Second)
 	for name, s := range map[string]scenario{
+		"thin-link": behindThinLink(thinLink{Member: 2, BytesPerSecond: mbit4}, shortPause),
 		"slow-wal":  {Events: []event{slowAt(firstEvent, 1, walDisk, 240, 5*time.Second)}, Passwords: true},
 		"wandering": {Events: wandering(pause, 5*tick, 3)},
 	} {
@@ -32,6 +37,21 @@ func TestDifferentialLongPause(t *testing.T) {
 	long.Test(t)
 	pause := slowAt(firstEvent, 1, wholeDisk, infinite, time.Minute)
 	checkScenario(t, *first, scenario{Events: []event{pause}}, t.Name())
+}
+
+func TestDifferentialThinLink(t *testing.T) {
+	long.Test(t)
+	near := thinLink{Member: 2, BytesPerSecond: mbit4}
+	far := thinLink{Member: 2, BytesPerSecond: mbit4, Delay: 40 * time.Millisecond}
+	replica := thinLink{Member: 3, BytesPerSecond: mbit4, Delay: 40 * time.Millisecond}
+	for name, s := range map[string]scenario{
+		"replica":    behindThinLink(replica, shortPause),
+		"long-pause": behindThinLink(near, slowdown{Component: walDisk, Factor: infinite, Length: faultLength}),
+		"slow-wal":   behindThinLink(far, slowdown{Component: walDisk, Factor: 100, Length: faultLength}),
+		"slow-reads": behindThinLink(near, slowdown{Component: storeReads, Factor: 200, Length: faultLength}),
+	} {
+		t.Run(name, func(t *testing.T) { checkScenario(t, *first, s, "DifferentialThinLink/"+name) })
+	}
 }
 
 func TestDifferentialSeeds(t *testing.T) {
@@ -59,8 +79,8 @@ func checkScenario(t *testing.T, seed uint64, s scenario, selection string) {
 	t.Logf("passwords: %v; n1 leads at first; events: %q", s.Passwords, s.Events)
 	c := comparison{
 		scenario: s,
-		off:      playForReport(t, plan{Seed: seed, Members: 3, Scenario: &s, NoReroute: true}),
-		on:       playForReport(t, plan{Seed: seed, Members: 3, Scenario: &s, NoReroute: *control}),
+		off:      playForReport(t, plan{Seed: seed, Members: 3, Replicas: s.Replicas, Scenario: &s, NoReroute: true}),
+		on:       playForReport(t, plan{Seed: seed, Members: 3, Replicas: s.Replicas, Scenario: &s, NoReroute: *control}),
 	}
 	worse, allowed := c.regressions()
 	t.Logf("off: %v; on: %v; %d failures are allowed", c.off, c.on, allowed)

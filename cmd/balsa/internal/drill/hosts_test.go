@@ -47,6 +47,7 @@ type host struct {
 	untrusted  bool // its peer certificate is from another CA
 	full       atomic.Bool
 	timing     atomic.Pointer[timing]
+	bottleneck atomic.Pointer[bottleneck]
 	disturbed  bool // it was down or partitioned in this round
 	client     client
 	wipedUnder *process // a server whose open files were deleted

@@ -129,10 +129,15 @@ func (p *process) DialContext(ctx context.Context, network, address string) (net
 		return nil, net.ErrClosed
 	}
 	conn, err := p.network.DialContext(ctx, network, address)
-	if err == nil {
-		p.own(conn)
+	if err != nil {
+		return nil, err
 	}
-	return conn, err
+	return p.adopt(conn), nil
+}
+
+func (p *process) adopt(conn net.Conn) net.Conn {
+	p.own(conn)
+	return &limitedConn{Conn: conn, host: p.host}
 }
 
 func (p *process) Listen(ctx context.Context, network, address string) (net.Listener, error) {
@@ -154,10 +159,10 @@ type listener struct {
 
 func (l listener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
-	if err == nil {
-		l.owner.own(conn)
+	if err != nil {
+		return nil, err
 	}
-	return conn, err
+	return l.owner.adopt(conn), nil
 }
 
 // failure returns the error with which the process has exited, or "".

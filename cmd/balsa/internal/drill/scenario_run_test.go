@@ -23,12 +23,20 @@ type scenarioRun struct {
 	report   report
 }
 
-// settleTime lets the last calls finish. All faults ended an aftermath earlier.
-const settleTime = 3 * time.Second
+const (
+	// settleTime lets the last calls finish. All faults ended an aftermath earlier.
+	settleTime = 3 * time.Second
+	// distanceTime lets the members measure a link that has changed.
+	distanceTime = 5 * time.Second
+)
 
 func (d *drill) playScenario(s scenario) {
 	d.prepareSlowdowns()
 	d.moveLeader(d.members[0])
+	if s.ThinLink != nil {
+		d.limitBandwidth(*s.ThinLink)
+		d.sleep(distanceTime)
+	}
 	r := d.newRun(s)
 	_, firstTerm := d.loggedLeader()
 	d.logf("Start the scenario")
@@ -74,6 +82,9 @@ func (d *drill) newRun(s scenario) *scenarioRun {
 		c.scheduleCalls(random)
 		c.scheduleWaiters(random)
 		c.scheduleCompactions()
+		if s.ThinLink != nil && s.ThinLink.Member == c.member {
+			c.scheduleLargeReads(random)
+		}
 	}
 	return r
 }

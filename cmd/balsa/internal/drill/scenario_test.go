@@ -12,6 +12,9 @@ import (
 type scenario struct {
 	Events    []event // in order; a member has one slowdown at a time
 	Passwords bool    `json:",omitzero"`
+	Replicas  int     `json:",omitzero"` // they follow the three voters in event.Member
+	// With a ThinLink, its member's client also makes large reads.
+	ThinLink *thinLink `json:",omitzero"`
 }
 
 // event is a slowdown, a graceful restart, or one call that deletes half of the cold keys.
@@ -79,6 +82,14 @@ func bulkDelete(member, factor int) []event {
 	return append(events, event{At: time.Second, Member: member, BulkDelete: true})
 }
 
+// behindThinLink repeats a slowdown at a member whose readers take more than its link carries.
+func behindThinLink(l thinLink, s slowdown) scenario {
+	const gap = 5 * time.Second
+	return scenario{ThinLink: &l, Replicas: max(l.Member-2, 0), Events: []event{
+		{At: firstEvent, Member: l.Member, Slow: s}, {At: firstEvent + s.Length + gap, Member: l.Member, Slow: s},
+	}}
+}
+
 // newScenario takes the patterns in turn, so that a few consecutive seeds cover them all.
 func newScenario(seed uint64) scenario {
 	r := rand.New(rand.NewPCG(seed, 3))
@@ -101,7 +112,12 @@ func newScenario(seed uint64) scenario {
 		{slow(infinite, time.Second+upTo(10*time.Second))}, // near the deadlines
 		bulkDelete(r.IntN(3), logUniform(r, 5, 30)),
 	}
-	return scenario{Events: patterns[seed%uint64(len(patterns))], Passwords: r.IntN(3) == 0}
+	if turn := int(seed % uint64(len(patterns)+1)); turn < len(patterns) {
+		return scenario{Events: patterns[turn], Passwords: r.IntN(3) == 0}
+	}
+	link := thinLink{Member: 2 + r.IntN(2), BytesPerSecond: logUniform(r, 500e3, 2e6), Delay: upTo(time.Second) / 20}
+	disk, factor := []component{walDisk, wholeDisk}[r.IntN(2)], []int{logUniform(r, 20, 400), infinite}[r.IntN(2)]
+	return behindThinLink(link, slowdown{Component: disk, Factor: factor, Length: time.Second + upTo(6*time.Second)})
 }
 
 func logUniform(r *rand.Rand, least, most int) int {
