@@ -74,13 +74,14 @@ func (c comparison) regressions() (names []string, allowed int) {
 
 func isMuchSlower(off, on result) bool { return on.isLargeRead() && on.Ended > off.Ended+slowerMax }
 
-// waitedToBeMonotonic reports whether a large serializable range ended no later than a pause. The member's clients had
-// seen newer state through the proxy, so its own state could not serve the range, and the link was too thin for it.
+// waitedToBeMonotonic reports whether a serializable read ended no later than a pause. The member's clients had seen
+// newer state through the proxy, so its own state could not serve the read, and the thin link was saturated.
 func (c comparison) waitedToBeMonotonic(on result) bool {
 	overlaps := func(e event) bool {
 		return e.Slow.Factor == infinite && e.At < on.Sent && on.Ended <= e.At+e.Slow.Length+slowerMax
 	}
-	return on.Kind == largeSerializableRange && slices.ContainsFunc(c.Events, overlaps)
+	isSerializable := strings.Contains(on.Kind, "serializable")
+	return c.ThinLink != nil && isSerializable && slices.ContainsFunc(c.Events, overlaps)
 }
 
 // wasClose reports whether a call succeeded at about the time at which it timed out in the other run.

@@ -14,8 +14,7 @@ const (
 	// largeKeys make a response of 200 kB. No call of a scenario changes them.
 	largeKeys = 25
 	// largePrefix starts the kind of each large read.
-	largePrefix            = "large "
-	largeSerializableRange = largePrefix + "serializable range"
+	largePrefix = "large "
 )
 
 func (r result) isLargeRead() bool { return strings.HasPrefix(r.Kind, largePrefix) }
@@ -36,7 +35,7 @@ func largeRequest(serializable bool) *pb.RangeRequest {
 func (c *caller) largeRange(serializable bool) request {
 	kind, floor := largePrefix+"range", &c.revision
 	if serializable {
-		kind, floor = largeSerializableRange, &c.seen
+		kind, floor = largePrefix+"serializable range", &c.seen
 	}
 	return request{kind, floor, func(ctx context.Context) (response, error) {
 		return pb.NewKVClient(c.conn).Range(ctx, largeRequest(serializable))
