@@ -77,11 +77,10 @@ func checkScenario(t *testing.T, seed uint64, s scenario, selection string) {
 		}
 	}()
 	t.Logf("passwords: %v; n1 leads at first; events: %q", s.Passwords, s.Events)
-	c := comparison{
-		scenario: s,
-		off:      playForReport(t, plan{Seed: seed, Members: 3, Replicas: s.Replicas, Scenario: &s, NoReroute: true}),
-		on:       playForReport(t, plan{Seed: seed, Members: 3, Replicas: s.Replicas, Scenario: &s, NoReroute: *control}),
-	}
+	off := plan{Seed: seed, Members: 3, Replicas: s.Replicas, Scenario: &s, NoReroute: true}
+	on := off
+	on.NoReroute = *control
+	c := comparison{scenario: s, off: playForReport(t, off), on: playForReport(t, on)}
 	worse, allowed := c.regressions()
 	t.Logf("off: %v; on: %v; %d failures are allowed", c.off, c.on, allowed)
 	if len(worse) > 0 {
