@@ -68,11 +68,7 @@ func testReplicaWithNearlyFullDisk(t *testing.T) {
 
 	used.Store(total - resources.ReserveBytesMax/2)
 	time.Sleep(3 * time.Second)
-	expectText(t, s.readiness(t), "503")
-	expectText(t, s.readiness(t), "nearly full")
-	expectText(t, caller{t, s.conn}.call("Put", `key: "k"`), "space exceeded")
+	expectText(t, s.readiness(t), "200 OK")
+	caller{t, s.conn}.mustCall("Put", `key: "k"`)
 	caller{t, voter.conn}.mustCall("Put", `key: "k"`)
-
-	used.Store(0)
-	eventually(t, "the replica's recovery", isReady)
 }

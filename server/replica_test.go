@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,6 +58,28 @@ func testReplicaServesClients(t *testing.T) {
 	}
 	voter.Close()
 	expectText(t, s.readiness(t), "503")
+}
+
+func TestReplicaOfAFullCluster(t *testing.T) { simulate(t, testReplicaOfAFullCluster) }
+
+func testReplicaOfAFullCluster(t *testing.T) {
+	const quota = 1 << 16
+	voter := startInitialMember(t, func(c *Config) { c.QuotaBackendBytes = quota })
+	config := voter.add(t, true)
+	config.Replica, config.QuotaBackendBytes = true, quota
+	s := open(t, config)
+	<-s.Ready()
+	c := caller{t, s.conn}
+	c.call("Put", fmt.Sprintf(`key: "k" value: %q`, strings.Repeat("v", 2*quota)))
+	eventually(t, "the voter's alarm", func() bool { return slices.Contains(s.Store.QuotaAlarms(), voter.config.ID) })
+	time.Sleep(3 * time.Second)
+
+	expectText(t, c.call("Put", `key: "k"`), "space exceeded")
+	expectText(t, voter.readiness(t), "200 OK")
+	expectText(t, s.readiness(t), "200 OK")
+	if faults := s.Faults.Detect(s.node.Status()).All(); len(faults) > 0 {
+		t.Errorf("Status and the health checks report %v", faults)
+	}
 }
 
 func TestReplicasBesideALearner(t *testing.T) { simulate(t, testReplicasBesideALearner) }

@@ -265,9 +265,20 @@ func testFullReplicaRaisesNoAlarm(t *testing.T) {
 	s := open(t, config)
 	<-s.Ready()
 	put := fmt.Sprintf(`key: "k" value: %q`, strings.Repeat("v", 1<<17))
-	expectText(t, caller{t, s.conn}.call("Put", put), "space exceeded")
-	caller{t, voter.conn}.mustCall("Put", put)
+	caller{t, s.conn}.mustCall("Put", put)
 	expectText(t, s.setVoters(t, site{s}), "--quota-backend-bytes")
 	time.Sleep(3 * time.Second)
-	expectText(t, s.readiness(t), "nearly full")
+	caller{t, voter.conn}.mustCall("Put", put)
+	expectText(t, s.readiness(t), "200 OK")
+
+	// No voter measures what a small request rewrites.
+	rewrite := `success: {request_put: {key: "k" ignore_value: true}}`
+	caller{t, s.conn}.mustCall("Txn", rewrite)
+	for i := range 20 {
+		key := fmt.Sprintf(`key: "k%d"`, i)
+		caller{t, voter.conn}.mustCall("Put", strings.Replace(put, `key: "k"`, key, 1))
+		rewrite += fmt.Sprintf(` success: {request_put: {%s ignore_value: true}}`, key)
+	}
+	expectText(t, caller{t, s.conn}.call("Txn", rewrite), "space exceeded")
+	caller{t, voter.conn}.mustCall("Put", put)
 }

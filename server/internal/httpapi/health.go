@@ -73,7 +73,7 @@ func (s *endpoints) knownFault() error {
 	if f.NoLeader != nil && !s.isInTransfer() {
 		return rpctypes.ErrGRPCNoLeader
 	}
-	if fault := cmp.Or(f.WritesStalled, f.Stalled, f.LacksSpace); fault != nil {
+	if fault := cmp.Or(f.WritesStalled, f.Stalled); fault != nil {
 		return fmt.Errorf(`%s: run "balsa doctor"`, errprefix.Trim(fault))
 	}
 	return nil
@@ -239,8 +239,6 @@ func (s *endpoints) unhealthy(ctx context.Context, serializable bool) string {
 		return "RAFT NO LEADER"
 	case f.WritesStalled != nil:
 		return "WRITES STALLED: " + errprefix.Trim(f.WritesStalled)
-	case f.LacksSpace != nil:
-		return "NOSPACE: " + errprefix.Trim(f.LacksSpace)
 	case f.Stalled != nil:
 		return "STALLED: " + errprefix.Trim(f.Stalled)
 	}

@@ -36,7 +36,7 @@ func (s *Member) addReadPath(c Config) {
 	})
 	s.Streams = streams.New(streams.Config{ElectionTimeout: c.ElectionTimeout, View: s.View, Routing: s.Routing})
 	s.Faults = faults.New(faults.Config{
-		HeartbeatInterval: c.HeartbeatInterval, Node: s.Node, View: s.View, Metrics: s.Metrics,
+		HeartbeatInterval: c.HeartbeatInterval, Node: s.Node, Metrics: s.Metrics,
 	})
 	s.Access = access.New(access.Config{
 		ID: c.ID, ClientCertAuth: c.ClientCertAuth, OpenCalls: c.AuthOpenCalls,
@@ -56,7 +56,7 @@ func (s *Member) addWritePath(c Config, start func(func())) {
 	s.Alarms = alarms.New(alarms.Config{Timeout: c.Timeout, Node: s.Node, Store: s.Store, Levels: s.Levels})
 	s.Quota = quota.New(quota.Config{
 		ID: c.ID, Logger: c.Logger, Timeout: c.Timeout, MemoryBytes: c.MemoryBytes,
-		QuotaBackendBytes: c.QuotaBackendBytes, OnDisk: c.OnDisk, Disk: c.Disk,
+		QuotaBackendBytes: c.QuotaBackendBytes, MaxRequestBytes: int64(c.MaxRequestBytes), OnDisk: c.OnDisk, Disk: c.Disk,
 		Node: s.Node, Store: s.Store, View: s.View, Metrics: s.Metrics, Alarms: s.Alarms,
 	})
 	s.Writes = writes.New(writes.Config{

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/server/internal/member/view"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
 )
 
@@ -21,7 +20,6 @@ type Config struct {
 	HeartbeatInterval time.Duration
 
 	Node    Node
-	View    *view.View
 	Metrics *metrics.Metrics
 }
 

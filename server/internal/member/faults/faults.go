@@ -24,12 +24,10 @@ type Faults struct {
 	Stalled       error
 	CatchingUp    error // after a start
 	Promoting     error // clients see a voter, but Raft does not count it yet
-	LacksSpace    error // of a replica, which raises no alarm
 }
 
 var (
 	errWritesStalled = errors.New("balsa: no write can commit, because too many voters have a stalled WAL")
-	errLacksSpace    = errors.New("balsa: the disk or the quota of this replica is nearly full")
 	errPromoting     = errors.New("balsa: this member does not vote yet: its promotion is pending")
 )
 
@@ -52,15 +50,12 @@ func (s *Detector) Detect(st balsa.Status) Faults {
 	if slices.ContainsFunc(st.Members, isSelfPromoting) && !view.IsSwitching(st) {
 		f.Promoting = errPromoting
 	}
-	if s.Metrics.Health.LacksSpace.Load() && s.View.IsReplica() {
-		f.LacksSpace = errLacksSpace
-	}
 	return f
 }
 
 // All returns the faults that apply.
 func (f Faults) All() []error {
-	all := []error{f.NoLeader, f.Repair, f.WritesStalled, f.Stalled, f.CatchingUp, f.Promoting, f.LacksSpace}
+	all := []error{f.NoLeader, f.Repair, f.WritesStalled, f.Stalled, f.CatchingUp, f.Promoting}
 	return slices.DeleteFunc(all, func(err error) bool { return err == nil })
 }
 

@@ -53,8 +53,12 @@ func (k *monitor) checkDisk() {
 		k.disk.warned = k.disk.warned && r.Surplus() < 3*r.Reserve()
 	case !k.disk.warned:
 		k.disk.warned = true
-		k.Logger.Warn("disk space is low. When the disk is full, "+k.whoRejects()+" rejects writes that add data. "+
-			"Free disk space, or delete keys and compact", r.LogAttrs()...)
+		consequence := "the cluster rejects writes that add data"
+		if k.View.Learner() {
+			consequence = "this member stops"
+		}
+		k.Logger.Warn("disk space is low. When the disk is full, "+consequence+". Free disk space, or delete keys "+
+			"and compact", r.LogAttrs()...)
 	}
 	if n := r.Inodes; n.AreLow() && time.Since(k.disk.inodesWarnedAt) >= inodesReminder {
 		k.disk.inodesWarnedAt = time.Now()
@@ -104,8 +108,7 @@ func (k *monitor) outgrows(logBytes, snapshotBytes int64) bool {
 // the leader blocks the whole cluster.
 func (k *monitor) transferLeadership(ctx context.Context) {
 	lacksSpace := k.Disk.Status().IsInsufficient()
-	isFullReplica := k.View.IsReplica() && !k.fits(k.Store.Size()) // no alarm shows that
-	k.Metrics.Health.LacksSpace.Store(lacksSpace || isFullReplica)
+	k.Metrics.Health.LacksSpace.Store(lacksSpace)
 	if !lacksSpace || time.Now().Before(k.disk.transferAfter) {
 		return
 	}

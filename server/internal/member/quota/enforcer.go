@@ -42,6 +42,7 @@ type Config struct {
 	Timeout           time.Duration
 	MemoryBytes       int64
 	QuotaBackendBytes int64
+	MaxRequestBytes   int64
 	OnDisk            bool
 	Disk              *resources.Disk
 

@@ -78,7 +78,10 @@ func (k *monitor) warn() {
 	}
 	switch {
 	case reached > k.warned:
-		limit, consequence := "its quota", "When it is full, "+k.whoRejects()+" rejects writes that add data."
+		limit, consequence := "its quota", "When it is full, the cluster rejects writes that add data."
+		if k.View.Learner() {
+			consequence = "The quota stops no writes until this member becomes a voter."
+		}
 		if k.unlimited {
 			limit = "the memory that this process may use"
 			consequence = "No quota stops writes before the process runs out of memory."
@@ -90,14 +93,6 @@ func (k *monitor) warn() {
 		return
 	}
 	k.warned = reached
-}
-
-// whoRejects names what a lack of space on this member affects: a learner raises no alarm.
-func (k *monitor) whoRejects() string {
-	if k.View.Learner() {
-		return "this member"
-	}
-	return "the cluster"
 }
 
 // ownAlarm returns the request that raises this member's quota alarm.

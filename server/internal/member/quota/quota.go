@@ -19,6 +19,9 @@ import (
 // enforces only its own limit.
 //
 // The member disarms its alarm when space is available again. If the member is gone, the leader disarms it.
+//
+// The cluster does not depend on a replica, so a replica raises no alarm, and the voters' limits decide on its clients'
+// writes. A voter raises its alarm as soon as those have filled it.
 
 const (
 	// quotaCheckInterval is how often the store's size is compared with its limit.
@@ -61,8 +64,10 @@ func (s *Enforcer) hasRecovered(size int64) bool {
 func (s *Enforcer) Check(ctx context.Context, command kv.Command) error {
 	kept := s.keptBytes(ctx, kv.Op{Put: command.Put, Txn: command.Txn})
 	growth := command.Growth() + kept
+	// The voters' reserves absorb writes of the size of a request, but not one that rewrites many values.
+	isLeftToVoters := s.View.Learner() && kept <= s.MaxRequestBytes
 	fits := func() bool {
-		if growth == 0 {
+		if growth == 0 || isLeftToVoters {
 			return true
 		}
 		diskStatus := s.Disk.Status()
