@@ -127,6 +127,7 @@ func (j *joining) open() error {
 	if h.Replacing() {
 		j.shard.awaitReplacement()
 	}
+	j.previewLog(state)
 	j.startParts(state)
 	if err := j.continueRepair(tombstone, state); err != nil {
 		return err

@@ -25,6 +25,26 @@ func newLogObserver(machine Machine) *logObserver {
 	return &logObserver{LogObserver: o}
 }
 
+// previewLog reports the commands that a restarted member cannot apply before it has heard from a leader.
+func (j *joining) previewLog(state raft.LogState) {
+	if j.shard.logObserver == nil {
+		return
+	}
+	previewer, ok := j.shard.logObserver.LogObserver.(capability.LogPreviewer)
+	if !ok {
+		return
+	}
+	from := max(state.Applied+1, j.applier.resumeIndex+1, state.First)
+	// An unreadable entry must not fail the start: it may be truncated or repaired before it is needed.
+	_ = j.applier.eachEntry(from, state.Last, func(e *raft.Entry) error {
+		hasCommand := e.Type == raft.EntryCommand && len(e.Data) > HeaderBytes
+		if hasCommand && !session.IsEntry(e.Data) {
+			previewer.Preview(e.Data[HeaderBytes:])
+		}
+		return j.applier.joinErr()
+	})
+}
+
 // reportLog must precede the applier's work and the completion of reads.
 func (g *shardGroup) reportLog(s *raft.Save) {
 	o := g.logObserver

@@ -31,6 +31,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/logpreview"
 	"github.com/balsa-raft/balsa/server/internal/logtail"
 	"github.com/balsa-raft/balsa/server/internal/member"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
@@ -262,7 +263,8 @@ type Config struct {
 	exposed   []diagnosis.Listener // likewise
 	flushLog  func()               // likewise
 
-	leaseBacklog *renewal.Backlog // set by withDefaults
+	leaseBacklog *renewal.Backlog    // set by withDefaults
+	preview      *logpreview.Preview // likewise
 
 	application application.Services // see SetApplication
 }
@@ -302,6 +304,7 @@ func (c *Config) fillDefaults() {
 func (c Config) withDefaults() (Config, error) {
 	c.fillDefaults()
 	c.leaseBacklog = &renewal.Backlog{}
+	c.preview = &logpreview.Preview{}
 	c.metrics = metrics.New(!c.BasicMetrics)
 	c.metrics.Health.NoReroute = c.NoAutoReroute
 	c.disk = c.newDisk()
@@ -472,6 +475,7 @@ func (c Config) memberConfig() member.Config {
 		Timeout:                  5*time.Second + 2*c.ElectionTimeout, // as in etcd
 		ClockDrift:               c.ClockDrift,
 		LeaseBacklog:             c.leaseBacklog,
+		Preview:                  c.preview,
 		MaxTxnOps:                c.MaxTxnOps,
 		MaxRequestBytes:          c.MaxRequestBytes,
 		Replica:                  c.Replica,

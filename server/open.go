@@ -13,13 +13,13 @@ import (
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/internal/server/renewal"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/audit"
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/logpreview"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 	"github.com/balsa-raft/balsa/server/internal/resources"
 	"github.com/balsa-raft/balsa/vfs"
@@ -135,7 +135,7 @@ func (c Config) newDisk() *resources.Disk {
 func openStore(config Config) (*kv.Store, balsa.StateMachine[kv.Command, kv.Response], error) {
 	if config.OpenStore == nil {
 		st := kv.New()
-		return st, memoryStore{st, raftnode.LevelReporter{Store: st}, config.leaseBacklog.Observe(st)}, nil
+		return st, memoryStore{st, raftnode.LevelReporter{Store: st}, config.observeLog(st)}, nil
 	}
 	disk, err := config.OpenStore()
 	if err != nil {
@@ -148,8 +148,12 @@ func openStore(config Config) (*kv.Store, balsa.StateMachine[kv.Command, kv.Resp
 	if d, ok := disk.(capability.KeyMemoryReporter); ok {
 		config.disk.KeyMemory = d.KeyMemory
 	}
-	observed := config.leaseBacklog.Observe(st.Store)
+	observed := config.observeLog(st.Store)
 	return st.Store, diagnosedStore{st, raftnode.LevelReporter{Store: st.Store}, observed, disk}, nil
+}
+
+func (c Config) observeLog(st *kv.Store) logpreview.Observed {
+	return c.preview.Observe(c.leaseBacklog.Observe(st))
 }
 
 type levelAsker = capability.LevelAsker[*balsa.Node[kv.Command, kv.Response]]
@@ -158,7 +162,7 @@ type levelAsker = capability.LevelAsker[*balsa.Node[kv.Command, kv.Response]]
 type memoryStore struct {
 	*kv.Store
 	raftnode.LevelReporter
-	renewal.Observed
+	logpreview.Observed
 }
 
 var (
@@ -172,7 +176,7 @@ var (
 type diagnosedStore struct {
 	kv.DurableStore
 	raftnode.LevelReporter
-	renewal.Observed
+	logpreview.Observed
 	disk kv.Disk
 }
 

@@ -20,6 +20,13 @@ type LogObserver interface {
 	Advance(committed, applied raft.Index)
 }
 
+// LogPreviewer is a LogObserver that also wants the commands from before the start.
+type LogPreviewer interface {
+	// Preview is called while the group is joined, with each command of the log that the state machine lacks. The
+	// command may be uncommitted.
+	Preview(command []byte)
+}
+
 // LeaseStore is the part of Store that keeps renewals from waiting for the store's disk.
 type LeaseStore interface {
 	// Count returns the number of leases, without locking the store.

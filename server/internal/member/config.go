@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/auditing"
 	"github.com/balsa-raft/balsa/server/internal/authn"
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
+	"github.com/balsa-raft/balsa/server/internal/logpreview"
 	"github.com/balsa-raft/balsa/server/internal/logtail"
 	"github.com/balsa-raft/balsa/server/internal/metrics"
 	"github.com/balsa-raft/balsa/server/internal/resources"
@@ -81,4 +82,6 @@ type Config struct {
 
 	// LeaseBacklog is filled by the node. If it is nil, renewals wait for the applier.
 	LeaseBacklog *renewal.Backlog
+	// Preview was filled by the node at its start. It may be nil.
+	Preview *logpreview.Preview
 }

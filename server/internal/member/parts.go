@@ -39,7 +39,7 @@ func (s *Member) addReadPath(c Config) {
 		HeartbeatInterval: c.HeartbeatInterval, Node: s.Node, Metrics: s.Metrics,
 	})
 	s.Access = access.New(access.Config{
-		ID: c.ID, ClientCertAuth: c.ClientCertAuth, OpenCalls: c.AuthOpenCalls,
+		ID: c.ID, ClientCertAuth: c.ClientCertAuth, OpenCalls: c.AuthOpenCalls, Preview: c.Preview,
 		Node: s.Node, Store: s.Store, Peers: s.Peers, Tokens: s.Tokens, Reads: s.Reads,
 	})
 	s.Responses = responses.New(responses.Config{
@@ -107,7 +107,7 @@ func (s *Member) addReports(c Config, start func(func())) {
 		PlainPeerURLs: c.PlainPeerURLs, Certificates: c.Certificates, LoadRestart: c.LoadRestart,
 		HeartbeatInterval: c.HeartbeatInterval, Disk: c.Disk, Audit: c.Audit, BackupInterval: c.BackupInterval,
 		ClusterName: c.ClusterName, NoFsync: c.NoFsync, InitialNames: c.InitialNames, Shared: c.Shared,
-		Listeners: c.Listeners, StoreDisk: c.StoreDisk, TokenKey: c.Signer.KeyDigest(),
+		Listeners: c.Listeners, StoreDisk: c.StoreDisk, TokenKey: c.Signer.KeyDigest(), Preview: c.Preview,
 		Node: s.Node, Store: s.Store, View: s.View, Metrics: s.Metrics, Watches: s.Watches, Budget: s.Budget,
 		Clients: s.Clients, Conns: s.Conns, History: s.History, Quota: s.Quota, Compaction: s.Compaction,
 		Membership: s.Membership, Backups: s.Backups,

@@ -2,10 +2,13 @@
 package access
 
 import (
+	"sync/atomic"
+
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/server/internal/authn"
+	"github.com/balsa-raft/balsa/server/internal/logpreview"
 	"github.com/balsa-raft/balsa/server/internal/member/reads"
 	"github.com/balsa-raft/balsa/server/internal/raftnode"
 )
@@ -28,6 +31,7 @@ type Config struct {
 	ID             uint64
 	ClientCertAuth bool
 	OpenCalls      []string
+	Preview        *logpreview.Preview
 
 	Node   Node
 	Store  Store
@@ -37,7 +41,11 @@ type Config struct {
 }
 
 // Checker applies the users and roles of the local store. It is safe for concurrent use.
-type Checker struct{ Config }
+type Checker struct {
+	Config
+
+	peerHadAuth atomic.Bool // see awaitUsers; it outlasts the connection to that peer
+}
 
 // New returns a Checker.
 func New(c Config) *Checker { return &Checker{Config: c} }

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
@@ -46,13 +47,17 @@ func (s *Checker) TokenRemainingAtPeers(ctx context.Context, token string) time.
 	return min(longest, s.Tokens.TTL)
 }
 
-// PeerService reports a token's remaining lifetime here to other members.
+const peerService = "balsa.Tokens"
+
+// PeerService reports to other members a token's remaining lifetime here, and whether clients must log in.
 func (s *Checker) PeerService() *grpc.ServiceDesc {
-	const name = "balsa.Tokens"
-	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
-		etcdapi.UnaryMethod(name, "Left", func(_ context.Context, token *wrapperspb.StringValue) (*durationpb.Duration,
-			error) {
-			return durationpb.New(s.Tokens.Remaining(token.Value)), nil
-		}),
+	left := func(_ context.Context, token *wrapperspb.StringValue) (*durationpb.Duration, error) {
+		return durationpb.New(s.Tokens.Remaining(token.Value)), nil
+	}
+	required := func(context.Context, *emptypb.Empty) (*wrapperspb.BoolValue, error) {
+		return wrapperspb.Bool(s.mayRequireLogin()), nil
+	}
+	return &grpc.ServiceDesc{ServiceName: peerService, Methods: []grpc.MethodDesc{
+		etcdapi.UnaryMethod(peerService, "Left", left), etcdapi.UnaryMethod(peerService, "Required", required),
 	}}
 }

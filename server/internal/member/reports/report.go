@@ -130,6 +130,7 @@ func (s *Reporter) ReportedMembers(n balsa.Status) (all []diagnosis.Member) {
 				entry.PeerURLs = s.Membership.PeerURLsOf(m, a.PeerURLs)
 			}
 		}
+		entry.Name = cmp.Or(entry.Name, s.Preview.Name(uint64(m.ID)))
 		entry.Unstarted = m.Incarnation == 0 && entry.Name == ""
 		all = append(all, entry)
 	}

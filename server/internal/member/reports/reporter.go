@@ -21,6 +21,7 @@ import (
 	"github.com/balsa-raft/balsa/server/internal/clientlimit"
 	"github.com/balsa-raft/balsa/server/internal/history"
 	"github.com/balsa-raft/balsa/server/internal/listener"
+	"github.com/balsa-raft/balsa/server/internal/logpreview"
 	"github.com/balsa-raft/balsa/server/internal/member/backups"
 	"github.com/balsa-raft/balsa/server/internal/member/compaction"
 	"github.com/balsa-raft/balsa/server/internal/member/membership"
@@ -68,6 +69,7 @@ type Config struct {
 	BackupInterval    time.Duration
 	ClusterName       string
 	NoFsync           bool
+	Preview           *logpreview.Preview
 	InitialNames      map[uint64]string
 	Shared            map[string]string
 	TokenKey          diagnosis.KeyDigest
