@@ -159,7 +159,8 @@ func checkSpace(c *cluster) (found []Finding) {
 
 // suspended returns the finding about a member that waits for space. Its own remedy shows what it lacks.
 func (c *cluster) suspended(m *member) Finding {
-	cause, advice := "the disk is full", "Free space on its disk, or grow the disk."
+	const lacksBytes = "the disk is full"
+	cause, advice := lacksBytes, "Free space on its disk, or grow the disk."
 	f := Finding{Severity: Warning, Evidence: []string{c.describeDown(m)}, commands: onHost(remedy.ShowDisks, m.title)}
 	for _, step := range m.failed.Detail.Remedy {
 		switch step.Action {
@@ -176,7 +177,18 @@ func (c *cluster) suspended(m *member) Finding {
 	if c.newest == nil {
 		f.Severity = Critical
 	}
+	if m.Replica && cause == lacksBytes {
+		f.advise(c.adviseNewCopy(m))
+	}
 	return f
+}
+
+// adviseNewCopy is for a replica with a full disk. It applies no deletions, so only a new copy is smaller.
+func (c *cluster) adviseNewCopy(m *member) remedy.Remedy {
+	return remedy.Join(
+		remedy.Text(" Deleting keys frees no space on it until it copies the data again. With --replica, --join and "+
+			"--auto-replace, it does that by itself once the data fits.\n"),
+		c.adviseReplacement(m, remedy.Text("Otherwise, if the data fits and you can move its files to another disk")))
 }
 
 // mergeQuota keeps one finding for a quota, because all members have the same data.
@@ -220,6 +232,9 @@ func (c *cluster) noSpaceAlarm(alarms []ID, found []Finding) []Finding {
 func (c *cluster) spaceOf(m *member, alarmed bool) Finding {
 	r := m.seen.Report
 	disk, quota := c.diskSpace(m), c.quotaSpace(r, m.title, alarmed)
+	if m.Replica {
+		quota = c.replicaQuota(m)
+	}
 	if disk.Problem != "" && (quota.Problem == "" || r.Store.Capacity < r.Store.Quota) {
 		return disk
 	}
@@ -231,7 +246,7 @@ func (c *cluster) quotaSpace(r *Report, title string, alarmed bool) Finding {
 	if s.Quota <= 0 {
 		return Finding{}
 	}
-	percent := int(100 * float64(s.Bytes) / float64(s.Quota))
+	percent := s.quotaPercent()
 	f := Finding{
 		Severity:   Warning,
 		aboutQuota: true,
@@ -245,7 +260,7 @@ func (c *cluster) quotaSpace(r *Report, title string, alarmed bool) Finding {
 	}
 	trend, left, filling := forecast(s.Growth, s.Quota-s.Bytes)
 	switch {
-	case filling && !alarmed:
+	case filling && !alarmed && s.Bytes < s.Quota:
 		f.Problem = sprintf("The store will reach its quota in about %s, and then writes stop. It is %d%% full.",
 			duration(left), percent)
 		f.Evidence = append(f.Evidence, "it has grown by "+trend.String())
@@ -254,6 +269,27 @@ func (c *cluster) quotaSpace(r *Report, title string, alarmed bool) Finding {
 	}
 	return f
 }
+
+// replicaQuota reports only a quota that is exceeded, and smaller than the voters'. Their findings cover the rest.
+func (c *cluster) replicaQuota(m *member) Finding {
+	s := m.seen.Report.Store
+	isAsStrict := func(voter *member) bool {
+		quota := voter.seen.Report.Store.Quota
+		return quota > 0 && quota <= s.Quota
+	}
+	if s.Quota <= 0 || s.Bytes <= s.Quota || slices.ContainsFunc(c.runningVoters(), isAsStrict) {
+		return Finding{}
+	}
+	return Finding{
+		Severity: Warning,
+		Problem: sprintf("The store of %s uses %d%% of its quota. A replica's quota stops no writes, but %s cannot "+
+			"become a voter.", m.title, s.quotaPercent(), m.title),
+		Evidence: []string{sprintf("%s has %s, and a quota of %s", m.title, size(s.Bytes), size(s.Quota))},
+		advice:   remedy.Do(remedy.FixSettings, "Raise its --quota-backend-bytes to that of the voters."),
+	}
+}
+
+func (s Store) quotaPercent() int { return int(100 * float64(s.Bytes) / float64(s.Quota)) }
 
 func (c *cluster) diskSpace(m *member) Finding {
 	r, title := m.seen.Report, m.title
@@ -274,18 +310,21 @@ func (c *cluster) diskSpace(m *member) Finding {
 			c.freeSpaceCommands()),
 	}
 	trend, left, filling := forecast(d.Growth, d.Surplus)
+	outlook := "almost full"
 	switch {
 	case d.Surplus < 0:
 		f.Severity = m.outageSeverity()
 		f.Problem = sprintf("The disk of %s is full, so it rejects writes that add data.", title)
 	case filling:
 		f.Problem = sprintf("The disk of %s will be full in about %s, and then writes stop.", title, duration(left))
+		outlook = "filling up"
 		f.Evidence = append(f.Evidence, "its free space has shrunk by "+trend.String())
 	case !d.isLow():
 		return Finding{}
 	}
 	if m.Replica {
-		f.Problem += " It is a replica, so that affects only its own clients."
+		f.Problem = sprintf("The disk of %s is %s. It is a replica, so writes continue, and only %s stops when no "+
+			"space is left.", title, outlook, title)
 	}
 	return f
 }

@@ -43,6 +43,29 @@ func cutOffReplicas(r []*Report) {
 	r[3].Leader, r[4].Leader = 0, 0
 }
 
+// overQuota is still growing.
+var overQuota = Store{Bytes: 1260, Quota: 100, Growth: []Trend{{BytesPerSecond: 1, Span: time.Hour}}}
+
+func TestNoForecastBeyondTheQuota(t *testing.T) {
+	reports := healthy()
+	reports[1].Store = overQuota
+	f := Diagnose(surveyOf(reports), Options{}).Findings[0]
+	if !strings.Contains(f.Problem, "uses 1260%") {
+		t.Error(f.Problem)
+	}
+}
+
+func TestSuspendedReplica(t *testing.T) {
+	reports := withTwoReplicas()
+	s := surveyOf(reports[:4])
+	s.Observations = append(s.Observations,
+		Observation{ID: 5, Endpoint: "n5", Error: "x", Condition: condition.DiskFull})
+	f := Diagnose(s, Options{}).Findings[0]
+	if f.Check != "space" || !strings.Contains(f.Advice, "--auto-replace") {
+		t.Errorf("%s: %s", f.Check, f.Advice)
+	}
+}
+
 func TestReplicaFindings(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(r []*Report)
@@ -62,12 +85,13 @@ func TestReplicaFindings(t *testing.T) {
 			`^member-down: .*does not depend on it.*Set --replica`},
 		"a voter is down":  {func(r []*Report) { r[2].Stopped = "x" }, `One more failure would lose the quorum`},
 		"lagging":          {func(r []*Report) { r[3].Applied = 5 }, `^lagging-member: .*does not depend on it`},
-		"full":             {func(r []*Report) { r[3].Disk.Surplus = -1 }, `^space: .*only its own clients`},
+		"full":             {func(r []*Report) { r[3].Disk.Surplus = -1 }, `^space: .*n4 is almost full.*only n4`},
 		"no inodes":        {func(r []*Report) { r[3].Disk.Inodes = Inodes{"/", 100, 0} }, `^space: `},
 		"no repair source": {func(r []*Report) { r[3].Repair, r[3].First = "x", 2000 }, `^corruption: `},
 		"expired": {func(r []*Report) { r[3].Certificates = []Certificate{{Soon: true}} },
 			`^certificate: .*expired`},
-		"cut off": {cutOffReplicas, `^partition: .*not the quorum`},
+		"over its quota": {func(r []*Report) { r[3].Store = overQuota }, `^space: .*n4 uses 1260%.*stops no writes`},
+		"cut off":        {cutOffReplicas, `^partition: .*not the quorum`},
 		"cut off from one voter": {func(r []*Report) { r[1].Peers[2].Down, r[1].Peers[3].Down = true, true },
 			`between n2, n4 and n5`},
 	} {
