@@ -500,6 +500,34 @@ func TestDoctorWithAuth(t *testing.T) {
 	doctor.first("no-quorum", "There is no quorum for m0")
 }
 
+// TestStatusOfRestartedMemberWithoutLeader: m0 has applied nothing, so it serves no member list.
+func TestStatusOfRestartedMemberWithoutLeader(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := startCluster(t, "--store", "memory")
+	m0 := c.processes[0]
+	status := func(want string, flags ...string) {
+		t.Helper()
+		for _, p := range c.processes {
+			p.Kill()
+		}
+		m0.start(t)
+		await(t, "the table", func() bool {
+			got := try(t, "", append([]string{"status", "--endpoints", m0.Client}, flags...)...)
+			return regexp.MustCompile(want).MatchString(got.out)
+		})
+	}
+	status(`\| m0 +\|`)
+
+	c.processes[1].start(t)
+	c.do("user", "add", "root:secret")
+	c.do("auth", "enable")
+	await(t, "a login at m0", func() bool {
+		return try(t, "", "get", "k", "--endpoints", m0.Client, "--user", "root:secret").code == cli.ExitOK
+	})
+	status(`\| m0 +\| follower +\|\n.*\| m1 +\| unreachable`, "--user", "root:secret")
+}
+
 // readBundle returns the names and contents of all files.
 func readBundle(t *testing.T, name string) string {
 	f, err := os.Open(name)

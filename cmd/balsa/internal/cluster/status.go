@@ -102,6 +102,7 @@ func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
 		printProblems(&client.Printer{W: a.Stderr}, d)
 	}
 	if client.TimedOut(e.err) { // its advice is to run this command
+		printWithoutLogin(p, d)
 		return errors.New(`the member list timed out, as it does with authentication and no leader: run "balsa doctor"`)
 	}
 	if e.err != nil {
@@ -314,6 +315,11 @@ func printStatus(p *client.Printer, e *examination, d diagnosis.Diagnosis) error
 	})
 	for _, m := range e.members {
 		m.Replica = replicaState(d, cmp.Or(m.member.GetID(), m.Status.GetHeader().GetMemberId()))
+	}
+	for _, m := range all {
+		if m.Name == "" && m.survey != nil { // a member that has not caught up serves no member list
+			m.Name = m.survey.Observations[0].Report.Name
+		}
 	}
 	switch p.Format {
 	case "json":
