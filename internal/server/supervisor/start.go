@@ -30,11 +30,23 @@ func New(c *settings.Server, notifier Notifier) *Supervisor {
 	}
 	start := &starter{Server: c, notifier: notifier, force: c.ForceNew}
 	rejoins := len(c.Bootstrap().Join) > 0 && c.Config.Replica && c.Config.AutoReplace
-	return &Supervisor{
+	s := &Supervisor{
 		Config: c.Config, Notifier: notifier, Start: start.start, rejoinsIfFenced: rejoins,
 		mayBootstrap:     len(c.Bootstrap().Join) == 0 && !c.Bootstrap().Existing,
 		refillsDirectory: c.Config.AutoReplace || c.Backup.AutoRestore,
 	}
+	if rejoins {
+		s.discard = start.discard
+	}
+	return s
+}
+
+func (s *starter) discard(ctx context.Context) error {
+	dir, err := s.InspectDataDir()
+	if err != nil {
+		return err
+	}
+	return private.FuncsOf[*bootstrap.Member]().DiscardOutgrown(ctx, s.Bootstrap(), dir)
 }
 
 func (s *starter) start(ctx context.Context) (Member, error) {

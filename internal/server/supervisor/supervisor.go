@@ -32,9 +32,12 @@ type Supervisor struct {
 	rejoinsIfFenced  bool // see startup.Settings
 	mayBootstrap     bool // on an empty directory
 	refillsDirectory bool // a start gets a lost directory's data from the peers or from the archive
+	// discard deletes the data of a replica whose disk is full, or returns why not. It is nil for other members.
+	discard func(context.Context) error
 
 	pause       time.Duration // the last backoff delay
 	restartedAt time.Time
+	discardedAt time.Time
 }
 
 // Run runs the member until ctx is done, or until it needs an operator.
@@ -110,8 +113,7 @@ func (s *Supervisor) await(ctx context.Context, cause error) error {
 	if server.IsDiskFull(cause) {
 		log.Error("member stopped: the disk is full", "cause", cause.Error())
 		ports.Wait(condition.DiskFull, "disk full, waiting for free space")
-		// There may be free bytes, but no inodes or no quota for this user.
-		return server.AwaitRoom(ctx, s.Config, cause, s.backoff(time.Second, time.Minute))
+		return s.awaitSpace(ctx, cause)
 	}
 	if !s.refillsDirectory && s.hasLostDirectory(cause) {
 		return s.awaitDirectory(ctx, ports)
