@@ -56,7 +56,8 @@ func (s *Member) addWritePath(c Config, start func(func())) {
 	s.Alarms = alarms.New(alarms.Config{Timeout: c.Timeout, Node: s.Node, Store: s.Store, Levels: s.Levels})
 	s.Quota = quota.New(quota.Config{
 		ID: c.ID, Logger: c.Logger, Timeout: c.Timeout, MemoryBytes: c.MemoryBytes,
-		QuotaBackendBytes: c.QuotaBackendBytes, MaxRequestBytes: int64(c.MaxRequestBytes), OnDisk: c.OnDisk, Disk: c.Disk,
+		QuotaBackendBytes: c.QuotaBackendBytes, MaxRequestBytes: int64(c.MaxRequestBytes),
+		OnDisk: c.OnDisk, Disk: c.Disk,
 		Node: s.Node, Store: s.Store, View: s.View, Metrics: s.Metrics, Alarms: s.Alarms,
 	})
 	s.Writes = writes.New(writes.Config{

@@ -35,8 +35,10 @@ func (s *Checker) hasSeenAuth() bool { return s.Preview.ShowsAuth() || s.peerHad
 
 // mayRequireLogin is what this member reports to its peers.
 func (s *Checker) mayRequireLogin() bool {
-	isBehind := s.Node.CheckCaughtUp() != nil // before the store is read, which may catch up in between
-	return s.Store.Auth().Enabled() || isBehind && s.hasSeenAuth()
+	if s.Node.CheckCaughtUp() != nil && s.hasSeenAuth() {
+		return true
+	}
+	return s.Store.Auth().Enabled()
 }
 
 // hasPeerWithAuth waits as long as a survey. Otherwise a survey could reveal the report of a peer that was too slow.
