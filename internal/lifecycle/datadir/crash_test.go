@@ -90,6 +90,28 @@ func TestReplaceAfterPowerFailure(t *testing.T) {
 	}
 }
 
+// TestDiscardAfterPowerFailure: no member starts on a part of its files, and an operator's files stay.
+func TestDiscardAfterPowerFailure(t *testing.T) {
+	const segment, backup = "data/wal/wal-1", "data/snapshots/monday.db"
+	id, disk := Identity{1, 1, 1}, memfs.New()
+	check(t, disk.MkdirAll("data/wal"), WriteFile(disk, segment, strings.NewReader("old")))
+	_, err := Open(disk, "data", id)
+	check(t, err, disk.MkdirAll("data/snapshots"), WriteFile(disk, backup, strings.NewReader("kept")))
+	if Discard(disk, "data", Identity{1, 1, 2}) == nil {
+		t.Fatal("another directory was discarded")
+	}
+	discard := func(d *memfs.FS) { check(t, Discard(d, "data", id)) }
+	for _, crashed := range crashes.During(disk, discard) {
+		s, err := Inspect(crashed, "data")
+		check(t, err)
+		hasWAL, _ := exists(crashed, segment)
+		hasBackup, _ := exists(crashed, backup)
+		if !hasBackup || !hasWAL && s.Kind != Discarding {
+			t.Fatalf("the directory is %q:\n%v", s.Kind, crashed)
+		}
+	}
+}
+
 func TestRejectedReplaceChangesNothing(t *testing.T) {
 	dir, errRejected := t.TempDir(), errors.New("rejected")
 	putMember(t, dir, "old", Identity{1, 1, 1})

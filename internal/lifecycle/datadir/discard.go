@@ -27,6 +27,7 @@ func Discard(fsys vfs.FS, dir string, id Identity) error {
 		return fmt.Errorf("balsa: %s has changed, and was not discarded", dir)
 	}
 	// The marker comes first, or a member could start on the remaining files.
+	//mutant:later data-deleted-before-its-marker
 	if err := SetMarker(fsys, path.Join(dir, Replacement.Clearing), true); err != nil {
 		return err
 	}
