@@ -265,6 +265,7 @@ type Config struct {
 
 	leaseBacklog *renewal.Backlog    // set by withDefaults
 	preview      *logpreview.Preview // likewise
+	served       datadir.Served      // likewise
 
 	application application.Services // see SetApplication
 }
@@ -305,6 +306,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.fillDefaults()
 	c.leaseBacklog = &renewal.Backlog{}
 	c.preview = &logpreview.Preview{}
+	c.served = c.readServed()
 	c.metrics = metrics.New(!c.BasicMetrics)
 	c.metrics.Health.NoReroute = c.NoAutoReroute
 	c.disk = c.newDisk()

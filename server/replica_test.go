@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/replica"
+	"github.com/balsa-raft/balsa/kv"
 )
 
 // joinReplica adds a learner through s, and starts it as a replica.
@@ -58,6 +59,36 @@ func testReplicaServesClients(t *testing.T) {
 	}
 	voter.Close()
 	expectText(t, s.readiness(t), "503")
+}
+
+func TestReplicaRestartsWhileCutOff(t *testing.T) { simulate(t, testReplicaRestartsWhileCutOff) }
+
+// It serves what it had at a clean stop. After any other, it cannot know what it has served.
+func testReplicaRestartsWhileCutOff(t *testing.T) {
+	const read = `key: "k" serializable: true`
+	voter := startInitialMember(t, nil)
+	config := voter.add(t, true)
+	config.Replica = true
+	s := open(t, config)
+	if _, isOnDisk := s.Store.(*kv.Store).OnDisk(); !isOnDisk {
+		t.Skip("a store in memory starts with its last snapshot")
+	}
+	eventually(t, "the replica's label", func() bool { return s.listsReplica(config.ID) })
+	caller{t, s.conn}.mustCall("Put", `key: "k" value: "served"`)
+	voter.Close()
+	for range 2 {
+		s.Close()
+		s = open(t, config)
+		expectText(t, caller{t, s.conn}.call("Range", read), `"served"`)
+		expectText(t, caller{t, s.conn}.call("Range", `key: "k"`, "hasleader", "true"), "no leader")
+		expectText(t, s.readiness(t), "503")
+	}
+	s.node.Close() // as if it had failed
+	s.Close()
+	s = open(t, config)
+	if got := (caller{t, s.conn}).call("Range", read); strings.Contains(got, `"served"`) {
+		t.Errorf("after a failure it serves %s", got)
+	}
 }
 
 func TestReplicaOfAFullCluster(t *testing.T) { simulate(t, testReplicaOfAFullCluster) }

@@ -138,7 +138,9 @@ func newServer(config Config, n raftnode.Node, st raftnode.Store) *Server {
 		rejections: &listener.Rejections{Logger: config.Logger, Total: config.metrics.RejectedConns},
 	}
 	s.close = once(s.stopAll)
-	s.member = member.New(config.memberConfig(), n, st, s.peerTransport, s.start)
+	memberConfig := config.memberConfig()
+	memberConfig.HasServedState = config.hasServedState(n, st)
+	s.member = member.New(memberConfig, n, st, s.peerTransport, s.start)
 	s.gateway = gateway.New(s.member.Budget, s.member.Clients, config.MaxRequestBytes)
 	rpc.RegisterPeerServices(s.peerTransport, s.member)
 	s.peerTransport.RegisterService(s.repairServiceDesc(), nil)
@@ -303,6 +305,7 @@ func (s *Server) stopAll() error {
 	})
 	select {
 	case <-ended:
+		s.recordServed()
 	case <-grace.Done():
 	}
 	s.stampAtStop()

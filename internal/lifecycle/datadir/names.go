@@ -23,6 +23,7 @@ const (
 	// Only in a server's directory.
 	StoreDir           = "store"
 	TimelineName       = "timeline"
+	ServedName         = "served"
 	DowngradeName      = "downgrade"
 	AppliedPlanName    = "applied-plan" // the plan that has created the directory
 	ClientSnapshotName = "client-snapshot.tmp"
@@ -79,7 +80,7 @@ var entries = []struct {
 	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed}, {OriginName, checksummed},
 	{archiveOriginName, 0}, {ClientSnapshotName, 0}, {CopiesDir, 0}, {EvidenceDir, 0}, {DowngradeName, 0},
 	{HostName, 0}, {OutgoingDir, 0}, {ProxiedName, 0}, {RemovedDir, 0}, {ReplacingName, 0}, {SingleName, 0},
-	{TimelineName, 0}, {AppliedPlanName, 0},
+	{TimelineName, 0}, {AppliedPlanName, 0}, {ServedName, 0},
 }
 
 // Entries returns the names of all entries that belong to a member.

@@ -82,6 +82,8 @@ type Config struct {
 
 	// LeaseBacklog is filled by the node. If it is nil, renewals wait for the applier.
 	LeaseBacklog *renewal.Backlog
+	// HasServedState means that the store has all that this member had served before its start.
+	HasServedState bool
 	// Preview was filled by the node at its start. It may be nil.
 	Preview *logpreview.Preview
 }

@@ -28,7 +28,8 @@ import (
 func (s *Member) addReadPath(c Config) {
 	s.Reads = reads.New(reads.Config{
 		HeartbeatInterval: c.HeartbeatInterval, ElectionTimeout: c.ElectionTimeout, Timeout: c.Timeout,
-		LeaseBacklog: c.LeaseBacklog, Node: s.Node, Store: s.Store, View: s.View, Metrics: s.Metrics,
+		LeaseBacklog: c.LeaseBacklog, HasServedState: c.HasServedState,
+		Node: s.Node, Store: s.Store, View: s.View, Metrics: s.Metrics,
 	})
 	s.Routing = routing.New(routing.Config{
 		Logger: c.Logger, HeartbeatInterval: c.HeartbeatInterval, ElectionTimeout: c.ElectionTimeout,

@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/server/diagnosis"
-	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/internal/server/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/replica"
 	"github.com/balsa-raft/balsa/server/internal/etcdapi"
 )
 

@@ -28,6 +28,7 @@ type Config struct {
 	ElectionTimeout   time.Duration
 	Timeout           time.Duration
 	LeaseBacklog      *renewal.Backlog
+	HasServedState    bool
 
 	Node    Node
 	Store   Store

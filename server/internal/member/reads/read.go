@@ -67,7 +67,7 @@ func recordReadIndex(ctx context.Context) {
 // served: before a restart, by itself, or through a proxy.
 func (s *Barrier) AwaitMonotonic(ctx context.Context) error {
 	if !s.mayBeBehindCaller(ctx) {
-		return s.AwaitCaughtUp(ctx)
+		return s.awaitServedState(ctx)
 	}
 	timeout, code := s.catchUpTimeout(ctx)
 	err := s.catchUp(ctx, timeout)
@@ -79,6 +79,27 @@ func (s *Barrier) AwaitMonotonic(ctx context.Context) error {
 	}
 	return status.Error(code, "balsa: this member has forwarded requests, and failed to confirm that the read is as "+
 		"new as their responses: use another member")
+}
+
+// IsMonotonic reports whether the local state is as new as anything that this member has served.
+func (s *Barrier) IsMonotonic() bool {
+	return (s.HasServedState || s.Node.CheckCaughtUp() == nil) && !s.IsBehindClients()
+}
+
+// awaitServedState waits until this member has the state that it served before its restart. Even if it has that, it
+// first waits for a moment: with a leader, it is about to have newer state.
+func (s *Barrier) awaitServedState(ctx context.Context) error {
+	if !s.HasServedState {
+		return s.AwaitCaughtUp(ctx)
+	}
+	timeout, _ := s.catchUpTimeout(ctx)
+	timeout = min(timeout, time.Until(s.Metrics.Start.Add(s.ElectionTimeout)))
+	if timeout > 0 {
+		waiting, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		_, _ = s.Node.Read(waiting, balsa.Monotonic)
+	}
+	return nil
 }
 
 // catchUp waits for the responses that this member has passed on. A proxy cannot know what the origin has served, so it
