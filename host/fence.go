@@ -2,6 +2,7 @@ package host
 
 import (
 	"github.com/balsa-raft/balsa/host/internal/directory"
+	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/vfs"
@@ -29,7 +30,15 @@ func CheckFence(fsys vfs.FS, dir string, cluster uint64) error {
 
 // MeetCluster is called when a server of another cluster responds at a peer's address. If that cluster has replaced
 // this one, the host stops, now and at all later starts.
-func (h *Host) MeetCluster(other uint64) {
+func (h *Host) MeetCluster(other uint64) { internalFuncs{}.Meet(h, lineage.Record{Cluster: other}) }
+
+// internalFuncs are the functions of Host for Balsa's other packages.
+type internalFuncs struct{}
+
+type funcs = private.Funcs[internalFuncs]
+
+// Meet is Host.MeetCluster for a caller that knows more of the other cluster than its ID.
+func (internalFuncs) Meet(h *Host, other lineage.Record) {
 	own, dir := h.Identity().ClusterID, h.config.Dir
 	record := lineage.Record{Cluster: own, Member: h.config.ID}
 	if groups := h.registry.all(); len(groups) == 1 { // only a server's recovery lists other members
@@ -38,11 +47,11 @@ func (h *Host) MeetCluster(other uint64) {
 	if !record.YieldsTo(other) {
 		return
 	}
-	wasRunning := h.halt("stopped this member permanently", datadir.FencedError(dir, own, other))
+	wasRunning := h.halt("stopped this member permanently", datadir.FencedError(dir, own, other.Cluster))
 	if !wasRunning {
 		return
 	}
-	if err := datadir.Fence(h.config.FS, dir, own, other); err != nil {
+	if err := datadir.Fence(h.config.FS, dir, own, other.Cluster); err != nil {
 		h.logger.Error("failed to mark the data directory; do not restart this member", "error", err)
 	}
 }

@@ -24,6 +24,7 @@ import (
 
 // Host is one member: a data directory, a log, and the groups that it takes part in.
 type Host struct {
+	funcs
 	stamps
 	tracking
 

@@ -82,6 +82,13 @@ func (t *Transport) checkHello(h wire.Hello) (wire.Verdict, error) {
 	c, cluster := &t.config, t.cluster.Load()
 	relation := lineage.Compare(lineage.Record{Previous: c.Former}, lineage.Record{Cluster: h.ClusterID})
 	switch {
+	case h.ClusterID != cluster && lineage.IsRehearsal(cluster):
+		return wire.WrongCluster, fmt.Errorf(`member %x is rehearsing a takeover. To end that, stop it, and run `+
+			`"balsa recover abort"`, uint64(c.ID))
+	case lineage.AreRivals(cluster, h.ClusterID):
+		return wire.WrongCluster, fmt.Errorf("cluster ID mismatch: two plans have recovered one cluster, and member "+
+			"%x is in cluster %x, member %x in cluster %x. If both clusters keep running, stop one of them, and keep "+
+			"its data directories", c.ID, cluster, h.From, h.ClusterID)
 	case relation.Is(lineage.Successor):
 		return wire.WrongCluster, fmt.Errorf("member %x of cluster %x was forced into a new cluster, %x, from its "+
 			"own data or a backup, and member %x was not. Each cluster may have writes that the other lacks: keep all "+

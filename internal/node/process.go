@@ -144,7 +144,7 @@ func (p *Process) listen() (err error) {
 		t.Network = p.bound
 	}
 	t.Admit, t.Vet, t.Bind = p.admit, p.vet, p.bindCluster
-	t.MeetCluster = p.Host.MeetCluster
+	t.MeetCluster = p.meetCluster
 	*private.OptionOf[func(transport.Meeting)](&t) = p.guard.VetMisdirected
 	listening := make(chan struct{})
 	t.Find = func(query string) (raft.NodeID, uint64, raft.Index) {

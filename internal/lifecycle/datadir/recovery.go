@@ -68,6 +68,6 @@ func (s State) canceledRecovery() error {
 			"and may have newer writes", ErrFenced, s.Successor),
 		remedy.Join(
 			abort.Show(remedy.AbortRecovery, "Abort the recovery here"),
-			remedy.Text("Then do the same on each other survivor, and start them as usual. If that cluster is lost "+
-				"again, make new reports and a new plan")))
+			remedy.Text("\nThen do the same on each other survivor, and start them as usual. If that cluster is lost "+
+				"again, abort likewise, and then make new reports and a new plan")))
 }

@@ -12,17 +12,20 @@ import (
 // stops.
 
 // YieldsTo reports whether r's member must stop, because another cluster responds at the address of one of its peers.
-func (r Record) YieldsTo(other uint64) bool {
-	isFenced := Compare(r, Record{Cluster: other}).Is(Fenced)
-	// Once a cluster has other voters, or an operator has added a member, it is the one that is in use.
+func (r Record) YieldsTo(other Record) bool {
+	isFenced := Compare(r, Record{Cluster: other.Cluster}).Is(Fenced)
+	// Once an operator has changed the members of a cluster, it is the one that is in use.
+	isAsPlanned := r.Membership.Change == 0
+	// If each cluster dials the other, only one that has never had a second voter stops. Otherwise both would.
 	isOnlyVoter := slices.Equal(r.Membership.Voters(), []raft.NodeID{r.Member})
-	isAsPlanned := isOnlyVoter && r.Membership.Change == 0
+	isDeclaredDead := r.Member != 0 && other.Membership.Absent == r.Member
+	isAbandoned := isAsPlanned && (isOnlyVoter || isDeclaredDead)
 	//mutant:false 2 rival-recovery-keeps-serving
 	//mutant:true 3 established-cluster-yields-to-a-rival
-	return isFenced || areRivals(r.Cluster, other) && isAsPlanned
+	return isFenced || AreRivals(r.Cluster, other.Cluster) && isAbandoned
 }
 
-// areRivals reports whether two recovered clusters are of the same first cluster and generation.
-func areRivals(a, b uint64) bool {
+// AreRivals reports whether two recovered clusters are of the same first cluster and generation.
+func AreRivals(a, b uint64) bool {
 	return a != b && isRecovered(a) && a>>nonceBits == b>>nonceBits
 }

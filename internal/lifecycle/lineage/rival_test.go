@@ -30,8 +30,14 @@ func TestYieldsTo(t *testing.T) {
 		"a similar ID":                  {old, old + 1, planned, false},
 	} {
 		record := Record{Cluster: test.own, Member: 1}.WithMembers(test.members)
-		if got := record.YieldsTo(test.other); got != test.want {
+		if got := record.YieldsTo(Record{Cluster: test.other}); got != test.want {
 			t.Errorf("%s: got %v", name, got)
 		}
+	}
+	unlisting := Record{Cluster: rival, Membership: Membership{Absent: 1}}
+	if record := (Record{Cluster: own, Member: 1}); !record.WithMembers(promoted).YieldsTo(unlisting) {
+		t.Error("a cluster that the later plan has declared dead keeps serving")
+	} else if record.WithMembers(extended).YieldsTo(unlisting) {
+		t.Error("a cluster stops because an operator has added the member of an abandoned plan")
 	}
 }

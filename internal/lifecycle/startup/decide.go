@@ -127,7 +127,7 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return exit(condition.RecoveryInterrupted)
 	case conflictsWithEtcd(dir), dir == datadir.Restoring && !s.AutoRestore:
 		return exit(condition.Invalid)
-	case s.Force:
+	case s.Force && dir != datadir.Pending && dir != datadir.Canceled:
 		return Decision{Action: Force}
 	case s.AutoRestore && (dir == datadir.Empty || dir == datadir.Restoring):
 		return Decision{Action: Restore}
@@ -148,7 +148,7 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 	case stopped:
 		return decideReplace(stop, peers)
 	case dir == datadir.Pending:
-		return decidePending(peers)
+		return decidePending(s, peers)
 	case dir == datadir.Empty:
 		return decideEmpty(s, peers)
 	case dir == datadir.Usable && s.Mode == ModeExisting && peers != OtherCluster:
@@ -201,12 +201,14 @@ func decideFenced(peers Peers) Decision {
 
 // decidePending decides on the first start after a recovery. The fence makes the cancellation final: otherwise a server
 // that restarts in a loop would take over as soon as a link fails, with data that is outdated by then.
-func decidePending(peers Peers) Decision {
-	switch peers {
-	case OtherCluster:
+func decidePending(s Settings, peers Peers) Decision {
+	switch {
+	case peers == OtherCluster:
 		return Decision{Action: Fence}
-	case Silent:
+	case peers == Silent:
 		return Decision{Wait, condition.Recovering, 0}
+	case s.Force: // only now: the directory does not list the old members, so that flag's own check would miss them
+		return Decision{Action: Force}
 	}
 	return Decision{Action: Run}
 }

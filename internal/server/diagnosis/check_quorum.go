@@ -237,7 +237,7 @@ func checkDown(c *cluster) (found []Finding) {
 		return nil // see checkQuorum
 	}
 	for _, m := range c.filter(func(m *member) bool { return !m.runs() && !m.Unstarted && !m.isDiskFull() }) {
-		if c.isExplained(m) {
+		if c.isExplained(m) || c.isInRehearsal(m) {
 			continue
 		}
 		f := Finding{

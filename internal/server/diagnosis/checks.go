@@ -108,6 +108,7 @@ const DocsPage = "docs/operate/troubleshooting.md"
 var Checks = []Check{
 	{"login", "the-login-is-rejected", checkLogin},
 	{"split-cluster", "endpoints-belong-to-different-clusters", checkSplit},
+	{"rehearsal", "a-takeover-is-being-rehearsed", checkRehearsal},
 	{"certificate", "a-certificate-expires", checkTLS},
 	{"corruption", "corruption-and-repair", checkCorruption},
 	{"reverted-disk", "members-have-started-from-volume-snapshots", checkReverted},

@@ -16,6 +16,7 @@ type cluster struct {
 	survey    Survey
 	flags     string          // connect a balsa command to this cluster
 	histories [][]Observation // more than one if the survey has found several clusters; the rest is about the first
+	rehearsal []Observation   // of the members that rehearse a takeover
 	newest    *Report         // the leader's report, or else the one with the newest log; nil if there is none
 	members   []*member
 	leader    *member       // nil if there is none
@@ -33,6 +34,7 @@ type member struct {
 
 func newCluster(s Survey, flags string) *cluster {
 	c := &cluster{survey: s, flags: flags, histories: s.histories()}
+	c.separateRehearsal()
 	if len(c.histories) > 0 {
 		c.newest = newestReport(c.histories[0])
 		c.addMembers(c.histories[0])

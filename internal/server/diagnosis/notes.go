@@ -14,7 +14,7 @@ func (c *cluster) notes() (all []string) {
 				"each with its own --name, or remove the one that the other succeeds.", list(titles(same)), m.Name))
 		}
 	}
-	if c.allReport(func(r *Report) bool { return r.Backup == nil }) {
+	if len(c.rehearsal) == 0 && c.allReport(func(r *Report) bool { return r.Backup == nil }) {
 		all = append(all, "There is no continuous backup. Unless you save snapshots regularly, set --backup-url on "+
 			"all members: see docs/operate/backup.md.")
 	}

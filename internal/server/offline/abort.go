@@ -72,7 +72,7 @@ func (d *Dir) putBackOldFiles(p *recovery.Plan, member recovery.ID, confirm func
 	//mutant:false recovery-aborted-after-its-start
 	if d.mayHaveWrites(p, member) {
 		return notAbortable("%s has started in the new cluster, which may have acknowledged writes. Start it again, "+
-			"and add the old members to it", d.path)
+			"and complete the recovery", d.path)
 	}
 	if !exists(path.Join(old, datadir.IdentityName)) {
 		return notAbortable("%s does not have the files from before the recovery. If you have moved that directory, "+

@@ -42,6 +42,9 @@ type Plan struct {
 func NewPlan(reports []Report, o Options) (*Plan, error) {
 	p := &Plan{Reports: slices.Clone(reports)}
 	slices.SortFunc(p.Reports, func(a, b Report) int { return cmp.Compare(a.Member, b.Member) })
+	if err := p.checkEarlierPlan(o.Force); err != nil {
+		return nil, err
+	}
 	if err := p.checkReports(); err != nil {
 		return nil, err
 	}
@@ -79,6 +82,28 @@ func NewPlan(reports []Report, o Options) (*Plan, error) {
 	return p, nil
 }
 
+// checkEarlierPlan rejects the reports of a cluster that has never replaced the old one. A plan for that cluster would
+// lose the old one's newer writes, and not look for its members.
+func (p *Plan) checkEarlierPlan(isForced bool) error {
+	hasStarted := slices.ContainsFunc(p.Reports, func(r Report) bool { return !r.Pending && !r.IsEmpty() })
+	for _, r := range p.Reports {
+		var problem string
+		switch {
+		//mutant:false plan-recovers-a-rehearsal
+		case lineage.IsRehearsal(uint64(r.Cluster)):
+			problem = "is rehearsing a takeover"
+		case r.Pending && !hasStarted && !isForced:
+			problem = "has an earlier plan, whose cluster has not started"
+		default:
+			continue
+		}
+		abort := remedy.Args{File: datadir.AppliedPlanPath(r.Dir), Dir: r.Dir}
+		return fmt.Errorf("%s %s. %w", p.label(r.Member), problem, abort.Show(remedy.AbortRecovery,
+			"Abort that plan on each survivor, and then make new reports. On this one, run").Err())
+	}
+	return nil
+}
+
 func (p *Plan) checkReports() error {
 	for i := 1; i < len(p.Reports); i++ {
 		switch a, b := p.Reports[i-1], p.Reports[i]; {
@@ -97,8 +122,7 @@ func (p *Plan) checkReports() error {
 // earlierPlanHint is for two reports of which one may be from after the apply of a plan.
 func earlierPlanHint(a, b Report) string {
 	isAfter := func(later, earlier Report) bool {
-		isSuccessor := lineage.Compare(earlier.record(), later.record()).Is(lineage.Fenced)
-		return isSuccessor || lineage.IsRehearsal(uint64(later.Cluster))
+		return lineage.Compare(earlier.record(), later.record()).Is(lineage.Fenced)
 	}
 	if !isAfter(a, b) && !isAfter(b, a) {
 		return ""

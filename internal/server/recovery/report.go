@@ -58,6 +58,8 @@ type Report struct {
 	Fingerprints []lineage.Fingerprint `json:"fingerprints,omitempty"`
 	// Replica means that the member is a learner that serves clients. It only changes the wording.
 	Replica bool `json:"replica,omitempty"`
+	// Pending means that a plan has created the directory, and that its member has never started.
+	Pending bool `json:"pending,omitempty"`
 
 	fencedBy ID // the successor of a fenced member's cluster; zero in a report that was read from a file
 }
@@ -134,6 +136,7 @@ func NewReport(fsys vfs.FS, dir string, id host.Identity) Report {
 		Dir: dir, Cluster: ID(id.ClusterID), Member: ID(id.Member), Incarnation: ID(id.Incarnation),
 		Fenced: s.Successor != 0, Stopped: len(s.Reverts)+len(s.LostWrites) > 0, Diverged: len(s.Divergences) > 0,
 		Corrupt: s.LacksWAL, fencedBy: ID(s.Successor),
+		Pending: s.Kind == datadir.Pending || s.Kind == datadir.Canceled,
 	}
 	if len(s.LostWrites) > 0 {
 		r.LostWrite = s.LostWrites[0].Committed

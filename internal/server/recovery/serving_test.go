@@ -67,9 +67,36 @@ func TestPlanWithArchive(t *testing.T) {
 			}
 		}
 		for _, replaced := range []ID{7, writer} {
-			if !(lineage.Record{Cluster: uint64(replaced)}).YieldsTo(uint64(p.NewCluster)) {
+			if !(lineage.Record{Cluster: uint64(replaced)}).YieldsTo(lineage.Record{Cluster: uint64(p.NewCluster)}) {
 				t.Errorf("cluster %v does not fence cluster %v", p.NewCluster, replaced)
 			}
+		}
+	}
+}
+
+// TestPlanOverAnEarlierOne: a recovery of a rehearsal would not fence production, and would ignore its archive.
+func TestPlanOverAnEarlierOne(t *testing.T) {
+	report := func(member ID, cluster uint64, last raft.Index, isPending bool) Report {
+		members := []Member{{ID: 1, Voter: true}, {ID: 2}}
+		return Report{
+			Dir: "/data", Member: member, Cluster: ID(cluster), Pending: isPending,
+			Groups: []Group{{Last: Position{Term: 1, Index: last}, Members: members}},
+		}
+	}
+	rehearsal, recovered := lineage.Rehearsal(1), lineage.RecoveredID(7, 1)
+	for name, test := range map[string]struct {
+		reports          []Report
+		force, mustAbort bool
+	}{
+		"a rehearsal":        {[]Report{report(1, rehearsal, 5, false), report(2, rehearsal, 5, false)}, true, true},
+		"before the start":   {[]Report{report(1, recovered, 1, true), report(2, recovered, 0, true)}, false, true},
+		"without the chosen": {[]Report{report(2, recovered, 0, true)}, false, true},
+		"forced":             {[]Report{report(1, recovered, 1, true), report(2, recovered, 0, true)}, true, false},
+		"after the start":    {[]Report{report(1, recovered, 5, false), report(2, recovered, 0, true)}, false, false},
+	} {
+		_, err := NewPlan(test.reports, Options{Force: test.force})
+		if mustAbort := err != nil && strings.Contains(err.Error(), "recover abort"); mustAbort != test.mustAbort {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -52,6 +52,7 @@ var siteActions = []action{
 	{abandonTakeover, 4, all((*drill).abandonTakeover)},
 	{rehearseTakeover, 2, all((*drill).rehearseTakeover)},
 	{planTakeoverTwice, 2, all((*drill).planTakeoverTwice)},
+	{loseNewQuorum, 0, all((*drill).loseNewQuorum)},
 	{loseLock, 1, all((*drill).loseLock)},
 }
 

@@ -20,6 +20,7 @@ const (
 	abandonTakeover   = "abandon a takeover when the old site returns"
 	rehearseTakeover  = "rehearse a takeover"
 	planTakeoverTwice = "plan again without the chosen survivor"
+	loseNewQuorum     = "plan again without two survivors that have started"
 	loseLock          = "take over without a lock's key"
 )
 
@@ -27,6 +28,7 @@ func TestTakeoverKeepsTheArchive(t *testing.T) { checkCase(t, archiveIsAhead) }
 func TestAbandonedTakeover(t *testing.T)       { checkCase(t, abandonTakeover) }
 func TestRehearsal(t *testing.T)               { checkCase(t, rehearseTakeover) }
 func TestRivalTakeovers(t *testing.T)          { checkCase(t, planTakeoverTwice) }
+func TestRivalWithTwoVoters(t *testing.T)      { checkCase(t, loseNewQuorum) }
 func TestTakeoverEndsLeases(t *testing.T)      { checkCase(t, loseLock) }
 
 func checkCase(t *testing.T, action string) {
@@ -197,6 +199,34 @@ func (d *drill) planTakeoverTwice() {
 	d.returnAsReplicas(old)
 	d.expectSuccess(d.command("members", "voters", names(append(site, lost))))
 	d.setVoters(append(site, lost))
+}
+
+// loseNewQuorum loses two survivors after they have become voters. The operator takes over with the third, whose
+// cluster dials nobody. The two then return.
+func (d *drill) loseNewQuorum() {
+	if !d.hasStandby() || !d.isSound() || !d.Backup || len(d.replicas()) != 3 {
+		return
+	}
+	old, site := d.voters(), d.replicas()
+	d.faulty = true
+	d.powerOff(old...)
+	p, survivors := d.planTakeover(site, "--dead", names(old))
+	chosen, _ := d.runApply(d.commandIn(p.stdout.String(), "balsa recover apply"), survivors)
+	d.expectSuccess(d.applyPlan(p, survivors))
+	others := filter(site, func(h *host) bool { return h != chosen })
+	lost, last := []*host{chosen, others[0]}, others[1]
+	d.start(lost...)
+	d.expectServing(others[0])
+	d.sleep(reactionTime)
+	d.powerOff(lost...)
+	d.expectSuccess(d.run(last, "recover", "abort", "plan.json", dataDir))
+	old = append(old, lost...)
+	d.takeOverWith([]*host{last}, old, "--from-archive", "--backup-url", archiveURL)
+	d.start(lost...)
+	d.expectExit(chosen)
+	d.returnAsReplicas(old)
+	d.expectSuccess(d.command("members", "voters", names(site)))
+	d.setVoters(site)
 }
 
 // loseLock takes over without the key that a client has attached to its lease. That client must learn of the loss, and

@@ -69,14 +69,14 @@ func (d *drill) takeOver(old []*host) { d.takeOverWith(d.replicas(), old) }
 
 // takeOverWith follows docs/operate/disaster-recovery.md. The new cluster must have every write that any replica or the
 // archive had.
-func (d *drill) takeOverWith(site, old []*host) {
+func (d *drill) takeOverWith(site, old []*host, flags ...string) {
 	promised := d.archivedWrites()
 	wasUploading := d.Backup && d.isOldSiteUploading(old)
 	var p *process
 	var survivors []survivor
 	// A site that still serves can overtake the plan.
 	for attempts := 3; p == nil; attempts-- {
-		p, survivors = d.planTakeover(site, "--dead", names(old))
+		p, survivors = d.planTakeover(site, append([]string{"--dead", names(old)}, flags...)...)
 		if apply := d.applyPlan(p, survivors); apply.code != 0 && attempts > 0 && wasUploading {
 			p = nil
 		} else {

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/recovery"
 )
@@ -26,6 +29,10 @@ acknowledged writes. If it is interrupted, run it again.`,
 		Args: cli.ArgCount(2, 2, "recover abort PLAN DIR"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			p, err := readPlan(a, args[0])
+			if errors.Is(err, fs.ErrNotExist) && filepath.Base(args[0]) == datadir.AppliedPlanName {
+				return cli.InputError("%s does not exist, so the plan is aborted, or an abort was interrupted. "+
+					"Start the server: if it exits, its error names the command that completes the abort", args[0])
+			}
 			if err != nil {
 				return err
 			}
@@ -57,6 +64,11 @@ func abortRecovery(ctx context.Context, a *cli.App, p *recovery.Plan, dir string
 			"Abort the plan on any survivor that still has it.",
 			"If the old cluster serves, start the survivors with unchanged settings. Otherwise make new reports, and "+
 				"a new plan."))
+	if aborted.Member != p.Survivor && !p.IsRehearsal() {
+		fmt.Fprintf(a.Stdout, "\nWarning: if you cannot abort the plan on %s, move its data directory aside before "+
+			"it runs again.\nOtherwise it may serve the new cluster, and fence the old one.\n",
+			p.Member(p.Survivor).Label())
+	}
 	return nil
 }
 

@@ -2,10 +2,12 @@ package snapshot
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
@@ -45,11 +47,19 @@ func planArchive(
 		p.Revision = max(p.Revision, highest+o.bump)
 	}
 	c, err := compareArchive(ctx, o.url, survivor)
+	if errors.Is(err, balsa.ErrAmbiguousHistory) {
+		err = fmt.Errorf(`%w; to keep the writes of one, make it current with "%s backup promote", and plan again`,
+			err, a.Program)
+		if o.fromArchive {
+			return "", cli.InputError("%w", err)
+		}
+	}
 	if err != nil && o.fromArchive {
 		return "", ExplainArchive(a, err)
 	}
 	if err != nil {
-		return fmt.Sprintf("\nThe archive was not compared, and may have newer writes: %v.\n", err), ctx.Err()
+		return fmt.Sprintf("\nWarning: the archive was not compared, and may have newer writes: %v.\nThis plan would "+
+			"lose those. Check --backup-url, and the access to the archive.\n", err), ctx.Err()
 	}
 	verdict := judgeArchive(c, survivor, o.namesSurvivor)
 	if o.fromArchive && verdict == archiveIsForeign {
