@@ -28,8 +28,16 @@ func TestTakeoverKeepsTheArchive(t *testing.T) { checkCase(t, archiveIsAhead) }
 func TestAbandonedTakeover(t *testing.T)       { checkCase(t, abandonTakeover) }
 func TestRehearsal(t *testing.T)               { checkCase(t, rehearseTakeover) }
 func TestRivalTakeovers(t *testing.T)          { checkCase(t, planTakeoverTwice) }
-func TestRivalWithTwoVoters(t *testing.T)      { checkCase(t, loseNewQuorum) }
 func TestTakeoverEndsLeases(t *testing.T)      { checkCase(t, loseLock) }
+
+// TestRivalWithTwoVoters has no archive, from which the second plan would make a successor of the first one's cluster.
+func TestRivalWithTwoVoters(t *testing.T) {
+	t.Parallel()
+	checkPlan(t, plan{
+		Seed: *first, Members: 3, Replicas: 3,
+		Steps: []step{{Action: loseNewQuorum, Seed: *first}, {Action: checkAction}},
+	})
+}
 
 func checkCase(t *testing.T, action string) {
 	t.Parallel()
@@ -74,6 +82,7 @@ func (d *drill) abandonTakeover() {
 	}
 	chosen := applied[0]
 	d.start(applied[1:]...)
+	d.sleep(reactionTime) // so that they find no old member either
 	d.start(old...)
 	d.expectOldSite(old)
 	d.start(site...)
@@ -204,7 +213,7 @@ func (d *drill) planTakeoverTwice() {
 // loseNewQuorum loses two survivors after they have become voters. The operator takes over with the third, whose
 // cluster dials nobody. The two then return.
 func (d *drill) loseNewQuorum() {
-	if !d.hasStandby() || !d.isSound() || !d.Backup || len(d.replicas()) != 3 {
+	if !d.hasStandby() || !d.isSound() || d.Backup || len(d.replicas()) != 3 {
 		return
 	}
 	old, site := d.voters(), d.replicas()
@@ -221,7 +230,7 @@ func (d *drill) loseNewQuorum() {
 	d.powerOff(lost...)
 	d.expectSuccess(d.run(last, "recover", "abort", "plan.json", dataDir))
 	old = append(old, lost...)
-	d.takeOverWith([]*host{last}, old, "--from-archive", "--backup-url", archiveURL)
+	d.takeOverWith([]*host{last}, old, "--bump-revision", "2000000000")
 	d.start(lost...)
 	d.expectExit(chosen)
 	d.returnAsReplicas(old)
