@@ -56,7 +56,7 @@ func (f File) checksum() string {
 
 // checksummed omits the fields that older releases skip. Those releases would otherwise reject the file.
 func (r Report) checksummed() Report {
-	r.Fingerprints, r.Replica = nil, false
+	r.Fingerprints, r.Replica, r.Pending = nil, false, false
 	return r
 }
 

@@ -101,6 +101,14 @@ func TestPlanOverAnEarlierOne(t *testing.T) {
 	}
 }
 
+// TestChecksumOmitsNewFields: 0.6.0 skips them, and would take the file for corrupt.
+func TestChecksumOmitsNewFields(t *testing.T) {
+	plain, marked := File{Report: &Report{Member: 1}}, File{Report: &Report{Member: 1, Replica: true, Pending: true}}
+	if plain.checksum() != marked.checksum() {
+		t.Error("the checksums differ")
+	}
+}
+
 func TestRehearsalFencesNobody(t *testing.T) {
 	o := takeover
 	o.Rehearse = true
