@@ -35,7 +35,7 @@ func (h *Host) MeetCluster(other uint64) { internalFuncs{}.Meet(h, lineage.Recor
 // internalFuncs are the functions of Host for Balsa's other packages.
 type internalFuncs struct{}
 
-type funcs = private.Funcs[internalFuncs]
+type offersFuncs = private.Funcs[internalFuncs]
 
 // Meet is Host.MeetCluster for a caller that knows more of the other cluster than its ID.
 func (internalFuncs) Meet(h *Host, other lineage.Record) {

@@ -24,7 +24,8 @@ import (
 
 // Host is one member: a data directory, a log, and the groups that it takes part in.
 type Host struct {
-	funcs
+	//lint:ignore U1000 other packages reach it through private.FuncsOf
+	offersFuncs
 	stamps
 	tracking
 
