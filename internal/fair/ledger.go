@@ -27,7 +27,7 @@ type Ledger struct {
 	// These are in bytes.
 	Memory   Holdings // of calls, and of the events of watches
 	Streams  Holdings // the fixed cost of calls that may last for hours
-	Unread   Holding  // requests that have arrived, and wait for memory
+	Queued   Holding  // requests that have arrived, and wait for memory
 	Watchers Holding
 
 	Scans, Writes Flows

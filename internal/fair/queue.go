@@ -68,12 +68,6 @@ type waiter struct {
 	admitted chan struct{}
 }
 
-// State is a snapshot of a queue.
-type State struct {
-	Held    int64
-	Waiters int
-}
-
 // HasWaiters reports whether any ticket waits.
 func (q *Queue) HasWaiters() bool {
 	q.mu.Lock()
@@ -121,13 +115,13 @@ func (q *Queue) Acquire(ctx context.Context, t Ticket) (ahead int64, err error) 
 	}
 }
 
-// Release ends a ticket that Acquire has admitted, and returns the state before that.
-func (q *Queue) Release(t Ticket) State {
+// Release ends a ticket that Acquire has admitted, and reports whether any ticket was waiting.
+func (q *Queue) Release(t Ticket) (hadWaiters bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	before := State{Held: q.held, Waiters: len(q.waiters)}
+	hadWaiters = len(q.waiters) > 0
 	q.release(t)
-	return before
+	return hadWaiters
 }
 
 func (q *Queue) withdraw(w *waiter) {

@@ -98,7 +98,7 @@ func (c *Call) buffer(bytes int64) error {
 			r.queuedBy = c.account.Client()
 		}
 		wanted := fair.Request{
-			Holding: &r.queuedBy.Unread, Bytes: bytes, Capacity: capacity, IsSmall: r.length <= smallRequestBytes,
+			Holding: &r.queuedBy.Queued, Bytes: bytes, Capacity: capacity, IsSmall: r.length <= smallRequestBytes,
 		}
 		if !meter.queued.Take(wanted) {
 			free := max(0, capacity-meter.queued.Held())
@@ -163,7 +163,7 @@ func (c *Call) dropRequests() {
 
 func (c *Call) unqueue(r *request) {
 	if r.queued > 0 {
-		c.conn.meter.queued.Give(&r.queuedBy.Unread, r.queued)
+		c.conn.meter.queued.Give(&r.queuedBy.Queued, r.queued)
 		r.queued = 0
 	}
 }

@@ -25,7 +25,6 @@ type Node interface {
 
 // Store is what the package needs of the local store.
 type Store interface {
-	Range(r kv.RangeRequest) (kv.RangeResponse, error)
 	RangeContext(ctx context.Context, r kv.RangeRequest) (kv.RangeResponse, error)
 	Auth() *auth.State
 	Members() []kv.MemberAttributes

@@ -128,10 +128,10 @@ func (w *window) abandon(a admission) {
 
 // leave is for a write that has been applied.
 func (w *window) leave(a admission) {
-	before := w.queue.Release(a.Ticket)
+	hadWaiters := w.queue.Release(a.Ticket)
 	w.completed.Add(a.Size)
 	if w.mu.TryLock() { // a sample is enough
-		w.adapt(a, before.Waiters > 0)
+		w.adapt(a, hadWaiters)
 		w.mu.Unlock()
 	}
 }
