@@ -71,6 +71,8 @@ type Raft struct {
 
 	// roundsSkipLearners is false only in a recording of 0.5.0 or earlier, whose replay would otherwise diverge.
 	roundsSkipLearners bool
+	// windowsDrain is false only in a recording of 0.6.0 or earlier, likewise.
+	windowsDrain bool
 
 	rivals     rivals
 	reads      reads
@@ -150,6 +152,7 @@ func New(config Config, s LogState) (*Raft, error) {
 		former:      s.Former,
 
 		roundsSkipLearners: true,
+		windowsDrain:       true,
 	}
 	r.members.steady = r.isSteady()
 	r.clearFormerIfReached()

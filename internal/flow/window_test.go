@@ -1,39 +1,72 @@
 package flow
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 )
 
-// link is a bottleneck with an unlimited queue, and a sender that always has data.
+const ms = time.Millisecond
+
+// link is a bottleneck with an unlimited queue, and senders that always have data.
 type link struct {
-	window    Window
+	windows   []*Window // one, unless a test sets them
+	noise     noise     // may be nil
+	deliver   func(w *Window, end uint64, now Time)
 	now, free Time
-	acks      []Time
+	acks      []ack
 	sent      uint64
+	bytes     uint64 // sent
+}
+
+type ack struct {
+	at     Time
+	window *Window
+	end    uint64
 }
 
 // run returns the share of the link's rate that was used, and the longest wait in its queue.
 func (l *link) run(length, roundTrip Time, mbit uint64) (used float64, queued Time) {
+	if l.windows == nil {
+		l.windows = []*Window{{}}
+	}
+	if l.deliver == nil {
+		l.deliver = (*Window).Delivered
+	}
 	busy := Time(0)
 	for end := l.now + length; l.now < end; {
-		for w := &l.window; w.InFlight() < w.Size(); {
-			cost := Time(w.ChunkBytes() * 8000 / mbit)
-			queued, busy = max(queued, l.free-l.now), busy+cost
-			l.free = max(l.free, l.now) + cost
-			l.acks = append(l.acks, l.free+roundTrip)
-			l.sent++
-			w.Sent(l.sent, w.ChunkBytes(), l.now)
+		for _, w := range l.windows {
+			for w.InFlight() < w.Size() {
+				queued = max(queued, l.free-l.now)
+				busy += l.send(w, roundTrip, mbit)
+			}
 		}
-		l.now, l.acks = max(l.now, l.acks[0]), l.acks[1:]
-		l.window.Delivered(l.sent-uint64(len(l.acks)), l.now)
+		next := l.acks[0]
+		l.acks = l.acks[1:]
+		l.now = max(l.now, next.at)
+		l.deliver(next.window, next.end, l.now)
 	}
 	return float64(busy) / float64(length), queued
 }
 
+// send returns the time that the next chunk takes in the bottleneck.
+func (l *link) send(w *Window, roundTrip Time, mbit uint64) Time {
+	cost := Time(w.ChunkBytes() * 8000 / mbit)
+	l.free = max(l.free, l.now) + cost
+	at := l.free + roundTrip
+	if l.noise != nil {
+		at += l.noise(l.free)
+	}
+	l.sent++
+	l.bytes += w.ChunkBytes()
+	l.acks = append(l.acks, ack{at, w, l.sent})
+	w.Sent(l.sent, w.ChunkBytes(), l.now)
+	return cost
+}
+
 // TestWindowFollowsTheLink: one transfer fills a link that keeps changing, and keeps its queue short.
 func TestWindowFollowsTheLink(t *testing.T) {
-	const ms = time.Millisecond
 	var l link
 	for _, c := range []struct {
 		roundTrip Time
@@ -62,7 +95,100 @@ func TestWindowStartsWithoutOvershoot(t *testing.T) {
 func TestWindowOpensOnADistantLink(t *testing.T) {
 	var l link
 	l.run(3*time.Second, 300*time.Millisecond, 10_000)
-	if size := l.window.Size(); size != WindowMax {
+	if size := l.windows[0].Size(); size != WindowMax {
 		t.Errorf("the window has %d bytes", size)
+	}
+}
+
+// noises are delays that no sender causes. On a quiet link, TestWindowDoesNotCollapse takes 1.3 s.
+var noises = []struct {
+	name              string
+	make              func(*rand.Rand) noise
+	tookMax, queueMax Time
+}{
+	{"jitter of 20 ms", func(r *rand.Rand) noise { return wandering(r, 20*ms, 1) }, 2000 * ms, 120 * ms},
+	{"jitter of 40 ms", func(r *rand.Rand) noise { return wandering(r, 40*ms, 1) }, 2400 * ms, 180 * ms},
+	{"slow jitter of 20 ms", func(r *rand.Rand) noise { return wandering(r, 20*ms, 100*ms) }, 2600 * ms, 120 * ms},
+	{"slow jitter of 50 ms", func(r *rand.Rand) noise { return wandering(r, 50*ms, 100*ms) }, 3600 * ms, 200 * ms},
+	{"receiver slower by 6 ms", func(r *rand.Rand) noise { return stepping(r, 6*ms) }, 1600 * ms, 16 * ms},
+	{"receiver slower by 15 ms", func(r *rand.Rand) noise { return stepping(r, 15*ms) }, 1700 * ms, 35 * ms},
+	{"receiver pauses", func(r *rand.Rand) noise { return pausing(r, 60*ms, 300*ms) }, 1600 * ms, 150 * ms},
+}
+
+// noise returns the delay behind the bottleneck at a time.
+type noise func(now Time) Time
+
+func pausing(r *rand.Rand, length, period Time) noise {
+	phase := upTo(r, period)
+	return func(now Time) Time { return max(length-(now+phase)%period, 0) }
+}
+
+func upTo(r *rand.Rand, t Time) Time { return Time(r.Int64N(int64(t))) }
+
+// wandering keeps each delay for a random time.
+func wandering(r *rand.Rand, delayMax, lengthMax Time) noise {
+	var delay, until Time
+	return func(now Time) Time {
+		if now > until {
+			delay, until = upTo(r, delayMax), now+upTo(r, lengthMax)
+		}
+		return delay
+	}
+}
+
+// stepping adds a delay from some time in the first second on.
+func stepping(r *rand.Rand, delay Time) noise {
+	from := 5*ms + upTo(r, time.Second>>r.IntN(8))
+	return func(now Time) Time {
+		if now < from {
+			return 0
+		}
+		return delay
+	}
+}
+
+// TestWindowDoesNotCollapse sends what the link delivers in a second. It then checks that the queue stays bounded.
+func TestWindowDoesNotCollapse(t *testing.T) {
+	for _, n := range noises {
+		var slowest, longestQueue Time
+		for seed := range uint64(100) {
+			l := link{noise: n.make(rand.New(rand.NewPCG(seed, 0)))}
+			for l.bytes < 12.5e6 {
+				l.run(10*ms, 40*ms, 100)
+			}
+			slowest = max(slowest, l.now)
+			_, queued := l.run(10*time.Second, 40*ms, 100)
+			longestQueue = max(longestQueue, queued)
+		}
+		if slowest > n.tookMax || longestQueue > n.queueMax {
+			t.Errorf("%s: takes up to %v, and queues for up to %v", n.name, slowest, longestQueue)
+		}
+	}
+}
+
+// TestWindowsShareALink: a window must not take the other's queue for its base again and again.
+func TestWindowsShareALink(t *testing.T) {
+	var l link
+	for range 2 {
+		l.windows = append(l.windows, &Window{})
+		l.run(time.Second, 40*ms, 100)
+	}
+	if used, queued := l.run(time.Minute, 40*ms, 100); used < 0.95 || queued > 30*ms {
+		t.Errorf("they use %.2f of the link, and queue for %v", used, queued)
+	}
+}
+
+// TestRuleOf060 compares with the bytes that the window of 0.6.0 sends.
+func TestRuleOf060(t *testing.T) {
+	var sent []uint64
+	for _, n := range noises {
+		l := link{noise: n.make(rand.New(rand.NewPCG(1, 0))), deliver: (*Window).DeliveredAsIn060}
+		l.run(5*time.Second, 40*ms, 100)
+		l.run(5*time.Second, 300*ms, 20)
+		sent = append(sent, l.bytes)
+	}
+	want := []uint64{39860797, 10767741, 48117586, 14594412, 37535689, 11379908, 53253702}
+	if !slices.Equal(sent, want) {
+		t.Errorf("got %v, want %v", sent, want)
 	}
 }

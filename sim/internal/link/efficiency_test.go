@@ -158,3 +158,34 @@ func TestCatchUp(t *testing.T) {
 		}
 	}
 }
+
+// TestCatchUpUnderJitter: 12 MB take a second on the link. Its round trip varies, or rises once the transfer has begun.
+func TestCatchUpUnderJitter(t *testing.T) {
+	for _, k := range []struct {
+		name     string
+		from, to time.Duration
+	}{
+		{"jitter", 40 * ms, 70 * ms},
+		{"longer route", 55 * ms, 56 * ms},
+	} {
+		c := newCluster(t, setting{voters: 3, roundTrip: 40 * ms})
+		leader, lagging := c.members[0], c.members[2]
+		lagging.crash()
+		c.pass(2 * time.Second)
+		for range 2000 {
+			leader.put(6000)(func() {})
+		}
+		c.pass(2 * time.Second)
+
+		leader.uplink.BytesPerSecond, lagging.isolated, lagging.received = 100*mbit, false, 0
+		took := c.until(func() bool { return lagging.received > 100_000 })
+		var vary func()
+		vary = func() {
+			c.setRoundTrip(0, 2, loop.Between(c.Rand, k.from, k.to))
+			c.After(20*ms, vary)
+		}
+		vary()
+		took += c.until(func() bool { return lagging.group.Executed() >= leader.group.Executed() })
+		atMost(t, k.name+": time", took, 2500*ms)
+	}
+}

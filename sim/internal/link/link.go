@@ -48,6 +48,7 @@ type Stream struct {
 	queue   []message
 	unsent  int
 	blocked bool
+	arrival time.Duration // of the last message, which a later one must not overtake if Delay falls
 }
 
 type message struct {
@@ -73,7 +74,8 @@ func (s *Stream) pump() {
 		m.unsent, s.unsent = m.unsent-n, s.unsent-n
 		left := s.Bottleneck.Pass(n, s.Loop.Now)
 		if m.unsent == 0 {
-			s.Loop.After(left+s.Delay, m.deliver)
+			s.arrival = max(s.arrival, s.Loop.Now+left+s.Delay)
+			s.Loop.After(s.arrival-s.Loop.Now, m.deliver)
 			s.queue = s.queue[1:]
 		}
 		if left > queueMax {
