@@ -420,6 +420,32 @@ func TestZeroesAhead(t *testing.T) {
 	}
 }
 
+// Frames of 40 KiB are written once. Zeros ahead of them would double the bytes that a new log writes.
+func TestNoZeroesAheadOfLargeFrames(t *testing.T) {
+	const frames, framesToAdapt = 50, 20
+	d := memfs.New()
+	l := mustOpen(t, d, Options{ID: 7})
+	text, last := strings.Repeat("x", 40<<10), raft.Index(0)
+	appendFrame := func() {
+		last++
+		mustAppend(t, l, put(1, 1, last, text))
+	}
+	for range framesToAdapt {
+		appendFrame()
+	}
+	prepare(t, l, 1)
+	for l.next != nil {
+		appendFrame()
+	}
+	ops := countOps(d)
+	for range frames {
+		appendFrame()
+	}
+	if writes := ops[memfs.OpWriteAt]; writes != frames {
+		t.Errorf("%d frames took %d writes", frames, writes)
+	}
+}
+
 // On a slow disk, no frame waits for many zeros, and a rotation waits for none.
 func TestZeroesAheadOnASlowDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
