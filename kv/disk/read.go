@@ -51,6 +51,7 @@ func (s *store) newReader() (*reader, error) {
 // Close implements kv.DiskReader.
 func (r *reader) Close() error {
 	err := errors.Join(r.uncached.close(), r.s.closeCounted(r.it))
+	r.uncached = nil
 	for _, it := range r.others {
 		err = errors.Join(err, r.s.closeCounted(it))
 	}

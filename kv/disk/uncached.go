@@ -3,6 +3,7 @@ package disk
 import (
 	"context"
 	"reflect"
+	"sync"
 	"unsafe"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -79,8 +80,12 @@ func (r *reader) openUncached(v pebble.LazyValue) bool {
 	return true
 }
 
+// spareUncachedValues saves each read of a single key an allocation that is as large as most values.
+var spareUncachedValues = sync.Pool{New: func() any { return new(uncachedValues) }}
+
 func newUncachedValues(files blob.FileMapping, readers blob.ReaderProvider, long longReads) *uncachedValues {
-	u := &uncachedValues{files: files, readers: readers, long: long}
+	u := spareUncachedValues.Get().(*uncachedValues)
+	u.files, u.readers, u.long = files, readers, long
 	u.buffers.Init(8) // a fetcher keeps a block of each of five files
 	u.fetcher.Init(files, withBuffers(readers.GetValueReader, &u.buffers), sstblock.ReadEnv{})
 	return u
@@ -91,6 +96,7 @@ func (u *uncachedValues) sibling() *uncachedValues {
 	return newUncachedValues(u.files, u.readers, u.long)
 }
 
+// close must be called once: another reader may get u afterwards.
 func (u *uncachedValues) close() error {
 	if u == nil {
 		return nil
@@ -98,9 +104,10 @@ func (u *uncachedValues) close() error {
 	err := u.fetcher.Close()
 	u.buffers.Release()
 	if u.isKeeper {
-		u.isKeeper = false
 		<-u.long.keepers
 	}
+	*u = uncachedValues{}
+	spareUncachedValues.Put(u)
 	return err
 }
 
