@@ -169,9 +169,9 @@ func (s *Shard) deliver(g *shardGroup, from raft.NodeID, m raft.Message) {
 			g.shared.timeline.Heard(m.Term, m.LeaderCommit)
 		}
 	}
-	var bad *raft.BadMessageError
+	_, isInvalid := errors.AsType[*raft.BadMessageError](err) // errors.As would allocate for each message
 	switch {
-	case errors.As(err, &bad):
+	case isInvalid:
 		s.warnIgnored(g, err)
 	case err != nil && isIncompleteLeader(err):
 		g.stopOnLostWrite(from)
