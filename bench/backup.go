@@ -13,14 +13,18 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
 // backupBench measures continuous backup to a directory, and restores.
 type backupBench struct {
 	*runner
-	balsa, etcdutl string
-	megabytes      []int
-	restoreSize    int
+	server      cluster.Server
+	etcdutl     string
+	megabytes   []int
+	restoreSize int
 }
 
 func runBackup(ctx context.Context, r *runner, args []string) error {
@@ -29,7 +33,7 @@ func runBackup(ctx context.Context, r *runner, args []string) error {
 	names := fs.String("parts", "archive,restore", "a `list` of archive (throughput, lag) and restore (time, memory)")
 	sizes := fs.String("megabytes", "500,1000", "a `list` of sizes to restore")
 	fs.IntVar(&b.restoreSize, "size", 1024, "`bytes` of a restored value")
-	fs.StringVar(&b.balsa, "balsa", "", "the `path` of balsa (default: build the working tree)")
+	program := fs.String("balsa", "", "the `path` of balsa (default: build the working tree)")
 	fs.StringVar(&b.etcdutl, "etcdutl", "", "the `path` of etcdutl, or none (default: build it from Go modules, once)")
 	defaults := map[string]string{"seconds": "8", "warm-up": "1"}
 	if err := r.parse(fs, "Measure continuous backup, and restores.", defaults, args); err != nil {
@@ -38,16 +42,14 @@ func runBackup(ctx context.Context, r *runner, args []string) error {
 	parts, partsErr := choose("part", *names, []string{"archive", "restore"})
 	var err error
 	b.megabytes, err = numbers("-megabytes", *sizes)
-	if err = cmp.Or(partsErr, err, within("-size", b.restoreSize, 1, mib/2)); err != nil {
+	if err := cmp.Or(partsErr, err, within("-size", b.restoreSize, 1, mib/2)); err != nil {
 		return err
 	}
 	return r.run(func() (err error) {
-		if b.balsa == "" {
-			b.balsa, err = r.buildTree(ctx)
-		}
+		b.server, err = r.balsaServer(ctx, *program)
 		if err == nil && slices.Contains(parts, "archive") {
-			err = inRounds(r, []string{"no archive", "archive"}, func(system string, _ int) error {
-				return r.inDirectory(func(dir string) error { return b.puts(ctx, system, dir) })
+			err = inRounds(r, []string{"no archive", "archive"}, func(name string, _ int) error {
+				return r.inDirectory(func(dir string) error { return b.puts(ctx, name, dir) })
 			})
 		}
 		if err == nil && slices.Contains(parts, "restore") {
@@ -57,60 +59,45 @@ func runBackup(ctx context.Context, r *runner, args []string) error {
 	})
 }
 
-func (b *backupBench) puts(ctx context.Context, system, dir string) (err error) {
-	e, archive := engine{name: system, program: b.balsa, args: []string{"server"}}, filepath.Join(dir, "archive")
-	if system == "archive" {
-		e.args = append(e.args, "--backup-url", archive)
+func (b *backupBench) puts(ctx context.Context, name, dir string) error {
+	spec := cluster.Spec{Server: b.server, Dir: dir, Members: serverMembers}
+	archive := filepath.Join(dir, "archive")
+	hasArchive := name == "archive"
+	if hasArchive {
+		spec.Server = spec.With("--backup-url", archive)
 	}
-	ports, err := freePorts(2 * serverMembers)
-	if err != nil {
+	return cluster.Run(ctx, spec, syscall.SIGKILL, func(c *cluster.Cluster) error {
+		puts := load.Load{Op: c.Client.PutAny(10_000, valueBytes), Clients: putClients}
+		result, err := measureCPU(ctx, c.Members, puts, b.warmUp, b.length)
+		if err != nil {
+			return err
+		}
+		at := report.At("put with an archive", putClients, "clients")
+		b.results.AddAll(at, name, report.FiguresOf(result))
+		if !hasArchive {
+			return nil
+		}
+		// Polling the archive takes CPU, so the lag is measured separately from the throughput.
+		stop := puts.Start(ctx)
+		lag, err := b.longestLag(ctx, c, archive)
+		stop()
+		b.results.Add(at, "longest time until archived, s", name, lag.Seconds())
 		return err
-	}
-	c, err := startServers(ctx, e, dir, ports)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, c.stop(syscall.SIGKILL)) }()
-	load := storeLoad{do: c.client.putAny(10_000, valueBytes), clients: putClients}
-	run := func(d time.Duration) Result {
-		ctx, cancel := context.WithTimeout(ctx, d)
-		defer cancel()
-		return load.until(ctx)
-	}
-	run(b.warmUp)
-	cpu := c.cpu()
-	r := run(b.length)
-	if err := cmp.Or(r.err(), ctx.Err()); err != nil {
-		return err
-	}
-	section := section{"put with an archive", putClients, "clients"}
-	r.CPUusPerOp = us(c.cpu()-cpu) / float64(max(r.done, 1))
-	b.results.addAll(section, system, r.figures())
-	if system != "archive" {
-		return nil
-	}
-	// Polling the archive takes CPU, so the lag is measured separately from the throughput.
-	loading, stop := context.WithCancel(ctx)
-	stopped := make(chan Result)
-	go func() { stopped <- load.until(loading) }()
-	lag, err := b.longestLag(ctx, c, archive)
-	stop()
-	<-stopped
-	b.results.add(section, "longest time until archived, s", system, lag.Seconds())
-	return err
+	})
 }
 
 // longestLag returns the longest time from a write's acknowledgement until the archive can restore it.
-func (b *backupBench) longestLag(ctx context.Context, c *serverCluster, archive string) (time.Duration, error) {
+func (b *backupBench) longestLag(ctx context.Context, c *cluster.Cluster, archive string) (time.Duration, error) {
 	type probe struct {
 		revision int64
 		acked    time.Time
 	}
 	var pending []probe
 	var longest time.Duration
-	for started := time.Now(); time.Since(started) < b.length || len(pending) > 0; sleep(ctx, 50*time.Millisecond) {
+	started := time.Now()
+	for ; time.Since(started) < b.length || len(pending) > 0; load.Sleep(ctx, 50*time.Millisecond) {
 		if time.Since(started) < b.length {
-			r, err := c.client.kv().Put(ctx, &pb.PutRequest{Key: []byte("probe")})
+			r, err := c.Client.KV().Put(ctx, &pb.PutRequest{Key: []byte("probe")})
 			if err != nil {
 				return 0, err
 			}

@@ -3,83 +3,29 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
-
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/report"
+	"github.com/balsa-raft/balsa/bench/internal/report/reporttest"
 	"github.com/balsa-raft/balsa/bench/internal/slowdisk"
 )
 
 // TestMain lets the test binary act as the process that bench starts for each system.
 func TestMain(m *testing.M) {
-	children := []string{"-only", childCommand, floorCommand, slowdisk.Command}
+	children := []string{"-only", childCommand, cluster.FloorCommand, slowdisk.Command}
 	if len(os.Args) > 1 && slices.Contains(children, os.Args[1]) {
 		main()
 		return
 	}
+	serverCgo = os.Getenv("CGO_ENABLED") // or all packages would be compiled a second time
 	os.Exit(m.Run())
-}
-
-// errUnlucky marks a measurement that may have failed by chance: the host stalled during its 120 ms, or there was an
-// election.
-var errUnlucky = errors.New("unexpected result")
-
-// TestSystems: every system starts, performs each operation that it supports, and applies all acknowledged writes on
-// all members.
-func TestSystems(t *testing.T) {
-	w := workload{ops: operations, conc: []int{1, 32}, payload: 64, warmUp: 20 * time.Millisecond,
-		length: 120 * time.Millisecond}
-	for _, s := range systems {
-		t.Run(s.name, func(t *testing.T) {
-			t.Parallel()
-			for tries := 1; ; tries++ {
-				runs := map[string]int{}
-				err := measure(s, t.TempDir(), w, func(r Result) error {
-					if r.Failed > 0 || r.done == 0 || r.P50us <= 0 || r.P99us < r.P50us || r.CPUusPerOp <= 0 ||
-						r.AllocsPerOp <= 0 {
-						return fmt.Errorf("%w: %+v", errUnlucky, r)
-					}
-					runs[r.Op]++
-					return nil
-				})
-				if err == nil && (runs[opWrite] != 2 || runs[opRead] != 2 ||
-					runs[opFollowerWrite] != 2 && s.name != "hashicorp") {
-					t.Fatalf("ran %v", runs)
-				}
-				if err == nil {
-					return
-				}
-				if !errors.Is(err, errUnlucky) || tries == 4 {
-					t.Fatal(err)
-				}
-				t.Log(err)
-			}
-		})
-	}
-}
-
-// TestLost: a system whose members do not apply its acknowledged writes is detected.
-func TestLost(t *testing.T) {
-	c := &cluster{applied: func() []uint64 { return []uint64{10, 9, 10} }}
-	err := awaitApplied(c, 10, 20*time.Millisecond)
-	if err == nil || !strings.Contains(err.Error(), "member 2 has applied 9") {
-		t.Errorf("got %v", err)
-	}
 }
 
 // TestCommand runs the whole command, with its child processes.
@@ -102,7 +48,7 @@ func TestCommand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkPage(t, page)
+	reporttest.CheckPage(t, page, report.PlotArea)
 	if _, err := os.Stat(results); err != nil {
 		t.Error(err)
 	}
@@ -140,7 +86,7 @@ func TestScale(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkPage(t, page)
+	reporttest.CheckPage(t, page, report.PlotArea)
 	if left, _ := filepath.Glob(filepath.Join(dir, "balsa-*")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
@@ -149,13 +95,20 @@ func TestScale(t *testing.T) {
 // checkReport checks how many pairs of an X and a system each load has, and that their times and rates are positive.
 func checkReport(t *testing.T, path string, want map[string]int) {
 	t.Helper()
-	results, err := readReport(path)
+	results, err := report.Read(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := map[string]int{}
-	for _, rows := range groupBy(results.Rows, bySection) {
-		got[rows[0].Section.Title] += len(systemsOf(rows))
+	seen := map[string]bool{}
+	for _, r := range results.Rows {
+		for _, name := range r.Systems {
+			point := fmt.Sprint(r.Section, name)
+			if !seen[point] {
+				got[r.Section.Title]++
+			}
+			seen[point] = true
+		}
 	}
 	for title, n := range want {
 		if got[title] != n {
@@ -163,15 +116,17 @@ func checkReport(t *testing.T, path string, want map[string]int) {
 		}
 	}
 	for _, r := range results.Rows {
-		for system, values := range r.Values {
-			if slices.Contains([]string{valOps, valP50, valP99, valSeconds}, r.Metric) && slices.Min(values) <= 0 {
-				t.Errorf("%s of %s in %s: %v", r.Metric, system, r.Section, values)
+		for name, values := range r.Values {
+			isPositive := slices.Contains([]string{report.Ops, report.P50, report.P99, report.Seconds}, r.Metric)
+			if isPositive && slices.Min(values) <= 0 {
+				t.Errorf("%s of %s in %s: %v", r.Metric, name, r.Section, values)
 			}
 		}
 	}
 }
 
 func TestGroups(t *testing.T) {
+	t.Parallel() // it mostly waits for elections
 	results := filepath.Join(t.TempDir(), "results.json")
 	var progress bytes.Buffer
 	args := strings.Fields("groups -idle 5 -active 3 -callers 4 -rounds 1 -seconds 0.3 -warm-up 0.01")
@@ -214,96 +169,8 @@ func TestStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkPage(t, page)
+	reporttest.CheckPage(t, page, report.PlotArea)
 	if left, _ := filepath.Glob(filepath.Join(dir, "balsa-*")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
-	}
-}
-
-// sizes is a server that fails a put unless the value has the length encoded in the key.
-type sizes struct{ pb.UnimplementedKVServer }
-
-func (sizes) Put(_ context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
-	if fmt.Sprint(len(r.Value)) != string(r.Key) {
-		return nil, status.Errorf(codes.DataLoss, "%s: %d bytes", r.Key, len(r.Value))
-	}
-	return &pb.PutResponse{}, nil
-}
-
-// TestLean: requests of all sizes arrive, even beyond the flow control window, and errors are reported.
-func TestLean(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := grpc.NewServer()
-	pb.RegisterKVServer(s, sizes{})
-	go s.Serve(l)
-	defer s.Stop()
-	c, err := dialLean(l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	put := func(key, size int) error {
-		b, err := proto.Marshal(&pb.PutRequest{Key: fmt.Append(nil, key), Value: make([]byte, size)})
-		if err != nil {
-			return err
-		}
-		return c.call(t.Context(), methodPut, b)
-	}
-	var all sync.WaitGroup
-	for i := range 64 {
-		all.Go(func() {
-			for size := i; size < leanBytesMax-20; size += 501 {
-				if err := put(size, size); err != nil {
-					t.Errorf("%d bytes: %v", size, err)
-				}
-			}
-		})
-	}
-	all.Wait()
-	if err := put(7, 8); status.Code(err) != codes.DataLoss || !strings.Contains(err.Error(), "7: 8 bytes") {
-		t.Errorf("got %v", err)
-	}
-	if err := c.call(t.Context(), methodRange, nil); status.Code(err) != codes.Unimplemented {
-		t.Errorf("got %v", err)
-	}
-	s.Stop()
-	if err := put(1, 1); err == nil || status.Code(err) != codes.Unknown {
-		t.Errorf("got %v after the end of the server", err)
-	}
-}
-
-// TestLedger: a snapshot restores the commands before it, and is unaffected by later ones.
-func TestLedger(t *testing.T) {
-	l := newLedger(2 * ledgerChunk)
-	put := func(commands ...string) {
-		if err := l.Apply(func(yield func(balsa.Entry[[]byte, struct{}]) bool) {
-			for _, c := range commands {
-				if !yield(balsa.Entry[[]byte, struct{}]{Command: []byte(c)}) {
-					return
-				}
-			}
-		}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	put(strings.Repeat("a", ledgerChunk+1), "b")
-	write, err := l.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	put(strings.Repeat("c", 2*ledgerChunk))
-	var snapshot bytes.Buffer
-	if err := write(&snapshot); err != nil {
-		t.Fatal(err)
-	}
-	again := newLedger(2 * ledgerChunk)
-	if err := again.Restore(&snapshot); err != nil {
-		t.Fatal(err)
-	}
-	if again.appliedCount() != 2 || again.at != ledgerChunk+2 || string(again.chunks[1][:3]) != "ab\x00" ||
-		again.chunks[0][0] != 'a' || l.chunks[0][0] != 'c' {
-		t.Errorf("%d commands, the next at %d, %q", again.appliedCount(), again.at, again.chunks[1][:3])
 	}
 }

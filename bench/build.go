@@ -2,34 +2,48 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
 )
 
 // checkout is the root of the repository, relative to the bench directory in which this command runs.
 const checkout = ".."
 
+// serverCgo is the value of CGO_ENABLED with which releases are built.
+var serverCgo = "0"
+
 // buildServer builds the balsa binary from a source tree.
 func buildServer(ctx context.Context, tree, program string) error {
-	return buildGo(ctx, filepath.Join(tree, "cmd", "balsa"), program)
+	return buildGo(ctx, filepath.Join(tree, "cmd", "balsa"), program, "CGO_ENABLED="+serverCgo)
 }
 
-// buildTree builds the balsa binary from the checkout, and returns its path.
-func (r *runner) buildTree(ctx context.Context) (string, error) {
-	fmt.Fprintln(r.progress, "building the working tree")
-	program := filepath.Join(r.work, "balsa")
-	return program, buildServer(ctx, checkout, program)
+// balsaServer returns the server of a balsa binary. Without a path, it builds the checkout, once.
+func (r *runner) balsaServer(ctx context.Context, path string) (cluster.Server, error) {
+	if path == "" && r.program == "" {
+		fmt.Fprintln(r.progress, "building the working tree")
+		program := filepath.Join(r.work, "balsa")
+		if err := buildServer(ctx, checkout, program); err != nil {
+			return cluster.Server{}, err
+		}
+		r.program = program
+	}
+	return cluster.Server{Name: "balsa", Program: cmp.Or(path, r.program), Command: "server"}, nil
 }
 
-func buildGo(ctx context.Context, dir, program string) error {
+func buildGo(ctx context.Context, dir, program string, env ...string) error {
 	program, err := filepath.Abs(program)
 	if err != nil {
 		return err
 	}
-	if _, err := runIn(ctx, dir, "go", "build", "-o", program, "."); err != nil {
+	command := slices.Concat([]string{"env"}, env, []string{"go", "build", "-o", program, "."})
+	if _, err := runIn(ctx, dir, command...); err != nil {
 		return fmt.Errorf("build %s (run this command in the directory bench): %w", dir, err)
 	}
 	return nil

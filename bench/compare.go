@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/balsa-raft/balsa/bench/internal/library"
 )
 
 // workingTree is the name of the system that compare builds from the checkout.
@@ -23,11 +25,11 @@ func runCompare(ctx context.Context, r *runner, args []string) error {
 	if err := b.parse(fs, about, defaults, args); err != nil {
 		return err
 	}
-	library, err := r.parseWorkload(*ops, *conc)
+	calls, err := r.parseWorkload(*ops, *conc)
 	if err != nil {
 		return err
 	}
-	if len(library.ops) == 0 && len(b.loads) == 0 {
+	if len(calls.Ops) == 0 && len(b.loads) == 0 {
 		return errors.New("-loads and -ops must not both be empty")
 	}
 	commit, err := resolveCommit(ctx, checkout, *rev)
@@ -45,10 +47,10 @@ func runCompare(ctx context.Context, r *runner, args []string) error {
 				return err
 			}
 		}
-		if len(library.ops) == 0 {
+		if len(calls.Ops) == 0 {
 			return nil
 		}
-		return b.compareLibrary(ctx, commit, tree, library)
+		return b.compareLibrary(ctx, commit, tree, calls)
 	})
 }
 
@@ -59,7 +61,8 @@ func resolveCommit(ctx context.Context, repository, rev string) (string, error) 
 		if err != nil {
 			return "", err
 		}
-		if rev = "HEAD"; changes == "" {
+		rev = "HEAD"
+		if changes == "" {
 			rev = "HEAD~1"
 		}
 	}
@@ -91,22 +94,22 @@ func (b *serverBench) compareServer(ctx context.Context, commit, tree string) er
 	if err := buildServer(ctx, tree, old); err != nil {
 		return err
 	}
-	current, err := b.buildTree(ctx)
+	current, err := b.balsaServer(ctx, "")
 	if err != nil {
 		return err
 	}
-	engines, err := b.engines(ctx, []string{commit + "=" + old, workingTree + "=" + current}, "")
+	servers, err := b.servers(ctx, []string{commit + "=" + old, workingTree + "=" + current.Program}, "")
 	if err != nil {
 		return err
 	}
-	return b.measure(ctx, engines)
+	return b.measure(ctx, servers)
 }
 
 // compareLibrary measures the commit with its own build of this command, because the current one may need newer APIs.
-func (b *serverBench) compareLibrary(ctx context.Context, commit, tree string, w workload) error {
-	old := system{name: "balsa", title: commit, program: tree + ".bench"}
-	if err := buildGo(ctx, filepath.Join(tree, "bench"), old.program); err != nil {
+func (b *serverBench) compareLibrary(ctx context.Context, commit, tree string, w library.Workload) error {
+	old := library.System{Name: "balsa", Title: commit, Program: tree + ".bench"}
+	if err := buildGo(ctx, filepath.Join(tree, "bench"), old.Program); err != nil {
 		return err
 	}
-	return b.libraries(ctx, []system{old, {name: "balsa", title: workingTree}}, w, byOperation)
+	return b.libraries(ctx, []library.System{old, {Name: "balsa", Title: workingTree}}, w, byOperation)
 }

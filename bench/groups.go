@@ -6,6 +6,9 @@ import (
 	"flag"
 	"fmt"
 	"time"
+
+	"github.com/balsa-raft/balsa/bench/internal/library"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
 // fewCallers is how many callers each group has in the second comparison.
@@ -27,9 +30,11 @@ func runGroups(ctx context.Context, r *runner, args []string) error {
 		within("-callers", *callers, 1, 1e6)); err != nil {
 		return err
 	}
-	inAll, perGroup := section{"groups", float64(*callers), "callers"}, section{"per group", fewCallers, "callers"}
+	inAll := report.At("groups", *callers, "callers")
+	perGroup := report.At("per group", fewCallers, "callers")
 	many := fmt.Sprint(*active, " groups")
-	specs := []childSpec{
+	specs := []library.ChildSpec{
+		{Kind: "idle", Groups: *idle},
 		{Kind: "active", Section: inAll, System: "one group", Groups: 1, Callers: *callers},
 		{Kind: "active", Section: inAll, System: many, Groups: *active, Callers: *callers},
 		{Kind: "dragonboat", Section: inAll, System: "dragonboat", Groups: *active, Callers: *callers},
@@ -37,10 +42,8 @@ func runGroups(ctx context.Context, r *runner, args []string) error {
 		{Kind: "active", Section: perGroup, System: many, Groups: *active, Callers: fewCallers * *active},
 	}
 	return r.run(func() error {
-		spec := childSpec{Kind: "idle", Groups: *idle}
-		if err := r.child(ctx, spec, time.Duration(*idle)*10*time.Millisecond+time.Minute); err != nil {
-			return fmt.Errorf("%d idle groups: %w", *idle, err)
-		}
-		return inRounds(r, specs, func(spec childSpec, _ int) error { return r.child(ctx, spec, 30*time.Second) })
+		return inRounds(r, specs, func(spec library.ChildSpec, _ int) error {
+			return r.child(ctx, spec, time.Duration(spec.Groups)*10*time.Millisecond+time.Minute)
+		})
 	})
 }

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"time"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
 )
 
 // largeBench sends the requests of a large Kubernetes cluster to a store that exceeds its member's memory.
@@ -48,18 +50,20 @@ func runLargeCluster(ctx context.Context, r *runner, args []string) error {
 		return errors.New("-systems must not be empty")
 	}
 	return r.run(func() (failed error) {
-		engines, err := b.engines(ctx, list(*systems), "")
+		servers, err := b.servers(ctx, list(*systems), "")
 		if err != nil {
 			return err
 		}
-		if b.filled, err = filepath.Abs(cmp.Or(b.filled, b.work)); err != nil {
+		b.filled, err = filepath.Abs(cmp.Or(b.filled, b.work))
+		if err != nil {
 			return err
 		}
-		err = inRounds(r, engines, func(e engine, round int) error {
-			run := &largeRun{largeBench: b, engine: e, round: round}
-			if err := run.measure(ctx); err != nil && ctx.Err() == nil { // the other systems still run
+		err = inRounds(r, servers, func(server cluster.Server, round int) error {
+			run := &largeRun{largeBench: b, server: server, round: round}
+			err := run.measure(ctx)
+			if err != nil && ctx.Err() == nil { // the other systems still run
 				run.logf("FAILED: %v", err)
-				failed = errors.Join(failed, fmt.Errorf("%v, round %d: %w", e, round, err))
+				failed = errors.Join(failed, fmt.Errorf("%v, round %d: %w", server, round, err))
 			}
 			return ctx.Err()
 		})

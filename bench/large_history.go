@@ -7,9 +7,11 @@ import (
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/load"
 )
 
 const (
@@ -30,10 +32,10 @@ type historyMark struct {
 
 func (l *largeLoad) mark(ctx context.Context) (m historyMark, _ error) {
 	// Without a linearizable read, a follower's size could lack acknowledged writes.
-	if err := l.cluster.client.ready(ctx, 0); err != nil {
+	if err := l.running.Client.Ready(ctx, 0); err != nil {
 		return m, err
 	}
-	response, err := retry(ctx, pb.NewMaintenanceClient(l.cluster.client.conns[0]).Status, &pb.StatusRequest{})
+	response, err := cluster.Retry(ctx, func() (*pb.StatusResponse, error) { return l.running.Client.Status(ctx, 0) })
 	if err != nil {
 		return m, fmt.Errorf("get the status: %w", err)
 	}
@@ -44,8 +46,8 @@ func (l *largeLoad) mark(ctx context.Context) (m historyMark, _ error) {
 
 func (l *largeLoad) written() (versions, bytes float64) {
 	for _, s := range l.resources() {
-		n := float64(s.versions.Load())
-		versions, bytes = versions+n, bytes+n*float64(len(s.key(0))+s.size)
+		n := float64(s.Versions.Load())
+		versions, bytes = versions+n, bytes+n*float64(len(s.Key(0))+s.Size(0))
 	}
 	return versions, bytes
 }
@@ -64,21 +66,22 @@ func (l *largeLoad) prepareWrite(ctx context.Context, s *resource, objects ...in
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
 	slices.Sort(objects)
-	_, err := s.update(ctx, slices.Compact(objects)...)
+	_, err := s.Update(ctx, slices.Compact(objects)...)
 	return err
 }
 
 func (l *largeLoad) createObjects(ctx context.Context) error {
 	for _, s := range l.resources() {
 		var missing []int
-		order := scattered(uint64(len(s.objects)))
-		for i := range s.objects {
-			if object := int(order(uint64(i))); s.objects[object].version == 0 {
+		order := cluster.Scattered(uint64(s.Len()))
+		for i := range s.Len() {
+			object := int(order(uint64(i)))
+			if !s.Exists(object) {
 				missing = append(missing, object)
 			}
 		}
 		txns := slices.Collect(slices.Chunk(missing, fillTxnObjects))
-		if err := forEach(len(txns), largeFillClients, func(i int) error {
+		if err := load.ForEach(len(txns), largeFillClients, func(i int) error {
 			return l.prepareWrite(ctx, s, txns[i]...)
 		}); err != nil {
 			return err
@@ -113,7 +116,9 @@ func (l *largeLoad) writeHistory(ctx context.Context) error {
 }
 
 func (l *largeLoad) renewLeases(ctx context.Context) error {
-	return forEach(l.nodes, largeFillClients, func(int) error { return l.prepareWrite(ctx, l.leases, l.leases.next()) })
+	return load.ForEach(l.nodes, largeFillClients, func(int) error {
+		return l.prepareWrite(ctx, l.leases, l.leases.next())
+	})
 }
 
 // writeInterval writes as many versions as the steady load does in an interval, with pods and leases interleaved.
@@ -121,7 +126,7 @@ func (l *largeLoad) writeInterval(ctx context.Context) error {
 	pods, leases := int(l.pods.rate*l.interval.Seconds()), int(l.leases.rate*l.interval.Seconds())
 	perTxn := min(historyTxnLeases, l.nodes, leases)
 	txns := leases / perTxn
-	return forEach(pods, largeFillClients, func(i int) error {
+	return load.ForEach(pods, largeFillClients, func(i int) error {
 		for range (i+1)*txns/pods - i*txns/pods {
 			objects := make([]int, perTxn)
 			for k := range objects {
@@ -146,10 +151,10 @@ func (l *largeLoad) compact(ctx context.Context) error {
 	from, to := l.marks[0], l.marks[1]
 	l.marks = l.marks[1:]
 	if err == nil {
-		err = l.requestCompaction(ctx, to.revision, l.engine.isEtcd)
+		err = l.requestCompaction(ctx, to.revision, l.server.IsEtcd)
 	}
-	for removed := 0.0; err == nil && !l.engine.isEtcd && removed < removedShare*l.growth(from, to); {
-		sleep(ctx, largePollInterval)
+	for removed := 0.0; err == nil && !l.server.IsEtcd && removed < removedShare*l.growth(from, to); {
+		load.Sleep(ctx, largePollInterval)
 		var now historyMark
 		now, err = l.mark(ctx)
 		removed = l.liveSize + l.growth(from, now) - now.size
@@ -158,8 +163,9 @@ func (l *largeLoad) compact(ctx context.Context) error {
 }
 
 func (l *largeLoad) requestCompaction(ctx context.Context, revision int64, physical bool) error {
-	_, err := retry(ctx, pb.NewKVClient(l.cluster.client.conns[0]).Compact,
-		&pb.CompactionRequest{Revision: revision, Physical: physical})
+	_, err := cluster.Retry(ctx, func() (*pb.CompactionResponse, error) {
+		return l.running.Client.At(0).KV().Compact(ctx, &pb.CompactionRequest{Revision: revision, Physical: physical})
+	})
 	switch {
 	case status.Code(err) != codes.OutOfRange:
 		return err
@@ -168,19 +174,6 @@ func (l *largeLoad) requestCompaction(ctx context.Context, revision int64, physi
 			errSlowCompaction)
 	}
 	return nil // an earlier attempt was applied
-}
-
-// retry repeats a call that an overloaded member rejects, until ctx ends.
-func retry[Request, Response any](ctx context.Context,
-	call func(context.Context, Request, ...grpc.CallOption) (Response, error), request Request) (Response, error) {
-	transient := []codes.Code{codes.ResourceExhausted, codes.Unavailable, codes.DeadlineExceeded, codes.Canceled}
-	for {
-		response, err := call(ctx, request)
-		if ctx.Err() != nil || !slices.Contains(transient, status.Code(err)) {
-			return response, err
-		}
-		sleep(ctx, largePollInterval)
-	}
 }
 
 // growth returns what the writes between two marks have added to the size. Each has made as much obsolete.

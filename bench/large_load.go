@@ -10,9 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/kube"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
 // openLoopWriters is how many updates of a resource can be in flight. Later ones wait, which counts as latency.
@@ -28,9 +32,35 @@ type largeLoad struct {
 	liveSize        float64       // the store's size without history
 	versionOverhead float64       // the bytes of the store's size per version, besides its key and value
 
-	pages       timings
+	pages       kube.Timings
 	failedPages atomic.Int64
 	phases      []largePhase
+}
+
+// resource is objects, and their part of the steady load. As in kube-apiserver, it has its own connection to each
+// member, which its writes, lists and watch share.
+type resource struct {
+	*kube.Resource
+	rate float64 // updates per second
+	next func() (object int)
+}
+
+func (l *largeLoad) createResources() {
+	const nodeLeaseSeconds = 10
+	pods := l.megabytes * (1e6 / kube.LargePodBytes)
+	l.pods = &resource{Resource: kube.NewResource(kube.LargePods, pods, nil), rate: float64(l.podRate)}
+	l.pods.next = func() int { return rand.IntN(pods) }
+
+	var renewals atomic.Uint64
+	order := cluster.Scattered(uint64(l.nodes))
+	l.leases = &resource{Resource: kube.NewResource(kube.NodeLeases, l.nodes, nil)}
+	l.leases.rate = float64(l.nodes) / nodeLeaseSeconds
+	l.leases.next = func() int { return int(order(renewals.Add(1))) }
+
+	text := kube.PartlyRandomText(l.randomPercent)
+	for _, s := range l.resources() {
+		s.Text, s.Retries = text, true
+	}
 }
 
 func (l *largeLoad) resources() []*resource { return []*resource{l.leases, l.pods} }
@@ -39,41 +69,36 @@ func (l *largeLoad) resources() []*resource { return []*resource{l.leases, l.pod
 func (r *largeRun) withLoad(ctx context.Context, use func(*largeLoad, context.Context) error) (err error) {
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	go r.supervise(ctx, r.cluster.members, abort)
-	var renewals atomic.Uint64
-	text, pods, order := partlyRandomText(r.randomPercent), r.megabytes*(1e6/podBytes), scattered(uint64(r.nodes))
+	go r.supervise(ctx, r.running.Members, abort)
 	l := &largeLoad{largeRun: r, abort: abort}
-	l.pods = &resource{name: "pods", prefix: podsPrefix, key: objectKey, size: podBytes, text: text,
-		rate: float64(r.podRate), objects: make([]objectState, pods), next: func() int { return rand.IntN(pods) }}
-	l.leases = &resource{name: "leases", prefix: nodeLeasesPrefix, key: nodeLeaseKey, size: nodeLeaseBytes, text: text,
-		rate: float64(r.nodes) / nodeLeaseInterval.Seconds(), objects: make([]objectState, r.nodes),
-		next: func() int { return int(order(renewals.Add(1))) }}
+	l.createResources()
 	for _, s := range l.resources() {
-		if s.client, err = dialServers(r.cluster.members, r.members, ""); err != nil {
+		s.Client, err = r.running.Members.Dial(r.members, "")
+		if err != nil {
 			return err
 		}
-		defer s.client.close()
-		if err := s.readStates(ctx); err != nil {
+		defer s.Client.Close()
+		if err := s.ReadStates(ctx); err != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
 	}
-	if err = use(l, ctx); err != nil && !errors.Is(err, errWrongResult) {
+	err = use(l, ctx)
+	if err != nil && !errors.Is(err, kube.ErrWrongResult) {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	return err
 }
 
-func (r *largeRun) supervise(ctx context.Context, members []*serverProcess, abort context.CancelCauseFunc) {
+func (r *largeRun) supervise(ctx context.Context, members cluster.Members, abort context.CancelCauseFunc) {
 	const spareBytes = 1e9
-	for ; ctx.Err() == nil; sleep(ctx, 200*time.Millisecond) {
-		if free, err := freeBytes(r.filled); err == nil && free < spareBytes {
+	for ; ctx.Err() == nil; load.Sleep(ctx, 200*time.Millisecond) {
+		free, err := cluster.FreeBytes(r.filled)
+		if err == nil && free < spareBytes {
 			abort(fmt.Errorf("%s is nearly full: choose fewer -megabytes", r.filled))
 		}
-		for _, p := range members {
-			select {
-			case <-p.exited:
-				abort(fmt.Errorf("member %s has exited", p.name))
-			default:
+		for _, m := range members {
+			if m.HasExited() {
+				abort(fmt.Errorf("member %s has exited", m.Name))
 			}
 		}
 	}
@@ -86,22 +111,22 @@ func (l *largeLoad) run(ctx context.Context) error {
 	}
 	l.recordSize()
 	peak, err := l.send(ctx)
-	err = cmp.Or(l.leases.verifyEvents(), l.pods.verifyEvents(), context.Cause(ctx), err)
-	if errors.Is(err, errWrongResult) {
+	err = cmp.Or(l.leases.VerifyEvents(), l.pods.VerifyEvents(), context.Cause(ctx), err)
+	if errors.Is(err, kube.ErrWrongResult) {
 		return err
 	}
-	l.record("member", figures{"peak anonymous memory, MiB": peak})
+	l.record("member", report.Figures{"peak anonymous memory, MiB": peak})
 	return l.tolerate(cmp.Or(err, l.recordPhases(time.Now())))
 }
 
 func (l *largeLoad) prepare(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, serverTimeout+2*l.interval)
+	ctx, cancel := context.WithTimeout(ctx, cluster.Timeout+2*l.interval)
 	defer cancel()
 	l.logf("writing the history")
 	if err := l.writeHistory(ctx); err != nil {
 		return fmt.Errorf("write the history: %w", err)
 	}
-	if l.engine.isEtcd && l.memoryMB > 0 {
+	if l.server.IsEtcd && l.memoryMB > 0 {
 		// Small entries displace the large ones from etcd's log in memory, which would count against the limit.
 		if err := cmp.Or(l.renewLeases(ctx), l.releaseGarbage(ctx), l.limitMemory()); err != nil {
 			return err
@@ -113,7 +138,7 @@ func (l *largeLoad) prepare(ctx context.Context) error {
 	}
 	actual, err := l.disk.SetDelay(l.readDelay)
 	if err == nil {
-		l.record("member", figures{"disk read p50 before the load, ms": us(actual) / 1e3})
+		l.record("member", report.Figures{"disk read p50 before the load, ms": load.Micros(actual) / 1e3})
 	}
 	return err
 }
@@ -129,20 +154,20 @@ func (l *largeLoad) send(ctx context.Context) (peakMiB float64, _ error) {
 	}
 	running, stop := context.WithCancel(ctx)
 	writers.Go(func() { peakMiB = l.peakAnonymousMiB(running) })
-	writers.Go(func() { l.check(ctx, l.listPods(ctx, running)) })
-	for _, s := range l.resources() {
-		writers.Go(func() { l.openLoop(ctx, running, s) })
+	start := func(requests load.Load) {
+		requests.Length = load.UntilCanceled
+		writers.Go(func() { requests.Run(running) })
 	}
-	err := l.runPhases(ctx, func() {
-		for range l.writers {
-			writers.Go(func() { l.closedLoop(ctx, running) })
-		}
-	})
+	start(l.lists(ctx, running))
+	for _, s := range l.resources() {
+		start(l.openLoop(ctx, s))
+	}
+	err := l.runPhases(ctx, func() { start(l.closedLoop(ctx)) })
 	stop()
 	defer time.AfterFunc(l.timeout, cancel).Stop()
 	writers.Wait()
 	err = l.tolerate(err)
-	if !l.await(ctx, func() bool { return l.leases.watchesCaughtUp() && l.pods.watchesCaughtUp() }) {
+	if !l.await(ctx, func() bool { return l.leases.WatchesCaughtUp() && l.pods.WatchesCaughtUp() }) {
 		err = cmp.Or[error](err, errBehind)
 	}
 	return peakMiB, err
@@ -150,7 +175,7 @@ func (l *largeLoad) send(ctx context.Context) (peakMiB float64, _ error) {
 
 // check aborts the load after an error, unless the end of ctx has caused that.
 func (l *largeLoad) check(ctx context.Context, err error) {
-	if err != nil && (ctx.Err() == nil || errors.Is(err, errWrongResult)) {
+	if err != nil && (ctx.Err() == nil || errors.Is(err, kube.ErrWrongResult)) {
 		l.abort(err)
 	}
 }
@@ -158,94 +183,77 @@ func (l *largeLoad) check(ctx context.Context, err error) {
 // watch opens a watch of each resource on each member.
 func (l *largeLoad) watch(ctx context.Context, readers *sync.WaitGroup) error {
 	for _, s := range l.resources() {
-		after := int64(0)
-		for i := range s.objects {
-			after = max(after, s.objects[i].revision)
-		}
 		for member := range l.members {
-			read, err := s.openWatch(ctx, member, after)
+			read, err := s.OpenWatch(ctx, member, s.Revision())
 			if err != nil {
 				return err
 			}
-			readers.Go(func() { l.check(ctx, read()) })
+			readers.Go(func() {
+				err := read()
+				if errors.Is(err, kube.ErrBehind) {
+					err = errBehind
+				}
+				l.check(ctx, err)
+			})
 		}
 	}
 	return nil
 }
 
-// openLoop sends the updates that are due before running ends, however late. Dropping them would hide a backlog.
-func (l *largeLoad) openLoop(ctx, running context.Context, s *resource) {
-	stopped := sync.OnceValue(time.Now)
-	context.AfterFunc(running, func() { stopped() })
-	var all sync.WaitGroup
-	var started atomic.Int64
-	start := time.Now()
-	for range openLoopWriters {
-		all.Go(func() {
-			for {
-				due := start.Add(secondsOf(float64(started.Add(1)) / s.rate))
-				if sleep(running, time.Until(due)); running.Err() != nil && due.After(stopped()) {
-					return
-				}
-				l.write(ctx, s, timing{due: due})
-			}
-		})
+// The operations of the following loads use ctx, because -timeout bounds their last calls, and not the driver. They
+// record their own failures.
+
+// openLoop sends each update, however late. Dropping some would hide a backlog.
+func (l *largeLoad) openLoop(ctx context.Context, s *resource) load.Load {
+	write := func(_ context.Context, call load.Call) error {
+		l.write(ctx, s, kube.Timing{Due: call.Due})
+		return nil
 	}
-	all.Wait()
+	return load.Load{Op: write, Clients: openLoopWriters, Rate: s.rate, SendsBacklog: true}
 }
 
 // closedLoop updates leases and pods in the proportion of the steady load.
-func (l *largeLoad) closedLoop(ctx, running context.Context) {
-	for running.Err() == nil {
+func (l *largeLoad) closedLoop(ctx context.Context) load.Load {
+	write := func(_ context.Context, call load.Call) error {
 		s := l.leases
 		if rand.Float64()*(l.leases.rate+l.pods.rate) < l.pods.rate {
 			s = l.pods
 		}
-		l.write(ctx, s, timing{due: time.Now(), closedLoop: true})
+		l.write(ctx, s, kube.Timing{Due: call.Due, ClosedLoop: true})
+		return nil
 	}
+	return load.Load{Op: write, Clients: l.writers}
 }
 
-func (l *largeLoad) write(ctx context.Context, s *resource, t timing) {
+func (l *largeLoad) write(ctx context.Context, s *resource, t kube.Timing) {
 	if ctx.Err() == nil {
 		var err error
-		t.revision, err = s.update(ctx, s.next())
+		t.Revision, err = s.Update(ctx, s.next())
 		l.check(ctx, err)
 	}
-	t.done = time.Now()
-	s.writes.add(t)
+	t.Done = time.Now()
+	s.Writes.Add(t)
 }
 
-// listPods lists all pods again and again, each time at one revision.
-func (l *largeLoad) listPods(ctx, running context.Context) error {
-	request := &pb.RangeRequest{Key: []byte(podsPrefix), RangeEnd: prefixEnd(podsPrefix), Limit: pageKeys}
-	for l.listRate > 0 && running.Err() == nil {
-		start := time.Now()
-		page, err := l.pods.client.kv().Range(ctx, request)
-		l.pages.add(timing{due: start, done: time.Now(), revision: page.GetHeader().GetRevision()})
-		for _, kv := range page.GetKvs() {
-			object, err := l.pods.objectOf(kv.Key)
-			if err = cmp.Or(err, l.pods.verify(kv, object, kv.Version)); err != nil {
-				return fmt.Errorf("list: %w", err)
-			}
-		}
-		switch {
-		case status.Code(err) == codes.OutOfRange: // compacted: Kubernetes offers to continue at the current revision
-			request.Revision = 0
-		case err != nil:
+// lists lists all pods again and again. Unlike an open loop, it does not make up for a slow page.
+func (l *largeLoad) lists(ctx, running context.Context) load.Load {
+	pager := &kube.Pager{Prefix: l.pods.Prefix, Limit: kube.PageKeys}
+	list := func(_ context.Context, call load.Call) error {
+		page, err := pager.Next(ctx, l.pods.Client.KV())
+		l.pages.Add(kube.Timing{Due: call.Due, Done: time.Now(), Revision: page.GetHeader().GetRevision()})
+		isCompacted := status.Code(err) == codes.OutOfRange
+		if err != nil && !isCompacted {
 			l.failedPages.Add(1)
-		case page.More && len(page.Kvs) > 0:
-			request.Key = append(page.Kvs[len(page.Kvs)-1].Key, 0)
-			request.Revision = cmp.Or(request.Revision, page.Header.Revision)
-		default:
-			request.Key, request.Revision = []byte(podsPrefix), 0
 		}
-		sleep(running, secondsOf(pageKeys/float64(l.listRate))-time.Since(start))
+		l.check(ctx, l.pods.VerifyPage(page))
+		load.Sleep(running, load.Seconds(kube.PageKeys/float64(l.listRate))-time.Since(call.Due))
+		return nil
 	}
-	return nil
+	return load.Load{Op: list, Clients: min(l.listRate, 1)}
 }
 
 func (l *largeLoad) peakAnonymousMiB(running context.Context) (peak float64) {
-	for ; running.Err() == nil; sleep(running, largePollInterval) {
+	for ; running.Err() == nil; load.Sleep(running, largePollInterval) {
 		peak = max(peak, l.anonymousMiB())
 	}
 	return peak

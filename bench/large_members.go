@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,26 +14,30 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/bench/internal/cgroup"
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/kube"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 	"github.com/balsa-raft/balsa/bench/internal/slowdisk"
 )
 
 // largeRun is one round of one system.
 type largeRun struct {
 	*largeBench
-	engine engine
+	server cluster.Server
 	round  int
 
-	basePort int
-	disk     *slowdisk.Disk // nil: a plain directory
-	cluster  *serverCluster // nil while the members are stopped
+	spec    cluster.Spec
+	disk    *slowdisk.Disk   // nil: a plain directory
+	running *cluster.Cluster // nil while the members are stopped
 }
 
 func (r *largeRun) logf(format string, args ...any) {
 	fmt.Fprintf(r.progress, "  %s %s\n", time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
-func (r *largeRun) record(title string, values figures) {
-	r.results.addAll(section{"large: " + title, float64(r.megabytes), "MB"}, r.engine.name, values)
+func (r *largeRun) record(title string, values report.Figures) {
+	r.results.AddAll(report.At("large: "+title, r.megabytes, "MB"), r.server.Name, values)
 }
 
 // tolerate reports an overload, and returns any other error.
@@ -44,7 +47,7 @@ func (r *largeRun) tolerate(err error) error {
 		return err
 	}
 	r.logf("OVERLOADED: %v", err)
-	r.record("OVERLOADED", figures{fmt.Sprintf("round %d: %s", r.round, o): 1})
+	r.record("OVERLOADED", report.Figures{fmt.Sprintf("round %d: %s", r.round, o): 1})
 	return nil
 }
 
@@ -55,7 +58,7 @@ func (r *largeRun) needsImage() bool { return r.readDelay > 0 || r.memoryMB > 0 
 // path returns a path in the store's directory, whose name has all settings that a reused store must match.
 func (r *largeRun) path(name string) string {
 	dir := fmt.Sprintf("large-%s-%dMB-random%d-nodes%d-members%d",
-		r.engine.name, r.megabytes, r.randomPercent, r.nodes, r.members)
+		r.server.Name, r.megabytes, r.randomPercent, r.nodes, r.members)
 	if !r.needsImage() {
 		dir += "-plain"
 	}
@@ -67,6 +70,7 @@ func (r *largeRun) capacity() int64 { return 3*int64(r.megabytes)*1e6 + 16e9 }
 
 // measure sets up the cgroups and the disk, runs the load, and removes them.
 func (r *largeRun) measure(ctx context.Context) (err error) {
+	r.spec = cluster.Spec{Server: r.server, Dir: r.path("data"), Members: r.members}
 	cleanUp := func(undo func() error) { err = errors.Join(err, undo()) }
 	if err := cmp.Or(os.MkdirAll(r.path(""), 0o700), r.choosePorts()); err != nil {
 		return err
@@ -78,21 +82,21 @@ func (r *largeRun) measure(ctx context.Context) (err error) {
 				"in its cgroup.subtree_control, or pass -memory 0", err)
 		}
 		defer cleanUp(group.Remove)
-		r.engine.cgroups = append(r.engine.cgroups, group)
+		r.spec.Cgroups = append(r.spec.Cgroups, group)
 	}
 	if r.needsImage() {
-		if r.disk, err = slowdisk.Mount(r.path("image"), r.path("data"), int64(r.members)*r.capacity()); err != nil {
+		r.disk, err = slowdisk.Mount(r.path("image"), r.path("data"), int64(r.members)*r.capacity())
+		if err != nil {
 			return fmt.Errorf("%w: run as root on Linux, or pass -read-delay 0 -memory 0", err)
 		}
 		defer cleanUp(r.disk.Close)
 	}
-	if r.engine.isEtcd {
-		r.engine.args = append(slices.Clip(r.engine.args), fmt.Sprintf("--quota-backend-bytes=%d", r.capacity()),
-			"--enable-pprof=true") // for releaseGarbage
+	if r.server.IsEtcd { // pprof is for releaseGarbage
+		r.spec.Server = r.server.With(fmt.Sprintf("--quota-backend-bytes=%d", r.capacity()), "--enable-pprof=true")
 	}
 	err = r.runStages(ctx)
 	err = errors.Join(err, r.stop(syscall.SIGKILL))
-	if !errors.Is(err, errWrongResult) && slices.ContainsFunc(r.engine.cgroups, (*cgroup.Group).OOMKilled) {
+	if !errors.Is(err, kube.ErrWrongResult) && slices.ContainsFunc(r.spec.Cgroups, (*cgroup.Group).OOMKilled) {
 		err = errOutOfMemory // the other errors are its consequences
 	}
 	return r.tolerate(err)
@@ -100,22 +104,20 @@ func (r *largeRun) measure(ctx context.Context) (err error) {
 
 // choosePorts keeps the ports of a reused store with several members, because its membership has them.
 func (r *largeRun) choosePorts() (err error) {
-	if kept, readErr := os.ReadFile(r.path("port")); readErr == nil && r.members > 1 {
-		r.basePort, err = strconv.Atoi(string(kept))
-	} else if r.basePort = r.port; r.port == 0 {
-		r.basePort, err = freeDevPort()
+	r.spec.Port = r.port
+	kept, readErr := os.ReadFile(r.path("port"))
+	if readErr == nil && r.members > 1 {
+		r.spec.Port, err = strconv.Atoi(string(kept))
+	} else if r.port == 0 {
+		r.spec.Port, err = cluster.FreePort(r.members)
 	}
 	if err != nil {
 		return err
 	}
-	for _, port := range memberPorts(r.basePort, r.members) { // otherwise the load could reach another server
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err != nil {
-			return fmt.Errorf("%w: stop the process that uses the port", err)
-		}
-		l.Close()
+	if err := cluster.CheckPorts(r.spec.Port, r.members); err != nil { // otherwise the load could reach another server
+		return fmt.Errorf("%w: stop the process that uses the port", err)
 	}
-	return os.WriteFile(r.path("port"), []byte(strconv.Itoa(r.basePort)), 0o600)
+	return os.WriteFile(r.path("port"), []byte(strconv.Itoa(r.spec.Port)), 0o600)
 }
 
 func (r *largeRun) runStages(ctx context.Context) error {
@@ -123,7 +125,7 @@ func (r *largeRun) runStages(ctx context.Context) error {
 		return fmt.Errorf("fill: %w", err)
 	}
 	// Balsa sizes its caches by the limit at its start. etcd does not, and would read its whole store page by page.
-	if !r.engine.isEtcd {
+	if !r.server.IsEtcd {
 		if err := r.limitMemory(); err != nil {
 			return err
 		}
@@ -159,23 +161,24 @@ func (r *largeRun) fill(ctx context.Context) error {
 
 func (r *largeRun) start(ctx context.Context) (err error) {
 	start := time.Now()
-	r.cluster, err = startServers(ctx, r.engine, r.path("data"), memberPorts(r.basePort, r.members))
-	if err != nil && time.Since(start) >= serverTimeout {
+	r.running, err = cluster.Start(ctx, r.spec)
+	if err != nil && time.Since(start) >= cluster.Timeout {
 		return errSlowStart
 	}
 	return err
 }
 
 func (r *largeRun) stop(signal syscall.Signal) error {
-	c := r.cluster
-	if r.cluster = nil; c == nil {
+	c := r.running
+	r.running = nil
+	if c == nil {
 		return nil
 	}
-	return c.stop(signal)
+	return c.Stop(signal)
 }
 
 func (r *largeRun) limitMemory() error {
-	for _, group := range r.engine.cgroups {
+	for _, group := range r.spec.Cgroups {
 		if err := group.Limit(int64(r.memoryMB) * 1e6); errors.Is(err, syscall.EBUSY) {
 			return fmt.Errorf("%w: the idle member has %.0f MiB of anonymous memory", errOutOfMemory, r.anonymousMiB())
 		} else if err != nil {
@@ -191,13 +194,14 @@ func (r *largeRun) releaseGarbage(ctx context.Context) error {
 	const patience = 5 * time.Second
 	lowest, shrunk := r.anonymousMiB(), time.Now()
 	for lowest*mib > float64(r.memoryMB)*1e6/2 && time.Since(shrunk) < patience {
-		for _, p := range r.cluster.members {
-			if _, err := p.getProfile(ctx, "", "heap?gc=1"); err != nil {
+		for _, m := range r.running.Members {
+			if _, err := m.Profile(ctx, "", "heap?gc=1"); err != nil {
 				return err
 			}
 		}
-		sleep(ctx, time.Second)
-		if now := r.anonymousMiB(); now < lowest-1 {
+		load.Sleep(ctx, time.Second)
+		now := r.anonymousMiB()
+		if now < lowest-1 {
 			lowest, shrunk = now, time.Now()
 		}
 	}
@@ -206,8 +210,8 @@ func (r *largeRun) releaseGarbage(ctx context.Context) error {
 
 // anonymousMiB returns the anonymous memory of the member that has the most.
 func (r *largeRun) anonymousMiB() (most float64) {
-	for _, p := range r.cluster.members {
-		most = max(most, procField(p.cmd.Process.Pid, "status", "RssAnon:")/1024)
+	for _, m := range r.running.Members {
+		most = max(most, m.MiB(cluster.Anonymous))
 	}
 	return most
 }
@@ -218,7 +222,7 @@ const largePollInterval = 50 * time.Millisecond
 func (r *largeRun) await(ctx context.Context, condition func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	for ; ctx.Err() == nil; sleep(ctx, largePollInterval) {
+	for ; ctx.Err() == nil; load.Sleep(ctx, largePollInterval) {
 		if condition() {
 			return true
 		}
@@ -240,20 +244,20 @@ func (r *largeRun) measureRestart(ctx context.Context) error {
 		}
 		return err
 	}
-	r.record("member", figures{"start after kill -9, s": time.Since(start).Seconds()})
+	r.record("member", report.Figures{"start after kill -9, s": time.Since(start).Seconds()})
 	return r.stop(syscall.SIGKILL)
 }
 
 // recordSize reports the size of the first member's files, including its WAL.
 func (r *largeRun) recordSize() {
 	megabytes := 0.0
-	filepath.Walk(r.cluster.members[0].dir, func(_ string, info fs.FileInfo, err error) error {
+	filepath.Walk(r.running.Members[0].Dir, func(_ string, info fs.FileInfo, err error) error {
 		if err == nil { // the member deletes files meanwhile
 			megabytes += float64(info.Size()) / 1e6
 		}
 		return nil
 	})
-	values := figures{"size on disk, MB": megabytes}
+	values := report.Figures{"size on disk, MB": megabytes}
 	if r.memoryMB > 0 {
 		values["size on disk / memory limit"] = megabytes / float64(r.memoryMB)
 	}

@@ -6,38 +6,15 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/kube"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 	"github.com/balsa-raft/balsa/bench/internal/slowdisk"
 	"github.com/balsa-raft/balsa/internal/latency"
 )
-
-// timing records a request or an event.
-type timing struct {
-	due, done  time.Time
-	revision   int64 // zero if the request has failed or was abandoned
-	closedLoop bool
-}
-
-// timings are evaluated after the load, so that a late response counts in the phase in which its request was due.
-type timings struct {
-	mu       sync.Mutex
-	all      []timing
-	revision int64
-}
-
-func (t *timings) add(one timing) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.all, t.revision = append(t.all, one), max(t.revision, one.revision)
-}
-
-func (t *timings) lastRevision() int64 {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.revision
-}
 
 // largeCounters are read at the start and the end of a phase.
 type largeCounters struct {
@@ -48,12 +25,13 @@ type largeCounters struct {
 }
 
 func (l *largeLoad) counters() (c largeCounters, err error) {
-	c = largeCounters{at: time.Now(), failed: l.failedPages.Load(), cpu: l.cluster.cpu(), clientCPU: cpuTime()}
+	c = largeCounters{at: time.Now(), failed: l.failedPages.Load()}
+	c.cpu, c.clientCPU = l.running.Members.CPU(), load.OwnCPU()
 	for _, s := range l.resources() {
-		c.writes, c.failed = c.writes+s.versions.Load(), c.failed+s.failed.Load()
+		c.writes, c.failed = c.writes+s.Versions.Load(), c.failed+s.Failed.Load()
 	}
 	if l.disk != nil {
-		c.diskCPU = processCPU(l.disk.PID())
+		c.diskCPU = cluster.ProcessCPU(l.disk.PID())
 		c.disk, err = l.disk.Stats()
 	}
 	return c, err
@@ -72,7 +50,7 @@ func (p largePhase) throughput() float64       { return float64(p.to.writes-p.fr
 
 // runPhases compacts once under the steady load, for latencies, and once under the closed loop, for throughput.
 func (l *largeLoad) runPhases(ctx context.Context, startClosedLoop func()) error {
-	sleep(ctx, l.warmUp)
+	load.Sleep(ctx, l.warmUp)
 	if err := l.phase(ctx, "steady", l.steady); err != nil {
 		return err
 	}
@@ -80,9 +58,9 @@ func (l *largeLoad) runPhases(ctx context.Context, startClosedLoop func()) error
 		return err
 	}
 	startClosedLoop()
-	sleep(ctx, l.warmUp)
+	load.Sleep(ctx, l.warmUp)
 	wait := func(ctx context.Context) error {
-		sleep(ctx, min(l.length/3, 30*time.Second))
+		load.Sleep(ctx, min(l.length/3, 30*time.Second))
 		return ctx.Err()
 	}
 	if err := l.phase(ctx, closedLoopPhase, wait); err != nil {
@@ -98,12 +76,12 @@ func (l *largeLoad) runPhases(ctx context.Context, startClosedLoop func()) error
 func (l *largeLoad) steady(ctx context.Context) error {
 	start := time.Now()
 	for next := l.interval; next < l.length; next += l.interval {
-		sleep(ctx, next-time.Since(start))
+		load.Sleep(ctx, next-time.Since(start))
 		if err := l.compact(ctx); err != nil {
 			return err
 		}
 	}
-	sleep(ctx, l.length-time.Since(start))
+	load.Sleep(ctx, l.length-time.Since(start))
 	return ctx.Err()
 }
 
@@ -130,8 +108,9 @@ func (l *largeLoad) phase(ctx context.Context, name string, run func(context.Con
 // profilePhase saves short profiles until running ends, because the length of a phase is not known in advance.
 func (l *largeLoad) profilePhase(ctx, running context.Context, phase string) {
 	for part := 1; l.profile != "" && running.Err() == nil; part++ {
-		name := fmt.Sprintf("%s-%s-round%d-%d.prof", l.engine.name, strings.ReplaceAll(phase, " ", "-"), l.round, part)
-		if err := l.cluster.members[0].saveProfile(ctx, "", 3*time.Second, filepath.Join(l.profile, name)); err != nil {
+		name := fmt.Sprintf("%s-%s-round%d-%d.prof", l.server.Name, strings.ReplaceAll(phase, " ", "-"), l.round, part)
+		err := l.running.Members[0].SaveProfile(ctx, "", 3*time.Second, filepath.Join(l.profile, name))
+		if err != nil {
 			l.logf("failed to save a profile: %v", err)
 			return
 		}
@@ -146,17 +125,17 @@ func (l *largeLoad) recordPhases(end time.Time) (err error) {
 	for _, p := range l.phases {
 		values, isSteady := p.costs(), !strings.HasPrefix(p.name, closedLoopPhase)
 		for _, s := range l.resources() {
-			writes, events := p.latencies(s.writes.all), p.eventDelays(s, end)
+			writes, events := p.latencies(s.Writes.All), p.eventDelays(s, end)
 			if isSteady && max(writes.Quantile(0.99), events.Quantile(0.99)) > backlog {
 				err = errBehind
 			}
-			values.addQuantile(s.name+": write p50, ms", writes, 0.5)
-			values.addQuantile(s.name+": write p99, ms", writes, 0.99)
-			values.addQuantile(s.name+": response to event p99, ms", events, 0.99)
+			addQuantile(values, s.Name+": write p50, ms", writes, 0.5)
+			addQuantile(values, s.Name+": write p99, ms", writes, 0.99)
+			addQuantile(values, s.Name+": response to event p99, ms", events, 0.99)
 		}
-		pages := p.latencies(l.pages.all)
-		values.addQuantile("page p50, ms", pages, 0.5)
-		values.addQuantile("page p99, ms", pages, 0.99)
+		pages := p.latencies(l.pages.All)
+		addQuantile(values, "page p50, ms", pages, 0.5)
+		addQuantile(values, "page p99, ms", pages, 0.99)
 		if p.name == closedLoopPhase {
 			before = p.throughput()
 		} else if before > 0 {
@@ -167,18 +146,18 @@ func (l *largeLoad) recordPhases(end time.Time) (err error) {
 	return err
 }
 
-func (f figures) addQuantile(metric string, h *latency.Histogram, q float64) {
+func addQuantile(f report.Figures, metric string, h *latency.Histogram, q float64) {
 	if h.Count() > 0 {
-		f[metric] = us(h.Quantile(q)) / 1e3
+		f[metric] = load.Micros(h.Quantile(q)) / 1e3
 	}
 }
 
 // costs charges everything to the writes, including their events and the lists.
-func (p largePhase) costs() figures {
+func (p largePhase) costs() report.Figures {
 	from, to := p.from, p.to
 	writes := float64(max(1, to.writes-from.writes))
-	values := figures{
-		valOps: p.throughput(), valSeconds: p.seconds(), valCPU: us(to.cpu-from.cpu) / writes,
+	values := report.Figures{
+		report.Ops: p.throughput(), report.Seconds: p.seconds(), report.CPU: load.Micros(to.cpu-from.cpu) / writes,
 		"cores used by clients": (to.clientCPU - from.clientCPU).Seconds() / p.seconds(),
 		"failed calls":          float64(to.failed - from.failed),
 	}
@@ -191,17 +170,17 @@ func (p largePhase) costs() figures {
 	values["disk KB read per operation"] = float64(to.disk.ReadBytes-from.disk.ReadBytes) / 1e3 / writes
 	values["disk KB written per operation"] = float64(to.disk.WrittenBytes-from.disk.WrittenBytes) / 1e3 / writes
 	if reads > 0 {
-		values["disk read mean, ms"] = us(to.disk.ReadTime-from.disk.ReadTime) / 1e3 / reads
+		values["disk read mean, ms"] = load.Micros(to.disk.ReadTime-from.disk.ReadTime) / 1e3 / reads
 	}
 	return values
 }
 
 // latencies omits the closed loop, whose clients send less during a stall.
-func (p largePhase) latencies(requests []timing) *latency.Histogram {
+func (p largePhase) latencies(requests []kube.Timing) *latency.Histogram {
 	h := &latency.Histogram{}
 	for _, t := range requests {
-		if p.contains(t.due) && !t.closedLoop {
-			h.Add(t.done.Sub(t.due))
+		if p.contains(t.Due) && !t.ClosedLoop {
+			h.Add(t.Done.Sub(t.Due))
 		}
 	}
 	return h
@@ -209,16 +188,16 @@ func (p largePhase) latencies(requests []timing) *latency.Histogram {
 
 func (p largePhase) eventDelays(s *resource, end time.Time) *latency.Histogram {
 	h := &latency.Histogram{}
-	for _, write := range s.writes.all {
-		if write.revision == 0 || !p.contains(write.due) {
+	for _, write := range s.Writes.All {
+		if write.Revision == 0 || !p.contains(write.Due) {
 			continue
 		}
-		for _, w := range s.watches {
-			at, arrived := w.arrival(write.revision)
+		for _, w := range s.Watches {
+			at, arrived := w.Arrival(write.Revision)
 			if !arrived {
 				at = end
 			}
-			h.Add(max(0, at.Sub(write.done))) // an event can precede the response
+			h.Add(max(0, at.Sub(write.Done))) // an event can precede the response
 		}
 	}
 	return h

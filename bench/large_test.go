@@ -2,15 +2,10 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"os"
 	"runtime"
 	"strings"
 	"testing"
-	"time"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/balsa-raft/balsa/bench/internal/cgroup"
 )
@@ -65,35 +60,6 @@ func needLoopDevice(t *testing.T) {
 	for _, device := range []string{"/dev/fuse", "/dev/loop-control"} {
 		if _, err := os.Stat(device); err != nil {
 			t.Skip(err)
-		}
-	}
-}
-
-func TestLargeVerifiesEvents(t *testing.T) {
-	type events = []*mvccpb.Event
-	for name, change := range map[string]func(events) events{
-		"correct":              func(e events) events { return e[:3] },
-		"skipped":              func(e events) events { return e[1:3] },
-		"repeated":             func(e events) events { return events{e[0], e[0]} },
-		"reordered":            func(e events) events { return events{e[1], e[0]} },
-		"never written":        func(e events) events { return e },
-		"wrong value":          func(e events) events { e[0].Kv.Value = e[0].PrevKv.Value; return e[:3] },
-		"wrong previous value": func(e events) events { e[0].PrevKv.Value = e[0].Kv.Value; return e[:3] },
-		"no previous value":    func(e events) events { e[0].PrevKv = nil; return e[:3] },
-	} {
-		s := &resource{key: objectKey, size: podBytes, text: objectText(), objects: make([]objectState, 4)}
-		s.watches = []*resourceWatch{{resource: s, versions: []int64{1, 1, 1, 1}}}
-		s.writes.all = []timing{{revision: 10}, {revision: 11}, {revision: 12}}
-		var all events
-		for i := range s.objects {
-			all = append(all, &mvccpb.Event{
-				Kv:     &mvccpb.KeyValue{Key: s.key(i), Version: 2, Value: s.value(i, 2), ModRevision: int64(10 + i)},
-				PrevKv: &mvccpb.KeyValue{Key: s.key(i), Version: 1, Value: s.value(i, 1)},
-			})
-		}
-		err := s.watches[0].receive(&pb.WatchResponse{Events: change(all)}, time.Now())
-		if err = errors.Join(err, s.verifyEvents()); errors.Is(err, errWrongResult) == (name == "correct") {
-			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }

@@ -1,7 +1,8 @@
 // Command bench compares Balsa with etcd, other Raft libraries, and its own earlier commits. See README.md.
 //
 // Each subcommand is a set of loads. All of them use the runner (runner.go), which measures the systems in alternating
-// rounds, and add their figures to the report (report.go), which computes medians and ratios.
+// rounds. Package cluster runs the servers, package library the Raft libraries, and package load sends the calls.
+// Package report computes medians, ranges and ratios, and package reference writes the manual's tables from them.
 package main
 
 import (
@@ -14,6 +15,8 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/library"
 	"github.com/balsa-raft/balsa/bench/internal/slowdisk"
 )
 
@@ -29,6 +32,12 @@ func main() {
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	r := &runner{stdout: stdout, progress: stderr, args: args}
+	return r.dispatch(ctx)
+}
+
+// dispatch runs the subcommand that r.args name.
+func (r *runner) dispatch(ctx context.Context) error {
+	args := r.args
 	if len(args) > 0 {
 		switch args[0] {
 		case "scale":
@@ -50,11 +59,11 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		case "compare":
 			return runCompare(ctx, r, args[1:])
 		case childCommand:
-			return runChild(args[1:], os.Stdin, stdout)
+			return library.RunChild(args[1:], os.Stdin, r.stdout)
 		case slowdisk.Command:
-			return slowdisk.Serve(args[1:], os.Stdin, stdout)
-		case floorCommand:
-			return serveFloorAPI(ctx, args[1:])
+			return slowdisk.Serve(args[1:], os.Stdin, r.stdout)
+		case cluster.FloorCommand:
+			return cluster.ServeFloor(ctx, args[1:])
 		}
 	}
 	return runLibrary(ctx, r, args)

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/load"
 )
 
 // replicasBench measures what replicas cost the voters.
@@ -67,85 +69,52 @@ func runReplicas(ctx context.Context, r *runner, args []string) error {
 	}
 	slices.Sort(b.counts)
 	return r.run(func() error {
-		engines, err := b.engines(ctx, []string{"balsa=" + *program}, "")
+		server, err := r.balsaServer(ctx, *program)
 		if err != nil {
 			return err
 		}
-		return inRounds(r, parts, func(p replicasPart, round int) error { return b.round(ctx, engines[0], p, round) })
+		return inRounds(r, parts, func(p replicasPart, round int) error { return b.round(ctx, server, p, round) })
 	})
 }
 
-func (b *replicasBench) round(ctx context.Context, e engine, part replicasPart, round int) error {
+func (b *replicasBench) round(ctx context.Context, server cluster.Server, part replicasPart, round int) error {
+	spec := cluster.Spec{Server: server}
 	if part.hasSlowLinks {
-		defer e.closeLinks()
-		if err := e.listenLinks(2*serverMembers, b.rtt); err != nil {
-			return err
-		}
+		spec.Link.RTT = b.rtt
 	}
-	load := serverLoad{name: part.name, run: func(r *loadRun, ctx context.Context) error {
-		run := &replicasRun{loadRun: r, settings: b}
-		return errors.Join(part.measure(run, ctx), run.replicas.stop(syscall.SIGKILL))
-	}}
-	return b.inDirectory(func(dir string) error { return b.measureCluster(ctx, e, dir, round, []serverLoad{load}) })
+	return b.onCluster(ctx, spec, round, func(r *loadRun) error {
+		ctx, cancel := context.WithCancel(ctx) // ends the part's watches
+		defer cancel()
+		err := part.measure(&replicasRun{loadRun: r, settings: b}, ctx)
+		return errors.Join(err, r.Added.Stop(syscall.SIGKILL))
+	})
 }
 
-// replicasRun is three voters and their replicas.
+// replicasRun is three voters. The added members are their replicas.
 type replicasRun struct {
 	*loadRun
 	settings *replicasBench
-	replicas serverCluster
 }
 
-// addReplica returns once the new replica serves. configure may be nil.
-func (r *replicasRun) addReplica(ctx context.Context, configure func(*serverProcess)) error {
-	ports, err := freePorts(2)
+// addReplica returns once the new replica serves.
+func (r *replicasRun) addReplica(ctx context.Context, j cluster.Joiner) error {
+	j.Name, j.IsReplica = fmt.Sprint("r", len(r.Added)+1), true
+	m, err := r.Add(ctx, j)
 	if err != nil {
 		return err
 	}
-	leader, n := r.members[0], len(r.replicas.members)
-	p := &serverProcess{engine: leader.engine, name: fmt.Sprint("r", n+1), port: ports[0], peerPort: ports[1]}
-	p.dir = filepath.Join(filepath.Dir(leader.dir), p.name)
-	p.cluster = []string{"--replica", "--join", leader.url(leader.port)}
-	if links := p.engine.links; links != nil {
-		p.link = links[serverMembers+n]
-		go p.link.serve(p.peerPort)
-	}
-	if configure != nil {
-		configure(p)
-	}
-	if err := p.start(ctx); err != nil {
-		return err
-	}
-	r.replicas.members = append(r.replicas.members, p)
-	added := serverCluster{members: []*serverProcess{p}}
-	if added.client, err = dialServers(added.members, 1, ""); err != nil {
-		return err
-	}
-	defer added.client.close()
-	return added.await(ctx)
+	return m.AwaitServing(ctx)
 }
 
 // growTo adds replicas until there are n.
 func (r *replicasRun) growTo(ctx context.Context, n int) (err error) {
-	for err == nil && len(r.replicas.members) < n {
-		err = r.addReplica(ctx, nil)
+	for err == nil && len(r.Added) < n {
+		err = r.addReplica(ctx, cluster.Joiner{})
 	}
 	return err
 }
 
 // putsAtLeader is an open loop.
-func (r *replicasRun) putsAtLeader(rate int) storeLoad {
-	leader := &storeClient{conns: r.client.conns[:1], spread: 1}
-	return storeLoad{do: leader.putAny(uint64(r.keys), r.size), clients: r.concurrent, rate: float64(rate)}
-}
-
-// during runs a load until do returns. It fails if any call does.
-func (l storeLoad) during(ctx context.Context, do func() error) (Result, error) {
-	running, stop := context.WithCancel(ctx)
-	done := make(chan Result)
-	go func() { done <- l.until(running) }()
-	err := do()
-	stop()
-	result := <-done
-	return result, cmp.Or(err, result.err(), context.Cause(ctx))
+func (r *replicasRun) putsAtLeader(rate int) load.Load {
+	return load.Load{Op: r.Client.At(0).PutAny(uint64(r.keys), r.size), Clients: r.concurrent, Rate: float64(rate)}
 }

@@ -5,28 +5,30 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
 // cpuByCount sends the same loads to more and more replicas. Without any, the voters serve the readers.
 func (r *replicasRun) cpuByCount(ctx context.Context) error {
-	if err := r.client.putAll(ctx, uint64(r.keys), r.size, txnOps, fillClients, inOrder); err != nil {
-		return fmt.Errorf("write the keys: %w", err)
+	if err := r.fill(ctx); err != nil {
+		return err
 	}
 	for _, n := range append([]int{0}, r.settings.counts...) {
 		if err := r.growTo(ctx, n); err != nil {
 			return err
 		}
-		serving := r.replicas.members
+		serving := r.Added
 		if n == 0 {
-			serving = r.members
+			serving = r.Members
 		}
-		sleep(ctx, r.warmUp)
+		load.Sleep(ctx, r.warmUp)
 		for _, watchers := range r.settings.watchers {
 			if err := r.measureReaders(ctx, serving, watchers, 0); err != nil {
 				return err
@@ -40,20 +42,24 @@ func (r *replicasRun) cpuByCount(ctx context.Context) error {
 }
 
 // measureReaders records the CPU of each role, with puts at the leader, and with readers at some members.
-func (r *replicasRun) measureReaders(ctx context.Context, at []*serverProcess, watchers, getRate int) error {
-	readers, err := dialServers(at, len(at), "")
+func (r *replicasRun) measureReaders(ctx context.Context, at cluster.Members, watchers, getRate int) error {
+	readers, err := at.Dial(len(at), "")
 	if err != nil {
 		return err
 	}
-	defer readers.close()
-	streams, err := watchAll(ctx, readers, watchers)
+	defer readers.Close()
+	streams, err := readers.Watch(ctx, watchers)
 	if err != nil {
 		return err
 	}
-	gets := storeLoad{do: readers.getAny(uint64(r.keys)), clients: min(getRate, r.concurrent), rate: float64(getRate)}
+	gets := load.Load{Op: readers.GetAny(uint64(r.keys)), Clients: r.concurrent, Rate: float64(getRate)}
 	before, start := r.cpuByRole(), time.Now()
-	puts, err := r.putsAtLeader(r.settings.putRate).during(ctx, func() error {
-		_, err := gets.lasting(ctx, r.length)
+	puts, err := r.putsAtLeader(r.settings.putRate).During(ctx, func() error {
+		if getRate == 0 {
+			load.Sleep(ctx, r.length)
+			return nil
+		}
+		_, err := gets.For(ctx, r.length)
 		return err
 	})
 	if err != nil {
@@ -64,36 +70,18 @@ func (r *replicasRun) measureReaders(ctx context.Context, at []*serverProcess, w
 		used[role] = 100 * (used[role] - before[role]) / time.Since(start).Seconds()
 	}
 	title := fmt.Sprintf("%% of a core with %d watchers and %d gets per second", watchers, getRate)
-	r.results.addAll(section{Title: title}, fmt.Sprint(len(r.replicas.members), " replicas"), used)
-	return drainPuts(streams...)(int64(puts.done))
-}
-
-// watchAll spreads n streams that watch all keys over a client's members.
-func watchAll(ctx context.Context, c *storeClient, n int) (streams []*watchStream, err error) {
-	for i := range c.conns {
-		if err := c.ready(ctx, i); err != nil { // or a watcher could get earlier puts
-			return nil, err
-		}
-	}
-	for range n {
-		w, err := openWatch(ctx, c.conns[c.next()], allKeys())
-		if err != nil {
-			return nil, err
-		}
-		go w.read()
-		streams = append(streams, w)
-	}
-	return streams, nil
+	r.results.AddAll(report.Section{Title: title}, fmt.Sprint(len(r.Added), " replicas"), used)
+	return cluster.DrainPuts(streams...)(puts.Done)
 }
 
 // cpuByRole returns the mean CPU seconds of a member in each role.
-func (r *replicasRun) cpuByRole() figures {
-	all := figures{}
-	for role, members := range map[string][]*serverProcess{
-		"leader": r.members[:1], "each follower": r.members[1:], "each replica": r.replicas.members,
+func (r *replicasRun) cpuByRole() report.Figures {
+	all := report.Figures{}
+	for role, members := range map[string]cluster.Members{
+		"leader": r.Members[:1], "each follower": r.Members[1:], "each replica": r.Added,
 	} {
-		if c := (serverCluster{members: members}); len(members) > 0 {
-			all[role] = c.cpu().Seconds() / float64(len(members))
+		if len(members) > 0 {
+			all[role] = members.CPU().Seconds() / float64(len(members))
 		}
 	}
 	return all
@@ -102,31 +90,29 @@ func (r *replicasRun) cpuByRole() figures {
 // faults measures the latency of puts beside one replica in each state.
 func (r *replicasRun) faults(ctx context.Context) error {
 	const size, slowFsync = 10_000, 500 * time.Millisecond
-	err := r.client.putAll(ctx, uint64(r.settings.megabytes)*1e6/size, size, 64, fillClients, inOrder)
-	if err != nil {
-		return fmt.Errorf("write the keys: %w", err)
+	store := cluster.Fill{Puts: uint64(r.settings.megabytes) * 1e6 / size, Size: size, PerTxn: 64}
+	if err := r.Client.Fill(ctx, store); err != nil {
+		return err
 	}
 	dir, err := os.MkdirTemp(cmp.Or(r.settings.replicaDir, r.work), "replicas-*")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	defer r.replicas.stop(syscall.SIGKILL)
-	join := func() error { // in a deployment, a replica has its own CPUs and disk
-		return r.addReplica(ctx, func(p *serverProcess) {
-			p.dir, p.isNice, p.engine.slowDisks = filepath.Join(dir, p.name), true, true
-		})
+	defer func() { r.Added.Stop(syscall.SIGKILL) }() // before their directory is removed
+	join := func() error {                           // in a deployment, a replica has its own CPUs and disk
+		return r.addReplica(ctx, cluster.Joiner{Dir: dir, IsNice: true, SlowDisk: true})
 	}
 	if err := join(); err != nil {
 		return err
 	}
-	first, puts := r.replicas.members[0], r.putsAtLeader(10*r.settings.putRate)
+	first, puts := r.Added[0], r.putsAtLeader(10*r.settings.putRate)
 	// Otherwise the first state would include the flushes and compactions that follow the fill.
-	if _, err := puts.lasting(ctx, 4*r.warmUp); err != nil {
+	if _, err := puts.For(ctx, 4*r.warmUp); err != nil {
 		return err
 	}
 	wait := func() error {
-		sleep(ctx, r.length)
+		load.Sleep(ctx, r.length)
 		return nil
 	}
 	for _, state := range []struct {
@@ -135,20 +121,20 @@ func (r *replicasRun) faults(ctx context.Context) error {
 	}{
 		{"healthy", wait},
 		{"slow", func() error {
-			first.disk.delay.Store(int64(slowFsync))
+			first.Disk.SetDelay(slowFsync)
 			return wait()
 		}},
-		{"dead", func() error { return cmp.Or(first.stop(syscall.SIGKILL), wait()) }},
+		{"dead", func() error { return cmp.Or(first.Stop(syscall.SIGKILL), wait()) }},
 		{"copying", join},
 	} {
-		_, warmUpErr := puts.lasting(ctx, r.warmUp)
+		_, warmUpErr := puts.For(ctx, r.warmUp)
 		start := time.Now()
-		result, err := puts.during(ctx, state.last)
+		result, err := puts.During(ctx, state.last)
 		if err := cmp.Or(warmUpErr, err); err != nil {
 			return fmt.Errorf("beside a %s replica: %w", state.name, err)
 		}
-		r.results.addAll(section{Title: "puts beside a replica"}, state.name,
-			figures{valP50: result.P50us, valP99: result.P99us, "seconds": time.Since(start).Seconds()})
+		r.results.AddAll(report.Section{Title: "puts beside a replica"}, state.name,
+			report.Figures{report.P50: result.P50us, report.P99: result.P99us, "seconds": time.Since(start).Seconds()})
 	}
 	return r.checkLeader(ctx)
 }
@@ -158,64 +144,43 @@ func (r *replicasRun) switchovers(ctx context.Context) error {
 	if err := r.growTo(ctx, serverMembers); err != nil {
 		return err
 	}
-	if err := r.switchTo(ctx, "there", r.replicas.members); err != nil {
+	if err := r.switchTo(ctx, "there", r.Added); err != nil {
 		return err
 	}
-	return r.switchTo(ctx, "back", r.members)
+	return r.switchTo(ctx, "back", r.Members)
 }
 
 // switchTo fails if a client of any member misses an event, or gets an error.
-func (r *replicasRun) switchTo(ctx context.Context, direction string, voters []*serverProcess) error {
-	all := slices.Concat(r.members, r.replicas.members)
-	c, err := dialServers(all, len(all), "")
+func (r *replicasRun) switchTo(ctx context.Context, direction string, voters cluster.Members) error {
+	all := slices.Concat(r.Members, r.Added)
+	c, err := all.Dial(len(all), "")
 	if err != nil {
 		return err
 	}
-	defer c.close()
-	streams, err := watchAll(ctx, c, len(all))
+	defer c.Close()
+	streams, err := c.Watch(ctx, len(all))
 	if err != nil {
 		return err
 	}
 	var names []string
-	for _, p := range voters {
-		names = append(names, p.name)
+	for _, m := range voters {
+		names = append(names, m.Name)
 	}
-	var pause pauseMeter
-	puts, err := storeLoad{do: pause.around(c.putAny(uint64(r.keys), r.size)), clients: r.concurrent}.during(ctx,
-		func() error {
-			sleep(ctx, r.warmUp)
-			defer sleep(ctx, r.warmUp)
-			_, err := runIn(ctx, ".", all[0].engine.program, "members", "voters", strings.Join(names, ","),
-				"--endpoints", all[0].address())
-			return err
-		})
+	var pauses load.Pauses
+	writers := load.Load{Op: c.PutAny(uint64(r.keys), r.size), Clients: r.concurrent, Observe: pauses.Observe}
+	puts, err := writers.During(ctx, func() error {
+		load.Sleep(ctx, r.warmUp)
+		defer load.Sleep(ctx, r.warmUp)
+		_, err := runIn(ctx, ".", r.server.Program, "members", "voters", strings.Join(names, ","),
+			"--endpoints", all[0].Address())
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	r.results.addAll(section{Title: "switchover"}, direction, figures{
-		valOps: puts.OpsPerSec, valP50: puts.P50us,
-		"longest pause, ms": us(pause.longest) / 1000, "slowest put, ms": us(pause.slowest) / 1000,
+	r.results.AddAll(report.Section{Title: "switchover"}, direction, report.Figures{
+		report.Ops: puts.OpsPerSec, report.P50: puts.P50us,
+		"longest pause, ms": load.Millis(pauses.Longest), "slowest put, ms": load.Millis(pauses.Slowest),
 	})
-	return drainPuts(streams...)(int64(puts.done))
-}
-
-// pauseMeter finds the longest time without any response, and the slowest call.
-type pauseMeter struct {
-	mu               sync.Mutex
-	last             time.Time
-	longest, slowest time.Duration
-}
-
-func (m *pauseMeter) around(do func(context.Context) error) func(context.Context) error {
-	return func(ctx context.Context) error {
-		start := time.Now()
-		err := do(ctx)
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		if !m.last.IsZero() {
-			m.longest = max(m.longest, time.Since(m.last))
-		}
-		m.last, m.slowest = time.Now(), max(m.slowest, time.Since(start))
-		return err
-	}
+	return cluster.DrainPuts(streams...)(puts.Done)
 }

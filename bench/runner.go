@@ -13,7 +13,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/library"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
 // runner holds the state that all subcommands share: the common flags, a temporary directory, and the report.
@@ -26,8 +32,9 @@ type runner struct {
 	dir                string
 	output, json, with string // files; none if empty
 
+	program string // the checkout's server, once it is built
 	work    string // a temporary directory in dir
-	results report
+	results report.Report
 }
 
 // parse adds the common flags to fs, and parses args. defaults overrides those of any flag.
@@ -54,7 +61,7 @@ func (r *runner) parse(fs *flag.FlagSet, about string, defaults map[string]strin
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	r.length, r.warmUp = secondsOf(*seconds), secondsOf(*warmUp)
+	r.length, r.warmUp = load.Seconds(*seconds), load.Seconds(*warmUp)
 	switch {
 	case fs.NArg() > 0:
 		return fmt.Errorf("%q is not a flag: see -help", fs.Arg(0))
@@ -66,31 +73,33 @@ func (r *runner) parse(fs *flag.FlagSet, about string, defaults map[string]strin
 
 // run calls measure while r.work exists. It reports the measurements even after a failure.
 func (r *runner) run(measure func() error) error {
-	earlier, err := readReport(r.with)
+	earlier, err := report.Read(r.with)
 	if err != nil {
 		return err
 	}
-	m, err := describeMachine(r.dir)
+	m, err := report.DescribeMachine(r.dir, library.Modules())
 	if err != nil {
 		return err
 	}
 	fmt.Fprintln(r.progress, m)
-	if r.work, err = os.MkdirTemp(r.dir, "balsa-bench-*"); err != nil {
+	r.work, err = os.MkdirTemp(r.dir, "balsa-bench-*")
+	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(r.work)
-	if err = measure(); len(r.results.Rows) == 0 {
+	err = measure()
+	if len(r.results.Rows) == 0 {
 		return err
 	}
-	r.results.Runs = []origin{{"go run . " + strings.Join(r.args, " "), m}}
-	r.results.writeText(r.stdout)
-	earlier.merge(&r.results)
+	r.results.Runs = []report.Origin{{Command: "go run . " + strings.Join(r.args, " "), Machine: m}}
+	r.results.WriteText(r.stdout)
+	earlier.Merge(&r.results)
 	if r.json != "" {
-		err = errors.Join(err, earlier.writeJSON(r.json))
+		err = errors.Join(err, earlier.WriteJSON(r.json))
 	}
 	if r.output != "" {
 		fmt.Fprintf(r.progress, "The report with plots is in %s\n", r.output)
-		err = errors.Join(err, os.WriteFile(r.output, earlier.page(), 0o644))
+		err = errors.Join(err, os.WriteFile(r.output, earlier.Page(), 0o644))
 	}
 	return err
 }
@@ -121,6 +130,14 @@ func (r *runner) inDirectory(use func(dir string) error) error {
 	return use(dir)
 }
 
+// withCluster calls use while a cluster with empty members runs.
+func (r *runner) withCluster(ctx context.Context, spec cluster.Spec, use func(*cluster.Cluster) error) error {
+	return r.inDirectory(func(dir string) error {
+		spec.Dir = dir
+		return cluster.Run(ctx, spec, syscall.SIGKILL, use)
+	})
+}
+
 // benchProcess returns a command that runs a build of bench, by default this one. Each measurement gets its own
 // process, so that it does not pay for another one's garbage.
 func (r *runner) benchProcess(ctx context.Context, program string, args ...string) *exec.Cmd {
@@ -140,7 +157,7 @@ func readOutput[T any](cmd *exec.Cmd, use func(T)) error {
 		return err
 	}
 	decoder := json.NewDecoder(out)
-	err = receiveAll(func() (v T, _ error) {
+	err = load.ReceiveAll(func() (v T, _ error) {
 		err := decoder.Decode(&v)
 		return v, err
 	}, use)
@@ -190,5 +207,3 @@ func list(s string) []string {
 	}
 	return slices.DeleteFunc(items, func(item string) bool { return item == "" })
 }
-
-func secondsOf(n float64) time.Duration { return time.Duration(n * float64(time.Second)) }

@@ -8,6 +8,10 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/balsa-raft/balsa/bench/internal/library"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
 // scale measures how Balsa's costs grow with the number of entries, callers, connections and members, with the
@@ -21,11 +25,7 @@ type scale struct {
 	store   storeSettings
 }
 
-const (
-	scaleConc = 64 // default number of callers
-	fillConc  = 512
-	mib       = 1 << 20
-)
+const mib = 1 << 20
 
 // part is one of -parts.
 type part struct {
@@ -75,7 +75,7 @@ func runScale(ctx context.Context, r *runner, args []string) error {
 		return err
 	}
 	chosen, err := choose("part", *names, parts)
-	if err = cmp.Or(err, s.store.check(*rows), within("-entries", s.entries, 1000, 1e9),
+	if err := cmp.Or(err, s.store.check(*rows), within("-entries", s.entries, 1000, 1e9),
 		within("-writes", s.writes, 1000, 1e9), within("-soak", s.soak, time.Second, 24*time.Hour),
 		within("-state", s.state, 0, 1024)); err != nil {
 		return err
@@ -98,47 +98,55 @@ func runScale(ctx context.Context, r *runner, args []string) error {
 func writesTime(n uint64) time.Duration { return time.Duration(n/30_000)*time.Second + 10*time.Second }
 
 func (s *scale) runLog(ctx context.Context) error {
-	spec := childSpec{Kind: "log"}
+	spec := library.ChildSpec{Kind: "log"}
 	for n := uint64(10_000); n < s.entries; n *= 10 {
 		spec.Entries = append(spec.Entries, n)
 	}
 	spec.Entries = append(spec.Entries, s.entries)
-	return s.child(ctx, spec, writesTime(s.entries))
+	return inRounds(s.runner, []library.ChildSpec{spec}, func(spec library.ChildSpec, _ int) error {
+		return s.child(ctx, spec, writesTime(s.entries))
+	})
 }
 
+// besideFloor are the systems of a part that shows how far Balsa is from the floor.
+var besideFloor = []library.System{library.FloorSystem, library.BalsaSystem}
+
 func (s *scale) runCallers(ctx context.Context) error {
-	w := s.workload([]string{opWrite}, callerCounts...)
-	return s.libraries(ctx, []system{floorSystem, balsaSystem}, w, func(sys system, result Result) (section, string) {
-		return section{"concurrency", float64(result.Conc), "callers"}, sys.title
+	w := s.workload([]string{library.OpWrite}, callerCounts...)
+	return s.libraries(ctx, besideFloor, w, func(sys library.System, result load.Result) (report.Section, string) {
+		return report.At("concurrency", result.Clients, "callers"), sys.Title
 	})
 }
 
 func (s *scale) runMembers(ctx context.Context) error {
 	return inRounds(s.runner, memberCounts, func(voters, _ int) error {
-		return s.child(ctx, childSpec{Kind: "members", Voters: voters}, 0)
+		return s.child(ctx, library.ChildSpec{Kind: "members", Voters: voters}, 0)
 	})
 }
 
-// runSoak measures the floor first, for a tenth of the time, to show the pauses that the host itself causes.
+// runSoak measures the floor for a tenth of the time, to show the pauses that the host itself causes.
 func (s *scale) runSoak(ctx context.Context) error {
-	w := s.workload([]string{opWrite}, fillConc)
-	w.length = s.soak / 10
-	locate := func(sys system, _ Result) (section, string) { return wholeSoak, sys.title }
-	if err := s.libraries(ctx, []system{floorSystem}, w, locate); err != nil {
-		return err
-	}
-	return s.child(ctx, childSpec{Kind: "soak", Length: s.soak, State: s.state * mib}, 0)
+	w := s.workload([]string{library.OpWrite}, library.ManyCallers)
+	w.Length = s.soak / 10
+	locate := func(sys library.System, _ load.Result) (report.Section, string) { return library.WholeSoak, sys.Title }
+	return inRounds(s.runner, besideFloor, func(sys library.System, _ int) error {
+		if sys.Name == library.FloorSystem.Name {
+			return s.libraryRound(ctx, sys, w, locate)
+		}
+		return s.child(ctx, library.ChildSpec{Kind: "soak", Length: s.soak, State: s.state * mib}, 0)
+	})
 }
 
 // runLarge has a long warm-up. A new log writes zeros ahead of its entries. With large commands this keeps the disk
 // busy until the first snapshot, after which the log reuses its segments.
 func (s *scale) runLarge(ctx context.Context) error {
 	for _, size := range commandSizes {
-		w := s.workload([]string{opWrite}, scaleConc)
-		w.payload, w.warmUp = size, 4*w.warmUp
-		if err := s.libraries(ctx, []system{floorSystem, balsaSystem}, w, func(sys system, _ Result) (section, string) {
-			return section{"large commands", float64(size), "bytes"}, sys.title
-		}); err != nil {
+		w := s.workload([]string{library.OpWrite}, library.UsualCallers)
+		w.Payload, w.WarmUp = size, 4*w.WarmUp
+		locate := func(sys library.System, _ load.Result) (report.Section, string) {
+			return report.At("large commands", size, "bytes"), sys.Title
+		}
+		if err := s.libraries(ctx, besideFloor, w, locate); err != nil {
 			return err
 		}
 	}
@@ -146,9 +154,10 @@ func (s *scale) runLarge(ctx context.Context) error {
 }
 
 func (s *scale) runFollower(ctx context.Context) error {
-	w := s.workload([]string{opWrite, opFollowerWrite}, 1, 16, scaleConc)
-	return s.libraries(ctx, []system{balsaSystem}, w, func(_ system, result Result) (section, string) {
-		return section{"write by role", float64(result.Conc), "callers"},
-			map[string]string{opWrite: "leader", opFollowerWrite: "follower"}[result.Op]
-	})
+	w := s.workload([]string{library.OpWrite, library.OpFollowerWrite}, 1, 16, library.UsualCallers)
+	roles := map[string]string{library.OpWrite: "leader", library.OpFollowerWrite: "follower"}
+	locate := func(_ library.System, result load.Result) (report.Section, string) {
+		return report.At("write by role", result.Clients, "callers"), roles[result.Op]
+	}
+	return s.libraries(ctx, []library.System{library.BalsaSystem}, w, locate)
 }

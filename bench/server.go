@@ -9,6 +9,9 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
 // serverBench compares servers of the etcd API. Each system is three processes with default settings, which start with
@@ -42,7 +45,8 @@ func (b *serverBench) parse(fs *flag.FlagSet, about string, defaults map[string]
 		return err
 	}
 	var loadsErr, clientsErr error
-	if b.loads = serverLoads; *loads != "all" {
+	b.loads = serverLoads
+	if *loads != "all" {
 		b.loads, loadsErr = choose("load", *loads, serverLoads)
 	}
 	b.clients, clientsErr = numbers("-clients", *clients)
@@ -65,17 +69,17 @@ func runServer(ctx context.Context, r *runner, args []string) error {
 	}
 	hasDay := slices.ContainsFunc(b.loads, func(l serverLoad) bool { return l.name == "day" })
 	if *chart != "" && (!hasDay || len(list(*systems)) < 2) {
-		return errNoChart
+		return report.ErrNoDay
 	}
 	return r.run(func() error {
-		engines, err := b.engines(ctx, list(*systems), *etcd)
+		servers, err := b.servers(ctx, list(*systems), *etcd)
 		if err != nil {
 			return err
 		}
-		if err := b.measure(ctx, engines); err != nil || *chart == "" {
+		if err := b.measure(ctx, servers); err != nil || *chart == "" {
 			return err
 		}
-		svg, err := b.results.dayChart()
+		svg, err := b.results.DayChart()
 		if err != nil {
 			return err
 		}
@@ -83,52 +87,59 @@ func runServer(ctx context.Context, r *runner, args []string) error {
 	})
 }
 
-// engines builds the systems that -systems names.
-func (b *serverBench) engines(ctx context.Context, systems []string, etcd string) (all []engine, err error) {
-	certs, err := newCertificates(b.work)
+// servers builds the systems that -systems names.
+func (b *serverBench) servers(ctx context.Context, names []string, etcd string) (all []cluster.Server, _ error) {
+	certificates, err := cluster.NewCertificates(b.work)
 	if err != nil {
 		return nil, err
 	}
-	for _, system := range systems {
-		name, path, _ := strings.Cut(system, "=")
-		kind, encrypted := strings.CutSuffix(name, "-tls")
-		e := engine{program: path, args: []string{"server"}}
-		switch {
-		case slices.ContainsFunc(all, func(e engine) bool { return e.name == name }):
-			err = fmt.Errorf("-systems names %q twice", name)
-		case kind == "etcd":
-			if e = (engine{program: cmp.Or(path, etcd), isEtcd: true}); e.program == "" {
-				fmt.Fprintf(b.progress, "building %s, unless it is cached\n", etcdProgram)
-				e.program, err = buildEtcd(ctx, etcdProgram)
-			}
-		case kind == "floor":
-			e, err = floorEngine(b.size)
-		case path != "":
-		case kind == "balsa":
-			e.program, err = b.buildTree(ctx)
-		default:
-			err = fmt.Errorf("unknown system %q: use etcd, balsa, floor or NAME=PATH", name)
+	for _, entry := range names {
+		name, path, _ := strings.Cut(entry, "=")
+		if slices.ContainsFunc(all, func(s cluster.Server) bool { return s.Name == name }) {
+			return nil, fmt.Errorf("-systems names %q twice", name)
 		}
+		kind, isEncrypted := strings.CutSuffix(name, "-tls")
+		server, err := b.buildKind(ctx, kind, path, etcd)
 		if err != nil {
 			return nil, err
 		}
-		if e.name = name; encrypted || b.tls {
-			e.certs = certs
+		server.Name = name
+		if isEncrypted || b.tls {
+			server.TLS = certificates
 		}
 		if b.profile != "" {
-			e.args = append(e.args, "--enable-pprof=true")
+			server = server.With("--enable-pprof=true")
 		}
-		all = append(all, e)
+		all = append(all, server)
 	}
 	return all, nil
 }
 
-// measure runs all loads on each engine in each round, and stops at the first failure.
-func (b *serverBench) measure(ctx context.Context, engines []engine) error {
+func (b *serverBench) buildKind(ctx context.Context, kind, path, etcd string) (server cluster.Server, err error) {
+	switch {
+	case kind == "etcd":
+		server = cluster.Server{Program: cmp.Or(path, etcd), IsEtcd: true}
+		if server.Program == "" {
+			fmt.Fprintf(b.progress, "building %s, unless it is cached\n", etcdProgram)
+			server.Program, err = buildEtcd(ctx, etcdProgram)
+		}
+		return server, err
+	case kind == "floor":
+		return cluster.Floor(b.size)
+	case kind == "balsa" || path != "":
+		return b.balsaServer(ctx, path)
+	}
+	return server, fmt.Errorf("unknown system %q: use etcd, balsa, floor or NAME=PATH", kind)
+}
+
+func (b *serverBench) mostClients() int { return slices.Max(b.clients) }
+
+// measure runs all loads on each server in each round, and stops at the first failure.
+func (b *serverBench) measure(ctx context.Context, servers []cluster.Server) error {
 	// The loads that share a cluster come first, as one group.
 	groups := [][]serverLoad{nil}
 	for _, l := range b.loads {
-		if l.shared {
+		if l.isShared() {
 			groups[0] = append(groups[0], l)
 		} else {
 			groups = append(groups, []serverLoad{l})
@@ -138,9 +149,10 @@ func (b *serverBench) measure(ctx context.Context, engines []engine) error {
 		if len(loads) == 0 {
 			continue
 		}
-		if err := inRounds(b.runner, engines, func(e engine, round int) error {
-			return b.inDirectory(func(dir string) error { return b.measureCluster(ctx, e, dir, round, loads) })
-		}); err != nil {
+		err := inRounds(b.runner, servers, func(server cluster.Server, round int) error {
+			return b.measureLoads(ctx, server, round, loads)
+		})
+		if err != nil {
 			return err
 		}
 	}

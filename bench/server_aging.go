@@ -6,63 +6,62 @@ import (
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/kube"
+	"github.com/balsa-raft/balsa/bench/internal/load"
 )
 
 const (
 	// agingPeriods is the number of compaction intervals that precede the day.
 	agingPeriods = 3
-	// agingTxnOps is the size of the transactions that write the history, and the number of hot objects.
+	// agingTxnOps is the size of the transactions that write the history, and the number of hot pods.
 	agingTxnOps  = 50
 	agingWriters = 8
 )
 
-// oldObjects are created by age, and newObjects by the phase "create". Their keys are interleaved.
-func (d *dayLoad) oldObjects() []int { return d.order[:d.keys/2] }
-func (d *dayLoad) newObjects() []int { return d.order[d.keys/2:] }
+// oldPods are created by age, and newPods by the phase "create". Their keys are interleaved.
+func (d *dayLoad) oldPods() []int { return d.order[:d.keys/2] }
+func (d *dayLoad) newPods() []int { return d.order[d.keys/2:] }
 
 // age gives the store a history. A fresh store would hide the costs that grow with old versions and deleted keys. The
 // last period is not compacted, so reads pass both live and compacted history.
 func (d *dayLoad) age(ctx context.Context) error {
 	for period := range agingPeriods {
 		if period > 0 {
-			if err := d.compactHistory(ctx); err != nil {
+			if err := d.admin.Compact(ctx); err != nil {
 				return err
 			}
 		}
-		if err := d.writeHotObjects(ctx); err != nil {
+		if err := d.writeHotPods(ctx); err != nil {
 			return err
 		}
 		if err := d.churn(ctx, period); err != nil {
 			return err
 		}
-		if err := d.write(ctx, d.oldObjects()); err != nil {
+		if err := complete(ctx, d.updates(d.oldPods())); err != nil {
 			return err
 		}
 	}
 	return d.idle(ctx) // otherwise the next phase would pay for this one's background work
 }
 
-// writeHotObjects gives a few objects many versions. The values are small, or they would exceed etcd's default quota.
-func (d *dayLoad) writeHotObjects(ctx context.Context) error {
-	old := d.oldObjects()
+// writeHotPods gives a few pods many versions. The values are small, or they would exceed etcd's default quota.
+func (d *dayLoad) writeHotPods(ctx context.Context) error {
+	old := d.oldPods()
 	hot := old[:min(agingTxnOps, len(old))]
-	return forEach(d.keys/10, agingWriters, func(int) error {
-		var puts []*pb.RequestOp
-		for _, object := range hot {
-			puts = append(puts, putOp(&pb.PutRequest{Key: objectKey(object), Value: objectValue(eventBytes)})...)
-		}
-		return d.commit(ctx, puts)
-	})
+	write := func(ctx context.Context, _ load.Call) error { return d.pods.WriteSmall(ctx, hot) }
+	return complete(ctx, load.Load{Op: write, Clients: agingWriters, Count: d.keys / 10})
 }
 
-// churn creates and deletes a key next to each object.
+// churn creates and deletes a key next to each pod.
 func (d *dayLoad) churn(ctx context.Context, period int) error {
 	batches := slices.Collect(slices.Chunk(d.order, agingTxnOps))
-	return forEach(len(batches), agingWriters, func(i int) error {
+	createAndDelete := func(ctx context.Context, call load.Call) error {
 		var puts, deletes []*pb.RequestOp
-		for _, object := range batches[i] {
-			key := fmt.Appendf(objectKey(object), "-job-%d", period)
-			puts = append(puts, putOp(&pb.PutRequest{Key: key, Value: objectValue(eventBytes)})...)
+		for _, pod := range batches[call.Number] {
+			key := fmt.Appendf(d.pods.Key(pod), "-job-%d", period)
+			puts = append(puts, cluster.PutOp(&pb.PutRequest{Key: key, Value: kube.Value(kube.EventBytes)}))
 			deletes = append(deletes, &pb.RequestOp{
 				Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: key}},
 			})
@@ -71,10 +70,11 @@ func (d *dayLoad) churn(ctx context.Context, period int) error {
 			return err
 		}
 		return d.commit(ctx, deletes)
-	})
+	}
+	return complete(ctx, load.Load{Op: createAndDelete, Clients: agingWriters, Count: len(batches)})
 }
 
 func (d *dayLoad) commit(ctx context.Context, ops []*pb.RequestOp) error {
-	_, err := d.client.kv().Txn(ctx, &pb.TxnRequest{Success: ops})
+	_, err := d.Client.KV().Txn(ctx, &pb.TxnRequest{Success: ops})
 	return err
 }

@@ -3,121 +3,113 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
-// serverLoad is one of -loads.
+const (
+	serverMembers = 3
+	valueBytes    = 256
+
+	valDiskPerOp    = "written to disk per operation, KB"
+	valDiskPerWrite = "per write, including a clean stop, KB"
+)
+
+// The sections of the totals of the shared loads.
+var (
+	sharedMemory  = report.Section{Title: "resident memory of all members"}
+	sharedWritten = report.Section{Title: "written to disk by all members"}
+)
+
+// serverLoad is one of -loads. It has either an operation or a scenario.
 type serverLoad struct {
 	name, about string
-	run         func(*loadRun, context.Context) error
-	// shared loads run on one cluster that has all keys, with each number of -clients. Any other load gets an empty
-	// cluster, because it measures memory or leaves work behind.
-	shared bool
-	floor  bool // the floor can serve it
+
+	// Loads with an operation share a cluster that has all keys, and run with each number of -clients.
+	op       func(c *cluster.Client, keys uint64, size int) load.Op
+	watchers int // of all keys
+	isRead   bool
+
+	// A scenario gets an empty cluster, because it measures memory or leaves work behind.
+	scenario func(*loadRun, context.Context) error
 }
 
 var serverLoads = []serverLoad{
-	{"put", "put to random keys", (*loadRun).put, true, true},
-	{"get", "linearizable get of random keys", (*loadRun).get, true, true},
-	{"txn", "compare a random key's version, then put it", (*loadRun).txn, true, true},
-	{"watch", "put, with 50 watchers of all keys", (*loadRun).watchAll, true, false},
-	{"kubernetes", "compare-and-swap of 2 to 20 KiB, leases, lists, watches, compaction",
-		(*loadRun).kubernetes, false, false},
-	{"day", "the phases of a Kubernetes day on an aged store: idle, lists, watches that resume, snapshot and more",
-		(*loadRun).day, false, false},
-	{"watch-keys", "put, with 10,000 watchers of one key each", (*loadRun).watchKeys, false, false},
-	{"watch-idle", "memory of 100,000 idle watchers", (*loadRun).watchIdle, false, false},
-	{"watch-history", "10 watchers catch up on 500,000 events", (*loadRun).watchHistory, false, false},
-	{"watch-latency", "delay from a put's response to its event", (*loadRun).watchLatency, false, false},
-	{"watch-stalled", "put, with 20 watchers that do not read", (*loadRun).watchStalled, false, false},
-	{"leases", "keepalives for 100,000 leases of 60 s", (*loadRun).leases, false, false},
+	{name: "put", about: "put to random keys", op: (*cluster.Client).PutAny},
+	{name: "get", about: "linearizable get of random keys", op: getAny, isRead: true},
+	{name: "txn", about: "compare a random key's version, then put it", op: (*cluster.Client).TxnAny},
+	{name: "watch", about: "put, with 50 watchers of all keys", op: (*cluster.Client).PutAny, watchers: 50},
+	{name: "kubernetes", scenario: (*loadRun).kubernetes,
+		about: "compare-and-swap of 2 to 20 KiB, leases, lists, watches, compaction"},
+	{name: "day", scenario: (*loadRun).day,
+		about: "the phases of a Kubernetes day on an aged store: idle, lists, watches that resume, snapshot and more"},
+	{name: "watch-keys", about: "put, with 10,000 watchers of one key each", scenario: (*loadRun).watchKeys},
+	{name: "watch-idle", about: "memory of 100,000 idle watchers", scenario: (*loadRun).watchIdle},
+	{name: "watch-history", about: "10 watchers catch up on 500,000 events", scenario: (*loadRun).watchHistory},
+	{name: "watch-latency", about: "delay from a put's response to its event", scenario: (*loadRun).watchLatency},
+	{name: "watch-stalled", about: "put, with 20 watchers that do not read", scenario: (*loadRun).watchStalled},
+	{name: "leases", about: "keepalives for 100,000 leases of 60 s", scenario: (*loadRun).leases},
 }
+
+func getAny(c *cluster.Client, keys uint64, _ int) load.Op { return c.GetAny(keys) }
 
 func (l serverLoad) String() string { return l.name }
+func (l serverLoad) isShared() bool { return l.op != nil }
 
-const serverMembers = 3
+// needsStore reports whether the floor cannot serve the load.
+func (l serverLoad) needsStore() bool { return !l.isShared() || l.watchers > 0 }
 
-// loadRun is a cluster and its current load.
+// loadRun is one round of one system: a cluster and its current load.
 type loadRun struct {
 	*serverBench
-	*serverCluster // its first member is the leader, and its client sends the load
-	system         string
-	round          int
-	root, user     bearerToken // empty without -users
+	*cluster.Cluster
+	server cluster.Server
+	round  int
 
-	load       string
+	loadName   string
 	concurrent int // clients
-	section    section
+	section    report.Section
+	writes     int64 // that throughput has sent
 }
 
-// measureCluster starts a cluster, and runs loads on it.
-func (b *serverBench) measureCluster(ctx context.Context, e engine, dir string, round int, loads []serverLoad) (
-	err error) {
-	floor := slices.Contains(e.args, floorCommand)
-	loads = slices.DeleteFunc(slices.Clone(loads), func(l serverLoad) bool { return floor && !l.floor })
+// onCluster completes a spec from the flags, and calls use while such a cluster runs.
+func (b *serverBench) onCluster(ctx context.Context, spec cluster.Spec, round int, use func(*loadRun) error) error {
+	spec.Members = serverMembers
+	spec.Connections, spec.Users = b.connections, b.users
+	return b.withCluster(ctx, spec, func(c *cluster.Cluster) error {
+		return use(&loadRun{serverBench: b, Cluster: c, server: spec.Server, round: round, concurrent: b.mostClients()})
+	})
+}
+
+// measureLoads starts a cluster, and runs one scenario on it, or some shared loads.
+func (b *serverBench) measureLoads(ctx context.Context, server cluster.Server, round int, loads []serverLoad) error {
+	if server.IsFloor {
+		loads = slices.DeleteFunc(slices.Clone(loads), serverLoad.needsStore)
+	}
 	if len(loads) == 0 {
 		return nil
 	}
-	ports, err := freePorts(2 * serverMembers)
-	if err != nil {
-		return err
-	}
-	c, err := startServers(ctx, e, dir, ports)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, c.stop(syscall.SIGKILL)) }() // it reports a member that has crashed
-	r := &loadRun{serverBench: b, serverCluster: c, system: e.name, round: round}
-	if err := r.prepare(ctx, floor); err != nil {
-		return err
-	}
-	if !loads[0].shared {
-		return r.run(ctx, loads[0], slices.Max(b.clients))
-	}
-	return r.runShared(ctx, loads)
-}
-
-// prepare puts the leader first, enables authentication, and connects the clients.
-func (r *loadRun) prepare(ctx context.Context, floor bool) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for i := 0; i < serverMembers && !floor; i++ {
-		status, err := pb.NewMaintenanceClient(r.client.conns[i]).Status(ctx, &pb.StatusRequest{})
-		if err != nil {
-			return fmt.Errorf("find the leader: %w", err)
+	return b.onCluster(ctx, cluster.Spec{Server: server}, round, func(r *loadRun) error {
+		if loads[0].isShared() {
+			return r.runShared(ctx, loads)
 		}
-		if status.Leader == status.Header.MemberId {
-			r.members[0], r.members[i] = r.members[i], r.members[0]
-			break
-		}
-	}
-	if r.users && !floor {
-		if r.root, r.user, err = enableAuth(ctx, r.client.conns[0]); err != nil {
-			return fmt.Errorf("enable authentication: %w", err)
-		}
-	}
-	client, err := dialServers(r.members, r.connections, r.user)
-	if err != nil {
-		return err
-	}
-	r.client.close()
-	r.client = client
-	return r.await(ctx) // a member rejects a token until it has applied the login
+		return r.run(ctx, loads[0], b.mostClients())
+	})
 }
 
 func (r *loadRun) runShared(ctx context.Context, loads []serverLoad) error {
-	idle := r.residentMiB()
-	if err := r.client.putAll(ctx, uint64(r.keys), r.size, txnOps, fillClients, inOrder); err != nil {
-		return fmt.Errorf("write the keys: %w", err)
+	idle := r.Members.MiB(cluster.Resident)
+	if err := r.fill(ctx); err != nil {
+		return err
 	}
+	written := r.settle(ctx)
 	for _, l := range loads {
 		for _, clients := range r.clients {
 			if err := r.run(ctx, l, clients); err != nil {
@@ -125,102 +117,125 @@ func (r *loadRun) runShared(ctx context.Context, loads []serverLoad) error {
 			}
 		}
 	}
-	r.section = section{Title: "resident memory of all members"}
+	r.section = sharedMemory
 	r.record("nearly idle, MiB", idle)
-	r.record("after the loads above, MiB", r.residentMiB())
+	r.record("after the loads above, MiB", r.Members.MiB(cluster.Resident))
+	if r.writes == 0 {
+		return nil
+	}
+	// A store may keep writes in memory for longer than a load lasts.
+	if err := r.Stop(syscall.SIGTERM); err != nil {
+		return err
+	}
+	r.section = sharedWritten
+	r.record(valDiskPerWrite, (r.Written()-written)/1e3/float64(r.writes))
 	return nil
 }
 
-func (r *loadRun) run(ctx context.Context, l serverLoad, clients int) error {
-	r.load, r.concurrent, r.section = l.name, clients, section{Title: l.name}
+func (r *loadRun) fill(ctx context.Context) error {
+	return r.Client.Fill(ctx, cluster.Fill{Puts: uint64(r.keys), Size: r.size})
+}
+
+// settle returns the bytes written to disk, once the members have stopped writing. The interval exceeds the 100 ms for
+// which etcd defers the commit of its backend.
+func (r *loadRun) settle(ctx context.Context) float64 {
+	return r.Settle(ctx, min(150*time.Millisecond, r.length/2), 5*r.length)
+}
+
+func (r *loadRun) run(ctx context.Context, l serverLoad, clients int) (err error) {
+	r.loadName, r.concurrent = l.name, clients
+	r.section = report.Section{Title: l.name}
 	fmt.Fprintf(r.progress, "  %s, -clients %d\n", l.name, clients)
 	ctx, cancel := context.WithCancel(ctx) // ends the load's streams and connections
 	defer cancel()
-	if err := l.run(r, ctx); err != nil {
+	if l.isShared() {
+		err = r.runOperation(ctx, l)
+	} else {
+		err = l.scenario(r, ctx)
+	}
+	if err != nil {
 		return fmt.Errorf("%s: %w", r.section, err)
 	}
 	return nil
 }
 
-func (r *loadRun) record(metric string, value float64) {
-	r.results.add(r.section, metric, r.system, value)
-}
-
-// dial opens a dedicated connection to a member, which is closed when ctx ends.
-func (r *loadRun) dial(ctx context.Context, member int, token bearerToken) (*grpc.ClientConn, error) {
-	conn, err := r.members[member%serverMembers].dial(token)
-	if err == nil {
-		context.AfterFunc(ctx, func() { conn.Close() })
+func (r *loadRun) runOperation(ctx context.Context, l serverLoad) error {
+	streams, err := r.watchers(ctx, l.watchers, serverMembers, cluster.AllKeys())
+	if err != nil {
+		return err
 	}
-	return conn, err
+	cluster.ReadAll(streams)
+	op := l.op(r.Client, uint64(r.keys), r.size)
+	return r.throughput(ctx, closedLoop{op: op, drain: cluster.DrainPuts(streams...), isRead: l.isRead})
 }
 
-// drive calls do from all clients in a closed loop. It fails if any call does.
-func (r *loadRun) drive(ctx context.Context, do func(context.Context) error, length time.Duration) (Result, error) {
-	return storeLoad{do: do, clients: r.concurrent}.lasting(ctx, length)
+func (r *loadRun) record(metric string, value float64) {
+	r.results.Add(r.section, metric, r.server.Name, value)
 }
 
-// lasting runs a load for some time. It fails if any call does.
-func (l storeLoad) lasting(ctx context.Context, length time.Duration) (Result, error) {
-	timed, cancel := context.WithTimeout(ctx, length)
-	defer cancel()
-	result := l.until(timed)
-	return result, cmp.Or(result.err(), context.Cause(ctx))
+// fromAllClients returns a closed loop.
+func (r *loadRun) fromAllClients(op load.Op) load.Load {
+	return load.Load{Op: op, Clients: r.concurrent}
 }
 
-// throughput warms up, and measures do. drain, unless it is nil, waits for the work that the successful operations have
-// left to watchers. Its CPU time counts, or a server would look cheaper the more its watchers lag.
-func (r *loadRun) throughput(ctx context.Context, do func(context.Context) error, drain func(done int64) error) error {
-	r.section = section{r.load, float64(r.concurrent), "clients"}
-	phase := func(length time.Duration) (Result, error) {
-		result, err := r.drive(ctx, do, length)
-		if err == nil && drain != nil {
-			err = drain(int64(result.done))
-		}
+func (r *loadRun) putAny() load.Op { return r.Client.PutAny(uint64(r.keys), r.size) }
+
+// closedLoop is an operation whose throughput is measured.
+type closedLoop struct {
+	op load.Op
+	// drain waits for the work that the successful operations have left to watchers. Its CPU time counts, or a server
+	// would look cheaper the more its watchers lag.
+	drain  func(done int64) error
+	isRead bool
+}
+
+func (r *loadRun) runDrained(ctx context.Context, l closedLoop, length time.Duration) (load.Result, error) {
+	result, err := r.fromAllClients(l.op).For(ctx, length)
+	if err != nil {
 		return result, err
 	}
-	if _, err := phase(r.warmUp); err != nil {
+	return result, l.drain(result.Done)
+}
+
+// throughput warms up, and measures a closed loop. The bytes include the warm-up, so that no pause follows that.
+func (r *loadRun) throughput(ctx context.Context, l closedLoop) error {
+	r.section = report.At(r.loadName, r.concurrent, "clients")
+	written := r.Written()
+	warm, err := r.runDrained(ctx, l, r.warmUp)
+	if err != nil {
 		return err
 	}
 	profiled := r.startProfiles(ctx)
-	cpu := r.cpu()
-	result, err := phase(r.length)
-	cpu = r.cpu() - cpu
-	if err = cmp.Or(err, profiled()); err != nil {
+	cpu := r.Members.CPU()
+	result, err := r.runDrained(ctx, l, r.length)
+	result.CPUusPerOp = result.PerOp(load.Micros(r.Members.CPU() - cpu))
+	if err := cmp.Or(err, profiled()); err != nil {
 		return err
 	}
-	result.CPUusPerOp = us(cpu) / float64(max(result.done, 1))
-	r.results.addAll(r.section, r.system, result.figures())
+	r.results.AddAll(r.section, r.server.Name, report.FiguresOf(result))
+	if l.isRead || r.server.IsFloor {
+		return nil
+	}
+	writes := warm.Done + result.Done
+	r.writes += writes
+	r.record(valDiskPerOp, (r.settle(ctx)-written)/1e3/float64(max(writes, 1)))
 	return nil
 }
 
-func (r *loadRun) putAny() func(context.Context) error {
-	return r.client.putAny(uint64(r.keys), r.size)
-}
-
-func (r *loadRun) put(ctx context.Context) error { return r.throughput(ctx, r.putAny(), nil) }
-
-func (r *loadRun) get(ctx context.Context) error {
-	return r.throughput(ctx, r.client.getAny(uint64(r.keys)), nil)
-}
-
-func (r *loadRun) txn(ctx context.Context) error {
-	return r.throughput(ctx, func(ctx context.Context) error {
-		key := appendStoreKey(nil, rand.Uint64N(uint64(r.keys)))
-		response, err := r.client.kv().Txn(ctx, &pb.TxnRequest{
-			Compare: []*pb.Compare{{Key: key, Target: pb.Compare_VERSION, Result: pb.Compare_GREATER,
-				TargetUnion: &pb.Compare_Version{}}},
-			Success: putOp(&pb.PutRequest{Key: key, Value: randomValue(r.size)}),
+// startProfiles starts a CPU profile of each member if -profile is set. wait returns when they are written.
+func (r *loadRun) startProfiles(ctx context.Context) (wait func() error) {
+	if r.profile == "" || r.server.IsFloor {
+		return func() error { return nil }
+	}
+	done := make(chan error, 1)
+	name := fmt.Sprintf("%s-%s-%d-round%d", r.server, r.loadName, r.concurrent, r.round)
+	go func() {
+		done <- load.ForEach(serverMembers, serverMembers, func(i int) error {
+			role := [serverMembers]string{"leader", "follower1", "follower2"}[i]
+			return r.Members[i].SaveProfile(ctx, r.Root, r.length, filepath.Join(r.profile, name+"-"+role+".prof"))
 		})
-		if err == nil && !response.Succeeded {
-			return fmt.Errorf("key %s is missing", key)
-		}
-		return err
-	}, nil)
-}
-
-func putOp(put *pb.PutRequest) []*pb.RequestOp {
-	return []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}}
+	}()
+	return func() error { return <-done }
 }
 
 // scaled returns n, or proportionally less if -keys is below its default.

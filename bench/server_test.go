@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"compress/flate"
 	"io"
 	"net"
 	"os"
@@ -14,10 +13,13 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
 )
 
 // TestServer runs the command against real members, with very small loads.
 func TestServer(t *testing.T) {
+	t.Parallel()
 	program := filepath.Join(t.TempDir(), "balsa")
 	if err := buildServer(t.Context(), checkout, program); err != nil {
 		t.Fatal(err)
@@ -98,7 +100,7 @@ func (s scriptedWatch) Watch(stream pb.Watch_WatchServer) error {
 // TestWatchEvents: a watcher must receive exactly one event for each write.
 func TestWatchEvents(t *testing.T) {
 	events := func(n int) *pb.WatchResponse {
-		r := &pb.WatchResponse{Header: floorHeader}
+		r := &pb.WatchResponse{Header: &pb.ResponseHeader{Revision: 7}}
 		for range n {
 			r.Events = append(r.Events, &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte("a")}})
 		}
@@ -123,40 +125,23 @@ func TestWatchEvents(t *testing.T) {
 			pb.RegisterWatchServer(s, scriptedWatch{responses: test.responses})
 			go s.Serve(l)
 			defer s.Stop()
-			conn, err := (&serverProcess{port: l.Addr().(*net.TCPAddr).Port}).dial("")
+			conn, err := (&cluster.Member{Port: l.Addr().(*net.TCPAddr).Port}).Dial("")
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			w, err := openWatch(t.Context(), conn, allKeys())
+			w, err := cluster.OpenWatch(t.Context(), conn, cluster.AllKeys())
 			if err != nil {
 				t.Fatal(err)
 			}
-			go w.read()
-			r := &loadRun{serverBench: &serverBench{runner: &runner{}}, serverCluster: &serverCluster{}}
-			err = r.throughput(t.Context(), nil, func(int64) error { return awaitEvents(3, test.timeout, w) })
+			go w.Read()
+			r := &loadRun{serverBench: &serverBench{runner: &runner{}}, Cluster: &cluster.Cluster{}}
+			drain := func(int64) error { return cluster.AwaitEvents(3, test.timeout, w) }
+			err = r.throughput(t.Context(), closedLoop{drain: drain})
 			if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 				t.Errorf("got %v, want %q", err, test.want)
 			}
 		})
-	}
-}
-
-func TestObjects(t *testing.T) {
-	var raw int
-	var compressed bytes.Buffer
-	for i := range 100 {
-		size := objectBytes(i)
-		if size < objectBytesMin || size > objectBytesMax {
-			t.Errorf("object %d has %d bytes", i, size)
-		}
-		w, _ := flate.NewWriter(&compressed, flate.DefaultCompression)
-		w.Write(objectValue(size))
-		w.Close()
-		raw += size
-	}
-	if ratio := float64(raw) / float64(compressed.Len()); ratio < 3 || ratio > 5 {
-		t.Errorf("objects compress by %.1f, want about 4", ratio)
 	}
 }
 

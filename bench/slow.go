@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
-	"sync/atomic"
+	"syscall"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
 // The metrics of the injected delays.
@@ -24,11 +26,13 @@ const (
 var errLeaderChanged = errors.New("the leader changed during the measurement: repeat it on a quiet machine, " +
 	"or with shorter delays")
 
-// slowPart is one of -parts: the delays of a cluster.
+// slowPart is one of -parts: the delays of a cluster, and what is measured on it.
 type slowPart struct {
 	name, title string
-	rtt         time.Duration
+	link        cluster.Link
 	fsync       [serverMembers]time.Duration // the leader's is first
+	signal      syscall.Signal               // that stops the leader in a failover
+	measure     func(slowPart, context.Context, *loadRun) error
 }
 
 func (s slowPart) String() string { return s.name }
@@ -36,10 +40,16 @@ func (s slowPart) String() string { return s.name }
 func slowParts(rtt, fsync time.Duration) []slowPart {
 	type delays = [serverMembers]time.Duration
 	return []slowPart{
-		{name: "loopback", title: "no delay"},
-		{name: "links", title: fmt.Sprintf("RTT %v", rtt), rtt: rtt},
-		{name: "disks", title: fmt.Sprintf("fsync +%v", fsync), fsync: delays{fsync, fsync, fsync}},
-		{name: "follower-disk", title: fmt.Sprintf("one follower's fsync +%v", fsync), fsync: delays{1: fsync}},
+		{name: "loopback", title: "no delay", measure: slowPart.putsAndGets},
+		{name: "links", title: fmt.Sprintf("RTT %v", rtt), measure: slowPart.putsAndGets, link: cluster.Link{RTT: rtt}},
+		{name: "disks", title: fmt.Sprintf("fsync +%v", fsync), measure: slowPart.putsAndGets,
+			fsync: delays{fsync, fsync, fsync}},
+		{name: "follower-disk", title: fmt.Sprintf("one follower's fsync +%v", fsync), measure: slowPart.putsAndGets,
+			fsync: delays{1: fsync}},
+		{name: "catch-up", title: fmt.Sprintf("catch-up of 12 MB, RTT %v", rtt), measure: slowPart.catchUp,
+			link: cluster.Link{RTT: rtt, BitsPerSecond: 100e6}},
+		{name: "leader-stop", title: "SIGTERM of the leader", measure: slowPart.failover, signal: syscall.SIGTERM},
+		{name: "leader-crash", title: "kill -9 of the leader", measure: slowPart.failover, signal: syscall.SIGKILL},
 	}
 }
 
@@ -48,7 +58,8 @@ func runSlow(ctx context.Context, r *runner, args []string) error {
 	fs := flag.NewFlagSet("slow", flag.ContinueOnError)
 	systems := fs.String("systems", "etcd,balsa", "a `list` of etcd, balsa, and NAME=PATH for a balsa binary")
 	etcd := fs.String("etcd", "", "the `path` of etcd (default: build "+etcdProgram+" from Go modules, once)")
-	names := fs.String("parts", "links,disks,follower-disk", "a `list` of loopback, links, disks and follower-disk")
+	names := fs.String("parts", "links,disks,follower-disk",
+		"a `list` of loopback, links, disks, follower-disk, catch-up, leader-stop and leader-crash")
 	rtt := fs.Duration("rtt", 40*time.Millisecond, "the round-trip time of a slow link")
 	fsync := fs.Duration("fsync", 10*time.Millisecond, "the delay that a slow disk adds to each fsync")
 	fs.IntVar(&b.clients[0], "clients", 256, "how many concurrent clients measure the throughput")
@@ -58,8 +69,9 @@ func runSlow(ctx context.Context, r *runner, args []string) error {
 	}
 	parts, err := choose("part", *names, slowParts(*rtt, *fsync))
 	const delayMax = 250 * time.Millisecond // elections must succeed within the default timeout
-	if err = cmp.Or(err, within("-clients", b.clients[0], 1, 100_000), within("-rtt", *rtt, time.Millisecond, delayMax),
-		within("-fsync", *fsync, time.Millisecond, delayMax)); err != nil {
+	err = cmp.Or(err, within("-clients", b.clients[0], 1, 100_000), within("-rtt", *rtt, time.Millisecond, delayMax),
+		within("-fsync", *fsync, time.Millisecond, delayMax))
+	if err != nil {
 		return err
 	}
 	if len(parts) == 0 || len(list(*systems)) == 0 {
@@ -69,12 +81,14 @@ func runSlow(ctx context.Context, r *runner, args []string) error {
 		return errors.New("slow needs seccomp and /proc: run it on Linux")
 	}
 	return r.run(func() error {
-		engines, err := b.engines(ctx, list(*systems), *etcd)
+		servers, err := b.servers(ctx, list(*systems), *etcd)
 		if err != nil {
 			return err
 		}
 		for _, part := range parts {
-			err := inRounds(r, engines, func(e engine, round int) error { return part.measureRound(ctx, b, e, round) })
+			err := inRounds(r, servers, func(server cluster.Server, round int) error {
+				return part.measureRound(ctx, b, server, round)
+			})
 			if err != nil {
 				return err
 			}
@@ -84,14 +98,14 @@ func runSlow(ctx context.Context, r *runner, args []string) error {
 }
 
 // checkEqualDelays fails if late timers have delayed one system over 10 % more than another.
-func checkEqualDelays(rows []*row) error {
+func checkEqualDelays(rows []*report.Row) error {
 	for _, r := range rows {
 		if r.Metric != valRTT && r.Metric != valFsync {
 			continue
 		}
 		var delays []float64
 		for _, rounds := range r.Values {
-			delays = append(delays, median(rounds))
+			delays = append(delays, report.Median(rounds))
 		}
 		if slices.Max(delays) > 1.1*slices.Min(delays) {
 			return fmt.Errorf("%s differs by more than 10 %% between the systems: repeat the run on a quiet machine, "+
@@ -101,89 +115,75 @@ func checkEqualDelays(rows []*row) error {
 	return nil
 }
 
-func (s slowPart) measureRound(ctx context.Context, b *serverBench, e engine, round int) error {
-	// Every member gets a slowDisk, because the roles are unknown until the election.
-	e.slowDisks = slices.Max(s.fsync[:]) > 0
-	if s.rtt > 0 {
-		defer e.closeLinks()
-		if err := e.listenLinks(serverMembers, s.rtt); err != nil {
-			return err
+func (s slowPart) measureRound(ctx context.Context, b *serverBench, server cluster.Server, round int) error {
+	// Every member gets a slow disk, because the roles are unknown until the election.
+	spec := cluster.Spec{Server: server, Link: s.link, SlowDisks: slices.Max(s.fsync[:]) > 0}
+	return b.onCluster(ctx, spec, round, func(r *loadRun) error {
+		for i, m := range r.Members {
+			m.Disk.SetDelay(s.fsync[i])
 		}
-	}
-	loads := []serverLoad{{name: s.title, run: s.measure}}
-	return b.inDirectory(func(dir string) error { return b.measureCluster(ctx, e, dir, round, loads) })
-}
-
-// listenLinks must be called before the members' ports are chosen, or a proxy could take one of those.
-func (e *engine) listenLinks(n int, rtt time.Duration) error {
-	for range n {
-		link, err := listenSlowLink(rtt)
-		if err != nil {
-			return err
+		if err := s.measure(s, ctx, r); err != nil {
+			return fmt.Errorf("%s: %w", s.title, err)
 		}
-		e.links = append(e.links, link)
-	}
-	return nil
+		return nil
+	})
 }
 
-func (e *engine) closeLinks() {
-	for _, link := range e.links {
-		link.listener.Close()
-	}
-}
-
-// measure runs all loads on a cluster. It reports no figure unless all checks pass.
-func (s slowPart) measure(r *loadRun, ctx context.Context) error {
-	for i, p := range r.members {
-		p.disk.delay.Store(int64(s.fsync[i]))
-	}
-	if err := r.client.putAll(ctx, uint64(r.keys), r.size, txnOps, fillClients, inOrder); err != nil {
-		return fmt.Errorf("write the keys: %w", err)
+// putsAndGets runs all loads on a cluster. It reports no figure unless all checks pass.
+func (s slowPart) putsAndGets(ctx context.Context, r *loadRun) error {
+	if err := r.fill(ctx); err != nil {
+		return err
 	}
 	// Balsa takes about an election timeout to detect a slow member. The figures are those of the steady state.
-	if _, err := r.drive(ctx, r.putAny(), r.warmUp); err != nil {
+	if _, err := r.fromAllClients(r.putAny()).For(ctx, r.warmUp); err != nil {
 		return err
 	}
-	var points []point
+	var points []report.Point
 	for _, l := range s.loads(r) {
-		result, err := l.measure(ctx, r)
-		if err != nil {
+		result, err := load.Load{Op: l.call, Clients: l.clients}.For(ctx, r.length)
+		if err := cmp.Or(r.checkLeader(ctx), r.Members.CheckProxied(), err); err != nil {
 			return fmt.Errorf("%s: %w", l.title, err)
 		}
-		points = append(points, point{section{s.title + ": " + l.title, float64(l.clients), "clients"}, r.system,
-			figures{valOps: result.OpsPerSec, valP50: result.P50us, valP99: result.P99us}})
+		points = append(points, report.Point{
+			Section: report.At(s.title+": "+l.title, l.clients, "clients"), System: r.server.Name,
+			Figures: report.Figures{report.Ops: result.OpsPerSec, report.P50: result.P50us, report.P99: result.P99us},
+		})
 	}
-	delays, err := s.injected(r.members)
-	if err != nil {
+	if err := s.recordDelays(r); err != nil {
 		return err
 	}
-	r.results.addAll(section{Title: s.title + ": injected delay"}, r.system, delays)
 	for _, p := range points {
 		r.addPoint(p)
 	}
 	return nil
 }
 
+func (s slowPart) recordDelays(r *loadRun) error {
+	delays, err := s.injected(r.Members)
+	r.results.AddAll(report.Section{Title: s.title + ": injected delay"}, r.server.Name, delays)
+	return err
+}
+
 // injected returns the mean delays, which are longer than requested if timers fire late.
-func (s slowPart) injected(members []*serverProcess) (figures, error) {
+func (s slowPart) injected(members cluster.Members) (report.Figures, error) {
 	var rtts, fsyncs []float64
-	for i, p := range members {
-		if s.rtt > 0 {
-			rtts = append(rtts, 2*us(p.link.injected.mean()))
+	for i, m := range members {
+		if s.link.RTT > 0 {
+			rtts = append(rtts, load.Micros(m.MeanRTT()))
 		}
 		if s.fsync[i] > 0 {
-			fsyncs = append(fsyncs, us(p.disk.injected.mean()))
+			fsyncs = append(fsyncs, load.Micros(m.Disk.MeanDelay()))
 		}
 	}
 	if slices.Contains(fsyncs, 0) {
 		return nil, errors.New("a member with a slow disk called no fsync: check that it does not use O_DSYNC")
 	}
-	all := figures{}
+	all := report.Figures{}
 	if rtts != nil {
-		all[valRTT] = median(rtts)
+		all[valRTT] = report.Median(rtts)
 	}
 	if fsyncs != nil {
-		all[valFsync] = median(fsyncs)
+		all[valFsync] = report.Median(fsyncs)
 	}
 	return all, nil
 }
@@ -192,33 +192,26 @@ func (s slowPart) injected(members []*serverProcess) (figures, error) {
 type slowLoad struct {
 	title      string
 	clients    int
-	do         func(context.Context) error
+	op         load.Op
 	latencyMin time.Duration // a faster operation has bypassed the delay
 }
 
 func (s slowPart) loads(r *loadRun) []slowLoad {
-	leader := &storeClient{conns: r.client.conns[:1], spread: 1}
-	follower := &storeClient{conns: r.client.conns[1:2], spread: 1}
-	keys, commit := uint64(r.keys), s.rtt+slices.Min(s.fsync[:])
+	leader, follower := r.Client.At(0), r.Client.At(1)
+	keys, commit := uint64(r.keys), s.link.RTT+slices.Min(s.fsync[:])
 	return []slowLoad{
 		{"put at all members", r.concurrent, r.putAny(), commit},
-		{"put at the leader", 1, leader.putAny(keys, r.size), commit},
-		{"put at a follower", 1, follower.putAny(keys, r.size), commit},
-		{"get at the leader", 1, leader.getAny(keys), s.rtt},
-		{"get at a follower", 1, follower.getAny(keys), s.rtt},
-		{"get at all members", r.concurrent, r.client.getAny(keys), s.rtt},
+		{"put at the leader", 1, leader.PutAny(keys, r.size), commit},
+		{"put at a follower", 1, follower.PutAny(keys, r.size), commit},
+		{"get at the leader", 1, leader.GetAny(keys), s.link.RTT},
+		{"get at a follower", 1, follower.GetAny(keys), s.link.RTT},
+		{"get at all members", r.concurrent, r.Client.GetAny(keys), s.link.RTT},
 	}
 }
 
-func (l slowLoad) measure(ctx context.Context, r *loadRun) (Result, error) {
-	r.concurrent = l.clients
-	result, err := r.drive(ctx, l.call, r.length)
-	return result, cmp.Or(r.checkLeader(ctx), checkProxied(r.members), err)
-}
-
-func (l slowLoad) call(ctx context.Context) error {
+func (l slowLoad) call(ctx context.Context, call load.Call) error {
 	start := time.Now()
-	err := l.do(ctx)
+	err := l.op(ctx, call)
 	took := time.Since(start)
 	if err == nil && took < l.latencyMin {
 		return fmt.Errorf("a response took %v, less than the delay of %v: check that the system waits for a quorum",
@@ -229,30 +222,11 @@ func (l slowLoad) call(ctx context.Context) error {
 
 // checkLeader fails unless the first member is still the leader.
 func (r *loadRun) checkLeader(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, load.Grace)
 	defer cancel()
-	status, err := pb.NewMaintenanceClient(r.client.conns[0]).Status(ctx, &pb.StatusRequest{})
-	if err == nil && status.Leader != status.Header.MemberId {
+	isLeader, err := r.Client.IsLeader(ctx, 0)
+	if err == nil && !isLeader {
 		return errLeaderChanged
 	}
 	return err
-}
-
-// slowDisk delays each fsync and fdatasync of a process.
-type slowDisk struct {
-	delay    atomic.Int64 // nanoseconds
-	injected delayMeter
-}
-
-// delayMeter injects delays, and measures their actual length.
-type delayMeter struct{ count, nanos atomic.Int64 }
-
-func (m *delayMeter) wait(start time.Time, delay time.Duration) {
-	time.Sleep(delay - time.Since(start))
-	m.nanos.Add(int64(time.Since(start)))
-	m.count.Add(1)
-}
-
-func (m *delayMeter) mean() time.Duration {
-	return time.Duration(m.nanos.Load() / max(m.count.Load(), 1))
 }

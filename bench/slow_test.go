@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
-	"os"
-	"os/exec"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
 func needLinux(t *testing.T) {
@@ -22,7 +23,13 @@ func needLinux(t *testing.T) {
 // testSlow runs the command, which itself fails if a delay has no effect. It shares TestServer's binary.
 func testSlow(t *testing.T, program string) {
 	needLinux(t)
-	for _, part := range []string{"links", "disks"} {
+	for part, want := range map[string]struct {
+		text string
+		p99s int
+	}{
+		"links": {"injected delay", 6}, "disks": {"injected delay", 6}, "catch-up": {"injected delay", 1},
+		"leader-stop": {valPause, 0},
+	} {
 		var out strings.Builder
 		err := errLeaderChanged // a loaded host can cause an election
 		for attempt := 0; attempt < 5 && errors.Is(err, errLeaderChanged); attempt++ {
@@ -30,53 +37,33 @@ func testSlow(t *testing.T, program string) {
 				"-clients", "4", "-seconds", "0.05", "-warm-up", "0", "-rounds", "1", "-dir", t.TempDir()},
 				&out, io.Discard)
 		}
-		if err != nil || !strings.Contains(out.String(), "injected delay") ||
-			strings.Count(out.String(), valP99) != 6 {
+		if err != nil || !strings.Contains(out.String(), want.text) ||
+			strings.Count(out.String(), report.P99) != want.p99s {
 			t.Errorf("%s: %v:\n%s", part, err, &out)
 		}
 	}
 }
 
 func TestSlowRejectsMissingDelay(t *testing.T) {
-	instant := slowLoad{do: func(context.Context) error { return nil }, latencyMin: time.Hour}
-	if instant.call(t.Context()) == nil {
+	instant := slowLoad{op: func(context.Context, load.Call) error { return nil }, latencyMin: time.Hour}
+	if instant.call(t.Context(), load.Call{}) == nil {
 		t.Error("accepted a response that was faster than the delay")
 	}
+	if (slowPart{link: cluster.Link{BitsPerSecond: 100e6}}).checkTransfer(time.Second/2) == nil {
+		t.Error("accepted a catch-up that was faster than the link")
+	}
 	part := slowPart{fsync: [serverMembers]time.Duration{1: time.Millisecond}}
-	if _, err := part.injected([]*serverProcess{{}, {}, {}}); err == nil {
+	if _, err := part.injected(cluster.Members{{}, {}, {}}); err == nil {
 		t.Error("accepted a slow follower that called no fsync")
-	}
-}
-
-// TestSlowRejectsDirectConnection: this process is n1, and connects to the client port or the peer port of n2.
-func TestSlowRejectsDirectConnection(t *testing.T) {
-	needLinux(t)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	conn, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	n1 := &serverProcess{name: "n1", link: &slowLink{}, cmd: &exec.Cmd{Process: &os.Process{Pid: os.Getpid()}}}
-	port := l.Addr().(*net.TCPAddr).Port
-	for _, n2 := range []*serverProcess{{port: port, peerPort: 1}, {port: 1, peerPort: port}} {
-		err := checkProxied([]*serverProcess{n1, n2})
-		if err == nil || !strings.Contains(err.Error(), "n1 bypasses") {
-			t.Errorf("client port %d, peer port %d: got %v", n2.port, n2.peerPort, err)
-		}
 	}
 }
 
 func TestSlowRejectsUnequalDelays(t *testing.T) {
 	for delay, want := range map[float64]bool{85: false, 95: true, 105: true, 115: false} {
 		for _, metric := range []string{valRTT, valFsync} {
-			var results report
-			results.addAll(section{}, "etcd", figures{metric: 100, valOps: 1})
-			results.addAll(section{}, "balsa", figures{metric: delay, valOps: 2})
+			var results report.Report
+			results.AddAll(report.Section{}, "etcd", report.Figures{metric: 100, report.Ops: 1})
+			results.AddAll(report.Section{}, "balsa", report.Figures{metric: delay, report.Ops: 2})
 			if err := checkEqualDelays(results.Rows); (err == nil) != want {
 				t.Errorf("%s: %v against 100: got %v", metric, delay, err)
 			}

@@ -3,18 +3,19 @@ package main
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
 const (
-	stallTimeout  = 5 * time.Second // of a put, as in etcdctl
 	stallKeys     = 1000
 	stallLeases   = 10 // at each member
 	stallLeaseTTL = 5 * time.Second
@@ -24,7 +25,7 @@ const (
 
 // stallClient puts keys and holds leases at one member.
 type stallClient struct {
-	conn         *grpc.ClientConn
+	client       *cluster.Client
 	stallAt, end time.Time
 	lost         atomic.Int64 // leases
 
@@ -38,28 +39,24 @@ func (c *stallClient) run(ctx context.Context, rate int, fail func(error)) {
 	defer calls.Wait()
 	grant := &pb.LeaseGrantRequest{TTL: int64(stallLeaseTTL.Seconds())}
 	for range stallLeases {
-		granted, err := pb.NewLeaseClient(c.conn).LeaseGrant(ctx, grant)
+		granted, err := pb.NewLeaseClient(c.client.Conns[0]).LeaseGrant(ctx, grant)
 		if err != nil {
 			fail(fmt.Errorf("grant a lease: %w", err))
 			return
 		}
 		calls.Go(func() { c.hold(ctx, granted.ID) })
 	}
-	for due := time.Now(); due.Before(c.end) && ctx.Err() == nil; due = due.Add(time.Second / time.Duration(rate)) {
-		sleep(ctx, time.Until(due))
-		calls.Go(func() { c.put(ctx) })
-	}
+	load.Load{
+		Op: c.client.PutAny(stallKeys, valueBytes), Rate: float64(rate), Length: time.Until(c.end),
+		Timeout: report.StallTimeout, Observe: c.observe,
+		Clients: rate * int(report.StallTimeout/time.Second+1), // no put waits for another to time out
+	}.Run(ctx)
 }
 
-func (c *stallClient) put(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, stallTimeout)
-	defer cancel()
-	request := &pb.PutRequest{Key: appendStoreKey(nil, rand.Uint64N(stallKeys)), Value: randomValue(valueBytes)}
-	sent := time.Now()
-	_, err := pb.NewKVClient(c.conn).Put(ctx, request)
-	p := timedPut{sent: sent.Sub(c.stallAt), took: time.Since(sent), failed: err != nil}
+func (c *stallClient) observe(call load.Call, done time.Time, err error) {
+	p := timedPut{sent: call.Due.Sub(c.stallAt), took: done.Sub(call.Due), failed: err != nil}
 	if p.failed { // or a quick rejection would look like good service
-		p.took = stallTimeout
+		p.took = report.StallTimeout
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -70,9 +67,9 @@ func (c *stallClient) put(ctx context.Context) {
 func (c *stallClient) hold(ctx context.Context, id int64) {
 	for time.Now().Before(c.end) {
 		valid, cancel := context.WithTimeout(ctx, stallLeaseTTL)
-		sleep(valid, stallLeaseTTL/3)
+		load.Sleep(valid, stallLeaseTTL/3)
 		for !c.renew(valid, id) && valid.Err() == nil {
-			sleep(valid, renewalRetry)
+			load.Sleep(valid, renewalRetry)
 		}
 		isLost := valid.Err() != nil
 		cancel()
@@ -84,7 +81,7 @@ func (c *stallClient) hold(ctx context.Context, id int64) {
 }
 
 func (c *stallClient) renew(ctx context.Context, id int64) bool {
-	stream, err := pb.NewLeaseClient(c.conn).LeaseKeepAlive(ctx)
+	stream, err := pb.NewLeaseClient(c.client.Conns[0]).LeaseKeepAlive(ctx)
 	if err != nil || stream.Send(&pb.LeaseKeepAliveRequest{ID: id}) != nil {
 		return false
 	}
@@ -129,5 +126,5 @@ func (t timeline) p99Millis() float64 {
 		took[i] = p.took
 	}
 	slices.Sort(took)
-	return us(took[(len(t)*99-1)/100]) / 1000
+	return load.Millis(took[(len(t)*99-1)/100])
 }

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
 func TestStallFiguresAndChart(t *testing.T) {
@@ -17,7 +20,10 @@ func TestStallFiguresAndChart(t *testing.T) {
 		t.Errorf("before the stall: p99 of %v ms, %d failed", before.p99Millis(), before.failed())
 	}
 	b := &stallBench{serverBench: serverBench{runner: &runner{length: 4 * time.Second}}, margin: time.Second}
-	svg := b.chart([]*stallResult{{system: "a<b", puts: [serverMembers]timeline{puts, puts}, leases: 30, lost: 1}})
+	clients := []*stallClient{{puts: puts}, {puts: puts}, {}}
+	clients[0].lost.Add(1)
+	b.recordRound(&loadRun{serverBench: &b.serverBench, server: cluster.Server{Name: "a<b"}}, clients)
+	svg := b.results.StallChart(report.Stall{Length: b.length, Margin: b.margin})
 	err := xml.Unmarshal(svg, new(struct{}))
 	if err != nil || !strings.Contains(string(svg), "2 of 400 puts failed, 1 of 30 leases lost") {
 		t.Errorf("%v:\n%s", err, svg)

@@ -12,8 +12,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
 // The "store" part measures the server's store. Each of its rows starts servers in separate processes, and writes to
@@ -21,7 +24,7 @@ import (
 
 // storeSettings are the flags of the "store" part.
 type storeSettings struct {
-	engines []engine // without their program
+	servers []cluster.Server // without their program
 	rows    []storeRow
 	keys    uint64
 	others  int
@@ -30,8 +33,8 @@ type storeSettings struct {
 }
 
 const (
-	// memoryEngine is the name of the engine that ratios refer to, if there is one.
-	memoryEngine = "memory"
+	// memoryServer is the name of the server that ratios refer to, if there is one.
+	memoryServer = "memory"
 	// noQuota lets a store grow beyond the default quota.
 	noQuota = "--quota-backend-bytes=-1"
 	// spareMax is how much disk space is left free. On a small disk it is half of the initial free space.
@@ -50,18 +53,18 @@ func (s *storeSettings) flags(fs *flag.FlagSet) (rows *string) {
 	rows = fs.String("rows", "puts,fill,start,latency,memory,written,join,tail,page",
 		"store: the `rows` to measure; large is another one")
 	fs.Func("store", "store: a `NAME=ARGUMENTS` of the server to measure, as in \"disk=--store disk\"; repeat it to "+
-		"compare with the one named "+memoryEngine+" (default: a server without arguments)",
+		"compare with the one named "+memoryServer+" (default: a server without arguments)",
 		func(v string) error {
 			name, args, ok := strings.Cut(v, "=")
-			isTaken := slices.ContainsFunc(s.engines, func(e engine) bool { return e.name == name })
+			isTaken := slices.ContainsFunc(s.servers, func(server cluster.Server) bool { return server.Name == name })
 			if !ok || name == "" || strings.ContainsAny(name, ": /\\.") || isTaken {
 				return errors.New("write a name, \"=\" and the arguments of the server; each name once")
 			}
-			at := len(s.engines)
-			if name == memoryEngine {
+			at := len(s.servers)
+			if name == memoryServer {
 				at = 0
 			}
-			s.engines = slices.Insert(s.engines, at, engine{name: name, args: strings.Fields(args)})
+			s.servers = slices.Insert(s.servers, at, cluster.Server{Name: name, Args: strings.Fields(args)})
 			return nil
 		})
 	fs.Uint64Var(&s.keys, "keys", 10_000_000, "store: how many `keys` a full store has; other sizes follow from it")
@@ -73,8 +76,8 @@ func (s *storeSettings) flags(fs *flag.FlagSet) (rows *string) {
 
 // check validates and completes the settings. rows is the value of the flag of that name.
 func (s *storeSettings) check(rows string) (err error) {
-	if s.engines == nil {
-		s.engines = []engine{{name: "server"}}
+	if s.servers == nil {
+		s.servers = []cluster.Server{{Name: "server"}}
 	}
 	s.rows, err = choose("row", rows, storeRows)
 	return cmp.Or(err, within("-keys", s.keys, 10_000, 1e9), within("-others", s.others, 1, 2))
@@ -84,27 +87,24 @@ func (s *storeSettings) check(rows string) (err error) {
 type storeRun struct {
 	*scale
 	filled  string // the directory with the filled stores
-	engines []engine
-	port    int     // base port; only one cluster runs at a time
+	servers []cluster.Server
 	spare   float64 // bytes of disk space to leave free
 	row     string
 }
 
 // runStore measures the rows in order, and continues after a failure.
 func (s *scale) runStore(ctx context.Context) error {
-	program, err := s.buildTree(ctx)
+	built, err := s.balsaServer(ctx, "")
 	if err != nil {
 		return err
 	}
 	r := &storeRun{scale: s, filled: cmp.Or(s.store.filled, filepath.Join(s.work, "filled"))}
-	for _, e := range s.store.engines {
-		r.engines = append(r.engines, engine{name: e.name, program: program,
-			args: append([]string{"server", noQuota}, e.args...)})
+	for _, named := range s.store.servers {
+		server := built.With(noQuota).With(named.Args...)
+		server.Name = named.Name
+		r.servers = append(r.servers, server)
 	}
-	if r.port, err = freeDevPort(); err != nil {
-		return err
-	}
-	free, err := freeBytes(s.work)
+	free, err := cluster.FreeBytes(s.work)
 	if err != nil {
 		return err
 	}
@@ -141,37 +141,33 @@ func (r *storeRun) logf(format string, args ...any) {
 	fmt.Fprintf(r.progress, "  "+r.row+": "+format+"\n", args...)
 }
 
-// record reports an engine's measurements.
-func (r *storeRun) record(e engine, what string, keys uint64, values figures) {
-	r.results.addAll(section{what, float64(keys), "keys"}, e.name, values)
+// record reports a server's measurements.
+func (r *storeRun) record(server cluster.Server, what string, keys uint64, values report.Figures) {
+	r.results.AddAll(report.At(what, keys, "keys"), server.Name, values)
 }
 
-// each measures all engines, one after the other.
-func (r *storeRun) each(measure func(engine) error) error {
-	for _, e := range r.engines {
-		if err := measure(e); err != nil {
-			return fmt.Errorf("%s: %w", e.name, err)
-		}
-	}
-	return nil
+// each measures all servers in each round.
+func (r *storeRun) each(measure func(cluster.Server) error) error {
+	return inRounds(r.runner, r.servers, func(server cluster.Server, _ int) error { return measure(server) })
 }
 
 // watchSpace cancels a row before it fills the disk.
 func (r *storeRun) watchSpace(ctx context.Context, cancel context.CancelCauseFunc) {
-	for ; ctx.Err() == nil; sleep(ctx, time.Second) {
-		if free, err := freeBytes(r.work); err != nil || free < r.spare {
+	for ; ctx.Err() == nil; load.Sleep(ctx, time.Second) {
+		free, err := cluster.FreeBytes(r.work)
+		if err != nil || free < r.spare {
 			cancel(cmp.Or(err, fmt.Errorf("less than %s GB of the disk are free: choose fewer -keys",
-				number(r.spare/1e9))))
+				report.Number(r.spare/1e9))))
 		}
 	}
 }
 
 // needSpace returns an error if there is certainly not enough free space for the given number of bytes.
 func (r *storeRun) needSpace(bytes float64) error {
-	free, err := freeBytes(r.work)
+	free, err := cluster.FreeBytes(r.work)
 	if err == nil && free-r.spare < bytes {
 		return fmt.Errorf("needs %s GB of disk space; %s are free, of which %s are reserved",
-			number(bytes/1e9), number(free/1e9), number(r.spare/1e9))
+			report.Number(bytes/1e9), report.Number(free/1e9), report.Number(r.spare/1e9))
 	}
 	return err
 }
@@ -183,12 +179,17 @@ type filledStore struct {
 	Value int
 }
 
+func (r *storeRun) filledDir(server cluster.Server, keys uint64, size int) string {
+	return filepath.Join(r.filled, fmt.Sprintf("%s-%d-%d", server.Name, keys, size))
+}
+
 // fillStore returns the data directory of one member with all keys, filling it unless it already exists. Callers may
 // overwrite these keys, but must not add others.
-func (r *storeRun) fillStore(ctx context.Context, e engine, keys uint64, size int) (dir string, err error) {
-	dir = filepath.Join(r.filled, fmt.Sprintf("%s-%d-%d", e.name, keys, size))
+func (r *storeRun) fillStore(ctx context.Context, server cluster.Server, keys uint64, size int) (
+	dir string, err error) {
+	dir = r.filledDir(server, keys, size)
 	label := filepath.Join(dir, "filled.json")
-	want, err := json.Marshal(filledStore{e.args, keys, size})
+	want, err := json.Marshal(filledStore{append(strings.Fields(server.Command), server.Args...), keys, size})
 	if err != nil {
 		return "", err
 	}
@@ -205,28 +206,31 @@ func (r *storeRun) fillStore(ctx context.Context, e engine, keys uint64, size in
 	if err := os.RemoveAll(dir); err != nil { // filled with other settings, or only partly
 		return "", err
 	}
-	if err := r.needSpace(float64(keys) * float64(keyBytes+size)); err != nil {
+	if err := r.needSpace(float64(keys) * float64(cluster.KeyBytes+size)); err != nil {
 		return "", err
 	}
-	c, err := r.open(ctx, e, dir, 1)
+	var values report.Figures
+	err = r.with(ctx, server, dir, 1, func(c *cluster.Cluster) (err error) {
+		values, err = r.fill(ctx, c, keys, size)
+		return err
+	})
 	if err != nil {
 		return "", err
 	}
-	values, err := r.fill(ctx, c, keys, size)
-	if err = errors.Join(err, c.stop(syscall.SIGTERM)); err != nil {
-		return "", err
-	}
-	r.record(e, fmt.Sprintf("filled, values of %d bytes", size), keys, values)
+	r.record(server, fmt.Sprintf("filled, values of %d bytes", size), keys, values)
 	return dir, os.WriteFile(label, want, 0o600)
 }
 
 // fill puts every key once.
-func (r *storeRun) fill(ctx context.Context, c *serverCluster, keys uint64, size int) (figures, error) {
-	start, cpu, written := time.Now(), c.cpu(), c.written()
-	err := c.client.putAll(ctx, keys, size, txnOps, fillClients, inOrder)
+func (r *storeRun) fill(ctx context.Context, c *cluster.Cluster, keys uint64, size int) (report.Figures, error) {
+	written, cpu := c.Written(), c.Members.CPU()
+	start := time.Now()
+	err := c.Client.Fill(ctx, cluster.Fill{Puts: keys, Size: size})
 	took := time.Since(start)
-	return figures{
-		valOps: float64(keys) / took.Seconds(), valCPU: us(c.cpu()-cpu) / float64(keys), valSeconds: took.Seconds(),
-		valWritten: (c.written() - written) / (float64(keys) * float64(keyBytes+size)),
+	return report.Figures{
+		report.Ops:           float64(keys) / took.Seconds(),
+		report.CPU:           load.Micros(c.Members.CPU()-cpu) / float64(keys),
+		report.Seconds:       took.Seconds(),
+		report.Amplification: (c.Written() - written) / (float64(keys) * float64(cluster.KeyBytes+size)),
 	}, err
 }

@@ -4,80 +4,34 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
+
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
 )
 
-// storeLoad is a load from a number of clients. With a rate it is an open loop: that many calls start per second, and
-// their latency counts from when they were due. Without one it is a closed loop.
-type storeLoad struct {
-	do      func(context.Context) error
-	clients int
-	rate    float64
-}
-
-// until runs the load until ctx ends.
-func (l storeLoad) until(ctx context.Context) Result {
-	calls, cancel := context.WithCancel(context.Background()) // the last calls may outlast ctx
-	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(callTimeout, cancel) })()
-	callers := make([]caller, l.clients)
-	var started atomic.Int64
-	var all sync.WaitGroup
-	start := time.Now()
-	for i := range callers {
-		all.Go(func() {
-			for due := start; ; {
-				if l.rate > 0 {
-					due = start.Add(secondsOf(float64(started.Add(1)) / l.rate))
-					sleep(ctx, time.Until(due))
-				}
-				if ctx.Err() != nil {
-					return
-				}
-				due = callers[i].call(calls, l.do, due)
-			}
-		})
-	}
-	all.Wait()
-	return aggregate(callers, time.Since(start))
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
-
 // measure measures a load and its cost to the members, after a warm-up.
-func (r *storeRun) measure(ctx context.Context, c *serverCluster, l storeLoad, length time.Duration) (
-	figures, error) {
-	warm, cancel := context.WithTimeout(ctx, r.warmUp)
-	l.until(warm)
-	cancel()
+func (r *storeRun) measure(ctx context.Context, c *cluster.Cluster, l load.Load, length time.Duration) (
+	report.Figures, error) {
+	l.Length = r.warmUp
+	l.Run(ctx)
 	return r.measureNow(ctx, c, l, length)
 }
 
-func (r *storeRun) measureNow(ctx context.Context, c *serverCluster, l storeLoad, length time.Duration) (
-	figures, error) {
-	measured, cancel := context.WithTimeout(ctx, length)
-	defer cancel()
-	cpu, own := c.cpu(), cpuTime()
-	result := l.until(measured)
-	own = cpuTime() - own
-	if result.done == 0 {
+// measureNow reports failed calls as a figure. It fails only if all do.
+func (r *storeRun) measureNow(ctx context.Context, c *cluster.Cluster, l load.Load, length time.Duration) (
+	report.Figures, error) {
+	l.Length = length
+	cpu, own := c.Members.CPU(), load.OwnCPU()
+	result := l.Run(ctx)
+	own = load.OwnCPU() - own
+	if result.Done == 0 {
 		return nil, fmt.Errorf("no call has succeeded: %s", result.FirstError)
 	}
-	result.CPUusPerOp = us(c.cpu()-cpu) / float64(result.done)
-	values := result.figures()
-	values["client's CPU per operation, us"] = us(own) / float64(result.done)
+	result.CPUusPerOp = result.PerOp(load.Micros(c.Members.CPU() - cpu))
+	values := report.FiguresOf(result)
+	values["client's CPU per operation, us"] = result.PerOp(load.Micros(own))
 	if result.Failed > 0 {
 		r.logf("%d calls FAILED: %s", result.Failed, result.FirstError)
 	}
@@ -85,14 +39,19 @@ func (r *storeRun) measureNow(ctx context.Context, c *serverCluster, l storeLoad
 	return values, ctx.Err()
 }
 
-// measureCompacting is measure with periodic compaction, for a long load whose history would fill the memory or the
+// measureCompacting is measureNow with periodic compaction, for a long load whose history would fill the memory or the
 // disk.
-func (r *storeRun) measureCompacting(ctx context.Context, c *serverCluster, l storeLoad, length time.Duration) (
-	figures, error) {
+func (r *storeRun) measureCompacting(ctx context.Context, c *cluster.Cluster, l load.Load, length time.Duration) (
+	report.Figures, error) {
 	compacting, stop := context.WithCancel(ctx)
 	compacted := make(chan error, 1)
-	go func() { compacted <- c.client.compactEvery(compacting, min(compactionPause, length/4)) }()
+	go func() { compacted <- c.Client.CompactEvery(compacting, min(compactionPause, length/4)) }()
 	values, err := r.measureNow(ctx, c, l, length)
 	stop()
 	return values, cmp.Or(<-compacted, err) // not joined: callers ignore context errors, and would drop both
+}
+
+// settle returns the bytes written to disk, once the members have been nearly idle for a second.
+func settle(ctx context.Context, c *cluster.Cluster) float64 {
+	return c.Settle(ctx, time.Second, 2*time.Minute)
 }

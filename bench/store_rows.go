@@ -2,22 +2,22 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"syscall"
 	"time"
-)
 
-// valWritten is the write amplification: bytes written to disk for each byte of a key or value that was put.
-const valWritten = "write amplification"
+	"github.com/balsa-raft/balsa/bench/internal/cluster"
+	"github.com/balsa-raft/balsa/bench/internal/library"
+	"github.com/balsa-raft/balsa/bench/internal/load"
+	"github.com/balsa-raft/balsa/bench/internal/report"
+)
 
 const (
 	putClients = 256
 	pacedRate  = 3000 // puts per second
 	joinValue  = 1024 // bytes; ten million of these are 10 GB
 	largeValue = 16 << 10
-	pageKeys   = 500
 	// compactionPause is the time between compactions of a long load. Kubernetes' is five minutes.
 	compactionPause = 30 * time.Second
 	nextPages       = 9
@@ -51,47 +51,43 @@ func (s *scale) fewKeys() uint64 { return s.store.keys / 1000 }
 // largeKeys is the number of keys that take 30 GB, if a full store has ten million.
 func (s *scale) largeKeys() uint64 { return s.store.keys * 183 / 1000 }
 
-// with opens a cluster, and stops it after use.
-func (r *storeRun) with(ctx context.Context, e engine, dir string, members int, use func(*serverCluster) error) error {
-	c, err := r.open(ctx, e, dir, members)
-	if err != nil {
-		return err
-	}
-	return errors.Join(use(c), c.stop(syscall.SIGTERM))
+// with starts a cluster with the data below dir, and stops it cleanly after use.
+func (r *storeRun) with(ctx context.Context, server cluster.Server, dir string, members int,
+	use func(*cluster.Cluster) error) error {
+	spec := cluster.Spec{Server: server, Dir: dir, Members: members}
+	return cluster.Run(ctx, spec, syscall.SIGTERM, func(c *cluster.Cluster) error {
+		if err := c.Client.GrantLease(ctx); err != nil {
+			return err
+		}
+		return use(c)
+	})
 }
 
 // withEmpty is with for a cluster that no other row uses.
-func (r *storeRun) withEmpty(ctx context.Context, e engine, members int, use func(*serverCluster) error) error {
-	return r.inDirectory(func(dir string) error { return r.with(ctx, e, dir, members, use) })
+func (r *storeRun) withEmpty(ctx context.Context, server cluster.Server, members int,
+	use func(*cluster.Cluster) error) error {
+	return r.inDirectory(func(dir string) error { return r.with(ctx, server, dir, members, use) })
 }
 
-func (r *storeRun) puts(ctx context.Context) error {
-	return inRounds(r.runner, r.engines, func(e engine, _ int) error {
-		return r.withEmpty(ctx, e, 3, func(c *serverCluster) error {
-			load := storeLoad{do: c.client.putAny(r.fewKeys(), valueBytes), clients: putClients}
-			values, err := r.measure(ctx, c, load, r.window())
-			r.record(e, "256 clients put", r.fewKeys(), values)
-			return err
-		})
-	})
-}
-
-func (r *storeRun) fillAll(ctx context.Context) error {
-	return r.each(func(e engine) error {
-		_, err := r.fillStore(ctx, e, r.store.keys, valueBytes)
+// withFilled is with for one member that has the given number of keys.
+func (r *storeRun) withFilled(ctx context.Context, server cluster.Server, keys uint64,
+	use func(*cluster.Cluster) error) error {
+	dir, err := r.fillStore(ctx, server, keys, valueBytes)
+	if err != nil {
 		return err
-	})
+	}
+	return r.with(ctx, server, dir, 1, use)
 }
 
-func (r *storeRun) start(ctx context.Context) error {
-	return r.each(func(e engine) error {
-		// The start time with few keys is the baseline that does not depend on the store.
-		for _, keys := range []uint64{r.fewKeys(), r.store.keys} {
-			dir, err := r.fillStore(ctx, e, keys, valueBytes)
+// eachFilled measures each server in each round, on a filled store of each size.
+func (r *storeRun) eachFilled(ctx context.Context, sizes []uint64,
+	measure func(context.Context, filledRun) error) error {
+	return r.each(func(server cluster.Server) error {
+		for _, keys := range sizes {
+			err := r.withFilled(ctx, server, keys, func(c *cluster.Cluster) error {
+				return measure(ctx, filledRun{c, server, keys})
+			})
 			if err != nil {
-				return err
-			}
-			if err := r.starts(ctx, e, dir, keys, valueBytes); err != nil {
 				return err
 			}
 		}
@@ -99,190 +95,210 @@ func (r *storeRun) start(ctx context.Context) error {
 	})
 }
 
-func (r *storeRun) large(ctx context.Context) error {
-	return r.each(func(e engine) error {
-		dir, err := r.fillStore(ctx, e, r.largeKeys(), largeValue)
-		if err != nil {
+// filledRun is a running member with a filled store.
+type filledRun struct {
+	*cluster.Cluster
+	server cluster.Server
+	keys   uint64
+}
+
+func (f filledRun) pacedPuts() load.Load {
+	return load.Load{Op: f.Client.PutAny(f.keys, valueBytes), Clients: putClients, Rate: pacedRate}
+}
+
+func (r *storeRun) puts(ctx context.Context) error {
+	return r.each(func(server cluster.Server) error {
+		return r.withEmpty(ctx, server, serverMembers, func(c *cluster.Cluster) error {
+			puts := load.Load{Op: c.Client.PutAny(r.fewKeys(), valueBytes), Clients: putClients}
+			values, err := r.measure(ctx, c, puts, r.window())
+			r.record(server, "256 clients put", r.fewKeys(), values)
 			return err
-		}
-		if r.store.filled == "" {
-			defer os.RemoveAll(dir)
-		}
-		return r.starts(ctx, e, dir, r.largeKeys(), largeValue)
+		})
 	})
 }
 
+// fillAll reuses a kept store in the first round only.
+func (r *storeRun) fillAll(ctx context.Context) error {
+	return inRounds(r.runner, r.servers, func(server cluster.Server, round int) error {
+		if round > 1 {
+			if err := os.RemoveAll(r.filledDir(server, r.store.keys, valueBytes)); err != nil {
+				return err
+			}
+		}
+		_, err := r.fillStore(ctx, server, r.store.keys, valueBytes)
+		return err
+	})
+}
+
+func (r *storeRun) start(ctx context.Context) error {
+	return r.each(func(server cluster.Server) error {
+		// The start time with few keys is the baseline that does not depend on the store.
+		if err := r.starts(ctx, server, r.fewKeys(), valueBytes); err != nil {
+			return err
+		}
+		return r.starts(ctx, server, r.store.keys, valueBytes)
+	})
+}
+
+func (r *storeRun) large(ctx context.Context) error {
+	return r.each(func(server cluster.Server) error {
+		if r.store.filled == "" {
+			defer os.RemoveAll(r.filledDir(server, r.largeKeys(), largeValue))
+		}
+		return r.starts(ctx, server, r.largeKeys(), largeValue)
+	})
+}
+
+// stops are the ways in which a member stops before its start is measured.
+var stops = []struct {
+	signal syscall.Signal
+	title  string
+}{{syscall.SIGTERM, "start after a clean stop"}, {syscall.SIGKILL, "start after kill -9"}}
+
 // starts measures the time from a member's start to its first response. Some keys are written before kill -9, so that
 // the log has entries that the store may not have yet. The files are still in the page cache, as after an upgrade.
-func (r *storeRun) starts(ctx context.Context, e engine, dir string, keys uint64, size int) error {
-	for _, last := range []struct {
-		signal syscall.Signal
-		what   string
-	}{{syscall.SIGTERM, "start after a clean stop"}, {syscall.SIGKILL, "start after kill -9"}} {
-		c, err := r.open(ctx, e, dir, 1)
-		if err != nil {
+func (r *storeRun) starts(ctx context.Context, server cluster.Server, keys uint64, size int) error {
+	dir, err := r.fillStore(ctx, server, keys, size)
+	if err != nil {
+		return err
+	}
+	some := cluster.Fill{Puts: keys / 50, Size: size, Order: cluster.Scattered(keys)}
+	return r.with(ctx, server, dir, 1, func(c *cluster.Cluster) error {
+		for _, stop := range stops {
+			if err := c.Client.Fill(ctx, some); err != nil {
+				return err
+			}
+			values, err := restart(ctx, c.Members[0], stop.signal)
+			if err != nil {
+				return err
+			}
+			r.record(server, fmt.Sprintf("%s, values of %d bytes", stop.title, size), keys, values)
+		}
+		return nil
+	})
+}
+
+func restart(ctx context.Context, m *cluster.Member, signal syscall.Signal) (report.Figures, error) {
+	stopping := time.Now()
+	if err := m.Stop(signal); err != nil {
+		return nil, err
+	}
+	starting := time.Now()
+	if err := m.Start(ctx); err != nil {
+		return nil, err
+	}
+	err := m.AwaitServing(ctx)
+	return report.Figures{
+		report.Seconds:    time.Since(starting).Seconds(),
+		"time to stop, s": starting.Sub(stopping).Seconds(),
+		report.Resident:   m.MiB(cluster.Resident),
+	}, err
+}
+
+func (r *storeRun) latency(ctx context.Context) error {
+	return r.eachFilled(ctx, []uint64{r.fewKeys(), r.store.keys}, r.latencyOf)
+}
+
+func (r *storeRun) latencyOf(ctx context.Context, f filledRun) error {
+	quiet, err := r.measure(ctx, f.Cluster, f.pacedPuts(), r.longWindow())
+	if err != nil {
+		return err
+	}
+	r.record(f.server, "3,000 puts per second", f.keys, quiet)
+	if f.keys == r.fewKeys() {
+		return nil
+	}
+	history := cluster.Fill{Puts: f.keys / 10, Size: valueBytes, Order: cluster.Scattered(f.keys)}
+	if err := f.Client.Fill(ctx, history); err != nil {
+		return err
+	}
+	if err := f.Client.Compact(ctx); err != nil {
+		return err
+	}
+	during, err := r.measureNow(ctx, f.Cluster, f.pacedPuts(), r.longWindow())
+	if err != nil {
+		return err
+	}
+	r.record(f.server, "3,000 puts per second during a compaction", f.keys, during)
+	return nil
+}
+
+func (r *storeRun) resident(ctx context.Context) error {
+	return r.eachFilled(ctx, []uint64{r.store.keys}, r.residentOf)
+}
+
+func (r *storeRun) residentOf(ctx context.Context, f filledRun) error {
+	stopGets := load.Load{Op: f.Client.GetAny(f.keys), Clients: 16}.Start(ctx)
+	values, err := r.measureNow(ctx, f.Cluster, f.pacedPuts(), 2*r.window())
+	gets := stopGets()
+	if err != nil {
+		return err
+	}
+	delete(values, report.CPU) // it includes the gets
+	values[report.Resident] = f.Members.MiB(cluster.Resident)
+	values["peak memory, MiB"] = f.Members.MiB(cluster.PeakResident)
+	values["gets per second"] = gets.OpsPerSec
+	values["p50 latency of gets, us"], values["p99 latency of gets, us"] = gets.P50us, gets.P99us
+	r.record(f.server, "memory under load", f.keys, values)
+	return nil
+}
+
+func (r *storeRun) bytesWritten(ctx context.Context) error {
+	return r.eachFilled(ctx, []uint64{r.store.keys / 10, r.store.keys}, r.bytesWrittenBy)
+}
+
+// bytesWrittenBy waits before and after until the member stops writing, so that no background work carries over.
+func (r *storeRun) bytesWrittenBy(ctx context.Context, f filledRun) error {
+	warmUp, puts := f.keys/4, f.keys/2
+	if err := f.overwrite(ctx, 0, warmUp); err != nil {
+		return err
+	}
+	written := settle(ctx, f.Cluster)
+	start, cpu := time.Now(), f.Members.CPU()
+	if err := f.overwrite(ctx, warmUp, warmUp+puts); err != nil {
+		return err
+	}
+	written = settle(ctx, f.Cluster) - written
+	r.record(f.server, "overwritten", f.keys, report.Figures{
+		report.Amplification: written / float64(puts*(cluster.KeyBytes+valueBytes)),
+		report.CPU:           load.Micros(f.Members.CPU()-cpu) / float64(puts),
+		report.Seconds:       time.Since(start).Seconds(),
+	})
+	return ctx.Err()
+}
+
+// overwrite puts a range of the scattered keys in small transactions, and compacts after each tenth of all keys.
+func (f filledRun) overwrite(ctx context.Context, from, to uint64) error {
+	order := cluster.Scattered(f.keys)
+	for ; from < to; from += f.keys / 10 {
+		puts := cluster.Fill{Puts: min(to-from, f.keys/10), Size: valueBytes, PerTxn: 16, Clients: 64}
+		puts.Order = func(i uint64) uint64 { return order(from + i) }
+		if err := f.Client.Fill(ctx, puts); err != nil {
 			return err
 		}
-		err = c.client.putAll(ctx, keys/50, size, txnOps, fillClients, scattered(keys))
-		stopping := time.Now()
-		if err = errors.Join(err, c.stop(last.signal)); err != nil {
-			return err
-		}
-		stopped := time.Since(stopping)
-		starting := time.Now()
-		if c, err = r.open(ctx, e, dir, 1); err != nil {
-			return err
-		}
-		took := time.Since(starting)
-		r.record(e, fmt.Sprintf("%s, values of %d bytes", last.what, size), keys,
-			figures{valSeconds: took.Seconds(), "time to stop, s": stopped.Seconds(), valRSS: c.residentMiB()})
-		if err := c.stop(syscall.SIGTERM); err != nil {
+		if err := f.Client.Compact(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *storeRun) latency(ctx context.Context) error {
-	return r.each(func(e engine) error {
-		few, all := r.fewKeys(), r.store.keys
-		for _, keys := range []uint64{few, all} {
-			dir, err := r.fillStore(ctx, e, keys, valueBytes)
-			if err != nil {
-				return err
-			}
-			if err := r.with(ctx, e, dir, 1, func(c *serverCluster) error {
-				load := storeLoad{do: c.client.putAny(keys, valueBytes), clients: putClients, rate: pacedRate}
-				quiet, err := r.measure(ctx, c, load, r.longWindow())
-				if err != nil {
-					return err
-				}
-				r.record(e, "3,000 puts per second", keys, quiet)
-				if keys == few {
-					return nil
-				}
-				if err := c.client.putAll(ctx, keys/10, valueBytes, txnOps, fillClients, scattered(keys)); err != nil {
-					return err
-				}
-				if err := c.client.compact(ctx); err != nil {
-					return err
-				}
-				during, err := r.measureNow(ctx, c, load, r.longWindow())
-				if err != nil {
-					return err
-				}
-				r.record(e, "3,000 puts per second during a compaction", keys, during)
-				return nil
-			}); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-func (r *storeRun) resident(ctx context.Context) error {
-	return r.each(func(e engine) error {
-		keys := r.store.keys
-		dir, err := r.fillStore(ctx, e, keys, valueBytes)
-		if err != nil {
-			return err
-		}
-		return r.with(ctx, e, dir, 1, func(c *serverCluster) error {
-			reading, stop := context.WithCancel(ctx)
-			read := make(chan Result, 1)
-			go func() { read <- storeLoad{do: c.client.getAny(keys), clients: 16}.until(reading) }()
-			values, err := r.measureNow(ctx, c, storeLoad{do: c.client.putAny(keys, valueBytes), clients: putClients,
-				rate: pacedRate}, 2*r.window())
-			stop()
-			gets := <-read
-			if err != nil {
-				return err
-			}
-			delete(values, valCPU) // it includes the gets
-			values[valRSS] = c.residentMiB()
-			values["peak memory, MiB"], values["gets per second"] = peakMiB(c.members[0].cmd), gets.OpsPerSec
-			values["p50 latency of gets, us"], values["p99 latency of gets, us"] = gets.P50us, gets.P99us
-			r.record(e, "memory under load", keys, values)
-			return nil
-		})
-	})
-}
-
-// bytesWritten overwrites random keys in small transactions, and compacts the history after each tenth of the keys.
-// Before and after, it waits until the member stops writing, so that no background work carries over.
-func (r *storeRun) bytesWritten(ctx context.Context) error {
-	const ops, clients = 16, 64
-	return r.each(func(e engine) error {
-		for _, keys := range []uint64{r.store.keys / 10, r.store.keys} {
-			dir, err := r.fillStore(ctx, e, keys, valueBytes)
-			if err != nil {
-				return err
-			}
-			if err := r.with(ctx, e, dir, 1, func(c *serverCluster) error {
-				next, order := uint64(0), scattered(keys)
-				overwrite := func(n uint64) error {
-					for end := next + n; next < end; {
-						step := min(end-next, keys/10)
-						from := next
-						err := c.client.putAll(ctx, step, valueBytes, ops, clients,
-							func(i uint64) uint64 { return order(from + i) })
-						if err = errors.Join(err, c.client.compact(ctx)); err != nil {
-							return err
-						}
-						next += step
-					}
-					return c.settle(ctx)
-				}
-				if err := overwrite(keys / 4); err != nil {
-					return err
-				}
-				start, cpu, written := time.Now(), c.cpu(), c.written()
-				puts := keys / 2
-				if err := overwrite(puts); err != nil {
-					return err
-				}
-				ratio := (c.written() - written) / float64(puts*(keyBytes+valueBytes))
-				values := figures{valWritten: ratio, valCPU: us(c.cpu()-cpu) / float64(puts),
-					valSeconds: time.Since(start).Seconds()}
-				r.record(e, "overwritten", keys, values)
-				return nil
-			}); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// settle waits until the members' disk has been nearly idle for a second, for at most two minutes.
-func (c *serverCluster) settle(ctx context.Context) error {
-	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline) && ctx.Err() == nil; {
-		before := c.written()
-		sleep(ctx, time.Second)
-		if c.written()-before < 2*mib {
-			break
-		}
-	}
-	return ctx.Err()
-}
-
 func (r *storeRun) tail(ctx context.Context) error {
-	return r.each(func(e engine) error {
-		keys := r.store.keys / 10
-		if err := r.needSpace(3 * float64(keys) * (keyBytes + joinValue)); err != nil {
-			return err
-		}
-		return r.withEmpty(ctx, e, 3, func(c *serverCluster) error {
+	keys := r.store.keys / 10
+	if err := r.needSpace(serverMembers * float64(keys) * (cluster.KeyBytes + joinValue)); err != nil {
+		return err
+	}
+	return r.each(func(server cluster.Server) error {
+		return r.withEmpty(ctx, server, serverMembers, func(c *cluster.Cluster) error {
 			if _, err := r.fill(ctx, c, keys, joinValue); err != nil {
 				return err
 			}
-			values, err := r.measureCompacting(ctx, c,
-				storeLoad{do: c.client.putAny(keys, joinValue), clients: fillConc}, r.soak)
+			puts := load.Load{Op: c.Client.PutAny(keys, joinValue), Clients: library.ManyCallers}
+			values, err := r.measureCompacting(ctx, c, puts, r.soak)
 			if err != nil {
 				return err
 			}
-			r.record(e, "512 callers put", keys, values)
+			r.record(server, "512 callers put", keys, values)
 			return nil
 		})
 	})
