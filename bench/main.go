@@ -58,6 +58,8 @@ func (r *runner) dispatch(ctx context.Context) error {
 			return runLargeCluster(ctx, r, args[1:])
 		case "compare":
 			return runCompare(ctx, r, args[1:])
+		case "reference":
+			return runReference(ctx, r, args[1:])
 		case childCommand:
 			return library.RunChild(args[1:], os.Stdin, r.stdout)
 		case slowdisk.Command:

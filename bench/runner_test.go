@@ -41,6 +41,7 @@ func TestFlags(t *testing.T) {
 		{"server -rounds 0", "-rounds"},
 		{"server put", "not a flag"},
 		{"compare -rev no-such-commit", "not a commit"},
+		{"reference -only fly", `experiment "fly"`},
 		{"slow -parts fly", `part "fly"`},
 		{"compare -ops fly", `"fly"`},
 		{"compare -ops , -loads ,", "both be empty"},

@@ -170,4 +170,13 @@ func TestResolveCommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect("", "HEAD")
+	if _, err := committedCode(t.Context(), dir); err == nil {
+		t.Error("the reference accepts uncommitted code")
+	}
+	if err := os.Rename(filepath.Join(dir, "new.go"), filepath.Join(dir, "new.md")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := committedCode(t.Context(), dir); err != nil {
+		t.Errorf("the reference rejects an uncommitted page: %v", err)
+	}
 }
