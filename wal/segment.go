@@ -67,8 +67,8 @@ const (
 	// zeroesPieceBytes is the size of each write of zeros, unless frames are larger than a block. Linux caches a large
 	// write in large folios. Each later frame would dirty a whole folio, and count as that many bytes written.
 	zeroesPieceBytes = 16 << 10
-	// largeFrameBytes is the mean frame size at which zero-filling stops. It would write each byte twice, for no gain in
-	// throughput.
+	// largeFrameBytes is the mean frame size at which zero-filling stops. It would write each byte twice, for no gain
+	// in throughput.
 	largeFrameBytes = 32 << 10
 )
 
