@@ -80,7 +80,7 @@ func (r *reader) openUncached(v pebble.LazyValue) bool {
 	return true
 }
 
-// spareUncachedValues saves each read of a single key an allocation that is as large as most values.
+// spareUncachedValues saves each read of a single key an allocation of several KiB.
 var spareUncachedValues = sync.Pool{New: func() any { return new(uncachedValues) }}
 
 func newUncachedValues(files blob.FileMapping, readers blob.ReaderProvider, long longReads) *uncachedValues {

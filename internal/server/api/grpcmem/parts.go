@@ -8,7 +8,7 @@ import (
 
 const (
 	// PartBytes is the size of the largest part, unless a single field needs more.
-	PartBytes      = 1 << pooledToBits
+	PartBytes      = 256 << 10
 	firstPartBytes = 2 << pooledFromBits
 )
 
