@@ -41,6 +41,10 @@ const (
 	// Drains raise the base round trip by at most 1/baseRiseShare, or by baseRiseMin on a short link. Otherwise windows
 	// that share a link would take each other's queue for their base, again and again.
 	baseRiseShare, baseRiseMin = 2, 7 * time.Millisecond
+	// That bound ends after futileDrainsMax drains in a row have changed the delay by less than 1/unchangedShare, or
+	// than unchangedMin. A queue that the window has a part in would have become shorter.
+	futileDrainsMax              = 3
+	unchangedShare, unchangedMin = 64, 2 * time.Millisecond
 	// Each drain that finds only the window's own queue multiplies the rounds until the next, up to drainBackoffMax.
 	drainBackoffFactor, drainBackoffMax = 4, 64
 )
@@ -52,12 +56,13 @@ type Window struct {
 	chunks   []chunk // in flight, oldest first
 	inFlight uint64
 
-	baseMin       Time // the shortest round trip of all, or since a drain to WindowMin
+	baseMin       Time // the shortest round trip of all, unless endDrain has found a longer route
 	jitter        Time
 	round         round
 	isDraining    bool   // round is complete, and no chunk that was sent after it has been delivered
 	delayedRounds int    // consecutive rounds in which every chunk has met a queue
 	drainBackoff  int    // how many more of those pass before a drain
+	futileDrains  int    // consecutive drains that have not changed the delay
 	fullSize      uint64 // fills the link, if the last drain has shown that; up to here the window grows slowly
 
 	// Only DeliveredAsIn060 uses these.
@@ -210,9 +215,9 @@ func (w *Window) measureJitter() {
 	}
 }
 
-// endDrain takes the delay of a chunk that was sent behind no queue of this window. For example, the base is 40 ms, and
-// a round has delivered 550 kB in 55 ms. If the chunk takes 40 ms, the queue was its own, and the window is 400 kB.
-// If the chunk takes 55 ms too, the delay has another cause, and the window is 550 kB again.
+// endDrain takes the delay of the first chunk that was sent within the drained window. For example, the base is 40 ms,
+// and a round has delivered 550 kB in 55 ms. If the chunk takes 40 ms, the queue was the window's own, and its size
+// becomes 400 kB. If the chunk takes 55 ms too, the delay has another cause, and the size is 550 kB again.
 func (w *Window) endDrain(took, now Time) {
 	before := w.round.shortest
 	wasOwnQueue := took < (w.base+before)/2
@@ -222,8 +227,14 @@ func (w *Window) endDrain(took, now Time) {
 	} else {
 		w.drainBackoff, w.fullSize = 0, 0
 	}
-	//mutant:false window-starves-behind-other-traffic
-	if w.size <= WindowMin {
+	w.futileDrains++
+	isUnchanged := (took - before).Abs() < max(took/unchangedShare, unchangedMin)
+	if !w.isQueued(took) || !isUnchanged {
+		w.futileDrains = 0
+	}
+	//mutant:false 1 window-starves-behind-other-traffic
+	//mutant:false 2 window-starves-on-a-longer-route
+	if w.size <= WindowMin || w.futileDrains >= futileDrainsMax {
 		w.baseMin = took // or a much longer route would starve this transfer
 	}
 	//mutant:skip window-yields-to-any-delay

@@ -166,6 +166,33 @@ func TestWindowDoesNotCollapse(t *testing.T) {
 	}
 }
 
+// TestWindowFollowsALongerRoute: no step of the round trip leaves the window stuck between its bounds.
+func TestWindowFollowsALongerRoute(t *testing.T) {
+	for _, from := range []Time{2 * ms, 10 * ms, 40 * ms, 100 * ms} {
+		for to := from; to < 2*from+15*ms; to += max(from/20, ms) {
+			for _, jitter := range []Time{1, 3 * ms} {
+				l := link{noise: wandering(rand.New(rand.NewPCG(1, 0)), jitter, 1)}
+				l.run(5*time.Second, from, 100)
+				l.run(20*time.Second, to, 100)
+				if used, _ := l.run(10*time.Second, to, 100); used < 0.85 {
+					t.Errorf("from %v to %v, with a jitter of %v: uses %.2f of the link", from, to, jitter, used)
+				}
+			}
+		}
+	}
+}
+
+// TestWindowFollowsANoisyRoute: no two drains there find the same delay.
+func TestWindowFollowsANoisyRoute(t *testing.T) {
+	var l link
+	l.run(5*time.Second, 10*ms, 100)
+	l.noise = wandering(rand.New(rand.NewPCG(1, 0)), 40*ms, 100*ms)
+	l.run(5*time.Second, 100*ms, 100)
+	if used, _ := l.run(10*time.Second, 100*ms, 100); used < 0.8 {
+		t.Errorf("uses %.2f of the link", used)
+	}
+}
+
 // TestWindowsShareALink: a window must not take the other's queue for its base again and again.
 func TestWindowsShareALink(t *testing.T) {
 	var l link
