@@ -20,9 +20,9 @@ const (
 	frameHeadBytes  = 8
 	packetHeadBytes = 4
 
-	// frameBytesTarget is where the writer starts another frame. It is well below readBufferBytes, so that frames of
-	// small packets are decoded where they were read.
-	frameBytesTarget = 128 << 10
+	// frameBytesTarget is where the writer starts another frame. The receiver sees no packet before the end of its
+	// frame. With 128 KiB, which take 10 ms at 100 Mbit/s, a catch-up would mistake that wait for a queue.
+	frameBytesTarget = 16 << 10
 	readBufferBytes  = 256 << 10
 	// readBufferBytesMin is the size with which a read buffer starts. It grows to readBufferBytes when reads fill it.
 	readBufferBytesMin = 16 << 10
