@@ -88,8 +88,11 @@ func (p *Pager) Pause(ctx context.Context, wait func() error) error {
 	return err
 }
 
-// NextPartBytes returns the memory with which an empty response makes progress.
-func (p *Pager) NextPartBytes() int64 { return int64(max(grpcmem.PartBytes, p.nextBytes)) }
+// NextPartBytes returns the memory with which an empty response makes progress. That is the capacity of a part,
+// which can exceed the size of its field.
+func (p *Pager) NextPartBytes() int64 {
+	return grpcmem.Layout{}.Growth(max(grpcmem.PartBytes, p.nextBytes))
+}
 
 // Read adds keys to out until the range ends, or until mayGrow rejects the bytes of another part. A nil mayGrow accepts
 // all. Read does not wait for memory, and may be called again after a *memory.Error.
