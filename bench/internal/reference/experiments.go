@@ -47,7 +47,7 @@ var Experiments = []Experiment{
 	{"faults", "slow -parts catch-up,leader-stop,leader-crash -warm-up 0.5", usualRounds},
 	{"watches", "server -loads watch-keys,watch-idle,watch-latency,watch-history,leases -clients 256 -keys 2000 " +
 		"-seconds 1 -warm-up 0.2", usualRounds},
-	{"groups", "groups -idle 2000 -active 200 -seconds 1 -warm-up 0.5", usualRounds},
+	{"groups", "groups -idle 2000 -active 1000 -seconds 1 -warm-up 0.5", usualRounds},
 	{"scale", "scale -parts callers,members,memory,soak,follower -writes 300000 -soak 3s -seconds 0.5 -warm-up 0.2",
 		usualRounds},
 	{"store", "scale -parts store -keys 200000 -rows start,memory,written,page -seconds 0.2", usualRounds},

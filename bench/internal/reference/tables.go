@@ -378,7 +378,7 @@ func libraryTables() []table {
 	idle := source{"groups", "idle, 2,000 groups", ""}
 	spread := source{"groups", "groups, 512 callers", "writes to many groups"}
 	spreadRows := []row{spread.row("writes per second", perSecond), spread.row("CPU per write", cpuPerOp)}
-	many := column{system: "200 groups", title: "Balsa"}
+	many := column{system: "1000 groups", title: "Balsa"}
 	return []table{
 		{id: "library", header: "Library: per second", own: balsaLibrary, others: otherLibraries, isLibrary: true,
 			rows: libraryRows(perSecond, "throughput")},
@@ -389,9 +389,9 @@ func libraryTables() []table {
 			idle.row("memory of one member", metric{"memory per member, KB", kindMemory, " KB", 1}),
 			idle.row("median time until a new group serves", micros("time until a new group serves, p50, us")),
 		}},
-		{id: "groups", header: "512 callers over 200 groups", own: many, isLibrary: true,
+		{id: "groups", header: "512 callers over 1,000 groups", own: many, isLibrary: true,
 			others: []column{{"dragonboat", "dragonboat", true}}, rows: spreadRows},
-		{id: "one-group", header: "Balsa", own: column{system: many.system, title: "200 groups"},
+		{id: "one-group", header: "Balsa", own: column{system: many.system, title: "1,000 groups"},
 			others: []column{{system: "one group", title: "One group"}}, rows: []row{
 				spread.row("writes per second, 512 callers in all", perSecond),
 				spread.row("CPU per write", cpuPerOp),
