@@ -112,7 +112,7 @@ func (s sandbox) inCompose(t *testing.T) sandbox {
 func (s sandbox) inUnit(t *testing.T) sandbox {
 	unit := readFile(t, deployDir+"/systemd/balsa.service")
 	s.user, s.isReadOnly = "999", strings.Contains(unit, "\nProtectSystem=strict")
-	s.dataDir, s.workingDir = findAll(`--data-dir=(\S+)`, unit)[0], "/tmp"
+	s.dataDir, s.workingDir = findAll(`--fallback-data-dir=(\S+)`, unit)[0], "/tmp"
 	for directive, parent := range map[string]string{"StateDirectory": "/var/lib/", "LogsDirectory": "/var/log/"} {
 		for _, name := range findAll(`^`+directive+`=(\S+)`, unit) {
 			s.volumes = append(s.volumes, parent+name)
