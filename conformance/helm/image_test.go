@@ -89,7 +89,7 @@ func (o *operator) recoverCluster() {
 	o.servers[1].Kill()
 	o.examples = append(o.examples, "salvaged.db", "/tmp/salvaged.db") // it is rejected inside the data directory
 	o.run("data check", "data salvage", "recover report", "recover plan")
-	o.run("recover apply")
+	o.run("recover apply", "recover abort", "recover report", "recover plan", "recover apply")
 	o.serve(1, "server --name n1")
 	o.wantKept()
 	o.run("user add root", "user add app", "role add", "role grant-permission", "user grant-role", "auth enable")
