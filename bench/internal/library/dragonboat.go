@@ -108,6 +108,20 @@ func awaitDragonboat(r *dragonboat.RequestState, err error) error {
 }
 
 func (c *dragonboatCluster) start(dir string) (leader *dragonboat.NodeHost, err error) {
+	members, err := dragonboatMembers()
+	if err != nil {
+		return nil, err
+	}
+	for id := range uint64(3) {
+		if err := c.startMember(filepath.Join(dir, fmt.Sprint(id+1)), id+1, members); err != nil {
+			return nil, err
+		}
+	}
+	return c.leaderOf(dragonboatShard)
+}
+
+// dragonboatMembers returns three members on ports that are currently free.
+func dragonboatMembers() (map[uint64]dragonboat.Target, error) {
 	addresses, err := FreeMembers(3)
 	if err != nil {
 		return nil, err
@@ -116,13 +130,12 @@ func (c *dragonboatCluster) start(dir string) (leader *dragonboat.NodeHost, err 
 	for _, m := range addresses {
 		members[uint64(m.ID)] = m.Address
 	}
-	for id := range uint64(3) {
-		if err := c.startMember(filepath.Join(dir, fmt.Sprint(id+1)), id+1, members); err != nil {
-			return nil, err
-		}
-	}
+	return members, nil
+}
+
+func (c *dragonboatCluster) leaderOf(shard uint64) (*dragonboat.NodeHost, error) {
 	for deadline := time.Now().Add(leaderTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if id, _, ok, err := c.members[0].GetLeaderID(dragonboatShard); err == nil && ok {
+		if id, _, ok, err := c.members[0].GetLeaderID(shard); err == nil && ok {
 			return c.members[id-1], nil
 		}
 	}

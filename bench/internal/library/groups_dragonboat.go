@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync/atomic"
-	"time"
 
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
@@ -28,13 +27,9 @@ func startDragonboatGroups(dir string, n int) (*group, error) {
 }
 
 func (c *dragonboatCluster) startGroups(dir string, n int) ([]func(context.Context, []byte) error, error) {
-	addresses, err := FreeMembers(3)
+	members, err := dragonboatMembers()
 	if err != nil {
 		return nil, err
-	}
-	members := map[uint64]dragonboat.Target{}
-	for _, m := range addresses {
-		members[uint64(m.ID)] = m.Address
 	}
 	for id := range uint64(3) {
 		m, err := dragonboat.NewNodeHost(config.NodeHostConfig{
@@ -64,13 +59,4 @@ func (c *dragonboatCluster) startGroups(dir string, n int) ([]func(context.Conte
 		writes[i] = dragonboatWriteTo(leader, uint64(i)+1)
 	}
 	return writes, nil
-}
-
-func (c *dragonboatCluster) leaderOf(shard uint64) (*dragonboat.NodeHost, error) {
-	for deadline := time.Now().Add(leaderTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if id, _, ok, err := c.members[0].GetLeaderID(shard); err == nil && ok {
-			return c.members[id-1], nil
-		}
-	}
-	return nil, errors.New("no leader")
 }
