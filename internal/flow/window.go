@@ -56,7 +56,7 @@ type Window struct {
 	chunks   []chunk // in flight, oldest first
 	inFlight uint64
 
-	baseMin       Time // the shortest round trip of all, unless endDrain has found a longer route
+	baseMin       Time // the shortest round trip of all, unless detectLongerRoute has raised it
 	jitter        Time
 	round         round
 	isDraining    bool   // round is complete, and no chunk that was sent after it has been delivered
@@ -144,7 +144,8 @@ func (w *Window) allowedQueue() Time { return max(w.base/queueShare, queueMin) }
 // isQueued reports whether a chunk has probably waited in a queue.
 func (w *Window) isQueued(took Time) bool { return took > w.base+w.base/noiseShare+w.jitter }
 
-// isLate reports whether a chunk has waited clearly longer than allowed. A full window waits just that long.
+// isLate reports whether a chunk has waited clearly longer than allowed. The chunks of a full window wait for exactly
+// the allowed delay, so without a margin, noise would start needless drains.
 func (w *Window) isLate(took Time) bool {
 	return took-took/noiseShare > w.base+w.allowedQueue()+w.jitter
 }
@@ -220,6 +221,19 @@ func (w *Window) measureJitter() {
 // becomes 400 kB. If the chunk takes 55 ms too, the delay has another cause, and the size is 550 kB again.
 func (w *Window) endDrain(took, now Time) {
 	before := w.round.shortest
+	w.scheduleDrain(took, before)
+	w.detectLongerRoute(took, before)
+	//mutant:skip window-yields-to-any-delay
+	w.base = min(took, w.baseMin+max(w.baseMin/baseRiseShare, baseRiseMin))
+	w.size = min(w.round.bytesIn(min(w.base+w.jitter, before)), WindowMax)
+	w.isDraining = false
+	w.delayedRounds = 0
+	w.round = round{startedAt: now}
+}
+
+// scheduleDrain postpones the next drain if this one has found only the window's own queue. Its arguments are the
+// delays after and before the drain.
+func (w *Window) scheduleDrain(took, before Time) {
 	wasOwnQueue := took < (w.base+before)/2
 	if wasOwnQueue {
 		w.drainBackoff = min(drainBackoffFactor*(w.drainBackoff+1), drainBackoffMax)
@@ -227,6 +241,10 @@ func (w *Window) endDrain(took, now Time) {
 	} else {
 		w.drainBackoff, w.fullSize = 0, 0
 	}
+}
+
+// detectLongerRoute raises baseMin if draining no longer shortens the delay, or if the window cannot shrink further.
+func (w *Window) detectLongerRoute(took, before Time) {
 	w.futileDrains++
 	isUnchanged := (took - before).Abs() < max(took/unchangedShare, unchangedMin)
 	if !w.isQueued(took) || !isUnchanged {
@@ -237,10 +255,4 @@ func (w *Window) endDrain(took, now Time) {
 	if w.size <= WindowMin || w.futileDrains >= futileDrainsMax {
 		w.baseMin = took // or a much longer route would starve this transfer
 	}
-	//mutant:skip window-yields-to-any-delay
-	w.base = min(took, w.baseMin+max(w.baseMin/baseRiseShare, baseRiseMin))
-	w.size = min(w.round.bytesIn(min(w.base+w.jitter, before)), WindowMax)
-	w.isDraining = false
-	w.delayedRounds = 0
-	w.round = round{startedAt: now}
 }
