@@ -47,8 +47,13 @@ func (p *responsePool) Get(size int) *[]byte {
 	return b
 }
 
-// Put implements mem.BufferPool.
+// Put implements mem.BufferPool. It drops a buffer that Get has not made, which could be too small for its class.
 func (p *responsePool) Put(b *[]byte) {
-	class, _ := classOf(cap(*b))
-	p[class].Put(b)
+	if !isPooled(cap(*b)) {
+		return
+	}
+	class, capacity := classOf(cap(*b))
+	if cap(*b) == capacity {
+		p[class].Put(b)
+	}
 }

@@ -17,3 +17,15 @@ func TestSizeClasses(t *testing.T) {
 		}
 	}
 }
+
+// TestPoolDropsGrownBuffers: append may have replaced a buffer with one of any capacity.
+func TestPoolDropsGrownBuffers(t *testing.T) {
+	var pool responsePool
+	for _, capacity := range []int{0, 100, 4097, 3 << 20, 64 << 20} {
+		pool.Put(new(make([]byte, capacity)))
+	}
+	_, size := classOf(4097)
+	if b := pool.Get(size); len(*b) != size {
+		t.Errorf("got %d bytes, want %d", len(*b), size)
+	}
+}
