@@ -27,6 +27,7 @@ archives:
     builds_info: &info {owner: root, group: root, mtime: "{{ .Env.RELEASE_DATE }}"}
     files:
       - {src: dist/work/doc/*, dst: ., info: *info}
+      - {src: docs, dst: docs, info: *info} # for hosts that cannot open the URLs in messages
       - {src: dist/work/man/*, dst: man, info: *info}
       - {src: dist/work/completions/*, dst: completions, info: *info}
       - {src: deploy/systemd/*, dst: systemd, info: *info}
@@ -53,6 +54,7 @@ nfpms:
       - {src: dist/work/package/balsa.service, dst: /usr/lib/systemd/system/balsa.service}
       - {src: dist/work/man/*, dst: /usr/share/man/man1/}
       - {src: dist/work/doc/*, dst: /usr/share/doc/balsa-server/}
+      - {src: docs, dst: /usr/share/doc/balsa-server/docs, type: tree}
       - {src: dist/work/completions/balsa.bash, dst: /usr/share/bash-completion/completions/balsa}
       - {src: dist/work/completions/balsa.fish, dst: /usr/share/fish/vendor_completions.d/balsa.fish}
       - {src: dist/work/completions/_balsa, dst: /usr/share/zsh/vendor-completions/_balsa, packager: deb}
