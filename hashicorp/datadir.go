@@ -77,8 +77,9 @@ func (o Options) dataDir() (string, error) {
 		return o.Dir, nil
 	}
 	if found := findHashicorpData(o.Dir); found != "" {
-		return "", fmt.Errorf("balsa: %s is hashicorp/raft data that was not imported: import it into %s "+
-			"(docs/embed/hashicorp-import.md), or move it away to start this server empty", found, own)
+		return "", fmt.Errorf("balsa: %s is hashicorp/raft data that was not imported: import it into %s, "+
+			"or move it away to start this server empty: see "+
+			"https://github.com/balsa-raft/balsa/blob/main/docs/embed/hashicorp-import.md", found, own)
 	}
 	return own, nil
 }

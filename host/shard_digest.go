@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/digest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -264,8 +265,8 @@ func (g *shardGroup) reportUnresolved(p *digestPeer) {
 		unresolved.Store(nil)
 	case unresolved.Load() == nil && g.shard.elapsed(p.since) >= digestGrace:
 		err := fmt.Errorf("this member and member %s applied %v differently, and no majority agrees with either: "+
-			"stop all writers, start the members that are down, and see docs/operate/divergence.md",
-			p.id.Hex(), p.differing[0])
+			"stop all writers, start the members that are down, and see %s",
+			p.id.Hex(), p.differing[0], manual.URL("docs/operate/divergence.md"))
 		unresolved.Store(&err)
 		g.host.logger.Error("DATA CORRUPTION: members have diverged", "group", uint64(g.id), "error", err)
 	}

@@ -85,7 +85,8 @@ func TestFindingOnAPhone(t *testing.T) {
 			{"side": "peer CA", "subject": "<img>", "notAfter": "2030-01-11T00:00:00Z"},
 			{"side": "client", "subject": "CN=a", "notAfter": "2029-12-31T21:00:00Z"}]}],
 		"findings": [{"check": "certificate", "severity": "warning", "problem": "<img>", "commands": null,
-			"advice": "Renew it.\n1. Run:\n  echo '<img>  x'\n2. See docs/operate/tls.md#a, not //b/docs/c.md."}]}`
+			"advice": "Renew it.\n1. Run:\n  echo '<img>  x'\n2. See docs/operate/tls.md#a, not //b/docs/c.md. ` +
+		`Or https://github.com/balsa-raft/balsa/blob/main/docs/operate/auth.md."}]}`
 	b := startCluster(t).open(390, func(path string, response []byte) []byte {
 		if path == "/v3/balsa/diagnosis" {
 			return []byte(diagnosis)
@@ -95,7 +96,7 @@ func TestFindingOnAPhone(t *testing.T) {
 	b.await(`document.querySelectorAll(".advice ol > li").length === 2`)
 	b.await(`document.querySelector(".advice li code").innerText === "echo '<img>  x'"`)
 	b.await(`[...document.querySelectorAll("#findings a")].map((a) => a.getAttribute("href")).join() ===
-		"/live/docs/operate/tls.md?version=1.2.3#a"`)
+		"/live/docs/operate/tls.md?version=1.2.3#a,/live/docs/operate/auth.md?version=1.2.3#"`)
 	for _, text := range []string{"needs attention", "expires in 10 days", "expired 3 h ago", "<img> on m1"} {
 		b.await(says("certificate", text))
 	}

@@ -23,6 +23,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/page"
 )
 
@@ -102,8 +103,8 @@ func redirectToManual(w http.ResponseWriter, r *http.Request) {
 	if version := r.URL.Query().Get("version"); release.MatchString(version) {
 		ref = "v" + version
 	}
-	to := url.URL{Scheme: "https", Host: "github.com", Path: "/balsa-raft/balsa/blob/" + ref + "/docs/" + name}
-	http.Redirect(w, r, to.String(), http.StatusFound)
+	page := url.URL{Path: "docs/" + name}
+	http.Redirect(w, r, manual.URLAt(ref, page.EscapedPath()), http.StatusFound)
 }
 
 // onlyJSON rejects other content types, which another site's page can send without a CORS preflight.

@@ -1,5 +1,7 @@
 package record
 
+import "github.com/balsa-raft/balsa/internal/manual"
+
 // property is an invariant that must hold in every run.
 type property struct {
 	Says   string // in one sentence
@@ -67,7 +69,7 @@ var Properties = map[string]property{
 	},
 	"Fail Stop": {
 		"A member stops and sends nothing more after a failed disk write; a member whose disk works does not stop.",
-		"docs/adr/0005", aboutDisk | aboutEntry,
+		manual.URL("docs/adr/0005-fail-stop-on-a-storage-error.md"), aboutDisk | aboutEntry,
 	},
 	"Compaction": {
 		"A log is compacted only up to an entry that a durable snapshot covers, and only committed entries are " +
@@ -109,7 +111,7 @@ var Properties = map[string]property{
 	"Room": {
 		"A member's directories hold the files it tracks, the files it considers live exist, and leftover files stay " +
 			"within bounds.",
-		"packages wal and snapshot; docs/reference/limits.md", aboutDisk,
+		"packages wal and snapshot; " + manual.URL("docs/reference/limits.md"), aboutDisk,
 	},
 
 	// Members.
@@ -135,7 +137,7 @@ var Properties = map[string]property{
 	},
 	"Outcome": {
 		"A proposal reported as applied is at the reported index; a rejected one never takes effect.",
-		"docs/reference/limits.md; host.ErrNotCommitted", aboutHistory | aboutEntry,
+		"host.ErrNotCommitted; " + manual.URL("docs/reference/limits.md"), aboutHistory | aboutEntry,
 	},
 	"Exactly Once": {
 		"No write takes effect twice.",
@@ -155,7 +157,7 @@ var Properties = map[string]property{
 	},
 	"Quota": {
 		"A leader that cannot commit accepts no more than its limit of uncommitted bytes.",
-		"raft.Config.UncommittedBytesMax, docs/reference/limits.md", aboutEntry,
+		"raft.Config.UncommittedBytesMax; " + manual.URL("docs/reference/limits.md"), aboutEntry,
 	},
 	"Backup": {
 		"A backup has everything that was committed when it was requested. A cluster restored from it has that too, " +

@@ -39,6 +39,33 @@ func TestHelpFits(t *testing.T) {
 	}
 }
 
+// TestHelpDescriptions: long flags do not squeeze the descriptions into a narrow column.
+func TestHelpDescriptions(t *testing.T) {
+	const indentMax = 28
+	for _, verb := range []string{"server", "get", "backup restore", "dev"} {
+		got := try(t, "", append(strings.Fields(verb), "--help")...)
+		_, flags, _ := strings.Cut(got.out, "Usage:")
+		if !strings.Contains(flags, " --") {
+			t.Errorf("%s --help has no flags: %+v", verb, got)
+		}
+		for line := range strings.Lines(flags) {
+			if indent := len(line) - len(strings.TrimLeft(line, " ")); indent > indentMax {
+				t.Errorf("%s --help: a description starts in column %d: %s", verb, indent, line)
+			}
+		}
+	}
+}
+
+func TestHelpLeadsToRestore(t *testing.T) {
+	_, group, _ := strings.Cut(try(t, "", "--help").out, "Recover from failures:\n")
+	group, _, _ = strings.Cut(group, "\n\n")
+	for _, want := range []string{"  backup      Restore ", "  snapshot    Restore "} {
+		if !strings.Contains(group, want) {
+			t.Errorf("%q is missing from:\n%s", want, group)
+		}
+	}
+}
+
 // TestSettingsHelp: the help shows each setting once, on a terminal of 80 columns. A shell can complete the words
 // that settings accept.
 func TestSettingsHelp(t *testing.T) {

@@ -3,6 +3,7 @@ package tidy
 import (
 	"go/ast"
 	"go/types"
+	"maps"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,7 +12,9 @@ import (
 // TestDeprecatedNames: readers copy the docs and the examples, so these use no name from deprecated.go.
 func TestDeprecatedNames(t *testing.T) {
 	src, texts := loadModule(t), pages(t)
-	delete(texts, "CHANGELOG.md")
+	maps.DeleteFunc(texts, func(name string, _ []byte) bool {
+		return name == "CHANGELOG.md" || strings.HasPrefix(name, "docs/releases/")
+	})
 	for _, f := range src.files {
 		if strings.HasPrefix(f.path, "example") || f.path == "doc.go" {
 			texts[f.path] = f.text

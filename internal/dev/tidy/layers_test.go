@@ -63,7 +63,7 @@ var layers = []layer{
 	{trees: []string{root}},
 	{trees: []string{"balsatest"}},
 	{trees: []string{"sim"}},
-	{trees: []string{"page"}, only: []string{"sim"}},
+	{trees: []string{"page"}, only: []string{"internal/manual", "sim"}},
 	// The store and the examples prove that the root package is enough to build on.
 	{trees: []string{"kv"}, only: []string{"internal", root, "auth"}, modules: []string{"github.com/tidwall/btree"},
 		tests: []string{"kv/disk"}},

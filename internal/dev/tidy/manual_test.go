@@ -2,6 +2,8 @@ package tidy
 
 import (
 	"bytes"
+	"go/ast"
+	"go/types"
 	"os"
 	"path"
 	"regexp"
@@ -10,7 +12,7 @@ import (
 	"testing"
 )
 
-var citedPage = regexp.MustCompile(`\bdocs/[a-z0-9/-]+\.md(#[a-z0-9-]+)?`)
+var citedPage = regexp.MustCompile(`\bdocs/[A-Za-z0-9/-]+\.md(#[a-z0-9-]+)?`)
 
 // TestCitedPages: the pages and headings exist that the code cites, or that a released binary prints.
 func TestCitedPages(t *testing.T) {
@@ -52,5 +54,27 @@ func TestOneRelease(t *testing.T) {
 		for _, number := range releaseNumber.FindAll(codeBlock.ReplaceAll(text, nil), -1) {
 			t.Errorf("%s names %s: move that to docs/reference/older-releases.md", name, bytes.TrimSpace(number))
 		}
+	}
+}
+
+// barePaths are the files whose paths of pages are released data: a placeholder's text, and a finding's JSON field.
+var barePaths = []string{"internal/lifecycle/datadir/placeholder.go", "internal/server/observe/diagnosis/checks.go"}
+
+// TestPrintedPages: a message names a page by its URL, because the user of a binary has no clone.
+func TestPrintedPages(t *testing.T) {
+	src := loadModule(t)
+	for _, f := range src.files {
+		if f.test || isOrIsBelow(f.dir, "internal/dev") || slices.Contains(barePaths, f.path) {
+			continue
+		}
+		ast.Inspect(f.ast, func(n ast.Node) bool {
+			if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == "manual.URL" {
+				return false
+			}
+			if literal, ok := n.(*ast.BasicLit); ok && citedPage.MatchString(literal.Value) {
+				t.Error(src.at(literal.Pos(), "pass the page to manual.URL"))
+			}
+			return true
+		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
@@ -94,7 +95,7 @@ func (m Member) hintAfterExit(k Kind) remedy.Remedy {
 			m.do(remedy.KeepDirectory, "Otherwise keep the files. "), m.salvage())
 	case Diverged:
 		return remedy.Join(
-			m.do(remedy.FixHost, "Test this host's memory and disk (docs/operate/divergence.md), "),
+			m.do(remedy.FixHost, "Test this host's memory and disk ("+manual.URL("docs/operate/divergence.md")+"), "),
 			m.do(remedy.KeepDirectory, "and keep its data directory as evidence"))
 	case LostWrite:
 		return remedy.Join(

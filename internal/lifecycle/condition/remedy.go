@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
@@ -84,7 +85,7 @@ func WrongCluster(m Member) remedy.Remedy {
 func RestoredWithoutReplica() remedy.Remedy {
 	return remedy.Text("If the voters were restored from a backup, each replica must join them again: stop it, move " +
 		"the contents of its data directory aside, and start it with --replica and --join. Keep those files: they " +
-		"may have later writes than the backup. See docs/operate/restore.md#rejoin-the-replicas.")
+		"may have later writes than the backup. See " + manual.URL("docs/operate/restore.md#rejoin-the-replicas") + ".")
 }
 
 // LogContinues reports whether a log that starts at index first continues a state with the given applied index. Only

@@ -2,8 +2,12 @@
 
 import { element, text } from "/static/dom.js";
 
+/** What precedes the path in the URL of a page of the manual. Releases up to 0.6.0 send the path alone. */
+const origin = /https:\/\/github\.com\/balsa-raft\/balsa\/blob\/main\//.source;
+const pagePath = /docs\/(?:[\w-]+\/)*[\w-]+\.md(?:#[\w-]+)?/.source;
+
 /** A page of the manual. Its link always leads into the manual, even if the text is untrusted. */
-const reference = /(?<![\w/.-])(docs\/(?:[\w-]+\/)*[\w-]+\.md(?:#[\w-]+)?)/;
+const reference = new RegExp(`(?<![\\w/.-])(?:${origin})?(${pagePath})`);
 
 /**
  * Returns text in which references to the manual are links.

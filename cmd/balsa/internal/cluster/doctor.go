@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 	"github.com/balsa-raft/balsa/internal/server/observe/diagnosis"
 	"github.com/spf13/cobra"
@@ -125,7 +126,7 @@ func printDiagnosis(p *client.Printer, d diagnosis.Diagnosis) {
 			p.Paragraph("   - ", plainText(text))
 		}
 		printAdvice(p, f)
-		fmt.Fprintln(p.W, "   See", f.Docs)
+		fmt.Fprintln(p.W, "   See", manual.URL(f.Docs))
 	}
 	printReplicas(p, d)
 	if len(d.Notes) > 0 {

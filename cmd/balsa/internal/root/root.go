@@ -4,7 +4,6 @@ package root
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -29,12 +28,16 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/undo"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/users"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/grpclog"
 )
+
+// cobra's template functions are global, so Command cannot add this one: tests call Command concurrently.
+func init() { cobra.AddTemplateFunc("flagHelp", cli.FlagHelp) }
 
 // Run runs one command and returns the exit code.
 func Run(ctx context.Context, a *cli.App, args []string) int {
@@ -85,7 +88,8 @@ func Command(a *cli.App) *cobra.Command {
 		Use:   "balsa",
 		Short: "A replicated key-value store with the etcd v3 API",
 		Long: `Balsa is a replicated key-value store with the etcd v3 API.
-To try it, run "balsa dev".`,
+To try it, run "balsa dev". If something is wrong, run "balsa doctor".
+The manual: ` + manual.URL("docs/README.md"),
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Args:          cli.UnknownCommand,
@@ -102,8 +106,7 @@ To try it, run "balsa dev".`,
 	root.SetErr(a.Stderr)
 	root.Flags().BoolVar(&version, "version", false, "print the version and exit")
 	root.SetFlagErrorFunc(cli.FlagError)
-	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ",
-		fmt.Sprintf(".FlagUsagesWrapped %d ", cli.TerminalColumns)))
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ", " | flagHelp "))
 	client.AddParentFlags(a, root)
 	group := func(title string, commands ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
@@ -117,9 +120,9 @@ To try it, run "balsa dev".`,
 		keys.WatchCommand(a), keys.LeaseCommand(a), keys.LockCommand(a), keys.ElectCommand(a))
 	group("Operate a cluster", cluster.StatusCommand(a), cluster.DoctorCommand(a), cluster.TopCommand(a),
 		cluster.MembersCommand(a), cluster.MoveLeaderCommand(a), cluster.EndpointCommand(a), cluster.AlarmCommand(a),
-		keys.CompactCommand(a), cluster.DefragCommand(a), cluster.DowngradeCommand(a), snapshot.Command(a),
-		snapshot.BackupCommand(a), snapshot.FolderCommand(a))
-	group("Recover from failures", undo.Command(a), snapshot.RecoverCommand(a), snapshot.DataCommand(a))
+		keys.CompactCommand(a), cluster.DefragCommand(a), cluster.DowngradeCommand(a), snapshot.FolderCommand(a))
+	group("Recover from failures", undo.Command(a), snapshot.BackupCommand(a), snapshot.Command(a),
+		snapshot.RecoverCommand(a), snapshot.DataCommand(a))
 	group("Secure a cluster", pki.Command(a), users.AuthCommand(a), users.UserCommand(a), users.RoleCommand(a))
 	group("Test and debug", bench.Command(a), simulate.Command(a), recorder.RecordCommand(a),
 		recorder.ReplayCommand(a))

@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/start/supervisor"
 )
@@ -27,7 +28,8 @@ func Command(a *cli.App) *cobra.Command {
 BALSA_NAME or ETCD_NAME in the environment, or under its own name in a
 configuration file. Flags override the environment, which overrides the file,
 but neither a flag nor an ETCD_ variable may weaken the file. "balsa config
-check" shows the effective settings; see also docs/reference/settings.md.
+check" shows the effective settings. See also
+` + manual.URL("docs/reference/settings.md") + `
 
 --initial-cluster bootstraps a new cluster, and must be the same on all members.
 --join adds this server to a running cluster. To restart a member, use the same
@@ -39,7 +41,8 @@ corrupt files from the other members. SIGHUP reopens the log files.
 Exit codes: 1 failure, 2 cluster unreachable, 3 invalid setting, 20 member
 removed from the cluster, 21 data directory lost, 22 corrupt data that cannot be
 repaired. After 20, 21 or 22, a restart fails in the same way until you follow
-the advice in the error: see docs/operate/member-stopped.md.`
+the advice in the error. See
+` + manual.URL("docs/operate/member-stopped.md")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if showVersion {
 			PrintVersion(a)

@@ -32,7 +32,7 @@ func showGroups(cmd *cobra.Command) {
 					flags.AddFlag(f)
 				}
 			})
-			fmt.Fprintf(&text, "\n%s:\n%s", cmp.Or(title, "Other flags"), flags.FlagUsagesWrapped(cli.TerminalColumns))
+			fmt.Fprintf(&text, "\n%s:\n%s", cmp.Or(title, "Other flags"), cli.FlagHelp(flags))
 		}
 		_, err := fmt.Fprint(cmd.OutOrStderr(), text.String())
 		return err

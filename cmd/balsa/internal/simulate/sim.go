@@ -17,6 +17,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/cputime"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/sim"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -401,9 +402,9 @@ func simReplayCommand(a *cli.App) *cobra.Command {
 time. The same seed, flags and binary always give the same run. If a property is
 violated, the story starts with a summary.
 
---trace writes the run as JSON lines; see docs/internals/formats.md. --from
-reads the seed and the flags from a trace; flags on the command line override
-them.
+--trace writes the run as JSON lines. --from reads the seed and the flags from a
+trace; flags on the command line override them. The format is in
+` + manual.URL("docs/internals/formats.md") + `
 
 ` + simNames(),
 		Example: `  balsa sim replay 42

@@ -26,7 +26,7 @@ import (
 func BackupCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup",
-		Short: "Take, list, verify and restore continuous backups",
+		Short: "Restore to a point in time; take, list and verify backups",
 		Long: `Work with the archive that a cluster with --backup-url writes. URL is that
 setting: file:///path, a path, or s3://bucket/prefix. S3 credentials come from
 the AWS_ variables and files. Only "now" and "promote" modify the archive.

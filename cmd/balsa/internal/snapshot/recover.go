@@ -14,11 +14,12 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
 )
 
-const recoverHelp = `Recover a cluster that has permanently lost its quorum. Stop all members first.
+var recoverHelp = `Recover a cluster that has permanently lost its quorum. Stop all members first.
 
   1. On each survivor:  balsa recover report DIR n1.json
   2. On any host:       balsa recover plan n1.json --dead n2,n3
@@ -27,7 +28,8 @@ const recoverHelp = `Recover a cluster that has permanently lost its quorum. Sto
 With continuous backup, add --backup-url in step 2. To take over with a standby
 site, add --keep-site. Only the last step changes data, and "balsa recover abort"
 undoes it until the new cluster has started.
-See docs/operate/disaster-recovery.md.`
+The manual has the whole procedure:
+` + manual.URL("docs/operate/disaster-recovery.md")
 
 // RecoverCommand returns "balsa recover".
 func RecoverCommand(a *cli.App) *cobra.Command {

@@ -18,7 +18,7 @@ import (
 func Command(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "snapshot",
-		Short: "Save and restore snapshot files",
+		Short: "Restore from a snapshot file, or save one",
 		Long: `Back up a cluster, and restore a backup into a new cluster.
 
 The files have etcd's format: etcdutl reads what "balsa snapshot save" writes,

@@ -19,7 +19,7 @@ change of replicas. As a hook, NAME-joined survives a rollback and an uninstall,
 {{- with get $installed "balsa/replicas" }}
 {{- if and (ne . $replicas) (not $bootstrapped) }}
 {{- $advice := printf "upgrade with replicas=%s first, and scale afterwards" . }}
-{{- $docs := "docs/operate/helm.md#repair-a-failed-installation" }}
+{{- $docs := "https://github.com/balsa-raft/balsa/blob/main/docs/operate/helm.md#repair-a-failed-installation" }}
 {{- fail (printf "the installation has not completed: %s, or start over: see %s" $advice $docs) }}
 {{- end }}
 {{- end }}

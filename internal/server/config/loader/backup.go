@@ -42,7 +42,7 @@ var continuousBackup = group{"Continuous backup", []Setting{
 		func(c *Server) *bool { return &c.Backup.AutoRestore }),
 	textSetting("backup-identity-file", "", "file with an age private key, for --backup-auto-restore",
 		func(c *Server) *string { return &c.Backup.Keys.IdentityFile }).onOverride(harmlessUnlessInFile),
-	textSetting("backup-history", "", "history for --backup-auto-restore (default: the current one)",
+	textSetting("backup-history", "", "history to restore automatically (default: the current one)",
 		func(c *Server) *string { return &c.Backup.History }).onOverride(harmlessUnlessInFile),
 }}
 

@@ -14,12 +14,15 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 )
+
+var runbook = manual.URL("docs/operate/troubleshooting.md#data-corruption-corrupt-alarm")
 
 // Members that have applied the same log have the same keys. Two checks compare hashes of the keys: the leader's
 // periodic check, if configured, and a member's initial check before it serves clients. A member that cannot be
@@ -257,14 +260,12 @@ func (s *Checker) report(ctx context.Context, c comparison) {
 	switch {
 	case c.split():
 		log.Error("DATA CORRUPTION: members have different data and no majority agrees: stop all writers, save every "+
-			"member's data directory, compare them, and continue with the correct one (\"Data corruption (CORRUPT "+
-			"alarm)\" in docs/operate/troubleshooting.md)",
+			"member's data directory, compare them, and continue with the correct one: see "+runbook,
 			"members", s.memberTexts(c.differing), "revision", c.revision)
 		corrupt = []balsa.NodeID{0} // as in etcd: no member is known to be correct
 	case len(c.differing) > 0:
 		log.Error("DATA CORRUPTION: a member's data differs from the majority: run \"balsa doctor\" for the "+
-			"next steps, and check its disk and memory (\"Data corruption (CORRUPT alarm)\" in "+
-			"docs/operate/troubleshooting.md)",
+			"next steps, and check its disk and memory: see "+runbook,
 			"corrupt", s.memberTexts(c.differing), "right", s.memberTexts(c.Same), "revision", c.revision)
 	default:
 		log.Debug("corruption check passed", "members", len(c.Same), "revision", c.revision)

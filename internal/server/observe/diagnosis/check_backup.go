@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
@@ -101,7 +102,7 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 			remedy.Do(remedy.StopCopy,
 				"If two clusters run, stop the copy, or give it its own --backup-url; restore a test with --drill. "),
 			remedy.Do(remedy.RestoreHistory, "If this cluster lacks data that the other history has, restore that "+
-				"history: see docs/operate/restore.md. "),
+				"history: see %s. ", manual.URL("docs/operate/restore.md")),
 			remedy.Do(remedy.PromoteHistory,
 				"Only if this cluster has the data that a restore should give, promote its history. "),
 			remedy.Do(remedy.FixArchive, "If the archive that you reach lacks that history, check that all members "+

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
@@ -58,5 +59,5 @@ func (c *cluster) adviseNewBootstrap() remedy.Remedy {
 		remedy.Do(remedy.FixSettings, "If this is a new cluster that has never served a client, and you want other "+
 			"members, stop all servers, and start them with the new list and new data directories or volumes. "),
 		remedy.Do(remedy.StartRecovery, "If the missing members had data and cannot return, keep all directories, and "+
-			"see docs/operate/disaster-recovery.md."))
+			"see %s.", manual.URL("docs/operate/disaster-recovery.md")))
 }

@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
@@ -50,6 +51,6 @@ func explainNeverJoined(f *Finding, m *member) {
 			"cannot tell if another member loses its disk, and may form a quorum with it that lacks acknowledged "+
 			"writes. ", m.title),
 		remedy.Do(remedy.FixSettings, "Change the settings of the others to --join, but restart none of them until "+
-			"then: see docs/operate/duplicate-bootstrap.md.\n"),
+			"then: see %s.\n", manual.URL("docs/operate/duplicate-bootstrap.md")),
 		f.advice)
 }

@@ -1,6 +1,9 @@
 package diagnosis
 
-import "github.com/balsa-raft/balsa/internal/remedy"
+import (
+	"github.com/balsa-raft/balsa/internal/manual"
+	"github.com/balsa-raft/balsa/internal/remedy"
+)
 
 // The check for members that have started from older copies of their data directories.
 
@@ -18,7 +21,8 @@ func checkBackupRevert(c *cluster) []Finding {
 			remedy.Do(remedy.ListBackups, "The cluster lacks any writes that came after those copies. List the "+
 				"backups, and compare the ends of the old histories with the start of the newest. "),
 			remedy.Do(remedy.RestoreBackup, `To get the later writes back, pass their history to "balsa backup `+
-				`restore --history", as in docs/operate/restore.md. That loses the writes since the revert. `),
+				`restore --history", as in %s. That loses the writes since the revert. `,
+				manual.URL("docs/operate/restore.md")),
 			remedy.Do(remedy.RestartClients, "If you keep the reverted data, restart clients that cache revisions.")),
 	}
 	for _, m := range c.running() {

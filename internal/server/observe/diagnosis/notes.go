@@ -1,6 +1,10 @@
 package diagnosis
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/manual"
+)
 
 // notes lists the risks of a setup that may be deliberate, as in a test. As findings they would never go away.
 func (c *cluster) notes() (all []string) {
@@ -16,7 +20,7 @@ func (c *cluster) notes() (all []string) {
 	}
 	if len(c.rehearsal) == 0 && c.allReport(func(r *Report) bool { return r.Backup == nil }) {
 		all = append(all, "There is no continuous backup. Unless you save snapshots regularly, set --backup-url on "+
-			"all members: see docs/operate/backup.md.")
+			"all members: see "+manual.URL("docs/operate/backup.md")+".")
 	}
 	if c.allReport(func(r *Report) bool { return r.Settings["unsafe-no-fsync"] == "true" }) {
 		all = append(all, "The members run with --unsafe-no-fsync, so a power failure can lose acknowledged writes. "+

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
@@ -188,7 +189,7 @@ func (c *cluster) adviseTakeover() remedy.Remedy {
 		remedy.Text("\nReplicas never take over by themselves. The voters may merely be cut off, and still accept "+
 			"writes: a takeover would then create a second cluster. It also loses the writes that no replica has. "+
 			"Only if the voters are lost, or are stopped and will stay stopped, follow "+
-			"docs/operate/disaster-recovery.md#take-over-with-a-standby-site:\n"),
+			manual.URL("docs/operate/disaster-recovery.md#take-over-with-a-standby-site")+" and these steps:\n"),
 		remedy.Numbered(
 			remedy.Do(remedy.StartRecovery, `Stop all replicas, and run "{command}" for each. Copy the reports to `+
 				`one host, under different names. Every replica with a report becomes a voter.`),

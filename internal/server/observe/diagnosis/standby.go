@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
@@ -216,6 +217,7 @@ func (c *cluster) promotionNotes() []string {
 	}
 	return []string{sprintf("%s %s with --replica, but %s among the %d voters, as after a promotion. Writes and the "+
 		`quorum may now depend on another site. If that is not intended, run "balsa members voters" with the names `+
-		"of the members that are to vote: see docs/operate/deployers.md#replicas.", list(titles(promoted)),
-		pick(len(promoted), "runs", "run"), pick(len(promoted), "is", "are"), len(c.voters()))}
+		"of the members that are to vote: see %s.", list(titles(promoted)),
+		pick(len(promoted), "runs", "run"), pick(len(promoted), "is", "are"), len(c.voters()),
+		manual.URL("docs/operate/deployers.md#replicas"))}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
@@ -129,5 +130,6 @@ func errUnlisted(members []kv.MemberAttributes) error {
 	}
 	return fmt.Errorf("the archived cluster has members that --initial-cluster lacks, and that may still have their "+
 		`data (%s): start them, list all voters, or run "balsa backup restore". If a replica has data, take over with `+
-		"it: see docs/operate/disaster-recovery.md#take-over-with-a-standby-site", strings.Join(names, ", "))
+		"it: see %s", strings.Join(names, ", "),
+		manual.URL("docs/operate/disaster-recovery.md#take-over-with-a-standby-site"))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
@@ -265,6 +266,6 @@ func (v *reverted) explainFork(all []resume.Report) error {
 					"But if a WAL's volume is not mounted, mount it and start them again instead"))
 		}
 	}
-	return fmt.Errorf("no member's log is known to contain all others (%s): stop all members, and %w; see "+
-		"docs/operate/reverted-disk.md", strings.Join(list, "; "), advice.Err())
+	return fmt.Errorf("no member's log is known to contain all others (%s): stop all members, and %w; see %s",
+		strings.Join(list, "; "), advice.Err(), manual.URL("docs/operate/reverted-disk.md"))
 }
