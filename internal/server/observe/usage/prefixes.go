@@ -118,7 +118,12 @@ func (p *prefixes) Add(key string, u *Counts) {
 	for i := range p.open {
 		p.open[i].counts.add(u)
 	}
-	if n := len(p.ends); n < p.Depth && (n == 0 || p.ends[n-1] < len(key)) {
+	longestPrefix := len(p.Prefix)
+	if len(p.ends) > 0 {
+		longestPrefix = p.ends[len(p.ends)-1]
+	}
+	// A key that equals one of its prefixes gets no row of its own, because clients would add that to the prefix's.
+	if len(p.ends) < p.Depth && len(key) > longestPrefix {
 		p.keep(prefix{key, true, *u})
 	}
 }

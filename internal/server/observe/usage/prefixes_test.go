@@ -104,3 +104,18 @@ func TestWordsInParts(t *testing.T) {
 	}
 	t.Error("the prefix user does not have its three keys")
 }
+
+// TestKeyEqualsPrefix: clients sum the rows by their text, so a second row for the prefix would double its figures.
+// Every range over a prefix starts at such a key.
+func TestKeyEqualsPrefix(t *testing.T) {
+	p := NewPrefixes(Query{"/jobs/", "/", 8})
+	p.Add("/jobs/", &Counts{reads: 300})
+	p.Add("/jobs/a", &Counts{reads: 100})
+	sums := map[string]float64{}
+	for _, row := range p.Result(1) {
+		sums[string(row.Prefix)] += row.Reads
+	}
+	if sums["/jobs/"] != 400 || sums["/jobs/a"] != 100 {
+		t.Errorf("reads by prefix: %v", sums)
+	}
+}
