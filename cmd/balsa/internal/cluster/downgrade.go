@@ -21,7 +21,7 @@ alarms and users, and can no longer roll back. "enable" prevents that until
 "cancel", also across restarts: run it before you upgrade the last member.
 "validate" checks whether the cluster can still roll back. A new cluster cannot.
 
-A rollback to 0.2.0 is always possible, and needs none of these commands.
+A rollback to 0.2.0 or later needs none of these commands.
 
 The output and the VERSION argument are those of etcdctl, where version ` + server.DowngradeVersion + `
 stands for 0.1.0.`,

@@ -101,7 +101,8 @@ func initialMemberConfig(settings *loader.Server, warnings io.Writer) (balsa.Con
 	}
 	if len(start.JoinEndpoints) > 0 {
 		return balsa.Config{}, cli.InputError("a server with --join gets its data from the cluster, not from a " +
-			"backup: to bootstrap a new cluster from this backup, remove --join")
+			"backup: to bootstrap a new cluster from this backup, remove --join, and list all members in " +
+			"--initial-cluster")
 	}
 	config, err := start.RestoreConfig()
 	if err != nil {
