@@ -5,7 +5,7 @@ T ?= 20s
 # N is how many seeds: make sim N=10000; one again: go test ./sim -run Seeds -seed=S -v
 N ?= 1000
 
-.PHONY: quick check search mutants test race sim fuzz update bench compare dev release
+.PHONY: quick check search mutants test race sim fuzz update bench compare dev site release
 
 quick: # the packages changed since the last commit, or since SINCE=main
 	bash .ci/quick $(SINCE)
@@ -43,6 +43,9 @@ compare: # the working tree's speed relative to REV: make compare REV=9590258 AR
 
 dev: # a cluster of three on this machine
 	go run ./cmd/balsa dev
+
+site: # the manual, with search and the playground, in site/
+	bash internal/dev/site/build
 
 release: # archives, packages and the container image, in dist/; publishes nothing
 	bash release/build

@@ -263,7 +263,10 @@ func conformanceSuites(r *repository) []suite {
 		conformance("image", "micromamba bubblewrap namespaces", "|docs/operate/", "conformance/helm",
 			"-run '^TestImage$'"),
 		conformance("alerts", "", "", "conformance/alerts", ""),
-		conformance("browser", "chromium", "", "conformance/browser", ""),
+		conformance("browser", "chromium", "", "conformance/browser", "-skip '^TestSite'"),
+		{name: "site", queue: waiting, needs: "chromium npm micromamba conda:ruff=0.16", data: anyFile, steps: append(
+			script("ruff check --no-cache internal/dev/site && ruff format --no-cache --check internal/dev/site"),
+			r.goTest("", "conformance/browser", "-run '^TestSite'"))},
 	}
 }
 
