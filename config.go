@@ -131,7 +131,7 @@ type Config struct {
 
 	// SnapshotLogBytes is how much the log grows before the next snapshot is taken and the log is compacted. If the
 	// last snapshot was larger, its size is used instead. The default is 64 MiB. The WAL of a Host takes about 16 times
-	// as much on disk, for all groups together; docs/embed/multi-raft.md lists the exceptions.
+	// as much on disk, for all groups together; docs/reference/multi-raft.md lists the exceptions.
 	SnapshotLogBytes int64
 	// SnapshotEntries, if set, also triggers a snapshot once that many entries were applied after the last one, however
 	// large the state is. The count survives a restart. Each group of a Host has its own.

@@ -46,7 +46,7 @@ func (o *operator) operate() {
 	for n := 1; n <= 3; n++ {
 		o.serve(n, "server --name n1")
 	}
-	o.run("version", "status", "certs init", "move-leader", "members priority n1", "members add")
+	o.run("version", "status", "top", "certs init", "move-leader", "members priority n1", "members add")
 	o.exec(o.line("record") + " --duration 1s")
 	o.run("replay")
 	o.serve(4, "server --name n4")

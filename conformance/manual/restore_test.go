@@ -67,11 +67,12 @@ func restoreArchive(c *cluster) {
 		h.loseDisk()
 	}
 	restore := c.block("restore", "Point-in-time restore", 0)
-	point := c.find(`--history \S+ --index \d+ --bump-revision \d+`, c.n1.run(restore))
+	flags := regexp.MustCompile(`--history \S+ --index \d+ --bump-revision \d+`)
+	point := c.find(flags.String(), c.n1.run(restore))
 	c.examples[history] = history
-	restore = regexp.MustCompile(`--time \S+`).ReplaceAllString(restore, point)
-	c.n2.run(c.n2.adapt(restore, c.n1))
-	c.n3.run(c.n3.adapt(restore, c.n1))
+	restore = flags.ReplaceAllString(c.block("restore", "Point-in-time restore", 2), point)
+	c.n2.run(restore)
+	c.n3.run(c.n3.adapt(restore, c.n2))
 	startRestored(c)
 
 	// The restored cluster's history is now the current one. After a promotion, a restore takes the old one again.

@@ -2,9 +2,11 @@ package e2e
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/pages"
@@ -65,6 +67,28 @@ func TestPagesPlanted(t *testing.T) {
 	} {
 		if err := checkTyped(line); (err != nil) != wrong {
 			t.Errorf("%q: %v", line, err)
+		}
+	}
+}
+
+// TestReadmeUndo: the README's first example prints what it shows, on a new cluster.
+func TestReadmeUndo(t *testing.T) {
+	proctest.RequireRepository(t)
+	blocks, err := pages.Read("../../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	example := blocks[slices.IndexFunc(blocks, func(b pages.Block) bool { return b.Language == "text" })]
+	steps := strings.Split(example.Text, "$ balsa ")[1:]
+	if example.Page != "README.md" || len(steps) == 0 {
+		t.Fatalf("the first example is at %s, and has %d commands", example.At(), len(steps))
+	}
+	dev := startDev(t, t.TempDir(), 3, nil)
+	for _, step := range steps {
+		command, want, _ := strings.Cut(strings.TrimSuffix(step, "...\n"), "\n")
+		got := try(t, "", append(strings.Fields(command), "--endpoints", dev.endpoints())...)
+		if got.code != cli.ExitOK || !strings.HasPrefix(got.out, want) {
+			t.Errorf("%s: %+v, want %q", command, got, want)
 		}
 	}
 }

@@ -286,7 +286,7 @@ func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
 	late := startReleased(t, old, configs[1])
 	err := late.Wait()
 	if err == nil || !strings.Contains(late.Log.String(),
-		"is not a command that this program can read") { // docs/operate/upgrade.md quotes it
+		"is not a command that this program can read") { // docs/reference/older-releases.md quotes it
 		t.Errorf("on a directory that it cannot read, the released binary exited with %v\n%s", err, late.Log)
 	}
 	again := open(t, configs[1])

@@ -53,7 +53,7 @@ func Read(root string) ([]Block, error) {
 
 // languages are the languages that a block can have. A test would silently skip a block with another language, or
 // with none.
-var languages = []string{"go", "sh", "text", "json", "yaml", "ini"}
+var languages = []string{"go", "sh", "text", "json", "yaml", "ini", "mermaid"}
 
 // parse returns the blocks of one page.
 func parse(page, text string) (all []Block, err error) {
