@@ -4,8 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
+	"github.com/balsa-raft/balsa/internal/server/observe/diagnosis"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -35,5 +39,12 @@ func TestMemberTargets(t *testing.T) {
 		if strings.Join(got, " ") != test.want {
 			t.Errorf("%+v: got %q", test, got)
 		}
+	}
+}
+
+func TestRateLimitIsNoOutage(t *testing.T) {
+	err := status.Error(codes.ResourceExhausted, "etcdserver: too many requests")
+	if got := callFailure(err); got != diagnosis.Throttled {
+		t.Errorf("the failure is %q", got)
 	}
 }

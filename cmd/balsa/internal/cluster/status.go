@@ -277,6 +277,8 @@ func callFailure(err error) diagnosis.Failure {
 		return diagnosis.Denied
 	case rpcerr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner):
 		return diagnosis.Learner
+	case status.Code(err) == codes.ResourceExhausted:
+		return diagnosis.Throttled
 	}
 	return diagnosis.Connected
 }

@@ -37,13 +37,14 @@ func checkLogin(c *cluster) []Finding {
 
 func checkEndpoints(c *cluster) (found []Finding) {
 	for _, m := range c.running() {
-		if m.failed.Error != "" && m.failed.Failure != Denied && m.failed.Failure != Learner {
+		hasWorkingURL := slices.Contains([]Failure{Denied, Learner, Throttled}, m.failed.Failure)
+		if m.failed.Error != "" && !hasWorkingURL {
 			found = append(found, c.brokenClientURL(m))
 		}
 	}
 	unexplained := slices.DeleteFunc(slices.Clone(c.unknown), func(o Observation) bool {
 		return problems[o.Condition] != "" || o.Condition == condition.Migrating || o.Condition == condition.DiskFull ||
-			o.Failure == Denied || c.isUnknownEtcd(o)
+			o.Failure == Denied || o.Failure == Throttled || c.isUnknownEtcd(o)
 	})
 	if evidence := describeAll(unexplained, Failure.Responded); evidence != nil {
 		found = append(found, c.failedRequests(evidence))
@@ -52,7 +53,22 @@ func checkEndpoints(c *cluster) (found []Finding) {
 	if silent != nil || c.newest == nil && len(c.unknown) == 0 {
 		found = append(found, c.silentEndpoints(silent))
 	}
-	return append(found, c.unlistedServers()...)
+	return slices.Concat(found, c.throttledEndpoints(), c.unlistedServers())
+}
+
+// throttledEndpoints keeps a rate limit from passing for an outage, whose advice ends with a recovery.
+func (c *cluster) throttledEndpoints() []Finding {
+	evidence := describeAll(c.survey.Observations, func(f Failure) bool { return f == Throttled })
+	if evidence == nil {
+		return nil
+	}
+	return []Finding{{
+		Severity: Warning, Problem: "A server has rejected this check, because it has too many requests.",
+		Evidence: evidence,
+		advice: remedy.Do(remedy.FixEndpoints, "All clients at one address share their limits. Run the doctor again "+
+			"from another host, or with all members in --endpoints."),
+		commands: c.command(remedy.RunDoctor),
+	}}
 }
 
 // unlistedServers finds those that the cluster has forgotten, as after a revert to before their addition.

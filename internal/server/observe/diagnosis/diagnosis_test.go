@@ -364,11 +364,13 @@ func TestFailedEndpoints(t *testing.T) {
 		{3, 3, BadTLS, `^endpoint: .*TLS handshake[^\n]*$`},
 		{3, 3, Connected, `^endpoint: .*accepts connections[^\n]*$`},
 		{3, 3, Learner, `^$`},
+		{3, 3, Throttled, `^endpoint: .*too many requests[^\n]*$`},
 		{2, 3, Denied, `^login: .*\nmember-down: [^\n]*$`},
 		{2, 3, Etcd, `^migration: The migration may be incomplete.*\nmember-down: .*One more failure[^\n]*$`},
 		{1, 0, Etcd, `^migration: The migration may be incomplete.*\nno-quorum: [^\n]*$`},
 		{0, 0, Etcd, `^endpoint: .*accepts connections[^\n]*$`},
 		{0, 0, Learner, `^endpoint: .*accepts connections[^\n]*$`},
+		{0, 0, Throttled, `^endpoint: .*too many requests[^\n]*$`},
 		{0, 0, BadTLS, `^endpoint: No endpoint responds.$`},
 	} {
 		s := surveyOf(healthy()[:test.reports])

@@ -65,6 +65,7 @@ const (
 	BadTLS    Failure = "tls"       // the TLS handshake has failed
 	Denied    Failure = "denied"    // the server has rejected the credentials
 	Learner   Failure = "learner"   // the server is a learner, which grants no login
+	Throttled Failure = "throttled" // the client is over a limit, or the server is short of a resource
 	Connected Failure = "connected" // the request has failed in another way, or has timed out
 	Etcd      Failure = "etcd"      // like Connected, and the server is etcd of an unknown cluster
 )
