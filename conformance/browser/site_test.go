@@ -80,12 +80,13 @@ func checkPages(b *tab, site string) {
 func checkSearch(b *tab) {
 	b.do(chromedp.Navigate(b.url + "docs/index.html"))
 	for query, page := range map[string]string{
-		"embed state machine":      "start/library.html",
-		"deploy three members tls": "operate/tls.html",
-		"restore point in time":    "operate/restore.html",
-		"greedy client":            "operate/busy-clients.html",
-		"joint consensus":          "concepts.html",
-		"--max-txn-ops":            "reference/settings.html",
+		"embed state machine":           "start/library.html",
+		"deploy three members tls":      "operate/tls.html",
+		"restore point in time":         "operate/restore.html",
+		"greedy client":                 "operate/busy-clients.html",
+		"joint consensus":               "concepts.html",
+		"etcdserver: too many requests": "operate/busy-clients.html",
+		"--max-txn-ops":                 "reference/settings.html",
 	} {
 		b.js(fmt.Sprintf(`{
 			const input = document.querySelector("[data-md-component=search-query]");

@@ -8,11 +8,12 @@ theme:
   font: false # fonts would come from another host
   logo: assets/icon.svg
   favicon: assets/icon.svg
-  features: [content.code.copy, navigation.footer, navigation.top, search.highlight]
+  features: [content.code.copy, navigation.footer, navigation.top, search.highlight, toc.integrate]
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default, primary: custom, accent: custom}
     - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: custom, accent: custom}
 extra_css: [assets/balsa.css]
+extra_javascript: [assets/search.js]
 extra:
   generator: false
   polyfills: [assets/iframe-worker/index.js] # search needs it in a page that was opened as a file
