@@ -103,8 +103,8 @@ func redirectToManual(w http.ResponseWriter, r *http.Request) {
 	if version := r.URL.Query().Get("version"); release.MatchString(version) {
 		ref = "v" + version
 	}
-	page := url.URL{Path: "docs/" + name}
-	http.Redirect(w, r, manual.URLAt(ref, page.EscapedPath()), http.StatusFound)
+	file := url.URL{Path: "docs/" + name}
+	http.Redirect(w, r, manual.URLAt(ref, file.EscapedPath()), http.StatusFound)
 }
 
 // onlyJSON rejects other content types, which another site's page can send without a CORS preflight.

@@ -78,11 +78,13 @@ func TestReadmeUndo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	example := blocks[slices.IndexFunc(blocks, func(b pages.Block) bool { return b.Language == "text" })]
-	steps := strings.Split(example.Text, "$ balsa ")[1:]
-	if example.Page != "README.md" || len(steps) == 0 {
-		t.Fatalf("the first example is at %s, and has %d commands", example.At(), len(steps))
+	i := slices.IndexFunc(blocks, func(b pages.Block) bool {
+		return b.Page == "README.md" && strings.Contains(b.Text, "$ balsa undo ")
+	})
+	if i < 0 {
+		t.Fatal("the README shows no undo")
 	}
+	steps := strings.Split(blocks[i].Text, "$ balsa ")[1:]
 	dev := startDev(t, t.TempDir(), 3, nil)
 	for _, step := range steps {
 		command, want, _ := strings.Cut(strings.TrimSuffix(step, "...\n"), "\n")

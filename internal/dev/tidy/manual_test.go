@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-var citedPage = regexp.MustCompile(`\bdocs/[A-Za-z0-9/-]+\.md(#[a-z0-9-]+)?`)
+var citedPage = regexp.MustCompile(`\bdocs/[A-Za-z0-9./-]+\.md(#[a-z0-9-]+)?`)
 
 // TestCitedPages: the pages and headings exist that the code cites, or that a released binary prints.
 func TestCitedPages(t *testing.T) {

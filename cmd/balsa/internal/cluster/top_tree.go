@@ -338,7 +338,7 @@ func printUsage(p *client.Printer, rows []*topRow) {
 		}
 		all = append(all, row)
 	}
-	p.Rows([]string{"prefix", "keys", "size", "old", "reads/s", "writes/s", "bytes/s", "scanned/s"}, all)
+	p.Rows([]string{"prefix", "keys", "size", "old", "reads/s", "writes/s", "bytes/s", "scan/s"}, all)
 }
 
 // The JSON of "balsa top" has types of its own, because programs rely on its names.

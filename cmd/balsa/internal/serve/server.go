@@ -24,11 +24,11 @@ func Command(a *cli.App) *cobra.Command {
 	var showVersion bool
 	cmd := serverflags.NewServerCommand()
 	cmd.Short = "Run one member of a cluster"
-	cmd.Long = `Run one member of a cluster. The flags are etcd's. Each can also be set as
-BALSA_NAME or ETCD_NAME in the environment, or under its own name in a
-configuration file. Flags override the environment, which overrides the file,
-but neither a flag nor an ETCD_ variable may weaken the file. "balsa config
-check" shows the effective settings. See also
+	cmd.Long = `Run one member of a cluster. The server accepts etcd's flags, and adds its own.
+Each can also be set as BALSA_NAME or ETCD_NAME in the environment, or under its
+own name in a configuration file. Flags override the environment, which
+overrides the file. But neither a flag nor an ETCD_ variable may weaken the
+file's security settings. "balsa config check" shows the effective settings. See
 ` + manual.URL("docs/reference/settings.md") + `
 
 --initial-cluster bootstraps a new cluster, and must be the same on all members.

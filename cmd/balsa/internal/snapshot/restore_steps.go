@@ -34,8 +34,9 @@ func (r Restored) printNextSteps(a *cli.App, cmd *cobra.Command, same remedy.Rem
 			member.name+" is the only member of the new cluster: other members must join it, not restore."))
 		return
 	}
-	restoreOthers := fmt.Sprintf("Restore %s %s first. Each must report cluster %x, as %s does, or the others reject "+
-		"it.", strings.Join(member.otherNames, " and "), a.Advise(same), r.Cluster, member.name)
+	restoreOthers := fmt.Sprintf("Restore %s %s first, unless you already have. Each must report cluster %x, as %s "+
+		"does, or the others reject it.",
+		strings.Join(member.otherNames, " and "), a.Advise(same), r.Cluster, member.name)
 	fmt.Fprintln(a.Stdout, shell.Steps(restoreOthers, chown, start))
 }
 

@@ -48,8 +48,8 @@ var groups = []group{
 			onOverride(harmless),
 		textSetting("data-dir", "", "data directory (default NAME.balsa)",
 			func(c *Server) *string { return &c.Dir }).onOverride(harmless),
-		textSetting("fallback-data-dir", "", "for service units: data directory if data-dir is not set, or while the "+
-			"member is still there", func(*Server) *string { return new(string) }).
+		textSetting("fallback-data-dir", "", "for service units: the data directory if data-dir is not set, or if "+
+			"this directory already has the member", func(*Server) *string { return new(string) }).
 			onOverride(harmless), // see chooseDataDir
 		textSetting("wal-dir", "", "directory for the WAL, usually on its own disk (default: member/wal in --data-dir)",
 			func(c *Server) *string { return &c.WALDir }),
