@@ -79,14 +79,15 @@ func checkPages(b *tab, site string) {
 // checkSearch expects the guide to a task among the first three pages that are found.
 func checkSearch(b *tab) {
 	b.do(chromedp.Navigate(b.url + "docs/index.html"))
+	b.js(`document.querySelector("label[for=__search]").click()`)
 	for query, page := range map[string]string{
 		"embed state machine":           "start/library.html",
 		"deploy three members tls":      "operate/tls.html",
 		"restore point in time":         "operate/restore.html",
 		"greedy client":                 "operate/busy-clients.html",
 		"joint consensus":               "concepts.html",
-		"etcdserver: too many requests": "operate/busy-clients.html",
-		"--max-txn-ops":                 "reference/settings.html",
+		"mvcc: database space exceeded": "operate/maintenance.html",
+		"--wal-dir":                     "operate/data-directory.html",
 	} {
 		b.js(fmt.Sprintf(`{
 			const input = document.querySelector("[data-md-component=search-query]");

@@ -6,7 +6,6 @@ docs_dir: theme # pages.py adds the pages, and takes the navigation from docs/RE
 theme:
   name: material
   font: false # fonts would come from another host
-  logo: assets/icon.svg
   favicon: assets/icon.svg
   features: [content.code.copy, navigation.footer, navigation.top, search.highlight, toc.integrate]
   palette:
