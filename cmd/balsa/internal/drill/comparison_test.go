@@ -58,7 +58,7 @@ func (c comparison) regressions() (names []string, allowed int) {
 	for name, on := range c.on.Results {
 		switch off := c.off.Results[name]; {
 		case off.Error != "" || on.Error == "" && !isMuchSlower(off, on):
-		case c.waitedToBeMonotonic(on):
+		case c.waitedToBeMonotonic(on) || c.stayedWithProxy(off, on):
 			allowed++
 		case on.Error == "":
 			names = append(names, name)
@@ -82,6 +82,16 @@ func (c comparison) waitedToBeMonotonic(on result) bool {
 	}
 	isSerializable := strings.Contains(on.Kind, "serializable")
 	return c.ThinLink != nil && isSerializable && slices.ContainsFunc(c.Events, overlaps)
+}
+
+// stayedWithProxy reports whether a stream was late by no more than the time that the thin link needs for it. Once its
+// first part has come from the proxy, the member cannot serve the rest: see docs/reference/slow-members.md.
+func (c comparison) stayedWithProxy(off, on result) bool {
+	if c.ThinLink == nil || on.Kind != largeStreamKind || on.Error != "" {
+		return false
+	}
+	transfer := largeBytes * time.Second / time.Duration(c.ThinLink.BytesPerSecond)
+	return on.Ended <= off.Ended+slowerMax+transfer
 }
 
 // wasClose reports whether a call succeeded at about the time at which it timed out in the other run.

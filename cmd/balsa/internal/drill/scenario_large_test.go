@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// largeKeys make a response of 200 kB. No call of a scenario changes them.
-	largeKeys = 25
+	// largeKeys make a response of largeBytes. No call of a scenario changes them.
+	largeKeys, largeBytes = 25, 200_000
 	// largePrefix starts the kind of each large read.
-	largePrefix = "large "
+	largePrefix     = "large "
+	largeStreamKind = largePrefix + "range stream"
 )
 
 func (r result) isLargeRead() bool { return strings.HasPrefix(r.Kind, largePrefix) }
@@ -50,7 +51,7 @@ func (c *caller) largeTxn() request {
 }
 
 func (c *caller) largeStream() request {
-	return request{largePrefix + "range stream", &c.revision, func(ctx context.Context) (response, error) {
+	return request{largeStreamKind, &c.revision, func(ctx context.Context) (response, error) {
 		stream, err := pb.NewKVClient(c.conn).RangeStream(ctx, largeRequest(false))
 		var last *pb.RangeResponse
 		keys := 0
