@@ -245,9 +245,9 @@ func TestParsePlanted(t *testing.T) {
 	for text, want := range map[string]string{
 		"a\n```go\nx\n```\n## b\n```sh\ny\n```\n": "[{p 3  go x\n} {p 7 b sh y\n}] <nil>",
 		"```\nx\n```\n": `[] p:1: the code is of the language "", and must be of one of ["go" ` +
-			`"sh" "text" "json" "yaml" "ini"]`,
+			`"sh" "text" "json" "yaml" "ini" "mermaid"]`,
 		"```golang\nx\n```\n": `[] p:1: the code is of the language "golang", and must be of one of ` +
-			`["go" "sh" "text" "json" "yaml" "ini"]`,
+			`["go" "sh" "text" "json" "yaml" "ini" "mermaid"]`,
 		"a\n```go\nx\n": "[] p:3: the code has no end",
 	} {
 		blocks, err := parse("p", text)
