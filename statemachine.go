@@ -154,12 +154,12 @@ type OnDiskStateMachine interface {
 // RestorerAt is implemented by a state machine that needs its applied index, as an OnDiskStateMachine does, and whose
 // snapshots do not contain it. Balsa calls RestoreAt instead of Restore, with the index and term of the new state.
 //
-// An OnDiskStateMachine always gets RestoreAt. If an in-memory state machine has its RestoreAt from an embedded type,
-// and its Restore from a shallower depth of embedding, Balsa calls Restore first. If the first method returns nil
-// without reading the snapshot, Balsa calls the other one. If it returns an error, the member stops.
+// An OnDiskStateMachine always gets only RestoreAt. So does a state machine whose RestoreAt is declared on its own
+// type, or on the type that it has its Restore from. If the method returns an error, the member stops.
 //
-// If the two methods come from unrelated types, Balsa logs a warning with its choice. To avoid that, declare RestoreAt
-// on the state machine's own type.
+// Otherwise the two methods come from unrelated types, and Balsa logs a warning with its choice. It calls Restore first
+// if that is at a shallower depth of embedding. If the first method returns nil without reading the snapshot, Balsa
+// calls the other one.
 type RestorerAt interface {
 	RestoreAt(r io.Reader, i Index, t Term) error
 }

@@ -300,10 +300,27 @@ func TestRestoreShapesWithStub(t *testing.T) {
 			if strings.Count(shape.releases, string(letter)) == len(shape.releases) {
 				continue // no release has restored it
 			}
+			if shape.kind == certain && stub == "RestoreAt" {
+				continue // see TestRestoreAtMaySkip
+			}
 			got := restartShape(t, shape.machine, map[string]func() error{stub: func() error { return nil }})
 			if got.err != nil || got.sum != shapeSum {
 				t.Errorf("%T with an empty %s: got %+v", shape.machine, stub, got)
 			}
+		}
+	}
+}
+
+// TestRestoreAtMaySkip: a state machine that already has the snapshot's state may leave the snapshot unread, as package
+// hashicorp does after a full disk. A call of Restore would roll that state back.
+func TestRestoreAtMaySkip(t *testing.T) {
+	for _, shape := range shapes {
+		if shape.kind != certain {
+			continue
+		}
+		got := restartShape(t, shape.machine, map[string]func() error{"RestoreAt": func() error { return nil }})
+		if got.err != nil || strings.Join(got.called, ",") != "RestoreAt" {
+			t.Errorf("%T: got %+v, want only a call of RestoreAt", shape.machine, got)
 		}
 	}
 }

@@ -33,12 +33,13 @@ type method struct {
 }
 
 const advice = "declare RestoreAt on the state machine's own type, with the signature of balsa.RestorerAt, and " +
-	"restore the state there"
+	"restore the state there, unless the state machine already has it"
 
 // Restore restores m from a snapshot whose last entry has the index i and the term t.
 //
 // Releases differ in which method they call, so an application may have left either one empty. Stopping at an empty
-// method would drop the whole state. So if the first method succeeds without reading, the other one is called.
+// method would drop the whole state. So if the first method is a guess, and succeeds without reading, the other one is
+// called.
 func Restore(m Machine, r io.Reader, i raft.Index, t raft.Term, log *slog.Logger) error {
 	at, hasRestoreAt := m.(restorerAt)
 	if _, mustRecordIndex := m.(onDisk); mustRecordIndex && hasRestoreAt {
@@ -55,14 +56,17 @@ func Restore(m Machine, r io.Reader, i raft.Index, t raft.Term, log *slog.Logger
 		return err
 	}
 	restoreAt := method{"RestoreAt", func(r io.Reader) error { return at.RestoreAt(r, i, t) }}
+	if shape.isCertain {
+		// RestoreAt may skip a snapshot whose state it already has. Restore would then roll that state back.
+		_, err := restoreAt.run(r, log)
+		return err
+	}
 	first, second := restoreAt, method{"Restore", unlessStub(m.Restore)}
 	if shape.prefersRestore {
 		first, second = restore, restoreAt
 	}
-	if !shape.isCertain {
-		log.Warn("guessed the method that restores the state machine", "method", first.name, "advice",
-			"declare RestoreAt on the state machine's own type, and call the intended method there")
-	}
+	log.Warn("guessed the method that restores the state machine", "method", first.name, "advice",
+		"declare RestoreAt on the state machine's own type, and call the intended method there")
 	// An error of the first method may be real, even before a read. The other method could restore less than all.
 	left, err := first.run(r, log)
 	if err != nil || left == nil {
