@@ -398,6 +398,18 @@ func TestCheckpointWaitsForSpace(t *testing.T) {
 	c.expectCheckpointed(away)
 }
 
+// TestRejectedCheckpointIsRetaken: the leader's files may have shrunk since, as they do some time after a compaction.
+// The receiver would otherwise reject the same checkpoint for ever, which also keeps its files on the leader's disk.
+func TestRejectedCheckpointIsRetaken(t *testing.T) {
+	c, leader, away := lagBehind(t)
+	away.files.spaceErr = syscall.ENOSPC
+	away.start()
+	c.stepUntil(func() bool { return leader.files.taken == 2 }, nil)
+	expect(t, "checkpoints that the leader keeps", len(leader.files.open), 1)
+	away.files.spaceErr = nil
+	c.expectCheckpointed(away)
+}
+
 // TestCheckpointRestoresLostState: a member that has lost its state gets a checkpoint, also of the entry of its own
 // snapshot.
 func TestCheckpointRestoresLostState(t *testing.T) {

@@ -120,11 +120,18 @@ func (s *Sender) outgoingSent(st *stream, now time.Duration) {
 		return
 	}
 	o.lastUsed = now
-	if st.acked >= st.size() {
-		o.receivers = slices.DeleteFunc(o.receivers, func(id raft.NodeID) bool { return id == st.peer })
-		if len(o.receivers) == 0 {
-			s.removeOutgoing(o)
-		}
+	// A member that has rejected a checkpoint has nothing to resume, and a new checkpoint may be small enough for it.
+	if st.acked < st.size() && !st.rejected {
+		return
+	}
+	o.receivers = slices.DeleteFunc(o.receivers, func(id raft.NodeID) bool { return id == st.peer })
+	mayUseIt := func(id raft.NodeID) bool {
+		other := s.find(st.group, id)
+		bothRejectIt := st.rejected && other != nil && other.rejected
+		return !bothRejectIt
+	}
+	if !slices.ContainsFunc(o.receivers, mayUseIt) {
+		s.removeOutgoing(o)
 	}
 }
 

@@ -36,7 +36,8 @@ func (s *Sender) handleReply(st *stream, r *raft.InstallSnapshotReply, now time.
 		if resumes := r.Offset > st.sent; resumes || st.losing {
 			st.resent = max(st.resent, max(r.Offset, st.sent)+1) // chunks that it has already are still in flight
 		}
-		st.acked, st.sent, st.ackedAt, st.losing = r.Offset, max(st.sent, r.Offset), now, false
+		st.acked, st.sent, st.losing = r.Offset, max(st.sent, r.Offset), false
+		st.noteProgress(now)
 		st.window.Delivered(r.Offset, now)
 		st.probes = slices.DeleteFunc(st.probes, func(at uint64) bool { return at < r.Offset })
 	case r.Offset < st.acked:

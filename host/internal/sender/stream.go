@@ -31,6 +31,7 @@ type stream struct {
 	quietSince time.Duration // time of the last response or empty chunk
 	resent     uint64        // one more than the offset that had been sent by the last retransmission
 	losing     bool          // chunks were lost, and none has been acknowledged since
+	rejected   bool          // a checkpoint was rewound to its start, and no byte of a file was acknowledged since
 	verified   bool          // the file was checked for corruption
 	outlived   bool          // it has outlived a term
 	paused     time.Duration // until then no chunk is sent
@@ -144,8 +145,20 @@ func (st *stream) isCheckpoint() bool { return st.outgoing != nil && st.outgoing
 // isRevoked reports whether the stream's checkpoint was closed. Unlike a snapshot's file, it cannot be read any more.
 func (st *stream) isRevoked() bool { return st.isCheckpoint() && st.outgoing.removed }
 
+// noteProgress restarts the stream's timeout after an acknowledgment. A member that lacks the space for a checkpoint
+// acknowledges its header again and again before it rejects it, which is no progress.
+func (st *stream) noteProgress(now time.Duration) {
+	if st.rejected && st.acked <= uint64(st.outgoing.source.HeaderSize()) {
+		return
+	}
+	st.rejected, st.ackedAt = false, now
+}
+
 // rewind continues the stream at the offset that the member has.
 func (st *stream) rewind(offset uint64) {
+	if offset == 0 && st.isCheckpoint() {
+		st.rejected = true
+	}
 	st.resent, st.losing = max(st.resent, st.sent+1), true
 	st.acked, st.sent, st.window, st.probes = offset, offset, flow.Window{}, nil
 }

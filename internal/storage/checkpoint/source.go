@@ -42,6 +42,9 @@ func NewSource(h Header, c Checkpoint) (*Source, error) {
 // Size is the length of the stream.
 func (s *Source) Size() int64 { return s.offsets[len(s.files)] }
 
+// HeaderSize is the offset of the first file in the stream.
+func (s *Source) HeaderSize() int64 { return int64(len(s.header)) }
+
 // AppendChunk appends the ID, and then n bytes of the stream from an offset on.
 func (s *Source) AppendChunk(b []byte, offset int64, n int) ([]byte, error) {
 	b = slices.Grow(binary.LittleEndian.AppendUint64(b, s.id), n)
