@@ -98,7 +98,13 @@ func (s *store) shouldCompact(trimmed, live int64, fileBytes func() int64) bool 
 	return fileBytes() >= reclaimShare*live+reclaimMin
 }
 
-func (s *store) fileBytes() int64 { return int64(s.db.Metrics().DiskSpaceUsage()) }
+// fileBytes returns the size of the store's files.
+func (s *store) fileBytes() int64 {
+	m := s.db.Metrics()
+	// Pebble starts Local.LiveSize at zero, so it omits the blob files that existed when the store was opened.
+	m.BlobFiles.Local.LiveSize = m.BlobFiles.LiveSize
+	return int64(m.DiskSpaceUsage())
+}
 
 // tombstonesSlowReads reports whether reads have spent as much on Pebble's tombstones as removing those would cost.
 func (s *store) tombstonesSlowReads() bool {

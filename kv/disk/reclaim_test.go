@@ -2,7 +2,9 @@ package disk
 
 import (
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -11,14 +13,21 @@ import (
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-// TestReclaim: the space of deleted values is freed although nothing is written any more.
+// TestReclaim: the space of deleted values is freed although nothing is written any more. That includes the values that
+// were written before a restart.
 func TestReclaim(t *testing.T) {
 	long.Test(t)
-	d, err := Open(Options{Dir: t.TempDir(), MemtableBytes: 4 << 20})
+	t.Run("running", func(t *testing.T) { testReclaim(t, false) })
+	t.Run("restarted", func(t *testing.T) { testReclaim(t, true) })
+}
+
+func testReclaim(t *testing.T, restarts bool) {
+	options := Options{Dir: t.TempDir(), MemtableBytes: 4 << 20}
+	d, err := Open(options)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer d.Close()
+	defer func() { d.Close() }()
 	const keys, valueBytes = 96, 1 << 20
 	random, state := rand.NewChaCha8([32]byte{}), kv.DiskState{Current: 1, Compacted: -1}
 	commit := func(changes ...kv.DiskChange) {
@@ -46,7 +55,13 @@ func TestReclaim(t *testing.T) {
 	if err := d.Sync(); err != nil {
 		t.Fatal(err)
 	}
-	usage := func() uint64 { return d.(*store).db.Metrics().DiskSpaceUsage() }
+	if restarts {
+		d.Close()
+		if d, err = Open(options); err != nil {
+			t.Fatal(err)
+		}
+	}
+	usage := func() int64 { return directoryBytes(options.Dir) }
 	if usage() < keys*valueBytes {
 		t.Fatalf("%d bytes are on disk", usage())
 	}
@@ -66,6 +81,20 @@ func TestReclaim(t *testing.T) {
 			t.Fatalf("%d bytes are still on disk\n%s", usage(), d.(*store).db.Metrics())
 		}
 	}
+}
+
+// directoryBytes measures the files themselves, because Pebble's metrics are under test.
+func directoryBytes(dir string) (bytes int64) {
+	filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return nil // Pebble has just removed it
+		}
+		if info, err := entry.Info(); err == nil {
+			bytes += info.Size()
+		}
+		return nil
+	})
+	return bytes
 }
 
 // TestFullCompactionNeedsNewGarbage: files that stay too large do not cause a full compaction after every trim.
