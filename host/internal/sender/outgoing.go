@@ -125,14 +125,19 @@ func (s *Sender) outgoingSent(st *stream, now time.Duration) {
 		return
 	}
 	o.receivers = slices.DeleteFunc(o.receivers, func(id raft.NodeID) bool { return id == st.peer })
-	mayUseIt := func(id raft.NodeID) bool {
-		other := s.find(st.group, id)
-		bothRejectIt := st.rejected && other != nil && other.rejected
-		return !bothRejectIt
-	}
-	if !slices.ContainsFunc(o.receivers, mayUseIt) {
+	if len(o.receivers) == 0 || st.rejected && s.isRejectedByAll(o) {
 		s.removeOutgoing(o)
 	}
+}
+
+// isRejectedByAll reports whether every member that waits for a checkpoint is rejecting it.
+func (s *Sender) isRejectedByAll(o *outgoing) bool {
+	for _, id := range o.receivers {
+		if st := s.find(o.group, id); st == nil || !st.rejected {
+			return false
+		}
+	}
+	return true
 }
 
 // verifyOutgoing is verifyRejected for an outgoing snapshot. A corrupt one is removed, and the member asks again.
