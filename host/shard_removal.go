@@ -33,7 +33,7 @@ func (g *shardGroup) checkRemoval() {
 	case g.wasMember && !in && !wasIn:
 		g.fail(ErrRemoved)
 	case g.removalReporter != 0 && !g.awaitsResults():
-		g.fail(errorf("%w, according to member %x", ErrRemoved, uint64(g.removalReporter)))
+		g.fail(g.reportedRemovalError())
 	}
 }
 
@@ -51,19 +51,22 @@ func (g *shardGroup) awaitsResults() bool {
 
 // reportedRemoved is called when another member reports that this server is not in the cluster.
 //
-// A server with an empty log was meant to bootstrap the cluster. That has happened without it, so it stops at once. Any
-// other server may have been added again without the other member's knowledge, or have a leader already. It stops only
-// if no leader contacts it for two election timeouts. Meanwhile it asks the voters again: one with a newer
+// The server may have been added again without the other member's knowledge, or after the report was sent. So it stops
+// only if no leader contacts it for two election timeouts. Meanwhile it asks the voters again: one with a newer
 // configuration says so, and confirms the leader's incarnation.
 func (g *shardGroup) reportedRemoved(member raft.NodeID) {
 	if g.removalReporter == 0 {
 		g.silentTicks = 0
 	}
 	g.removalReporter = member
-	s := g.raft.Status()
-	if s.LastIndex == 0 && s.Leader == 0 { // Leader is also zero once the connection to the leader has broken
-		g.fail(errorf("%w: its log is empty, and member %x reports that it is no longer in the cluster; to make "+
-			"it a member again, empty its data directory, add it, and let it join",
-			ErrRemoved, uint64(member)))
+}
+
+// reportedRemovalError returns the error with which the server stops after a report of its removal.
+func (g *shardGroup) reportedRemovalError() error {
+	reporter := uint64(g.removalReporter)
+	if g.raft.Status().LastIndex > 0 {
+		return errorf("%w, according to member %x", ErrRemoved, reporter)
 	}
+	return errorf("%w: its log is empty, and member %x reports that it is no longer in the cluster; to make "+
+		"it a member again, empty its data directory, add it, and let it join", ErrRemoved, reporter)
 }

@@ -2,6 +2,7 @@ package host
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa/raft"
@@ -28,27 +29,29 @@ func TestRemovalThatMayBeUndone(t *testing.T) {
 	}
 }
 
-// TestLateRemovalReportToNewMember: a new server gets a late report that it is not a member. It stops, unless a leader
-// has contacted it, because a leader is more up to date. That holds even if the connection to that leader has broken
-// since.
+// TestLateRemovalReportToNewMember: a server with an empty log gets a report that it is not a member. The report may be
+// from a voter that lags, or may answer the server's previous process. So the server stops only if no leader contacts
+// it soon afterwards. The leader's connection may break again before the next tick.
 func TestLateRemovalReportToNewMember(t *testing.T) {
-	for _, test := range []struct{ led, broken bool }{{false, false}, {true, false}, {true, true}} {
-		led := test.led
-		c := newCluster(t, 3)
-		m := c.member(3)
+	for _, isContacted := range []bool{false, true} {
+		m := newCluster(t, 3).member(3)
 		m.start()
-		if led {
+		m.receive(2, raft.RequestVoteReply{Term: 1, PreVote: true, Founded: true, Stranger: 1})
+		m.work()
+		m.tickIsolated(2 * m.group.onShard().raft.ElectionTicks())
+		expect(t, "why it has stopped within two election timeouts", m.group.Err(), nil)
+		if isContacted {
 			m.receive(1, raft.AppendEntries{Term: 1, LeaderID: 1, PrevLogIndex: 7, PrevLogTerm: 1})
 			m.work()
-		}
-		if test.broken {
 			m.host.Unreachable(1)
 			m.work()
 		}
-		m.receive(2, raft.RequestVoteReply{Term: 1, PreVote: true, Stranger: 1})
-		m.work()
-		if err := m.group.Err(); (err == nil) != led || !led && !errors.Is(err, ErrRemoved) {
-			t.Errorf("contacted by a leader: %v, connection broken: %v; error: %v", led, test.broken, err)
+		m.tickIsolated(4 * m.group.onShard().raft.ElectionTicks())
+		err := m.group.Err()
+		if isContacted {
+			expect(t, "why it has stopped after a leader's message", err, nil)
+		} else if !errors.Is(err, ErrRemoved) || !strings.Contains(err.Error(), "add it, and let it join") {
+			t.Errorf("without a leader, its error is %v", err)
 		}
 	}
 }

@@ -176,9 +176,6 @@ func TestM10_WipedMember(t *testing.T) {
 	c.stop(wiped)
 	again := balsa.Change{Members: append(members, c.members[wiped]), Begin: true}
 	c.mustRequest(other, again)
-	for _, member := range []int{other, (other + 1) % 3, i} { // one that lacks the change reports it as removed
-		c.read(member)
-	}
 	c.start(wiped)
 	if got := c.read(wiped); got != 3 {
 		t.Errorf("the member that was added again reads %d", got)
