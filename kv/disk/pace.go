@@ -121,7 +121,7 @@ func (s *store) flushEarly(bytes int64) {
 func (s *store) stalled() bool {
 	m := s.db.Metrics()
 	s.resizeCache(m)
-	s.pace.throttle.adjust(int64(m.Levels[0].Sublevels), int64(m.DiskSpaceUsage()), s.State().Bytes-s.Trimmed())
+	s.pace.throttle.adjust(int64(m.Levels[0].Sublevels), totalFileBytes(m), s.State().Bytes-s.Trimmed())
 	// A compaction has two descriptors for each sublevel, and holds them whatever the size of the file cache.
 	sublevels := min(sublevelsMax, max(sublevelsMin, s.dataDir.cachedFiles/3))
 	return m.MemTable.Size >= uint64(memtablesMax*s.dataDir.MemtableBytes) || int(m.Levels[0].Sublevels) >= sublevels

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"math"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
 // Pebble frees space in compactions, which only writes trigger. After many deletes there may be no writes: the disk is
@@ -98,12 +100,12 @@ func (s *store) shouldCompact(trimmed, live int64, fileBytes func() int64) bool 
 	return fileBytes() >= reclaimShare*live+reclaimMin
 }
 
-// fileBytes returns the size of the store's files.
-func (s *store) fileBytes() int64 {
-	m := s.db.Metrics()
-	// Pebble starts Local.LiveSize at zero, so it omits the blob files that existed when the store was opened.
-	m.BlobFiles.Local.LiveSize = m.BlobFiles.LiveSize
-	return int64(m.DiskSpaceUsage())
+func (s *store) fileBytes() int64 { return totalFileBytes(s.db.Metrics()) }
+
+// totalFileBytes returns the size of a store's files. Pebble's DiskSpaceUsage alone omits the blob files that existed
+// when the store was opened, because their counter Local.LiveSize starts at zero.
+func totalFileBytes(m *pebble.Metrics) int64 {
+	return int64(m.DiskSpaceUsage() - m.BlobFiles.Local.LiveSize + m.BlobFiles.LiveSize)
 }
 
 // tombstonesSlowReads reports whether reads have spent as much on Pebble's tombstones as removing those would cost.

@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -80,6 +81,35 @@ func testReclaim(t *testing.T, restarts bool) {
 		if time.Now().After(end) {
 			t.Fatalf("%d bytes are still on disk\n%s", usage(), d.(*store).db.Metrics())
 		}
+	}
+}
+
+// TestGarbageEndsPausesAfterRestart: compactions do not pause if most of the files' content is garbage, even if all of
+// that was written before a restart.
+func TestGarbageEndsPausesAfterRestart(t *testing.T) {
+	options := Options{Dir: t.TempDir()}
+	d, err := Open(options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const valueBytes = reclaimMin
+	now := kv.Stored{Version: kv.Version{
+		Value: make([]byte, valueBytes), CreateRevision: 2, ModRevision: 2, Version: 1,
+	}, Length: valueBytes}
+	rand.NewChaCha8([32]byte{}).Read(now.Value)
+	state := kv.DiskState{Current: 2, Compacted: -1, Keys: 1} // without Bytes, the value counts as garbage
+	err = d.Commit(&kv.DiskBatch{Changes: []kv.DiskChange{{Key: "key", Now: now}}, State: state})
+	if err = errors.Join(err, d.Sync(), d.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if d, err = Open(options); err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	s := d.(*store)
+	s.stalled()
+	if percent := s.pace.throttle.compactionPercent.Load(); percent != 0 {
+		t.Errorf("compactions pause for %d%% of their time", percent)
 	}
 }
 
