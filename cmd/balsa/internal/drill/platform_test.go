@@ -239,9 +239,11 @@ func (d *drill) rebootBesideSuccessor(h *host) {
 	d.powerOff(h)
 	d.start(successor)
 	d.expectWaiting(successor, reactionTime+d.duration(time.Minute))
-	d.checkedDiagnosis() // the advice so far was for a member that is down
+	d.checkedDiagnosis()
 	d.start(h)
 	d.expectServing(h)
+	// The advice so far was for a member that is down, as it also is between the host's boot and its server's start.
+	successor.server.adviceChecked = len(successor.server.stderr.String())
 	d.expectServing(successor)
 	d.sleep(reactionTime)
 	if voters := filter(d.checkedDiagnosis().Members, isVoter); len(voters) != len(d.members) || h.memberID() != id {
