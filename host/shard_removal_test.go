@@ -56,6 +56,26 @@ func TestLateRemovalReportToNewMember(t *testing.T) {
 	}
 }
 
+// TestRemovalReportAfterFirstLeader: a server with an empty log does not stop at a report that arrives after a leader's
+// message. That holds even if the connection to that leader has broken since.
+func TestRemovalReportAfterFirstLeader(t *testing.T) {
+	for _, isBroken := range []bool{false, true} {
+		m := newCluster(t, 3).member(3)
+		m.start()
+		m.receive(1, raft.AppendEntries{Term: 1, LeaderID: 1, PrevLogIndex: 7, PrevLogTerm: 1})
+		m.work()
+		if isBroken {
+			m.host.Unreachable(1)
+			m.work()
+		}
+		m.receive(2, raft.RequestVoteReply{Term: 1, PreVote: true, Stranger: 1})
+		m.work()
+		if err := m.group.Err(); err != nil {
+			t.Errorf("connection broken: %v; it stops: %v", isBroken, err)
+		}
+	}
+}
+
 // TestRemovalReportIsRechecked: a member that reports that a server is not a member may be out of date. So the server
 // asks again before it stops, however long it has had no leader.
 func TestRemovalReportIsRechecked(t *testing.T) {
