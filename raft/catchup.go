@@ -71,13 +71,7 @@ func (r *Raft) sentCatchUp(p *peer, bytes uint64) {
 
 // deliveredCatchUp records what p has received, durable or not.
 func (r *Raft) deliveredCatchUp(p *peer, m AppendEntriesReply) {
-	if p.catchUp == nil {
-		return
-	}
-	end, now := uint64(max(m.PrevLogIndex, m.MatchIndex)), flow.Time(r.lease.now)
-	if r.windowsDrain {
-		p.catchUp.Delivered(end, now)
-	} else {
-		p.catchUp.DeliveredAsIn060(end, now)
+	if p.catchUp != nil {
+		p.catchUp.Delivered(uint64(max(m.PrevLogIndex, m.MatchIndex)), flow.Time(r.lease.now))
 	}
 }

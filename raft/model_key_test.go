@@ -383,7 +383,6 @@ var notInKey = map[string]string{
 	".forwards.term": "nobody forwards: asserted", ".forwards.stream": "asserted", ".forwards.lastSeq": "asserted",
 	".peers[].loaded":  "as catchUp",
 	".forwards.probes": "asserted", ".peers[].catchUp": "no model's log fills the smallest window",
-	".roundsSkipLearners": "constant", ".windowsDrain": "constant",
 	".roundTrip": "no model repeats requests", ".reads.askedFirstAt": "no model repeats requests",
 	".forwards.unanswered": "asserted", ".forwards.bytes": "asserted", ".forwards.sent": "asserted",
 	".forwards.probing": "asserted", ".forwards.askedAt": "asserted", ".forwards.wait": "asserted",

@@ -69,11 +69,6 @@ type Raft struct {
 	applyLoading  bool // a Load for the state machine is in progress
 	machine       machine
 
-	// roundsSkipLearners is false only in a recording of 0.5.0 or earlier, whose replay would otherwise diverge.
-	roundsSkipLearners bool
-	// windowsDrain is false only in a recording of 0.6.0 or earlier, likewise.
-	windowsDrain bool
-
 	rivals     rivals
 	reads      reads
 	lease      lease
@@ -150,9 +145,6 @@ func New(config Config, s LogState) (*Raft, error) {
 		applying:    s.Applied,
 		members:     newMembers(s.configurations(config.Configuration)),
 		former:      s.Former,
-
-		roundsSkipLearners: true,
-		windowsDrain:       true,
 	}
 	r.members.steady = r.isSteady()
 	r.clearFormerIfReached()

@@ -197,7 +197,7 @@ func (r *Raft) owesRound(p *peer) bool {
 	//mutant:false 1 read-round-skips-voters
 	//mutant:true 1 read-round-sent-to-learners
 	//mutant:false 2 round-for-all-skips-learners
-	return r.members.quorum.includes(p.id) || p.readSeqSent < r.reads.roundForAll || !r.roundsSkipLearners
+	return r.members.quorum.includes(p.id) || p.readSeqSent < r.reads.roundForAll
 }
 
 // confirmReads completes the rounds that a quorum has echoed.

@@ -63,7 +63,7 @@ func TestLayout(t *testing.T) {
 	if was, _ := os.ReadFile("testdata/layout.txt"); string(was) != currentLayout().text {
 		t.Error("the core has other fields: run this test with -update, and read the difference. A new field is " +
 			"recorded by itself. But of bytes only the number is kept, a string must hold nothing that clients " +
-			"wrote, and two pointers to one thing become two things")
+			"wrote, and two pointers to one thing become two things. Add a removed field to removedFields")
 	}
 }
 
@@ -97,8 +97,10 @@ func TestOtherLayouts(t *testing.T) {
 	if s := mustReplay(t, image(older))[0].Status; s.VotedFor != 0 || s.Role != raft.Leader {
 		t.Errorf("without the field of its vote: %+v", s)
 	}
-	_, err := replay(image(currentLayout().text + "raft.Raft.mood int\n"))
-	if !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), "raft.Raft.mood") {
-		t.Errorf("with a field of a later version: %v", err)
+	for _, field := range []string{"raft.Raft.mood int", "raft.Raft.windowsDrain string"} {
+		_, err := replay(image(currentLayout().text + field + "\n"))
+		if !errors.Is(err, ErrFormat) || !strings.Contains(err.Error(), field) {
+			t.Errorf("with a field of a later version: %v", err)
+		}
 	}
 }

@@ -112,8 +112,8 @@ func (d *decoder) value(s *shape, v reflect.Value) {
 			v.Set(d.newValue(s.of[0]).Addr())
 		}
 	case formStruct:
-		for i, field := range s.fields {
-			d.value(s.of[i], exposed(v.Field(field)))
+		for i, of := range s.of {
+			d.value(of, s.field(v, i))
 		}
 	case formOneOf:
 		if i := d.upTo(len(s.of)); i > 0 {

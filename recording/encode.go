@@ -80,8 +80,8 @@ func (e *encoder) value(s *shape, v reflect.Value) {
 			e.value(s.of[0], v.Elem())
 		}
 	case formStruct:
-		for i, field := range s.fields {
-			e.value(s.of[i], exposed(v.Field(field)))
+		for i, of := range s.of {
+			e.value(of, s.field(v, i))
 		}
 	case formOneOf:
 		i := s.typeIndex(v)
@@ -133,8 +133,10 @@ func difference(s *shape, path string, want, got reflect.Value) string {
 		return fmt.Sprintf("%s was %v, and is %v in the replay", path, want, got)
 	case s.form == formStruct:
 		for i, f := range s.fields {
-			name := path + "." + s.typ.Field(f).Name
-			found = cmp.Or(found, difference(s.of[i], name, exposed(want.Field(f)), exposed(got.Field(f))))
+			if f != removedField {
+				name := path + "." + s.typ.Field(f).Name
+				found = cmp.Or(found, difference(s.of[i], name, s.field(want, i), s.field(got, i)))
+			}
 		}
 	case isList && want.Len() != got.Len():
 		return fmt.Sprintf("%s had a length of %d, and has one of %d in the replay", path, want.Len(), got.Len())

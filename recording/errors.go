@@ -22,8 +22,15 @@ type DivergedError struct {
 	Step     Step    // with the outcome that was recorded
 	Replayed Outcome // the outcome in the replay
 	Detail   string  // the first difference
+	// OtherRelease is Replay.Release, unless that is the release which replays. Its rules may differ.
+	OtherRelease string
 }
 
 func (e *DivergedError) Error() string {
-	return fmt.Sprintf("the replay diverges at step %d: %s", e.Step.Number, e.Detail)
+	text := fmt.Sprintf("the replay diverges at step %d: %s. ", e.Step.Number, e.Detail)
+	if e.OtherRelease == "" {
+		return text + "This release made the recording, so that is a bug: report it"
+	}
+	return text + fmt.Sprintf("Another release recorded it, %s, and this is %s: replay it with that release's binary",
+		e.OtherRelease, ownRelease())
 }

@@ -31,7 +31,7 @@ const (
 // head is the header of a part. It is read before the layout is known, so a new field needs a new format version.
 type head struct {
 	Layout   string
-	Program  string // the version of the member's main module
+	Program  string // see ownProgram
 	NoValues bool
 	Zero     int64      // the Unix time, in nanoseconds, at which the core's clock was zero
 	Clock    raft.Nanos // the core's clock at the start of the part

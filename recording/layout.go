@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 	"unsafe"
 
 	"github.com/balsa-raft/balsa/internal/must"
@@ -15,6 +16,30 @@ import (
 // excludedFields are the core's fields that are not recorded: those on which no decision depends, and the random
 // source, whose values are in the steps.
 var excludedFields = []string{"raft.Raft.scratch", "raft.cache.filled", "raft.Config.Rand"}
+
+// removedFields are the fields that a release has recorded and that the core no longer has, with their types. A replay
+// reads and drops their values. Without its line here, a field makes the recordings of that release unreadable.
+var removedFields = map[string]reflect.Type{
+	"flow.Window.lateSince":        reflect.TypeFor[time.Duration](),
+	"flow.Window.lateSize":         reflect.TypeFor[uint64](),
+	"raft.Raft.roundsSkipLearners": reflect.TypeFor[bool](),
+	"raft.Raft.windowsDrain":       reflect.TypeFor[bool](),
+}
+
+// removedField is the index of one of removedFields in shape.fields.
+const removedField = -1
+
+// parseRemovedField returns the struct's name and the field's type, if a line of a layout is one of removedFields.
+func parseRemovedField(line string) (owner string, _ reflect.Type) {
+	name, _, _ := strings.Cut(line, " ")
+	t := removedFields[name]
+	if t == nil || line != fieldLine(name, t) {
+		return "", nil
+	}
+	return name[:strings.LastIndex(name, ".")], t
+}
+
+func fieldLine(name string, t reflect.Type) string { return name + " " + t.String() + "\n" }
 
 // layout is the schema of a recording: its fields and their order. Each part carries it as text, one line per field. So
 // a later version, whose core has more fields, can replay it and leave those fields zero.
@@ -69,11 +94,14 @@ func layoutOf(h head) (*layout, error) {
 		return currentLayout(), nil
 	}
 	recorded, known := strings.SplitAfter(h.Layout, "\n"), strings.SplitAfter(currentLayout().text, "\n")
+	for name, t := range removedFields {
+		known = append(known, fieldLine(name, t))
+	}
 	for _, line := range recorded {
 		i := slices.Index(known, line)
 		if i < 0 {
 			return nil, fmt.Errorf("%w: the member's Raft core had %.80q, which this one lacks; replay it with the "+
-				"member's version, %.80q", ErrFormat, strings.TrimSpace(line), h.Program)
+				"binary of %s, which recorded it", ErrFormat, strings.TrimSpace(line), h.release())
 		}
 		known = slices.Delete(known, i, i+1)
 	}
@@ -134,7 +162,7 @@ func (l *layout) structure(s *shape) {
 	for i := range s.typ.NumField() {
 		f := s.typ.Field(i)
 		if name := s.typ.String() + "." + f.Name; !slices.Contains(excludedFields, name) {
-			line := name + " " + f.Type.String() + "\n"
+			line := fieldLine(name, f.Type)
 			lines, index[line] = append(lines, line), i
 		}
 	}
@@ -149,8 +177,18 @@ func (l *layout) structure(s *shape) {
 				of = &shape{form: formBytes, typ: of.typ}
 			}
 			s.fields, s.of = append(s.fields, i), append(s.of, of)
+		} else if owner, t := parseRemovedField(line); owner == s.typ.String() {
+			s.fields, s.of = append(s.fields, removedField), append(s.of, l.shape(t))
 		}
 	}
+}
+
+// field returns the value in the struct v that s.of[i] describes. For a removed field, that is a new zero value.
+func (s *shape) field(v reflect.Value, i int) reflect.Value {
+	if s.fields[i] == removedField {
+		return reflect.New(s.of[i].typ).Elem()
+	}
+	return exposed(v.Field(s.fields[i]))
 }
 
 // exposed makes a field readable and settable, even if it is unexported.

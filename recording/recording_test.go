@@ -45,6 +45,30 @@ func TestDivergence(t *testing.T) {
 	}
 }
 
+// TestDivergenceNamesAnotherRelease, and only another. The main module's version is an application's, and says nothing.
+func TestDivergenceNamesAnotherRelease(t *testing.T) {
+	_, own, _ := strings.Cut(ownProgram(), releaseSeparator)
+	for program, want := range map[string]string{
+		ownProgram():          "",
+		"v9.9.9 balsa/" + own: "",
+		"(devel) balsa/9.9.9": "Balsa 9.9.9",
+		"(devel)":             "Balsa 0.7.0 or earlier",
+		"v" + own:             "Balsa 0.7.0 or earlier",
+	} {
+		c, tape := newTrio(t), NewTape(Options{})
+		tape.head.Program = program
+		c.leader().Record(tape)
+		c.leader().Raft.Propose(raft.Proposal{})
+		c.run(1, secret)
+		_, err := replay(finish(tape))
+		d, ok := errors.AsType[*DivergedError](err)
+		if !ok || d.OtherRelease != want || !strings.Contains(err.Error(), want) ||
+			strings.Contains(err.Error(), "Another release recorded it") != (want != "") {
+			t.Errorf("recorded by %q: %v", program, err)
+		}
+	}
+}
+
 func TestPanicIsReplayed(t *testing.T) {
 	t.Parallel()
 	r := newTrio(t).leader()

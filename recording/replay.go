@@ -27,7 +27,8 @@ type Step struct {
 
 // Replay re-executes a recording step by step.
 type Replay struct {
-	Program  string // the member's version, known after the first step
+	Program  string // the version of the member's main module, known after the first step
+	Release  string // such as "Balsa 0.8.0" or "Balsa 0.7.0 or earlier", likewise
 	NoValues bool
 	Ended    string // why the recording has ended, known after the last step
 
@@ -109,7 +110,8 @@ func (p *Replay) loadImage() (loaded bool, err error) {
 		}
 	}
 	*nestedField[raft.Rand](core, "config", "Rand") = randFunc(func(n int) int { return int(p.draw(uint64(n - 1))) })
-	p.Program, p.NoValues, p.zero = h.Program, h.NoValues, time.Unix(0, h.Zero)
+	p.Program, p.Release = h.mainVersion(), h.release()
+	p.NoValues, p.zero = h.NoValues, time.Unix(0, h.Zero)
 	s.Time = p.zero.Add(time.Duration(h.Clock))
 	p.core, p.step = core, s
 	return true, nil
@@ -136,7 +138,7 @@ func (p *Replay) replayStep() error {
 		s.Status = p.core.Status()
 	})
 	if got.Drawn, got.Panicked = p.drawn, s.Panic != ""; got.Panicked && !s.Panicked {
-		return &DivergedError{*s, got, "the replay panics where the member did not: " + s.Panic}
+		return p.diverged(got, "the replay panics where the member did not: "+s.Panic)
 	}
 	p.e.b = p.e.b[:0]
 	if p.e.put(p.layout.outcome, &got); bytes.Equal(p.e.b, rest[:len(rest)-len(p.d.b)]) {
@@ -157,9 +159,17 @@ func (p *Replay) draw(limit uint64) (n uint64) {
 
 func (p *Replay) compare(s *shape, name string, want, got any, replayed Outcome) error {
 	if detail := difference(s, name, reflect.ValueOf(want).Elem(), reflect.ValueOf(got).Elem()); detail != "" {
-		return &DivergedError{p.step, replayed, detail}
+		return p.diverged(replayed, detail)
 	}
 	return nil
+}
+
+func (p *Replay) diverged(replayed Outcome, detail string) error {
+	err := &DivergedError{Step: p.step, Replayed: replayed, Detail: detail}
+	if p.Release != ownRelease() {
+		err.OtherRelease = p.Release
+	}
+	return err
 }
 
 // catchPanic returns f's panic value as text, or "". The core asserts on its state and inputs, and here both come from

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,11 +55,8 @@ type Tape struct {
 // NewTape returns a tape for Core.Record.
 func NewTape(o Options) *Tape {
 	o.PartBytes = cmp.Or(o.PartBytes, 8<<20)
-	t := &Tape{options: o, wake: make(chan struct{}, 1), head: head{Layout: currentLayout().text, NoValues: o.NoValues}}
-	if info, ok := debug.ReadBuildInfo(); ok {
-		t.head.Program = info.Main.Version
-	}
-	return t
+	h := head{Layout: currentLayout().text, Program: ownProgram(), NoValues: o.NoValues}
+	return &Tape{options: o, wake: make(chan struct{}, 1), head: h}
 }
 
 // Copy writes the recording to w until ctx or the tape ends, and returns the reason. Unless w failed or the recording

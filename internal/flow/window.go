@@ -64,10 +64,6 @@ type Window struct {
 	drainBackoff  int    // how many more of those pass before a drain
 	futileDrains  int    // consecutive drains that have not changed the delay
 	fullSize      uint64 // fills the link, if the last drain has shown that; up to here the window grows slowly
-
-	// Only DeliveredAsIn060 uses these.
-	lateSince Time
-	lateSize  uint64
 }
 
 // round summarizes the chunks that are delivered within one round trip.
@@ -115,20 +111,16 @@ func (w *Window) Sent(end, bytes uint64, now Time) {
 
 // Delivered records that the receiver has everything up to a position.
 func (w *Window) Delivered(end uint64, now Time) {
-	if c, ok := w.acknowledge(end); ok {
-		w.resize(c, now)
-	}
-}
-
-// acknowledge removes the chunks up to a position, and returns the last of them.
-func (w *Window) acknowledge(end uint64) (last chunk, ok bool) {
 	n := 0
 	for ; n < len(w.chunks) && w.chunks[n].end <= end; n++ {
-		last = w.chunks[n]
-		w.inFlight -= last.bytes
+		w.inFlight -= w.chunks[n].bytes
 	}
+	if n == 0 {
+		return
+	}
+	last := w.chunks[n-1]
 	w.chunks = slices.Delete(w.chunks, 0, n)
-	return last, n > 0
+	w.resize(last, now)
 }
 
 // Clone returns a copy that shares nothing with w.

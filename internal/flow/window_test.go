@@ -2,7 +2,6 @@ package flow
 
 import (
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 )
@@ -13,7 +12,6 @@ const ms = time.Millisecond
 type link struct {
 	windows   []*Window // one, unless a test sets them
 	noise     noise     // may be nil
-	deliver   func(w *Window, end uint64, now Time)
 	now, free Time
 	acks      []ack
 	sent      uint64
@@ -31,9 +29,6 @@ func (l *link) run(length, roundTrip Time, mbit uint64) (used float64, queued Ti
 	if l.windows == nil {
 		l.windows = []*Window{{}}
 	}
-	if l.deliver == nil {
-		l.deliver = (*Window).Delivered
-	}
 	busy := Time(0)
 	for end := l.now + length; l.now < end; {
 		for _, w := range l.windows {
@@ -45,7 +40,7 @@ func (l *link) run(length, roundTrip Time, mbit uint64) (used float64, queued Ti
 		next := l.acks[0]
 		l.acks = l.acks[1:]
 		l.now = max(l.now, next.at)
-		l.deliver(next.window, next.end, l.now)
+		next.window.Delivered(next.end, l.now)
 	}
 	return float64(busy) / float64(length), queued
 }
@@ -202,20 +197,5 @@ func TestWindowsShareALink(t *testing.T) {
 	}
 	if used, queued := l.run(time.Minute, 40*ms, 100); used < 0.95 || queued > 30*ms {
 		t.Errorf("they use %.2f of the link, and queue for %v", used, queued)
-	}
-}
-
-// TestRuleOf060 compares with the bytes that the window of 0.6.0 sends.
-func TestRuleOf060(t *testing.T) {
-	var sent []uint64
-	for _, n := range noises {
-		l := link{noise: n.make(rand.New(rand.NewPCG(1, 0))), deliver: (*Window).DeliveredAsIn060}
-		l.run(5*time.Second, 40*ms, 100)
-		l.run(5*time.Second, 300*ms, 20)
-		sent = append(sent, l.bytes)
-	}
-	want := []uint64{39860797, 10767741, 48117586, 14594412, 37535689, 11379908, 53253702}
-	if !slices.Equal(sent, want) {
-		t.Errorf("got %v, want %v", sent, want)
 	}
 }

@@ -107,6 +107,7 @@ func TestRecordAndReplayFail(t *testing.T) {
 	}{
 		{b, "replay FILE", cli.ExitFailure, "diverges at step 1"},
 		{b, "replay FILE", cli.ExitFailure, "The replay: nothing to do."},
+		{b, "replay FILE", cli.ExitFailure, "This release made the recording, so that is a bug"},
 		{b[:100], "replay FILE", cli.ExitFailure, "truncated after 100 bytes"},
 		{bytes.Replace(b, []byte("raft"), []byte("daft"), 1), "replay FILE", cli.ExitFailure, "corrupt from byte 9 on"},
 		{[]byte("BALSAREC\x02"), "replay FILE", cli.ExitFailure, "it has version 2"},

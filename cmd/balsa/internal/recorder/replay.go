@@ -133,8 +133,8 @@ func (r *replayer) printStep(p *recording.Replay, s recording.Step) {
 		if p.NoValues {
 			values = "without"
 		}
-		fmt.Fprintf(r.out, "Recording of member %x, %s keys and values, made by version %q.\n",
-			s.Status.ID, values, p.Program)
+		fmt.Fprintf(r.out, "Recording of member %x, %s keys and values, made by %s, binary version %q.\n",
+			s.Status.ID, values, sanitize(p.Release), p.Program)
 	}
 	notable := !r.outages.Repeats(s) && incident.IsNews(s)
 	switch {
@@ -214,9 +214,7 @@ func (r *replayer) printFailure(err error) {
 	add("The member:", d.Step.Outcome)
 	add("The replay:", d.Replayed)
 	r.print(d.Step, all...)
-	fmt.Fprintf(r.out, "\n--steps --from %d shows the preceding steps. If this is the member's own version, it is a "+
-		"bug.\n",
-		max(d.Step.Number, 21)-20)
+	fmt.Fprintf(r.out, "\n--steps --from %d shows the preceding steps.\n", max(d.Step.Number, 21)-20)
 }
 
 // recordedCommand describes a command from its first bytes in the log. It never shows a password hash.
