@@ -75,6 +75,12 @@ func (p Program) Keys(t testing.TB, name string) map[string]string {
 	return keys
 }
 
+// Post makes one request to the JSON gateway of a member, and returns the response.
+func (p Program) Post(name, path, request string) (string, error) {
+	response, err := p.request(name, http.MethodPost, path, []byte(request))
+	return string(response), err
+}
+
 // call repeats a request while the member responds with 503, as it does if the leader changes.
 func (p Program) call(t testing.TB, name, path string, request keyValue) (response []byte) {
 	t.Helper()

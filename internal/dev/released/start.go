@@ -61,31 +61,28 @@ func (f Fixture) Check(t testing.TB, binary string, s Start) {
 	}
 }
 
-// Try performs a start in a working directory that has the fixture's files, and checks the markers after it.
+// Try performs a start in a working directory that has the fixture's files, and checks the markers after it. A member
+// that has served is restarted, and must have the same keys and the new one.
 func (f Fixture) Try(t testing.TB, p Program, s Start) (o Outcome) {
 	t.Helper()
 	if s.Command != "" {
 		p.Run(t, s.Command)
 	}
-	peers := map[string]*proctest.Process{}
-	for _, name := range s.Peers {
-		peers[name] = p.Start(t, "server "+f.Flags[name])
-		defer peers[name].Kill()
+	for _, peer := range f.Serve(t, p, s.Peers...) { // or the outcome would depend on which member is faster
+		defer peer.Kill()
 	}
-	for name, peer := range peers { // or the outcome would depend on which member is faster
-		if !p.AwaitReady(t, name, peer) {
-			t.Fatalf("%s has exited with code %d", name, peer.ExitCode())
-		}
-	}
-	member := p.Start(t, "server "+f.Flags[Subject]+" "+s.Flags)
+	args := f.Server(Subject) + " " + s.Flags
+	member := p.Start(t, args)
+	var keys map[string]string
 	if p.AwaitReady(t, Subject, member) {
-		got := p.Keys(t, Subject)
+		keys = p.Keys(t, Subject)
 		for _, key := range slices.Sorted(maps.Keys(f.Keys)) {
-			if got[key] != f.Keys[key] {
+			if keys[key] != f.Keys[key] {
 				o.Lost = append(o.Lost, key)
 			}
 		}
-		p.Put(t, Subject, "since", "new")
+		keys["since"] = "new"
+		p.Put(t, Subject, "since", keys["since"])
 		member.Signal(syscall.SIGTERM)
 	} else if o.Error = finalError(member.Log.String()); member.ExitCode() == 0 {
 		t.Fatalf("the member exited with code 0 before it was ready: %s", o.Error)
@@ -94,7 +91,39 @@ func (f Fixture) Try(t testing.TB, p Program, s Start) (o Outcome) {
 	if unmet := Unmet(p.Dir, s.After); len(unmet) > 0 {
 		t.Errorf("after %+v, these markers are false: %q", o, unmet)
 	}
+	if o.Exit == 0 {
+		expectAfterRestart(t, p, args, keys)
+	}
 	return o
+}
+
+func expectAfterRestart(t testing.TB, p Program, args string, want map[string]string) {
+	t.Helper()
+	member := p.Start(t, args)
+	defer member.Kill()
+	if !p.AwaitReady(t, Subject, member) {
+		t.Fatalf("the restart exited with code %d: %s", member.ExitCode(), finalError(member.Log.String()))
+	}
+	if got := p.Keys(t, Subject); !maps.Equal(got, want) {
+		t.Errorf("after a restart, the keys are %q, want %q", got, want)
+	}
+}
+
+// Server returns the arguments that run a member.
+func (f Fixture) Server(name string) string { return "server " + f.Flags[name] }
+
+// Serve starts members, and waits until all are ready.
+func (f Fixture) Serve(t testing.TB, p Program, names ...string) (members []*proctest.Process) {
+	t.Helper()
+	for _, name := range names {
+		members = append(members, p.Start(t, f.Server(name)))
+	}
+	for i, name := range names {
+		if !p.AwaitReady(t, name, members[i]) {
+			t.Fatalf("%s has exited with code %d", name, members[i].ExitCode())
+		}
+	}
+	return members
 }
 
 // finalError returns the error that follows the log of a server, or all of its output if there is none.

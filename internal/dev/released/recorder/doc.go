@@ -5,5 +5,5 @@
 // file itself. To interrupt a command, it runs it one file operation at a time, and kills it as soon as the data
 // directory has the fixture's markers.
 //
-// To add a fixture, add a scenario or a stage, and run the script again for each release that has its files.
+// To add a fixture, add a scenario or a stage, and record it with the first release that has its files.
 package recorder

@@ -1,7 +1,9 @@
 package recorder
 
 import (
+	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -99,7 +101,6 @@ func TestOrdinaryFiles(t *testing.T) {
 }
 
 func TestStoreOwner(t *testing.T) {
-	skipIn(t, "0.3.0")
 	t.Parallel()
 	const owner = "store/owner"
 	record(t, "store-foreign", "The member was given the store of another cluster, which has the same entries.",
@@ -111,6 +112,51 @@ func TestStoreOwner(t *testing.T) {
 			s.wipe(memberFile(m0, "store"))
 			s.copy(s.path(memberFile(m1, "store")), s.path(memberFile(m0, "store")))
 		})
+}
+
+func TestReplica(t *testing.T) {
+	t.Parallel()
+	const served = "served 0 42414c5341535631" // BALSASV1
+	record(t, "served", "A replica was stopped at revision 4, after a user was added.", markers{served},
+		starts{{Name: "with-peers", Peers: []string{m1}, After: markers{served}}}, func(s *scene) {
+			s.bootstrap("", m1)
+			s.joinReplica(m0, m1)
+			s.Run(s.t, "user add ann --no-password --endpoints="+clientURL(m1))
+			s.put(m1, "third")
+			s.stop(m0)
+		})
+	replaced := released.Start{Name: "with-peers", Peers: []string{m1}, After: markers{"!discarding", "store/current"}}
+	unreplaced := released.Start{Name: "without-flag", Flags: "--auto-replace=false", After: markers{"discarding"}}
+	recordStages(t, "discard", "A replica with a full disk was killed while it deleted its data.", []stage{
+		{"marked", markers{"discarding", "identity", "wal/wal-*", "store/current"}},
+		{"wal-deleted", markers{"discarding", "identity", "!wal/wal-*", "store/current"}},
+		{"deleted", markers{"discarding", "identity", "!wal/wal-*", "!store", "!corrupt"}},
+	}, starts{replaced, unreplaced}, (*scene).outgrowDisk)
+}
+
+// outgrowDisk runs the replica m0 on a small disk, fills that, and interrupts the replica.
+func (s *scene) outgrowDisk() {
+	disk := s.path(m0)
+	s.check(os.Mkdir(disk, 0o700))
+	s.check(syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=200m"))
+	defer syscall.Unmount(disk, syscall.MNT_DETACH)
+	s.bootstrap("", m1)
+	s.joinReplica(m0, m1)
+	s.fixture.Flags[m0] += " --auto-replace"
+	s.put(m1, "third")
+	s.stop(m0)
+
+	// A replica deletes its data only if that is what fills the disk. Real keys would make the fixture too large.
+	filler := memberFile(m0, "copies/filler")
+	s.check(os.MkdirAll(s.path(filepath.Dir(filler)), 0o700))
+	if err := os.WriteFile(s.path(filler), make([]byte, 200<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
+		s.t.Fatalf("the disk is not full: %v", err)
+	}
+	s.interrupt(s.server(m0))
+	s.wipe(filepath.Dir(filler))
+	putBack := s.save(m0)
+	s.check(syscall.Unmount(disk, 0))
+	putBack()
 }
 
 // bootstrapWithWALDisk bootstraps a cluster in which m0 has its WAL on another file system. It then kills all members,
@@ -128,7 +174,6 @@ func (s *scene) bootstrapWithWALDisk(names ...string) {
 }
 
 func TestWALOnItsOwnDisk(t *testing.T) {
-	skipIn(t, "0.3.0", "0.4.0")
 	t.Parallel()
 	const second = "wal/wal-summary.tmp"
 	record(t, "wal-disk", "The only member was killed, and its WAL was moved from its own disk.",
@@ -193,20 +238,22 @@ func (s *scene) runWithArchive() {
 	s.stop(m0)
 	s.fixture.Flags[m0] += " --backup-url=./archive"
 	s.start(m0)
-	proctest.Await(s.t, "a full backup", func() bool {
-		manifests, _ := filepath.Glob(s.path("archive/full/*"))
-		return len(manifests) > 0
-	})
+	s.awaitFullBackup()
 	s.put(m0, "third")
 	s.stop(m0) // which archives the rest of the log
 }
 
+func (s *scene) awaitFullBackup() {
+	s.t.Helper()
+	proctest.Await(s.t, "a full backup", func() bool {
+		manifests, _ := filepath.Glob(s.path("archive/full/*"))
+		return len(manifests) > 0
+	})
+}
+
 func TestRestore(t *testing.T) {
 	t.Parallel()
-	staging := released.Marker("auto-restore/manual/new/")
-	if *release == "0.3.0" { // it restores in place
-		staging = ""
-	}
+	const staging = "auto-restore/manual/new/"
 	fromFile := "snapshot restore backup.db " + identityFlags(m0, m0)
 	record(t, "identity-restoring", "balsa snapshot restore was killed.", markers{staging + restoring},
 		starts{restartTo(staging + restoring), {Name: "restore-again", Command: fromFile}}, func(s *scene) {
@@ -221,7 +268,7 @@ func TestRestore(t *testing.T) {
 			s.wipe("backup.db")
 		})
 	fromDir := "snapshot restore source " + identityFlags(m0, m0)
-	scratch := staging + "restore.tmp"
+	const scratch = staging + "restore.tmp"
 	record(t, "restore-tmp", "balsa snapshot restore was killed while it read the data directory source.",
 		markers{scratch},
 		starts{restart, {Name: "restore-again", Command: fromDir, After: markers{"!" + scratch}}}, func(s *scene) {
@@ -240,9 +287,26 @@ func TestRestore(t *testing.T) {
 		})
 }
 
+// TestRestoreNote records the note of a restore that has ignored ETCD_DATA_DIR. It has an absolute path, which only a
+// test of its own can relocate.
+func TestRestoreNote(t *testing.T) {
+	t.Parallel()
+	record(t, "restore-note", "etcdutl snapshot restore has run in the directory elsewhere, with ETCD_DATA_DIR=m0.",
+		markers{"/../.m0.balsa-restore", "/../elsewhere/m0.etcd/member/identity"}, nil, func(s *scene) {
+			s.backUp()
+			etcdutl := filepath.Join(s.t.TempDir(), "etcdutl")
+			s.check(os.Symlink(s.Binary, etcdutl))
+			s.check(os.Mkdir(s.path("elsewhere"), 0o700))
+			cmd := exec.Command(etcdutl, "snapshot", "restore", "../backup.db", "--name="+m0,
+				"--initial-cluster="+m0+"="+peerURL(m0), "--initial-advertise-peer-urls="+peerURL(m0))
+			cmd.Dir, cmd.Env = s.path("elsewhere"), []string{"ETCD_DATA_DIR=" + s.path(m0)}
+			s.check(proctest.Start(s.t, cmd).Wait())
+			s.wipe("backup.db")
+		})
+}
+
 // TestArchiveTrial records the objects of an archive that are not part of a backup.
 func TestArchiveTrial(t *testing.T) {
-	skipIn(t, "0.3.0", "0.4.0", "0.5.0")
 	t.Parallel()
 	const trial, signal = "../archive/log/*/*-trial", "../archive/owner/signal-*"
 	restore := released.Start{Name: "restore", Command: "backup restore archive " + identityFlags(m0, m0)}
@@ -336,6 +400,37 @@ func TestStoppedMembers(t *testing.T) {
 			s.launch(m0)
 			s.awaitExit(m0)
 		})
+}
+
+// TestDuplicateBootstrap interrupts datadir.SetAside.
+func TestDuplicateBootstrap(t *testing.T) {
+	t.Parallel()
+	const kept = "before-*-*/"
+	const about = "The first member lost its directory, bootstrapped again, acknowledged the key duplicate, and met " +
+		"the other two. Its next start, with --auto-replace, was killed."
+	recordStages(t, "duplicate", about, []stage{
+		{"moving", markers{"alone", "identity", kept + "wal/wal-*", "store"}},
+		{"identity-removed", markers{"alone", "!identity", kept + "store/current"}},
+		{"rejoined", markers{"!alone", "identity", "wal/wal-*", kept + "alone"}},
+	}, starts{replaceTo("!alone", kept+"identity", kept+"wal/wal-*", kept+"store/current")}, func(s *scene) {
+		s.bootstrap("", m0)
+		for _, name := range peers {
+			s.defineJoiner(name, m0)
+			s.start(name)
+		}
+		proctest.Await(s.t, "three voters", func() bool {
+			members, err := s.Post(m0, "/v3/cluster/member/list", `{"linearizable": true}`)
+			return err == nil && !strings.Contains(members, "isLearner")
+		})
+		s.put(m0, "third")
+		s.kill(m0, m1, m2)
+		s.wipe(m0)
+		s.start(m0)
+		s.Put(s.t, m0, "duplicate", "only in the second cluster")
+		s.start(peers...)
+		s.awaitExit(m0)
+		s.interrupt(s.server(m0) + " --auto-replace")
+	})
 }
 
 // diverge runs the cluster twice from the same directories. The first time it deletes a key that does not exist, and

@@ -25,7 +25,6 @@ var moveStages = []stage{
 
 // TestMemberDirectory records what a server has in member/ besides the library's files.
 func TestMemberDirectory(t *testing.T) {
-	skipIn(t, flatReleases...)
 	t.Parallel()
 	nested := append(markers{"/member/snap/db", "/member/wal/placeholder.wal"}, moved...)
 	record(t, "member-directory", "The only member was stopped.", nested, starts{restartTo(nested...)}, func(s *scene) {
@@ -39,9 +38,30 @@ func TestMemberDirectory(t *testing.T) {
 		})
 }
 
+// TestOldWAL interrupts memberdir.Dirs.SetAsideOldWAL.
+func TestOldWAL(t *testing.T) {
+	t.Parallel()
+	const disk = "/../disk/"
+	const partial, done = disk + "replaced-partial", disk + "replaced-[0-9]*/wal-*"
+	recordStages(t, "old-wal", "A backup was restored beside the old WAL in --wal-dir, and the next start was killed.",
+		[]stage{
+			{"moving", markers{partial + "/wal-*", disk + "wal-*"}},
+			{"moved", markers{partial + "/wal-*", "!" + disk + "wal-*"}},
+			{"renamed", markers{done, "!" + partial}},
+		}, starts{restartTo(done, "!"+partial, disk+"wal-*")}, func(s *scene) {
+			s.bootstrap("--wal-dir=disk", m0)
+			s.Run(s.t, "snapshot save backup.db --endpoints="+clientURL(m0))
+			s.Put(s.t, m0, "later", "only in the old WAL")
+			s.stop(m0)
+			s.wipe(m0)
+			s.Run(s.t, "snapshot restore backup.db "+identityFlags(m0, m0))
+			s.wipe("backup.db")
+			s.interrupt(s.server(m0))
+		})
+}
+
 // TestPlaceholder records placeholders that a server rejects, which it can only if it reads their stamps.
 func TestPlaceholder(t *testing.T) {
-	skipIn(t, flatReleases...)
 	t.Parallel()
 	record(t, "placeholder-stale", "The placeholder was replaced with an earlier copy.",
 		markers{stamp}, starts{restart}, func(s *scene) {
@@ -64,7 +84,6 @@ func TestPlaceholder(t *testing.T) {
 
 // TestFlatDirectory runs the release on a directory of 0.5.0, and interrupts the move of its files into member/.
 func TestFlatDirectory(t *testing.T) {
-	skipIn(t, flatReleases...)
 	t.Parallel()
 	runFlat := func(s *scene) {
 		s.adoptFlat("migrated")

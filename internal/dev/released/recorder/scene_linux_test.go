@@ -19,7 +19,6 @@ import (
 )
 
 var (
-	release = flag.String("release", "", "the name of the release")
 	binary  = flag.String("binary", "", "the absolute path of the release's binary")
 	etcdDir = flag.String("etcd", "", "the directory that conformance/build.sh prints")
 )
@@ -45,7 +44,8 @@ type stage struct {
 	markers markers
 }
 
-// record runs play in a new scene, performs each start on the result, and records both.
+// record runs play in a new scene, performs each start on the result, and records both. A fixture without starts keeps
+// all of its members, and needs a test of its own.
 func record(t *testing.T, name, about string, m markers, all starts, play func(*scene)) {
 	t.Run(name, func(t *testing.T) {
 		if *binary == "" || released.Recording() == "" {
@@ -59,7 +59,9 @@ func record(t *testing.T, name, about string, m markers, all starts, play func(*
 		}
 		play(s)
 		s.kill(slices.Collect(maps.Keys(s.running))...)
-		s.dropUnused(all)
+		if len(all) > 0 {
+			s.dropUnused(all)
+		}
 		for _, start := range all {
 			trial := released.Program{Binary: *binary, Dir: released.WorkDir(t)}
 			s.copy(s.Dir, trial.Dir)
@@ -72,25 +74,8 @@ func record(t *testing.T, name, about string, m markers, all starts, play func(*
 	})
 }
 
-// skipIn skips the scenarios of files that these releases do not write.
-func skipIn(t *testing.T, names ...string) {
-	if slices.Contains(names, *release) {
-		t.Skipf("%s does not write these files", *release)
-	}
-}
-
-// flatReleases have a server's files directly in its data directory. Later ones have them in member/.
-var flatReleases = []string{"0.3.0", "0.4.0", "0.5.0"}
-
-func isFlatRelease() bool { return slices.Contains(flatReleases, *release) }
-
-// memberFile returns the path of a member's file in the working directory, in the layout of the release.
-func memberFile(member, name string) string {
-	if isFlatRelease() {
-		return filepath.Join(member, name)
-	}
-	return filepath.Join(member, "member", name)
-}
+// memberFile returns the path of a member's file in the working directory.
+func memberFile(member, name string) string { return filepath.Join(member, "member", name) }
 
 // recordStages records a fixture for each stage of an operation, which play must interrupt.
 func recordStages(t *testing.T, prefix, about string, stages []stage, all starts, play func(*scene)) {
@@ -150,7 +135,15 @@ func (s *scene) defineJoiner(name, through string) {
 	s.fixture.Flags[name] += " --join=" + clientURL(through)
 }
 
-func (s *scene) server(name string) string { return "server " + s.fixture.Flags[name] }
+// joinReplica starts a replica that joins through another member.
+func (s *scene) joinReplica(name, through string) {
+	s.t.Helper()
+	s.defineJoiner(name, through)
+	s.fixture.Flags[name] += " --replica"
+	s.start(name)
+}
+
+func (s *scene) server(name string) string { return s.fixture.Server(name) }
 
 // bootstrap starts a new cluster, and writes keys.
 func (s *scene) bootstrap(flags string, names ...string) {

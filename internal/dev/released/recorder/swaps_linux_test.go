@@ -53,30 +53,23 @@ func TestRecovery(t *testing.T) {
 	// Without the fence, the member is still one of the old cluster.
 	record(t, "recovery-0-building", about, markers{"recovery.tmp/identity", "!fenced"},
 		starts{rejoinTo(), again}, play)
-	movingOut := markers{ready, "before-*/wal/wal-*", "store"}
-	cleaningUp := stage{"installed", markers{"before-*", "!recovery*", "fenced"}}
-	if *release == "0.3.0" { // it takes these steps in the opposite order
-		movingOut = markers{ready, "before-*/store", "wal/wal-*"}
-		cleaningUp = stage{"unfenced", markers{install, "!fenced"}}
-	}
 	recordStages(t, "recovery", about, []stage{
 		{"fenced", markers{"recovery.tmp/plan.json", "fenced"}},
 		{"ready", markers{ready, "fenced", "!before-*"}},
-		{"moving-out", movingOut},
+		{"moving-out", markers{ready, "before-*/wal/wal-*", "store"}},
 		{"install", markers{install, "fenced", "!store", "!founders"}},
 		{"moving-in", markers{install + "/identity", "founders"}},
 		{"identity-moved", markers{install, "!" + install + "/identity", "fenced"}},
-		cleaningUp,
+		{"installed", markers{"before-*", "!recovery*", "fenced"}},
 		{"complete", markers{"before-*", "!recovery*", "!fenced"}},
 	}, starts{restart, again}, play)
 }
 
 // TestRecoveryAbort interrupts the undo of package offline.
 func TestRecoveryAbort(t *testing.T) {
-	skipIn(t, "0.3.0", "0.4.0", "0.5.0", "0.6.0")
 	t.Parallel()
 	const abort, aborting, reverting = "recover abort plan.json m0", "recovery-*.abort", "recovery-*.revert"
-	again := released.Start{Name: "abort-again", Command: abort,
+	again := released.Start{Name: "abort-again", Command: abort, Peers: peers,
 		After: markers{"!recovery*", "!fenced", "!before-*", "!applied-plan", "wal/wal-*"}}
 	recordStages(t, "recovery-abort", "balsa recover abort was killed.", []stage{
 		{"pending", markers{"applied-plan", "before-*/plan.json"}},
@@ -86,25 +79,99 @@ func TestRecoveryAbort(t *testing.T) {
 		s.Run(s.t, s.planRecovery(m0, "m1,m2"))
 		s.interrupt(abort)
 	})
+
+	canceled := markers{"applied-plan", "fenced"}
+	withCopy := released.Start{Name: "abort", Command: "recover abort m0/member/applied-plan m0", Peers: peers,
+		After: again.After}
+	record(t, "recovery-pending", "A plan was applied, and the chosen survivor has not started.",
+		markers{"applied-plan", "!fenced", "!epoch"}, starts{restart, rejoinTo(canceled...), withCopy}, func(s *scene) {
+			s.Run(s.t, s.planRecovery(m0, "m1,m2"))
+			s.wipe("plan.json")
+		})
+	record(t, "recovery-canceled", "The old cluster was serving at the first start of the chosen survivor.",
+		canceled, starts{restartTo(canceled...), forceTo(canceled...), withCopy}, func(s *scene) {
+			s.Run(s.t, s.planRecovery(m0, "m1,m2"))
+			s.wipe("plan.json")
+			s.start(peers...)
+			s.put(m1, "third")
+			s.launch(m0)
+			s.awaitExit(m0)
+		})
+}
+
+// TestLeaseEpoch records leases on both sides of a recovery that may have lost writes.
+func TestLeaseEpoch(t *testing.T) {
+	t.Parallel()
+	record(t, "lease-epoch", "Lease 1 was granted before a recovery, and lease 2 after it.",
+		markers{"snapshots/snap-*", "store/current", "epoch"},
+		starts{restart, {Name: "memory-store", Flags: "--store=memory"}}, func(s *scene) {
+			grant := func(id string) {
+				_, err := s.Post(m0, "/v3/lease/grant", `{"TTL": 3600, "ID": `+id+`}`)
+				s.check(err)
+			}
+			s.bootstrap("", m0, m1, m2)
+			grant("1")
+			s.kill(m0, m1, m2)
+			s.Run(s.t, "recover plan m0 -o plan.json --dead=m1,m2")
+			s.Run(s.t, "recover apply plan.json m0")
+			s.wipe("plan.json")
+			s.start(m0)
+			grant("2")
+			s.stop(m0)
+		})
+}
+
+// runStandby leaves the voter m2 running, and its replicas m0 and m1 stopped.
+func (s *scene) runStandby(voterFlags string) {
+	s.bootstrap(voterFlags, m2)
+	s.joinReplica(m0, m2)
+	s.joinReplica(m1, m2)
+	s.put(m2, "third")
+	s.stop(m0, m1) // a replica that is killed may not have recorded that the last write is committed
 }
 
 // planTakeover kills a voter and its replicas m0 and m1, and writes a plan of version 2 that keeps both replicas.
 func (s *scene) planTakeover(chosen string) {
-	s.bootstrap("", m2)
-	for _, name := range []string{m0, m1} {
-		s.defineJoiner(name, m2)
-		s.fixture.Flags[name] += " --replica"
-		s.start(name)
-	}
-	s.put(m2, "third")
-	s.stop(m0, m1) // a replica that is killed may not have recorded that the last write is committed
+	s.runStandby("")
 	s.kill(m2)
 	s.Run(s.t, "recover plan m0 m1 -o plan.json --dead=m2 --keep-site --survivor="+chosen)
 }
 
+// TestRecoveryFiles records the plans of version 3, and the reports whose checksum omits a field.
+func TestRecoveryFiles(t *testing.T) {
+	t.Parallel()
+	const takeover = "recover plan m0 -o plan.json --dead=m1,m2 --keep-site"
+	apply := released.Start{Name: "apply", Command: "recover apply plan.json m0 --backup-url=./archive"}
+	record(t, "plan-archive", "plan.json takes over with the archive, which alone has the key fourth.",
+		markers{"/../plan.json", "!applied-plan"}, starts{apply}, func(s *scene) {
+			s.runStandby("--backup-url=./archive")
+			s.awaitFullBackup()
+			s.put(m2, "fourth")
+			s.stop(m2) // which archives the rest of the log
+			s.Run(s.t, takeover+" --backup-url=./archive")
+		})
+	const rehearsalID = "identity 12 721d11d7"
+	abort := released.Start{Name: "abort", Command: "recover abort plan.json m0", Peers: []string{m2},
+		After: markers{"!applied-plan", "!" + rehearsalID}}
+	record(t, "rehearsal", "The replica m0 has rehearsed a takeover from m2, and was stopped.",
+		markers{"applied-plan", rehearsalID, "epoch"}, starts{abort}, func(s *scene) {
+			s.runStandby("")
+			s.Run(s.t, takeover+" --rehearse")
+			s.Run(s.t, "recover apply plan.json m0")
+			s.start(m0)
+			s.stop(m0)
+		})
+	record(t, "reports", "replica.json is the report of the replica m0, and pending.json its report after a plan.",
+		markers{"/../replica.json", "/../pending.json", "applied-plan"}, starts{restart}, func(s *scene) {
+			s.planTakeover(m0)
+			s.Run(s.t, "recover report m0 replica.json")
+			s.Run(s.t, "recover apply plan.json m0")
+			s.Run(s.t, "recover report m0 pending.json")
+		})
+}
+
 // TestTakeover interrupts a recovery with --keep-site, on the chosen survivor and on the other one.
 func TestTakeover(t *testing.T) {
-	skipIn(t, "0.3.0", "0.4.0", "0.5.0")
 	t.Parallel()
 	const apply, ready = "recover apply plan.json ", "recovery-*.ready/plan.json"
 	applied := markers{"!recovery*", "!fenced", "before-*/identity"}
@@ -166,10 +233,7 @@ func (s *scene) runEtcd() {
 func TestMigration(t *testing.T) {
 	t.Parallel()
 	const fence, committed, kept = "member/wal/ffffffffffffffff-*", "migration/committed", "member.pre-balsa/"
-	converted := markers{"identity", fence, kept + "snap/db", kept + "wal/*.wal", "!member/snap/db"}
-	if !isFlatRelease() {
-		converted = append(converted, moved...)
-	}
+	converted := append(markers{fence, kept + "snap/db", kept + "wal/*.wal", "!member/snap/db"}, moved...)
 	finished := restartTo(append(markers{"!migration"}, converted...)...)
 	play := func(s *scene) {
 		s.runEtcd()
@@ -185,17 +249,11 @@ func TestMigration(t *testing.T) {
 		{"committed", markers{committed, "member/snap/db"}},
 		{"db-moved", markers{committed, kept + "snap/db", "!member/snap"}},
 		{"wal-moved", markers{committed, "member/snap", kept + "wal/*.wal", "!founders"}},
-		{"moving", markers{committed + "/identity", "store"}},
+		{"moving", markers{committed + "/identity", "/member/store", "!" + moveMarker}},
+		{"identity-moved", markers{committed + "/mirror", "/member/identity", "!" + moveMarker}},
+		{"stamped", markers{committed, "/member/" + stamp, "!" + moveMarker}},
 	}, starts{finished}, play)
-	record(t, "migration-9-identity-moved", about, markers{committed + "/mirror", "identity"},
-		starts{restartTo(converted...)}, play)
 	record(t, "migrated", about, append(markers{"!migration"}, converted...), starts{finished}, play)
-	if !isFlatRelease() {
-		recordStages(t, "migration-move", about, append([]stage{
-			{"marked", markers{moveMarker, committed, "!founders"}},
-			{"installed", markers{moveMarker, "/identity", "!migration"}},
-		}, moveStages...), starts{finished}, play)
-	}
 
 	recordStages(t, "migration-restore", "etcdutl restored only member/, and the next start was killed.",
 		[]stage{
@@ -207,9 +265,7 @@ func TestMigration(t *testing.T) {
 			s.runEtcd()
 			s.Run(s.t, "snapshot save backup.db --endpoints="+clientURL(m0))
 			s.stop(m0)
-			if !isFlatRelease() { // otherwise the restore would delete the member, and leave nothing to set aside
-				s.adoptFlat("migrated")
-			}
+			s.adoptFlat("migrated") // otherwise the restore would delete the member, and leave nothing to set aside
 			s.start(m0)
 			s.Run(s.t, "del first --endpoints="+clientURL(m0)) // which the restore undoes
 			s.stop(m0)
@@ -224,7 +280,6 @@ func TestMigration(t *testing.T) {
 
 // TestRollback interrupts migration.RollBack. After it is complete, a start migrates again.
 func TestRollback(t *testing.T) {
-	skipIn(t, "0.3.0")
 	t.Parallel()
 	const ready = "rollback.ready"
 	command := "migrate rollback --data-dir=m0"
