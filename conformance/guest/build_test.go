@@ -38,14 +38,14 @@ var currentPackage = sync.OnceValues(func() (string, error) {
 	return buildPackage(repository)
 })
 
-// releasedPackage returns the path of a release's deb, which the release's own scripts build.
-func releasedPackage(t *testing.T, name string) string {
-	release := released.Named(t, name)
-	return released.Cached(t, name+"-"+release.Commit, "balsa-server.deb", func(path string) {
+// latestPackage returns the path of the latest release's deb, which the release's own scripts build.
+func latestPackage(t *testing.T) string {
+	release := released.Latest(t)
+	return released.Cached(t, release.Name+"-"+release.Commit, "balsa-server.deb", func(path string) {
 		clone := t.TempDir()
 		runOnHost(t, "git", "clone", "--shared", "--no-tags", "--no-checkout", repository, clone)
 		runOnHost(t, "git", "-C", clone, "checkout", release.Commit)
-		runOnHost(t, "git", "-C", clone, "tag", "--no-sign", "v"+name)
+		runOnHost(t, "git", "-C", clone, "tag", "--no-sign", "v"+release.Name)
 		deb, err := buildPackage(clone)
 		check(t, err)
 		runOnHost(t, "cp", deb, path)

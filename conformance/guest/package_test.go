@@ -86,10 +86,10 @@ func TestRestore(t *testing.T) {
 	g.put("fourth")
 }
 
-// TestUpgrade starts from 0.6.0, whose unit has the data directory, and whose balsa.yaml does not.
+// TestUpgrade starts from the latest release.
 func TestUpgrade(t *testing.T) {
 	g := boot(t)
-	g.upload(releasedPackage(t, "0.6.0"), "old.deb")
+	g.upload(latestPackage(t), "old.deb")
 	g.run("dpkg --install old.deb")
 	g.set("name", "edited")
 	g.run("cp " + config + " edited.yaml; systemctl enable --now balsa")
@@ -103,10 +103,7 @@ func TestUpgrade(t *testing.T) {
 	g.expectProgram("balsa", "/usr/bin/balsa")
 	g.expect("first")
 
-	g.run("balsa snapshot save backup.db")
-	g.rejects("balsa snapshot restore backup.db --config-file "+config, "--data-dir")
-
-	// 0.6.0 ignored data-dir, so a file may name a directory in which the member has never been.
+	// The file may name a directory in which the member has never been. The member must not start empty there.
 	g.configureSpareDisk()
 	g.run("systemctl restart balsa")
 	g.expect("first")

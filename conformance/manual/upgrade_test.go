@@ -7,13 +7,12 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/balsa-raft/balsa/internal/dev/checkout"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 )
 
 func upgrade(c *cluster) {
-	old := released.Latest(c.t).Build(c.t, "./cmd/balsa")
+	old := released.BuildLatest(c.t, "./cmd/balsa")
 	for _, h := range c.initial {
 		h.link(old, "old/balsa")
 		h.link(proctest.Balsa(c.t), "balsa")
@@ -39,9 +38,7 @@ func upgrade(c *cluster) {
 
 // releasedFile returns a file of the latest release, whose binary may not know the flags of today's unit.
 func releasedFile(c *cluster, name string) string {
-	text, err := checkout.Output(repository, "git", "show", released.Latest(c.t).Commit+":"+name)
-	check(c.t, err)
-	return text
+	return readFile(c.t, filepath.Join(released.LatestSource(c.t), name))
 }
 
 func migrateAndRollBack(c *cluster) {

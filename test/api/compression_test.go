@@ -2,15 +2,11 @@ package api_test
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/dev/released"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 )
 
@@ -68,42 +64,4 @@ func TestCompressionIsTransparent(t *testing.T) {
 		t.Errorf("after a restart: %+v, %v", r, err)
 	}
 	eventually(t, "an uncompressed snapshot", func() bool { return snapshotVersion(config.Dir) == 1 })
-}
-
-// TestCompressionWithReleases: a member of an earlier release catches up from members that compress their snapshots,
-// and rejects their data directories.
-func TestCompressionWithReleases(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	today := released.BuildToday(t, released.Member)
-	for _, name := range []string{"0.1.0", "0.2.0"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			old := released.Named(t, name).Build(t, released.Member)
-			addresses := []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
-			var members []*process
-			for i, program := range []string{today, today, old} {
-				args := append([]string{fmt.Sprint(i + 1), t.TempDir()}, addresses...)
-				p := &process{t: t, args: args, env: []string{"MEMBER_COMPRESS=1"}}
-				p.start(program)
-				members = append(members, p)
-			}
-			first, away := members[0], members[2]
-			sum, last := 0, away.ask("read")[2]
-			away.stop()
-			for min(first.ask("read")[1], members[1].ask("read")[1]) <= last+20 {
-				sum = first.ask("add 1")[0]
-			}
-			away.start(old)
-			if got := away.ask("read")[0]; got != sum {
-				t.Errorf("the sum is %d, want %d", got, sum)
-			}
-			first.stop()
-			first.start(old)
-			first.stdin.Close()
-			if first.Wait() == nil || !strings.Contains(first.Log.String(), "written by a newer version") {
-				t.Errorf("rollback with a compressed snapshot: %s", first.Log)
-			}
-		})
-	}
 }

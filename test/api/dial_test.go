@@ -5,19 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/dev/released"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 )
 
 // TestPeerStreams: members run the application's protocol over peer streams, whichever of them dials, and after a
@@ -83,38 +78,4 @@ func TestPeerStreams(t *testing.T) {
 	c.start(1)
 	serve(1)
 	both("after a restart")
-}
-
-// TestPeerStreamWithAReleasedMember: a member of 0.1.0 is detected, whichever of the two starts first. It connects,
-// and rejects no connection.
-func TestPeerStreamWithAReleasedMember(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	dir, addresses := t.TempDir(), []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
-	old := &process{t: t, args: append([]string{"1", filepath.Join(dir, "1")}, addresses...)}
-	old.start(released.Named(t, "0.1.0").Build(t, released.Member))
-	config := balsa.Config{Dir: filepath.Join(dir, "2"), ID: 2, Logger: slog.New(slog.DiscardHandler)}
-	for i, address := range addresses {
-		config.Members = append(config.Members, balsa.Member{ID: balsa.NodeID(i + 1), Address: address})
-	}
-	node, err := balsa.Open(t.Context(), config, &adder{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer node.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
-	defer cancel()
-	for err = nil; !errors.Is(err, balsa.ErrStreamsUnsupported); _, err = node.Dial(ctx, 1) {
-		if ctx.Err() != nil {
-			t.Fatalf("it is not recognised: %v", err)
-		}
-		time.Sleep(time.Millisecond) // until the two are connected, any server could be at the address
-	}
-	node.Close()
-	old.stdin.Close()
-	old.Wait()
-	if said := old.Log.String(); strings.Contains(said, "rejected peer connection") ||
-		!strings.Contains(said, "connected to peer") {
-		t.Errorf("the old member has logged\n%s", said)
-	}
 }

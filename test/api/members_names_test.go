@@ -2,18 +2,11 @@ package api_test
 
 import (
 	"bytes"
-	"context"
-	"fmt"
-	"log/slog"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/dev/released"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -86,50 +79,4 @@ func TestMemberNamesInGroups(t *testing.T) {
 		}
 		expectMembers(t, nodes[0].Status().Members, all)
 	})
-}
-
-// TestMemberNamesInARollingUpgrade: members 1 and 2 have names in Config.Members, and member 3 runs a release.
-func TestMemberNamesInARollingUpgrade(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	for _, r := range released.All(t)[:2] {
-		t.Run(r.Name, func(t *testing.T) {
-			t.Parallel()
-			upgradeWithNames(t, r.Build(t, released.Member))
-		})
-	}
-}
-
-func upgradeWithNames(t *testing.T, program string) {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	c := &namedCluster{t: t, ctx: ctx, all: make([]balsa.Member, 3), nodes: make([]*balsa.Node[int, int], 3)}
-	for i := range c.all {
-		c.all[i] = balsa.Member{ID: balsa.NodeID(i + 1), Address: loopback.Address(t), Name: fmt.Sprint("node", i+1)}
-		c.configs = append(c.configs,
-			balsa.Config{Dir: t.TempDir(), ID: c.all[i].ID, Members: c.all, Logger: slog.New(slog.DiscardHandler)})
-	}
-	old := &process{t: t, args: []string{"3", c.configs[2].Dir, c.all[0].Address, c.all[1].Address, c.all[2].Address}}
-	old.start(program)
-	c.start(0)
-	old.ask("add 1")
-	c.start(1)
-	for _, leader := range []balsa.NodeID{1, 3} {
-		members := c.nodes[1].Status().Members
-		members[leader-1].Priority = uint8(leader)
-		c.check(c.nodes[1].ChangeMembers(ctx, balsa.Change{Members: members}))
-		for c.nodes[1].Status().Leader != leader && ctx.Err() == nil {
-			time.Sleep(10 * time.Millisecond)
-		}
-		expectRejection(t, c.nodes[1].AddMember(ctx, balsa.Member{ID: 2, Data: "new"}), "upgrade member 3")
-		old.ask("add 1")
-	}
-	old.stop()
-	c.start(2)
-	want := slices.Clone(c.all)
-	want[0].Priority, want[1].Data, want[2].Priority = 1, "new", 3
-	_, err := c.nodes[2].Propose(ctx, 1)
-	c.check(err)
-	c.check(c.nodes[2].AddMember(ctx, want[1]))
-	c.expect(2, want...)
 }

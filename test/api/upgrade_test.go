@@ -19,7 +19,6 @@ import (
 type process struct {
 	t     *testing.T
 	args  []string
-	env   []string
 	stdin io.WriteCloser
 	lines *bufio.Scanner
 	*proctest.Process
@@ -28,7 +27,6 @@ type process struct {
 func (p *process) start(program string) {
 	p.t.Helper()
 	cmd := exec.Command(program, p.args...)
-	cmd.Env = append(cmd.Environ(), p.env...)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		p.t.Fatal(err)
@@ -61,22 +59,13 @@ func (p *process) ask(format string, args ...any) (numbers [3]int) {
 	return numbers
 }
 
-// TestUpgradedLibrary: the members start on a release, and are upgraded one by one to the current code. Two of them are
-// rolled back for a while. Each stays down until the others have compacted past its log, so members of both versions
-// send it a snapshot.
+// TestUpgradedLibrary: under write load, the members of the latest release are upgraded one by one. Before the last one
+// is upgraded, the other two are rolled back for a while. Each member stays down until the others have compacted past
+// its log, so members of both versions send it a snapshot. Every acknowledged write is applied exactly once.
 func TestUpgradedLibrary(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	today := released.BuildToday(t, released.Member)
-	for _, r := range released.All(t) {
-		t.Run(r.Name, func(t *testing.T) {
-			t.Parallel()
-			upgradeLibrary(t, r.Build(t, released.Member), today)
-		})
-	}
-}
-
-func upgradeLibrary(t *testing.T, old, current string) {
+	old, current := released.BuildLatest(t, released.Member), released.BuildToday(t, released.Member)
 	dir, addresses := t.TempDir(), []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
 	var members []*process
 	for i := range addresses {
@@ -91,30 +80,39 @@ func upgradeLibrary(t *testing.T, old, current string) {
 	for step, change := range []struct {
 		member int
 		to     string
-	}{{0, current}, {1, current}, {0, old}, {2, current}, {1, old}, {0, current}, {1, current}} {
-		p, other := members[change.member], members[(change.member+1)%3]
-		last := p.ask("read")[2]
-		p.stop()
-		for other.ask("read")[1] <= last+1 {
-			for range 50 {
-				sum++
-				if got := other.ask("add 1")[0]; got != sum {
-					t.Fatalf("step %d: the sum is %d, want %d", step, got, sum)
-				}
-			}
+		kill   bool
+	}{
+		{0, current, false}, {1, current, true}, {0, old, true}, {1, old, false},
+		{2, current, false}, {0, current, true}, {1, current, false},
+	} {
+		p, other, third := members[change.member], members[(change.member+1)%3], members[(change.member+2)%3]
+		other.ask("load")
+		if change.kill {
+			p.Kill()
+		} else {
+			p.stop()
 		}
+		last := other.ask("read")[2]
+		proctest.Await(t, "the logs to be compacted", func() bool {
+			return min(other.ask("read")[1], third.ask("read")[1]) > last+1
+		})
 		p.start(change.to)
-		if got := p.ask("read"); got[0] != sum || got[1] <= last+1 {
-			t.Errorf("step %d: member %d has the sum %d and the log from %d on, want %d, from after %d",
-				step, change.member+1, got[0], got[1], sum, last)
+		p.ask("read")
+		sum += other.ask("unload")[0]
+		for _, m := range members {
+			if got := m.ask("read")[0]; got != sum {
+				t.Fatalf("step %d: member %s has the sum %d, want %d", step, m.args[0], got, sum)
+			}
 		}
 		if again := p.ask("again %d %d %d", added, opened[1], opened[2])[0]; again != opened[0] {
 			t.Errorf("step %d: the retry of a session command returned %d, want %d", step, again, opened[0])
 		}
-	}
-	for _, p := range members {
-		if got := p.ask("read")[0]; got != sum {
-			t.Errorf("member %s has the sum %d, want %d", p.args[0], got, sum)
+		// The latest release allows metadata and peer streams only if its peers announce that they support them.
+		for i, m := range members {
+			m.ask("label %d", step)
+			if next := (i+1)%3 + 1; m.ask("dial %d", next)[0] != next {
+				t.Errorf("step %d: the peer stream of member %s has not reached member %d", step, m.args[0], next)
+			}
 		}
 	}
 	for _, p := range members {

@@ -255,23 +255,20 @@ func openWaiting(t *testing.T, id balsa.NodeID, address string) member {
 	return member{started(balsa.Open(t.Context(), c, machine))(t), machine}
 }
 
-// TestWaitingForReleasedLeader: the handshake of every release binds a waiting server.
+// TestWaitingForReleasedLeader: the handshake of the latest release binds a waiting server.
 func TestWaitingForReleasedLeader(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	for _, r := range released.All(t) {
-		program := r.Build(t, released.Member)
-		addresses := []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
-		var old *process
-		for _, id := range []string{"1", "2"} {
-			p := &process{t: t, args: append([]string{id, t.TempDir()}, addresses...)}
-			p.start(program)
-			defer p.stop()
-			old = p
-		}
-		old.ask("add 5")
-		openWaiting(t, 3, addresses[2]).expectVoter(t, 5)
+	program := released.BuildLatest(t, released.Member)
+	addresses := []string{loopback.Address(t), loopback.Address(t), loopback.Address(t)}
+	var old *process
+	for _, id := range []string{"1", "2"} {
+		old = &process{t: t, args: append([]string{id, t.TempDir()}, addresses...)}
+		old.start(program)
+		defer old.stop()
 	}
+	old.ask("add 5")
+	openWaiting(t, 3, addresses[2]).expectVoter(t, 5)
 }
 
 // TestWaitingTwentyAtOnce: each server is added by a call of its own, on the leader or a follower.

@@ -11,7 +11,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 )
 
@@ -28,8 +27,8 @@ func (n *testCluster) putLarge(keys int, lease int64) {
 }
 
 // TestJoinFromCheckpoint: members join a cluster whose log is compacted, under load. One with a disk store gets the
-// leader's files, also if it is killed meanwhile. One with a memory store, and one of 0.2.0, get a full snapshot. All
-// end up with the same keys, leases and users.
+// leader's files, also if it is killed meanwhile. One with a memory store gets a full snapshot. All end up with
+// the same keys, leases and users.
 func TestJoinFromCheckpoint(t *testing.T) {
 	long.Test(t)
 	n := newTestCluster(t)
@@ -52,14 +51,6 @@ func TestJoinFromCheckpoint(t *testing.T) {
 	n.awaitVoters(2)
 	n.start(n.make("--join", first.Client, "--store", "memory"))
 	n.awaitVoters(3)
-	for _, r := range released.All(t) {
-		if r.Name == "0.2.0" {
-			old := n.make("--join", first.Client)
-			old.Binary = r.Build(t, "./cmd/balsa")
-			n.start(old)
-			n.awaitVoters(4)
-		}
-	}
 	l.stop()
 	l.wait.Wait()
 	n.verify(t, l.acked)
@@ -75,7 +66,7 @@ func TestJoinFromCheckpoint(t *testing.T) {
 		}
 	}
 	files, full := strings.Count(logs, `"checkpoint":true`), strings.Count(logs, `"checkpoint":false`)
-	if files == 0 || full < 2 {
+	if files == 0 || full == 0 {
 		t.Errorf("%d checkpoints and %d full snapshots were sent:\n%s", files, full, logs)
 	}
 	if left, _ := filepath.Glob(filepath.Join(disk.Dir, "member/snapshots", "ckpt-*")); len(left) > 0 {

@@ -4,15 +4,13 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 )
 
-// These tests give members the wrong data directories and the wrong versions.
+// These tests give members the wrong data directories.
 
 func TestDoctorLostDirectories(t *testing.T) {
 	long.Test(t)
@@ -97,39 +95,4 @@ func testDoctorSupersededDirectory(t *testing.T) {
 	p.AwaitLog(t, "start this server with --auto-replace")
 	p.restart(t, "--auto-replace")
 	doctor.awaitHealthy()
-}
-
-// TestDoctorOlderRelease: a member of 0.2.0 sends no report, so only its version and its errors are known.
-func TestDoctorOlderRelease(t *testing.T) {
-	long.Test(t)
-	plainAndSecure(t, testDoctorOlderRelease)
-}
-
-func testDoctorOlderRelease(t *testing.T) {
-	c := startClusterOf(t, released.Named(t, "0.2.0").Build(t, "./cmd/balsa"))
-	doctor, last := c.doctor(t), c.processes[2]
-	if s := securityOf(t); s != nil {
-		// The environment is not changed to https, as flags are.
-		unsafe := "ETCD_LISTEN_PEER_URLS=" + last.Peer + "," + s.urls(last.Peer)[0]
-		args := last.Args
-		last.Env, last.Args = []string{unsafe}, withoutFlag(args, "--listen-peer-urls")
-		last.restart(t)
-		doctor.first("member-error", "unsafe", "m2")
-		last.Env, last.Args = nil, args
-		last.restart(t)
-	}
-	doctor.awaitHealthy()
-	for _, p := range c.processes {
-		if p == last {
-			doctor.first("mixed-versions", "different versions", "m2")
-		}
-		p.Binary = binary(t)
-		p.restart(t)
-	}
-	doctor.awaitHealthy()
-}
-
-func withoutFlag(args []string, name string) []string {
-	i := slices.Index(args, name)
-	return slices.Concat(args[:i], args[i+2:])
 }

@@ -192,32 +192,21 @@ func TestCopyWithoutItsWAL(t *testing.T) {
 	}
 }
 
-// TestFlatDirectory starts on a restored directory of 0.5.0, whose WAL is on another disk.
+// TestFlatDirectory moves the files of a flat directory, whose WAL is on another disk. The latest release opens the
+// result.
 func TestFlatDirectory(t *testing.T) {
 	long.Test(t)
 	r := newRunbook(t)
-	old, today := released.Named(t, "0.5.0").Build(t, "./cmd/balsa"), r.Binary
-	r.run("", "a")
-	r.sh("rm -r m0; mkdir m0 disk; ln -s ../disk m0/wal; " + old +
-		" snapshot restore a.db --data-dir m0 --name m0 --initial-advertise-peer-urls " + r.Peer)
-	for _, r.Binary = range []string{old, today, old, today} {
-		r.sh("rm -rf stale; cp -r m0/member stale")
-		r.run("a", "a")
-	}
-	r.sh("cp -rL m0 flat; rm -r m0/member; cp -r stale m0/member")
-	r.fails(cli.ExitInput, "nothing was restored")
-	r.sh("rm m0/member/snap; touch m0/move-to-member")
-	r.run("a", "b")
+	old, today := released.BuildLatest(t, "./cmd/balsa"), r.Binary
+	flat := released.MemberDir(released.Named(t, "0.6.0").Fixture(t, "flat").Unpack(t))
+	r.sh("cp -r " + flat + " flat; cp -r flat/member stale; cp -r flat m0; mv m0/wal disk; ln -s ../disk m0/wal")
+	r.sh("touch m0/move-to-member")
+	r.run("", "b")
 	r.sh(`[ "$(echo m0/*)" = "m0/member m0/wal" ]; ls disk/wal-0*`)
-
 	r.Binary = old
-	r.fails(cli.ExitInput, "etcd's data directory")
-	r.SetFlag("--data-dir", r.path("m0/member"))
 	r.run("b", "c")
 	r.Binary = today
 	r.run("c", "d")
-	r.SetFlag("--data-dir", r.path("m0"))
-	r.run("d", "e")
 
 	r.sh("rm -r m0; mkdir m0; cp -r stale m0/member")
 	r.fails(cli.ExitInput, "not the member's data")
@@ -232,13 +221,13 @@ func TestFlatDirectory(t *testing.T) {
 func TestReplacedFlatDirectory(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	c := startClusterOf(t, released.Named(t, "0.5.0").Build(t, "./cmd/balsa"), "--auto-replace")
-	r := runbook{t, c.processes[0]}
-	c.do("put", "k", "a")
-	noError(t, r.Stop())
-	noError(t, os.Remove(r.path("m0/identity")))
-	noError(t, os.RemoveAll(r.path("m0/mirror")))
-	r.Binary = binary(t)
-	r.run("a", "b")
-	r.sh(looksLikeEtcd + "; ls m0/member/corrupt/replaced/wal/wal-0*")
+	f := released.Named(t, "0.5.0").Fixture(t, "voter")
+	p := released.Program{Binary: binary(t), Dir: f.Unpack(t)}
+	noError(t, os.Remove(filepath.Join(p.Dir, "m0/identity")))
+	noError(t, os.RemoveAll(filepath.Join(p.Dir, "m0/mirror")))
+	got := f.Try(t, p, released.Start{Peers: []string{"m1", "m2"}, Flags: "--auto-replace",
+		After: []released.Marker{"/member/identity", "/member/corrupt/replaced/wal/wal-0*", "!/[^m]*", "!/mirror"}})
+	if got.Exit != cli.ExitOK || len(got.Lost) > 0 {
+		t.Errorf("%+v", got)
+	}
 }

@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -28,17 +30,13 @@ func TestDirectoryIsSwappedWhileRunning(t *testing.T) {
 	r.run("a", "c")
 }
 
-// TestDoctorFindsMovedBackups lets 0.6.0 move an operator's files, as it does at the end of a migration.
+// TestDoctorFindsMovedBackups: at the end of a migration, 0.6.0 moved an operator's snapshots/ into member/.
 func TestDoctorFindsMovedBackups(t *testing.T) {
 	long.Test(t)
 	r := newRunbook(t)
-	today := r.Binary
-	r.Binary = released.Named(t, "0.6.0").Build(t, "./cmd/balsa")
 	r.run("", "a")
-	r.sh("mkdir m0/snapshots; cp a.db m0/snapshots; touch m0/move-to-member")
 	r.run("a", "b")
-	r.sh("mkdir -p m0/member/copies; cp b.db m0/member/copies")
-	r.Binary = today
+	r.sh("mkdir -p m0/member/snapshots m0/member/copies; cp a.db m0/member/snapshots; cp b.db m0/member/copies")
 	r.start(t)
 	r.awaitReady(t)
 	got := try(t, "", "--endpoints", r.Client, "doctor")
@@ -53,21 +51,22 @@ func TestDoctorFindsMovedBackups(t *testing.T) {
 func TestFlatDirectoryAfterForcedCluster(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	c := startClusterOf(t, released.Named(t, "0.5.0").Build(t, "./cmd/balsa"))
-	c.do("put", "k", "a")
-	for _, p := range c.processes {
-		noError(t, p.Stop())
-		p.Binary = binary(t)
+	f := released.Named(t, "0.5.0").Fixture(t, "voter")
+	p := released.Program{Binary: binary(t), Dir: f.Unpack(t)}
+	if !p.AwaitReady(t, "m1", p.Start(t, "server --force-new-cluster "+f.Flags["m1"])) {
+		t.Fatal("the survivor has exited")
 	}
-	survivor, r := c.processes[1].withFlags("--force-new-cluster"), runbook{t, c.processes[0]}
-	survivor.start(t)
-	survivor.awaitReady(t)
-	r.balsa("--endpoints", survivor.Client, "member", "add", r.Name, "--peer-urls", r.Peer)
-	r.SetFlag("--initial-cluster-state", "existing")
-	r.sh("rm -rf m0/member")
-	r.fails(cli.ExitInput, "has added this server as a new member")
-	r.sh("mv m0 old")
-	r.run("a", "b")
+	p.Run(t, "--endpoints unix://m1:2379 member add m0 --peer-urls unix://m0:2380")
+	rejoin, dir := released.Start{Flags: "--initial-cluster-state=existing"}, filepath.Join(p.Dir, "m0")
+	noError(t, os.RemoveAll(filepath.Join(dir, "member")))
+	got := f.Try(t, p, rejoin)
+	if got.Exit != cli.ExitInput || !strings.Contains(got.Error, "has added this server as a new member") {
+		t.Fatalf("with the old files: %+v", got)
+	}
+	noError(t, os.Rename(dir, dir+".old"))
+	if got := f.Try(t, p, rejoin); got.Exit != cli.ExitOK || len(got.Lost) > 0 {
+		t.Errorf("without them: %+v", got)
+	}
 }
 
 // TestRestoreWarnsOfUncertainLog: the log of such a copy may end later, or earlier, than its operator assumes.

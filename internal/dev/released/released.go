@@ -5,13 +5,11 @@
 // Each release has a directory in testdata with its name, which never changes. releases.txt lists the releases. The
 // script "add" records a new one: it runs the same tests in that release's source, where they write the files that they
 // otherwise read (see Recording). It also runs package recorder, which makes the release write each Fixture.
-// Command compat runs the tests of the listed releases against the current code.
 package released
 
 import (
 	"embed"
 	"errors"
-	"fmt"
 	"os"
 	"path"
 	"path/filepath"
@@ -29,31 +27,22 @@ type Release struct {
 	Commit string // the commit of its source as one module, before release/split
 }
 
-// List returns the releases, the newest last.
-func List() (all []Release, err error) {
+// All returns the releases, the newest last.
+func All(t testing.TB) (all []Release) {
+	t.Helper()
 	text, err := files.ReadFile("testdata/releases.txt")
 	if err != nil {
-		return nil, err
+		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(text)) {
 		fields := strings.Fields(line)
 		if len(fields) != 2 {
-			return nil, fmt.Errorf("testdata/releases.txt: %q is not a name and a commit", line)
+			t.Fatalf("testdata/releases.txt: %q is not a name and a commit", line)
 		}
 		all = append(all, Release{Name: fields[0], Commit: fields[1]})
 	}
 	if len(all) == 0 {
-		return nil, errors.New("testdata/releases.txt names no release")
-	}
-	return all, nil
-}
-
-// All is like List, but fails the test on an error.
-func All(t testing.TB) []Release {
-	t.Helper()
-	all, err := List()
-	if err != nil {
-		t.Fatal(err)
+		t.Fatal("testdata/releases.txt names no release")
 	}
 	return all
 }

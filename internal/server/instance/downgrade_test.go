@@ -11,9 +11,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/dev/released"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
 	"github.com/balsa-raft/balsa/kv"
@@ -32,36 +29,6 @@ func (s *testServer) mustAllowRollback(t *testing.T) {
 	if err := s.grant(t, 1); status.Code(err) != codes.FailedPrecondition || s.Store.Level() != 1 {
 		t.Fatalf("%s: with a downgrade enabled, a lease grant returned %v, and the store has level %d",
 			s.config.Name, err, s.Store.Level())
-	}
-}
-
-// TestDowngradeToOldRelease: while a downgrade is enabled, the members are rolled back to 0.1.0 one by one. No client
-// can prevent the rollback through any member, whichever was restarted meanwhile.
-func TestDowngradeToOldRelease(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	old := released.Named(t, "0.1.0").Build(t, "./cmd/balsa")
-	all := startThree(t, atLevel1(t))
-	for _, s := range all {
-		s.mustAllowRollback(t)
-		r, err := pb.NewMaintenanceClient(s.conn).Status(t.Context(), &pb.StatusRequest{})
-		if err != nil || !r.DowngradeInfo.Enabled {
-			t.Errorf("%s: status %v, %v", s.config.Name, r, err)
-		}
-	}
-	var last *proctest.Member
-	for i, s := range all {
-		if err := s.Server.Close(); err != nil {
-			t.Fatal(err)
-		}
-		last = startReleased(t, old, s.config)
-		last.AwaitLog(t, proctest.Ready)
-		for _, left := range all[i+1:] {
-			left.mustAllowRollback(t)
-		}
-	}
-	if strings.Contains(last.Log.String(), "cannot read") {
-		t.Errorf("%s", last.Log)
 	}
 }
 

@@ -18,10 +18,6 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/backup"
-	"github.com/balsa-raft/balsa/internal/dev/released"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/kv"
@@ -218,81 +214,4 @@ func testRaisedLevelIsInvisible(t *testing.T) {
 	if after := visible(); !slices.Equal(before, after) || s.Store.Level() != kv.LevelMax {
 		t.Errorf("at level %d clients see\n%q\nand before\n%q", s.Store.Level(), after, before)
 	}
-}
-
-// startReleased starts the member of a configuration of initialMembersOf from another binary.
-func startReleased(t *testing.T, binary string, c Config) *proctest.Member {
-	t.Helper()
-	var initial []string
-	for _, m := range c.Members {
-		initial = append(initial, m.Name+"="+m.PeerURLs[0])
-	}
-	self, _ := c.Initial(c.ID)
-	m := &proctest.Member{Name: c.Name, Binary: binary, Args: []string{
-		"server", "--name", c.Name, "--data-dir", c.Dir,
-		"--listen-client-urls", "http://" + loopback.Address(t), "--listen-peer-urls", self.PeerURLs[0],
-		"--initial-advertise-peer-urls", self.PeerURLs[0],
-		"--initial-cluster", strings.Join(initial, ","), "--initial-cluster-token", initialClusterToken,
-	}}
-	m.Start(t)
-	return m
-}
-
-// TestFirstUseWaitsForTheUpgrade: while one member runs 0.1.0, even an initial member of a new cluster, the cluster
-// accepts no command that 0.1.0 cannot read, and each member can be rolled back. When all members are upgraded, it
-// raises its level. After that 0.1.0 exits with an error, and the data directory is intact.
-func TestFirstUseWaitsForTheUpgrade(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	old := released.Named(t, "0.1.0").Build(t, "./cmd/balsa")
-	configs := initialMembersOf(t, 3)
-	id := func(i int) string { return fmt.Sprintf("m%d (%x)", i, configs[i].ID) }
-	// A new cluster would not wait for an initial member that starts late, so the 0.1.0 member is part of the first
-	// quorum.
-	three := startReleased(t, old, configs[2])
-	one := openReady(t, configs[0])[0]
-	two := openReady(t, configs[1])[0]
-	three.AwaitLog(t, proctest.Ready)
-	one.mustReject(t, "upgrade "+id(2))
-	two.mustReject(t, "upgrade "+id(2))
-
-	if err := two.Server.Close(); err != nil {
-		t.Fatal(err)
-	}
-	back := startReleased(t, old, configs[1])
-	back.AwaitLog(t, proctest.Ready)
-	one.mustReject(t, "upgrade "+id(1))
-	if err := three.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	upgraded := open(t, configs[2])
-	<-upgraded.Ready()
-	upgraded.mustReject(t, "upgrade "+id(1))
-	if err := back.Stop(); err != nil {
-		t.Fatal(err)
-	}
-	one.mustReject(t, "start "+id(1))
-	two = open(t, configs[1])
-	<-two.Ready()
-	eventually(t, "the level to be raised", func() bool { return one.Store.Level() == kv.LevelMax })
-	eventually(t, "a lease to be granted", func() bool {
-		err := one.grant(t, 7)
-		return err == nil || strings.HasSuffix(err.Error(), kv.ErrLeaseExists.Error()) // after an unknown outcome
-	})
-
-	if err := two.Server.Close(); err != nil {
-		t.Fatal(err)
-	}
-	late := startReleased(t, old, configs[1])
-	err := late.Wait()
-	if err == nil || !strings.Contains(late.Log.String(),
-		"is not a command that this program can read") { // docs/reference/older-releases.md quotes it
-		t.Errorf("on a directory that it cannot read, the released binary exited with %v\n%s", err, late.Log)
-	}
-	again := open(t, configs[1])
-	<-again.Ready()
-	eventually(t, "the lease to exist", func() bool {
-		_, there := again.Store.(*kv.Store).Lease(7)
-		return there
-	})
 }

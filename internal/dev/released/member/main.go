@@ -1,5 +1,5 @@
 // Command member is one member of a cluster of three, in an application that embeds Balsa. The upgrade test builds it
-// with each version of Balsa, because one process cannot link two versions of a library.
+// with two versions of Balsa, because one process cannot link two versions of a library.
 //
 //	member ID DIR ADDRESS ADDRESS ADDRESS
 //
@@ -9,6 +9,10 @@
 //	open N             adds N in a new session, and prints the sum, the session ID and the serial number
 //	again N ID SERIAL  retries that command
 //	read               prints the sum after a linearizable read, and the log's first and last index
+//	load               starts clients that add 1 again and again
+//	unload             stops them, and prints how many additions were acknowledged
+//	label N            sets the metadata of this member to N
+//	dial ID            opens a peer stream to a member, and prints the ID with which that responds
 package main
 
 import (
@@ -20,8 +24,8 @@ import (
 	"iter"
 	"log"
 	"os"
-	"reflect"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -53,7 +57,14 @@ func (c *counter) Restore(r io.Reader) error {
 type member struct {
 	node    *balsa.Node[int64, int64]
 	counter *counter
+	id      balsa.NodeID
+
+	clients      sync.WaitGroup
+	stopClients  atomic.Bool
+	acknowledged atomic.Int64
 }
+
+const timeout = 30 * time.Second
 
 func main() {
 	id, err := strconv.ParseUint(os.Args[1], 10, 64)
@@ -62,18 +73,15 @@ func main() {
 	}
 	// Snapshots are small and frequent, so that a member that was down receives one.
 	config := balsa.Config{Dir: os.Args[2], ID: balsa.NodeID(id), SnapshotLogBytes: 4 << 10, LogTailBytes: 1,
-		ClockDrift: 0.05}
-	// Set by reflection, because this program is also built with releases that do not have the field.
-	if compress := reflect.ValueOf(&config).Elem().FieldByName("CompressSnapshots"); compress.IsValid() {
-		compress.SetBool(os.Getenv("MEMBER_COMPRESS") != "")
-	}
+		ClockDrift: 0.05, CompressSnapshots: id == 2}
 	for i, address := range os.Args[3:] {
 		config.Members = append(config.Members, balsa.Member{ID: balsa.NodeID(i + 1), Address: address})
 	}
-	m := member{counter: &counter{}}
+	m := &member{counter: &counter{}, id: config.ID}
 	if m.node, err = balsa.Open(context.Background(), config, m.counter); err != nil {
 		log.Fatal(err)
 	}
+	go m.serveStreams()
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		response, err := m.do(lines.Text())
 		if err != nil {
@@ -86,8 +94,33 @@ func main() {
 	}
 }
 
-func (m member) do(line string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+// serveStreams responds to each peer stream with the member's ID.
+func (m *member) serveStreams() {
+	for listener := m.node.Listener(); ; {
+		conn, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		fmt.Fprintln(conn, uint64(m.id))
+		conn.Close()
+	}
+}
+
+// runClient adds 1 until the clients are stopped. Without a session, a change of leader would leave the sum unknown.
+func (m *member) runClient(s *balsa.Session[int64, int64]) {
+	for !m.stopClients.Load() {
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		_, err := s.Propose(ctx, 1)
+		cancel()
+		if err != nil {
+			log.Fatal(err)
+		}
+		m.acknowledged.Add(1)
+	}
+}
+
+func (m *member) do(line string) (string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	var verb string
 	var n int64
@@ -103,29 +136,54 @@ func (m member) do(line string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		//lint:ignore SA1019 This program is also compiled against the releases, which lack NewRequest.
-		ticket, err := s.Ticket(n)
+		request, err := s.NewRequest(n)
 		if err != nil {
 			return "", err
 		}
-		r, err := ticket.Propose(ctx)
-		return fmt.Sprint(r.Value, s.State().ID, ticket.Serial()), err
+		r, err := request.Propose(ctx)
+		return fmt.Sprint(r.Value, s.State().ID, request.Serial()), err
 	case "again":
 		session.Wanted, session.Next = serial, serial+1
 		s, err := m.node.ResumeSession(session)
 		if err != nil {
 			return "", err
 		}
-		ticket, err := s.Retry(serial, n)
+		request, err := s.Retry(serial, n)
 		if err != nil {
 			return "", err
 		}
-		r, err := ticket.Propose(ctx)
+		r, err := request.Propose(ctx)
 		return fmt.Sprint(r.Value), err
 	case "read":
 		_, err := m.node.Read(ctx, balsa.Linearizable)
 		status := m.node.Status()
 		return fmt.Sprint(m.counter.sum.Load(), status.FirstIndex, status.LastIndex), err
+	case "load":
+		m.stopClients.Store(false)
+		for range 4 {
+			s, err := m.node.NewSession(ctx)
+			if err != nil {
+				return "", err
+			}
+			m.clients.Go(func() { m.runClient(s) })
+		}
+		return "", nil
+	case "unload":
+		m.stopClients.Store(true)
+		m.clients.Wait()
+		return fmt.Sprint(m.acknowledged.Swap(0)), nil
+	case "label":
+		self := m.node.Status().Members[m.id-1]
+		self.Data = fmt.Sprint(n)
+		return "", m.node.AddMember(ctx, self)
+	case "dial":
+		conn, err := m.node.Dial(ctx, balsa.NodeID(n))
+		if err != nil {
+			return "", err
+		}
+		defer conn.Close()
+		_, err = fmt.Fscan(conn, &n)
+		return fmt.Sprint(n), err
 	}
 	return "", fmt.Errorf("there is no %q", line)
 }
