@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/released"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -36,12 +37,12 @@ var paths = []string{
 	"/v3/kv/range", "/v3/kv/put", "/v3/maintenance/status",
 }
 
-// TestReleasedRoutes: every route of every release is still served.
+// TestReleasedRoutes: every route of the latest release is still served, on the client port and on a metrics port.
 func TestReleasedRoutes(t *testing.T) {
 	t.Parallel()
 	c := newStored(t, t.TempDir())
 	c.members = c.members[:1]
-	c.pprof = true
+	c.pprof, c.metrics = true, []string{loopback.Address(t)}
 	c.open()
 	var lines []string
 	for _, service := range services {
@@ -58,17 +59,25 @@ func TestReleasedRoutes(t *testing.T) {
 			}
 		}
 	}
+	lines = append(lines, served(t, "GET", c.servers[0].Addrs()[0].String())...)
+	lines = append(lines, served(t, "metrics GET", c.metrics[0])...)
+	released.Hold(t, released.Routes, lines)
+}
+
+// served returns a line with the label for each path that an address serves.
+func served(t *testing.T, label, address string) (lines []string) {
+	t.Helper()
 	for _, path := range paths {
-		r, err := http.Get("http://" + c.servers[0].Addrs()[0].String() + path)
+		r, err := http.Get("http://" + address + path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		r.Body.Close()
 		if r.StatusCode != http.StatusNotFound {
-			lines = append(lines, fmt.Sprintf("GET %s %d", path, r.StatusCode))
+			lines = append(lines, fmt.Sprintf("%s %s %d", label, path, r.StatusCode))
 		}
 	}
-	released.Hold(t, "routes.txt", lines)
+	return lines
 }
 
 // requestDriven are the streaming methods that respond only to requests.

@@ -31,6 +31,7 @@ type stored struct {
 	dir     string
 	members []server.Member
 	pprof   bool
+	metrics []string
 	servers []*server.Server
 	conns   []*grpc.ClientConn
 }
@@ -56,7 +57,7 @@ func (c *stored) config(name string) server.Config {
 		Name: name, Dir: filepath.Join(c.dir, name), Logger: slog.New(slog.DiscardHandler),
 		ListenClients: []string{"127.0.0.1:0"}, AdvertiseClientURLs: []string{invalidURL(int(name[0]))},
 		HeartbeatInterval: 50 * time.Millisecond, ElectionTimeout: time.Second,
-		Pprof: c.pprof,
+		Pprof: c.pprof, ListenHTTP: c.metrics,
 	}
 }
 

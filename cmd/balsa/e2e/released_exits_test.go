@@ -43,8 +43,8 @@ var exits = []struct{ stdin, command string }{
 	{"", "server extra"},
 }
 
-// TestReleasedExits: commands keep the exit codes of each release. So do servers that were removed or have lost their
-// data directory.
+// TestReleasedExits: commands keep the exit codes of the latest release. So do servers that were removed or have lost
+// their data directory.
 func TestReleasedExits(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -76,5 +76,5 @@ func TestReleasedExits(t *testing.T) {
 	n.do("members", "remove", removed.Name)
 	ended(removed.ExitCode(), "server, when it is removed")
 	ended(removed.end(t), "server, after it was removed")
-	released.Hold(t, "exits.txt", lines)
+	released.Hold(t, released.Exits, lines)
 }

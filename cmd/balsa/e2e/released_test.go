@@ -21,8 +21,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// TestReleasedCommands: every command and flag of each release still exists, with the same default. A flag takes a
-// value if it did in that release, and not otherwise.
+// TestReleasedCommands: every command and flag of the latest release still exists, with the same default. A flag takes
+// a value if it did in that release, and not otherwise.
 func TestReleasedCommands(t *testing.T) {
 	root := root.Command(clitest.NewApp(nil))
 	root.InitDefaultHelpCmd()
@@ -41,20 +41,7 @@ func TestReleasedCommands(t *testing.T) {
 		}
 	}
 	walk(root)
-	// An alias that has become a command of its own must keep all subcommands and flags.
-	for _, line := range lines {
-		if rest, ok := strings.CutPrefix(line, "balsa snapshot"); ok && !slices.Contains(lines, "balsa backup"+rest) {
-			t.Errorf("0.2.0 had, and users rely on it: balsa backup%s", rest)
-		}
-	}
-	released.Hold(t, "commands.txt", append(lines, "balsa snapshot is also backup"))
-}
-
-// ignoredAtFirst are settings that 0.1.0 accepted, and ignored.
-var ignoredAtFirst = []string{
-	"watch-progress-notify-interval", "auto-compaction-mode", "auto-compaction-retention", "corrupt-check-time",
-	"compact-hash-check-time",
-	"enable-grpc-gateway", "warning-unary-request-duration", "metrics",
+	released.Hold(t, released.Commands, lines)
 }
 
 func describe(f *pflag.Flag) string {
@@ -69,9 +56,6 @@ func describe(f *pflag.Flag) string {
 		return line // the default is the number of CPUs
 	}
 	value := f.DefValue
-	if slices.Contains(ignoredAtFirst, f.Name) {
-		value = ""
-	}
 	if f.NoOptDefVal != "" {
 		value = cmp.Or(value, "false") // no default means the same
 	}
@@ -81,19 +65,17 @@ func describe(f *pflag.Flag) string {
 // textSettings accept any text, so they have no wrong value.
 var textSettings = []string{"name", "data-dir", "initial-cluster-token", "log-outputs", "host-whitelist"}
 
-// serverFlags returns the flags that "balsa server" had in each release, sorted by what the server did with them.
+// serverFlags returns the flags that "balsa server" had in the latest release.
 func serverFlags(t *testing.T) (flags []string) {
 	t.Helper()
-	for _, r := range released.All(t) {
-		for line := range strings.Lines(r.Text(t, "commands.txt")) {
-			words := strings.Fields(line)
-			if len(words) < 3 || words[1] != "server" {
-				continue
-			}
-			flag := strings.Trim(words[2], "-,")
-			if !slices.Contains([]string{"help", "version", "config-file"}, flag) && !slices.Contains(flags, flag) {
-				flags = append(flags, flag)
-			}
+	for line := range strings.Lines(released.Latest(t).Text(t, "commands.txt")) {
+		words := strings.Fields(line)
+		if len(words) < 3 || words[1] != "server" {
+			continue
+		}
+		flag := strings.Trim(words[2], "-,")
+		if !slices.Contains([]string{"help", "version", "config-file"}, flag) {
+			flags = append(flags, flag)
 		}
 	}
 	return flags

@@ -1,6 +1,6 @@
-// Package released gives tests the recorded artifacts of Balsa's releases: their data directories, with a list of the
-// contents; their commands, flags and routes; and their source. Tests compare the current code with them, so that an
-// upgrade loses nothing.
+// Package released gives tests the recorded artifacts of Balsa's releases: the data directories of each, with a list of
+// the contents; and of the latest, also its commands, routes, exit codes and source. Tests compare the current code
+// with them, so that an upgrade loses nothing. exceptions.txt lists the intended breaks since the latest release.
 //
 // Each release has a directory in testdata with its name, which never changes. releases.txt lists the releases. The
 // script "add" records a new one: it runs the same tests in that release's source, where they write the files that they
@@ -91,21 +91,5 @@ func Record(t testing.TB, name, text string) {
 	file := filepath.Join(Recording(), name)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o644)); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// Hold checks that today still has each line of the named text of every release. New lines may be added.
-func Hold(t testing.TB, name string, today []string) {
-	t.Helper()
-	if Recording() != "" {
-		Record(t, name, strings.Join(today, "\n")+"\n")
-		return
-	}
-	for _, r := range All(t) {
-		for line := range strings.Lines(r.Text(t, name)) {
-			if line = strings.TrimSuffix(line, "\n"); !slices.Contains(today, line) {
-				t.Errorf("release %s had this, and users rely on it: %s", r.Name, line)
-			}
-		}
 	}
 }

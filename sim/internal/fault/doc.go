@@ -49,5 +49,5 @@
 //
 // TestSteps reports which of these steps is missing. The traces of the seeds that draw the new fault change, and no
 // others: TestSeeds explains how to update them. The values of FaultNone and AllFaults change, and so does the length
-// of Coverage.Pairs: .ci/api requires lines for them in .ci/api-exceptions.
+// of Coverage.Pairs: .ci/api requires lines for them in internal/dev/released/exceptions.txt.
 package fault

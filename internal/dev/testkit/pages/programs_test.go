@@ -57,11 +57,11 @@ type program struct {
 	shared []Block
 }
 
-// programs returns the Go programs on the pages. A file with neither main nor tests is shared by the programs of its
-// page. The tutorial's files are also shared by the programs of pages that link to it.
-func programs(t *testing.T) (all []program) {
+// programs returns the Go programs on the pages in dir. A file with neither main nor tests is shared by the programs
+// of its page. The tutorial's files are also shared by the programs of pages that link to it.
+func programs(t *testing.T, dir string) (all []program) {
 	t.Helper()
-	blocks, err := Read(root)
+	blocks, err := Read(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,12 +86,15 @@ func programs(t *testing.T) (all []program) {
 	for i, p := range all {
 		delete(unused, p.file.Page)
 		all[i].shared = shared[p.file.Page]
-		if p.file.Page == readme || usesTutorial(t, p.file.Page) {
+		if p.file.Page == readme || usesTutorial(t, filepath.Join(dir, p.file.Page)) {
 			all[i].shared = slices.Concat(shared[tutorial], all[i].shared)
 		}
 	}
 	for _, files := range unused {
 		t.Errorf("%s: no program on the page uses this file", files[0].At())
+	}
+	if len(all) == 0 {
+		t.Fatal("the pages show no program")
 	}
 	return all
 }
@@ -99,7 +102,7 @@ func programs(t *testing.T) (all []program) {
 // usesTutorial reports whether a how-to page of the library links to the tutorial.
 func usesTutorial(t *testing.T, page string) bool {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, page))
+	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,41 +113,44 @@ func usesTutorial(t *testing.T, page string) bool {
 // tests.
 func TestPrograms(t *testing.T) {
 	long.Test(t)
-	all := programs(t)
-	if len(all) == 0 {
-		t.Fatal("the pages show no program")
-	}
-	for _, p := range all {
+	for _, p := range programs(t, root) {
 		t.Run(p.file.Page, func(t *testing.T) {
 			t.Parallel()
-			dir := t.TempDir()
-			var files []string
-			for i, b := range p.shared {
-				files = append(files, write(t, dir, fmt.Sprintf("shared%d.go", i), b.Text))
-			}
-			if p.isTest {
-				files = append(files, write(t, dir, "main_test.go", p.file.Text))
-				out, err := run(root, "go", append([]string{"test", "-v"}, files...)...)
-				if err != nil || !strings.Contains(out, "--- PASS: ") {
-					t.Errorf("%s: %v\n%s", p.file.At(), err, out)
-				}
-				return
-			}
-			files = append(files, write(t, dir, "main.go", onLoopback(t, p.file)))
-			binary := filepath.Join(dir, "program")
-			build := []string{"build", "-ldflags=-s -w", "-o", binary}
-			if _, err := run(root, "go", append(build, files...)...); err != nil {
-				t.Fatalf("%s: %v", p.file.At(), err)
-			}
-			for i, want := range expectedOutput(t, p.file) {
-				got, err := run(dir, binary)
-				if err != nil || got != want {
-					t.Fatalf("%s: start %d has printed %q, and its comments say %q: %v",
-						p.file.At(), i+1, got, want, err)
-				}
+			if err := p.check(t); err != nil {
+				t.Errorf("%s: %v", p.file.At(), err)
 			}
 		})
 	}
+}
+
+// check builds the program with the current library, and runs it.
+func (p program) check(t *testing.T) error {
+	dir := t.TempDir()
+	var files []string
+	for i, b := range p.shared {
+		files = append(files, write(t, dir, fmt.Sprintf("shared%d.go", i), b.Text))
+	}
+	if p.isTest {
+		files = append(files, write(t, dir, "main_test.go", p.file.Text))
+		out, err := run(root, "go", append([]string{"test", "-v"}, files...)...)
+		if err != nil || !strings.Contains(out, "--- PASS: ") {
+			return fmt.Errorf("%v\n%s", err, out)
+		}
+		return nil
+	}
+	files = append(files, write(t, dir, "main.go", onLoopback(t, p.file)))
+	binary := filepath.Join(dir, "program")
+	build := []string{"build", "-ldflags=-s -w", "-o", binary}
+	if _, err := run(root, "go", append(build, files...)...); err != nil {
+		return err
+	}
+	for i, want := range expectedOutput(t, p.file) {
+		got, err := run(dir, binary)
+		if err != nil || got != want {
+			return fmt.Errorf("start %d has printed %q, and its comments say %q: %v", i+1, got, want, err)
+		}
+	}
+	return nil
 }
 
 var (

@@ -1,0 +1,93 @@
+package pages
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/dev/released"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+)
+
+// TestLatestManualPrograms is TestPrograms for the manual of the latest release, with the current library.
+func TestLatestManualPrograms(t *testing.T) {
+	long.Test(t)
+	var mu sync.Mutex
+	var breaks []string
+	all := programs(t, released.LatestSource(t))
+	t.Cleanup(func() { released.Report(t, released.Programs, breaks) }) // after the parallel subtests
+	for _, p := range all {
+		t.Run(p.file.Page, func(t *testing.T) {
+			t.Parallel()
+			if err := p.check(t); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				breaks = append(breaks, fmt.Sprintf("%s: %v", p.file.At(), err))
+			}
+		})
+	}
+}
+
+// TestLatestManualExamples: the examples of the latest release build with the current library, and pass their tests.
+func TestLatestManualExamples(t *testing.T) {
+	long.Test(t)
+	source := released.LatestSource(t)
+	module := examplesModule(t, source)
+	t.Setenv("LONG_TESTS", "") // the examples' long tests take minutes
+
+	var breaks []string
+	adapterExample, _ := filepath.Glob(filepath.Join(source, "hashicorp/example/*.go")) // the pattern is valid
+	if _, err := run(filepath.Join(root, "hashicorp"), "go", append([]string{"vet"}, adapterExample...)...); err != nil {
+		breaks = append(breaks, fmt.Sprintf("hashicorp/example: %v", err))
+	}
+
+	t.Setenv("GOWORK", filepath.Join(module, "go.work"))
+	examples, _ := fs.Glob(os.DirFS(module), "examples/*")
+	if len(examples) == 0 {
+		t.Fatal("the release has no examples")
+	}
+	for _, example := range examples {
+		if out, err := run(module, "go", "test", "-count=1", "-vet=off", "./"+example); err != nil {
+			breaks = append(breaks, fmt.Sprintf("%s: %v\n%s", example, err, out))
+		}
+	}
+	released.Report(t, released.Examples, breaks)
+}
+
+// examplesModule copies a release's examples to a module of their own, in a workspace with the current source. Their
+// tests import internal helpers, which may have changed since, so the module has the release's copy of those.
+func examplesModule(t *testing.T, source string) (dir string) {
+	t.Helper()
+	dir = t.TempDir()
+	copyGoFile := func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(name) != ".go" {
+			return err
+		}
+		text, err := os.ReadFile(filepath.Join(source, name))
+		if err := errors.Join(err, os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o700)); err != nil {
+			return err
+		}
+		write(t, dir, name, strings.ReplaceAll(string(text), `"github.com/balsa-raft/balsa/internal/`, `"latest/internal/`))
+		return nil
+	}
+	for _, tree := range []string{"examples", "internal"} {
+		if err := fs.WalkDir(os.DirFS(source), tree, copyGoFile); err != nil {
+			t.Fatal(err)
+		}
+	}
+	current, err := filepath.Abs(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, args := range [][]string{{"mod", "init", "latest"}, {"work", "init", ".", current}} {
+		if _, err := run(dir, "go", args...); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
