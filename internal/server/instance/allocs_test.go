@@ -5,8 +5,8 @@ package instance
 import (
 	"context"
 	"math"
-	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -22,8 +22,14 @@ func (emptyKV) Range(context.Context, *pb.RangeRequest) (*pb.RangeResponse, erro
 
 // TestAllocations bounds a member's allocations per request, relative to a no-op call. That subtracts the share of the
 // client and of grpc-go, which changes with its releases.
-func TestAllocations(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+//
+// The clock must stand still. Otherwise the count rises on a slow machine: the header grpc-timeout changes each
+// millisecond, and is then decoded again, and the member's timers fire during the calls.
+func TestAllocations(t *testing.T) { simulateAlone(t, testAllocations) }
+
+func testAllocations(t *testing.T) {
+	useRealFiles(t) // memfs allocates for each write
+	l, err := testConfig(t).Env.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +46,7 @@ func TestAllocations(t *testing.T) {
 		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: put}}},
 		Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: get}}},
 	}
-	// The minimum of several runs excludes timers, and goroutines left by earlier tests.
+	// The minimum of several runs excludes the first call's setup, and goroutines left by earlier tests.
 	allocations := func(enough float64, call func() (any, error)) float64 {
 		fewest := math.Inf(1)
 		for i := 0; i < 30 && fewest > enough; i++ {
@@ -48,6 +54,7 @@ func TestAllocations(t *testing.T) {
 				if _, err := call(); err != nil {
 					t.Fatal(err)
 				}
+				synctest.Wait() // or the call's last frames may share a write with the next call's
 			}))
 		}
 		return fewest

@@ -43,6 +43,11 @@ const localHost = "127.0.0.1"
 // leaves a goroutine behind. The clock advances only while all goroutines wait, so a polling loop must sleep.
 func simulate(t *testing.T, test func(*testing.T)) {
 	t.Parallel()
+	simulateAlone(t, test)
+}
+
+// simulateAlone is simulate for a test that measures the whole process, and so cannot run in parallel.
+func simulateAlone(t *testing.T, test func(*testing.T)) {
 	synctest.Test(t, func(t *testing.T) {
 		simulations.Store(t, &simulation{network: memnet.New(), lastPort: 10_000})
 		t.Cleanup(func() { simulations.Delete(t) })
