@@ -16,16 +16,8 @@ const regressionsFile = "testdata/regressions.txt"
 
 var keepFlag = flag.Bool("keep", false, "add each failing seed to "+regressionsFile)
 
-// TestRegressions runs the seeds that have failed before.
+// TestRegressions runs the seeds that have failed before. Some have failed by giving two different runs.
 func TestRegressions(t *testing.T) {
-	long.Sweep(t)
-	for _, o := range regressions(t) {
-		runSeed(t, o)
-	}
-}
-
-// TestRegressionsTwice: some of those seeds have failed by giving two different runs.
-func TestRegressionsTwice(t *testing.T) {
 	long.Test(t)
 	for _, o := range regressions(t) {
 		compareRuns(t, o, runSeed(t, o), runSeed(t, o))

@@ -107,7 +107,8 @@ func (r *runner) candidates(m *mutant, hint test, workload string) iter.Seq[test
 func seeds(n int, workload string) iter.Seq[test] {
 	return func(yield func(test) bool) {
 		for seed := 1; seed <= n; seed++ {
-			if !yield(test{"sim", "TestSeeds", fmt.Sprintf("-seed=%d -workload=%s -shrink=0", seed, workload)}) {
+			flags := fmt.Sprintf("-seed=%d -workload=%s -shrink=0", seed, workload)
+			if !yield(test{pkg: "sim", name: "TestSeeds", flags: flags}) {
 				return
 			}
 		}
@@ -119,7 +120,7 @@ func drills(n int) iter.Seq[test] {
 	return func(yield func(test) bool) {
 		for seed := 1; seed <= n; seed++ {
 			flags := fmt.Sprintf("-seed=%d -seeds=1 -shrink=0", seed)
-			if !yield(test{"cmd/balsa/internal/drill", "TestDrills", flags}) {
+			if !yield(test{pkg: "cmd/balsa/internal/drill", name: "TestDrills", flags: flags}) {
 				return
 			}
 		}
@@ -185,6 +186,9 @@ func (r *runner) run(t test, mutant string) result {
 	cmd.Dir = filepath.Join(r.root, t.pkg)
 	// Tests that panic leave their temporary files behind.
 	cmd.Env = append(cmd.Environ(), switchVariable+"="+mutant, "LONG_TESTS=", "TMPDIR="+r.dir)
+	if t.mayBeLong {
+		cmd.Env = append(cmd.Env, "LONG_TESTS=1")
+	}
 	return execute(ctx, cmd, true)
 }
 

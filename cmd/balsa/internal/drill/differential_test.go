@@ -23,6 +23,7 @@ const mbit4 = 500_000 // bytes per second
 var shortPause = slowdown{Component: wholeDisk, Factor: infinite, Length: 2500 * time.Millisecond}
 
 func TestDifferential(t *testing.T) {
+	long.Test(t)
 	pause := slowAt(firstEvent, 1, wholeDisk, infinite, 3*time.Second)
 	for name, s := range map[string]scenario{
 		"thin-link": behindThinLink(thinLink{Member: 2, BytesPerSecond: mbit4}, shortPause),

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -24,14 +25,34 @@ const (
 	loseLock          = "take over without a lock's key"
 )
 
-func TestTakeoverKeepsTheArchive(t *testing.T) { checkCase(t, archiveIsAhead) }
-func TestAbandonedTakeover(t *testing.T)       { checkCase(t, abandonTakeover) }
-func TestRehearsal(t *testing.T)               { checkCase(t, rehearseTakeover) }
-func TestRivalTakeovers(t *testing.T)          { checkCase(t, planTakeoverTwice) }
-func TestTakeoverEndsLeases(t *testing.T)      { checkCase(t, loseLock) }
+func TestTakeoverKeepsTheArchive(t *testing.T) {
+	long.Test(t)
+	checkCase(t, archiveIsAhead)
+}
+
+func TestAbandonedTakeover(t *testing.T) {
+	long.Test(t)
+	checkCase(t, abandonTakeover)
+}
+
+func TestRehearsal(t *testing.T) {
+	long.Test(t)
+	checkCase(t, rehearseTakeover)
+}
+
+func TestRivalTakeovers(t *testing.T) {
+	long.Test(t)
+	checkCase(t, planTakeoverTwice)
+}
+
+func TestTakeoverEndsLeases(t *testing.T) {
+	long.Test(t)
+	checkCase(t, loseLock)
+}
 
 // TestRivalWithTwoVoters has no archive, from which the second plan would make a successor of the first one's cluster.
 func TestRivalWithTwoVoters(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	checkPlan(t, plan{
 		Seed: *first, Members: 3, Replicas: 3,
