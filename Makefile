@@ -10,7 +10,7 @@ N ?= 1000
 quick: # the packages changed since the last commit, or since SINCE=main
 	bash .ci/quick $(SINCE)
 
-check: # the gate that a change must pass; make check STAGES=all runs every stale suite
+check: # the gate that a change must pass; STAGES=nightly runs all other suites
 	bash .ci/run $(STAGES)
 
 search: # new seeds, drills and fuzz inputs for 15 minutes, or FOR=2h

@@ -17,9 +17,9 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the tests build releases from the history
+          fetch-depth: 0 # the tests build the last release from the history
       - uses: ./.github/actions/setup
-      - run: bash .ci/run all
-        timeout-minutes: 300 # leaves time to save the passes
+      - run: bash .ci/run gate nightly
+        timeout-minutes: 300 # leaves time to save the caches
       - uses: ./.github/actions/save
         if: always()

@@ -20,7 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the tests build releases from the history
+          fetch-depth: 0 # the tests build the last release from the history
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod

@@ -1,5 +1,5 @@
-name: Save the state of Balsa's CI
-description: Saves Go's caches and the records of the suites that have passed, so that the next run resumes.
+name: Save the caches of Balsa's CI
+description: Saves Go's caches, the installed tools and the fuzz corpus.
 runs:
   using: composite
   steps:

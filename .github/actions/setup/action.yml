@@ -1,5 +1,5 @@
 name: Set up Balsa's CI
-description: Installs micromamba, and restores Go's caches and the records of the suites that have passed.
+description: Installs micromamba, and restores the caches.
 runs:
   using: composite
   steps:

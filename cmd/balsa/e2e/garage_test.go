@@ -31,12 +31,12 @@ s3_region = "garage"
 api_bind_addr = "%[3]s"
 `
 
-// startGarage skips the test unless GARAGE names the program, as in the suite e2e-backup of .ci/run.
+// startGarage skips the test unless GARAGE names the program, as in the suite backup of .ci/run.
 func startGarage(t *testing.T) *garage {
 	t.Helper()
 	program := os.Getenv("GARAGE")
 	if program == "" {
-		t.Skip("needs an S3 server: bash .ci/run e2e-backup")
+		t.Skip("needs an S3 server: bash .ci/run backup")
 	}
 	dir, address := t.TempDir(), loopback.Address(t)
 	key, secret := "GK"+strings.Repeat("1", 24), strings.Repeat("5e", 32)

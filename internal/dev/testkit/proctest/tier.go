@@ -1,14 +1,10 @@
 package proctest
 
 import (
-	"os"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/unixonly"
 )
-
-// RunVariable has another value in each run of a CI suite: see Require.
-const RunVariable = "TEST_RUN_ID"
 
 // Require declares that a test starts a process, and skips the test under go test -short. Start, NewCluster and Balsa
 // call it. A test that starts a process in another way calls it first.
@@ -25,7 +21,4 @@ func RequireOnAnySystem(t testing.TB) {
 	if testing.Short() {
 		t.Skip("starts a process, and runs without -short")
 	}
-	// Go's test cache knows the variables that a test reads, but not the files that another process reads. Without
-	// this line, CI would reuse a result after a change to the source of a program that the test builds.
-	_ = os.Getenv(RunVariable)
 }

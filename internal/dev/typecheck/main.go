@@ -1,6 +1,6 @@
 // Command typecheck reports the type errors that packages and their tests have on other systems:
 //
-//	go run ./internal/dev/ci/typecheck . hashicorp
+//	go run ./internal/dev/typecheck . hashicorp
 //
 // Its arguments are the directories of modules. It compiles nothing, and so takes seconds where go vet takes minutes
 // for each system.
