@@ -8,8 +8,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/released"
 )
 
-// This file tests what 0.4.0 has added. internal/dev/released/add leaves it out for earlier releases.
-
 // TestReleasedRestore: the state and the shifted indexes of a Raft.Restore are recovered from its commands (version 2),
 // and from a later snapshot.
 func TestReleasedRestore(t *testing.T) {
@@ -36,6 +34,10 @@ func TestReleasedRestore(t *testing.T) {
 				s.start()
 				c.in(raft.Leader).put("new")
 				s.has("old", "after the restore", "new")
+				s.stop()
+				s.start()
+				c.in(raft.Leader).put("restarted")
+				s.has("old", "after the restore", "new", "restarted")
 				is(t, s.LastIndex() > backupIndex, true)
 			})
 		}

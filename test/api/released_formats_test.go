@@ -19,8 +19,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 )
 
-// This file tests what 0.3.0 has added. internal/dev/released/add leaves it out for earlier releases.
-
 // TestReleasedLabelsAndCompression: a compressed snapshot (version 3) and a configuration with names (version 2), both
 // in the snapshot and in the log after it.
 func TestReleasedLabelsAndCompression(t *testing.T) {
@@ -90,17 +88,7 @@ func recordBankArchive(t *testing.T, name string, encrypted bool) {
 	last := b.Status().LastIndex
 	proctest.Await(t, "the log to be archived", func() bool { return b.Status().Archive.Index >= last })
 	recordJSON(t, name+".json", want)
-	recordLiveArchive(t, name, dir)
-}
-
-// recordLiveArchive records an archive that a leader is writing. A copy fails if a file is renamed meanwhile.
-func recordLiveArchive(t *testing.T, name, dir string) {
-	var copied string
-	proctest.Await(t, "a copy of the archive", func() bool {
-		copied = t.TempDir()
-		return os.CopyFS(copied, os.DirFS(dir)) == nil
-	})
-	released.RecordFolder(t, name, copied)
+	released.RecordFolder(t, name, dir)
 }
 
 // TestReleasedBankArchive: a continuous backup, plain or encrypted, restores the newest state with its sessions, and an
@@ -133,10 +121,7 @@ func expectBankArchive(t *testing.T, dir string, encrypted bool, want archivedBa
 	config := soleMember(t.TempDir())
 	config.Members[0].Address = loopback.Address(t)
 	orFatal(balsa.RestoreArchive(ctx, config, archive, balsa.ArchiveTarget{}, emptyBank()))(t)
-	b := openBank(t, config)
-	orFatal(b.Propose(ctx, booking{"cash", 0}))(t)
-	want.Bank.Members = b.members() // those of the new cluster
-	expectAndWrite(t, b, want.Bank)
+	expectRestored(t, config, want.Bank)
 }
 
 // pausedBank calls pause while it writes a snapshot.
@@ -206,12 +191,18 @@ func TestReleasedLibraryFixtures(t *testing.T) {
 		for name, groups := range map[string][]balsa.GroupID{
 			"library-host": nil, "library-removed": {1}, "library-rejoined": {1, 2},
 		} {
-			t.Run(name, func(t *testing.T) { expectHost(t, unpack(name), groups) })
+			t.Run(name, func(t *testing.T) {
+				config := unpack(name)
+				expectHost(t, config, groups, 100)
+				if len(groups) > 0 {
+					groups = []balsa.GroupID{1, 2} // it has joined 2 again
+				}
+				expectHost(t, config, groups, 101)
+			})
 		}
-		expectCash(t, openBank(t, unpack("library-promise")))
+		expectCashKept(t, unpack("library-promise"))
 		config := unpack("library-copies")
-		b := openBank(t, config)
-		expectCash(t, b)
+		b := expectCashKept(t, config)
 		orFatal(b.Backup(t.Context(), io.Discard, balsa.Linearizable))(t)
 		if left := orFatal(os.ReadDir(filepath.Join(config.Dir, "copies")))(t); len(left) > 0 {
 			t.Errorf("after the next backup, copies has %v", left)
@@ -220,7 +211,7 @@ func TestReleasedLibraryFixtures(t *testing.T) {
 }
 
 // expectHost checks that only OpenHost opens a directory, and that it has the groups. Only group 1 has data.
-func expectHost(t *testing.T, config balsa.Config, groups []balsa.GroupID) {
+func expectHost(t *testing.T, config balsa.Config, groups []balsa.GroupID, cash int) {
 	if n, err := balsa.Open(t.Context(), config, emptyBank()); err == nil {
 		n.Close()
 		t.Fatal("Open accepts the directory of a host")
@@ -233,16 +224,30 @@ func expectHost(t *testing.T, config balsa.Config, groups []balsa.GroupID) {
 	if len(groups) == 0 {
 		return
 	}
-	expectCash(t, joinBank(t, h, balsa.GroupConfig{ID: 1}))
+	expectCash(t, joinBank(t, h, balsa.GroupConfig{ID: 1}), cash)
 	// Without the tombstone, the member could vote twice in one term.
 	if s := rejoin(t, h, config).Status(); s.Term == 0 || s.LastIndex != 0 {
 		t.Errorf("the removed group has lost its term, or has entries: %+v", s)
 	}
 }
 
-func expectCash(t *testing.T, b bankNode) {
+// expectCash checks the balance, and adds 1 to it.
+func expectCash(t *testing.T, b bankNode, want int) {
 	t.Helper()
-	if got := orFatal(b.Propose(t.Context(), booking{"cash", 1}))(t).Value; got != 101 {
-		t.Errorf("the balance is %d, want 101", got)
+	if got := orFatal(b.Propose(t.Context(), booking{"cash", 1}))(t).Value - 1; got != want {
+		t.Errorf("the balance is %d, want %d", got, want)
 	}
+}
+
+// expectCashKept opens a bank that has 100 in cash, writes to it, and restarts it.
+func expectCashKept(t *testing.T, config balsa.Config) bankNode {
+	t.Helper()
+	b := openBank(t, config)
+	expectCash(t, b, 100)
+	if err := b.Close(); err != nil {
+		t.Fatal(err)
+	}
+	b = openBank(t, config)
+	expectCash(t, b, 101)
+	return b
 }

@@ -69,6 +69,20 @@ func expectAndWrite(t *testing.T, b bankNode, want bankContent) {
 	expectBank(t, b, want)
 }
 
+// expectRestored starts a restored member twice, and calls expectAndWrite each time.
+func expectRestored(t *testing.T, config balsa.Config, want bankContent) {
+	t.Helper()
+	for range 2 {
+		b := openBank(t, config)
+		orFatal(b.Propose(t.Context(), booking{"cash", 0}))(t)
+		want.Members = b.members() // those of the new cluster
+		expectAndWrite(t, b, want)
+		if err := b.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func recordJSON(t *testing.T, name string, v any) {
 	t.Helper()
 	released.Record(t, name, string(orFatal(json.Marshal(v))(t))+"\n")
@@ -258,10 +272,7 @@ func TestReleasedBackup(t *testing.T) {
 			!slices.Equal(got.Members, want.Backup.Members) {
 			t.Errorf("restored %#v, want %#v", got, want.Backup)
 		}
-		b := openBank(t, config)
-		orFatal(b.Propose(t.Context(), booking{"cash", 0}))(t)
-		want.Bank.Members = b.members() // those of the new cluster
-		expectAndWrite(t, b, want.Bank)
+		expectRestored(t, config, want.Bank)
 	})
 }
 

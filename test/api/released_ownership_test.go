@@ -10,8 +10,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 )
 
-// This file tests what 0.4.0 has added. internal/dev/released/add leaves it out for earlier releases.
-
 // TestReleasedOwnership: in an archive that a cluster and its clone have written, the ownership records decide which
 // history a restore takes. That is the original's, until the clone's is promoted.
 func TestReleasedOwnership(t *testing.T) {
@@ -45,7 +43,7 @@ func recordClonedArchive(t *testing.T) {
 	clone := openBank(t, config)
 	deposit(clone, 20)
 	proctest.Await(t, "the conflict", func() bool { return clone.Status().Archive.Conflict })
-	recordLiveArchive(t, "embedder-archive-cloned", dir)
+	released.RecordFolder(t, "embedder-archive-cloned", dir)
 
 	if err := original.Close(); err != nil {
 		t.Fatal(err)
@@ -53,7 +51,7 @@ func recordClonedArchive(t *testing.T) {
 	if err := archive.Promote(ctx, 0, clone.Status().Archive.History); err != nil {
 		t.Fatal(err)
 	}
-	recordLiveArchive(t, "embedder-archive-promoted", dir)
+	released.RecordFolder(t, "embedder-archive-promoted", dir)
 }
 
 // TestReleasedProxiedMember opens the directory of a member that is listed at a proxy's address.
@@ -72,6 +70,6 @@ func TestReleasedProxiedMember(t *testing.T) {
 		f.Record(t, work)
 	}, func(t *testing.T, r released.Release) {
 		work := r.Fixture(t, "library-proxied").Unpack(t)
-		expectCash(t, openBank(t, soleMember(filepath.Join(work, released.Subject))))
+		expectCashKept(t, soleMember(filepath.Join(work, released.Subject)))
 	})
 }

@@ -19,8 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 )
 
-// waitMax bounds a wait for something that takes milliseconds on an idle host. It is in this file because
-// internal/dev/released/add compiles the released*_test.go files without the others.
+// waitMax bounds a wait for something that takes milliseconds on an idle host.
 const waitMax = 30 * time.Second
 
 // booking is a command of an embedder's application, and its reply is the new balance.

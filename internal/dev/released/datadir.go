@@ -85,9 +85,27 @@ func unpackFile(r io.Reader, name string, h *tar.Header) error {
 	return errors.Join(err, f.Close())
 }
 
-// RecordFolder records a directory for the release, without its sockets.
+// RecordFolder records a directory for the release, without its sockets. A member may be running on it.
 func RecordFolder(t testing.TB, name, dir string) {
 	t.Helper()
+	// Two equal copies show that nothing has changed in between. Otherwise a copy may have a newer WAL summary than
+	// WAL, which no crash leaves.
+	const copiesMax = 20
+	var last string
+	var err error
+	for range copiesMax {
+		var packed string
+		packed, err = pack(dir)
+		if err == nil && packed == last {
+			Record(t, name+".tar.gz", packed)
+			return
+		}
+		last = packed
+	}
+	t.Fatalf("no two of %d copies of %s are equal; the last error is %v", copiesMax, dir, err)
+}
+
+func pack(dir string) (string, error) {
 	var packed bytes.Buffer
 	z, _ := gzip.NewWriterLevel(&packed, gzip.BestCompression) // it fails only for a level that does not exist
 	w, root := tar.NewWriter(z), os.DirFS(dir)
@@ -102,10 +120,8 @@ func RecordFolder(t testing.TB, name, dir string) {
 		}
 		return packFile(w, root, name)
 	})
-	if err := errors.Join(err, w.Close(), z.Close()); err != nil {
-		t.Fatal(err)
-	}
-	Record(t, name+".tar.gz", packed.String())
+	err = errors.Join(err, w.Close(), z.Close())
+	return packed.String(), err
 }
 
 // packLink rejects a link out of the recorded directory: through it, a test would write to other files of its host.
