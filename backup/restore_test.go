@@ -112,9 +112,9 @@ func TestRestoreVerifies(t *testing.T) {
 	}
 }
 
-// TestReadReleasedDataDir: Read recovers the members' state at each revision from the data directories of each release,
+// TestReleasedDataDirRead: Read recovers the members' state at each revision from the data directories of each release,
 // and does not modify them.
-func TestReadReleasedDataDir(t *testing.T) {
+func TestReleasedDataDirRead(t *testing.T) {
 	long.Sweep(t)
 	for _, release := range released.All(t) {
 		_, want, _ := strings.Cut(release.Text(t, "server.txt"), "\nrevision ")

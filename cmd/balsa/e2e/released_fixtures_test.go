@@ -1,6 +1,8 @@
 package e2e
 
 import (
+	"runtime"
+	"sync"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/released"
@@ -8,25 +10,25 @@ import (
 )
 
 // TestReleasedFixtures starts a server on each marker file and each interrupted directory swap that a release has left.
-// It must serve the same keys as the release did, or exit with the same code.
+// It must exit with the same code as the release did, or serve the same keys, take a write, and keep it over a restart.
 func TestReleasedFixtures(t *testing.T) {
 	if released.Recording() != "" {
 		t.Skip("internal/dev/released/recorder records the fixtures")
 	}
 	long.Test(t)
-	t.Parallel()
+	// A start mostly waits for timeouts. With t.Parallel, which allows one for each CPU, the CPUs would be idle.
+	slots := make(chan struct{}, 4*runtime.GOMAXPROCS(0))
+	var running sync.WaitGroup
+	defer running.Wait()
 	for _, r := range released.Since(t, "0.3.0") {
-		checkFixtures(t, r)
-	}
-}
-
-func checkFixtures(t *testing.T, r released.Release) {
-	for _, f := range r.Fixtures(t) {
-		for _, s := range f.Starts {
-			t.Run(r.Name+"/"+f.Name+"/"+s.Name, func(t *testing.T) {
-				t.Parallel()
-				f.Check(t, binary(t), s)
-			})
+		for _, f := range r.Fixtures(t) {
+			for _, s := range f.Starts {
+				slots <- struct{}{}
+				running.Go(func() {
+					defer func() { <-slots }()
+					t.Run(r.Name+"/"+f.Name+"/"+s.Name, func(t *testing.T) { f.Check(t, binary(t), s) })
+				})
+			}
 		}
 	}
 }

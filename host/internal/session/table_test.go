@@ -208,8 +208,8 @@ func TestSameSessions(t *testing.T) {
 	}
 }
 
-// TestReleasedResponsesAreFreed: clients that release each response with their next command leak no memory.
-func TestReleasedResponsesAreFreed(t *testing.T) {
+// TestResponsesAreFreedOnRelease: clients that release each response with their next command leak no memory.
+func TestResponsesAreFreedOnRelease(t *testing.T) {
 	table := NewTable()
 	table.Register(1, Limits{}.WithDefaults())
 	for i := range uint64(1000) {
