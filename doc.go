@@ -1,6 +1,6 @@
 // Package balsa replicates an application's state machine across servers with the Raft consensus algorithm. Use it to
 // make your own service fault-tolerant: most applications import no other package of this module. Its API is stable:
-// code that compiles with one release compiles with the later ones.
+// a program that follows the manual of one release works with the next, or the changelog has its upgrade step.
 //
 // Each server implements [StateMachine], which must be deterministic, and calls [Open] with its own Dir and ID and the
 // same Members. [Node.Propose] and [Node.Read] work on every member, not only on the leader:

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -147,30 +146,7 @@ func (h *Host) Connections() []Connection { return h.hosts.Connections() }
 //		}
 //	}
 func (h *Host) Events(ctx context.Context) iter.Seq2[Event, Status] {
-	return func(yield func(Event, Status) bool) {
-		var inFlight Event // while the loop's body runs
-		defer func() { h.explainPanic(inFlight) }()
-		for event, status := range h.hosts.feed.events(ctx, nil) {
-			inFlight = event
-			continues := yield(event, status)
-			inFlight = Event{}
-			if !continues {
-				return
-			}
-		}
-	}
-}
-
-// explainPanic logs why the body of an Events loop may not have returned. A loop for 0.5.0 or earlier may expect a Node
-// for each event, and its stack trace would show only a nil pointer.
-func (h *Host) explainPanic(inFlight Event) {
-	if inFlight.Kind != EventNotStarted {
-		return
-	}
-	log := h.hosts.config.Logger
-	log.Error("a Host.Events loop failed at an EventNotStarted, whose group has no Node on this host",
-		"group", uint64(inFlight.Group), "advice", "test Event.Kind before you look up the group's Node")
-	asynclog.Flush(log) // the panic ends the process
+	return h.hosts.feed.events(ctx, nil)
 }
 
 // Done returns a channel that is closed when the host has stopped by itself and logged why, or when Close starts: see

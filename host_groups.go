@@ -92,7 +92,7 @@ func (h *Host) register(r *replica) error {
 
 // leave stops the replica of a closed Node, and keeps its data.
 func (h *Host) leave(r *replica) error {
-	(*r.stopListening)()
+	r.stopListening()
 	h.hosts.stopArchive(r)
 	leaving := r.group.Leave()
 	<-leaving.Done()

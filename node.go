@@ -29,8 +29,7 @@ import (
 //   - Carry your own traffic between members: [Node.Dial], [Node.Listener], [Node.Address].
 //   - Stop without transferring leadership: [Node.Abort].
 //
-// Behind, Lead and Transfer are deprecated. On a [Host], [StartGroup] starts a Node for each group. A Node is safe for
-// concurrent use.
+// On a [Host], [StartGroup] starts a Node for each group. A Node is safe for concurrent use.
 type Node[C, R any] struct {
 	//lint:ignore U1000 other packages reach it through private.FuncsOf
 	offersFuncs
@@ -53,7 +52,7 @@ type replica struct {
 	// listening is canceled when the Node of a Host's group is closed. Otherwise Accept would block until the Host
 	// closes.
 	listening     context.Context
-	stopListening *context.CancelFunc // a pointer, because Node was released as a comparable type
+	stopListening context.CancelFunc
 
 	shutdown chanOnce // the first Close transfers leadership and drains before done is closed
 	done     chan struct{}

@@ -68,8 +68,7 @@ func newNode[C, R any](ctx context.Context, p *process, id raft.GroupID, m *mach
 	n := &Node[C, R]{
 		process: p, replica: replica{number: id, versions: newVersionCheck(), done: make(chan struct{})}, machine: m,
 	}
-	listening, stop := context.WithCancel(context.Background())
-	n.listening, n.stopListening = listening, &stop
+	n.listening, n.stopListening = context.WithCancel(context.Background())
 	m.node = n
 	if id != node.HostsGroup {
 		n.source = &source{feed: p.feed, group: id, status: n.Status, done: n.done}

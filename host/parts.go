@@ -72,6 +72,6 @@ func (h *Host) makeParts() {
 	h.writer = newWriter(h)
 	h.applier = newApplier()
 	h.reader = &Reader{host: h, inbox: queue.NewInbox[loadWork]()}
-	h.preparer = &Preparer{host: h, inbox: queue.NewInbox[*Group](), repair: &onlineRepair{}}
+	h.preparer = &Preparer{host: h, inbox: queue.NewInbox[*Group]()}
 	h.snapshotter = newSnapshotter()
 }

@@ -15,7 +15,7 @@ type Preparer struct {
 	appends uint64               // the WAL's append count at the last Rest
 	failing bool                 // the last attempt failed, and that was logged
 
-	repair *onlineRepair // a pointer, because released programs may compare a Preparer
+	repair onlineRepair
 
 	// See enforceLimit.
 	nextCheck   int64

@@ -137,30 +137,6 @@ func TestGroupsAfterTwoLostDisks(t *testing.T) {
 	}
 }
 
-// TestLoopThatExpectsANode: if it panics at an EventNotStarted, the log says why before the process ends.
-func TestLoopThatExpectsANode(t *testing.T) {
-	withHosts(t, 3, 3, func(s *hostSet) {
-		s.create(7, 1, 2, 3)
-		s.loseDisk(1)
-		isExplained := func() bool { return strings.Contains(s.logs[1].String(), "test Event.Kind") }
-		for range s.hosts[1].Events(simulatedMinute(s.t)) {
-			break
-		}
-		if isExplained() {
-			s.t.Error("a break is logged as a failure")
-		}
-		defer func() {
-			if recover() == nil || !isExplained() {
-				s.t.Errorf("no panic, or no explanation:\n%s", s.logs[1])
-			}
-		}()
-		nodes := map[balsa.GroupID]*member{}
-		for event := range s.hosts[1].Events(simulatedMinute(s.t)) {
-			nodes[event.Group].Status()
-		}
-	})
-}
-
 // TestGroupsAfterInitialPeersAreGone: Config.Members names no host that still exists, and queries to them time out.
 func TestGroupsAfterInitialPeersAreGone(t *testing.T) {
 	withHosts(t, 3, 5, func(s *hostSet) {

@@ -3,7 +3,6 @@ package report
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -156,7 +155,7 @@ func (t *Report) WriteJSON(path string) error {
 	return os.WriteFile(path, append(b, '\n'), 0o644)
 }
 
-// Read reads a file written by -json, of any release. Without a path, the report is empty.
+// Read reads a file written by -json. Without a path, the report is empty.
 func Read(path string) (*Report, error) {
 	t := &Report{}
 	if path == "" {
@@ -166,9 +165,9 @@ func Read(path string) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = errors.Join(json.Unmarshal(b, t), t.addLegacy(b))
+	err = json.Unmarshal(b, t)
 	if err != nil || len(t.Rows) == 0 {
-		return nil, fmt.Errorf("%s is not a -json report: pass a file that bench has written", path)
+		return nil, fmt.Errorf("%s is not a -json report: pass a file that this version of bench has written", path)
 	}
 	return t, nil
 }

@@ -25,7 +25,6 @@ var (
 		"crypto/tls":              regexp.MustCompile(`^(Dial.*|Listen)$`),
 		"net/http":                regexp.MustCompile(`^(Client|Transport|Default.*|Get|Head|Post.*|ListenAnd.*)$`),
 		"net/rpc":                 regexp.MustCompile(`^Dial`),
-		modulePath:                regexp.MustCompile(`^(FindPlace|FindMember)$`),
 		modulePath + "/transport": regexp.MustCompile(`^(Ask|ListenAt)$`),
 	}
 	// defaultNetwork lists the functions that implement the default for a Config without a Network, and the exported
@@ -34,7 +33,6 @@ var (
 		"transport/net.go:tcp", "transport/net.go:network", "transport/socket.go:ListenAt",
 		"internal/node/listen.go:bind",
 		"transport/ask.go:Ask", "lookup.go:FindMember", "lookup.go:FindMemberByAddress",
-		"deprecated.go:FindPlace", "deprecated.go:FindMember",
 		"internal/network/endpoint/dial.go:Dial",
 		"internal/node/rediscovery_proxy.go:isOwnIP", // a route lookup, which reaches no peer
 	}
@@ -80,7 +78,7 @@ func bypass(f *file, n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.CallExpr:
 		if fun, ok := n.Fun.(*ast.Ident); ok {
-			if slices.Contains([]string{"FindPlace", "FindMember", "Ask", "ListenAt", "tcp"}, fun.Name) {
+			if slices.Contains([]string{"Ask", "ListenAt", "tcp"}, fun.Name) {
 				return fun.Name
 			}
 		}
@@ -95,9 +93,9 @@ func bypass(f *file, n ast.Node) string {
 				return local + "." + name
 			}
 		}
-		// Without type information, only the receiver's name distinguishes these from the methods of TLS, which dial
-		// TCP.
-		if slices.Contains([]string{"FindMember", "FindMemberByAddress", "FindPlace"}, name) && receiver != "config" ||
+		// Without type information, only the receiver's name distinguishes the member's Config from an empty one,
+		// which dials TCP.
+		if slices.Contains([]string{"FindMember", "FindMemberByAddress"}, name) && receiver != "config" ||
 			name == "Ask" && !slices.Contains([]string{"transport", "t", "m"}, receiver) {
 			return name
 		}

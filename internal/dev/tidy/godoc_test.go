@@ -67,13 +67,12 @@ func checkGoDoc(src *source) (found []finding) {
 			spec := t.Decl.Specs[0].(*ast.TypeSpec)
 			found = append(found, checkEmbedded(src, spec)...)
 			found = append(found, checkAliasTarget(src, spec, t.Doc)...)
-			found = append(found, checkConstructors(src, t)...)
 		}
 	}
 	return found
 }
 
-// publicTypes returns the exported types of a package, with the functions that go doc lists under each.
+// publicTypes returns the exported types of a package, as go doc sees them.
 func publicTypes(src *source, p pkg) []*doc.Type {
 	var files []*ast.File
 	for _, f := range p.files {
@@ -138,18 +137,4 @@ func importedDir(src *source, spec *ast.TypeSpec, name string) string {
 		}
 	}
 	return ""
-}
-
-// checkConstructors finds a current type whose list of functions starts with a deprecated one.
-func checkConstructors(src *source, t *doc.Type) []finding {
-	if len(t.Funcs) == 0 || isDeprecated(t.Doc) || !isDeprecated(t.Funcs[0].Doc) {
-		return nil
-	}
-	first := t.Funcs[0]
-	return []finding{src.at(first.Decl.Pos(), "go doc %s starts with the deprecated %s: see deprecated.go for how to "+
-		"list it elsewhere", t.Name, first.Name)}
-}
-
-func isDeprecated(comment string) bool {
-	return strings.HasPrefix(comment, "Deprecated: ") || strings.Contains(comment, "\nDeprecated: ")
 }

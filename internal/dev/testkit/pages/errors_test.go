@@ -46,9 +46,6 @@ func exportedErrors(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	for _, name := range files {
-		if name == "deprecated.go" {
-			continue // the manual has only the new names
-		}
 		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(root, name), nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)

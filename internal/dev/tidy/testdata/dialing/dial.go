@@ -13,7 +13,7 @@ import (
 var dialer net.Dialer // want "net.Dialer"
 
 func (n *node) dial(l net.Listener) {
-	n.config.FindPlace(ctx, peer, "")
+	n.config.FindMemberByAddress(ctx, peer, "")
 	n.transport.Ask(ctx, peer, "")
 	n.config.Network.DialContext(ctx, "tcp", peer)
 
@@ -22,10 +22,7 @@ func (n *node) dial(l net.Listener) {
 	secure.Dial("tcp", peer, nil)               // want "secure.Dial"
 	http.Get(peer)                              // want "http.Get"
 	_ = &http.Client{}                          // want "http.Client"
-	FindPlace(ctx, peer, "")                    // want "FindPlace"
-	n.config.TLS.FindPlace(ctx, peer, "")       // want "FindPlace"
-	n.config.TLS.FindMember(ctx, peer, 1)       // want "FindMember"
-	Config{}.FindPlace(ctx, peer, "")           // want "FindPlace"
+	Config{}.FindMember(ctx, peer, 1)           // want "FindMember"
 	Config{}.FindMemberByAddress(ctx, peer, "") // want "FindMemberByAddress"
 	transport.Ask(ctx, peer, "")                // want "transport.Ask"
 	n.config.TLS.transport().Ask(ctx, peer, "") // want "Ask"

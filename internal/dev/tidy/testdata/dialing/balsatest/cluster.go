@@ -3,4 +3,4 @@ package balsatest
 
 import "github.com/balsa-raft/balsa"
 
-var find = balsa.FindPlace // want "balsa.FindPlace"
+var find = balsa.Config{}.FindMember // want "FindMember"

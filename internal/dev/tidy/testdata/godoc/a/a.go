@@ -17,11 +17,6 @@ type (
 	plain        struct{}
 )
 
-// Deprecated: Use Open.
-func Join() *Node[int] { return nil } // want "deprecated Join"
-
-func Open() *Node[int] { return nil }
-
 // Linked is a [b.Options].
 type Linked = b.Options
 
