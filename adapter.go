@@ -24,7 +24,6 @@ type machine[C, R any] struct {
 	iterator iter.Seq[Entry[C, R]] // the entries method, cached so that apply does not allocate
 
 	maySnapshot func(int64) error // Config.MaySnapshot
-	node        *Node[C, R]       // for AskVersion
 	timeline    *archive.Timeline // nil without an Archive
 
 	joinErr  func() error               // Err of the context passed to Open or StartGroup
@@ -47,7 +46,6 @@ type adapter interface {
 	capability.JoinCanceler
 	capability.Leveled
 	capability.LogObserved[ReadConsistency]
-	capability.VersionAsker
 }
 
 var _ adapter = (*machine[int, int])(nil)

@@ -140,8 +140,7 @@ type Config struct {
 	// even if the group is idle by then. Without new commands none is taken. A restart resets the timer.
 	SnapshotInterval time.Duration
 	// CompressSnapshots compresses the snapshots that this member takes with gzip, on disk and in transfer. Members
-	// read compressed snapshots whatever their own setting. 0.1.0 and 0.2.0 are sent uncompressed ones, but cannot open
-	// a data directory with a compressed one: see docs/embed/state-machine.md before a rollback.
+	// read compressed snapshots whatever their own setting.
 	CompressSnapshots bool
 	// LogTailBytes is how much log is kept before a snapshot, so that a member that was briefly down can catch up
 	// without one. The default is 16 MiB.

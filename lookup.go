@@ -31,7 +31,7 @@ func (c Config) FindMemberByAddress(ctx context.Context, peer, address string) (
 	return MemberLookup(l), err
 }
 
-// FindMember is FindMemberByAddress by ID. A member of 0.1.0 finds no member by ID, or by an empty address.
+// FindMember is FindMemberByAddress by ID.
 func (c Config) FindMember(ctx context.Context, peer string, id NodeID) (MemberLookup, error) {
 	l, err := c.peerAt(ctx, peer).FindID(id)
 	return MemberLookup(l), err

@@ -21,8 +21,7 @@ type Member struct {
 	Priority uint8
 	// Name is an optional name, unique in the cluster. Data is for the application, such as the member's HTTP address.
 	// Each has at most 255 bytes, and is replicated with the membership. Config.Members supplies them for a member that
-	// has neither, and Node.AddMember updates them. The members of a Host's groups have those of their hosts. All
-	// members need a release after 0.2.0: see docs/embed/membership.md.
+	// has neither, and Node.AddMember updates them. The members of a Host's groups have those of their hosts.
 	Name, Data string
 
 	// The remaining fields are set by Status. Open and StartGroup ignore them.

@@ -36,9 +36,6 @@ func (n *Node[C, R]) AddMember(ctx context.Context, m Member) error {
 	if err := n.syncMembers(ctx); err != nil {
 		return err
 	}
-	if err := n.checkLabelSupport(ctx, one, n.group.Configuration().Configuration); err != nil {
-		return err
-	}
 	return n.unlessRejected(ctx, one, func(ctx context.Context) error {
 		return n.changeMember(ctx, Change{Members: one}.raft().Members[0])
 	})

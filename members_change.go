@@ -110,11 +110,8 @@ func (n *Node[C, R]) startChange(ctx context.Context, c Change, current raft.Con
 			return err
 		}
 	}
-	if err := n.checkLabelSupport(ctx, c.Members, current); err != nil {
-		return err
-	}
 	change := c.raft()
-	// Without a Base, a member that was added during the check would be removed.
+	// Without a Base, a member that was added since current was read would be removed.
 	change.ID, change.Base = rand.Uint64(), cmp.Or(c.Base, membersVersion(current))
 	return n.awaitChange(ctx, c, change)
 }

@@ -22,7 +22,6 @@ func (n *Node[C, R]) resolve(c Change, current raft.Configuration) Change {
 		c.Base = membersVersion(current)
 	}
 	c.Members = targets(c.Members, current)
-	n.config.dropUnrecordedLabels(c.Members, current)
 	if n.owner != nil && !leadsTo(current, c.Members) {
 		c.Members = withDefaultPriorities(idOf(n.number), c.Members)
 	}

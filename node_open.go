@@ -69,7 +69,6 @@ func newNode[C, R any](ctx context.Context, p *process, id raft.GroupID, m *mach
 		process: p, replica: replica{number: id, versions: newVersionCheck(), done: make(chan struct{})}, machine: m,
 	}
 	n.listening, n.stopListening = context.WithCancel(context.Background())
-	m.node = n
 	if id != node.HostsGroup {
 		n.source = &source{feed: p.feed, group: id, status: n.Status, done: n.done}
 	}

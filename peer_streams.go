@@ -7,8 +7,8 @@ import (
 	"github.com/balsa-raft/balsa/transport"
 )
 
-// ErrStreamsUnsupported is wrapped by the error of Node.Dial if the other member runs Balsa 0.1.0. Upgrade that member
-// first.
+// ErrStreamsUnsupported is wrapped by the error of Node.Dial if the other member is too old for peer streams. Upgrade
+// that member.
 var ErrStreamsUnsupported = transport.ErrNoConversation
 
 // Dial opens a peer stream: a connection to another member for the application's own protocol, such as gRPC. The other
@@ -20,8 +20,8 @@ var ErrStreamsUnsupported = transport.ErrNoConversation
 // silently: use deadlines or keepalives for that.
 //
 // On a Host, the connection goes to the Listener of the same group. If the other host has never called Listener for
-// that group, or either host runs 0.2.0, any of its listeners accepts it. The connection belongs to the hosts, and
-// outlives the Nodes of the group.
+// that group, any of its listeners accepts it. The connection belongs to the hosts, and outlives the Nodes of the
+// group.
 func (n *Node[C, R]) Dial(ctx context.Context, to NodeID) (net.Conn, error) {
 	if err := n.Err(); err != nil {
 		return nil, err

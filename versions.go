@@ -148,12 +148,10 @@ func (n *Node[C, R]) askVersions(ctx context.Context, version int) error {
 func (n *Node[C, R]) versionAdvice(ctx context.Context, m Member, version int) string {
 	address := cmp.Or(n.runtime.Transport.ConnectedAt()[m.ID], m.Address)
 	responder, supported, err := n.runtime.PeerAt(ctx, address).CommandVersion(n.number)
-	isFirstRelease := responder == 0 && n.owner == nil // it does not support the query
 	switch {
 	case err != nil:
-	case (responder == m.ID || isFirstRelease) && int64(supported) < int64(version):
-		return fmt.Sprintf("start member %x with the newer binary, it supports version %d",
-			uint64(m.ID), max(1, supported))
+	case responder == m.ID && int64(supported) < int64(version):
+		return fmt.Sprintf("start member %x with the newer binary, it supports version %d", uint64(m.ID), supported)
 	case responder == 0:
 		err = errors.New("the host at its address has not started the group")
 	case responder != m.ID:
@@ -165,33 +163,10 @@ func (n *Node[C, R]) versionAdvice(ctx context.Context, m Member, version int) s
 	return ""
 }
 
-// A leader does not promote a learner whose command version is too old. Members report their version with each
-// acknowledgement. The code below covers the two cases in which that is not enough: see host/shard_machine_report.go.
-
 // FeatureLevels returns the state machine's feature levels, or zeros if it has none.
 func (m *machine[C, R]) FeatureLevels() (known, inUse uint32) {
-	if l, ok := m.user.(capability.LevelAsker[*Node[C, R]]); ok {
+	if l, ok := m.user.(capability.Leveled); ok {
 		return l.FeatureLevels()
 	}
 	return 0, 0
-}
-
-// AskVersion asks a learner of 0.1.0 or 0.2.0 for its command version.
-func (m *machine[C, R]) AskVersion(member NodeID, respond func(uint32)) {
-	go func() { respond(m.node.askLearner(member)) }()
-}
-
-// askLearner returns the command version that a connected member supports, or zero if it does not respond.
-func (n *Node[C, R]) askLearner(member NodeID) uint32 {
-	if l, ok := n.machine.user.(capability.LevelAsker[*Node[C, R]]); ok {
-		return l.FeatureLevelOf(n.runtime.Ctx, n, member)
-	}
-	peer := n.runtime.PeerAt(n.runtime.Ctx, n.runtime.Transport.ConnectedAt()[member])
-	switch responder, version, err := peer.CommandVersion(n.number); {
-	case responder == member:
-		return version
-	case err == nil && responder == 0: // 0.1.0 does not support the query
-		return 1
-	}
-	return 0
 }

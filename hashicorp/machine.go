@@ -71,8 +71,8 @@ func newMachine(fsm raft.FSM, conf *raft.Config, o Options) *machine {
 
 func (m *machine) Codecs() (balsa.Codec[*raft.Log], balsa.Codec[any]) { return logCodec{}, nil }
 
-// CommandVersion and VersionOf keep the entries of Raft.Restore out of the log while a server runs 0.3.0, which would
-// skip them.
+// CommandVersion and VersionOf keep the entries of Raft.Restore out of the log until every server supports them. A
+// binary that would skip them stops instead.
 func (m *machine) CommandVersion() int { return 2 }
 
 func (m *machine) VersionOf(l *raft.Log) int {

@@ -38,7 +38,7 @@ const (
 // timeout bounds only the wait for another Restore.
 //
 // The leader first restores the backup on trial, and returns to its previous state, so a backup that the FSM rejects
-// changes nothing. The first Restore of a cluster needs all servers to respond, and to run 0.4.0 or later.
+// changes nothing. The first Restore of a cluster needs all servers to respond.
 func (r *Raft) Restore(meta *raft.SnapshotMeta, reader io.Reader, timeout time.Duration) error {
 	if r.machine.isCaller() {
 		return errors.New("balsa: Restore waits for the FSM, which is its caller: call it on another goroutine")

@@ -33,7 +33,7 @@ func (g *applierGroup) pin(i raft.Index, t raft.Term, outgoing bool) error {
 	}
 	write = directory.WithSessions(g.sessions.Pin(), write)
 	meta := snapshot.Meta{Group: g.id, Index: i, Term: t, Configuration: g.appliedConfig}
-	meta.Compressed = g.compresses(outgoing)
+	meta.Compressed = g.host.config.Compaction.Compress
 	work := snapshotWork{group: g.shared, meta: meta, write: write, outgoing: outgoing}
 	if outgoing {
 		g.noteOutgoing(i)
@@ -44,11 +44,6 @@ func (g *applierGroup) pin(i raft.Index, t raft.Term, outgoing bool) error {
 	}
 	g.host.snapshotter.put(work)
 	return nil
-}
-
-// compresses reports whether the group's next full snapshot is compressed.
-func (g *applierGroup) compresses(outgoing bool) bool {
-	return g.host.config.Compaction.Compress && !(outgoing && g.shared.sending.NeedsUncompressed())
 }
 
 // canPin reports whether a snapshot can be taken: the state machine is at the last processed entry, and no other

@@ -79,7 +79,6 @@ func (h *Host) newJoining(id raft.GroupID, config raft.Config, machine Machine) 
 		id: id, host: h, shared: g, readers: readers{requests: map[raft.ReadID]readRequest{}},
 		digests: digestCheck{digests: &g.digests}, rejoin: unsafeRejoin{enabled: config.UnsafeRejoin},
 	}
-	shard.versionAsker, _ = machine.(capability.VersionAsker)
 	shard.logObserver = newLogObserver(machine)
 	applier := &applierGroup{
 		id: id, host: h, shared: g, machine: machine, sessions: session.NewTable(),
@@ -167,7 +166,7 @@ func (j *joining) startParts(state raft.LogState) {
 	g.receiving = receiver.NewGroup(g.id, receiverGroupLink{g}, a.checkpoints)
 
 	j.shard.restores.isDurable = a.durable != nil
-	j.shard.report = raft.MachineReport{ID: h.config.ID, CommandVersion: a.startVersions()}
+	j.shard.report = raft.MachineReport{CommandVersion: a.startVersions()}
 	j.shard.reportMachine()
 	a.processed = state.Applied
 	a.startReplay(state)

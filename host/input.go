@@ -31,7 +31,6 @@ const (
 	inputLeave  // a group leaves the host
 	inputBeat   // a host-level heartbeat has arrived
 
-	inputVersion // a learner has responded with its command version
 	inputDigests // another member has sent its digests or its health
 	inputProbed  // the writer has probed the disk before a leadership transfer
 )
@@ -50,7 +49,6 @@ type input struct {
 	change        *MembersChange        // inputChangeAbandoned
 	configuration *raft.ConfigurationAt // inputConfigured
 	incarnation   uint64                // inputIntroduced: the incarnation of from
-	version       uint32                // inputVersion: the version that from supports; zero if it did not respond
 	seq           uint64                // inputPersisted: raft.Save.Seq of the last save that is durable
 	applied       raft.Index            // inputApplied, inputRecovered: the applied index
 	compact       raft.Index            // inputSnapshotted: the log can be compacted up to this index

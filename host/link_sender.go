@@ -25,7 +25,6 @@ func (l senderLink) Err() error                         { return l.host.Err() }
 func (l senderLink) Send(to raft.NodeID, p wire.Packet) { l.host.sendUnlessFailed(to, p) }
 func (l senderLink) Appended() uint64                   { return l.host.appended.Load() }
 func (l senderLink) Outgoing() *snapshot.Store          { return l.host.outgoing.Load() }
-func (l senderLink) OpenOutgoing() error                { return l.host.openOutgoing() }
 
 func (l senderGroupLink) Err() error          { return l.group.Err() }
 func (l senderGroupLink) IsLeaving() bool     { return l.group.leaving.Load() != nil }

@@ -124,11 +124,6 @@ func (h *Host) openMetadata(incarnation uint64) error {
 
 func (h *Host) openSnapshots() (err error) {
 	fsys, dir := h.config.FS, h.config.Dir
-	if h.config.Compaction.Compress { // a crash may have left uncompressed snapshots for old members
-		if err := directory.RemoveFiles(fsys, fspath.Join(dir, datadir.OutgoingDir)); err != nil {
-			return err
-		}
-	}
 	if err := directory.RemoveFiles(fsys, fspath.Join(dir, datadir.CopiesDir)); err != nil {
 		return err
 	}

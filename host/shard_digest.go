@@ -20,8 +20,7 @@ const (
 	digestInterval = 2 * time.Second
 	// digestPass is the time that a host with very many groups takes to check them all.
 	digestPass = 10 * time.Second
-	// After digestAttempts requests without a response, a member gets one per digestBackoff. It is down, or runs 0.1.0
-	// or 0.2.0.
+	// After digestAttempts requests without a response, a member gets one per digestBackoff. It is probably down.
 	digestAttempts = 3
 	digestBackoff  = 20 * time.Second
 	// digestGrace is how long a mismatch waits for a majority before it is reported. Without it, a member that lags or

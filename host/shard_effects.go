@@ -56,9 +56,6 @@ func (g *shardGroup) followMembership(e *raft.Effects) {
 	if e.Vouch.ID != 0 {
 		g.confirmLeader(e.Vouch)
 	}
-	for _, peer := range e.AskVersion {
-		g.askVersion(peer)
-	}
 	for _, a := range e.Changes {
 		g.handleChangeResponse(a)
 	}

@@ -11,8 +11,8 @@ import (
 // the entries after its last one (raft/repair.go). A peer without a leader sends a request in return, because it may be
 // the only one that can be elected, and be missing entries that only the others have.
 //
-// A request is an InstallSnapshotReply, which 0.1.0 and 0.2.0 ignore. It has the last entry's term, its index plus
-// fetchIndex, and the core's epoch as its offset. The offset of a request that is sent in return is zero.
+// A request is an InstallSnapshotReply. It has the last entry's term, its index plus fetchIndex, and the core's epoch
+// as its offset. The offset of a request that is sent in return is zero.
 const (
 	fetchIndex raft.Index = 1 << 63
 	// fetchNothing is the index in a request that needs only the leader's last entry.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/balsa-raft/balsa/host/internal/directory"
 	"github.com/balsa-raft/balsa/host/internal/history"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
@@ -51,9 +50,8 @@ type shardGroup struct {
 	silentTicks     int                  // ticks since a leader was last heard from, or since removalReporter was set
 	removalReporter raft.NodeID          // a member that has since reported that this server is not a member; or zero
 
-	report       raft.MachineReport      // the last report to the core about the state machine
-	versionAsker capability.VersionAsker // the state machine, if it can ask; the shard must call no other method
-	stateTicks   int                     // since the last request for lost state
+	report     raft.MachineReport // the last report to the core about the state machine
+	stateTicks int                // since the last request for lost state
 
 	savedFirst raft.Index // First of the last Save
 	persisted  uint64     // Seq of the last durable Save

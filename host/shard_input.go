@@ -78,8 +78,6 @@ func (s *Shard) handleGroupInput(g *shardGroup, in *input) {
 		g.completeReady()
 	case inputProbed:
 		g.finishProbe(in.from, in.message)
-	case inputVersion:
-		g.raft.ReportMachine(raft.MachineReport{ID: in.from, CommandVersion: in.version})
 	case inputLoaded:
 		g.raft.Loaded(in.load, in.entries)
 	case inputSnapshotted:

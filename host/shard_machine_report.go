@@ -20,17 +20,6 @@ func (g *shardGroup) reportMachine() {
 	}
 }
 
-func (g *shardGroup) askVersion(peer raft.NodeID) {
-	respond := func(version uint32) {
-		g.host.shard.inbox.Put(input{kind: inputVersion, group: g.shared, from: peer, version: version}, 0, 0)
-	}
-	if g.versionAsker != nil {
-		g.versionAsker.AskVersion(peer, respond)
-		return
-	}
-	respond(g.report.VersionInUse) // there is no way to ask: rely on its probation, or it stays a learner
-}
-
 // requestState periodically requests a snapshot while the state is lost.
 func (g *shardGroup) requestState() {
 	r := &g.shared.recovery
@@ -47,8 +36,7 @@ func (g *shardGroup) requestState() {
 		holder = g.raft.StateHolder(r.minIndex)
 	}
 	if holder != 0 {
-		// An unsolicited reply, with the lowest index that is wanted. 0.1.0 ignores it, and so does 0.2.0 unless it
-		// leads.
+		// An unsolicited reply, with the lowest index that is wanted.
 		g.host.sendUnlessFailed(holder, wire.Packet{Group: g.id, Message: raft.InstallSnapshotReply{
 			Term: g.raft.Term(), Offset: uint64(r.minIndex),
 		}})

@@ -44,15 +44,3 @@ func TestCheckpointCompression(t *testing.T) {
 		c.expectCheckpointed(away)
 	}
 }
-
-func TestCompressedCheckpointAfterDowngrade(t *testing.T) {
-	c, leader, away := lagBehind(t)
-	d := &dictionary{}
-	leader.files.compressor, away.files.compressor = d, d
-	away.start()
-	c.stepUntil(away.hasFiles(3), nil)
-	away.kill()
-	away.files.compressor = nil
-	away.start()
-	c.expectCheckpointed(away)
-}

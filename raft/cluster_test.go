@@ -50,7 +50,7 @@ type server struct {
 	incarnation uint64 // Config.Incarnation; zero if it has none
 	joins       bool   // it starts with the empty configuration, and waits for a leader
 	replacing   bool   // its host calls AwaitReplacement at each start
-	old         bool   // like 0.2.0, it does not report on its state machine
+	noReports   bool   // its acknowledgements do not report on its state machine
 
 	// log is the core's view of the log: the one on disk, with all in-flight saves applied.
 	log     []Entry
@@ -372,11 +372,8 @@ func (c *cluster) carryOut(s *server, e Effects) {
 		c.startSave(s, e.Save)
 	}
 	c.checks.onElected(c, s)
-	for _, id := range e.AskVersion {
-		c.logf("n%d asks n%d for its command version", s.id, id)
-	}
 	for _, m := range e.Messages {
-		if reply, ok := m.Message.(AppendEntriesReply); ok && s.old {
+		if reply, ok := m.Message.(AppendEntriesReply); ok && s.noReports {
 			reply.LacksState, reply.CommandVersion, reply.Applied = false, 0, 0
 			m.Message = reply
 		}

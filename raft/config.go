@@ -17,7 +17,7 @@ type Config struct {
 	// Configuration is the group's initial configuration. It applies until the log contains one. It is empty for a
 	// server that joins an existing group, which then waits for a leader.
 	Configuration Configuration
-	// Labels has a Name and Data for members that have neither. A leader records them once all members can read them.
+	// Labels has a Name and Data for members that have neither. A leader records them in the configuration.
 	Labels []Member
 	// Incarnation is the ID of this server's data directory; see Member.Incarnation. If it is zero, the server cannot
 	// be added to a group as a voter.

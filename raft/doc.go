@@ -55,7 +55,7 @@
 //		disk <- e.Save         // one writer, so that saves keep their order; it then sends saved <- Save.Seq
 //		send(e.Messages)       // immediately, without waiting for Save
 //		machine <- e.Apply     // one applier; it then sends applied <- the last index
-//		// and Restore, Load, Send, Reads, Aborted, Refused, Changes, Configuration, AskVersion, Events
+//		// and Restore, Load, Send, Reads, Aborted, Refused, Changes, Configuration, Events
 //	}
 //
 // # The contract of effects
@@ -201,8 +201,7 @@
 //
 // They are safe because they change no vote, only the times at which servers campaign, and Raft's safety does not
 // depend on timing. They cannot block an election: no pre-vote is withheld, and a server defers only once per term. So
-// a rival that cannot win costs half an election timeout. Servers up to 0.4.0 never yield, so beside them a vote can
-// still split.
+// a rival that cannot win costs half an election timeout.
 //
 // # What makes a leader step down
 //
@@ -259,16 +258,13 @@
 // lacks state, because it has lost it ([Raft.ReportMachine]) or is restoring a snapshot. No safety rule depends on
 // that.
 //
-//   - A learner is promoted only when it has state, has applied everything before the change, and supports the command
-//     version in use.
+//   - A learner is promoted only when it has reported that it has state, has applied everything before the change, and
+//     supports the command version in use.
 //   - A change that removes or demotes a member with state waits until one of the new voters has state.
 //   - A server without state is not the target of a transfer, and ignores TimeoutNow.
 //   - It still votes, and campaigns two election timeouts after the others. If it wins, it replicates as any leader
 //     does, and transfers leadership to a voter with state. If there is none, its host fetches a snapshot from a
 //     learner ([Raft.StateHolder]).
-//
-// Servers of 0.1.0 and 0.2.0 report nothing. As voters they are assumed to have state. As learners they have to keep up
-// for three election timeouts, and the host asks them for their version (Effects.AskVersion).
 //
 // # Rolling back a joint configuration
 //

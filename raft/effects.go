@@ -26,9 +26,6 @@ type Effects struct {
 	// Vouch is the leader's incarnation as reported by a voter, from a committed configuration that is not in this
 	// server's log. Its ID is zero if there is no report.
 	Vouch Vouch
-	// AskVersion names learners that do not report their command version. They are not promoted until the host has
-	// asked them in another way, and has called ReportMachine.
-	AskVersion []NodeID
 }
 
 // ChangeAnswer is the response to a membership change. Err is nil if the change has started, and a *ChangeError if it

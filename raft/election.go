@@ -310,7 +310,6 @@ func (r *Raft) tickLeader() {
 	}
 	r.tickStateless()
 	r.tickPlacement()
-	r.askVersions()
 	r.heartbeatElapsed++
 	if r.heartbeatElapsed >= r.config.HeartbeatTicks {
 		r.heartbeatElapsed = 0

@@ -34,8 +34,7 @@ import (
 //	wipe 4 [joins=false]                         4, which is down, loses its disk, and gets another data directory
 //	forget 4 [joins=false]                       the host of 4, which is down, removes the group and joins it again
 //	machine 1 [lost=true] [version=2] [in-use=2] 1's host reports on its state machine
-//	          [of=4]                             or on the version of 4's
-//	old 4 5                                      they do not report on their state machines, like 0.2.0
+//	reports 4 5 on=false                         whether their acknowledgements report on their state machines
 //	transfer 1 [2]                               1 transfers leadership to 2, or to the server that it chooses
 //	rand 1 3                                     1's election timeout is the minimum plus 3 ticks; the default is 5
 //	tick [1 2] [n=]; campaign 1; unreachable 1 2 (at 1, of 2)
@@ -203,13 +202,13 @@ func (i *interpreter) server(cmd script.Command) {
 	case "machine":
 		s := i.up(cmd)
 		s.raft.ReportMachine(MachineReport{
-			ID: NodeID(cmd.Uint("of", uint64(s.id))), LacksState: cmd.Bool("lost", false),
+			LacksState:     cmd.Bool("lost", false),
 			CommandVersion: uint32(cmd.Uint("version", 1)), VersionInUse: uint32(cmd.Uint("in-use", 1)),
 		})
 		c.settle(s)
-	case "old":
+	case "reports":
 		for _, s := range i.named(cmd, 0) {
-			s.old = true
+			s.noReports = !cmd.Bool("on", true)
 		}
 	case "unreachable":
 		s := i.up(cmd)

@@ -5,10 +5,7 @@ import (
 	"slices"
 )
 
-// Labels are Member.Name and Member.Data. 0.1.0 and 0.2.0 cannot decode a configuration with labels, so a leader
-// appends the first one only when every member with data is known to run a later release, because it reports on its
-// state machine. An old server that is added afterwards rejects the entry, so it never catches up and is never
-// promoted.
+// Labels are Member.Name and Member.Data.
 
 // LabelBytesMax bounds Member.Name and Member.Data, each.
 const LabelBytesMax = 255
@@ -89,48 +86,6 @@ func decodeLabels(b []byte, members []Member) (rest []byte, ok bool) {
 	return b, slices.ContainsFunc(members, Member.Labeled)
 }
 
-// mayNotReadLabels returns the members whose support for labels is unconfirmed. They block the first labels.
-func (r *Raft) mayNotReadLabels() []NodeID {
-	c := r.members.inForce()
-	if c.labeled() {
-		return nil
-	}
-	return c.ids(func(m Member) bool {
-		p := r.peer(m.ID)
-		if p == nil || p.machine.reports {
-			return false
-		}
-		// An initial voter may be running, and only slower than the quorum.
-		awaited := m.Suffrage == Voter && r.ticks-r.ledSince < uint64(r.config.ElectionTicks)
-		hasData := m.Incarnation != 0 || r.incarnationOf(m.ID) != 0
-		return p.heard || hasData || awaited
-	})
-}
-
-// rejectLabels returns the error for a change with labels, or nil if all members support labels.
-func (r *Raft) rejectLabels(change uint64) *ChangeError {
-	unconfirmed := r.mayNotReadLabels()
-	if len(unconfirmed) == 0 {
-		return nil
-	}
-	var old, silent []NodeID
-	for _, id := range unconfirmed {
-		if p := r.peer(id); p.matchIndex > 0 {
-			old = append(old, id)
-		} else if !p.heardWithin(r.ticks, r.config.ElectionTicks) {
-			silent = append(silent, id)
-		}
-	}
-	e := &ChangeError{ID: change, Reason: ChangeBusy, Detail: "waiting for " + idList(unconfirmed)}
-	if len(old) > 0 {
-		e.Reason, e.Detail = ChangeInvalid, "upgrade "+idList(old)
-	} else if len(silent) > 0 {
-		e.Reason, e.Detail, e.Unreachable = ChangeUnreachable, "start or remove "+idList(silent), silent
-	}
-	e.Detail = "member names and data need a release after 0.2.0 on every member: " + e.Detail
-	return e
-}
-
 // hasUnrecordedLabels reports whether Config.Labels adds anything to the configuration in force.
 func (r *Raft) hasUnrecordedLabels() bool {
 	c := r.members.inForce()
@@ -138,8 +93,7 @@ func (r *Raft) hasUnrecordedLabels() bool {
 }
 
 // recordLabels writes Config.Labels into the configuration. Like recordIncarnations it keeps Configuration.Change, so
-// that no caller's change becomes stale. It waits for the term's first commit: until then too few members may have
-// responded.
+// that no caller's change becomes stale. Like a change, it waits for the term's first commit.
 func (r *Raft) recordLabels() {
 	c := r.members.inForce()
 	//mutant:false 2 labels-recorded-while-joint
@@ -147,7 +101,7 @@ func (r *Raft) recordLabels() {
 	if len(r.config.Labels) == 0 || c.Joint() || !r.hasCommittedInTerm() {
 		return
 	}
-	if len(r.mayNotReadLabels()) == 0 && r.hasUnrecordedLabels() {
+	if r.hasUnrecordedLabels() {
 		r.appendConfiguration(c.WithLabels(r.config.Labels))
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestLabelsWaitForOldMembers: neither a change nor Config.Labels appends labels while a member runs 0.2.0.
-func TestLabelsWaitForOldMembers(t *testing.T) {
+// TestLabelsAreReplicated: both those of a change and Config.Labels.
+func TestLabelsAreReplicated(t *testing.T) {
 	c := newCluster(3, Config{ElectionTicks: 10, HeartbeatTicks: 1, Labels: []Member{{ID: 2, Name: "b"}}})
 	for _, s := range c.servers {
 		c.start(s)
@@ -21,23 +21,14 @@ func TestLabelsWaitForOldMembers(t *testing.T) {
 			}
 		}
 	}
-	c.server(3).old = true
 	run()
 	change := Change{ID: 1, Members: NewConfiguration(1, 2, 3).WithLabels([]Member{{ID: 1, Data: "a"}}).Members}
-	if err := l.raft.ChangeMembers(change); err == nil || !strings.Contains(err.Error(), "upgrade member 3") {
-		t.Errorf("with an old member: %v", err)
-	}
-	if l.raft.Configuration().labeled() {
-		t.Fatal("the log has labels that member 3 cannot read")
-	}
-	c.server(3).old = false
-	run()
 	if err := c.change(l, change); err != nil {
 		t.Fatal(err)
 	}
 	run()
 	if got := c.server(3).raft.Configuration().Members; got[0].Data != "a" || got[1].Name != "b" {
-		t.Errorf("after the upgrade: %+v", got)
+		t.Errorf("got %+v", got)
 	}
 }
 

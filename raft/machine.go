@@ -9,10 +9,8 @@ import "fmt"
 
 // MachineReport is the status of a state machine, which only the host can see.
 type MachineReport struct {
-	// ID is this server, or a peer from Effects.AskVersion. For a peer, only CommandVersion is read.
-	ID NodeID
-	// CommandVersion is the highest command version that the state machine supports. For a peer, zero means that it did
-	// not respond. Until the first report, this server assumes version 1.
+	// CommandVersion is the highest command version that the state machine supports. Until the first report, this
+	// server assumes version 1.
 	CommandVersion uint32
 	// VersionInUse is the highest command version in the entries that this server has applied.
 	VersionInUse uint32
@@ -24,20 +22,15 @@ type MachineReport struct {
 type machine struct {
 	version, versionInUse uint32
 	lost                  bool
-	restoring             Index // the index of the last snapshot in Effects.Restore
-
-	// While this server leads without state: its last attempt to transfer leadership.
-	triedPeer NodeID
-	retryAt   uint64 // Raft.ticks
+	restoring             Index  // the index of the last snapshot in Effects.Restore
+	retryAt               uint64 // Raft.ticks at which a leader without state may transfer leadership again
 }
 
 // peerMachine is what a leader knows about a peer's state machine.
 type peerMachine struct {
-	reports    bool // false until the first acknowledgement, and for 0.1.0 and 0.2.0
 	lacksState bool
 	applied    Index
-	version    uint32 // zero while unknown
-	askAt      uint64 // Raft.ticks: see askVersions
+	version    uint32 // zero until its first report
 
 	// Catch-up rounds as in §4.2.1, but for applying: a round's target is the leader's applied index at its start.
 	lastRoundSlow bool
@@ -45,13 +38,11 @@ type peerMachine struct {
 	roundStarted  uint64
 }
 
-// ReportMachine reports a change in a state machine's status. The host calls it before Applied.
+func (s *peerMachine) hasReported() bool { return s.version != 0 }
+
+// ReportMachine reports a change in the state machine's status. The host calls it before Applied.
 func (r *Raft) ReportMachine(m MachineReport) {
-	if m.ID == r.config.ID {
-		r.machine.version, r.machine.versionInUse, r.machine.lost = m.CommandVersion, m.VersionInUse, m.LacksState
-	} else if p := r.peer(m.ID); p != nil && !p.machine.reports {
-		p.machine.version = m.CommandVersion
-	}
+	r.machine.version, r.machine.versionInUse, r.machine.lost = m.CommandVersion, m.VersionInUse, m.LacksState
 }
 
 // lacksState reports whether this server's state machine has lost its state, or is restoring a snapshot.
@@ -60,13 +51,7 @@ func (r *Raft) lacksState() bool { return r.machine.lost || r.lastApplied < r.ma
 // onMachineReport records the state machine status in an acknowledgement.
 func (r *Raft) onMachineReport(p *peer, m AppendEntriesReply) {
 	s := &p.machine
-	if m.CommandVersion == 0 {
-		if s.reports {
-			*s = peerMachine{} // it was restarted with 0.1.0 or 0.2.0
-		}
-		return
-	}
-	s.reports, s.lacksState, s.applied, s.version = true, m.LacksState, m.Applied, m.CommandVersion
+	s.lacksState, s.applied, s.version = m.LacksState, m.Applied, m.CommandVersion
 	if s.applied >= s.roundEnd {
 		s.lastRoundSlow = s.roundEnd > 0 && r.ticks-s.roundStarted >= uint64(r.config.ElectionTicks)
 		s.roundEnd, s.roundStarted = r.lastApplied, r.ticks
@@ -109,21 +94,16 @@ func (r *Raft) versionProblem(m Member, p *peer) string {
 	known, inUse := p.machine.version, r.machine.versionInUse
 	unconfirmed := known == 0 && inUse > 1
 	isUnreached := m.Incarnation != 0 && !p.heard && p.matchIndex == 0
-	const checkReachability = "check that it runs, and that the leader can connect to its peer address"
 	switch {
 	//mutant:false promotion-of-an-old-version
 	case known != 0 && known < inUse:
 		return fmt.Sprintf("supports command version %d, but the cluster uses %d (upgrade it, or remove it)",
 			known, inUse)
-	case isUnreached && r.members.inForce().labeled(): // such a release acknowledges no entry with labels
-		return "is not responding (" + checkReachability + "; if it runs Balsa 0.2.0 or older, upgrade it)"
 	case isUnreached && unconfirmed: // an old version acknowledges an entry before it fails to apply it
-		return "is not responding (" + checkReachability + ")"
+		return "is not responding (check that it runs, and that the leader can connect to its peer address)"
 	case unconfirmed && m.Incarnation != 0 && !r.isActive(p):
 		return fmt.Sprintf("is not responding (if it does not support command version %d, upgrade it or remove it)",
 			inUse)
-	case !p.machine.reports && m.Incarnation != 0 && r.members.inForce().labeled():
-		return "has not caught up (if it runs Balsa 0.2.0 or older, upgrade it: the members have names or data)"
 	}
 	return ""
 }
@@ -132,48 +112,16 @@ func (r *Raft) versionProblem(m Member, p *peer) string {
 func (r *Raft) machineLacks(p *peer) string {
 	s, mark := &p.machine, r.promotionIndex()
 	switch {
+	case !s.hasReported(): // it may lack state, or stop at the first command of a newer version
+		return "has not reported on its state machine (upgrade it, or remove it)"
 	//mutant:false promotion-without-state
 	case s.lacksState:
 		return "has not restored its state yet"
 	//mutant:false promotion-before-apply
-	case s.reports && s.applied < mark:
+	case s.applied < mark:
 		return fmt.Sprintf("has applied entry %d and needs entry %d", s.applied, mark)
 	}
 	return ""
-}
-
-// probationReason returns why a learner that does not report on its state machine is not promoted yet, or "". Such a
-// server stops responding when its state machine fails, so it must keep up for a probation period. It may take longer
-// than that to reach an unsupported command, so the host also asks for its version.
-func (r *Raft) probationReason(p *peer) string {
-	switch {
-	case p.machine.reports:
-		return ""
-	case p.machine.version == 0 && r.machine.versionInUse > 1:
-		return "has not confirmed its command version"
-	case p.heardAt < p.steadySince+uint64(preferTimeouts*r.config.ElectionTicks),
-		r.lastApplied < r.promotionIndex() && !r.lacksState(): // until then versionInUse may be too low
-		return "runs Balsa 0.2.0 or older, and has to keep up for three election timeouts"
-	}
-	return ""
-}
-
-// askVersions has the host ask learners on probation for their command version, once per election timeout: they may
-// have been restarted with another one.
-func (r *Raft) askVersions() {
-	for _, p := range r.peers {
-		s := &p.machine
-		if s.reports || r.machine.versionInUse <= 1 {
-			continue // its version is known, or does not matter
-		}
-		if r.ticks < s.askAt || p.matchIndex == 0 || !r.isActive(p) {
-			continue
-		}
-		if m, _ := r.members.inForce().Member(p.id); m.isPromoting() {
-			s.askAt = r.ticks + uint64(r.config.ElectionTicks)
-			r.effects.AskVersion = append(r.effects.AskVersion, p.id)
-		}
-	}
 }
 
 // dropsLastState reports whether c removes or demotes a member that may have state, while none of the new voters is
@@ -207,25 +155,18 @@ func (r *Raft) campaignDelay() int {
 	return 2 * r.config.ElectionTicks
 }
 
-// tickStateless makes a leader without state transfer leadership, once a voter that may have state has the whole log.
+// tickStateless makes a leader without state transfer leadership, once a voter with state has the whole log.
 func (r *Raft) tickStateless() {
 	s := &r.machine
 	if !r.lacksState() || r.transfer.to != 0 || r.ticks < s.retryAt {
 		return
 	}
-	ready := func(p *peer) bool { return r.isActive(p) && p.matchIndex >= max(r.commitIndex, r.proposals.termFirst) }
-	p := r.successor(func(p *peer) bool { return ready(p) && p.machine.reports })
-	// Voters that do not report are tried in turn: one without state would transfer leadership back, every time.
-	for i := 0; p == nil && i < 2*len(r.peers); i++ {
-		q := r.peers[i%len(r.peers)]
-		itsTurn := q.id > s.triedPeer || i >= len(r.peers)
-		if itsTurn && r.mayLead(q) && ready(q) {
-			p = q
-		}
+	ready := func(p *peer) bool {
+		return r.isActive(p) && p.machine.hasReported() && p.matchIndex >= max(r.commitIndex, r.proposals.termFirst)
 	}
-	if p != nil {
+	if p := r.successor(ready); p != nil {
 		// A failed transfer blocks proposals for an election timeout. Let them run equally long before the next one.
-		s.triedPeer, s.retryAt = p.id, r.ticks+uint64(2*r.config.ElectionTicks)
+		s.retryAt = r.ticks + uint64(2*r.config.ElectionTicks)
 		r.startTransfer(p, transfer{anyTarget: true})
 	}
 }

@@ -18,7 +18,7 @@ func TestLastStateStays(t *testing.T) {
 	} {
 		f := newFixture(t)
 		f.lead()
-		f.ReportMachine(MachineReport{ID: 1, LacksState: true})
+		f.ReportMachine(MachineReport{LacksState: true})
 		f.changeTo(1, 3)
 		f.peer(3).matchIndex = f.log.last
 		test.change(f.peer(3))

@@ -169,11 +169,6 @@ func (r *Raft) startChange(c Change) *ChangeError {
 	if err != nil {
 		return reject(ChangeInvalid, "%v", err)
 	}
-	if next.labeled() {
-		if e := r.rejectLabels(c.ID); e != nil {
-			return e
-		}
-	}
 	//mutant:false change-to-unreachable-voters
 	if missing := r.missingVoters(next); len(missing) > 0 && !c.Force {
 		return r.rejectWithoutQuorum(c.ID, missing)
@@ -405,27 +400,6 @@ func (r *Raft) lacks(m Member) string {
 	if !m.isPromoting() || m.ID == r.config.ID {
 		return ""
 	}
-	if reason := r.lagReason(m); reason != "" {
-		return reason
-	}
-	return r.probationReason(r.peer(m.ID))
-}
-
-// notReady is Raft.lacks for Change.Ready, before the change starts. Probation is no reason to reject the change,
-// because the host asks for the learner's version only once the change has started.
-func (r *Raft) notReady(m Member) string {
-	if !m.isPromoting() || m.ID == r.config.ID {
-		return ""
-	}
-	reason := r.lagReason(m)
-	if reason == "" && r.hasApplyLag(r.peer(m.ID)) {
-		return "applies entries more than an election timeout after the leader"
-	}
-	return reason
-}
-
-// lagReason describes how a learner's log or state machine is behind, or returns "".
-func (r *Raft) lagReason(m Member) string {
 	p := r.peer(m.ID)
 	switch {
 	case p == nil:
@@ -443,6 +417,18 @@ func (r *Raft) lagReason(m Member) string {
 		return "is catching up"
 	}
 	return r.machineLacks(p)
+}
+
+// notReady is Raft.lacks for Change.Ready, which also rejects a learner that applies entries too slowly.
+func (r *Raft) notReady(m Member) string {
+	if !m.isPromoting() || m.ID == r.config.ID {
+		return ""
+	}
+	reason := r.lacks(m)
+	if reason == "" && r.hasApplyLag(r.peer(m.ID)) {
+		return "applies entries more than an election timeout after the leader"
+	}
+	return reason
 }
 
 // recordIncarnations writes the incarnations that members have reported into the configuration. That changes no quorum.

@@ -164,7 +164,7 @@ func TestRollbackKeepsTheJointConfiguration(t *testing.T) {
 func TestLastVotersWaitForTheirSuccessor(t *testing.T) {
 	f := newFixture(t, func(c *Config, _ *LogState) { c.Configuration = withIncarnations(NewConfiguration(1)) })
 	f.lead()
-	f.ReportMachine(MachineReport{ID: 1, LacksState: true}) // otherwise it stays because it has the last state
+	f.ReportMachine(MachineReport{LacksState: true}) // otherwise it stays because it has the last state
 	f.ok(f.ChangeMembers(Change{ID: 1, Members: voters(4), Apart: true, Force: true}))
 	f.drain()
 	f.want(f.Configuration().Index == 6, "the change to stay pending")

@@ -62,7 +62,7 @@ type AppendEntriesReply struct {
 	Promise Nanos
 	Asleep  bool // the sender has quiesced, in response to AppendEntries.Sleep
 
-	// With Success, the sender reports on its state machine. 0.1.0 and 0.2.0 do not: all three fields are zero.
+	// With Success, the sender reports on its state machine.
 	LacksState     bool   // it has lost its state, or is restoring a snapshot
 	CommandVersion uint32 // the highest that it supports; at least 1
 	Applied        Index

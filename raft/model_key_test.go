@@ -225,7 +225,6 @@ func (e *encoder) core(r *Raft, log []Entry) {
 		e.b = append(e.b, byte(r.reportedCommit))
 	}
 	e.flags(r.founded, r.machine.lost, r.config.UncommittedBytesMax == 1)
-	e.id(r.machine.triedPeer)
 	e.former(&r.former)
 	e.term(r.ledTerm)
 	e.flags(r.rivals.deferredFor == r.currentTerm+1)
@@ -289,7 +288,7 @@ func (e *encoder) peers(r *Raft) {
 		e.number(p.doubt.round)
 		e.index(p.doubt.match)
 		e.number(p.since)
-		e.machineReport(p.machine.reports, p.machine.lacksState, p.machine.applied)
+		e.machineReport(p.machine.hasReported(), p.machine.lacksState, p.machine.applied)
 	})
 }
 
@@ -372,8 +371,8 @@ var notInKey = map[string]string{
 	".peers[].asleep": "no model sleeps", ".members.steady": "of the configuration: asserted",
 	".peers[].entriesAt": "with a heartbeat in each tick none is left out",
 	".refusals":          "nobody passes a change on", ".preference.last": "without priorities nobody asks",
-	".machine":                 "but for lost state: no model takes time to restore or has versions",
-	".peers[].machine.version": "no versions", ".peers[].machine.askAt": "no versions",
+	".machine":                       "but for lost state: no model takes time to restore or has versions",
+	".peers[].machine.version":       "but for being zero",
 	".peers[].machine.lastRoundSlow": "only for Change.Ready and the choice of a successor, which any may be",
 	".peers[].machine.roundEnd":      "as lastRoundSlow", ".peers[].machine.roundStarted": "as lastRoundSlow",
 	".rivals":            "but for having deferred in this term, it only sets electionTimeout",

@@ -193,7 +193,7 @@ func (s *step) input(in input, message *mail) {
 		r.Unreachable(NodeID(in.arg))
 	case inputLoseState:
 		s.logf("n%d: its state machine has state: %v", s.id, r.machine.lost)
-		r.ReportMachine(MachineReport{ID: s.id, LacksState: !r.machine.lost})
+		r.ReportMachine(MachineReport{LacksState: !r.machine.lost})
 	case inputLimit:
 		s.logf("n%d is limited to one uncommitted command", s.id)
 		r.LimitUncommitted(1)

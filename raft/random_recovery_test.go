@@ -105,7 +105,7 @@ func (w *world) reportMachine() {
 	}
 	w.logf("n%d lacks its state: %v", s.id, lost)
 	s.raft.Wake(w.silence(s))
-	s.raft.ReportMachine(MachineReport{ID: s.id, LacksState: lost})
+	s.raft.ReportMachine(MachineReport{LacksState: lost})
 	w.settle(s)
 }
 

@@ -522,7 +522,7 @@ func (w *world) checkLiveness() {
 			w.start(s)
 		}
 		s.raft.Wake(w.silence(s))
-		s.raft.ReportMachine(MachineReport{ID: s.id})
+		s.raft.ReportMachine(MachineReport{})
 		for _, of := range w.servers { // a reported stall is a fault too, for which a membership change waits
 			s.raft.ReportHealth(Health{ID: of.id})
 		}

@@ -22,8 +22,13 @@ var excludedFields = []string{"raft.Raft.scratch", "raft.cache.filled", "raft.Co
 var removedFields = map[string]reflect.Type{
 	"flow.Window.lateSince":        reflect.TypeFor[time.Duration](),
 	"flow.Window.lateSize":         reflect.TypeFor[uint64](),
+	"raft.Effects.AskVersion":      reflect.TypeFor[[]raft.NodeID](),
+	"raft.MachineReport.ID":        reflect.TypeFor[raft.NodeID](),
 	"raft.Raft.roundsSkipLearners": reflect.TypeFor[bool](),
 	"raft.Raft.windowsDrain":       reflect.TypeFor[bool](),
+	"raft.machine.triedPeer":       reflect.TypeFor[raft.NodeID](),
+	"raft.peerMachine.askAt":       reflect.TypeFor[uint64](),
+	"raft.peerMachine.reports":     reflect.TypeFor[bool](),
 }
 
 // removedField is the index of one of removedFields in shape.fields.

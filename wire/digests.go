@@ -5,8 +5,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// digestsTag is the Term that marks a ForwardProposals to group 0 as a raft.Digests. Members of 0.1.0 and 0.2.0 drop
-// such a packet, because no group has ID 0, whereas a new packet kind would make them close the connection.
+// digestsTag is the Term that marks a ForwardProposals to group 0 as a raft.Digests. No group has ID 0.
 const digestsTag = 20
 
 func appendDigests(b []byte, g raft.GroupID, m raft.Digests) []byte {

@@ -64,8 +64,8 @@ const (
 // members, and carries no frames. Two members can have many.
 const Conversation Class = 2
 
-// Control is the class of a connection for copies of small, urgent packets. Releases up to 0.4.0 reject it, so it is
-// dialed only if the acceptor has offered it on the main connection.
+// Control is the class of a connection for copies of small, urgent packets. It is dialed only if the acceptor has
+// offered it on the main connection.
 const Control Class = 3
 
 // AboutConversations is the Address of a query that probes for peer stream support. It precedes a hello of class

@@ -28,7 +28,7 @@ const (
 	// The next two are sent only to hosts that have sent a Beat.
 	kindSleep // AppendEntries with Sleep
 	kindAwake
-	kindRepair // only in response to a request that 0.1.0 and 0.2.0 do not send
+	kindRepair // only in response to a request
 )
 
 // Flags of the kinds that have a flag byte. Unknown flags are rejected, because a receiver that ignored one would
@@ -89,7 +89,7 @@ func AppendPacket(b []byte, p Packet) []byte {
 		b = append(b, bit(m.Success, flagSuccess)|bit(m.Promise > 0, flagPromise)|bit(m.Asleep, flagAsleep))
 		b = uvarints(b, uint64(m.Term), uint64(m.MatchIndex), uint64(m.PrevLogIndex))
 		if m.Success {
-			// These reuse the conflict fields, which 0.1.0 and 0.2.0 send as zeros and ignore on success.
+			// These reuse the conflict fields, which a success does not need.
 			b = uvarints(b, uint64(m.CommandVersion)<<1|uint64(bit(m.LacksState, 1)), uint64(m.Applied), m.ReadSeq)
 		} else {
 			b = uvarints(b, uint64(m.ConflictTerm), uint64(m.ConflictIndex), m.ReadSeq)
@@ -105,7 +105,7 @@ func AppendPacket(b []byte, p Packet) []byte {
 		b = uvarints(b, uint64(m.Term), m.Stream, m.Seq)
 		return appendCommands(b, m.Commands)
 	case raft.Beat:
-		// Encoded as a ForwardReply to group 0, which does not exist, so that members of 0.1.0 drop it.
+		// Encoded as a ForwardReply to group 0, which does not exist.
 		must.Be1(p.Group == 0, "a Beat is sent to group 0, not to %d", uint64(p.Group))
 		b = uvarints(head(b, kindForwardReply, 0), m.Boot, m.At, m.Heard)
 		return append(b, bit(m.Wants, flagWants))

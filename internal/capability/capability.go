@@ -3,7 +3,6 @@
 package capability
 
 import (
-	"context"
 	"io"
 
 	"github.com/balsa-raft/balsa/internal/archive"
@@ -52,20 +51,6 @@ type Leveled interface {
 	// FeatureLevels returns the highest level that the state machine supports, and the highest that it has applied.
 	// Both are zero if it has no levels.
 	FeatureLevels() (known, inUse uint32)
-}
-
-// LevelAsker is a Leveled state machine that can ask other members for their levels. Node is its *balsa.Node.
-type LevelAsker[Node any] interface {
-	Leveled
-	// FeatureLevelOf returns the highest level that another member supports, or zero if that is unknown.
-	FeatureLevelOf(ctx context.Context, n Node, member raft.NodeID) uint32
-}
-
-// VersionAsker is a state machine that can ask a member of 0.1.0 or 0.2.0, which does not report it, for its command
-// version.
-type VersionAsker interface {
-	// AskVersion does not block. It calls respond at most once, with zero if the member did not respond.
-	AskVersion(member raft.NodeID, respond func(version uint32))
 }
 
 // JoinCanceler is a state machine that passes on the context of the call that joins its group.

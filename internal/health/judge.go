@@ -134,8 +134,7 @@ func (m *Monitor) areWritesStalled(s *raft.Status) bool {
 		switch {
 		case m.reports(p) && p.report.Stalled == WAL:
 			stalled++
-		case m.reports(p) || isActive(s, p.id):
-		case p.hasReported || s.Role == raft.Leader: // a follower cannot tell a voter that is down from an old release
+		case !m.reports(p) && !isActive(s, p.id):
 			down++
 		}
 	}

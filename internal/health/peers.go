@@ -86,7 +86,7 @@ func (m *Monitor) followLeader(s *raft.Status) {
 }
 
 // leaderDelay returns the delay of the link to the leader. Silence counts only if the leader responds to another voter.
-// Otherwise it is down, or runs a release without reports.
+// Otherwise it is down.
 func (m *Monitor) leaderDelay() time.Duration {
 	leader := m.peer(m.leader)
 	if leader == nil {
@@ -103,13 +103,12 @@ func (m *Monitor) leaderDelay() time.Duration {
 	return 0
 }
 
-// reach counts the voters that respond to this member, including itself. Old releases are left out, since only a leader
-// could count them.
+// reach counts the voters that respond to this member, including itself.
 func (m *Monitor) reach(s *raft.Status) uint16 {
 	reach := uint16(1)
 	for p := range m.voters {
 		// Reports can be stuck behind entries, which a leader's heartbeats overtake.
-		if m.isUp(p) || p.hasReported && isActive(s, p.id) {
+		if m.isUp(p) || isActive(s, p.id) {
 			reach++
 		}
 	}

@@ -60,7 +60,7 @@ func (m *Member) IsStalled() bool { return m.Stalled == WAL || m.Stalled != None
 // View is what a member knows about its own health and that of the others. It is immutable.
 type View struct {
 	Self Member
-	// Peers are the members with a recent report. The others are down, unreachable, or run 0.4.0 or older.
+	// Peers are the members with a recent report. The others are down or unreachable.
 	Peers []Member
 	// Proxy is a voter that can serve this member's clients at least as soon, by their current delays. It may be in its
 	// hold time, and have a proxy itself. It is zero unless this member is degraded, and not just by its CPU.

@@ -122,12 +122,12 @@ func (r *replacer) isLost(ctx context.Context) bool {
 
 // Reasons for which a replacement is blocked.
 const (
-	waitsForQuorum = "no reachable member has a leader that lists this member. Start the other members, and upgrade " +
-		"any that run 0.2.0 or earlier. If a majority has lost its data, run \"balsa recover plan\""
+	waitsForQuorum = "no reachable member has a leader that lists this member. Start the other members. " +
+		"If a majority has lost its data, run \"balsa recover plan\""
 	waitsForExit = "another server runs as this member, with its data directory. Leave it running, and stop this " +
 		"server or give it its own ID and address"
 	waitsForLeader = "the leader has not committed the replacement yet. It waits three election timeouts for the old " +
-		"data directory, and must run a release after 0.2.0"
+		"data directory"
 )
 
 // request makes one attempt, and reports whether the replacement is committed.

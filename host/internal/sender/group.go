@@ -2,7 +2,6 @@ package sender
 
 import (
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/health"
@@ -42,10 +41,9 @@ type Group struct {
 	metadataOnly bool             // it may have metadata-only snapshots
 	checkpoints  checkpoint.Store // nil if it has none
 
-	nextRepair       time.Duration // earliest time of the next attempt to replace a corrupt snapshot
-	checkpointing    bool          // a checkpoint request is in flight
-	cannotPinLong    bool          // a checkpoint was discarded, and a slow transfer of the next one might never end
-	sendUncompressed atomic.Bool   // see compression.go
+	nextRepair    time.Duration // earliest time of the next attempt to replace a corrupt snapshot
+	checkpointing bool          // a checkpoint request is in flight
+	cannotPinLong bool          // a checkpoint was discarded, and a slow transfer of the next one might never end
 }
 
 // NewGroup returns the state of a group that was just joined.

@@ -31,7 +31,7 @@ type outgoing struct {
 // isOutdated reports whether a member that needs minIndex could not continue from o.
 func (o *outgoing) isOutdated(minIndex raft.Index) bool {
 	logStart := o.group.replica.Status().FirstIndex - 1
-	return o.meta.Index < max(minIndex, logStart) || o.group.wouldBeRejected(o.meta)
+	return o.meta.Index < max(minIndex, logStart)
 }
 
 // OutgoingTimeout is how long an outgoing snapshot is kept for unresponsive members that have part of it. One that has

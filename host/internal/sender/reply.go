@@ -59,9 +59,6 @@ func (s *Sender) handleRegression(st *stream, offset uint64, now time.Duration) 
 	case st.isCheckpoint():
 		s.verifyInFlight(st)
 		st.paused = now + StreamRetry // or it would reject the file again at full speed
-		if offset == 0 {              // it may have been restarted with 0.5.0
-			st.compressor = nil
-		}
 	case offset == 0:
 		s.verifyRejected(st, now)
 	}
@@ -88,7 +85,6 @@ func (s *Sender) verifyRejected(st *stream, now time.Duration) {
 		// The open file may be corrupt although verification passed: another file may have been written under its name
 		// since. So abort the stream.
 		st.abort(now)
-		s.fallBack(st)
 		return
 	}
 	st.verified = true

@@ -22,9 +22,8 @@ type Host interface {
 	Send(to raft.NodeID, p wire.Packet)
 	// Appended returns how many bytes of entries all logs have received.
 	Appended() uint64
-	// Outgoing returns the store of outgoing snapshots, which is nil before OpenOutgoing.
+	// Outgoing returns the store of outgoing snapshots, or nil if no group can have metadata-only snapshots.
 	Outgoing() *snapshot.Store
-	OpenOutgoing() error
 }
 
 // Config configures a Sender.

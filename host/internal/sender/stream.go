@@ -125,8 +125,6 @@ func (s *Sender) newest(g *Group, minIndex raft.Index) (*snapshot.Stream, error)
 		return nil, errors.New("there is no snapshot")
 	case !ok || meta.Small || meta.Index < minIndex:
 		return nil, errSmall
-	case g.wouldBeRejected(meta):
-		return nil, errSmall
 	}
 	file, err := s.config.Snapshots.Stream(meta)
 	if err == nil && file.Former() {
@@ -311,9 +309,6 @@ func (s *Sender) sendChunk(st *stream, n int) bool {
 func (s *Sender) closeStream(st *stream, now time.Duration) bool {
 	st.file.Close()
 	s.outgoingSent(st, now)
-	if st.acked >= st.size() && !st.file.Meta().Compressed {
-		st.group.sendUncompressed.Store(false)
-	}
 	isUnfinished := func(o *stream) bool { return o.group == st.group && o.acked < o.size() }
 	if !slices.ContainsFunc(s.streams, isUnfinished) { // they must not slow down halfway
 		st.group.cannotPinLong = false

@@ -20,7 +20,7 @@ import (
 // hexadecimal. docs/internals/formats.md has the responses.
 const (
 	selfForm      = ""
-	labelsForm    = "&"
+	labelsForm    = "&" // 0.7.0 rejects member names unless each peer responds to this with its ID
 	memberForm    = "#" // + member
 	connectedForm = "@" // + address
 	versionForm   = "%" // + group
@@ -134,12 +134,6 @@ func (p Peer) FindSelf(identity Lookup, id raft.NodeID, address string) (Lookup,
 
 // findsByID is false for the response of 0.1.0 to Identify.
 func (l Lookup) findsByID() bool { return l.Member != 0 }
-
-// LacksLabels reports whether the peer is in the cluster, and too old for member names and data.
-func (p Peer) LacksLabels(cluster uint64) bool {
-	a, err := p(labelsForm)
-	return err == nil && a.ClusterID == cluster && a.Member == 0
-}
 
 // CommandVersion returns the peer's ID, and the command version that it supports for a group. Both are zero if it has
 // not started the group, or runs 0.1.0.

@@ -73,11 +73,10 @@ func TestReleasedForms(t *testing.T) {
 		ask                   func(Peer) string
 	}{
 		{" 1 11 7;", "{12 1 17 7}", nobody, func(p Peer) string { return show(p.Identify()) }},
+		{"& 1 11 7;", "{12 1 17 7}", nobody, func(p Peer) string { return show(p.FindAddress("&")) }},
 		{"#a a aa 7;", "{12 10 170 7}", nobody, func(p Peer) string { return show(p.FindID(0xa)) }},
 		{"@moved:1 a aa 7;", "{12 10 170 7}", nobody, func(p Peer) string { return show(p.FindConnected("moved:1")) }},
 		{"moved:1 0 0 7;", nobody, nobody, func(p Peer) string { return show(p.FindAddress("moved:1")) }},
-		{"& 1 11 7;", "false", "true", func(p Peer) string { return show(p.LacksLabels(cluster)) }},
-		{"& 1 11 7;", "false", "false", func(p Peer) string { return show(p.LacksLabels(9)) }},
 		{"%b 1 11 3;", "1 3", "0 0", func(p Peer) string { return show(p.CommandVersion(0xb)) }},
 		{"%f 0 0 7;", "0 0", "0 0", func(p Peer) string { return show(p.CommandVersion(0xf)) }},
 		{"!b 1 11 2;", "true", "true", func(p Peer) string { return show(p.HasEntries(cluster, 1, 0xb)) }},

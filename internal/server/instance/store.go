@@ -37,8 +37,6 @@ func (r *run) observeLog(st *kv.Store) logpreview.Observed {
 	return r.Preview.Observe(r.LeaseBacklog.Observe(st))
 }
 
-type levelAsker = capability.LevelAsker[*balsa.Node[kv.Command, kv.Response]]
-
 // memoryStore is a store that keeps its keys in memory.
 type memoryStore struct {
 	*kv.Store
@@ -50,7 +48,7 @@ var (
 	_ sizer                            = memoryStore{}
 	_ capability.Revisioned            = memoryStore{}
 	_ capability.ConcurrentSnapshotter = memoryStore{}
-	_ levelAsker                       = memoryStore{}
+	_ capability.Leveled               = memoryStore{}
 )
 
 // diagnosedStore is an on-disk store that can report which file caused it to fall behind the log.
@@ -65,7 +63,7 @@ var (
 	_ sizer                            = diagnosedStore{}
 	_ capability.Revisioned            = diagnosedStore{}
 	_ capability.ConcurrentSnapshotter = diagnosedStore{}
-	_ levelAsker                       = diagnosedStore{}
+	_ capability.Leveled               = diagnosedStore{}
 	_ capability.Diagnoser             = diagnosedStore{}
 	_ capability.Checkpointer          = diagnosedStore{}
 	_ balsa.OnDemandSnapshotter        = diagnosedStore{}

@@ -17,8 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Checkpoints are sent in raft.InstallSnapshot, with sizes that 0.1.0 and 0.2.0 reject. Those releases then respond
-// with offset zero.
+// Checkpoints are sent in raft.InstallSnapshot, with sizes that no snapshot has.
 const (
 	// ProbeIndex marks a message of size zero that asks for the receiver's CheckpointFormat. The response has the
 	// format as its offset: zero if there is none.

@@ -11,7 +11,7 @@ type Compressor interface {
 }
 
 const (
-	// CompressionOffer is the configuration of a probe whose sender has a Compressor. 0.5.0 and earlier ignore it.
+	// CompressionOffer is the configuration of a probe whose sender has a Compressor.
 	CompressionOffer = "snappy"
 	// CompressedFlag is set in the format of a response that accepts the offer, and in the size of a compressed chunk.
 	CompressedFlag uint64 = 1 << 61

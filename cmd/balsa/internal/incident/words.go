@@ -78,8 +78,7 @@ func Given(s recording.Step) string {
 		if in.Report.LacksState {
 			return "Its state machine has lost its state."
 		}
-		return fmt.Sprintf("The state machine of member %x supports command version %d.",
-			in.Report.ID, in.Report.CommandVersion)
+		return fmt.Sprintf("Its state machine supports command version %d.", in.Report.CommandVersion)
 	}
 	return fmt.Sprintf("It receives %T.", s.Input)
 }

@@ -2,7 +2,6 @@ package raftnode
 
 import (
 	"context"
-	"errors"
 	"net"
 	"slices"
 	"time"
@@ -29,28 +28,11 @@ func IsPublished(members []kv.MemberAttributes, id balsa.NodeID) bool {
 // LevelReporter gives the node the feature levels, so that it promotes no learner that cannot read the log.
 type LevelReporter struct{ Store *kv.Store }
 
-var _ capability.LevelAsker[*balsa.Node[kv.Command, kv.Response]] = LevelReporter{}
+var _ capability.Leveled = LevelReporter{}
 
 // FeatureLevels returns the highest level that this member supports, and the one that the store has recorded.
 func (r LevelReporter) FeatureLevels() (known, inUse uint32) {
 	return kv.LevelMax, uint32(r.Store.Level())
-}
-
-// FeatureLevelOf returns the level of a learner of 0.1.0 or 0.2.0, or zero if it is unknown. Such a learner does not
-// report how far it has applied the log. But it publishes itself after a linearizable read, so until then its level
-// does not count.
-func (r LevelReporter) FeatureLevelOf(
-	ctx context.Context, n *balsa.Node[kv.Command, kv.Response], id balsa.NodeID,
-) uint32 {
-	ctx, cancel := context.WithTimeout(ctx, LevelTimeout)
-	defer cancel()
-	switch level, err := LevelOf(ctx, n, id); {
-	case errors.Is(err, balsa.ErrStreamsUnsupported):
-		return 1
-	case err == nil && IsPublished(r.Store.Members(), id):
-		return uint32(level)
-	}
-	return 0
 }
 
 // LevelOf queries a member for the highest feature level that it supports.
