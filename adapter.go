@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/capability/restoremethod"
 )
 
 // machine adapts the user's StateMachine to host.Machine. It decodes entries into typed commands.
@@ -51,13 +52,17 @@ type adapter interface {
 var _ adapter = (*machine[int, int])(nil)
 
 // newMachine returns the host's adapter for the user's state machine. It fails if the state machine has the methods of
-// an optional interface with the wrong type arguments, because they would never be called.
+// an optional interface with the wrong type arguments, because they would never be called, or if it is unclear which
+// method restores it.
 func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
 	m := &machine[C, R]{user: user, logger: slog.New(slog.DiscardHandler)}
 	m.codec, m.results = CodecsFor(user)
 	m.versioned, _ = user.(VersionedStateMachine[C])
 	if user == nil {
 		return m, nil
+	}
+	if err := restoremethod.Check(user); err != nil {
+		return nil, err
 	}
 	t := reflect.TypeOf(user)
 	_, hasVersion := t.MethodByName("CommandVersion")

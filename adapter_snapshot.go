@@ -31,7 +31,7 @@ func (m *machine[C, R]) Restore(r io.Reader) error { return m.user.Restore(r) }
 
 // RestoreAt implements host.RestorerAt.
 func (m *machine[C, R]) RestoreAt(r io.Reader, i Index, t Term) error {
-	return restoremethod.Restore(m.user, r, i, t, m.logger)
+	return restoremethod.Restore(m.user, r, i, t)
 }
 
 // snapshotCheckBytes is how much of a snapshot is written between two calls of Config.MaySnapshot.

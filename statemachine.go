@@ -154,12 +154,11 @@ type OnDiskStateMachine interface {
 // RestorerAt is implemented by a state machine that needs its applied index, as an OnDiskStateMachine does, and whose
 // snapshots do not contain it. Balsa calls RestoreAt instead of Restore, with the index and term of the new state.
 //
-// An OnDiskStateMachine always gets only RestoreAt. So does a state machine whose RestoreAt is declared on its own
-// type, or on the type that it has its Restore from. If the method returns an error, the member stops.
+// An in-memory state machine must declare RestoreAt on its own type, or have both methods from the same embedded type,
+// which is not an interface. Otherwise Open fails, because either method may be the wrong one. Declare RestoreAt then,
+// and call the intended method there.
 //
-// Otherwise the two methods come from unrelated types, and Balsa logs a warning with its choice. It calls Restore first
-// if that is at a shallower depth of embedding. If the first method returns nil without reading the snapshot, Balsa
-// calls the other one.
+// If RestoreAt returns an error, the member stops. An in-memory one must read the snapshot, or the member stops too.
 type RestorerAt interface {
 	RestoreAt(r io.Reader, i Index, t Term) error
 }

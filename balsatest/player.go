@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"log/slog"
 	"reflect"
 	"sync"
 	"sync/atomic"
@@ -248,5 +247,5 @@ func (s *subject[C, R]) restoreMachine(m balsa.StateMachine[C, R], r io.Reader, 
 	if at > 0 {
 		last = *s.entry(at - 1)
 	}
-	return restoremethod.Restore(m, r, last.index, last.term, slog.New(slog.DiscardHandler))
+	return restoremethod.Restore(m, r, last.index, last.term)
 }

@@ -255,13 +255,15 @@ func (m *machine) Restore(r io.Reader) error { return m.call(func() error { retu
 func (m *machine) RestoreAt(r io.Reader, index balsa.Index, _ balsa.Term) error {
 	return m.call(func() error {
 		// Without this, each attempt to resume after a full disk would roll the FSM back to the snapshot.
-		if covered := m.resumed && index <= m.applied; !covered {
-			if err := m.restore(r); err != nil {
-				return err
-			}
-			m.applied = index
+		if m.resumed && index <= m.applied {
+			m.seen = index
+			_, err := io.Copy(io.Discard, r) // an unread snapshot stops the member
+			return err
 		}
-		m.seen = index
+		if err := m.restore(r); err != nil {
+			return err
+		}
+		m.applied, m.seen = index, index
 		return nil
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"reflect"
 	"runtime/debug"
 	"strings"
@@ -337,10 +336,11 @@ func (v *visitor[C, R]) restoreAndCheck(r io.Reader, i raft.Index) error {
 }
 
 func (v *visitor[C, R]) restore(r io.Reader, i raft.Index) error {
+	var term raft.Term
 	if i > 0 {
-		return restoremethod.Restore(v.machine, r, i, v.applied[i].term, slog.New(slog.DiscardHandler))
+		term = v.applied[i].term
 	}
-	return v.machine.Restore(r)
+	return restoremethod.Restore(v.machine, r, i, term)
 }
 
 // Durable implements cluster.Embedded.

@@ -1,12 +1,12 @@
 package api_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
 	"log/slog"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -95,6 +95,8 @@ type (
 	rOnROnA             struct{ rOnA }
 	aOnRA               struct{ hasRA }
 	raOnRA              struct{ hasRA }
+	aOnROnRA            struct{ rOnRA }
+	aOnInterfaceRA      struct{ interfaceRA }
 	rOnNumberA          struct {
 		shapeBase
 		numberA
@@ -172,6 +174,12 @@ func (*genericRA[T]) RestoreAt(r io.Reader, _ index, _ term) error {
 func (*aOnRA) RestoreAt(r io.Reader, _ index, _ term) error  { return probeRestore("RestoreAt", r) }
 func (*raOnRA) RestoreAt(r io.Reader, _ index, _ term) error { return probeRestore("RestoreAt", r) }
 func (*aOnR) RestoreAt(r io.Reader, _ index, _ term) error   { return probeRestore("RestoreAt", r) }
+func (*aOnROnRA) RestoreAt(r io.Reader, _ index, _ term) error {
+	return probeRestore("RestoreAt", r)
+}
+func (*aOnInterfaceRA) RestoreAt(r io.Reader, _ index, _ term) error {
+	return probeRestore("RestoreAt", r)
+}
 
 func (*wrongA) RestoreAt(io.Reader, int) error { return nil }
 
@@ -180,83 +188,80 @@ type shapeKind int
 
 const (
 	certain    shapeKind = iota // RestoreAt's own type has the Restore
-	guessed                     // the methods may be unrelated
-	overrides                   // as guessed, and the Restore hides another one
+	ambiguous                   // the methods may be unrelated
 	uncallable                  // the shape does not implement RestorerAt
 )
 
-// shapes has the method that each release calls first, from 0.1.0 to 0.6.0. To fill in a row, copy this file into the
-// release's source, and run TestRestoreShapes there: it logs the method.
 var shapes = []struct {
-	machine  balsa.StateMachine[int, int]
-	releases string
-	kind     shapeKind
+	machine balsa.StateMachine[int, int]
+	kind    shapeKind
 }{
-	{&hasRA{}, "RRRRAA", certain},
-	{valueRA{}, "RRRRAA", certain},
-	{&valueRA{}, "RRRRAA", certain},
-	{&valueRPointerA{}, "RRRRAA", certain},
-	{&genericRA[int]{}, "RRRRAA", certain},
-	{&deepRA{}, "RRRRAA", certain},
-	{struct{ *hasRA }{&hasRA{}}, "RRRRAA", certain},
-	{&struct{ deepRA }{}, "RRRRAA", certain},
-	{&struct{ genericRA[*int] }{}, "RRRRAA", certain},
-	{&aOnR{}, "RRRRAA", certain},
-	{&aOnRA{}, "RRRRAA", certain},
-	{&raOnRA{}, "RRRRAA", certain},
-	{&struct{ aOnRA }{}, "RRRRAA", certain},
+	{&hasRA{}, certain},
+	{valueRA{}, certain},
+	{&valueRA{}, certain},
+	{&valueRPointerA{}, certain},
+	{&genericRA[int]{}, certain},
+	{&deepRA{}, certain},
+	{struct{ *hasRA }{&hasRA{}}, certain},
+	{&struct{ deepRA }{}, certain},
+	{&struct{ genericRA[*int] }{}, certain},
+	{&aOnR{}, certain},
+	{&aOnRA{}, certain},
+	{&raOnRA{}, certain},
+	{&struct{ aOnRA }{}, certain},
+	{&aOnInterfaceRA{&rOnRA{}}, certain},
+	{&aOnROnRA{}, certain},
 
-	{&rBesideA{}, "RRRRAA", guessed},
-	{&aAboveR{}, "RRRRAA", guessed},
-	{&aAboveRA{}, "RRRRAA", guessed},
-	{struct{ interfaceRA }{&hasRA{}}, "RRRRAA", guessed},
-	{struct{ interfaceRA }{&rOnRA{}}, "RRRRAA", guessed},
+	{&rBesideA{}, ambiguous},
+	{&aAboveR{}, ambiguous},
+	{&aAboveRA{}, ambiguous},
+	{struct{ interfaceRA }{&hasRA{}}, ambiguous},
+	{struct{ interfaceRA }{&rOnRA{}}, ambiguous},
 
-	{&rOnA{}, "RRRRAR", guessed},
-	{&rOnPointerA{&hasA{}}, "RRRRAR", guessed},
-	{&rOnValueA{}, "RRRRAR", guessed},
-	{valueROnA{&hasA{}}, "RRRRAR", guessed},
-	{&valueROnA{&hasA{}}, "RRRRAR", guessed},
-	{&rOnNumberA{}, "RRRRAR", guessed},
-	{&rOnDeepA{}, "RRRRAR", guessed},
-	{&rOnInterfaceA{&hasA{}}, "RRRRAR", guessed},
-	{&rOnGenericA[int]{}, "RRRRAR", guessed},
-	{&struct{ rOnA }{}, "RRRRAR", guessed},
-	{&rOnROnA{}, "RRRRAR", guessed},
-	{&rAboveA{}, "RRRRAR", guessed},
+	{&rOnA{}, ambiguous},
+	{&rOnPointerA{&hasA{}}, ambiguous},
+	{&rOnValueA{}, ambiguous},
+	{valueROnA{&hasA{}}, ambiguous},
+	{&valueROnA{&hasA{}}, ambiguous},
+	{&rOnNumberA{}, ambiguous},
+	{&rOnDeepA{}, ambiguous},
+	{&rOnInterfaceA{&hasA{}}, ambiguous},
+	{&rOnGenericA[int]{}, ambiguous},
+	{&struct{ rOnA }{}, ambiguous},
+	{&rOnROnA{}, ambiguous},
+	{&rAboveA{}, ambiguous},
 
-	{&rOnRA{}, "RRRRAR", overrides},
-	{&rOnPointerRA{&hasRA{}}, "RRRRAR", overrides},
-	{valueROnRA{}, "RRRRAR", overrides},
-	{&rOnDeepRA{}, "RRRRAR", overrides},
-	{&rOnInterfaceRA{&hasRA{}}, "RRRRAR", overrides},
-	{&rOnGenericRA[int]{}, "RRRRAR", overrides},
-	{&struct{ rOnRA }{}, "RRRRAR", overrides},
-	{&rAboveRA{}, "RRRRAR", overrides},
+	{&rOnRA{}, ambiguous},
+	{&rOnPointerRA{&hasRA{}}, ambiguous},
+	{valueROnRA{}, ambiguous},
+	{&rOnDeepRA{}, ambiguous},
+	{&rOnInterfaceRA{&hasRA{}}, ambiguous},
+	{&rOnGenericRA[int]{}, ambiguous},
+	{&struct{ rOnRA }{}, ambiguous},
+	{&rAboveRA{}, ambiguous},
 
-	{valueRPointerA{}, "RRRRRR", uncallable},
-	{&rOnTwoAs{}, "RRRRRR", uncallable},
-	{&wrongA{}, "RRRRRR", uncallable},
+	{valueRPointerA{}, uncallable},
+	{&rOnTwoAs{}, uncallable},
+	{&wrongA{}, uncallable},
 }
 
-var methodOf = map[byte]string{'R': "Restore", 'A': "RestoreAt"}
-
-// shapeResult is the outcome of a restart from a snapshot.
-type shapeResult struct {
-	shapeProbe
-	warnings string
-	err      error
-}
+// methodOf has the method that restores each kind of shape.
+var methodOf = map[shapeKind]string{certain: "RestoreAt", uncallable: "Restore"}
 
 const shapeSum = 7
 
-func restartShape(t *testing.T, machine balsa.StateMachine[int, int], stubs map[string]func() error) (r shapeResult) {
+// shapeMember is a member with a snapshot of shapeSum.
+type shapeMember struct {
+	t      *testing.T
+	config balsa.Config
+}
+
+func withShapeMember(t *testing.T, test func(shapeMember)) {
 	synctest.Test(t, func(t *testing.T) {
-		var log bytes.Buffer
 		config := balsa.Config{Dir: "data", ID: 1, Members: []balsa.Member{{ID: 1, Address: "n1:1"}},
 			FS: memfs.New(), Network: memnet.New().Host("n1"), Logger: slog.New(slog.DiscardHandler)}
 		probed = &shapeProbe{}
-		n, err := balsa.Open(t.Context(), config, machine)
+		n, err := balsa.Open(t.Context(), config, &hasRA{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -265,103 +270,72 @@ func restartShape(t *testing.T, machine balsa.StateMachine[int, int], stubs map[
 		if err := errors.Join(errPropose, errCompact, n.Close()); err != nil {
 			t.Fatal(err)
 		}
-		probed = &shapeProbe{stubs: stubs}
-		config.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-		n, r.err = balsa.Open(t.Context(), config, machine)
-		if r.err == nil {
-			_, err := n.Read(t.Context(), balsa.Linearizable)
-			r.err = errors.Join(err, n.Close())
-		}
-		r.shapeProbe, r.warnings = *probed, log.String()
+		test(shapeMember{t, config})
 	})
-	return r
 }
 
-// TestRestoreShapes: if both methods work, only the one of 0.6.0 is called, and a guess causes a warning.
+// restart starts the member with a state machine, reads from it, and stops it.
+func (m shapeMember) restart(machine balsa.StateMachine[int, int], stubs map[string]func() error) error {
+	probed = &shapeProbe{stubs: stubs}
+	n, err := balsa.Open(m.t.Context(), m.config, machine)
+	if err != nil {
+		return err
+	}
+	_, err = n.Read(m.t.Context(), balsa.Linearizable)
+	return errors.Join(err, n.Close())
+}
+
+// TestRestoreShapes: exactly one method is called, and restores the state.
 func TestRestoreShapes(t *testing.T) {
-	for _, shape := range shapes {
-		got := restartShape(t, shape.machine, nil)
-		t.Logf("%T calls %v", shape.machine, got.called)
-		want := methodOf[shape.releases[5]]
-		if got.err != nil || got.sum != shapeSum || strings.Join(got.called, ",") != want {
-			t.Errorf("%T: got %+v, want a call of %s", shape.machine, got, want)
+	withShapeMember(t, func(m shapeMember) {
+		for _, shape := range shapes {
+			if shape.kind == ambiguous {
+				continue
+			}
+			err := m.restart(shape.machine, nil)
+			if err != nil || probed.sum != shapeSum || !slices.Equal(probed.called, []string{methodOf[shape.kind]}) {
+				m.t.Errorf("%T: got %+v, %v; want a call of %s", shape.machine, probed, err, methodOf[shape.kind])
+			}
 		}
-		isGuess := shape.kind == guessed || shape.kind == overrides
-		if strings.Contains(got.warnings, "method="+want+" ") != isGuess {
-			t.Errorf("%T: got the warnings %q", shape.machine, got.warnings)
-		}
-	}
+	})
 }
 
-// TestRestoreShapesWithStub: an application may have left the method empty that its release did not call.
-func TestRestoreShapesWithStub(t *testing.T) {
-	for _, shape := range shapes {
-		for letter, stub := range methodOf {
-			if strings.Count(shape.releases, string(letter)) == len(shape.releases) {
-				continue // no release has restored it
+// TestAmbiguousRestoreIsRejected: Open fails, also at the first start, when there is no snapshot to restore yet.
+func TestAmbiguousRestoreIsRejected(t *testing.T) {
+	withShapeMember(t, func(restarted shapeMember) {
+		first := restarted
+		first.config.FS = memfs.New()
+		for _, shape := range shapes {
+			if shape.kind != ambiguous {
+				continue
 			}
-			if shape.kind == certain && stub == "RestoreAt" {
-				continue // see TestRestoreAtMaySkip
-			}
-			got := restartShape(t, shape.machine, map[string]func() error{stub: func() error { return nil }})
-			if got.err != nil || got.sum != shapeSum {
-				t.Errorf("%T with an empty %s: got %+v", shape.machine, stub, got)
+			for _, m := range []shapeMember{first, restarted} {
+				err := m.restart(shape.machine, nil)
+				if !strings.Contains(fmt.Sprint(err), "declare RestoreAt") || len(probed.called) > 0 {
+					m.t.Errorf("%T: got %+v, %v", shape.machine, probed, err)
+				}
 			}
 		}
-	}
+	})
 }
 
-// TestRestoreAtMaySkip: a state machine that already has the snapshot's state may leave the snapshot unread, as package
-// hashicorp does after a full disk. A call of Restore would roll that state back.
-func TestRestoreAtMaySkip(t *testing.T) {
-	for _, shape := range shapes {
-		if shape.kind != certain {
-			continue
-		}
-		got := restartShape(t, shape.machine, map[string]func() error{"RestoreAt": func() error { return nil }})
-		if got.err != nil || strings.Join(got.called, ",") != "RestoreAt" {
-			t.Errorf("%T: got %+v, want only a call of RestoreAt", shape.machine, got)
-		}
-	}
-}
-
-// TestRestoreShapesWithFailingStub: a Restore that only satisfies the interface may also fail, or panic. Where
-// it is called first, its error may be real, and stops the member.
-func TestRestoreShapesWithFailingStub(t *testing.T) {
-	errStub := errors.New("not implemented")
-	fails := map[string]func() error{"Restore": func() error { return errStub }}
-	panics := map[string]func() error{"Restore": func() error { panic(errStub) }}
-	for _, shape := range shapes {
-		if shape.releases[5] == 'R' {
-			if got := restartShape(t, shape.machine, fails); !errors.Is(got.err, errStub) {
-				t.Errorf("%T: got %+v", shape.machine, got)
+// TestUnrestoredStateIsNotServed: if the method is empty or fails, the member stops, and keeps its snapshot.
+func TestUnrestoredStateIsNotServed(t *testing.T) {
+	withShapeMember(t, func(m shapeMember) {
+		for _, shape := range shapes {
+			if shape.kind == ambiguous {
+				continue
 			}
-			continue
-		}
-		for _, stubs := range []map[string]func() error{fails, panics} {
-			if got := restartShape(t, shape.machine, stubs); got.err != nil || got.sum != shapeSum {
-				t.Errorf("%T: got %+v", shape.machine, got)
-			}
-			// RestoreAt may need only the index.
-			withEmpty := map[string]func() error{"Restore": stubs["Restore"], "RestoreAt": func() error { return nil }}
-			if got := restartShape(t, shape.machine, withEmpty); got.err != nil {
-				t.Errorf("%T with an empty RestoreAt: got %+v", shape.machine, got)
+			method := methodOf[shape.kind]
+			for want, result := range map[string]error{"did not read the snapshot": nil, "stub": errors.New("stub")} {
+				err := m.restart(shape.machine, map[string]func() error{method: func() error { return result }})
+				if !strings.Contains(fmt.Sprint(err), want) || !slices.Equal(probed.called, []string{method}) {
+					m.t.Errorf("%T: got %+v, %v; want %q", shape.machine, probed, err, want)
+				}
 			}
 		}
-	}
-}
-
-// TestUnreadSnapshotIsReported: if no method reads the snapshot, the member logs that, or stops.
-func TestUnreadSnapshotIsReported(t *testing.T) {
-	empty, fails := func() error { return nil }, func() error { return errors.New("no temporary directory") }
-	for _, shape := range shapes {
-		got := restartShape(t, shape.machine, map[string]func() error{"Restore": empty, "RestoreAt": empty})
-		if got.err != nil || !strings.Contains(got.warnings, "did not read the snapshot") {
-			t.Errorf("%T with empty methods: got %+v", shape.machine, got)
+		if err := m.restart(&hasRA{}, nil); err != nil || probed.sum != shapeSum {
+			m.t.Errorf("with a correct state machine: got %+v, %v", probed, err)
 		}
-		got = restartShape(t, shape.machine, map[string]func() error{"Restore": fails, "RestoreAt": fails})
-		if got.err == nil {
-			t.Errorf("%T with failing methods: got %+v", shape.machine, got)
-		}
-	}
+	})
 }

@@ -1,13 +1,11 @@
-// Package restoremethod chooses between a state machine's Restore and RestoreAt, for a member and for the test helpers
-// that imitate one. balsa.RestorerAt documents the rule.
+// Package restoremethod calls a state machine's Restore or RestoreAt, for a member and for the test helpers that
+// imitate one. balsa.RestorerAt documents the rule.
 package restoremethod
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -26,97 +24,53 @@ type onDisk interface {
 	Sync() error
 }
 
-// method is Restore or RestoreAt.
-type method struct {
-	name string
-	call func(io.Reader) error
-}
-
-const advice = "declare RestoreAt on the state machine's own type, with the signature of balsa.RestorerAt, and " +
-	"restore the state there, unless the state machine already has it"
-
-// Restore restores m from a snapshot whose last entry has the index i and the term t.
-//
-// Releases differ in which method they call, so an application may have left either one empty. Stopping at an empty
-// method would drop the whole state. So if the first method is a guess, and succeeds without reading, the other one is
-// called.
-func Restore(m Machine, r io.Reader, i raft.Index, t raft.Term, log *slog.Logger) error {
-	at, hasRestoreAt := m.(restorerAt)
-	if _, mustRecordIndex := m.(onDisk); mustRecordIndex && hasRestoreAt {
-		return at.RestoreAt(r, i, t)
-	}
-	shape := shapeOf(m)
-	if !shape.mentionsRestoreAt {
-		return m.Restore(r)
-	}
-	log = log.With("state-machine", fmt.Sprintf("%T", m))
-	restore := method{"Restore", m.Restore}
-	if !hasRestoreAt {
-		_, err := restore.run(r, log)
-		return err
-	}
-	restoreAt := method{"RestoreAt", func(r io.Reader) error { return at.RestoreAt(r, i, t) }}
-	if shape.isCertain {
-		// RestoreAt may skip a snapshot whose state it already has. Restore would then roll that state back.
-		_, err := restoreAt.run(r, log)
-		return err
-	}
-	first, second := restoreAt, method{"Restore", unlessStub(m.Restore)}
-	if shape.prefersRestore {
-		first, second = restore, restoreAt
-	}
-	log.Warn("guessed the method that restores the state machine", "method", first.name, "advice",
-		"declare RestoreAt on the state machine's own type, and call the intended method there")
-	// An error of the first method may be real, even before a read. The other method could restore less than all.
-	left, err := first.run(r, log)
-	if err != nil || left == nil {
-		return err
-	}
-	// A state machine without state has nothing to read. But an empty Restore has not dropped the previous state.
-	mayBeStub := shape.prefersRestore && !shape.overridesRestore
-	if left.isEmpty && !mayBeStub {
+// Check rejects an in-memory state machine that has Restore and RestoreAt from unrelated types. Neither method is safe
+// to call: Restore may be empty, or RestoreAt may bypass a Restore that restores more.
+func Check(m Machine) error {
+	_, hasRestoreAt := m.(restorerAt)
+	_, isOnDisk := m.(onDisk)
+	if !hasRestoreAt || isOnDisk || !shapeOf(m).isAmbiguous {
 		return nil
 	}
-	_, err = second.run(left, log)
-	return err
+	return fmt.Errorf("balsa: %T has RestoreAt from an embedded type, which may bypass its Restore: declare "+
+		"RestoreAt(io.Reader, balsa.Index, balsa.Term) error on %[1]T itself, and call the intended method there", m)
 }
 
-// unread is a snapshot that a method has not read.
-type unread struct {
-	io.Reader
-	isEmpty bool
+// Restore restores m from a snapshot whose last entry has the index i and the term t. It calls exactly one method.
+func Restore(m Machine, r io.Reader, i raft.Index, t raft.Term) error {
+	if err := Check(m); err != nil {
+		return err
+	}
+	at, hasRestoreAt := m.(restorerAt)
+	_, isOnDisk := m.(onDisk)
+	switch {
+	case hasRestoreAt && isOnDisk: // r may be a checkpoint, which the state machine recognizes by its type
+		return at.RestoreAt(r, i, t)
+	case hasRestoreAt:
+		restoreAt := func(r io.Reader) error { return at.RestoreAt(r, i, t) }
+		return requireRead(r, restoreAt, fmt.Errorf("balsa: RestoreAt of %T did not read the snapshot: restore the "+
+			"state there, or copy the snapshot to io.Discard if the state machine already has it", m))
+	case shapeOf(m).mentionsRestoreAt:
+		return requireRead(r, m.Restore, fmt.Errorf("balsa: Restore of %T did not read the snapshot: restore the "+
+			"state there, or make that type implement balsa.RestorerAt", m))
+	}
+	return m.Restore(r)
 }
 
-// run calls the method, and returns the snapshot if the method has succeeded without reading it.
-func (m method) run(r io.Reader, log *slog.Logger) (*unread, error) {
+// requireRead calls restore, and returns errUnread if that ignores a snapshot that is not empty. The author of a type
+// with two restore methods may have left the wrong one empty, and the member would then serve without its state.
+func requireRead(r io.Reader, restore func(io.Reader) error, errUnread error) error {
 	watched := &watchedReader{from: r}
-	if err := m.call(watched); err != nil || watched.wasRead {
-		return nil, err
+	if err := restore(watched); err != nil || watched.wasRead {
+		return err
 	}
-	buffered := bufio.NewReader(r)
-	_, err := buffered.Peek(1)
-	if errors.Is(err, io.EOF) {
-		return &unread{buffered, true}, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	log.Warn("the state machine's "+m.name+" did not read the snapshot", "advice", advice)
-	return &unread{buffered, false}, nil
-}
-
-// unlessStub wraps a Restore that is called after RestoreAt has succeeded. It may exist only to satisfy an interface,
-// so an error or a panic before its first read is ignored.
-func unlessStub(restore func(io.Reader) error) func(io.Reader) error {
-	return func(r io.Reader) (err error) {
-		watched := &watchedReader{from: r}
-		defer func() {
-			if !watched.wasRead {
-				_ = recover()
-				err = nil
-			}
-		}()
-		return restore(watched)
+	switch _, err := io.ReadFull(r, make([]byte, 1)); {
+	case err == nil:
+		return errUnread
+	case errors.Is(err, io.EOF): // a state machine without state has nothing to read
+		return nil
+	default:
+		return err
 	}
 }
 

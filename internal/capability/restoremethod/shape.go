@@ -12,12 +12,9 @@ type shape struct {
 	// mentionsRestoreAt is also true if that method cannot be called: it may be ambiguous, need a pointer, or have
 	// another signature.
 	mentionsRestoreAt bool
-	// prefersRestore means that Restore is at a shallower depth of embedding, so RestoreAt may bypass it.
-	prefersRestore bool
-	// overridesRestore means that it also hides the Restore of the type that declares RestoreAt.
-	overridesRestore bool
-	// isCertain means that the type that declares RestoreAt has this Restore, so its author has chosen between them.
-	isCertain bool
+	// isAmbiguous means that RestoreAt comes from an embedded type that does not have this Restore, or from an
+	// interface, whose value may have any shape. So no author has chosen between the two methods.
+	isAmbiguous bool
 }
 
 func shapeOf(v any) shape {
@@ -30,15 +27,8 @@ func shapeOf(v any) shape {
 	}
 	_, restoreDepth := declarer(reflect.TypeOf(v), restore)
 	ownersRestore, depthInOwner := declarer(owner, restore)
-	ownerHasRestore := ownersRestore != nil
-	isOwnersRestore := ownerHasRestore && restoreDepth == restoreAtDepth+depthInOwner
-	prefersRestore := restoreDepth < restoreAtDepth
-	return shape{
-		mentionsRestoreAt: true,
-		prefersRestore:    prefersRestore,
-		overridesRestore:  prefersRestore && ownerHasRestore,
-		isCertain:         isOwnersRestore && owner.Kind() != reflect.Interface, // its value may have any shape
-	}
+	isOwnersRestore := ownersRestore != nil && restoreDepth == restoreAtDepth+depthInOwner
+	return shape{mentionsRestoreAt: true, isAmbiguous: !isOwnersRestore || owner.Kind() == reflect.Interface}
 }
 
 // lookup finds one method.

@@ -50,19 +50,20 @@ type (
 	embedsGeneric[T any] struct{ generic[T] }
 )
 
-func TestOverridesRestore(t *testing.T) {
+func TestAmbiguousShapes(t *testing.T) {
 	for want, machines := range map[bool][]twoMethods{
 		true: {
 			&ownRestore{}, valueRestore{}, &valueRestore{}, &genericRestore[int]{}, &genericRestore[*both]{},
 			interfaceRestore{}, &struct{ ownRestore }{}, &recursive{recursive: &recursive{}},
+			struct{ twoMethods }{},
 		},
 		false: {
 			&both{}, &stub{}, &generic[int]{}, &ownRestoreAt{}, &embedsBoth{}, &embedsStub{}, &embedsGeneric[int]{},
-			struct{ *both }{}, struct{ twoMethods }{}, &struct{ ownRestoreAt }{},
+			struct{ *both }{}, &struct{ ownRestoreAt }{},
 		},
 	} {
 		for _, m := range machines {
-			if got := shapeOf(m).overridesRestore; got != want {
+			if got := shapeOf(m).isAmbiguous; got != want {
 				t.Errorf("%T: got %v", m, got)
 			}
 		}
