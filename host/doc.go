@@ -1,5 +1,5 @@
 // Package host is an implementation detail of package balsa: the runtime of a member. Applications do not need it. Its
-// API is kept compatible, but is not extended.
+// API may change in any release.
 //
 // It is the runtime around the pure core, package raft. A Host is one member, and drives all groups of that member over
 // one WAL and one transport.

@@ -67,7 +67,7 @@
 //   - A proposal reported as applied is at the reported index. A rejected one never takes effect, and none takes effect
 //     twice.
 //   - A read reflects what its consistency level promises. Linearizable and lease reads: everything committed before
-//     the read started. AtLeast: the entry that it names. AtMostOld: everything older than its maximum age, by the
+//     the read started. MinIndex: the entry that it names. MaxStaleness: everything older than its maximum age, by the
 //     member's clock. Local: no less than an earlier local read on that member. Monotonic: no less than the member has
 //     ever returned, across restarts.
 //
