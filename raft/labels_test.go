@@ -32,6 +32,15 @@ func TestLabelsAreReplicated(t *testing.T) {
 	}
 }
 
+// TestLabelsNeedOnlyAQuorum: n3 never responds to this leader.
+func TestLabelsNeedOnlyAQuorum(t *testing.T) {
+	f := newFixture(t, func(c *Config, _ *LogState) { c.Labels = []Member{{ID: 3, Name: "c"}} })
+	f.campaign()
+	f.receive(2, RequestVoteReply{Term: f.Term(), VoteGranted: true})
+	f.ackFrom(2, f.log.last)
+	f.want(f.Configuration().labeled(), "labels after the first commit")
+}
+
 // TestLabelsFitASnapshotHeader: the bound on a configuration is exact.
 func TestLabelsFitASnapshotHeader(t *testing.T) {
 	var c Configuration

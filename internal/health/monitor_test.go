@@ -15,7 +15,7 @@ const ms = time.Millisecond
 type member struct {
 	*Monitor
 	read, write, late time.Duration
-	isOld             bool // it ignores reports
+	isMute            bool // it neither sends nor receives reports
 	hasReplicaRole    bool
 	runs050           bool
 	unapplied         raft.Index
@@ -59,7 +59,7 @@ func newCluster() *cluster {
 			if m.runs050 {
 				b = b[:reportBytesMin]
 			}
-			if !m.isOld && !c.members[to-1].isOld {
+			if !m.isMute && !c.members[to-1].isMute {
 				c.members[to-1].Receive(id, b, c.now)
 			}
 		})
@@ -107,9 +107,9 @@ func TestJudge(t *testing.T) {
 		{"paused", func(m members) { m[2].read, m[2].late = time.Minute, time.Second }, CPU, 0},
 		{"one fast member", func(m members) { m[1].read, m[2].read = 100*ms, 100*ms }, None, 0},
 		{"two are stalled", func(m members) { m[0].read, m[2].read = time.Minute, time.Minute }, StoreRead, 2},
-		{"an old leader", func(m members) { m[0].isOld = true }, None, 0},
-		{"slow beside an old leader", func(m members) { m[0].isOld, m[2].read = true, 100*ms }, StoreRead, 2},
-		{"nobody to compare with", func(m members) { m[2].isOld, m[2].read = true, time.Minute }, None, 0},
+		{"a mute leader", func(m members) { m[0].isMute = true }, None, 0},
+		{"slow beside a mute leader", func(m members) { m[0].isMute, m[2].read = true, 100*ms }, StoreRead, 2},
+		{"nobody to compare with", func(m members) { m[2].isMute, m[2].read = true, time.Minute }, None, 0},
 	} {
 		c := newCluster()
 		row.fault(&c.members)
@@ -118,6 +118,19 @@ func TestJudge(t *testing.T) {
 				t.Errorf("%s, at %v: %+v, want %v and proxy %d", row.name, c.now, v, row.want, row.proxy)
 				break
 			}
+		}
+	}
+}
+
+// TestWritesStallWithoutAVoter: a follower counts a voter as down, even if it has never had a report from that voter.
+func TestWritesStallWithoutAVoter(t *testing.T) {
+	for _, isDown := range []bool{false, true} {
+		c := newCluster()
+		c.members[0].saved = 1 // the leader's WAL is stalled
+		c.members[2].isMute = isDown
+		c.pass(3 * time.Second)
+		if got := c.members[1].view.WritesStalled; got != isDown {
+			t.Errorf("a voter is down: %v, writes are stalled: %v", isDown, got)
 		}
 	}
 }
@@ -158,7 +171,7 @@ func FuzzReceive(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c := newCluster()
 		c.pass(time.Second)
-		c.members[1].isOld = true
+		c.members[1].isMute = true
 		c.members[0].Receive(2, b, c.now)
 		c.pass(100 * ms)
 		for _, p := range c.members[0].view.Peers {

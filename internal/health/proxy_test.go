@@ -54,7 +54,7 @@ func TestProxyFollowsCurrentDelays(t *testing.T) {
 
 func TestSilentProxy(t *testing.T) {
 	c := forwardingCluster(t)
-	c.leader, c.members[0].isOld = 2, true
+	c.leader, c.members[0].isMute = 2, true
 	c.pass(400 * ms)
 	c.expectProxy(t, 2, time.Second)
 }
