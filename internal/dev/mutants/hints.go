@@ -13,8 +13,6 @@ type test struct {
 	pkg   string // the directory, relative to the module's root
 	name  string // may name a subtest
 	flags string // separated by spaces
-	// mayBeLong is set for a recorded killer. With the long tests, the search for a new killer would take hours.
-	mayBeLong bool
 }
 
 func (t test) String() string { return strings.TrimSpace(t.pkg + " " + t.name + " " + t.flags) }
@@ -27,7 +25,7 @@ func readHints(file string) (hints, error) {
 	h := hints{}
 	for line := range strings.Lines(string(b)) {
 		if f := strings.Fields(line); len(f) >= 3 && f[0] != "#" {
-			h[f[0]] = test{pkg: f[1], name: f[2], flags: strings.Join(f[3:], " "), mayBeLong: true}
+			h[f[0]] = test{f[1], f[2], strings.Join(f[3:], " ")}
 		}
 	}
 	return h, err

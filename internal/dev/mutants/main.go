@@ -58,6 +58,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
 	"runtime"
@@ -164,6 +165,7 @@ func choose(all []*mutant, only string) ([]*mutant, error) {
 
 // killAll prints a line for each mutant, and stores the killers in known.
 func killAll(r *runner, o options, chosen []*mutant, known hints) error {
+	r.recorded = slices.Collect(maps.Values(known))
 	start := time.Now()
 	killers, errs := make([]test, len(chosen)), make([]error, len(chosen))
 	slots := make(chan struct{}, runtime.GOMAXPROCS(0))

@@ -34,6 +34,8 @@ type runner struct {
 	abort              context.CancelCauseFunc
 	root, dir, overlay string
 	timeout            time.Duration
+	// recorded are the known killers, which may be long tests. With all long tests, a search would take hours.
+	recorded []test
 
 	building  sync.Mutex // concurrent builds would each compile the shared dependencies
 	binaries  memo[string, string]
@@ -107,8 +109,7 @@ func (r *runner) candidates(m *mutant, hint test, workload string) iter.Seq[test
 func seeds(n int, workload string) iter.Seq[test] {
 	return func(yield func(test) bool) {
 		for seed := 1; seed <= n; seed++ {
-			flags := fmt.Sprintf("-seed=%d -workload=%s -shrink=0", seed, workload)
-			if !yield(test{pkg: "sim", name: "TestSeeds", flags: flags}) {
+			if !yield(test{"sim", "TestSeeds", fmt.Sprintf("-seed=%d -workload=%s -shrink=0", seed, workload)}) {
 				return
 			}
 		}
@@ -120,7 +121,7 @@ func drills(n int) iter.Seq[test] {
 	return func(yield func(test) bool) {
 		for seed := 1; seed <= n; seed++ {
 			flags := fmt.Sprintf("-seed=%d -seeds=1 -shrink=0", seed)
-			if !yield(test{pkg: "cmd/balsa/internal/drill", name: "TestDrills", flags: flags}) {
+			if !yield(test{"cmd/balsa/internal/drill", "TestDrills", flags}) {
 				return
 			}
 		}
@@ -186,7 +187,7 @@ func (r *runner) run(t test, mutant string) result {
 	cmd.Dir = filepath.Join(r.root, t.pkg)
 	// Tests that panic leave their temporary files behind.
 	cmd.Env = append(cmd.Environ(), switchVariable+"="+mutant, "LONG_TESTS=", "TMPDIR="+r.dir)
-	if t.mayBeLong {
+	if slices.Contains(r.recorded, t) {
 		cmd.Env = append(cmd.Env, "LONG_TESTS=1")
 	}
 	return execute(ctx, cmd, true)
