@@ -34,7 +34,7 @@ type RestoreOptions struct {
 // must not be used afterwards. Before a member can start from the directory, the data is read back and verified with
 // HashKV. Info describes the new cluster's initial state. Leases restart with their full TTL.
 //
-// config identifies the member and its cluster: see balsa.InitDataDir and, for a server, package server/bootstrap.
+// config identifies the member and its cluster: see balsa.InitDataDir and, for a server, server.Config.Founder.
 func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, error) {
 	if o.Raise = cmp.Or(o.Raise, RaiseDefault); o.KeepRevisions {
 		o.Raise = 0

@@ -23,11 +23,11 @@ const (
 	BcryptCostMax = settings.BcryptCostMax
 )
 
-// Member is an entry of the initial membership.
+// Member is an entry of the initial membership. Its peers use the first of its URLs.
 type Member struct {
 	ID       uint64
 	Name     string
-	PeerURLs []string // see PeerURL; https:// and unixs:// need Config.PeerTLS; peers use the first
+	PeerURLs []string // http://HOST:PORT or unix://PATH; https:// and unixs:// need Config.PeerTLS
 }
 
 // Config configures one member. Name, ID, either Dir or InMemory, and either Members or Join are required. The zero
@@ -46,7 +46,7 @@ type Config struct {
 	// acknowledged writes and corrupt the data directory. A store on disk has its own option.
 	UnsafeNoFsync bool
 	// ID is the member ID: one of the IDs in Members or, with Join, the ID under which the member was added. MemberID
-	// and NewMemberID derive IDs as etcd does.
+	// derives an ID as etcd does.
 	ID uint64
 	// Members is the initial membership, and must be the same on every member. ClusterID is the initial cluster ID,
 	// which the function ClusterID derives as etcd does. Clients see a different ID that is derived from it: see
@@ -61,7 +61,7 @@ type Config struct {
 	// LeaderPriority is recorded as this member's balsa.Member.Priority at each start. Zero keeps the recorded one.
 	LeaderPriority uint8
 	// Replica makes this member a replica if it is a learner: it serves all clients, and still does not vote. The
-	// cluster records that role. With package bootstrap, the server also joins as a learner. A voter stays a voter.
+	// cluster records that role. A voter stays a voter.
 	Replica bool
 	// NoAutoReroute keeps this member from forwarding its clients' calls while it is degraded, and from transferring
 	// leadership to a voter that is faster or better connected. It still reports its health and serves as a proxy, and
@@ -141,7 +141,7 @@ type Config struct {
 	// as in etcd.
 	MaxLearners int
 	// MemoryBytes is the memory limit of this member. The default is the cgroup limit, or else the host's memory. The
-	// application's memory and that of other members do not count, unless it calls LimitMemory.
+	// application's memory and that of other members do not count.
 	MemoryBytes int64
 	// OutsideBytes is the part of MemoryBytes that is used outside the Go heap, such as the storage engine's cache.
 	OutsideBytes int64
@@ -174,8 +174,8 @@ type Config struct {
 	SlowRequest time.Duration
 
 	// AuditLog is the file to which client calls are logged as JSON lines, or - for standard output. By default there
-	// is no audit log. AuditCalls selects the calls (see AuditKinds); writes and rejected calls by default.
-	// AuditLogBytes limits the total size of the file and its rotated copies; 1 GiB by default.
+	// is no audit log. AuditCalls selects the calls: "all", "writes", "refusals" or "admin"; by default writes and
+	// refusals. AuditLogBytes limits the total size of the file and its rotated copies; 1 GiB by default.
 	AuditLog      string
 	AuditCalls    []string
 	AuditLogBytes int64

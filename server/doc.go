@@ -12,14 +12,14 @@
 // means that the write had no effect. A transaction without operations is linearizable.
 //
 // What etcd's messages have no field for, such as the reason for a rejected membership change, is sent as gRPC
-// metadata: see [MetadataForce] and the constants after it.
+// metadata, under keys that start with "balsa-".
 //
 // # Process-wide state
 //
-// A server does not exit, handle signals or tune the garbage collector, and counts only its own memory: see
-// [Config.LimitMemory]. It registers no flags, metrics or HTTP handlers. Its protobuf messages are under the name
-// balsa, so a program can link etcd's server too. Two of its dependencies add to http.DefaultServeMux: gRPC adds
-// /debug/requests and /debug/events, and Prometheus's client adds /debug/vars.
+// A server does not exit, handle signals or tune the garbage collector, and counts only its own memory. It
+// registers no flags, metrics or HTTP handlers. Its protobuf messages are under the name balsa, so a program can link
+// etcd's server too. Two of its dependencies add to http.DefaultServeMux: gRPC adds /debug/requests and /debug/events,
+// and Prometheus's client adds /debug/vars.
 //
 // The package registers a gzip compressor with gRPC, unless the program has its own.
 //

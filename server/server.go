@@ -8,9 +8,14 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/instance"
+	"github.com/balsa-raft/balsa/internal/server/member/resources"
 	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/balsa-raft/balsa/internal/storage/abspath"
 )
+
+// ErrDiskFull is wrapped by Server.Err if the member stopped because its disk is full and the other members have a
+// quorum without it. Open wraps it if the disk is too full to start. Free some space before opening the member again.
+var ErrDiskFull = resources.ErrDiskFull
 
 // Server is one running member. It is safe for concurrent use.
 type Server instance.Server

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/buildinfo"
-	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 )
 
 // TestFirstLine: a server's log starts with the version, the member, its data directory and its addresses. A joining
@@ -22,7 +22,7 @@ import (
 func TestFirstLine(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "d")
 	const peer = "http://127.0.0.1:11012"
-	id := fmt.Sprintf("%x", server.MemberID([]string{peer}, "etcd-cluster"))
+	id := fmt.Sprintf("%x", etcdapi.MemberID([]string{peer}, "etcd-cluster"))
 	ended, cancel := context.WithCancel(context.Background())
 	cancel() // nothing is started
 	for _, test := range []struct {
@@ -43,7 +43,7 @@ func TestFirstLine(t *testing.T) {
 			t.Fatalf("%s: %v", first, err)
 		}
 		for key, want := range map[string]any{
-			"balsa-version": buildinfo.DevVersion, "etcd-version": server.EtcdVersion, "name": "n",
+			"balsa-version": buildinfo.DevVersion, "etcd-version": etcdapi.EtcdVersion, "name": "n",
 			"local-member-id":    test.id,
 			"data-dir":           dir,
 			"listen-client-urls": []any{"http://127.0.0.1:11011"}, "listen-peer-urls": []any{peer},

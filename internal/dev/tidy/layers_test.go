@@ -17,8 +17,6 @@ type layer struct {
 	only []string
 	// modules lists the third-party modules that the layer may import.
 	modules []string
-	// indirect lists more modules, which only the shared packages that the layer links may import.
-	indirect []string
 	// tests lists the later trees that the layer's tests may import. All tests may import the layers up to sim, which
 	// need no third-party module: go mod tidy in an embedder's module also fetches what the tests import.
 	tests []string
@@ -73,7 +71,6 @@ var layers = []layer{
 	{trees: []string{"backup"}, modules: append([]string{bbolt}, etcdModules...)},
 	{trees: []string{"server", "etcdtest"}, modules: serverModules, tests: []string{"kv/disk"}},
 	{trees: []string{"kv/disk"}, only: []string{"internal", root, "vfs", "kv"}, modules: []string{pebble, s2}},
-	{trees: []string{"server/bootstrap"}, modules: etcdModules, indirect: serverModules}, // it imports server anyway
 	{trees: []string{"embed"}, modules: embedModules},
 	{trees: []string{"examples/embedded"}, only: []string{"embed"}, modules: etcdModules},
 	{trees: []string{"cmd"}, modules: binaryModules},
@@ -156,7 +153,7 @@ func mayImport(i int, f *file, spec *ast.ImportSpec) bool {
 	case p == "testing":
 		return f.test || !isShared(f.dir) // such a package supports tests, and only they may import it
 	case strings.Contains(strings.Split(p, "/")[0], "."):
-		return inAny(p, l.modules) || isShared(f.dir) && inAny(p, l.indirect) || f.test && inAny(p, testModules)
+		return inAny(p, l.modules) || f.test && inAny(p, testModules)
 	}
 	return true // the standard library
 }

@@ -15,7 +15,7 @@ func TestPublicPackagesAreOnTop(t *testing.T) {
 	for _, f := range src.files {
 		for _, spec := range f.ast.Imports {
 			dir, own := ownDir(spec)
-			isWrapper := own && slices.Contains([]string{"server", "server/bootstrap", "embed"}, dir)
+			isWrapper := own && slices.Contains([]string{"server", "embed"}, dir)
 			if isWrapper && isShared(f.dir) && !f.test {
 				t.Error(src.at(spec.Pos(), "%s may not import %s: use the internal package that it wraps", f.dir, dir))
 			}

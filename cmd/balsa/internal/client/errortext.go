@@ -9,7 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
-	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/internal/server/start/waiting"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 )
@@ -34,7 +34,7 @@ func (e *ChangeError) leavesNoVoter() bool { return e.Reason == "there would be 
 // probeCondition returns the condition in a response of /readyz, or nil.
 func probeCondition(header http.Header, text []byte) error {
 	kind := condition.Kind(header.Get(condition.Header))
-	if kind == "" && bytes.HasPrefix(text, []byte(server.WaitsForRoom)) { // 0.3.0 has no header
+	if kind == "" && bytes.HasPrefix(text, []byte(waiting.DiskFullPrefix)) { // 0.3.0 has no header
 		kind = condition.DiskFull
 	}
 	if _, reason, _ := bytes.Cut(bytes.TrimSpace(text), []byte(": ")); kind != "" {

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
 	"github.com/balsa-raft/balsa/internal/server/observe/diagnosis"
-	"github.com/balsa-raft/balsa/server"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -25,7 +25,8 @@ func (c *Client) Change(ctx context.Context,
 		if err == nil {
 			return nil
 		}
-		return &ChangeError{Status: status.Convert(err), Reason: strings.Join(trailer.Get(server.MetadataReason), "; ")}
+		reason := strings.Join(trailer.Get(etcdapi.MetadataReason), "; ")
+		return &ChangeError{Status: status.Convert(err), Reason: reason}
 	})
 }
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -23,7 +23,7 @@ alarms and users, and can no longer roll back. "enable" prevents that until
 
 A rollback to 0.2.0 or later needs none of these commands.
 
-The output and the VERSION argument are those of etcdctl, where version ` + server.DowngradeVersion + `
+The output and the VERSION argument are those of etcdctl, where version ` + etcdapi.DowngradeVersion + `
 stands for 0.1.0.`,
 		Args: cli.UnknownCommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -44,7 +44,7 @@ func downgradeActionCommand(a *cli.App, verb, short string, action pb.DowngradeR
 	cmd := &cobra.Command{
 		Use: usage, Short: short, Args: cli.ArgCount(0, most, "downgrade "+usage),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r := &pb.DowngradeRequest{Action: action, Version: server.DowngradeVersion}
+			r := &pb.DowngradeRequest{Action: action, Version: etcdapi.DowngradeVersion}
 			if len(args) > 0 {
 				r.Version = args[0]
 			}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/server/bootstrap"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
 // locator finds a route to each member. It takes the first of these that leads to the member:
@@ -56,7 +56,7 @@ func newLocator(ctx context.Context, c *client.Client, fetch fetcher) *locator {
 }
 
 // locate returns the members in the roster's order, each with its route, and with its status or an error.
-func (l *locator) locate(ctx context.Context, r bootstrap.Roster) []*memberStatus {
+func (l *locator) locate(ctx context.Context, r starter.Roster) []*memberStatus {
 	all := l.queryAdvertised(ctx, r.Members)
 	started := slices.DeleteFunc(slices.Clone(all), func(m *memberStatus) bool { return m.unstarted })
 	entry := l.findGiven(func(g *memberStatus) bool { return g.Status.GetHeader().GetClusterId() == r.Cluster })

@@ -13,9 +13,9 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
-	"github.com/balsa-raft/balsa/server"
-	"github.com/balsa-raft/balsa/server/bootstrap"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -56,18 +56,18 @@ func changeCommand(a *cli.App, usage, short, long string, args int,
 func (c *memberChange) do(ctx context.Context, call func(ctx context.Context, cluster pb.ClusterClient,
 	reason grpc.CallOption) error, pairs ...string) error {
 	if c.force {
-		pairs = append(pairs, server.MetadataForce, "true")
+		pairs = append(pairs, etcdapi.MetadataForce, "true")
 	}
 	return c.Change(metadata.AppendToOutgoingContext(ctx, pairs...), call)
 }
 
 // roster is a cluster's member list, with lookups for the commands.
-type roster struct{ bootstrap.Roster }
+type roster struct{ starter.Roster }
 
 // fetchRoster fetches the current members.
 func fetchRoster(ctx context.Context, c *client.Client) (r roster, err error) {
 	err = c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-		r.Roster, err = bootstrap.AskRoster(ctx, conn)
+		r.Roster, err = starter.AskRoster(ctx, conn)
 		return err
 	})
 	return r, err
@@ -339,7 +339,7 @@ replaces a learner or a replica, whose role it keeps.`,
 				added, err = cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: urls, IsLearner: old.IsLearner},
 					reason)
 				return err
-			}, server.MetadataReplaces, strconv.FormatUint(old.ID, 16))
+			}, etcdapi.MetadataReplaces, strconv.FormatUint(old.ID, 16))
 			if err != nil {
 				return err
 			}

@@ -7,10 +7,10 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
-	"github.com/balsa-raft/balsa/server"
-	"github.com/balsa-raft/balsa/server/bootstrap"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -53,7 +53,7 @@ func listMembers(ctx context.Context, a *cli.App, c *client.Client, linearizable
 		return err
 	}
 	if list.Pending != "" { // the leader's view is more accurate
-		all := roster{bootstrap.Roster{Cluster: list.GetHeader().GetClusterId(), Members: list.Members}}
+		all := roster{starter.Roster{Cluster: list.GetHeader().GetClusterId(), Members: list.Members}}
 		if leader, err := clientFor(ctx, c, all, list.Leader); err == nil {
 			if at, err := fetchMemberList(ctx, leader, false); err == nil {
 				list.Pending = at.Pending
@@ -75,8 +75,8 @@ func fetchMemberList(ctx context.Context, c *client.Client, linearizable bool) (
 		if err != nil {
 			return err
 		}
-		list = client.MemberList{MemberListResponse: r, CatchingUp: header.Get(server.MetadataCatchingUp),
-			Pending: strings.Join(header.Get(server.MetadataPending), "; ")}
+		list = client.MemberList{MemberListResponse: r, CatchingUp: header.Get(etcdapi.MetadataCatchingUp),
+			Pending: strings.Join(header.Get(etcdapi.MetadataPending), "; ")}
 		list.Priorities = priority.ParseEntries(header.Get(priority.Metadata))
 		list.Replicas = unmeasuredReplicas(header.Get(replica.Metadata))
 		if s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}); err == nil {

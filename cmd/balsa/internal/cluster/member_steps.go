@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/server/observe/diagnosis"
-	"github.com/balsa-raft/balsa/server/bootstrap"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
 // reports returns those of the running members, or none if the survey fails. They only improve what is printed.
@@ -53,7 +53,7 @@ func printStart(a *cli.App, added *pb.MemberAddResponse, reports []*diagnosis.Re
 	if isReplica {
 		role = "--replica "
 	}
-	join := strings.Join(bootstrap.Roster{Members: added.Members}.ClientURLs(added.Member.ID), ",")
+	join := strings.Join(starter.Roster{Members: added.Members}.ClientURLs(added.Member.ID), ",")
 	peer := strings.Join(added.Member.PeerURLs, ",")
 	mayNeedSettings := func(r *diagnosis.Report) bool { return r.Partial || r.Backup != nil || len(r.Certificates) > 0 }
 	hasTLS := strings.Contains(join+peer, "s://")

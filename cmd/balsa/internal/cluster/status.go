@@ -25,10 +25,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/oserr"
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
 	"github.com/balsa-raft/balsa/internal/server/observe/diagnosis"
-	"github.com/balsa-raft/balsa/server"
-	"github.com/balsa-raft/balsa/server/bootstrap"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
 // memberStatus is one member's status, or the error from fetching it.
@@ -41,10 +41,10 @@ type memberStatus struct {
 	CatchingUp []string `json:"CatchingUp,omitempty"`
 	Pending    string   `json:"Pending,omitempty"`
 	// Level is the highest feature level that this member supports, and LevelInUse the one that it must support: see
-	// server.Brings.
+	// etcdapi.Brings.
 	Level      int `json:"Level,omitempty"`
 	LevelInUse int `json:"LevelInUse,omitempty"`
-	// See server.MetadataBackupAge and server.MetadataBackupError.
+	// See etcdapi.MetadataBackupAge and etcdapi.MetadataBackupError.
 	BackupAge   string `json:"BackupAge,omitempty"`
 	BackupError string `json:"BackupError,omitempty"`
 
@@ -199,13 +199,13 @@ func (l *locator) discover(ctx context.Context) ([]*memberStatus, error) {
 // anyMemberList returns the member list of the first endpoint that has one. It queries all endpoints concurrently: dead
 // hosts do not respond, and sequential attempts would use up the timeout. The list is empty if no reachable endpoint
 // knows the members yet.
-func anyMemberList(ctx context.Context, c *client.Client) (bootstrap.Roster, error) {
-	lists, responses := make([]bootstrap.Roster, len(c.Endpoints)), make([]bool, len(c.Endpoints))
+func anyMemberList(ctx context.Context, c *client.Client) (starter.Roster, error) {
+	lists, responses := make([]starter.Roster, len(c.Endpoints)), make([]bool, len(c.Endpoints))
 	errs := callEach(ctx, c, givenTargets(c), func(ctx context.Context, i int, conn *grpc.ClientConn) error {
 		ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
 		defer cancel()
 		r, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{})
-		lists[i] = bootstrap.Roster{Cluster: r.GetHeader().GetClusterId(), Members: r.GetMembers()}
+		lists[i] = starter.Roster{Cluster: r.GetHeader().GetClusterId(), Members: r.GetMembers()}
 		code := status.Code(err)
 		responses[i] = err == nil || code == codes.Unavailable || code == codes.FailedPrecondition ||
 			rpcerr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner)
@@ -217,9 +217,9 @@ func anyMemberList(ctx context.Context, c *client.Client) (bootstrap.Roster, err
 		}
 	}
 	if slices.Contains(responses, true) {
-		return bootstrap.Roster{}, nil
+		return starter.Roster{}, nil
 	}
-	return bootstrap.Roster{}, allUnreachable(errs)
+	return starter.Roster{}, allUnreachable(errs)
 }
 
 // allUnreachable merges the errors of several endpoints into one.
@@ -243,15 +243,15 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 	err := m.at.client(c).Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
 		var header metadata.MD
 		r, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header))
-		m.Status, m.CatchingUp, m.Pending = r, header.Get(server.MetadataCatchingUp),
-			strings.Join(header.Get(server.MetadataPending), "; ")
+		m.Status, m.CatchingUp, m.Pending = r, header.Get(etcdapi.MetadataCatchingUp),
+			strings.Join(header.Get(etcdapi.MetadataPending), "; ")
 		m.setLevels(header)
 		m.warnings = header.Get(rpcerr.MetadataWarnings)
 		m.incarnations = header.Get(dial.MetadataIncarnations)
 		m.failure = callFailure(err)
-		m.version = strings.Join(header.Get(server.MetadataVersion), "")
-		m.BackupAge = strings.Join(header.Get(server.MetadataBackupAge), "")
-		m.BackupError = strings.Join(header.Get(server.MetadataBackupError), "")
+		m.version = strings.Join(header.Get(etcdapi.MetadataVersion), "")
+		m.BackupAge = strings.Join(header.Get(etcdapi.MetadataBackupAge), "")
+		m.BackupError = strings.Join(header.Get(etcdapi.MetadataBackupError), "")
 		return err
 	})
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -17,8 +17,8 @@ func (m *memberStatus) setLevels(header metadata.MD) {
 		n, _ := strconv.Atoi(strings.Join(header.Get(name), ""))
 		return max(n, 1)
 	}
-	if len(header.Get(server.MetadataVersion)) > 0 {
-		m.Level, m.LevelInUse = number(server.MetadataLevel), number(server.MetadataLevelInUse)
+	if len(header.Get(etcdapi.MetadataVersion)) > 0 {
+		m.Level, m.LevelInUse = number(etcdapi.MetadataLevel), number(etcdapi.MetadataLevelInUse)
 	}
 }
 
@@ -49,7 +49,7 @@ func levelText(all []*memberStatus) string {
 	case downgrade && features != "":
 		return fmt.Sprintf(`A downgrade is enabled, which disables the features that 0.1.0 lacks: %s. "balsa `+
 			`downgrade cancel" ends it.`, features)
-	case server.Brings(highest) == "": // the level of 0.1.0, or one that this binary does not know
+	case etcdapi.Brings(highest) == "": // the level of 0.1.0, or one that this binary does not know
 		return ""
 	case len(old) > 0:
 		return fmt.Sprintf("Not available yet: %s. %s running an older version.",
@@ -65,7 +65,7 @@ func levelText(all []*memberStatus) string {
 func featuresBetween(from, to int) string {
 	var all []string
 	for level := from + 1; level <= to; level++ {
-		if brings := server.Brings(level); brings != "" {
+		if brings := etcdapi.Brings(level); brings != "" {
 			all = append(all, brings)
 		}
 	}

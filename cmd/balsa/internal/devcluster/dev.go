@@ -23,12 +23,12 @@ import (
 	"github.com/balsa-raft/balsa/internal/asynclog"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
 	"github.com/balsa-raft/balsa/internal/storage/abspath"
-	"github.com/balsa-raft/balsa/server"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -118,7 +118,7 @@ func (d *Cluster) name(i int) string {
 }
 
 func (d *Cluster) size() int       { return d.Nodes + d.replicas }
-func (d *Cluster) id(i int) uint64 { return server.MemberID([]string{d.name(i)}, clusterToken) }
+func (d *Cluster) id(i int) uint64 { return etcdapi.MemberID([]string{d.name(i)}, clusterToken) }
 func (d *Cluster) clientAddress(i int) string {
 	return fmt.Sprintf("127.0.0.1:%d", d.ClientPort+PortStep*i)
 }
@@ -239,7 +239,7 @@ func (d *Cluster) Configs(logger *slog.Logger) []Config {
 		members = append(members, settings.Member{ID: d.id(i), Name: d.name(i), PeerURLs: []string{peerURL}})
 		ids = append(ids, d.id(i))
 	}
-	clusterID := server.ClusterID(ids[:d.Nodes])
+	clusterID := etcdapi.ClusterID(ids[:d.Nodes])
 	var configs []Config
 	for i, m := range members {
 		if d.removed(m.Name) {
@@ -379,7 +379,7 @@ func printBanner(a *cli.App, d *Cluster, status balsa.Status, page string) {
 	}
 	w := a.Stdout
 	fmt.Fprintf(w, "\nBalsa %s (etcd API %s): development cluster of %d\n\n",
-		a.Version, server.EtcdVersion, 1+strings.Count(d.endpoints(), ","))
+		a.Version, etcdapi.EtcdVersion, 1+strings.Count(d.endpoints(), ","))
 	for i := range d.size() {
 		if d.removed(d.name(i)) {
 			continue

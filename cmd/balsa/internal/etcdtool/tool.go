@@ -17,7 +17,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
-	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -125,7 +125,7 @@ func (t Tool) command() *cobra.Command {
 	a := new(*t.App)
 	a.Tool = t.Name
 	root := &cobra.Command{
-		Use: t.Name, Short: fmt.Sprintf("Balsa %s, standing in for %s %s", a.Version, t.Name, server.EtcdVersion),
+		Use: t.Name, Short: fmt.Sprintf("Balsa %s, standing in for %s %s", a.Version, t.Name, etcdapi.EtcdVersion),
 		SilenceErrors: true, SilenceUsage: true,
 	}
 	root.SetFlagErrorFunc(rejectInvalidValue)
@@ -150,11 +150,11 @@ func rejectInvalidValue(_ *cobra.Command, err error) error {
 	return err
 }
 
-func apiVersion() string { return server.EtcdVersion[:strings.LastIndex(server.EtcdVersion, ".")] }
+func apiVersion() string { return etcdapi.EtcdVersion[:strings.LastIndex(etcdapi.EtcdVersion, ".")] }
 
 func versionCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{Use: "version", Short: "Print the version", Run: func(*cobra.Command, []string) {
-		fmt.Fprintf(a.Stdout, "%s version: %s\nAPI version: %s\n", a.Tool, server.EtcdVersion, apiVersion())
+		fmt.Fprintf(a.Stdout, "%s version: %s\nAPI version: %s\n", a.Tool, etcdapi.EtcdVersion, apiVersion())
 	}}
 }
 

@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/spf13/cobra"
 )
 
@@ -21,7 +21,7 @@ func VersionCommand(a *cli.App) *cobra.Command {
 
 // PrintVersion writes the versions. The first line is the one that etcd's tools look for.
 func PrintVersion(a *cli.App) {
-	fmt.Fprintf(a.Stdout, "etcd Version: %s\n", server.EtcdVersion)
+	fmt.Fprintf(a.Stdout, "etcd Version: %s\n", etcdapi.EtcdVersion)
 	fmt.Fprintf(a.Stdout, "Balsa Version: %s\n", a.Version)
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {

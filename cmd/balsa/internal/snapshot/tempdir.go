@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/server/member/resources"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 	"github.com/balsa-raft/balsa/internal/storage/osfile"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
-	"github.com/balsa-raft/balsa/server"
 )
 
 // tempDir is a lazily created temporary directory for the keys that a command reads: those that do not fit in memory,
@@ -56,7 +56,7 @@ func interruptible(ctx context.Context, do func() error) error {
 func withTempDir(ctx context.Context, s *tempDir, do func() error) error {
 	err := interruptible(ctx, do)
 	dir, removed := s.remove()
-	if dir != "" && server.IsDiskFull(err) {
+	if dir != "" && resources.IsDiskFull(err) {
 		err = fmt.Errorf("%w: free some space, or set TMPDIR to a directory with more: temporary files were in %s",
 			err, filepath.Dir(dir))
 	}
@@ -68,7 +68,7 @@ func withTempDir(ctx context.Context, s *tempDir, do func() error) error {
 
 // openDisk is a backup.OpenDisk.
 func (s *tempDir) openDisk(source string, bytes int64) (kv.Disk, error) {
-	share, fitsMemory := server.AvailableMemory()/memoryShare, source == "" && bytes <= memoryBytesMax
+	share, fitsMemory := resources.MemoryBytes()/memoryShare, source == "" && bytes <= memoryBytesMax
 	if fitsMemory && bytes <= share {
 		return nil, nil
 	}

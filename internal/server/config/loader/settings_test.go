@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/server"
 )
 
 // read reads settings from arguments, environment and the text of a file, as "balsa server" does, and starts
@@ -190,7 +190,7 @@ func show(c *Server) string {
 	}
 	return fmt.Sprintf("%s %s client %v advertise %v peer %s id %x of %x %v %v %v join %v others %v at %v",
 		c.Name, c.Dir, c.ListenClients,
-		c.AdvertiseClientURLs, c.ListenPeer, self, server.ClusterID(ids), members,
+		c.AdvertiseClientURLs, c.ListenPeer, self, etcdapi.ClusterID(ids), members,
 		c.HeartbeatInterval, c.ElectionTimeout,
 		c.JoinEndpoints, others, c.PeerURLs)
 }

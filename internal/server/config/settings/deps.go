@@ -22,7 +22,7 @@ import (
 )
 
 // Deps are the live objects that a server uses and does not create. All may be nil. A field without a comment is that
-// of server.Config or bootstrap.Config with the same name.
+// of server.Config with the same name.
 type Deps struct {
 	Env      serverenv.Env // the network and the file system
 	Logger   *slog.Logger
@@ -31,8 +31,8 @@ type Deps struct {
 	ClientTLS    *tls.Config
 	PeerTLS      *balsa.TLS
 	Certificates map[string]func() []*x509.Certificate
-	JoinTLS      func(host string) *tls.Config
-	JoinOptions  []grpc.DialOption
+	JoinTLS      func(host string) *tls.Config // for JoinEndpoints; by default the system's trust store
+	JoinOptions  []grpc.DialOption             // for JoinEndpoints, such as credentials
 	Seek         func(ctx context.Context) []string
 
 	OpenStore func() (kv.Disk, error)

@@ -12,7 +12,9 @@ func (s *Settings) GoMemoryBytes() int64 {
 	return max(s.MemoryBytes-max(s.OutsideBytes, 0), s.MemoryBytes/4)
 }
 
-// LimitMemory dedicates the process's memory to the server: see server.Config.LimitMemory.
+// LimitMemory dedicates the process's memory to the server. It sets the Go runtime's soft memory limit, unless
+// GOMEMLIMIT is set. Without that, garbage alone can take the process to its limit. Servers that are opened afterwards
+// count the whole heap against their limit, so the program must run nothing else.
 func (s *Settings) LimitMemory() error {
 	memory.OwnsProcess.Store(true)
 	limit := func() (uint64, error) { return uint64(resources.GoLimit(s.GoMemoryBytes())), nil }

@@ -24,11 +24,11 @@ type Settings struct {
 	OnDisk        bool // Deps.OpenStore is set
 	UnsafeNoFsync bool `shared:"unsafe-no-fsync"`
 
-	// These say how a server without a given Identity finds its cluster: see bootstrap.Config.
-	InitialCluster []Member
-	Token          string
-	Existing       bool
-	JoinEndpoints  []string
+	// These say how a server without a given Identity finds its cluster.
+	InitialCluster []Member // names and peer URLs; by default this server alone
+	Token          string   // distinguishes clusters whose members have the same addresses
+	Existing       bool     // this server was added to the cluster that InitialCluster lists
+	JoinEndpoints  []string // client addresses of a cluster that is to add this server
 
 	AutoReplace    bool
 	ForceNew       bool // --force-new-cluster

@@ -29,7 +29,7 @@ import (
 // frees space after clients have deleted keys. The reserve is for what is written while the alarm is active: writes in
 // flight, deletes, compactions, elections, and the store's own files.
 //
-// A stopped member starts again once space is available: see server.AwaitRoom.
+// A stopped member starts again once space is available: see waiting.Ports.AwaitSpace.
 
 const (
 	// ReserveBytesMax is the reserve on a disk of 2 GiB or more. A smaller disk reserves 1/reserveShare of its size.

@@ -1,7 +1,8 @@
-package bootstrap
+package starter
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"slices"
@@ -19,21 +20,44 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
-	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
 )
 
 const testTimeout = 30 * time.Second
 
+// loopbackConfig is the configuration of a server that bootstraps a cluster of its own, on this host's network.
+func loopbackConfig(t *testing.T, name string) Config {
+	c := testConfig(t, name)
+	c.Env.Network = nil
+	c.ListenClients, c.ListenPeer = []string{loopback.Address(t)}, loopback.Address(t)
+	c.PeerURLs = []string{"http://" + c.ListenPeer}
+	return c
+}
+
+// expectError checks that the server does not start, for this reason.
+func expectError(t *testing.T, c Config, reason Reason, text string) {
+	t.Helper()
+	m, err := c.open(t.Context())
+	if err == nil {
+		m.Close()
+	}
+	var known *Error
+	if !errors.As(err, &known) || known.Reason != reason || !strings.Contains(known.Error(), text) {
+		t.Errorf("got %v, want reason %d, %q", err, reason, text)
+	}
+}
+
 // initialMembers returns the configurations of a new cluster's initial members. Each has its own copy of the list of
 // members.
 func initialMembers(t *testing.T, names ...string) (all []Config) {
-	var initial []server.Member
+	var initial []settings.Member
 	for _, name := range names {
-		c := testConfig(t, name)
-		c.Server.HeartbeatInterval, c.Server.ElectionTimeout = 20*time.Millisecond, 200*time.Millisecond
+		c := loopbackConfig(t, name)
+		c.HeartbeatInterval, c.ElectionTimeout = 20*time.Millisecond, 200*time.Millisecond
 		all = append(all, c)
-		initial = append(initial, server.Member{Name: name, PeerURLs: c.PeerURLs})
+		initial = append(initial, settings.Member{Name: name, PeerURLs: c.PeerURLs})
 	}
 	for i := range all {
 		all[i].InitialCluster = slices.Clone(initial)
@@ -43,7 +67,7 @@ func initialMembers(t *testing.T, names ...string) (all []Config) {
 
 func start(t *testing.T, c Config) *Member {
 	t.Helper()
-	m, err := Open(t.Context(), c)
+	m, err := c.open(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +91,7 @@ func call(t *testing.T, c Config, do func(context.Context, pb.ClusterClient) err
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	conn, err := dial.Dialer{Timeout: testTimeout}.Endpoint(ctx, c.Server.ListenClients[0])
+	conn, err := dial.Dialer{Timeout: testTimeout}.Endpoint(ctx, c.ListenClients[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +113,7 @@ func call(t *testing.T, c Config, do func(context.Context, pb.ClusterClient) err
 func replace(t *testing.T, at Config, id uint64, peerURL string) (added uint64) {
 	t.Helper()
 	call(t, at, func(ctx context.Context, cluster pb.ClusterClient) error {
-		ctx = metadata.AppendToOutgoingContext(ctx, server.MetadataReplaces, strconv.FormatUint(id, 16))
+		ctx = metadata.AppendToOutgoingContext(ctx, etcdapi.MetadataReplaces, strconv.FormatUint(id, 16))
 		r, err := cluster.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{peerURL}}, grpc.WaitForReady(true))
 		added = r.GetMember().GetID()
 		return err
@@ -125,7 +149,7 @@ func TestReplacedServerIsRejected(t *testing.T) {
 			t.Errorf("the old member stopped with %v", err)
 		}
 		c.Close()
-		if err := os.RemoveAll(cs[2].Server.Dir); err != nil {
+		if err := os.RemoveAll(cs[2].Dir); err != nil {
 			t.Fatal(err)
 		}
 		text := "has no member at " + cs[2].PeerURLs[0]
@@ -133,7 +157,7 @@ func TestReplacedServerIsRejected(t *testing.T) {
 			text = "has replaced this server"
 		}
 		expectError(t, cs[2], Removed, text)
-		isFree(t, cs[2].Server.ListenClients[0])
+		isFree(t, cs[2].ListenClients[0])
 		if !sameURL {
 			continue
 		}
@@ -152,21 +176,21 @@ func TestNothingChangesBeforeItCanStart(t *testing.T) {
 	cs := initialMembers(t, "a")
 	a := start(t, cs[0])
 	awaitReady(t, a)
-	taken := cs[0].Server.ListenClients[0]
+	taken := cs[0].ListenClients[0]
 	file := t.TempDir() + "/file"
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for name, misconfigure := range map[string]func(*Config){
-		"the clients' port is taken": func(c *Config) { c.Server.ListenClients = []string{taken} },
-		"the peers' port is taken":   func(c *Config) { c.Server.ListenPeer = taken },
-		"the probes' port is taken":  func(c *Config) { c.Server.ListenHTTP = []string{taken} },
-		"data-dir is a file":         func(c *Config) { c.Server.Dir = file },
+		"the clients' port is taken": func(c *Config) { c.ListenClients = []string{taken} },
+		"the peers' port is taken":   func(c *Config) { c.ListenPeer = taken },
+		"the probes' port is taken":  func(c *Config) { c.ListenHTTP = []string{taken} },
+		"data-dir is a file":         func(c *Config) { c.Dir = file },
 	} {
-		c := testConfig(t, "b")
-		c.Join = []string{taken}
+		c := loopbackConfig(t, "b")
+		c.JoinEndpoints = []string{taken}
 		misconfigure(&c)
-		if m, err := Open(t.Context(), c); err == nil {
+		if m, err := c.open(t.Context()); err == nil {
 			m.Close()
 			t.Errorf("%s, and it starts", name)
 		}
@@ -202,7 +226,7 @@ func TestDataDirOverridesSettings(t *testing.T) {
 	t.Parallel()
 	cs := initialMembers(t, "a", "b", "c")
 	forget := func(c *Config) {
-		c.Server.Name, c.Token, c.PeerURLs, c.InitialCluster = "renamed", "another", nil, nil
+		c.Name, c.Token, c.PeerURLs, c.InitialCluster = "renamed", "another", nil, nil
 	}
 	start(t, cs[0]).Close() // one of three cannot elect a leader
 	forget(&cs[0])
@@ -226,7 +250,19 @@ func TestAnyPeerURLLeadsToAMember(t *testing.T) {
 	a, b, c := start(t, cs[0]), start(t, cs[1]), start(t, cs[2])
 	awaitReady(t, a, b, c)
 	b.Close() // without c there is no quorum
-	cs[0].Server.Name = "renamed"
+	cs[0].Name = "renamed"
 	a.Close()
 	awaitReady(t, start(t, cs[0]))
+}
+
+func TestReplacementWithoutListenPeer(t *testing.T) {
+	configs := initialMembers(t, "a", "b", "c")
+	c := &configs[2]
+	c.ListenPeer, c.AutoReplace = "", true
+	a, b, lost := start(t, configs[0]), start(t, configs[1]), start(t, *c)
+	awaitReady(t, a, b, lost)
+	if err := errors.Join(lost.Close(), os.RemoveAll(c.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	awaitReady(t, start(t, *c))
 }

@@ -1,4 +1,4 @@
-package bootstrap
+package starter
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
-	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
@@ -21,20 +21,20 @@ func TestUnix(t *testing.T) {
 			t.Parallel()
 			ca, dir := testcerts.NewCA(t), t.TempDir()
 			var all []Config
-			var members []server.Member
+			var members []settings.Member
 			for _, name := range []string{"a", "b", "c"} {
-				c, file := testConfig(t, name), filepath.Join(dir, name+":1")
+				c, file := loopbackConfig(t, name), filepath.Join(dir, name+":1")
 				leaveSocket(t, file)
-				c.Server.ListenPeer, c.PeerURLs = "unix://"+file, []string{scheme + "://" + file}
+				c.ListenPeer, c.PeerURLs = "unix://"+file, []string{scheme + "://" + file}
 				if scheme == "unixs" {
 					p := testcerts.New(t, ca, name)
-					c.Server.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial("")}
+					c.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial("")}
 				}
-				all, members = append(all, c), append(members, server.Member{Name: name, PeerURLs: c.PeerURLs})
+				all, members = append(all, c), append(members, settings.Member{Name: name, PeerURLs: c.PeerURLs})
 			}
 			all[0].InitialCluster, all[1].InitialCluster = members[:2], members[:2]
 			awaitReady(t, start(t, all[0]), start(t, all[1]))
-			all[2].Join = all[0].Server.ListenClients
+			all[2].JoinEndpoints = all[0].ListenClients
 			awaitReady(t, start(t, all[2]))
 			call(t, all[2], func(ctx context.Context, cluster pb.ClusterClient) error {
 				list, err := cluster.MemberList(ctx, &pb.MemberListRequest{})

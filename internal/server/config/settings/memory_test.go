@@ -1,4 +1,4 @@
-package server
+package settings
 
 import (
 	"os"
@@ -17,7 +17,7 @@ func TestLimitMemory(t *testing.T) {
 	for _, test := range []struct{ memory, outside, want int64 }{
 		{100e9, 0, 90e9}, {100e9, 10e9, 81e9}, {100e9, 200e9, 22.5e9},
 	} {
-		err := Config{MemoryBytes: test.memory, OutsideBytes: test.outside}.LimitMemory()
+		err := Settings{MemoryBytes: test.memory, OutsideBytes: test.outside}.WithDefaults().LimitMemory()
 		if got := debug.SetMemoryLimit(-1); err != nil || got != test.want {
 			t.Errorf("%+v: %d, %v", test, got, err)
 		}

@@ -1,4 +1,4 @@
-package bootstrap
+package starter
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
-	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 )
@@ -21,12 +21,12 @@ func TestMembersWithTLS(t *testing.T) {
 	t.Parallel()
 	p := testcerts.New(t, testcerts.NewCA(t))
 	secure := func(c Config) Config {
-		c.Server.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name)}
+		c.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name)}
 		c.PeerURLs = []string{strings.Replace(c.PeerURLs[0], "http:", "https:", 1)}
 		return c
 	}
-	one, two := secure(testConfig(t, "a")), secure(testConfig(t, "b"))
-	one.InitialCluster = []server.Member{{Name: "a", PeerURLs: one.PeerURLs}}
+	one, two := secure(loopbackConfig(t, "a")), secure(loopbackConfig(t, "b"))
+	one.InitialCluster = []settings.Member{{Name: "a", PeerURLs: one.PeerURLs}}
 	a := start(t, one)
 	awaitReady(t, a)
 	call(t, one, func(ctx context.Context, cluster pb.ClusterClient) error {
@@ -34,12 +34,12 @@ func TestMembersWithTLS(t *testing.T) {
 		return err
 	})
 	two.Existing = true
-	two.InitialCluster = append(one.InitialCluster, server.Member{Name: "b", PeerURLs: two.PeerURLs})
+	two.InitialCluster = append(one.InitialCluster, settings.Member{Name: "b", PeerURLs: two.PeerURLs})
 	b := start(t, two)
 	awaitReady(t, b)
 
 	a.Close()
-	if err := os.RemoveAll(one.Server.Dir); err != nil {
+	if err := os.RemoveAll(one.Dir); err != nil {
 		t.Fatal(err)
 	}
 	expectError(t, one, FolderLost, "is empty, but the cluster knows the member at https://")
@@ -49,12 +49,12 @@ func TestMembersWithTLS(t *testing.T) {
 func TestServerChangesToTLS(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	c := testConfig(t, "a")
+	c := loopbackConfig(t, "a")
 	before := start(t, c)
 	awaitReady(t, before)
 	before.Close()
 	p := testcerts.New(t, testcerts.NewCA(t))
-	c.Server.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name), OrClear: true}
+	c.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name), OrClear: true}
 	c.PeerURLs = []string{strings.Replace(c.PeerURLs[0], "http:", "https:", 1)}
 	after := start(t, c)
 	awaitReady(t, after)
