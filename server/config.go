@@ -74,7 +74,7 @@ type Config struct {
 	// ListenClients are the addresses on which to serve clients: host:port, or a URL with the scheme http, https, unix
 	// or unixs. Without any, the member has no client port. The next two fields use the same format.
 	ListenClients []string
-	// ListenHTTP are addresses that serve only health checks, /metrics and /version; none by default.
+	// ListenHTTP are addresses that serve only health checks and /metrics; none by default.
 	ListenHTTP []string
 	// ListenClientHTTP are additional client addresses that serve HTTP but not gRPC; none by default. If there are
 	// any, only they serve /debug/.

@@ -115,14 +115,14 @@ func TestBackupCommands(t *testing.T) {
 	other.at(t, "put", "a", "other")
 	backupCommand(t, cli.ExitFailure, "HashKV mismatch", "verify", url, "--revision", "2", "--endpoints", other.Client)
 
-	file := filepath.Join(t.TempDir(), "db") // the spelling of 0.2.0
-	p.at(t, "backup", "save", file)
+	file := filepath.Join(t.TempDir(), "db")
+	backupCommand(t, cli.ExitInput, "snapshot save", "save", file, "--endpoints", p.Client)
+	p.at(t, "snapshot", "save", file)
 	p.Kill()
-	backupCommand(t, cli.ExitOK, "It has 1 user", "status", file, "-w", "text")
+	backupCommand(t, cli.ExitInput, "snapshot status", "status", file, "-w", "text")
 	backupCommand(t, cli.ExitInput, "snapshot status", "verify", file)
 	for _, source := range []string{file, p.Dir} {
-		backupCommand(t, cli.ExitOK, "has 1 key", "restore", source, "--data-dir", t.TempDir())
-		backupCommand(t, cli.ExitInput, "not an archive", "restore", source, "--revision", "2")
+		backupCommand(t, cli.ExitInput, "snapshot restore", "restore", source, "--data-dir", t.TempDir())
 	}
 
 	noError(t, filepath.WalkDir(url, func(path string, e fs.DirEntry, err error) error {

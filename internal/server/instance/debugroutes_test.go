@@ -23,7 +23,7 @@ func TestRoutesByListener(t *testing.T) {
 	everywhere, debug := [3]int{200, 200, 200}, [3]int{404, 200, 404}
 	for path, want := range map[string][3]int{
 		"/metrics": everywhere, "/health": everywhere, "/livez": everywhere, "/readyz/non_learner": everywhere,
-		"/version":    {200, 200, 200},
+		"/version":    {200, 200, 404},
 		"/debug/vars": debug, "/debug/pprof/": debug, "/debug/pprof/cmdline": debug, "/debug/pprof/heap": debug,
 	} {
 		var got [3]int

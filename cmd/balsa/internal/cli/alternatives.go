@@ -44,6 +44,10 @@ var alternativeRows = []struct {
 		`"balsa certs init" creates TLS certificates, "balsa certs" shows when they expire`},
 	{[]string{"make-mirror", "mirror"}, "mirroring is not supported"},
 
+	{[]string{"backup save"},
+		`"balsa snapshot save FILE" saves a snapshot, "balsa backup now" adds a backup to the archive`},
+	{[]string{"backup status"}, `"balsa snapshot status FILE" checks a snapshot, "balsa backup list URL" lists an ` +
+		`archive, "balsa status" shows the age of a cluster's backup`},
 	{[]string{"members ls", "members show", "members status"},
 		`"balsa members" lists the members, "balsa status" shows their health`},
 	{[]string{"members rm", "members delete", "members del"}, `"balsa members remove ID|NAME" removes a member`},

@@ -4,9 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -36,25 +34,9 @@ To save a single file, use "balsa snapshot save".`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	client.AddParentFlags(a, cmd)
-	// In 0.2.0, "backup" is an alias of "snapshot".
-	save, status := snapshotSaveCommand(a), snapshotStatusCommand(a)
-	save.Hidden, status.Hidden = true, true
-	status.Args = func(_ *cobra.Command, args []string) error {
-		if len(args) == 1 && !isArchive(args[0]) {
-			return nil
-		}
-		return cli.InputError(`use "%s status" for the age of a cluster's backup, "%[1]s backup list URL" for an `+
-			`archive, or "%[1]s snapshot status FILE" for a snapshot`, a.Program)
-	}
 	cmd.AddCommand(backupListCommand(a), backupVerifyCommand(a), backupRestoreCommand(a), backupNowCommand(a),
-		backupPromoteCommand(a), save, status)
+		backupPromoteCommand(a))
 	return cmd
-}
-
-// isArchive reports whether source is a URL, or a directory with full backups.
-func isArchive(source string) bool {
-	_, err := os.Stat(filepath.Join(source, "full"))
-	return strings.Contains(source, "://") || err == nil && !isSnapshot(source)
 }
 
 // archiveFlags select a point in an archive.

@@ -40,22 +40,17 @@ compacted, so that clients of the old cluster reload their caches.
 	r := &restoreFlags{}
 	r.register(cmd)
 	f := addArchiveFlags(cmd.Flags())
-	cmd.Flags().Lookup("skip-hash-check").Hidden = true
-	cmd.Flags().Lookup("etcd-wal-dir").Hidden = true
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		switch {
-		case !isSnapshot(args[0]):
-			return ExplainArchive(a, restoreArchive(a, cmd, args[0], r, f))
-		case len(f.points()) > 0 || f.history != "":
-			return cli.InputError("%s is not an archive, so it has only one point to restore: omit --revision, "+
-				"--time, --index and --history, or pass the --backup-url of the servers", args[0])
+		if isSnapshot(args[0]) {
+			return cli.InputError(`%s is not an archive: restore a snapshot or a data directory with "%s snapshot `+
+				`restore", or pass the --backup-url of the servers`, args[0], a.Program)
 		}
-		return restoreSnapshot(a, cmd, args[0], r)
+		return ExplainArchive(a, restoreArchive(a, cmd, args[0], r, f))
 	}
 	return cmd
 }
 
-// isSnapshot reports whether source is a file or a data directory, which "backup restore" takes in 0.2.0.
+// isSnapshot reports whether source is a file or a data directory.
 func isSnapshot(source string) bool {
 	info, err := os.Stat(source)
 	if err != nil || strings.Contains(source, "://") {

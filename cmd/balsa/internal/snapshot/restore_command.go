@@ -48,6 +48,10 @@ revisions and the history.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return restoreSnapshot(a, cmd, args[0], r) },
 	}
 	r.register(cmd)
+	fs := cmd.Flags()
+	fs.BoolVar(&r.skipHashCheck, "skip-hash-check", false,
+		"accept a file without a checksum, such as a copy of etcd's db file")
+	fs.StringVar(&r.etcdWAL, "etcd-wal-dir", "", "WAL directory of the etcd in DIR, if it used --wal-dir")
 	return cmd
 }
 
@@ -59,12 +63,9 @@ func (r *restoreFlags) register(cmd *cobra.Command) {
 	serverflags.AddTextFlag(fs, "bump-revision", strconv.Itoa(backup.RaiseDefault), "n",
 		"amount to add to the revision; 0 keeps the history")
 	serverflags.AddTextFlag(fs, "mark-compacted", "", "bool", "")
-	fs.BoolVar(&r.skipHashCheck, "skip-hash-check", false,
-		"accept a file without a checksum, such as a copy of etcd's db file")
 	fs.BoolVar(&r.withoutUsers, "without-users", false,
 		"drop the users and roles; anyone who can reach the cluster then has full access")
 	fs.BoolVar(&r.drill, "drill", false, "create a cluster that never uploads to an archive, whatever its settings")
-	fs.StringVar(&r.etcdWAL, "etcd-wal-dir", "", "WAL directory of the etcd in DIR, if it used --wal-dir")
 	fs.Uint64("initial-memory-map-size", 0, "") // etcdutl has it for its own database
 	for _, name := range []string{"mark-compacted", "initial-memory-map-size"} {
 		fs.Lookup(name).Hidden = true

@@ -17,7 +17,6 @@ func (s *endpoints) probeRoutes() map[string]http.HandlerFunc {
 		"/health":  s.probe(s.serveHealth),
 		"/livez":   s.probe(s.livez().serveAll), // each check has a path, too: see below
 		"/readyz":  s.probe(s.readyz().serveAll),
-		"/version": get(s.serveVersion), // 0.2.0 documents it here, and /metrics has the same information
 		"/metrics": get(s.metrics.Handler().ServeHTTP),
 	}
 	for path, checks := range map[string]healthChecks{"/livez/": s.livez(), "/readyz/": s.readyz()} {
@@ -32,6 +31,7 @@ func (s *endpoints) probeRoutes() map[string]http.HandlerFunc {
 // state, and they change nothing. httpOnly are the listeners of Config.ListenClientHTTP.
 func (s *endpoints) routes(httpOnly []listener.Listener) map[string]http.HandlerFunc {
 	all := map[string]http.HandlerFunc{
+		"/version":    get(s.serveVersion),
 		"/debug/vars": onlyAt(httpOnly, get(expvar.Handler().ServeHTTP)),
 	}
 	maps.Copy(all, s.probeRoutes())
