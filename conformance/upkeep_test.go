@@ -2,9 +2,6 @@ package conformance
 
 import (
 	"context"
-	"errors"
-	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,40 +38,11 @@ func (m *member) invoke(t *testing.T, method string, request proto.Message) outc
 	return outcome{response: response}
 }
 
-// startDowngradable returns a member of a Balsa cluster that can go back to 0.1.0, which a new cluster cannot. It is
-// bootstrapped with a downgrade enabled. A member that is down then keeps it at feature level 1.
-func startDowngradable(t *testing.T) *member {
-	servers := newServers(t, balsaServer()...)
-	for _, p := range servers.AddInitial(t, "upkeep0", "upkeep1", "upkeep2") {
-		noError(t, errors.Join(os.MkdirAll(p.Dir, 0o700), os.WriteFile(p.Dir+"/downgrade", nil, 0o600)))
-	}
-	c := startAndConnect(t, "balsa-upkeep", servers)
-	if *etcdTwice {
-		return c.members[0]
-	}
-	unpublished := func(m *pb.Member) bool { return len(m.ClientURLs) == 0 }
-	for end := time.Now().Add(waitTimeout); ; time.Sleep(50 * time.Millisecond) {
-		list, err := pb.NewClusterClient(c.members[0].conn).MemberList(t.Context(), &pb.MemberListRequest{})
-		if err == nil && !slices.ContainsFunc(list.Members, unpublished) {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatalf("not all members have started: %v, %v", list, err)
-		}
-	}
-	servers.Members[slices.Index(servers.Endpoints(), c.members[2].endpoint)].Kill()
-	cancel := &pb.DowngradeRequest{Action: pb.DowngradeRequest_CANCEL}
-	if got := c.members[0].invoke(t, "Maintenance/Downgrade", cancel); got.response == nil {
-		t.Fatal(got)
-	}
-	return c.members[0]
-}
-
 // TestUpkeep compares requests that operators and clients send to a new cluster: auth calls while authentication is
-// disabled, and downgrades. It uses separate clusters, because a downgrade changes etcd's state.
+// disabled, and downgrades that etcd rejects or cancels. Balsa rejects the others too.
 func TestUpkeep(t *testing.T) {
 	etcd := startSingle(t, "etcd-upkeep", etcdServer()...).members[0]
-	balsa := startDowngradable(t)
+	balsa := startSingle(t, "balsa-upkeep", balsaServer()...).members[0]
 	validate := &pb.DowngradeRequest{Version: "3.6"}
 	// The real etcd determines its cluster version only after it has started serving.
 	end := time.Now().Add(waitTimeout)
@@ -109,8 +77,6 @@ func TestUpkeep(t *testing.T) {
 		{"Auth/RoleRevokePermission", &pb.AuthRoleRevokePermissionRequest{Role: "r", Key: key}},
 		{"Maintenance/Defragment", &pb.DefragmentRequest{}},
 		{"Maintenance/Hash", &pb.HashRequest{}},
-		{"Maintenance/Downgrade", validate},
-		{"Maintenance/Downgrade", &pb.DowngradeRequest{Version: "3.6.9"}},
 		{"Maintenance/Downgrade", &pb.DowngradeRequest{Version: "3.5"}},
 		{"Maintenance/Downgrade", &pb.DowngradeRequest{Version: "3.7"}},
 		{"Maintenance/Downgrade", &pb.DowngradeRequest{Version: "3"}},
@@ -118,11 +84,6 @@ func TestUpkeep(t *testing.T) {
 		{"Maintenance/Downgrade", &pb.DowngradeRequest{}},
 		{"Maintenance/Downgrade", &pb.DowngradeRequest{Action: pb.DowngradeRequest_CANCEL}},
 		{"Maintenance/Downgrade", &pb.DowngradeRequest{Action: pb.DowngradeRequest_ENABLE, Version: "3.5"}},
-		{"Maintenance/Downgrade", &pb.DowngradeRequest{Action: pb.DowngradeRequest_ENABLE, Version: "3.6"}},
-		{"Maintenance/Downgrade", &pb.DowngradeRequest{Action: pb.DowngradeRequest_ENABLE, Version: "3.6"}},
-		{"Maintenance/Downgrade", validate},
-		{"Maintenance/Downgrade", &pb.DowngradeRequest{Action: pb.DowngradeRequest_CANCEL}},
-		{"Maintenance/Downgrade", validate},
 	} {
 		want, got := etcd.invoke(t, call.method, call.request), balsa.invoke(t, call.method, call.request)
 		if !want.equal(got) {

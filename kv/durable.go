@@ -83,7 +83,8 @@ func (s DurableStore) Sync() error {
 }
 
 // KeepsAlone implements balsa.OnDemandSnapshotter: it reports whether log compaction can do without a full snapshot.
-// Full snapshots are needed as long as members can be downgraded to a release that keeps its keys in memory.
+// A store at level 1 keeps taking them: after a rollback, 0.7.0 would discard a corrupt store at that level even if it
+// is the only copy, and expect to restore it from a snapshot.
 func (s DurableStore) KeepsAlone() (stateBytes int64, yes bool) { return s.Size(), s.Level() > 1 }
 
 // Close syncs the store, so that the next start need not reapply commands, and closes the disk once all reads have

@@ -325,9 +325,8 @@ func TestFailedBatchLeavesNoReader(t *testing.T) {
 	}
 }
 
-// TestKeepsAloneOnceTheWayBackIsClosed: 0.1.0 keeps its keys in memory, and starts only from full snapshots. So the log
-// is compacted without one only once the state has something that 0.1.0 cannot read anyway.
-func TestKeepsAloneOnceTheWayBackIsClosed(t *testing.T) {
+// TestKeepsAloneAboveLevel1: only a store at level 1 needs full snapshots for log compaction.
+func TestKeepsAloneAboveLevel1(t *testing.T) {
 	s := openStore(t, simpleDisk, snapshotOf(t, storeOf(put("a", "1"), put("a", "2"), compact(3))))
 	defer s.Close()
 	if _, alone := s.KeepsAlone(); alone {

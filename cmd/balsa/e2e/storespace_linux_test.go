@@ -2,11 +2,9 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -82,27 +80,15 @@ func TestPartOfAFullDiskComesBack(t *testing.T) {
 // TestSmallClusterTakesLittleDisk: many small writes to a few keys leave the data directories small.
 func TestSmallClusterTakesLittleDisk(t *testing.T) {
 	long.Test(t)
-	for _, downgrade := range []bool{false, true} { // with a downgrade, members write full snapshots
-		t.Run(fmt.Sprint("downgrade=", downgrade), func(t *testing.T) {
-			t.Parallel()
-			dir := t.TempDir()
-			for i := 0; downgrade && i < 3; i++ {
-				member := filepath.Join(dir, fmt.Sprint("m", i))
-				err := errors.Join(os.Mkdir(member, 0o700), os.WriteFile(member+"/downgrade", nil, 0o600))
-				if err != nil {
-					t.Fatal(err)
-				}
+	dir := t.TempDir()
+	f := newFiller(t, startClusterIn(t, dir, binary(t)), 200)
+	for i := range 14_000 { // each takes a block of the log: 55 MiB
+		if revision := f.put(fmt.Sprint(i % 100)); i%500 == 499 {
+			f.compact(revision)
+			if n := bytesIn(filepath.Join(dir, "m1")); n > 48<<20 {
+				t.Fatalf("after %d puts a data directory has %d MiB", i, n>>20)
 			}
-			f := newFiller(t, startClusterIn(t, dir, binary(t)), 200)
-			for i := range 14_000 { // each takes a block of the log: 55 MiB
-				if revision := f.put(fmt.Sprint(i % 100)); i%500 == 499 {
-					f.compact(revision)
-					if n := bytesIn(filepath.Join(dir, "m1")); n > 48<<20 {
-						t.Fatalf("after %d puts a data directory has %d MiB", i, n>>20)
-					}
-				}
-			}
-		})
+		}
 	}
 }
 

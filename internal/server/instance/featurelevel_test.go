@@ -2,9 +2,7 @@ package instance
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +16,6 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/backup"
-	"github.com/balsa-raft/balsa/internal/server/member/levels"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/kv"
 )
@@ -51,15 +48,25 @@ func (s *testServer) mustReject(t *testing.T, want string) {
 	})
 }
 
-// atLevel1 starts a new member with a downgrade enabled, so that its cluster is like one of 0.1.0.
-func atLevel1(t testing.TB) func(*Config) {
-	return func(c *Config) {
-		f, err := c.Env.Files().Create(filepath.Join(c.Dir, levels.DowngradeFile))
-		if err != nil {
-			t.Fatal(err)
-		}
-		f.Close()
+// atLevel1 gives the initial members the data of a cluster that has run at level 1, and leaves them stopped.
+func atLevel1(t *testing.T, configs ...Config) []Config {
+	t.Helper()
+	var nodes []raftnode.Node
+	for _, c := range configs {
+		n, _ := openTestNode(t, newTestRun(t, c))
+		defer n.Close()
+		nodes = append(nodes, n)
 	}
+	for i, c := range configs {
+		publish := &kv.MemberAttributes{ID: c.ID, Name: c.Name}
+		put := &kv.PutRequest{Key: []byte(c.Name)}
+		for _, command := range []kv.Command{{Publish: publish}, {Put: put}} {
+			if _, err := nodes[i].Propose(t.Context(), command); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	return configs
 }
 
 func (s *testServer) shutDown(t *testing.T) {
@@ -128,11 +135,9 @@ func TestNewClusterNeedsOnlyAQuorum(t *testing.T) {
 		"one dies at once": func(t *testing.T) []Config { return crashBeforePublish(t, initialMembersOf(t, 3)) },
 		"restored from level 1, and one dies at once": func(t *testing.T) []Config {
 			useRealFiles(t) // package backup reads and writes only those
-			old, configs := start(t, atLevel1(t)), initialMembersOf(t, 3)
-			old.put(t)
-			old.shutDown(t)
+			old, configs := atLevel1(t, testConfig(t))[0], initialMembersOf(t, 3)
 			for _, c := range configs {
-				store, _, err := backup.Read(old.config.Dir, backup.Options{})
+				store, _, err := backup.Read(old.Dir, backup.Options{})
 				if err == nil {
 					_, err = backup.Restore(c.BootstrapConfig(c.Identity), store, backup.RestoreOptions{})
 				}
@@ -160,20 +165,17 @@ func TestUpgradedClusterWaitsForAllMembers(t *testing.T) {
 }
 
 func testUpgradedClusterWaitsForAllMembers(t *testing.T) {
-	one := startInitialMember(t, func(c *Config) {
-		atLevel1(t)(c)
-		c.MaxLearners = 3
-	})
+	configs := atLevel1(t, initialMembersOf(t, 3)...)
+	for i := range configs {
+		configs[i].MaxLearners = 3
+	}
+	one := openReady(t, configs[:2]...)[0]
 	down := one.join(t, true)
 	down.shutDown(t)
-	err := errors.Join(levels.RemoveDowngradeFile(down.config.Env.FS, down.config.Dir),
-		one.downgrade(t, pb.DowngradeRequest_CANCEL))
-	if err != nil {
-		t.Fatal(err)
-	}
+	late := openReady(t, configs[2])[0]
 	one.join(t, true)
 	unstarted := one.add(t, true) // which does not count
-	_, err = pb.NewLeaseClient(one.conn).LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: 1})
+	_, err := pb.NewLeaseClient(one.conn).LeaseRevoke(t.Context(), &pb.LeaseRevokeRequest{ID: 1})
 	if status.Convert(err).Message() != kv.ErrLeaseNotFound.Error() {
 		t.Errorf("revoking a nonexistent lease: %v", err)
 	}
@@ -181,6 +183,7 @@ func testUpgradedClusterWaitsForAllMembers(t *testing.T) {
 	down = openReady(t, down.config)[0]
 	eventually(t, "the level to be raised", func() bool { return one.Store.Level() == kv.LevelMax })
 	down.shutDown(t)
+	late.shutDown(t)
 	one.mustHaveAllFeatures(t)
 	if m := one.Membership.Roster().Find(unstarted.ID); m == nil {
 		t.Error("the unstarted member is not in the roster, so the test proves nothing")
@@ -192,8 +195,8 @@ func testUpgradedClusterWaitsForAllMembers(t *testing.T) {
 func TestRaisedLevelIsInvisible(t *testing.T) { simulate(t, testRaisedLevelIsInvisible) }
 
 func testRaisedLevelIsInvisible(t *testing.T) {
-	s := start(t, atLevel1(t))
-	s.put(t)
+	configs := atLevel1(t, initialMembersOf(t, 3)...)
+	s := openReady(t, configs[:2]...)[0]
 	visible := func() (all []string) {
 		for _, method := range []string{"HashKV", "AuthStatus", "MemberList", "LeaseLeases", "UserList", "Alarm"} {
 			all = append(all, caller{t, s.conn}.call(method, ""))
@@ -205,13 +208,23 @@ func testRaisedLevelIsInvisible(t *testing.T) {
 		t.Fatalf("level %d: %v", s.Store.Level(), err)
 	}
 	before := visible()
+	openReady(t, configs[2])
 	eventually(t, "the level to be raised", func() bool { return s.Store.Level() == kv.LevelMax })
-	eventually(t, "the file to be removed", func() bool {
-		return !levels.HasDowngradeFile(s.config.Env.FS, s.config.Dir, 0)
-	})
 	s.shutDown(t)
 	s = openReady(t, s.config)[0]
 	if after := visible(); !slices.Equal(before, after) || s.Store.Level() != kv.LevelMax {
 		t.Errorf("at level %d clients see\n%q\nand before\n%q", s.Store.Level(), after, before)
 	}
+}
+
+// TestForcedClusterHasAllFeatures: the survivor of a cluster at level 1 waits for no lost member.
+func TestForcedClusterHasAllFeatures(t *testing.T) { simulate(t, testForcedClusterHasAllFeatures) }
+
+func testForcedClusterHasAllFeatures(t *testing.T) {
+	c := atLevel1(t, initialMembersOf(t, 3)...)[0]
+	node := balsa.Config{FS: c.Env.FS, Dir: c.Dir, Logger: c.Logger}
+	if _, err := balsa.ForceNewCluster(t.Context(), node, true); err != nil {
+		t.Fatal(err)
+	}
+	openReady(t, c)[0].mustHaveAllFeatures(t)
 }

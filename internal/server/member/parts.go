@@ -47,7 +47,7 @@ func (s *Member) addReadPath(c Config) {
 
 func (s *Member) addWritePath(c Config, start func(func())) {
 	s.Levels = levels.New(levels.Config{
-		Settings: c.Settings, MemberDir: c.MemberDir, Logger: c.Logger, Env: c.Env,
+		Settings: c.Settings, Logger: c.Logger,
 		Self: kv.MemberAttributes{ID: c.ID, Name: c.Name, ClientURLs: c.ClientURLs},
 		Node: s.Node, Store: s.Store,
 	})

@@ -1,5 +1,5 @@
 // Package cluster implements the commands that inspect and maintain a cluster: status, doctor, top, members,
-// move-leader, endpoint, alarm, defrag and downgrade.
+// move-leader, endpoint, alarm and defrag.
 package cluster
 
 import (
@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -245,7 +246,8 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 		r, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header))
 		m.Status, m.CatchingUp, m.Pending = r, header.Get(etcdapi.MetadataCatchingUp),
 			strings.Join(header.Get(etcdapi.MetadataPending), "; ")
-		m.setLevels(header)
+		m.Level, _ = strconv.Atoi(strings.Join(header.Get(etcdapi.MetadataLevel), "")) // etcd sends neither
+		m.LevelInUse, _ = strconv.Atoi(strings.Join(header.Get(etcdapi.MetadataLevelInUse), ""))
 		m.warnings = header.Get(rpcerr.MetadataWarnings)
 		m.incarnations = header.Get(dial.MetadataIncarnations)
 		m.failure = callFailure(err)

@@ -97,11 +97,9 @@ func printStatusText(p *client.Printer, all []*memberStatus, d diagnosis.Diagnos
 	header := []string{"NAME", "STATE", "APPLIED", "DB SIZE", "ENDPOINT"}
 	p.Columns(withLags(all, (*memberStatus).replicaState, "LAG", header, rows))
 	printTakeover(p, d.Takeover)
-	for _, text := range []string{backupText(all), levelText(all)} {
-		if text != "" {
-			fmt.Fprintln(p.W)
-			p.Paragraph("", text)
-		}
+	if text := backupText(all); text != "" {
+		fmt.Fprintln(p.W)
+		p.Paragraph("", text)
 	}
 }
 

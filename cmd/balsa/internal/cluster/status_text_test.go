@@ -32,56 +32,12 @@ func unreachableMember(id uint64, cause string) *memberStatus {
 	return m
 }
 
-// atLevel sets the feature level that m supports, and the one that is in use.
-func atLevel(m *memberStatus, level, inUse int) *memberStatus {
-	m.Level, m.LevelInUse = level, inUse
-	return m
-}
-
 // statusText returns the output for members that send no survey, as those of etcd and of older releases.
 func statusText(all []*memberStatus) (out bytes.Buffer) {
 	p, d := &client.Printer{W: &out}, diagnosis.Diagnose(mergeSurveys(all, all), diagnosis.Options{})
 	printProblems(p, d)
 	printStatusText(p, all, d)
 	return out
-}
-
-// TestLevelText: during an upgrade the text says what the cluster waits for. Afterwards it is empty.
-func TestLevelText(t *testing.T) {
-	const waits = "Not available yet: leases and alarms. The cluster enables them as soon as all members respond."
-	unstarted := &memberStatus{member: &pb.Member{ID: 0xabc}, unstarted: true}
-	m := func(id uint64, level, inUse int) *memberStatus { return atLevel(reachableMember(id, 1), level, inUse) }
-	back := m(2, 2, 1)
-	back.Status.DowngradeInfo = &pb.DowngradeInfo{Enabled: true}
-	for _, test := range []struct {
-		name string
-		all  []*memberStatus
-		want string
-	}{
-		{"etcd", []*memberStatus{m(1, 0, 0)}, ""},
-		{"0.1.0", []*memberStatus{m(1, 1, 1), m(2, 1, 1)}, ""},
-		{"one upgraded", []*memberStatus{m(1, 1, 1), m(2, 2, 1), m(3, 1, 1)},
-			"Not available yet: leases and alarms. n1, n3 are running an older version."},
-		{"two upgraded", []*memberStatus{m(1, 2, 1), m(2, 2, 1), m(3, 1, 1)},
-			"Not available yet: leases and alarms. n3 is running an older version."},
-		{"all", []*memberStatus{m(1, 2, 1), m(2, 2, 1), unstarted}, waits},
-		{"one is unreachable", []*memberStatus{m(1, 2, 1), unreachableMember(2, "connection refused")}, waits},
-		{"in use", []*memberStatus{m(1, 2, 1), m(2, 2, 2), unreachableMember(3, "connection refused")}, ""},
-		{"level 2 of 3", []*memberStatus{m(1, 3, 2), unreachableMember(2, "connection refused")},
-			"Not available yet: users and roles. The cluster enables them as soon as all members respond."},
-		{"a downgrade", []*memberStatus{m(1, 1, 1), back},
-			`A downgrade is enabled, which disables the features that 0.1.0 lacks: leases and alarms. "balsa ` +
-				`downgrade cancel" ends it.`},
-		{"a newer server", []*memberStatus{m(1, 99, 99)}, ""},
-	} {
-		if got := levelText(test.all); got != test.want {
-			t.Errorf("%s: %q, want %q", test.name, got, test.want)
-		}
-	}
-	out := statusText([]*memberStatus{m(1, 2, 1)})
-	if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, "2379 "+waits) {
-		t.Errorf("status ends with %s", &out)
-	}
 }
 
 // TestStatusText: the first lines say what is wrong and why, and all lines fit on a terminal.

@@ -40,9 +40,11 @@ var clusterCommands = []command{
 	{path: "alarm list", args: exactly(0, "alarm list command accepts no arguments")},
 	{path: "alarm disarm", args: exactly(0, "alarm disarm command accepts no arguments")},
 	{path: "defrag"},
-	{path: "downgrade validate", args: versionArgs, check: checkVersion},
-	{path: "downgrade enable", args: versionArgs, check: checkVersion},
-	{path: "downgrade cancel"},
+	{path: "downgrade validate", args: versionArgs, check: checkVersion,
+		build: downgradeCommand(pb.DowngradeRequest_VALIDATE, "VERSION", "Check a downgrade of etcd")},
+	{path: "downgrade enable", args: versionArgs, check: checkVersion,
+		build: downgradeCommand(pb.DowngradeRequest_ENABLE, "VERSION", "Start a downgrade of etcd")},
+	{path: "downgrade cancel", build: downgradeCommand(pb.DowngradeRequest_CANCEL, "", "Cancel a downgrade")},
 	{path: "snapshot save", args: exactly(1, "snapshot save expects one argument <filename>"), check: checkSave,
 		failed: func(_ *invocation, err error) error { return reword(err, cli.ExitCanceled, client.StreamText(err)) }},
 	{path: "check perf", build: perfCommand, untimed: true},
@@ -54,6 +56,28 @@ func checkVersion(in *invocation) error {
 		return badArgs("target version not provided")
 	}
 	return nil
+}
+
+func downgradeCommand(action pb.DowngradeRequest_DowngradeAction, usage, short string) func(*cli.App) *cobra.Command {
+	verb := strings.ToLower(action.String())
+	use := verb + " " + usage
+	return func(a *cli.App) *cobra.Command {
+		return clientCommand(a, use, short, func(ctx context.Context, c *client.Client, args []string) error {
+			request := &pb.DowngradeRequest{Action: action}
+			if len(args) > 0 {
+				request.Version = args[0]
+			}
+			r, err := call(ctx, c, repeatable, pb.NewMaintenanceClient, pb.MaintenanceClient.Downgrade, request)
+			if err != nil {
+				return err
+			}
+			if c.Format == "json" {
+				return client.NewPrinter(a, c).JSON(r)
+			}
+			_, err = fmt.Fprintf(a.Stdout, "Downgrade %s success, cluster version %s\n", verb, r.Version)
+			return err
+		})
+	}
 }
 
 func checkSave(in *invocation) error {

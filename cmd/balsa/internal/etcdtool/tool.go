@@ -189,9 +189,9 @@ func fail(code int, format string, args ...any) error {
 
 func badArgs(format string, args ...any) error { return fail(exitBadArgs, format, args...) }
 
-// rejection is the tool's error for a command line that balsa may accept. Scripts for 0.5.0 and earlier run balsa under
-// the tool's name, so balsa gets the line next. The tool must not have changed anything, or read a value or a
-// transaction from standard input: balsa would take that for empty.
+// rejection is the tool's error for a command line that balsa may accept. balsa gets the line next: see "Additions" in
+// docs/reference/etcd-tools.md. The tool must not have changed anything, or read a value or a transaction from standard
+// input: balsa would take that for empty.
 type rejection struct{ error }
 
 func (r rejection) Unwrap() error { return r.error }

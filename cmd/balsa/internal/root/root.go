@@ -120,7 +120,7 @@ The manual: ` + manual.URL("docs/README.md"),
 		keys.WatchCommand(a), keys.LeaseCommand(a), keys.LockCommand(a), keys.ElectCommand(a))
 	group("Operate a cluster", cluster.StatusCommand(a), cluster.DoctorCommand(a), cluster.TopCommand(a),
 		cluster.MembersCommand(a), cluster.MoveLeaderCommand(a), cluster.EndpointCommand(a), cluster.AlarmCommand(a),
-		keys.CompactCommand(a), cluster.DefragCommand(a), cluster.DowngradeCommand(a), snapshot.FolderCommand(a))
+		keys.CompactCommand(a), cluster.DefragCommand(a), snapshot.FolderCommand(a))
 	group("Recover from failures", undo.Command(a), snapshot.BackupCommand(a), snapshot.Command(a),
 		snapshot.RecoverCommand(a), snapshot.DataCommand(a))
 	group("Secure a cluster", pki.Command(a), users.AuthCommand(a), users.UserCommand(a), users.RoleCommand(a))

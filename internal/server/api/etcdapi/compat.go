@@ -12,7 +12,7 @@ const ClusterVersion = "3.7.0"
 const GRPCOverheadBytes = 512 << 10
 
 const (
-	// DowngradeVersion is the downgrade target that stands for Balsa 0.1.0: the etcd version before EtcdVersion.
+	// DowngradeVersion is the only downgrade target that etcd accepts: the version before EtcdVersion.
 	DowngradeVersion = "3.6"
 	// ShortClusterVersion is the cluster version in Downgrade responses.
 	ShortClusterVersion = "3.7"

@@ -96,8 +96,8 @@ func (s *AuthService) change(ctx context.Context, r proto.Message, c auth.Change
 	return s.header(), nil
 }
 
-// wouldChange validates a change, and reports whether it modifies anything. A no-op is not proposed: after the first
-// auth change in the log, the cluster cannot roll back to an older version.
+// wouldChange validates a change, and reports whether it modifies anything. A no-op is not proposed, so it needs no
+// feature level.
 func (s *AuthService) wouldChange(ctx context.Context, c *auth.Change) (bool, error) {
 	a, err := s.latestState(ctx)
 	if err != nil {

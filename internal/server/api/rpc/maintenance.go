@@ -91,7 +91,7 @@ func (s *MaintenanceService) Status(ctx context.Context, _ *pb.StatusRequest) (*
 		active = append(active, rpcerr.Alarm{Member: a.MemberID, Type: a.Alarm.String()}.String())
 	}
 	revision, _ := s.store.Revision()
-	return s.status.build(ctx, revision, active, s.levels.DowngradeInfo()), nil
+	return s.status.build(ctx, revision, active), nil
 }
 
 // MoveLeader transfers leadership to a voter. As in etcd, only the leader serves it, and the response has no header.
@@ -129,14 +129,4 @@ func (s *MaintenanceService) moveLeader(ctx context.Context, to balsa.NodeID) er
 // Defragment does nothing, because space is reclaimed continuously. As in etcd, the response has no header.
 func (s *MaintenanceService) Defragment(context.Context, *pb.DefragmentRequest) (*pb.DefragmentResponse, error) {
 	return &pb.DefragmentResponse{}, nil
-}
-
-// Downgrade responds as etcd does. It has its own error texts only where Balsa's store prevents a downgrade.
-func (s *MaintenanceService) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
-	if err := s.levels.HandleDowngrade(ctx, r); err != nil {
-		return nil, err
-	}
-	revision, _ := s.store.Revision()
-	return &pb.DowngradeResponse{Header: s.view.FillHeader(&pb.ResponseHeader{}, revision),
-		Version: etcdapi.ShortClusterVersion}, nil
 }

@@ -46,13 +46,11 @@ func (s *statusBuilder) fromProxy(ctx context.Context, ofProxy *pb.StatusRespons
 	for _, a := range reported {
 		alarms = append(alarms, a.String())
 	}
-	return s.build(ctx, ofProxy.Header.GetRevision(), alarms, ofProxy.DowngradeInfo)
+	return s.build(ctx, ofProxy.Header.GetRevision(), alarms)
 }
 
 // build must not take the store's lock, or the status of a degraded member would hang.
-func (s *statusBuilder) build(
-	ctx context.Context, revision int64, alarms []string, downgrade *pb.DowngradeInfo,
-) *pb.StatusResponse {
+func (s *statusBuilder) build(ctx context.Context, revision int64, alarms []string) *pb.StatusResponse {
 	st := s.node.Status()
 	size := max(1, s.store.Size()) // etcdctl divides by it
 	isThisLearner := func(m balsa.Member) bool { return m.ID == st.ID && view.IsLearner(m) }
@@ -62,7 +60,7 @@ func (s *statusBuilder) build(
 		DbSize: size, DbSizeInUse: size, DbSizeQuota: s.quota.Effective(size),
 		Leader: uint64(st.Leader), RaftTerm: uint64(st.Term),
 		RaftIndex: uint64(st.CommitIndex), RaftAppliedIndex: uint64(st.AppliedIndex),
-		DowngradeInfo: downgrade, IsLearner: slices.ContainsFunc(st.Members, isThisLearner),
+		DowngradeInfo: &pb.DowngradeInfo{}, IsLearner: slices.ContainsFunc(st.Members, isThisLearner),
 	}
 	backups.SetHeader(ctx, st.Archive)
 	response.Header.RaftTerm = response.RaftTerm // the header's may be older by view.AgeMax

@@ -23,8 +23,7 @@ func Active(st interface{ Alarms() []kv.Alarm }, of pb.AlarmType) (found []*pb.A
 
 // Set raises or disarms an alarm for the whole cluster. It is idempotent, and returns errors for the client.
 //
-// While a member runs 0.1.0, no alarm can be raised, because 0.1.0 cannot read the command. Then there is none to
-// disarm either.
+// At feature level 1 no alarm can be raised. Then there is none to disarm either.
 func (s *Setter) Set(ctx context.Context, r kv.AlarmRequest) error {
 	if err := r.Check(); err != nil {
 		return etcdapi.StoreError(err)

@@ -2,7 +2,6 @@ package levels
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -34,7 +33,9 @@ import (
 //   - A new or restored cluster records it with the first command that a member publishes. A quorum must confirm the
 //     level, and no member may object. Members that do not respond are not waited for.
 //   - Any other cluster records it once all members that have ever started confirm it in one survey. An earlier
-//     response does not count: a member that is down may be on its way back to 0.1.0, or have a downgrade enabled.
+//     response does not count: a member that is down may be on its way back to the previous release.
+//
+// So a cluster can roll back to the previous release until its last member is upgraded.
 
 const (
 	// rejectionAge is how long a survey that led to a rejection is reused. Clients retry at once, and the members would
@@ -56,8 +57,8 @@ func (s *Gate) acquire(ctx context.Context) (release func(), err error) {
 
 // Raise records kv.LevelMax, unless the store has it. The error is that of Check or of the proposal.
 func (s *Gate) Raise(ctx context.Context) error {
-	// A Caller makes it a command of level 3, which 0.2.0 reads, too. It changes no revision, no user and no hash of
-	// keys, and neither alarms nor authentication reject it.
+	// A Caller makes it a command of level 3. It changes no revision, no user and no hash of keys, and neither alarms
+	// nor authentication reject it.
 	command := kv.Command{Publish: new(s.Self), Caller: &auth.Caller{}}
 	proposed, err := s.Check(ctx, command)
 	if err != nil {
@@ -114,9 +115,6 @@ func (s *Gate) Run(ctx context.Context, ready <-chan struct{}) {
 			s.Logger.Info("feature level not raised", "feature-level", s.Store.Level(), "reason", logged)
 		}
 	}
-	if err := RemoveDowngradeFile(s.Env.Files(), s.MemberDir); err != nil {
-		s.Logger.Warn("failed to remove obsolete downgrade file", "error", err)
-	}
 }
 
 func noop() {}
@@ -155,8 +153,6 @@ func (s *Gate) checkLocked(ctx, waiting context.Context, command kv.Command) err
 	case command.LeaseRevoke != nil:
 		// There has never been a lease. This would be the log's first command about leases.
 		return etcdapi.StoreError(kv.ErrLeaseNotFound)
-	case s.DowngradeEnabled():
-		return errDowngradeEnabled
 	}
 	// An old survey can reject a command but never admit one. The error is made for each command, because it names
 	// that command's level.
@@ -168,9 +164,6 @@ func (s *Gate) checkLocked(ctx, waiting context.Context, command kv.Command) err
 	members := s.survey(waiting)
 	for waiting.Err() == nil && !members.covers(s.Node.Status().Members) {
 		members = s.survey(waiting) // a member that did not count may have started, and been promoted
-	}
-	if slices.ContainsFunc(members, support.downgrades) {
-		s.adoptDowngrade()
 	}
 	err := s.checkSurvey(members, level)
 	if err != nil && waiting.Err() == nil { // a caller's short deadline says nothing about the members
@@ -193,9 +186,6 @@ type support struct {
 	level int   // the highest level that it supports
 	err   error // why it did not respond
 }
-
-// downgrades reports whether the member has a downgrade enabled. 0.1.0, which also has level 1, does not respond.
-func (m support) downgrades() bool { return m.err == nil && m.level == 1 }
 
 // survey asks all other members for their levels.
 func (s *Gate) survey(ctx context.Context) survey {
@@ -220,9 +210,9 @@ func (s *Gate) checkSurvey(members survey, level int) error {
 	voters, confirmed := 0, 0
 	for _, m := range members {
 		switch {
-		case m.downgrades():
-			return errDowngradeEnabled
-		case m.err == nil && m.level < level, errors.Is(m.err, balsa.ErrStreamsUnsupported):
+		case m.holdsLevel():
+			todo = append(todo, m.adviseCancel())
+		case m.err == nil && m.level < level:
 			todo = append(todo, "upgrade member "+m.ID.Hex())
 		case m.err != nil && !s.clusterIsNew() && s.hasStarted(m.Member):
 			todo = append(todo, fmt.Sprintf("start member %x, which does not respond (%v)", m.ID, m.err))
@@ -238,7 +228,8 @@ func (s *Gate) checkSurvey(members survey, level int) error {
 			"balsa: %s are unavailable until every member supports them: %s",
 			etcdapi.Brings(level), etcdapi.WithMemberNames(s.Store, strings.Join(todo, "; ")))
 	}
-	// Members that do not respond may run 0.1.0. If they were half of the voters, the command would stop the cluster.
+	// Members that do not respond may lack the level. If they were half of the voters, the command would stop the
+	// cluster.
 	if confirmed <= voters/2 {
 		return status.Errorf(codes.Unavailable, "balsa: only %d of %d voters have confirmed that they support %s: "+
 			"try again", confirmed, voters, etcdapi.Brings(level))
@@ -251,21 +242,14 @@ func (s *Gate) hasStarted(m balsa.Member) bool {
 	return m.Incarnation != 0 || raftnode.IsPublished(s.Store.Members(), m.ID)
 }
 
-// PeerService reports to other members the highest feature level that this member supports. They can also cap it: see
-// downgrade.go.
+// PeerService reports to other members the highest feature level that this member supports.
 func (s *Gate) PeerService() *grpc.ServiceDesc {
 	const name = "balsa.Levels"
 	return &grpc.ServiceDesc{ServiceName: name, Methods: []grpc.MethodDesc{
 		etcdapi.UnaryMethod(name, "Understood", func(context.Context, *emptypb.Empty) (*wrapperspb.UInt32Value, error) {
-			if s.DowngradeEnabled() {
-				return wrapperspb.UInt32(1), nil
-			}
 			return wrapperspb.UInt32(kv.LevelMax), nil
 		}),
-		etcdapi.UnaryMethod(name, "Cap", func(ctx context.Context, capped *wrapperspb.BoolValue) (*emptypb.Empty,
-			error) {
-			return &emptypb.Empty{}, s.SetDowngrade(ctx, capped.Value)
-		}),
+		etcdapi.UnaryMethod(name, "Cap", s.serveCap),
 	}}
 }
 

@@ -2,7 +2,6 @@ package levels
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -10,11 +9,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/test/bufconn"
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/kv"
@@ -24,7 +28,7 @@ import (
 func TestSurveyAdmitsLevel(t *testing.T) {
 	started := balsa.Member{ID: 2, Incarnation: 1}
 	yes := support{Member: started, level: kv.LevelMax}
-	old := support{Member: started, err: balsa.ErrStreamsUnsupported}
+	old := support{Member: started, level: kv.LevelMax - 1}
 	held := support{Member: started, level: 1}
 	down := support{Member: started, err: context.DeadlineExceeded}
 	unstarted := support{Member: balsa.Member{ID: 3}, err: context.DeadlineExceeded}
@@ -36,7 +40,7 @@ func TestSurveyAdmitsLevel(t *testing.T) {
 		isNew, upgraded codes.Code
 	}{
 		"all":                  {survey{yes, yes, yes}, ok, ok},
-		"0.1.0":                {survey{yes, yes, old}, no, no},
+		"an older release":     {survey{yes, yes, old}, no, no},
 		"a downgrade":          {survey{yes, yes, held}, no, no},
 		"one is down":          {survey{yes, yes, down}, ok, no},
 		"one has published":    {survey{yes, yes, onlyPublished}, ok, no},
@@ -56,12 +60,13 @@ func TestSurveyAdmitsLevel(t *testing.T) {
 	}
 }
 
-// oldPeer is a node with an empty store and another member that runs 0.1.0.
+// oldPeer is a node with an empty store and another member that reports a level.
 type oldPeer struct {
 	raftnode.Node
 	raftnode.Store
 	published []kv.MemberAttributes
 	dialled   atomic.Int64
+	listener  *bufconn.Listener
 }
 
 func (o *oldPeer) Read(context.Context, balsa.ReadConsistency) (balsa.Index, error) { return 1, nil }
@@ -71,17 +76,61 @@ func (o *oldPeer) Status() balsa.Status {
 	return balsa.Status{ID: 1, Members: []balsa.Member{{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 1}}}
 }
 
-func (o *oldPeer) Dial(context.Context, balsa.NodeID) (net.Conn, error) {
+func (o *oldPeer) Dial(ctx context.Context, _ balsa.NodeID) (net.Conn, error) {
 	o.dialled.Add(1)
-	return nil, fmt.Errorf("no peer streams: %w", balsa.ErrStreamsUnsupported)
+	return o.listener.DialContext(ctx)
+}
+
+// gateBeside returns a gate whose peer reports this level.
+func gateBeside(t *testing.T, level uint32) (*Gate, *oldPeer) {
+	n := &oldPeer{listener: bufconn.Listen(1 << 16)}
+	understood := func(context.Context, *emptypb.Empty) (*wrapperspb.UInt32Value, error) {
+		return wrapperspb.UInt32(level), nil
+	}
+	const name = "balsa.Levels"
+	s := grpc.NewServer()
+	methods := []grpc.MethodDesc{etcdapi.UnaryMethod(name, "Understood", understood)}
+	s.RegisterService(&grpc.ServiceDesc{ServiceName: name, Methods: methods}, nil)
+	go s.Serve(n.listener)
+	t.Cleanup(s.Stop)
+	return New(Config{Settings: &settings.Settings{Timeout: testTimeout}, Node: n, Store: n}), n
+}
+
+// TestCancelBesideAHold: a cancel that leaves a peer's downgrade enabled does not report success.
+func TestCancelBesideAHold(t *testing.T) {
+	for level, want := range map[uint32]codes.Code{1: codes.FailedPrecondition, kv.LevelMax: codes.OK} {
+		gate, _ := gateBeside(t, level)
+		if err := gate.CheckNotHeld(t.Context()); status.Code(err) != want {
+			t.Errorf("the peer reports level %d: %v, want %v", level, err, want)
+		}
+	}
+}
+
+// TestCapWaitsForARaise: a peer that enables a downgrade reads the level after Cap, and must not miss a raise.
+func TestCapWaitsForARaise(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gate, _ := gateBeside(t, kv.LevelMax)
+		proposed, err := gate.Check(t.Context(), kv.Command{Auth: &auth.Change{}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if _, err := gate.serveCap(ctx, wrapperspb.Bool(true)); err == nil {
+			t.Error("Cap has returned while a raise was in flight")
+		}
+		proposed()
+		if _, err := gate.serveCap(t.Context(), wrapperspb.Bool(true)); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 // TestRejectionIsRemembered: however many clients use a new feature, the members are surveyed once, and again only
 // after a while. Each client's error names the level of its own command.
 func TestRejectionIsRemembered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &oldPeer{}
-		m := New(Config{Settings: &settings.Settings{Timeout: testTimeout}, Node: n, Store: n})
+		m, n := gateBeside(t, 1)
 		for round := range int64(3) {
 			var clients sync.WaitGroup
 			for i := range 100 {
@@ -89,7 +138,8 @@ func TestRejectionIsRemembered(t *testing.T) {
 					command := []kv.Command{{LeaseGrant: &kv.LeaseGrantRequest{}}, {Auth: &auth.Change{}}}[i%2]
 					_, err := m.Check(t.Context(), command)
 					want := "balsa: " + []string{"leases and alarms", "users and roles"}[i%2] +
-						" are unavailable until every member supports them: upgrade member 2"
+						" are unavailable until every member supports them: " +
+						`run "etcdctl downgrade cancel" against member 2, which has a downgrade enabled`
 					if status.Convert(err).Message() != want {
 						t.Errorf("%v, want %q", err, want)
 					}
@@ -109,7 +159,7 @@ type inUse struct{ raftnode.Store }
 
 func (inUse) Level() int { return 2 }
 
-// TestKnownCommandsNeedNoSurvey: commands that 0.1.0 can read, or whose level is already in use, are proposed without a
+// TestKnownCommandsNeedNoSurvey: commands of level 1, or whose level is already in use, are proposed without a
 // survey. There is no member to survey here.
 func TestKnownCommandsNeedNoSurvey(t *testing.T) {
 	for command, m := range map[*kv.Command]*Gate{

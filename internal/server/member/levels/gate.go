@@ -1,16 +1,13 @@
-// Package levels keeps commands that a member cannot read out of the log. It raises the feature level, and holds it
-// during a downgrade.
+// Package levels keeps commands that a member cannot read out of the log. It raises the feature level.
 package levels
 
 import (
 	"context"
 	"log/slog"
 	"net"
-	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/kv"
 )
@@ -33,10 +30,8 @@ type Store interface {
 // Config has the settings and the dependencies. member.Config and member.Member document them.
 type Config struct {
 	*settings.Settings
-	MemberDir string
-	Logger    *slog.Logger
-	Env       serverenv.Env
-	Self      kv.MemberAttributes // what this member publishes
+	Logger *slog.Logger
+	Self   kv.MemberAttributes // what this member publishes
 
 	Node  Node
 	Store Store
@@ -46,19 +41,14 @@ type Config struct {
 type Gate struct {
 	Config
 
-	semaphore chan struct{} // one call at a time surveys the members and proposes, or changes capped
+	semaphore chan struct{} // one call at a time surveys the members and proposes
 
 	// Guarded by semaphore.
 	rejected   survey // the last survey, if it led to a rejection
 	rejectedAt time.Time
-	cancelled  bool // a downgrade was cancelled since the start: see adoptDowngrade
-
-	capped atomic.Bool // a downgrade is enabled: see DowngradeEnabled
 }
 
 // New returns a Gate.
 func New(c Config) *Gate {
-	s := &Gate{Config: c, semaphore: make(chan struct{}, 1)}
-	s.capped.Store(HasDowngradeFile(c.Env.Files(), c.MemberDir, c.Node.Status().Cluster))
-	return s
+	return &Gate{Config: c, semaphore: make(chan struct{}, 1)}
 }

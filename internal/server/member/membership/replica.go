@@ -4,17 +4,11 @@ import (
 	"context"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 )
-
-// errLabelBlocksRollback protects a rollback to 0.1.0, which cannot read a configuration with labels.
-var errLabelBlocksRollback = status.Error(codes.FailedPrecondition, "balsa: the cluster is at feature level 1, which "+
-	`has no replicas: upgrade and start all members, and end any downgrade with "balsa downgrade cancel"`)
 
 func isPlainLearner(m balsa.Member) bool { return view.IsLearner(m) && !replica.Is(m) }
 
@@ -37,8 +31,6 @@ func (s *Manager) labelReplica(ctx context.Context, id uint64) error {
 			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
 		case !isPlainLearner(now.member(id)):
 			return balsa.Change{}, nil
-		case s.Levels.AllowsRollback():
-			return balsa.Change{}, errLabelBlocksRollback
 		}
 		return balsa.Change{Members: now.With(id, func(m *balsa.Member) { m.Data = replica.Label })}, nil
 	})

@@ -81,8 +81,6 @@ func (s *Manager) planSwitchover(
 			"remove the member that it waits for")
 	case slices.Equal(voters, votersOf(now.status)):
 		return none, nil
-	case s.Levels.AllowsRollback():
-		return none, errLabelBlocksRollback
 	}
 	return switchTo(now.status, voters), checkVoters(survey(), voters, forced(ctx))
 }

@@ -15,8 +15,8 @@ import (
 
 // Each member enforces a limit for its store and one for its disk (see package resources). It rejects a write that does
 // not fit before proposing it, and raises the NOSPACE alarm. Then every member rejects writes that grow the store;
-// otherwise members with more space would still fill this one. While a 0.1.0 member prevents alarms, each member
-// enforces only its own limit.
+// otherwise members with more space would still fill this one. Feature level 1 has no alarms, so there each
+// member enforces only its own limit.
 //
 // The member disarms its alarm when space is available again. If the member is gone, the leader disarms it.
 //

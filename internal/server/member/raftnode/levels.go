@@ -35,25 +35,19 @@ func (r LevelReporter) FeatureLevels() (known, inUse uint32) {
 	return kv.LevelMax, uint32(r.Store.Level())
 }
 
-// LevelOf queries a member for the highest feature level that it supports.
+// LevelOf queries a member for the highest feature level that it supports. It uses a new connection. The shared one may
+// be backing off after a failure, and would then report on a process that has since been replaced.
 func LevelOf(ctx context.Context, n Dialer, id balsa.NodeID) (int, error) {
-	var level wrapperspb.UInt32Value
-	err := CallLevels(ctx, n, id, "Understood", &emptypb.Empty{}, &level)
-	return int(level.Value), err
-}
-
-// CallLevels calls a method of a member's LevelsService on a new connection. The shared one may be backing off after a
-// failure, and would then report on a process that has since been replaced.
-func CallLevels(ctx context.Context, n Dialer, id balsa.NodeID, method string, request, response any) error {
 	c, err := newPeerConn(n, id, serviceConn)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer c.Close()
-	if err := c.Invoke(ctx, "/balsa.Levels/"+method, request, response); err != nil {
-		return c.Explain(err)
+	var level wrapperspb.UInt32Value
+	if err := c.Invoke(ctx, "/balsa.Levels/Understood", &emptypb.Empty{}, &level); err != nil {
+		return 0, c.Explain(err)
 	}
-	return nil
+	return int(level.Value), nil
 }
 
 // Dialer is the part of a Node that connects to other members.
