@@ -20,8 +20,6 @@ func TestBackupStale(t *testing.T) {
 		"a current backup":        {"balsa_backup_age_seconds 1\nbalsa_backup_overdue 0\n", false},
 		"a long first backup":     {"balsa_backup_age_seconds 900\nbalsa_backup_overdue 0\n", false},
 		"an overdue backup":       {"balsa_backup_age_seconds 23\nbalsa_backup_overdue 1\n", true},
-		"an older release":        {"balsa_backup_age_seconds 1\n", false},
-		"a stale older release":   {"balsa_backup_age_seconds 601\n", true},
 		"a leader without backup": {"", true},
 	} {
 		h, w := newHistory(), watch(rules)

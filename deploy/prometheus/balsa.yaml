@@ -224,11 +224,10 @@ groups:
   - name: balsa-backup
     interval: 5s
     rules:
-      # The second clause is for a leader on 0.5.0 or older, and the third for one that alone lacks --backup-url.
+      # The second clause is for a leader that alone lacks --backup-url.
       - alert: BalsaBackupStale
         expr: |
           max by (job) (balsa_backup_overdue) > 0
-          or max by (job) ((balsa_backup_age_seconds > 600 and etcd_server_is_leader == 1) unless balsa_backup_overdue)
           or max by (job) (etcd_server_is_leader == 1 unless balsa_backup_age_seconds)
             and on (job) balsa_backup_age_seconds
         labels:

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestAdvice: the doctor gets the same advice from a member's types as from the text of a member that runs 0.6.0.
+// TestAdvice: the advice comes from the types of the errors, never from their text.
 func TestAdvice(t *testing.T) {
 	cold := fmt.Errorf("download: %w", ErrRetrieve)
 	for err, want := range map[error]Advice{
@@ -16,9 +16,6 @@ func TestAdvice(t *testing.T) {
 	} {
 		if got := adviceIn(err); got != want {
 			t.Errorf("%v: got %+v, want %+v", err, got, want)
-		}
-		if got := ReleasedAdvice(err.Error()); got != want {
-			t.Errorf("the text %q: got %+v, want %+v", err, got, want)
 		}
 	}
 	if quoted := fmt.Errorf("open /mnt/%s: denied", errUnsetHistory); adviceIn(quoted) != (Advice{}) {

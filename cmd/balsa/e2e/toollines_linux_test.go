@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestEtcdctlAcceptsBalsasLines: etcd's etcdctl rejects these lines, and 0.5.0 accepted them under that name.
+// TestEtcdctlAcceptsBalsasLines: etcd's etcdctl rejects these lines, so they run as balsa.
 func TestEtcdctlAcceptsBalsasLines(t *testing.T) {
 	r := newRunbook(t)
 	r.start(t)

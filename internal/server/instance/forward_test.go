@@ -46,7 +46,7 @@ func testForwardedMethods(t *testing.T) {
 		if notServed.MatchString(got) != (isLocal && m.Needs != rpcinfo.NeedsNothing) {
 			t.Errorf("%s: %q", name, got)
 		}
-		if isLocal {
+		if isLocal || strings.HasPrefix(name, "/v3") { // of locks and elections, a proxy serves only the steps
 			expectText(t, conn.firstError(t, name, false, true), "is not forwarded")
 		}
 		if last := path.Base(name); last == "Lock" || last == "Campaign" { // or the other would wait

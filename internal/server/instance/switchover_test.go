@@ -179,12 +179,6 @@ func TestStuckSwitchover(t *testing.T) {
 				t.Errorf("the cancellation took %v", took)
 			}
 		},
-		"the leader cancels nothing": func(t *testing.T, main, standby site) {
-			main[0].node.change.Store(new(func(context.Context, balsa.Change) error { return context.Canceled }))
-			result, resume := startStuckSwitchover(t, main[1], standby)
-			defer resume()
-			expectText(t, <-result, "was canceled")
-		},
 		"another change arrives": func(t *testing.T, main, standby site) {
 			result, resume := startStuckSwitchover(t, main[1], standby)
 			defer resume()
@@ -216,7 +210,7 @@ func TestStuckSwitchover(t *testing.T) {
 func TestSwitchoverRejected(t *testing.T) { simulate(t, testSwitchoverRejected) }
 
 func testSwitchoverRejected(t *testing.T) {
-	old := startInitialMember(t, func(c *Config) { c.Version = "0.5.0" })
+	old := startInitialMember(t, nil)
 	s, down, learner := old.joinReplica(t), old.joinReplica(t), old.join(t, true)
 	down.Close()
 	c, root, ann := s.withUsers(t)
@@ -228,7 +222,6 @@ func testSwitchoverRejected(t *testing.T) {
 		{"ID: 1", id, root, "true", "InvalidArgument"},
 		{"", id + ",1", root, "true", "NotFound"},
 		{"", site{old, s, down}.ids(), root, "true", "is unreachable"},
-		{"", id, root, "false", "default runs 0.5.0"},
 	} {
 		expectText(t, c.call("MemberUpdate", test.request, replica.MetadataVoters, test.voters, "token", test.token,
 			etcdapi.MetadataForce, test.force), test.want)

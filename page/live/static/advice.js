@@ -2,7 +2,7 @@
 
 import { element, text } from "/static/dom.js";
 
-/** What precedes the path in the URL of a page of the manual. Releases up to 0.6.0 send the path alone. */
+/** What precedes the path in the URL of a page of the manual. A text may have the path alone. */
 const origin = /https:\/\/github\.com\/balsa-raft\/balsa\/blob\/main\//.source;
 const pagePath = /docs\/(?:[\w-]+\/)*[\w-]+\.md(?:#[\w-]+)?/.source;
 

@@ -13,7 +13,6 @@ export class Cluster {
 		for (const m of members) {
 			m.name ||= BigInt(m.id).toString(16);
 			m.silent &&= m.silent.replace(/^connect: /, "");
-			m.older = /older version/.test(m.silent); // it is well, as far as anybody knows
 			for (const field of [
 				"last",
 				"durable",
@@ -54,12 +53,11 @@ export class Cluster {
 		return this.members.find((m) => m.id === id);
 	}
 
-	// leader is the one of the highest term that thinks so itself: others may not have heard yet. Only of a member that
-	// does not tell, the others are believed.
+	// leader is the one of the highest term that thinks so itself: others may not have heard yet.
 	get leader() {
 		const telling = this.members.filter((m) => !m.silent);
 		const leaders = telling.filter((m) => m.leader === m.id).sort((a, b) => b.term - a.term);
-		return leaders[0] ?? this.members.find((m) => m.older && telling.some((other) => other.leader === m.id));
+		return leaders[0];
 	}
 
 	get term() {

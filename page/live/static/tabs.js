@@ -50,7 +50,7 @@ function open(name) {
 
 function route() {
 	const params = new URLSearchParams(location.hash.slice(1));
-	// Links from 0.2.0 name a key or a prefix, but no tab.
+	// A link to a key or a prefix need not name the tab.
 	const implied = params.has("key") || params.has("in") ? "keys" : "overview";
 	current = names.find((name) => name === params.get("tab")) ?? implied;
 	if (!params.has("secret")) fragments.set(current, location.hash || `tab=${current}`);

@@ -36,14 +36,14 @@ func TestUnknownOutcomeNamesItsCheck(t *testing.T) {
 	}
 }
 
-func TestProbeTextCountsOnlyWithoutHeader(t *testing.T) {
+func TestProbeConditionIsInTheHeader(t *testing.T) {
 	text := []byte("[-]disk failed: the disk is full")
 	header := http.Header{}
-	if got := condition.Of(probeCondition(header, text)); got != condition.DiskFull {
-		t.Errorf("from 0.3.0: got %q", got)
+	if got := probeCondition(header, text); got != nil {
+		t.Errorf("without the header: got %v", got)
 	}
 	header.Set(condition.Header, string(condition.Migrating))
 	if got := condition.Of(probeCondition(header, text)); got != condition.Migrating {
-		t.Errorf("with a header: got %q", got)
+		t.Errorf("got %q", got)
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
-	"github.com/balsa-raft/balsa/internal/server/start/waiting"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 )
@@ -28,15 +27,12 @@ func exceededGRPCLimit(err error) (size, limit int, ok bool) {
 	return size, limit, true
 }
 
-// leavesNoVoter relies on a text that is part of the protocol since 0.1.0.
+// leavesNoVoter relies on a text that is part of the protocol.
 func (e *ChangeError) leavesNoVoter() bool { return e.Reason == "there would be no voter" }
 
 // probeCondition returns the condition in a response of /readyz, or nil.
 func probeCondition(header http.Header, text []byte) error {
 	kind := condition.Kind(header.Get(condition.Header))
-	if kind == "" && bytes.HasPrefix(text, []byte(waiting.DiskFullPrefix)) { // 0.3.0 has no header
-		kind = condition.DiskFull
-	}
 	if _, reason, _ := bytes.Cut(bytes.TrimSpace(text), []byte(": ")); kind != "" {
 		return condition.FromProbe(kind, header.Get(condition.DetailHeader), string(reason))
 	}

@@ -47,7 +47,7 @@ func examine(ctx context.Context, c *client.Client) *examination {
 		}
 	}
 	if slices.ContainsFunc(e.members, func(m *memberStatus) bool { return m.Status != nil && m.survey == nil }) {
-		findLagging(ctx, c, e.members) // older releases do not report it
+		findLagging(ctx, c, e.members) // a status alone does not show it
 	}
 	e.survey = mergeSurveys(queries, e.members)
 	return e
@@ -64,10 +64,10 @@ func (e *examination) match(given *memberStatus) *memberStatus {
 	return given
 }
 
-// fetchWithSurvey fetches a member's status and, unless it runs an older release, its survey.
+// fetchWithSurvey fetches a member's status and, if it has one, its survey.
 func fetchWithSurvey(ctx context.Context, c *client.Client, m *memberStatus) {
 	fetchStatus(ctx, c, m)
-	if m.Status != nil { // older releases send them there, and "balsa status" prints both as errors
+	if m.Status != nil { // "balsa status" prints both as errors
 		m.Status.Errors = append(m.Status.Errors, m.warnings...)
 	}
 	one, method := m.at.client(c), diagnosis.MethodSurvey
@@ -85,7 +85,7 @@ func fetchWithSurvey(ctx context.Context, c *client.Client, m *memberStatus) {
 	switch err := callJSON(ctx, one, method, &s); {
 	case err == nil && len(s.Observations) > 0 && s.Observations[0].Report != nil:
 		m.survey = &s
-	case err == errOlderRelease && m.failure == diagnosis.Connected && isEtcd(ctx, c, m.at.address):
+	case err == errNoMethod && m.failure == diagnosis.Connected && isEtcd(ctx, c, m.at.address):
 		m.failure = diagnosis.Etcd
 	case client.FailedWith(err, rpctypes.ErrGRPCUserNotFound):
 		m.isNoUser = true
@@ -101,19 +101,19 @@ func isEtcd(ctx context.Context, c *client.Client, endpoint string) bool {
 	return err == nil && json.Unmarshal(body, &version) == nil && version.EtcdServer != "" && version.Balsa == ""
 }
 
-// errOlderRelease reports that a server lacks a method.
-var errOlderRelease = errors.New("this member runs an older version")
+// errNoMethod reports that a server lacks a method.
+var errNoMethod = errors.New("this member runs etcd or an older release")
 
 // callJSON calls a method of package grpcjson with an empty request.
 func callJSON(ctx context.Context, c *client.Client, method string, response any) error {
-	older := false
+	lacksMethod := false
 	err := c.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) error {
 		err := grpcjson.Call(ctx, conn, method, struct{}{}, response)
-		older = status.Code(err) == codes.Unimplemented
+		lacksMethod = status.Code(err) == codes.Unimplemented
 		return err
 	})
-	if older {
-		return errOlderRelease
+	if lacksMethod {
+		return errNoMethod
 	}
 	return err
 }

@@ -34,7 +34,7 @@ type fetcher func(context.Context, *client.Client, *memberStatus)
 var (
 	errOtherMember  = errors.New("its advertised client URL leads to another member")
 	errOtherCluster = errors.New("its advertised client URL leads to another cluster")
-	errNoRelay      = errors.New("it runs an older version, which serves no relayed requests: add it to --endpoints")
+	errNoRelay      = errors.New("another member has responded to the relayed request: add it to --endpoints")
 )
 
 // newLocator starts to query the given endpoints.

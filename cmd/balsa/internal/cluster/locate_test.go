@@ -29,20 +29,3 @@ func TestOutOfReach(t *testing.T) {
 		t.Error("another cluster at another host's address is not reported")
 	}
 }
-
-// TestReportedStatuses: without a relay, a peer's report shows that a member is running. It hides no broken URL.
-func TestReportedStatuses(t *testing.T) {
-	e := &examination{}
-	for _, r := range []*diagnosis.Report{{ID: 1, Term: 2}, {ID: 2, Term: 2, Stopped: "I/O error"}, {ID: 3, Term: 2}} {
-		m := unreachableMember(uint64(r.ID), "connection refused")
-		m.urlOutOfReach = r.ID != 3
-		e.members = append(e.members, m)
-		e.survey.Observations = append(e.survey.Observations, diagnosis.Observation{Report: r})
-	}
-	e.addReportedStatuses()
-	for i, want := range []bool{true, false, false} {
-		if m := e.members[i]; (m.Error == "") != want {
-			t.Errorf("%s has the error %q", m.Name, m.Error)
-		}
-	}
-}

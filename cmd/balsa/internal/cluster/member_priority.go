@@ -44,4 +44,4 @@ to the healthy voter with the highest priority. A member that has the setting
 }
 
 var errNoPriorities = status.Error(codes.FailedPrecondition,
-	"this server cannot change priorities: set --endpoints to a member that runs a later release than Balsa 0.4.0")
+	"this server cannot change priorities: set --endpoints to a member that runs this release of Balsa")

@@ -31,8 +31,7 @@ It changes nothing unless the new voters are healthy and caught up, reach each
 other, and have the TLS and backup settings of the present voters.`,
 		1, func(ctx context.Context, c *memberChange, args []string) error { return setVoters(ctx, a, c, args) })
 	cmd.Args = cli.ArgCount(1, math.MaxInt, "members "+cmd.Use)
-	cmd.Flags().Lookup("force").Usage = "accept missing or failing TLS and backup settings, and voters of " +
-		"0.5.0 or earlier"
+	cmd.Flags().Lookup("force").Usage = "accept missing or failing TLS and backup settings"
 	return cmd
 }
 
@@ -61,7 +60,7 @@ func setVoters(ctx context.Context, a *cli.App, c *memberChange, args []string) 
 }
 
 var errNoSwitchover = status.Error(codes.FailedPrecondition, "this server cannot change the voters: set --endpoints "+
-	"to a healthy member that runs a later release than Balsa 0.5.0")
+	"to a healthy member that runs this release of Balsa")
 
 // findAll returns the members in comma-separated lists. A shell splits "n1, n2" into "n1," and "n2".
 func (r roster) findAll(lists []string) (found []*pb.Member, _ error) {

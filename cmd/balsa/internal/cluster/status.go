@@ -111,7 +111,6 @@ func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
 	if e.err != nil {
 		return e.err
 	}
-	e.addReportedStatuses()
 	if err := printStatus(p, e, d); err != nil {
 		return err
 	}
@@ -127,32 +126,6 @@ func runStatus(ctx context.Context, a *cli.App, c *client.Client) error {
 		return errors.New("an endpoint has rejected the login: check --endpoints and --user")
 	}
 	return checkResponses(c, e.members)
-}
-
-// addReportedStatuses completes the members that only their peers have reached. Older releases relay no requests.
-func (e *examination) addReportedStatuses() {
-	for _, m := range e.members {
-		if m.Status != nil || !m.urlOutOfReach {
-			continue
-		}
-		for _, o := range e.survey.Observations {
-			r := o.Report
-			isRunning := r != nil && r.Term > 0 && r.Stopped == ""
-			if isRunning && uint64(r.ID) == m.member.ID {
-				m.Status, m.Error = reportedStatus(r, m.member), ""
-			}
-		}
-	}
-}
-
-func reportedStatus(r *diagnosis.Report, member *pb.Member) *pb.StatusResponse {
-	return &pb.StatusResponse{
-		Header: &pb.ResponseHeader{
-			ClusterId: uint64(r.Cluster), MemberId: member.ID, Revision: r.Store.Revision, RaftTerm: r.Term,
-		},
-		Leader: uint64(r.Leader), RaftTerm: r.Term, RaftIndex: r.Commit, RaftAppliedIndex: r.Applied,
-		DbSize: r.Store.Bytes, DbSizeInUse: r.Store.Bytes, IsLearner: member.IsLearner,
-	}
 }
 
 // checkResponses returns an error if a member has not responded.

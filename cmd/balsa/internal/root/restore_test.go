@@ -130,7 +130,7 @@ func TestNoEmptyStartAfterIgnoredDataDir(t *testing.T) {
 	check(t.TempDir(), cli.ExitOK, "")
 }
 
-// TestToolRestoresWhatBalsaAccepts: etcdutl rejects these lines, and 0.5.0 accepted them under that name.
+// TestToolRestoresWhatBalsaAccepts: etcdutl rejects these lines, so they run as balsa.
 func TestToolRestoresWhatBalsaAccepts(t *testing.T) {
 	const peer = "http://127.0.0.1:1"
 	for flags, want := range map[string]int{

@@ -163,15 +163,6 @@ func (q *Queue) Leave(ctx context.Context, p *Place) (*pb.ResponseHeader, error)
 	return r.GetHeader(), err
 }
 
-// LeaveIfWaiting is Leave, except that it keeps the oldest key of the queue.
-func (q *Queue) LeaveIfWaiting(ctx context.Context, p *Place) error {
-	noneIsOlder := createdAt([]byte(q.prefix), p.Revision-1)
-	noneIsOlder.RangeEnd, noneIsOlder.Result = q.end(), pb.Compare_GREATER
-	leave := &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: p.deletion()}}
-	_, err := q.cluster.Txn(ctx, &pb.TxnRequest{Compare: []*pb.Compare{noneIsOlder}, Failure: []*pb.RequestOp{leave}})
-	return err
-}
-
 func (p *Place) deletion() *pb.TxnRequest {
 	request := &pb.DeleteRangeRequest{Key: p.Key}
 	del := &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: request}}

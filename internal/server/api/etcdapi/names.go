@@ -20,9 +20,8 @@ func SetReason(ctx context.Context, store Published, reason string) {
 	grpc.SetTrailer(ctx, metadata.Pairs(MetadataReason, WithMemberNames(store, reason)))
 }
 
-// memberInText matches a member ID in the library's messages: in hexadecimal or, from a 0.1.0 leader, as n and the
-// decimal ID.
-var memberInText = regexp.MustCompile(`\bmember [0-9a-f]+\b|\bn\d+\b`)
+// memberInText matches a member ID in the library's messages.
+var memberInText = regexp.MustCompile(`\bmember [0-9a-f]+\b`)
 
 // WithMemberNames adds member names to the IDs in a message from the library.
 func WithMemberNames(store Published, text string) string {
@@ -34,20 +33,11 @@ func WithMemberNames(store Published, text string) string {
 		names[a.ID] = a.Name
 	}
 	return strings.Map(Printable, memberInText.ReplaceAllStringFunc(text, func(found string) string {
-		digits, base := found[1:], 10
-		if hex, ok := strings.CutPrefix(found, "member "); ok {
-			digits, base = hex, 16
-		}
-		id, err := strconv.ParseUint(digits, base, 64)
-		switch {
-		case err != nil:
-			return found
-		case names[id] != "":
-			return names[id] + " (" + HexID(id) + ")"
-		case base == 16:
+		id, err := strconv.ParseUint(strings.TrimPrefix(found, "member "), 16, 64)
+		if err != nil || names[id] == "" {
 			return found // the name is unknown, or this is not an ID: "member added"
 		}
-		return HexID(id)
+		return names[id] + " (" + HexID(id) + ")"
 	}))
 }
 

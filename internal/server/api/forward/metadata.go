@@ -26,7 +26,7 @@ const (
 	metadataUser = "balsa-proxy-user-bin"
 	// metadataNote in the trailer is the auditpolicy.Note as JSON. A status without it does not come from a handler.
 	metadataNote = "balsa-proxy-note-bin"
-	// metadataIndex and metadataRevision in the trailer are a reads.Position. 0.5.0 does not send them.
+	// metadataIndex and metadataRevision in the trailer are a reads.Position.
 	metadataIndex, metadataRevision = "balsa-proxy-index", "balsa-proxy-revision"
 )
 

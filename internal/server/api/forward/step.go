@@ -2,11 +2,9 @@ package forward
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
@@ -87,10 +85,6 @@ func (s Step[T]) attempt(ctx context.Context, proxy Client) (T, error) {
 
 // DecodeReply returns the proxy's response to a step.
 func DecodeReply[M proto.Message](ctx context.Context, f *Forwarder, r *Reply, response M) (M, error) {
-	ignoresOwnsExpiry := r.Trailer[metadataIndex] == nil // 0.5.0
-	if ignoresOwnsExpiry && errors.Is(r.Err, rpctypes.ErrGRPCInvalidAuthToken) {
-		r.Err = ErrUnserved
-	}
 	if IsResult(r.Err) {
 		r.NoteRelayed(f)
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/concurrency"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/member"
 	"github.com/balsa-raft/balsa/internal/server/member/access"
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
@@ -111,12 +110,7 @@ func (q *queues) awaitTurn(
 
 // abandon deletes the key of a call that has failed. If that fails too, the key expires with its lease.
 func abandon(ctx context.Context, queue *concurrency.Queue, entry *concurrency.Place) {
-	// 0.5.0 forwards whole calls. Its client may have had an error long ago, and hold the lock after a retry.
-	if rpcinfo.IsForwarded(ctx) {
-		queue.LeaveIfWaiting(context.WithoutCancel(ctx), entry)
-	} else {
-		queue.Leave(context.WithoutCancel(ctx), entry)
-	}
+	queue.Leave(context.WithoutCancel(ctx), entry)
 }
 
 // queueError returns the client's error for a lock or election call. As in etcd, any cluster error keeps its text but

@@ -102,7 +102,7 @@ func (s *Interceptor) relay(call *unaryCall, r *forward.Reply) (any, error) {
 	if err != nil && !call.counted.Method.IsReadOnly(call.request) {
 		return nil, s.responses.Dropped(call, err)
 	}
-	if h, ok := response.(headed[pb.ResponseHeader]); ok && !showsState && h.GetHeader() != nil {
+	if h, ok := response.(headed); ok && !showsState && h.GetHeader() != nil {
 		h.GetHeader().Revision = s.reads.ServedRevision()
 	}
 	return response, s.budget.ClientError(err)

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -14,7 +15,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/watchcall"
 	"github.com/balsa-raft/balsa/internal/server/member"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/server/concurrencypb"
 )
 
 var errNotForwardable = status.Error(codes.Unimplemented, "balsa: this method is not forwarded: use the client port")
@@ -31,7 +31,10 @@ func isServedByProxy(ctx context.Context, method string) bool {
 	if rpcinfo.RequestedMember(ctx) != "" {
 		return rpcinfo.IsRelayable(method, nil)
 	}
-	return rpcinfo.IsForwardable(method)
+	// Only the steps of locks and elections are forwarded. A whole call that failed here late would delete the key with
+	// which its client holds the lock after a retry.
+	usesQueue := strings.HasPrefix(method, "/v3lockpb.") || strings.HasPrefix(method, "/v3electionpb.")
+	return rpcinfo.IsForwardable(method) && !usesQueue
 }
 
 // setOriginID names the member that the client has called in a response's header. That member can then pass the
@@ -49,14 +52,12 @@ func setOriginID(ctx context.Context, response any) {
 		header = r.Response.Header
 	case *pb.RangeStreamResponse:
 		header = r.RangeResponse.GetHeader()
-	case headed[pb.ResponseHeader]:
+	case headed:
 		header = r.GetHeader()
-	case headed[concurrencypb.ResponseHeader]:
-		r.GetHeader().MemberId = origin.Member
 	}
 	if header != nil {
 		header.MemberId = origin.Member
 	}
 }
 
-type headed[Header any] interface{ GetHeader() *Header }
+type headed interface{ GetHeader() *pb.ResponseHeader }

@@ -126,11 +126,8 @@ func (h *histories) fetch(ctx context.Context, id balsa.NodeID, grid timeline.Gr
 	if err == nil {
 		err = grpcjson.Call(ctx, conn, "/"+historyService+"/Local", grid, &l)
 	}
-	switch status.Code(err) {
-	case codes.OK:
-		return l, ""
-	case codes.Unimplemented:
-		return timeline.Local{}, "it runs an older version that records none"
+	if err != nil {
+		return timeline.Local{}, "it is unreachable"
 	}
-	return timeline.Local{}, "it is unreachable"
+	return l, ""
 }

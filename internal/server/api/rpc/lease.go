@@ -14,7 +14,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/access"
 	"github.com/balsa-raft/balsa/internal/server/member/leases"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
-	"github.com/balsa-raft/balsa/internal/server/member/membudget"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
 	"github.com/balsa-raft/balsa/internal/server/member/routing"
@@ -141,17 +140,13 @@ func (s *LeaseService) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest
 type peerLeaseService struct {
 	pb.UnimplementedLeaseServer
 	store  raftnode.Store
-	budget *membudget.Budget
-	reads  *reads.Barrier
 	leases *leases.Manager
 
 	keepAlives *keepAliveServer
 }
 
 func newPeerLeaseService(m *member.Member) *peerLeaseService {
-	return &peerLeaseService{
-		store: m.Store, budget: m.Budget, reads: m.Reads, leases: m.Leases, keepAlives: newKeepAliveServer(m),
-	}
+	return &peerLeaseService{store: m.Store, leases: m.Leases, keepAlives: newKeepAliveServer(m)}
 }
 
 // LeaseKeepAlive responds with renewal.TTLNotYet if the other member must retry.
@@ -169,20 +164,10 @@ func (s *peerLeaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) 
 	return s.keepAlives.serveStream(stream, renew, true)
 }
 
-// LeaseTimeToLive fails if the other member must retry. Only 0.2.0 members request the keys.
+// LeaseTimeToLive fails if the other member must retry. That member adds the keys from its own store.
 func (s *peerLeaseService) LeaseTimeToLive(
 	ctx context.Context, r *pb.LeaseTimeToLiveRequest,
 ) (*pb.LeaseTimeToLiveResponse, error) {
 	remaining, err := s.leases.LocalTimeToLive(ctx, r.ID)
-	if err != nil || !r.Keys {
-		return remaining.Response, err
-	}
-	if err := s.reads.AwaitReadable(ctx, false); err != nil { // the lessor has not waited for the keys to be applied
-		return nil, err
-	}
-	var account memory.Account
-	account.Open(&s.budget.Budget, nil)
-	defer account.Close()
-	response, err := s.leases.WithKeys(&account, remaining.Response)
-	return response, s.budget.ClientError(err)
+	return remaining.Response, err
 }

@@ -108,8 +108,6 @@ func (s *states) stateOf(ctx context.Context, m balsa.Member) *usagepb.MemberSta
 		err = raftnode.Explain(conn, err)
 	}
 	switch {
-	case status.Code(err) == codes.Unimplemented:
-		return &usagepb.MemberState{Silent: "it runs an older version that does not report its state"}
 	case status.Code(err) == codes.DeadlineExceeded:
 		return &usagepb.MemberState{Silent: "it has not responded for " + stateTimeout.String()}
 	case m.Incarnation == 0:

@@ -103,8 +103,7 @@ const (
 	Local
 )
 
-// IsForwardable reports whether a method exists and is not Local. A proxy also serves whole calls of
-// those with InSteps, which 0.5.0 forwards.
+// IsForwardable reports whether a method exists and is not Local.
 func IsForwardable(method string) bool {
 	m := Methods[method]
 	return m != nil && m.WhenDegraded != Local

@@ -131,7 +131,7 @@ func (c *call) handle(r *pb.WatchRequest) {
 	switch create := r.GetCreateRequest(); {
 	case r.GetCancelRequest() != nil:
 		c.table.cancel(r.GetCancelRequest().WatchId)
-	case r.GetProgressRequest() != nil, r.RequestUnion == nil && rpcinfo.IsForwarded(c.ctx): // 0.5.0 ends a route so
+	case r.GetProgressRequest() != nil:
 		c.table.askProgress()
 	case create == nil:
 	case create.StartRevision < 0:

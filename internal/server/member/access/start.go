@@ -5,13 +5,10 @@ import (
 	"slices"
 	"sync"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
 	"github.com/balsa-raft/balsa/internal/server/observe/diagnosis"
 )
 
@@ -78,10 +75,5 @@ func (s *Checker) requiresLoginAt(ctx context.Context, peer balsa.NodeID) bool {
 	}
 	var required wrapperspb.BoolValue
 	err = conn.Invoke(ctx, "/"+peerService+"/Required", &emptypb.Empty{}, &required)
-	if status.Code(err) != codes.Unimplemented {
-		return required.Value
-	}
-	var report diagnosis.Report // 0.6.0 and earlier have only this slower method
-	_ = grpcjson.Call(ctx, conn, "/balsa.Report/Own", struct{}{}, &report)
-	return report.Auth
+	return err == nil && required.Value
 }

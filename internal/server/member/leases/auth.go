@@ -10,7 +10,7 @@ import (
 // active lessor knows better, because it confirms nothing until it has applied that change. So a member that forwards
 // renewals reports whether it believes that authentication is off. If it is on, the member retries until it knows.
 
-// authOffKey is in the metadata of such a stream. A member of 0.1.0 neither sends nor reads it.
+// authOffKey is in the metadata of such a stream.
 const authOffKey = "balsa-authentication-off"
 
 func withAuthOff(ctx context.Context) context.Context {

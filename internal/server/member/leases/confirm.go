@@ -26,8 +26,7 @@ const leasesService, unconfirmedMethod = "balsa.Leases", "Unconfirmed"
 
 // confirmsSooner reports whether confirmAtFollower can save a round trip that is worth its CPU time.
 func (s *Manager) confirmsSooner(leader *view.Leadership) bool {
-	return s.View.IsQuorumWithLeader() && s.lacksUnconfirmed.Load() != leader &&
-		s.Metrics.RoundTrips.To(leader.ID()) >= roundtrip.Distant
+	return s.View.IsQuorumWithLeader() && s.Metrics.RoundTrips.To(leader.ID()) >= roundtrip.Distant
 }
 
 // confirmAtFollower returns the leader's results if this member can confirm all of them. It waits while this member
@@ -64,9 +63,6 @@ func (s *Manager) requestUnconfirmed(
 	}
 	var response wrapperspb.BytesValue
 	err = conn.Invoke(ctx, "/"+leasesService+"/"+unconfirmedMethod, wrapperspb.Bytes(encodeRenewals(r)), &response)
-	if status.Code(err) == codes.Unimplemented {
-		s.lacksUnconfirmed.Store(leader)
-	}
 	if err != nil {
 		return nil, err
 	}

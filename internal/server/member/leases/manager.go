@@ -3,7 +3,6 @@ package leases
 
 import (
 	"context"
-	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
@@ -50,8 +49,6 @@ type Manager struct {
 
 	lessor    *lessor
 	forwarder *forwarder
-	// lacksUnconfirmed is the last leader that was found to run 0.4.0 or older: see PeerService.
-	lacksUnconfirmed atomic.Pointer[view.Leadership]
 }
 
 // New returns a Manager. start runs a goroutine that the caller waits for at shutdown.

@@ -115,7 +115,7 @@ func votersOf(st balsa.Status) (voters []balsa.NodeID) {
 
 // awaitVoters waits for the outcome of a switchover, which may be its cancellation.
 func (s *Manager) awaitVoters(ctx context.Context, voters []balsa.NodeID) error {
-	waiting, cancel := callctx.Deadline(ctx, s.Timeout+time.Duration(pendingTicksAtFollower)*s.switchTick())
+	waiting, cancel := callctx.Deadline(ctx, s.Timeout+time.Duration(outcomeTicks)*s.switchTick())
 	defer cancel()
 	for s.Node.Err() == nil {
 		_, err := s.Node.Read(waiting, balsa.Linearizable)

@@ -15,18 +15,19 @@ import (
 // How long each step of a switchover may take. By the clock, a member that was paused would act on an old status, and
 // reverse a switchover that is complete.
 const (
-	ticksPerElection       = 10
-	pendingTicksAtLeader   = 3 * ticksPerElection
-	pendingTicksAtFollower = 5 * ticksPerElection // for a leader of 0.5.0 or earlier, which cancels nothing
+	ticksPerElection = 10
+	pendingTicks     = 3 * ticksPerElection
 	// Without the new voters, the leader of a joint configuration steps down after an election timeout. Nobody can
 	// roll it back then.
 	jointTicks = 7
+	// outcomeTicks is how much longer than other requests a switchover waits, so that it learns of a cancellation.
+	outcomeTicks = 5 * ticksPerElection
 )
 
 func (s *Manager) switchTick() time.Duration { return s.ElectionTimeout / ticksPerElection }
 
 // CancelStuckSwitchovers runs until ctx ends. Without it, a switchover to a site that has just failed would take effect
-// whenever that site returns. It runs on every member, because the one that took the request may have failed too.
+// whenever that site returns. The leader cancels, because the member that took the request may have failed too.
 func (s *Manager) CancelStuckSwitchovers(ctx context.Context, node raftnode.EventSource) {
 	for _, st := range node.Events(ctx) {
 		for view.IsSwitching(st) && ctx.Err() == nil && s.Node.Err() == nil {
@@ -41,11 +42,12 @@ func (s *Manager) superviseStep(ctx context.Context, first balsa.Status) {
 	leads := first.Leader == first.ID
 	for ticks := 1; wakeup.Sleep(ctx, s.switchTick()) && s.isAtStep(first); ticks++ {
 		switch {
+		case !leads:
 		case isJoint(first):
-			if leads && ticks >= jointTicks {
+			if ticks >= jointTicks {
 				s.cancelSwitchover(ctx, first)
 			}
-		case leads && ticks >= pendingTicksAtLeader, ticks >= pendingTicksAtFollower:
+		case ticks >= pendingTicks:
 			if s.isUpToDate(ctx) && s.isAtStep(first) { // a member that is cut off may have missed the later steps
 				s.cancelSwitchover(ctx, first)
 			}

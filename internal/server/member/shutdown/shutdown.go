@@ -146,8 +146,6 @@ func isAvailable(r *diagnosis.Report, settled uint64) bool {
 	switch {
 	case r == nil, r.Shutdown == stopping:
 		return false
-	case r.Partial && r.Term == 0:
-		return true // 0.1.0 reports nothing, and an upgrade from it would never proceed
 	case r.Repair != "", r.Resuming, r.Health != nil && r.Health.Stalled != "":
 		return false
 	}

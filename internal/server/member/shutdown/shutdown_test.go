@@ -37,7 +37,6 @@ func newCluster(states string) *cluster {
 			"replica":     func() { members[i].Learner, members[i].Replica = true, true },
 			"joint-ahead": func() { r.Pending, r.Commit = state, 1 },
 			"promoting":   func() { members[i].Learner, members[i].Promoting = true, true },
-			"0.1.0":       func() { r = diagnosis.Report{ID: r.ID, Partial: true} },
 		}[state]()
 		c.reports = append(c.reports, r)
 	}
@@ -71,7 +70,7 @@ func (c *cluster) stop(ctx context.Context, i int) {
 func TestDelay(t *testing.T) {
 	for want, clusters := range map[time.Duration][]string{
 		0: {"up", "up up", "up up learner", "up up up", "stalled up up", "up up up up down", "learner up up down",
-			"up 0.1.0 0.1.0", "up up up promoting", "replica joint-ahead up up", "replica up up down"},
+			"up up up promoting", "replica joint-ahead up up", "replica up up down"},
 		giveUpAfter: {"up down down", "leaderless leaderless down"},
 		time.Minute: {"up up down", "up up behind", "up up repairing", "up up lagging", "up up leaderless",
 			"up up stalled", "up up promoting", "up up down learner", "up up up down", "up up up down down",

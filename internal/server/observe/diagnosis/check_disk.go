@@ -13,7 +13,7 @@ import (
 )
 
 // The checks of slow and stalled disks. The health signal decides. The fsync latency covers what it cannot: an idle
-// member, disks that are all slow, and members that run 0.4.0 or older.
+// member, and disks that are all slow.
 
 const (
 	// A disk is slow from fsyncMax, or from fsyncUnusual if that is fsyncFactor times the fastest member's latency.

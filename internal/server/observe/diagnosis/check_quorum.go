@@ -333,7 +333,7 @@ func checkErrors(c *cluster) (found []Finding) {
 		for _, text := range m.seen.Report.Errors {
 			found = append(found, Finding{
 				Severity: Warning, Members: []string{m.title}, Problem: sprintf("%s: %s.", m.title, trim(text)),
-				Evidence: []string{"it runs an older version, which reports no details"},
+				Evidence: []string{"it runs etcd or an older release, which reports no details"},
 				advice:   remedy.Do(remedy.ReadLog, "Read its log."),
 				commands: onHost(remedy.ReadLog, m.title),
 			})

@@ -137,7 +137,7 @@ func (c *cluster) restartOmissions() (all []Omission) {
 	for _, m := range c.reporting() {
 		if r := m.seen.Report; r.Restart == nil && len(r.Certificates) > 0 {
 			files := sprintf("the files that a restart of %s would load", m.title)
-			all = append(all, Omission{files, "it runs Balsa 0.4.0 or older, or a program that calls server.Open"})
+			all = append(all, Omission{files, "it does not report them, as in a program that calls server.Open"})
 		}
 	}
 	return all

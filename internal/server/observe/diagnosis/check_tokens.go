@@ -99,5 +99,5 @@ func (c *cluster) tokenKeyOmissions() []Omission {
 	if len(unknown) == 0 {
 		return nil
 	}
-	return []Omission{{"the JWT keys of " + list(titles(unknown)), "Balsa 0.5.0 and older do not compare them"}}
+	return []Omission{{"the JWT keys of " + list(titles(unknown)), "no member has compared them"}}
 }

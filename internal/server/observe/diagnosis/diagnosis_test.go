@@ -28,7 +28,7 @@ func healthy() (all []*Report) {
 			ID: id, Cluster: 7, Name: "n" + id.String(), Version: "0.3.0", Time: now, Started: now.Add(-48 * time.Hour),
 			Leader: 1, Term: 9, Durable: 900, Commit: 900, Applied: 900, Settled: 800, Fsync: steady(time.Millisecond),
 			Heartbeat: 100 * time.Millisecond, Store: Store{Keys: 10, Revision: 500, Bytes: 1e6, Capacity: 1e11},
-			Disk: Disk{Dir: "/data", Total: 2e11, Free: 1e11, Needed: 3e8, Surplus: 1e11},
+			Disk: Disk{Dir: "/data", Total: 2e11, Free: 1e11, Needed: 3e8, Surplus: 1e11}, StartedAs: RoleVoter,
 		}
 		for other := ID(1); other <= 3; other++ {
 			r.Members = append(r.Members, Member{ID: other, Name: "n" + other.String(), Incarnation: 100 + other})
@@ -517,12 +517,14 @@ func TestNotChecked(t *testing.T) {
 		t.Errorf("with all reports: %v", got)
 	}
 	all[1].Partial = true
+	all[2].StartedAs = ""
 	for _, test := range []struct {
 		survey Survey
 		want   string
 	}{
-		{surveyOf(all[:2]), `of n3 no response.* of n2 etcd and Balsa 0.2.0.*{insecure --ignore}`},
+		{surveyOf(all[:2]), `of n3 no response.* of n2 etcd and older releases.*{insecure --ignore}`},
 		{surveyOf(all[:1]).QuorumOnly(), `of n2 and n3 no response.* of n1 .*log in.*changes there is no leader`},
+		{surveyOf(all), `parts of .* of n3 releases before 0.7.0`},
 		{Survey{}, `no member has sent a report`},
 	} {
 		got := fmt.Sprint(Diagnose(test.survey, Options{Ignore: []string{"insecure"}}).NotChecked)

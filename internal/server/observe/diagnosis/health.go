@@ -37,7 +37,7 @@ const (
 	stallLong = 5 * time.Second
 )
 
-// These methods accept the nil Health of a member that runs 0.4.0 or older.
+// These methods accept the nil Health of a report that has none.
 
 func (h *Health) delay(c health.Component) time.Duration {
 	if h == nil {

@@ -22,10 +22,11 @@ func (c *cluster) omissions(ignored []string) (all []Omission) {
 	responded := func(m *member) bool { return m.failed.Failure.Responded() || m.isWaiting() || m.stopped }
 	ofMembers("no response", func(m *member) bool { return !m.runs() && !responded(m) })
 	ofMembers("the request for a report has failed", func(m *member) bool { return !m.runs() && responded(m) })
-	ofMembers("etcd and Balsa 0.2.0 or older do not report them",
+	ofMembers("etcd and older releases do not report them",
 		func(m *member) bool { return isPartial(m) && m.seen.Report.Version != "" })
 	ofMembers("no complete report was available, as when nobody can log in without a quorum or an intact store",
 		func(m *member) bool { return isPartial(m) && m.seen.Report.Version == "" })
+	all = append(all, c.oldReportOmissions()...)
 	all = append(all, c.restartOmissions()...)
 	all = append(all, c.tokenKeyOmissions()...)
 	all = append(all, c.clientURLOmissions()...)
@@ -46,4 +47,16 @@ func (c *cluster) omissions(ignored []string) (all []Omission) {
 		all = append(all, Omission{list(ignored), "--ignore"})
 	}
 	return all
+}
+
+// oldReportOmissions names the members whose reports lack fields that the checks read. A missing field looks healthy.
+func (c *cluster) oldReportOmissions() []Omission {
+	old := c.filter(func(m *member) bool {
+		return m.runs() && !m.seen.Report.Partial && m.seen.Report.StartedAs == "" // every report since 0.7.0 has it
+	})
+	if len(old) == 0 {
+		return nil
+	}
+	what := sprintf("parts of the %s of %s", ownState, list(titles(old)))
+	return []Omission{{what, "releases before 0.7.0 do not report them: upgrade"}}
 }

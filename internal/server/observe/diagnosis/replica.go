@@ -50,7 +50,7 @@ type Takeover struct {
 	Summary string `json:"summary"`
 }
 
-// isListedAsReplica asks all reports, because that of a leader on 0.5.0 or older shows a replica as a plain learner.
+// isListedAsReplica asks all reports, because a partial one shows a replica as a plain learner.
 func isListedAsReplica(id ID, all ...Observation) bool {
 	return slices.ContainsFunc(all, func(o Observation) bool {
 		return slices.ContainsFunc(o.Report.Members, func(m Member) bool { return m.ID == id && m.Replica })
@@ -151,7 +151,7 @@ func (c *cluster) takeover() *Takeover {
 	case len(slices.DeleteFunc(running, c.hasDoubtfulData)) == 0:
 		return &Takeover{Summary: unknown + "no running replica has intact data."}
 	case len(measured) == 0:
-		return &Takeover{Summary: unknown + "the leader has just been elected, or runs 0.5.0 or older."}
+		return &Takeover{Summary: unknown + "the leader has not measured the lag, as right after an election."}
 	}
 	best := slices.MinFunc(measured, func(a, b *member) int { return c.unstored(a).Compare(*c.unstored(b)) })
 	loss := c.unstored(best)

@@ -127,10 +127,10 @@ func TestReplicaLagAndTakeoverLoss(t *testing.T) {
 		}, "at least 3 s", "9 entries"},
 		"no leader": {func(r []*Report) { r[0].Leader = 0 }, "unknown (no leader)", "unknown"},
 		"cut off":   {cutOffReplicas, "0 s (no voter for 60 s)", "nothing"},
-		"an old leader": {func(r []*Report) {
+		"a leader that reports no replicas": {func(r []*Report) {
 			r[0].Peers[2].Unstored, r[0].Peers[3].Unstored = nil, nil
 			r[0].Members[3].Replica, r[0].Members[4].Replica = false, false
-		}, "unknown", "0.5.0"},
+		}, "unknown", "not measured"},
 	} {
 		reports := withTwoReplicas()
 		test.change(reports)

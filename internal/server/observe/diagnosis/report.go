@@ -34,8 +34,8 @@ type Report struct {
 	ClusterName string `json:"clusterName,omitzero"`
 	Version     string `json:"version,omitzero"`
 	Platform    string `json:"platform,omitzero"`
-	StartedAs   Role   `json:"startedAs,omitzero"` // by its settings; empty from 0.6.0 and older
-	// Partial marks a report that was derived from an older release's status. Most of its fields are unknown.
+	StartedAs   Role   `json:"startedAs,omitzero"` // by its settings
+	// Partial marks a report that was derived from a member's status, as that of etcd. Most of its fields are unknown.
 	Partial bool `json:"partial,omitzero"`
 	// Etcd marks the partial report of a member that runs etcd.
 	Etcd bool `json:"etcd,omitzero"`
@@ -47,7 +47,7 @@ type Report struct {
 
 	Leader  ID     `json:"leader,omitzero"`
 	Term    uint64 `json:"term,omitzero"`
-	First   uint64 `json:"first,omitzero"` // the first index of its log; zero from 0.4.0 and older
+	First   uint64 `json:"first,omitzero"` // the first index of its log
 	Durable uint64 `json:"durable,omitzero"`
 	Commit  uint64 `json:"commit,omitzero"`
 	Applied uint64 `json:"applied,omitzero"`
@@ -84,8 +84,8 @@ type Report struct {
 	// LogBlocked is the age of the oldest unfinished write of a log line, in whole seconds.
 	LogBlocked time.Duration `json:"logBlocked,omitzero"`
 
-	Health *Health `json:"health,omitzero"` // nil from 0.4.0 and older
-	Dir    string  `json:"dir,omitzero"`    // the data directory
+	Health *Health `json:"health,omitzero"`
+	Dir    string  `json:"dir,omitzero"` // the data directory
 
 	Fsync     Latency       `json:"fsync,omitzero"`
 	Apply     Latency       `json:"apply,omitzero"`
@@ -104,7 +104,7 @@ type Report struct {
 	Auth         bool          `json:"auth,omitzero"`
 	Listeners    []Listener    `json:"listeners,omitzero"`
 	Certificates []Certificate `json:"certificates,omitzero"`
-	Restart      *Restart      `json:"restart,omitzero"` // nil from 0.4.0 and older
+	Restart      *Restart      `json:"restart,omitzero"`
 	// Settings are those that should be equal on all members, by flag name.
 	Settings map[string]string `json:"settings,omitzero"`
 	// TokenKeys must stay out of the JSON, which reaches clients and bundles.
@@ -216,19 +216,19 @@ type Backup struct {
 	Error    string        `json:"error,omitzero"`
 	Conflict bool          `json:"conflict,omitzero"` // Error is about another cluster's history
 	Checking bool          `json:"checking,omitzero"` // it has yet to confirm Newest or, as a follower, to try a write
-	// 0.5.0 and older neither send nor relay LogInterval and Overdue.
+
 	LogInterval time.Duration `json:"logInterval,omitzero"`
 	Overdue     bool          `json:"overdue,omitzero"` // it leads, and has not archived the writes in time
 	// Unlisted are the members that would make this one's automatic restore fail, because --initial-cluster lacks them.
 	Unlisted []string `json:"unlisted,omitzero"`
-	// Advice is that in Error. 0.6.0 and older neither send nor relay it.
+	// Advice is that in Error.
 	Advice *archive.Advice `json:"advice,omitzero"`
 }
 
 // remedy returns the steps that Error asks for.
 func (b *Backup) remedy() remedy.Remedy {
 	if b.Advice == nil {
-		return archive.ReleasedAdvice(b.Error).Remedy()
+		return remedy.Remedy{}
 	}
 	return b.Advice.Remedy()
 }

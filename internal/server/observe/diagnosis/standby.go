@@ -2,7 +2,6 @@ package diagnosis
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/manual"
@@ -10,7 +9,7 @@ import (
 )
 
 // CheckVoters says why these members could not run the cluster alone. An operator may accept the risks, which concern
-// settings and versions. What the survey does not show counts against a member.
+// settings. What the survey does not show counts against a member.
 func CheckVoters(s Survey, voters []ID) (unready, risks []string) {
 	c := newCluster(s, "")
 	next := c.filter(func(m *member) bool { return slices.Contains(voters, m.ID) })
@@ -26,17 +25,6 @@ func CheckVoters(s Survey, voters []ID) (unready, risks []string) {
 			if reason != "" {
 				risks = append(risks, m.title+" "+reason)
 			}
-		}
-	}
-	for _, m := range c.filter(func(m *member) bool { return m.runs() }) {
-		switch r := m.seen.Report; {
-		case !r.Partial && !beforeReplicas.MatchString(r.Version):
-		case slices.Contains(next, m):
-			risks = append(risks, sprintf("%s runs %s, and would remove the outgoing voters if it got another "+
-				"membership change meanwhile", m.title, r.Version))
-		case !m.Learner:
-			risks = append(risks, sprintf("%s runs %s, and would reject its clients as a learner until it is upgraded",
-				m.title, r.Version))
 		}
 	}
 	return unready, risks
@@ -55,9 +43,6 @@ func LateMembers(s Survey, voters []ID) string {
 	})))
 }
 
-// beforeReplicas does not match 0.5.1-0.DATE, which is Go's pseudo-version of a later commit.
-var beforeReplicas = regexp.MustCompile(`^v?0\.([1-4]\.|5\.0)`)
-
 // The reasons below continue a sentence that starts with the member's name. They are empty if nothing is wrong.
 
 func (c *cluster) unreadyToVote(m *member, next []*member) string {
@@ -65,7 +50,7 @@ func (c *cluster) unreadyToVote(m *member, next []*member) string {
 	case r == nil:
 		return "is unreachable"
 	case r.Partial:
-		return "runs a release that does not report its state"
+		return "does not report its state"
 	case r.Repair != "", r.Resuming:
 		return "is repairing its data"
 	case r.Divergence != "", slices.Contains(c.alarms("CORRUPT"), m.ID):

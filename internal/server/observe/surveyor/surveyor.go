@@ -8,7 +8,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
@@ -17,7 +16,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/observe/diagnosis"
 	"github.com/balsa-raft/balsa/internal/server/observe/reports"
-	"github.com/balsa-raft/balsa/server/usagepb"
 )
 
 const (
@@ -26,7 +24,7 @@ const (
 	surveyAge = 300 * time.Millisecond
 )
 
-// peerReport is a report with what only peers may see. An older peer drops that when it decodes the report.
+// peerReport is a report with what only peers may see.
 type peerReport struct {
 	*diagnosis.Report
 	Digests *diagnosis.KeyDigests `json:"keyDigests"`
@@ -128,9 +126,6 @@ func (s *surveyor) observe(ctx context.Context, id balsa.NodeID) diagnosis.Obser
 	if err == nil {
 		sent, r := diagnosis.Now(), &diagnosis.Report{}
 		err = grpcjson.Call(ctx, conn, "/"+reportService+"/Own", empty{}, forPeers(r))
-		if status.Code(err) == codes.Unimplemented {
-			r, err = olderReport(ctx, conn, id)
-		}
 		if err == nil {
 			return diagnosis.Observe(r, sent, diagnosis.Now())
 		}
@@ -141,18 +136,4 @@ func (s *surveyor) observe(ctx context.Context, id balsa.NodeID) diagnosis.Obser
 		o.Error, o.TimedOut = "no response within "+s.timeout.String(), true
 	}
 	return o
-}
-
-// olderReport queries the state of a member that runs 0.2.0. For 0.1.0 it learns only that the member is up.
-func olderReport(ctx context.Context, conn grpc.ClientConnInterface, id balsa.NodeID) (*diagnosis.Report, error) {
-	var s usagepb.MemberState
-	err := conn.Invoke(ctx, "/balsa.State/Own", &emptypb.Empty{}, &s)
-	if status.Code(err) == codes.Unimplemented {
-		s.Version, err = "0.1.0", nil
-	}
-	return &diagnosis.Report{
-		ID: diagnosis.ID(id), Partial: true, Version: s.Version, Leader: diagnosis.ID(s.Leader), Term: s.Term,
-		Durable: s.Durable, Commit: s.Commit, Applied: s.Applied, Pending: s.Pending, Errors: s.Troubles,
-		Store: diagnosis.Store{Keys: s.Keys, Revision: s.Revision, Compacted: s.Compacted, Bytes: s.StoreBytes},
-	}, err
 }
