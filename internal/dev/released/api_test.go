@@ -5,6 +5,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,6 +39,7 @@ func TestLatestAPI(t *testing.T) {
 			}
 		}
 	}
+	slices.Sort(breaks)
 	Report(t, API, breaks)
 }
 
