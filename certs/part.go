@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/storage/abspath"
+	"github.com/balsa-raft/balsa/internal/storage/osfile"
 )
 
 // settleTime is how old a changed file must be before it is read. A CA bundle is often written in several steps, each
@@ -137,7 +137,7 @@ func (p *part[T]) isBeingWritten(infos []os.FileInfo, now time.Time) bool {
 func (p *part[T]) readAndParse(infos []os.FileInfo) error {
 	var files [][]byte
 	for _, path := range p.paths {
-		b, err := textfile.ReadRaw(path, fileBytesMax)
+		b, err := osfile.ReadLimited(path, fileBytesMax)
 		if err != nil {
 			return fmt.Errorf("certs: %w", err)
 		}

@@ -38,7 +38,7 @@ var (
 	})
 	embedModules = slices.Concat(serverModules, []string{
 		"filippo.io/age", "github.com/klauspost/compress/zstd", "github.com/minio/minio-go/v7", "go.yaml.in/yaml",
-		"gopkg.in/ini.v1",
+		"golang.org/x/text", "gopkg.in/ini.v1",
 	})
 	binaryModules = slices.Concat(embedModules, []string{
 		"github.com/coreos/go-systemd/v22", "github.com/spf13", "golang.org/x/term",

@@ -1,14 +1,12 @@
 package textfile
 
 import (
-	"bytes"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"testing/iotest"
-	"unicode/utf8"
 )
 
 // U+4E0A has the byte of a line feed in UTF-16, and the key is a surrogate pair.
@@ -41,41 +39,31 @@ func TestSpellings(t *testing.T) {
 	}
 }
 
-func TestUnknownEncodings(t *testing.T) {
-	for _, content := range []string{"a\x00b\x00", "\xff\xfe\x00\x00a\x00\x00\x00", "a\nb\xe4"} {
+func TestDoubtfulTextIsRejected(t *testing.T) {
+	for content, want := range map[string]string{
+		"a\x00b\x00":                      "line 1 is not valid UTF-8", // UTF-16 without a mark
+		"\xff\xfe\x00\x00a\x00\x00\x00":   "line 1 is not valid UTF-8", // UTF-32
+		"a\nb\xe4":                        "line 2 is not valid UTF-8",
+		"\ufeffa\nb\xe4":                  "line 2 is not valid UTF-8",
+		"\ufeff\ufeffa":                   "line 1 has the character U+FEFF",
+		"\ufeffa\n\ufeffb":                "line 2 has the character U+FEFF",
+		"\xff\xfea\x00\n\x00b":            "line 2 has the character U+FFFD",
+		"\xff\xfea\x00\x3d\xd8b\x00c\x00": "line 1 has the character U+FFFD",
+	} {
 		text, err := readSaved(t, content)
 		if err == nil {
-			err = CheckUTF8(text)
+			err = Check(text)
 		}
-		if err == nil || !strings.Contains(err.Error(), "as UTF-8") {
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %q, %v", content, text, err)
 		}
 	}
 }
 
-// TestReaderDoesNotReadAhead: on a terminal, the next line comes only after the response to this one.
-func TestReaderDoesNotReadAhead(t *testing.T) {
-	got := make([]byte, 10)
-	n, err := NewReader(io.MultiReader(strings.NewReader("\n"), readerFunc(func([]byte) (int, error) {
-		t.Error("it waits for a second line")
-		return 0, io.EOF
-	}))).Read(got)
-	if err != nil || string(got[:n]) != "\n" {
-		t.Errorf("got %q, %v", got[:n], err)
-	}
-}
-
-type readerFunc func([]byte) (int, error)
-
-func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
-
-func FuzzDecode(f *testing.F) {
-	for _, content := range spellings {
-		f.Add([]byte(content))
-	}
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if utf8.Valid(b) && !bytes.HasPrefix(b, []byte(byteOrderMark)) && !bytes.Equal(Decode(b), b) {
-			t.Errorf("clean text has changed to %q", Decode(b))
+func TestTextWithoutAMarkIsUnchanged(t *testing.T) {
+	for _, content := range []string{"", "a", "\n", "a\xe4", "\xff", "\xef\xbb", strings.Repeat(clean, 1000)} {
+		if got, err := readSaved(t, content); err != nil || string(got) != content {
+			t.Errorf("%.20q: got %.20q, %v", content, got, err)
 		}
-	})
+	}
 }

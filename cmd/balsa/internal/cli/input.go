@@ -42,7 +42,11 @@ func (in *InterruptibleReader) Read(b []byte) (int, error) {
 
 // TextInput returns standard input as UTF-8, for passwords and commands. Values must not go through it.
 func (a *App) TextInput(ctx context.Context) io.Reader {
-	return textfile.NewReader(&InterruptibleReader{ctx, a.Stdin})
+	in := &InterruptibleReader{ctx, a.Stdin}
+	if a.StdinIsTerminal() { // the decoder would wait for more after an empty first line
+		return in
+	}
+	return textfile.NewReader(in)
 }
 
 // StdinIsTerminal reports whether standard input is interactive.

@@ -55,12 +55,16 @@ func readLine(from io.Reader) (string, error) {
 func (a *App) NewPassword(ctx context.Context, user string, interactive bool) (string, error) {
 	if !interactive || !a.StdinIsTerminal() {
 		password, err := readLine(a.TextInput(ctx))
-		if err == nil && password == "" {
-			err = InputError("no password for %s on standard input: pass it as one line", user)
-		} else if err == nil && textfile.CheckUTF8([]byte(password)) != nil {
-			err = InputError("the password for %s on standard input is not valid UTF-8: convert it", user)
+		if err != nil {
+			return "", err
 		}
-		return password, err
+		if password == "" {
+			return "", InputError("no password for %s on standard input: pass it as one line", user)
+		}
+		if err := textfile.CheckLine(password); err != nil {
+			return "", InputError("the password for %s on standard input %w", user, err)
+		}
+		return password, nil
 	}
 	password, err := a.AskPassword(ctx, fmt.Sprintf("Password of %s: ", user))
 	if err != nil {

@@ -32,8 +32,7 @@ func configCheckCommand(a *cli.App) *cobra.Command {
 FILE, the current environment and the same flags, each with its source. Nothing
 is started or written.
 
-Exit codes: 0 the settings are valid, 3 the server would not start, or the name
-of a backup, compaction or audit log setting is misspelled.`,
+Exit codes: 0 the settings are valid, 3 the server would not start.`,
 		Args: cli.ArgCount(0, 1, "config check [FILE] [flags of balsa server]"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path := cmd.Flag("config-file").Value.String()

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 )
 
 // The syntax is that of EnvironmentFile= in systemd.exec(5). Unlike a shell, systemd expands nothing, and keeps a "#"
@@ -41,8 +43,10 @@ func readAssignment(text string, variables map[string]string) (rest string, err 
 	line, rest, _ := strings.Cut(text, "\n")
 	key, _, hasValue := strings.Cut(line, "=")
 	name := strings.Trim(key, blanks)
-	switch {
+	switch invalid := textfile.CheckLine(line); {
 	case strings.HasPrefix(name, "#"), strings.HasPrefix(name, ";"):
+	case invalid != nil: // or a setting would be skipped as another program's line
+		err = fmt.Errorf("it %w", invalid)
 	case hasValue && variableName.MatchString(name):
 		variables[name], rest, err = cutValue(text[len(key)+1:])
 	case mentionsSetting.MatchString(name):

@@ -51,6 +51,9 @@ func TestMemberInput(t *testing.T) {
 		{"etcd.env", "ETCD_NAME=a", "", "map[wal-dir:w] [ETCD_NAME=a]"},
 		{"etcd.env", `DAEMON_ARGS="--config-file 'a b' -wal-dir=x"`, "", "map[config-file:a b wal-dir:w]"},
 		{"etcd.env", "\nexport ETCD_NAME=a", "", "line 2: systemd ignores"},
+		{"etcd.env", "\ufeffETCD_NAME=a\r\n# B\xfcro\r\n", "", "[ETCD_NAME=a]"},
+		{"etcd.env", "\nETCD_NAME=B\xfcro", "", "line 2: it is not valid UTF-8"},
+		{"default/etcd", "#\x00\n\x00E\x00T\x00C\x00D\x00_\x00A\x00=\x00", "", "line 2: it is not valid UTF-8"},
 		{"etcd.env", `ETCD_NAME="a`, "", "line 1: a quote is not closed"},
 	} {
 		os.WriteFile(c.path, []byte(c.text), 0o600)

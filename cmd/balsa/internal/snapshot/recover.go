@@ -79,7 +79,7 @@ func reportOn(ctx context.Context, a *cli.App, dir string) (*recovery.Report, er
 const recoveryFileBytesMax = 1 << 30
 
 func readRecoveryFile(path string) (f recovery.File, _ error) {
-	b, err := textfile.ReadRaw(path, recoveryFileBytesMax)
+	b, err := textfile.ReadLimited(path, recoveryFileBytesMax)
 	if err != nil {
 		return f, cli.InputError("%w", err)
 	}

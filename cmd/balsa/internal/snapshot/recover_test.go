@@ -18,6 +18,19 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
+// TestRecoveryFileFromWindows: PowerShell's > writes UTF-16.
+func TestRecoveryFileFromWindows(t *testing.T) {
+	text, path := string(recovery.File{Report: &recovery.Report{Member: 1}}.Encode()), filepath.Join(t.TempDir(), "a")
+	for _, content := range []string{"\ufeff" + text, "\xff\xfe" + strings.ReplaceAll(text, "", "\x00")[1:]} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := readRecoveryFile(path); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 // TestJudgeArchive: the survivor's log ends at term 2, index 10.
 func TestJudgeArchive(t *testing.T) {
 	type change = func(*archive.Comparison, *recovery.Report)

@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/server/config/yamlfile"
 	"go.etcd.io/etcd/api/v3/authpb"
+	"go.yaml.in/yaml/v3"
 )
 
 // root is the name of the administrator and of its role.
@@ -42,9 +43,18 @@ type user struct {
 
 // parsePolicy decodes and validates a policy, so that a mistake in it is found before the first change.
 func parsePolicy(text []byte) (p policy, err error) {
+	nodes, err := yamlfile.Documents[yaml.Node](text)
+	if err := cmp.Or(err, textfile.Check(text)); err != nil {
+		return p, err
+	}
+	for _, node := range nodes {
+		if err := checkUnquoted(&node); err != nil {
+			return p, err
+		}
+	}
 	documents, err := yamlfile.Documents[policy](text)
 	if err != nil {
-		return p, cmp.Or(yamlfile.Diagnose(text), err)
+		return p, err
 	}
 	p.text = text
 	for _, d := range documents {
@@ -79,6 +89,21 @@ func parsePolicy(text []byte) (p policy, err error) {
 		}
 	}
 	return p, nil
+}
+
+// checkUnquoted rejects a name or a key that would silently differ from the one that the file seems to have. In YAML's
+// own quotes, any text is deliberate.
+func checkUnquoted(node *yaml.Node) error {
+	isQuoted := node.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle|yaml.LiteralStyle|yaml.FoldedStyle) != 0
+	if err := textfile.CheckValue(node.Value); err != nil && !isQuoted {
+		return fmt.Errorf("line %d: %+q %w, or put the value in straight quotes", node.Line, node.Value, err)
+	}
+	for _, child := range node.Content {
+		if err := checkUnquoted(child); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // mergeSection adds the users or the roles of one document.
@@ -139,7 +164,7 @@ func (p policy) readPasswords() (map[string]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("password of user %s: %w", name, err)
 		}
-		if err := textfile.CheckUTF8(text); err != nil { // gRPC would reject it after other changes
+		if err := textfile.Check(text); err != nil { // no client would send that password
 			return nil, fmt.Errorf("password of user %s: %s: %w", name, u.PasswordFile, err)
 		}
 		if passwords[name] = strings.TrimRight(string(text), "\r\n"); passwordIn(passwords[name]) == "" {

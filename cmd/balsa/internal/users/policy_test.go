@@ -28,10 +28,16 @@ var policies = map[string]string{
 	"users: {ann: {roles: [a]}}\n---\n---\nroles: {a: []}": "",
 	"users: {ann: {}}\n---\nusers: {ann: {roles: [root]}}": "define it once",
 	"users: {ann: {}}\nusers: {bob: {}}":                   "already defined",
-	`{"users": {"ann": {}}} {"users": {"bob": {}}}`:        "second JSON object",
-	"users:\n\tann: {}":                                    "line 2 begins with a tab",
-	"users:\n\u00a0\u00a0ann: {}":                          "line 2 has a no-break space",
-	"```yaml\nusers: {ann: {}}\n```":                       "line 1 is a Markdown code fence",
+	`{"users": {"ann": {}}} {"users": {"bob": {}}}`:        "line 1",
+	"users:\n\tann: {}":                                    "line 2",
+	"users:\n\u00a0\u00a0ann: {}":                          `line 2: "\u00a0\u00a0ann" starts or ends with white space`,
+	"```yaml\nusers: {ann: {}}\n```":                       "line 1",
+
+	"roles:\n a: [{access: read, prefix: “/a/”}]":                "line 2: \"\\u201c/a/\\u201d\" has quotes",
+	"roles:\n a: [{access: read, prefix: \u00a0/a/}]":            "line 2",
+	"roles:\n a: [{access: read, key: 'B\ufffdro'}]":             "line 2 has the character U+FFFD",
+	"users: {ann: {}}\n\ufeffroles: {a: []}":                     "line 2 has the character U+FEFF",
+	`roles: {a: [{access: read, key: " “a”", range-end: "\0"}]}`: "",
 }
 
 func TestParsePolicy(t *testing.T) {
@@ -54,6 +60,7 @@ func TestReadPasswords(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "password")
 	for content, want := range map[string]string{
 		"pw\n": "pw", "\ufeffpw\r\n": "pw", "\xff\xfep\x00w\x00\r\x00\n\x00": "pw", " p w ": " p w ",
+		"\ufeff\ufeffpw": "", "\xff\xfep\x00w\x00\n": "", "\xff\xfep\x00\x3d\xd8": "", "“p\u00a0w”\x01": "“p\u00a0w”\x01",
 		"p\x00w\x00": "", "p\xe4w": "", "\ufeff\r\n": "",
 		"pw\n \t\n": "pw", "pw \r\n\r\n ": "pw ", "p\n \nw\n": "p\n \nw", "\n \n": "",
 	} {
@@ -96,9 +103,9 @@ func TestPruneNeedsAnUnambiguousFile(t *testing.T) {
 		"roles:\n a:\n  -":                                   "line 3, and may be truncated",
 		"roles: {}\nusers:\n  ann:\n":                        "line 3, and may be truncated",
 		"roles: {a: []}\nusers: {null: {}}":                  "quote it",
-		"roles: {}\nusers:\n \u00a0bob: {}":                  "invisible characters",
-		"roles: {}\nusers:\n “bob”: {}":                      "typographic quotes",
-		"roles: {b\u200b: []}":                               "invisible characters",
+		"roles: {}\nusers:\n b\u200bob: {}":                  "invisible characters",
+		"roles: {}\nusers:\n '“bob”': {}":                    "typographic quotes",
+		"roles: {'b\u200b': []}":                             "invisible characters",
 	} {
 		p, err := parsePolicy([]byte(text))
 		if err == nil {

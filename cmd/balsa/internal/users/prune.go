@@ -1,6 +1,7 @@
 package users
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"regexp"
@@ -75,7 +76,8 @@ var nullNames = []string{"null", "Null", "NULL", "~"}
 func (p policy) checkSpelling(stale, listed []string) error {
 	for _, name := range stale {
 		if slices.Contains(nullNames, name) {
-			if line := yamlfile.LineOf(regexp.MustCompile(`(?m)^([^#\n]*[ {,])?`+name+` *:`), p.text); line > 0 {
+			if at := regexp.MustCompile(`(?m)^([^#\n]*[ {,])?` + name + ` *:`).FindIndex(p.text); at != nil {
+				line := 1 + bytes.Count(p.text[:at[0]], []byte("\n"))
 				return fmt.Errorf("line %d has a name that YAML reads as null: quote it", line)
 			}
 		}

@@ -1,60 +1,28 @@
 package loader
 
 import (
-	"fmt"
-	"math"
+	"errors"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 )
 
-// Nothing is deleted on an ambiguous setting. The server still starts, because an earlier release did.
+// Input that may not mean what the server would take it to mean is an error. A wrong guess could delete backups, or
+// start a member in an empty directory.
 
-// ambiguity is input that may not mean what the server takes it to mean.
-type ambiguity struct {
-	setting string // the one that it affects; may be empty
-	origin  origin // a value from a later source resolves it
-	text    string // with advice
-	isTypo  bool   // Check fails
-	isGuess bool   // it is reported only if it suspends a deletion
-}
-
-// deletion is something that a server deletes by itself.
-type deletion struct {
-	limit     string // the setting that says how much is kept
-	effect    string // of suspend
-	byDefault bool   // the default limit deletes data
-	isEnabled func(*Server) bool
-	suspend   func(*Server)
-}
-
-var compaction = deletion{
-	"auto-compaction-retention", "automatic compaction is off", false,
-	func(c *Server) bool { return c.CompactionPeriod > 0 || c.CompactionRevisions > 0 },
-	func(c *Server) { c.CompactionPeriod, c.CompactionRevisions = 0, 0 },
-}
-
-// deletions has the settings that decide what is deleted.
-var deletions = map[string]deletion{
-	"auto-compaction-retention": compaction,
-	"auto-compaction-mode":      compaction,
-	"backup-retention": {
-		"backup-retention", "no backup is deleted", true,
-		func(c *Server) bool { return c.Backup.URL != "" },
-		func(c *Server) { c.Backup.retention = math.MaxInt64 },
-	},
-	"audit-log-bytes": {
-		"audit-log-bytes", "no audit log file is deleted", true,
-		func(c *Server) bool { return c.AuditLog != "" },
-		func(c *Server) { c.AuditLogBytes = math.MaxInt64 },
-	},
-}
-
-func decidesDeletion(name string) bool {
-	_, ok := deletions[name]
-	return ok
+// checkMeaning rejects a valid value that has a second reading. The setting must have been applied, and g is as given.
+func (r *loadResult) checkMeaning(s Setting, g sourcedValue) error {
+	if err := r.checkUnit(s.Name, unquoted(g.value)); err != nil {
+		return Invalid("%s %q %w", g.where, g.value, err)
+	}
+	if err := checkText(s, r.values[s.Name]); err != nil {
+		return Invalid("the value of %s %w%s", g.where, err, r.dataDirCaution(s.Name, g.value))
+	}
+	return nil
 }
 
 var (
@@ -64,40 +32,92 @@ var (
 	smallM = regexp.MustCompile(`^(1?[0-9]|2[0-4]|36|48|72|84) ?m$`)
 	// In many locales, 1.095 is a thousand and ninety-five.
 	thousands = regexp.MustCompile(`^[1-9][0-9]{0,2}\.[0-9]{3} ?[A-Za-z]+$`)
+	// decidesDeletion matches the settings that say how much data is kept.
+	decidesDeletion = regexp.MustCompile(`^(auto-compaction-.*|backup-retention|audit-log-bytes)$`)
 )
 
-// checkUnit records a valid value that has a second reading. The setting must have been applied.
-func (r *loadResult) checkUnit(name string, g sourcedValue) {
-	value, b := unquoted(g.value), r.settings.Backup
+func (r *loadResult) checkUnit(name, value string) error {
+	b := r.settings.Backup
 	mayBeMonths := strings.HasSuffix(name, "-retention") || name == "backup-interval" || name == "scrub-interval"
 	isImplausible := name == "backup-retention" && b.retention < b.interval && b.interval >= 10*time.Minute
-	var reason string
 	switch {
 	case mayBeMonths && capitalM.MatchString(value), isImplausible && smallM.MatchString(value):
-		reason = "may mean minutes or months: write three minutes as 3m0s, and three months as 2160h"
-	case decidesDeletion(name) && thousands.MatchString(value):
-		reason = "may have a decimal point or a thousands separator: use a whole number"
-	default:
-		return
+		return errors.New("may mean minutes or months: write three minutes as 3m0s, and three months as 2160h")
+	case decidesDeletion.MatchString(name) && thousands.MatchString(value):
+		return errors.New("may have a decimal point or a thousands separator: use a whole number")
 	}
-	text := fmt.Sprintf("%s %q %s", g.where, g.value, reason)
-	if decidesDeletion(name) {
-		r.ambiguities = append(r.ambiguities, ambiguity{setting: name, origin: g.origin, text: text})
-	} else {
-		r.settings.risks = append(r.settings.risks, text)
+	return nil
+}
+
+// trailingComment also matches what systemd makes of a comment after a closing quote.
+var trailingComment = regexp.MustCompile(`\s#|#\s`)
+
+// checkText rejects the quotes, spaces or comment that are left in a parsed value, as by "docker --env-file". Removing
+// them instead would give a member that has run with that value another data directory.
+func checkText(s Setting, g sourcedValue) error {
+	if s.Name == "initial-cluster-token" && g.origin > fromFile { // any text works, if all members have the same
+		return nil
+	}
+	if g.origin == fromEnvironment && trailingComment.MatchString(g.value) {
+		return errors.New("has a comment that would be part of it: move the comment to its own line")
+	}
+	values := []string{g.value}
+	if s.kind.name == kindList.name {
+		values = append(values, items(g.value)...)
+	}
+	for _, value := range values {
+		if err := textfile.CheckValue(value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dataDirCaution says how to correct a value without losing the member's files.
+func (r *loadResult) dataDirCaution(name, value string) string {
+	const caution = ". If this member has run with that value, it would then start without its data: first "
+	switch {
+	case name == "data-dir", name == "wal-dir":
+		return caution + "move the files in " + strconv.Quote(absPath(value)) + " to the intended directory"
+	case name == "name" && r.values["data-dir"].value == "":
+		return caution + "rename its data directory, which is named after the member"
+	}
+	return ""
+}
+
+// lostLimit is a sign that a setting was meant to have a value, such as a template that has left it empty.
+type lostLimit struct {
+	setting string
+	problem string
+}
+
+// defaultDeletes has the settings whose default deletes data, and reports whether the server has such data.
+var defaultDeletes = map[string]func(*Server) bool{
+	"backup-retention": func(c *Server) bool { return c.Backup.URL != "" },
+	"audit-log-bytes":  func(c *Server) bool { return c.AuditLog != "" },
+}
+
+// checkLostLimits rejects a default that would delete data, if the setting may have been meant to keep more.
+func (r *loadResult) checkLostLimits() {
+	for _, l := range r.lostLimits {
+		hasData := defaultDeletes[l.setting]
+		if hasData != nil && hasData(r.settings) && r.values[l.setting].origin == fromDefault {
+			r.fail(Invalid("%s, so the default of %s would delete data: set %[2]s", l.problem, l.setting))
+		}
 	}
 }
 
-// checkEmptyVariables records a variable without a value, if its setting's default deletes data.
-func (r *loadResult) checkEmptyVariables(environ []string) {
+// checkVariables looks for settings that the environment would lose.
+func (r *loadResult) checkVariables(environ []string) {
 	for _, assignment := range environ {
-		variable, value, _ := strings.Cut(assignment, "=")
-		isSetting := strings.HasPrefix(variable, "BALSA_") || strings.HasPrefix(variable, "ETCD_")
-		if isSetting && value == "" && deletions[nameOfVariable(variable)].byDefault {
-			r.ambiguities = append(r.ambiguities, ambiguity{
-				setting: nameOfVariable(variable), origin: fromDefault, isGuess: true,
-				text: variable + " has no value: set one, or unset the variable",
-			})
+		given, value, _ := strings.Cut(assignment, "=")
+		variable := strings.TrimLeft(given, "\ufeff")
+		switch {
+		case !strings.HasPrefix(variable, "BALSA_") && !strings.HasPrefix(variable, "ETCD_"):
+		case variable != given:
+			r.fail(Invalid("the name of %s starts with a byte order mark: save its file without one", variable))
+		case value == "":
+			r.lostLimits = append(r.lostLimits, lostLimit{nameOfVariable(variable), variable + " has no value"})
 		}
 	}
 }
@@ -105,53 +125,23 @@ func (r *loadResult) checkEmptyVariables(environ []string) {
 // keepsData matches the settings whose default would silently delete data, or leave it without a backup or encryption.
 var keepsData = regexp.MustCompile(`^(backup|auto-compaction|audit-log)`)
 
-// misspelling returns the ambiguity of an unknown name that resembles a setting that keeps data.
-func misspelling(name, where string, from origin) (_ ambiguity, ok bool) {
+// checkMisspelling rejects an unknown name that resembles a setting that keeps data. A name that may also be another
+// program's is only a lostLimit.
+func checkMisspelling(name, where string, from origin) ([]lostLimit, error) {
 	meant := suggest.Nearest(name, settingNames(), 2)
-	isTypo := keepsData.MatchString(meant)
-	// Backup scripts and Kubernetes distributions use this prefix too, as in ETCD_SNAPSHOT_RETENTION.
-	mayBeForeign := from == fromEnvironment && strings.HasPrefix(where, "ETCD_")
 	switch {
-	case mayBeForeign && !decidesDeletion(meant):
-		return ambiguity{}, false
-	case isTypo:
+	// Backup scripts and Kubernetes distributions use this prefix too, as in ETCD_SNAPSHOT_RETENTION.
+	case from == fromEnvironment && strings.HasPrefix(where, "ETCD_") && !decidesDeletion.MatchString(meant):
+	case keepsData.MatchString(meant):
+		return nil, misspelled(where, meant)
 	case strings.HasPrefix(name, "backup-recipient"):
-		meant, isTypo = "backup-recipients", true
+		return nil, misspelled(where, "backup-recipients")
 	case strings.Contains(name, "retention") && !strings.Contains(name, "compact"), name == "backup":
-		meant, from = "backup-retention", fromDefault // it may be another program's, so any explicit value resolves it
-	default:
-		return ambiguity{}, false
+		return []lostLimit{{"backup-retention", where + " is not a known setting"}}, nil
 	}
-	text := fmt.Sprintf("%s is not a known setting (did you mean %s?): correct it, or remove it", where, meant)
-	return ambiguity{setting: meant, origin: from, text: text, isTypo: isTypo}, true
+	return nil, nil
 }
 
-// suspendDeletions reports the ambiguities, and turns off the deletions that depend on them.
-func (r *loadResult) suspendDeletions() {
-	c := r.settings
-	for _, a := range r.ambiguities {
-		d, deletes := deletions[a.setting]
-		isOverridden := r.values[a.setting].origin > a.origin
-		switch {
-		case deletes && d.isEnabled(c) && !isOverridden:
-			d.suspend(c)
-			g := r.values[d.limit]
-			r.values[d.limit] = sourcedValue{"unlimited", g.origin, g.where}
-			a.text += "; until then, " + d.effect
-			c.concerns = append(c.concerns, a.text)
-		case a.isTypo, !deletes && !isOverridden:
-			c.concerns = append(c.concerns, a.text)
-		case !a.isGuess:
-			r.warnings = append(r.warnings, a.text)
-		}
-		if a.isTypo {
-			r.typos = append(r.typos, a.text)
-		}
-	}
-}
-
-// ambiguous records an ambiguity in the file.
-func (f *configFile) ambiguous(setting, format string, args ...any) {
-	text := fmt.Sprintf(format, args...)
-	f.ambiguities = append(f.ambiguities, ambiguity{setting: setting, origin: fromFile, text: text})
+func misspelled(where, meant string) error {
+	return Invalid("%s is not a known setting (did you mean %s?): correct it, or remove it", where, meant)
 }

@@ -1,91 +1,112 @@
 package loader
 
 import (
+	"cmp"
 	"fmt"
-	"math"
 	"strings"
 	"testing"
 	"time"
 )
 
-func TestAmbiguousSettingsDeleteNothing(t *testing.T) {
+// TestDoubtfulInputIsRejected: each error names the line or the variable.
+func TestDoubtfulInputIsRejected(t *testing.T) {
 	t.Chdir(t.TempDir())
-	const day, forever = 24 * time.Hour, time.Duration(math.MaxInt64)
-	for _, c := range []struct {
-		args, env, file    string
-		backups, revisions time.Duration
-		concern, warning   string // a warning is only logged
-	}{
-		{args: "--backup-retention 3M", backups: forever, concern: "minutes or months"},
-		{env: `BALSA_BACKUP_RETENTION="1.5M"`, backups: forever, concern: "no backup is deleted"},
-		{file: "backup-retention: 3 M", backups: forever, concern: "line 1"},
-		{file: "backup-retention: 6m", backups: forever, concern: "minutes or months"},
-		{file: "backup-retention: 36m", backups: forever, concern: "minutes or months"},
-		{file: "backup-retention: 3m\nbackup-interval: 30m", backups: forever, concern: "minutes or months"},
-		{file: " \n", backups: forever, concern: "is empty"},
-		{env: "BALSA_BACKUP_RETENTION=", backups: forever, concern: "no value"},
-		{env: "BALSA_BACKUP_RETENTION=", file: "backup-retention: 2d", backups: 2 * day},
-		{file: "backup-retention: 1.095d", backups: forever, concern: "thousands"},
-		{file: "backup-retention: 90d\nbackup-retention: 1d", backups: forever, concern: "line 2"},
-		{file: "backup-retention: 1d\n---\nbackup-retention: 90d", backups: forever, concern: "conflicts"},
-		{file: "backup-retention:", backups: forever, concern: "no value"},
-		{args: "--config-file /dev/null", backups: forever, concern: "is empty"},
-		{file: "backup-retension: 90d", backups: forever, concern: "did you mean"},
-		{file: "backup: {retention: 90d}", backups: forever, concern: "did you mean"},
-		{env: "BALSA_BACKUP_RETENTION_DAYS=90", backups: forever, concern: "did you mean"},
-		{file: "name: a\n---\nbackup-retention: 1y", backups: forever, concern: "at least 1s"},
-		{file: "name: a\n---\n---\nbackup-retention: [", backups: forever, concern: "invalid YAML document"},
-		{file: "auto-compaction-retention: 1M", backups: 7 * day, concern: "compaction is off"},
-		{file: "audit-log: a\naudit-log-bytes: 1.500MB", backups: 7 * day, concern: "no audit log file"},
-		{file: "backup-recipient: age1", backups: 7 * day, concern: "backup-recipients?"},
-		{file: "name: a\n---\ndata-dir: b", backups: 7 * day, concern: "only in the first"},
-		{file: "name: a\n---\nforce-new-cluster: true", backups: 7 * day, concern: "only in the first"},
-		{file: "name: a\n---\nbackup-retention: 1d", backups: forever, concern: "only in the first"},
-		{file: "audit-log: a\n---\naudit-log-bytes: 100MB", backups: 7 * day, concern: "no audit log file"},
-		{file: "auto-compaction-retention: 9\n---\nauto-compaction-mode: revision", backups: 7 * day, concern: "off"},
-		{env: "ETCD_BACKUP_RETENSION=90d", backups: forever, concern: "did you mean"},
+	const peer = "peer-transport-security:\n"
+	for _, c := range []struct{ arg, env, file, want string }{
+		{arg: "--backup-retention=3M", want: `--backup-retention "3M" may mean minutes or months`},
+		{arg: "--backup-interval=30M", want: "minutes or months"},
+		{env: `BALSA_BACKUP_RETENTION="1.5M"`, want: "BALSA_BACKUP_RETENTION"},
+		{file: "backup-retention: 3 M", want: "line 1: backup-retention"},
+		{file: "backup-retention: 6m", want: "minutes or months"},
+		{file: "backup-retention: 36m", want: "minutes or months"},
+		{file: "backup-retention: 3m\nbackup-interval: 30m", want: "minutes or months"},
+		{file: "auto-compaction-retention: 1M", want: "minutes or months"},
+		{file: "backup-retention: 1.095d", want: "thousands"},
+		{file: "audit-log: a\naudit-log-bytes: 1.500MB", want: `line 2: audit-log-bytes "1.500MB" may have a decimal`},
 
-		{file: "auto-compaction-retention: 0\nauto-compaction-retention: 24", backups: 7 * day, revisions: day,
-			warning: "overrides"},
-		{args: "--backup-url backups", backups: 7 * day, warning: "working directory"},
-		{args: "--backup-interval 30M", backups: 7 * day, warning: "minutes or months"},
+		{file: " \n", want: "conf.yml is empty, so the default of backup-retention would delete data"},
+		{arg: "--config-file=/dev/null", want: "is empty"},
+		{env: "BALSA_BACKUP_RETENTION=", want: "BALSA_BACKUP_RETENTION has no value"},
+		{file: "backup-retention:", want: "line 1: backup-retention has no value"},
+		{file: "audit-log: a\naudit-log-bytes: ''", want: "line 2: audit-log-bytes has no value"},
+		{file: "backup: {retention: 90d}", want: "line 1: backup is not a known setting"},
+		{env: "BALSA_BACKUP_RETENTION_DAYS=90", want: "_DAYS is not a known setting, so the default"},
 
-		{env: "ETCD_SNAPSHOT_RETENTION=5 ETCD_BACKUP_URI=a ETCD_BACKUP=true", backups: 7 * day},
-		{file: "name: a\n---\nauto-compaction-retention: 1", backups: 7 * day},
-		{file: "audit-log: a\n---\naudit-log-bytes: 2GiB", backups: 7 * day},
-		{file: "backup-retention: 3m0s", backups: 3 * time.Minute},
-		{file: "backup-retention: 3m\nbackup-interval: 1m", backups: 3 * time.Minute},
-		{file: "backup-retention: 1H30M", backups: 90 * time.Minute},
-		{file: "auto-compaction-retention: 5m", backups: 7 * day, revisions: 5 * time.Minute},
-		{file: "---\n---\nlog-level: warn\n---\nbackup-retention: 90d\n---\n", backups: 90 * day},
-		{args: "--backup-retention 2d", file: "backup-retention: 3M\nbackup-retention: 1d", backups: 2 * day},
+		{file: "backup-retension: 90d", want: "line 1: backup-retension is not a known setting (did you mean"},
+		{file: "backup-recipient: age1", want: "backup-recipients?"},
+		{env: "BALSA_BACKUP_RECIPIENTS_FILE=a", want: "backup-recipients?"},
+		{env: "ETCD_BACKUP_RETENSION=90d", want: "ETCD_BACKUP_RETENSION is not a known setting"},
+
+		{file: "backup-retention: 90d\nbackup-retention: 1d", want: "line 2: backup-retention conflicts with"},
+		{file: "client-cert-auth: true\nclient-cert-auth: false", want: "line 2: client-cert-auth conflicts with"},
+		{file: "data-dir: a\ndata-dir:", want: "line 2: data-dir conflicts with"},
+		{file: "name: a\n---\ndata-dir: b", want: "line 2 starts another YAML document"},
+		{file: "---\n---\nname: a", want: "line 2 starts another YAML document"},
+		{file: "name: a\n---\n---\nbackup-retention: [", want: "line 4"},
+
+		{env: `ETCD_DATA_DIR="/data"`, want: "ETCD_DATA_DIR has quotes that would be part of it: remove them. If " +
+			"this member has run with that value, it would then start without its data: first move the files"},
+		{env: "BALSA_DATA_DIR=data\r", want: "(U+000D)"},
+		{env: `ETCD_NAME='a'`, want: "first rename its data directory"},
+		{env: `BALSA_AUDIT_LOG="-"`, want: "BALSA_AUDIT_LOG has quotes"},
+		{env: "ETCD_NAME=n2 # note", want: "ETCD_NAME has a comment"},
+		{env: "ETCD_NAME=n2# note", want: "has a comment"}, // systemd's reading of "n2" # note
+		{env: "ETCD_WAL_DIR=wal\t#note", want: "move the files"},
+		{env: "\ufeffETCD_CLIENT_CERT_AUTH=true", want: "ETCD_CLIENT_CERT_AUTH starts with a byte order mark"},
+		{file: "data-dir: “/data”", want: "line 1: data-dir has quotes"},
+		{file: "log-outputs: „a,b“", want: "line 1: log-outputs has quotes"},
+		{file: "host-whitelist: [a, ‘b’]", want: "line 1: host-whitelist has quotes"},
+		{file: "data-dir: \u00a0/data", want: "line 1: data-dir starts or ends with white space"},
+		{file: "initial-cluster-token: \u00a0a", want: "(U+00A0)"},
+		{file: "data-dir: /B\ufffdro", want: "line 1: data-dir has the character U+FFFD"},
+
+		{file: "name: a\n\ufeffenable-pprof: true", want: `line 2: "\ufeffenable-pprof" is not the name of a setting`},
+		{file: peer + "\u00a0\u00a0cert-file: a", want: `line 2: "\u00a0\u00a0cert-file" is not the name`},
+		{file: peer + "  {client-cert-auth:true}", want: `line 2: "client-cert-auth:true" is not the name`},
+		{file: peer + "  client-cert-auth:true", want: "line 1: peer-transport-security must be a section"},
+		{file: "name:\u00a0a", want: "line 1: expected settings"},
+		{file: "name: a\nclient-cert-auth:true\nstore: disk", want: "line 2"},
+		{file: "n\x00:\x00 \x00a\x00", want: "line 1 is not valid UTF-8"},
+		{file: "name: a\n\nstore: \x1bdisk\n\n", want: "line 3"},
+		{file: "name: a\nstore: *b\n", want: "line 2"},
+		{file: strings.Repeat("#", configBytesMax+1), want: "has more than 1 MiB"},
 	} {
-		s, warnings, err := read(t, strings.Fields("--backup-url /b "+c.args), strings.Fields(c.env), c.file)
+		args := strings.Fields("--backup-url=/b " + c.arg)
+		if _, _, err := read(t, args, []string{c.env}, c.file); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+.80q:\ngot  %v\nwant %s", c.arg+c.env+c.file, err, c.want)
+		}
+	}
+}
+
+func TestClearInputIsAccepted(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const day = 24 * time.Hour
+	for _, c := range []struct {
+		args, env, file string
+		retention       time.Duration
+	}{
+		{file: "backup-retention: 3m0s", retention: 3 * time.Minute},
+		{file: "backup-retention: 3m\nbackup-interval: 1m", retention: 3 * time.Minute},
+		{file: "backup-retention: 1H30M", retention: 90 * time.Minute},
+		{file: "auto-compaction-retention: 5m"},
+		{env: "BALSA_BACKUP_RETENTION= BALSA_RETENTION=1", file: "backup-retention: 2d", retention: 2 * day},
+		{args: "--backup-retention 2d", file: "backup-retention: 3M", retention: 2 * day},
+		{args: "--backup-retention 2d", file: "\n", retention: 2 * day},
+		{file: "audit-log-bytes:"},
+		{env: "ETCD_SNAPSHOT_RETENTION=5 ETCD_BACKUP_URI=a ETCD_BACKUP=true"},
+		{file: "# a\n---\nbackup-retention: 90d\n---\n# b\n---\n...\n", retention: 90 * day},
+		{file: "backup-retention:\nbackup-retention: 2d\nbackup-retention: 2d", retention: 2 * day},
+		{file: "<<: {backup-retention: 1d}\nbackup-retention: 2d", retention: 2 * day},
+		{file: "# B\ufffdro, “a”\u00a0\n$schema: “a”\nname: a"},
+		{file: "\xff\xfe" + strings.ReplaceAll("backup-retention: 2d\r\n", "", "\x00")[1:], retention: 2 * day},
+		{env: `BALSA_AUTH_TOKEN="simple" BALSA_CLOCK_DRIFT="1%" ETCD_INITIAL_CLUSTER_TOKEN="a"`},
+		{env: `ETCD_NAME=n#2 BALSA_CLUSTER_NAME=o'neill' ETCD_DATA_DIR=./"data"`},
+	} {
+		s, _, err := read(t, strings.Fields(`--backup-url "/b" `+c.args), strings.Fields(c.env), c.file)
 		if err != nil {
 			t.Errorf("%+v: %v", c, err)
-			continue
-		}
-		if s.Backup.retention != c.backups || s.CompactionPeriod != c.revisions {
-			t.Errorf("%+v: keeps backups for %v, revisions for %v", c, s.Backup.retention, s.CompactionPeriod)
-		}
-		if !strings.Contains(fmt.Sprint(s.concerns), c.concern) || (c.concern == "") != (len(s.concerns) == 0) ||
-			!strings.Contains(fmt.Sprint(warnings), c.concern+c.warning) {
-			t.Errorf("%+v: the doctor gets %q, and the log %q", c, s.concerns, warnings)
-		}
-	}
-}
-
-func TestCheckRejectsMisspelledBackupSetting(t *testing.T) {
-	if r := Check(input(t, nil, []string{"BALSA_BACKUP_RECIPIENT=age1"})); len(r.Errors) != 1 {
-		t.Errorf("got the errors %v, want one", r.Errors)
-	}
-}
-
-func TestSettingsOfLaterDocumentsAreLogged(t *testing.T) {
-	for _, name := range []string{"max-txn-ops", "auto-compaction-retention"} {
-		_, warnings, err := read(t, nil, nil, "name: a\n---\n"+name+": 9")
-		if err != nil || !strings.Contains(fmt.Sprint(warnings), name) {
-			t.Errorf("%s: got the warnings %q and the error %v", name, warnings, err)
+		} else if s.Backup.retention != cmp.Or(c.retention, 7*day) || s.Backup.URL != "/b" {
+			t.Errorf("%+v: keeps backups for %v, in %s", c, s.Backup.retention, s.Backup.URL)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 var authentication = group{"Authentication", []Setting{
 	newSetting("auth-token", "",
 		"token type: simple (default), signed with a cluster key, or jwt with key files, such as "+
-			"jwt,sign-method=RS256,priv-key=FILE", kindText, nil, applyAuthToken).
+			"jwt,sign-method=RS256,priv-key=FILE", kindUnquoted, nil, applyAuthToken).
 		overridableIf(override.keepsTokenType),
 	newSetting("auth-token-ttl", "", "lifetime of a simple token after its last use (default: 5m)", kindSeconds, nil,
 		applyTokenTTL).overridableIf(override.shortensTokenTTL),
@@ -56,10 +56,10 @@ func applyTokenTTL(c *Server, v string) (err error) {
 }
 
 func applyAuthToken(c *Server, v string) error {
-	options := slices.DeleteFunc(strings.Split(unquoted(v), ","), func(option string) bool {
+	options := slices.DeleteFunc(strings.Split(v, ","), func(option string) bool {
 		name, _, ok := strings.Cut(strings.TrimSpace(option), "=")
 		unknown := ok && !slices.Contains([]string{"sign-method", "pub-key", "priv-key", "ttl"}, name)
-		unknown = unknown && !strings.HasPrefix(unquoted(v), option) // the first item is the token type
+		unknown = unknown && !strings.HasPrefix(v, option) // the first item is the token type
 		if unknown {
 			c.notes = append(c.notes, fmt.Sprintf("--auth-token has the unknown option %s: ignored, as in etcd", name))
 		}

@@ -24,8 +24,8 @@ type Backup struct {
 var continuousBackup = group{"Continuous backup", []Setting{
 	newSetting("backup-url", "",
 		"archive for full backups and the log: file:///path or s3://bucket/prefix (default: disabled)",
-		kindText, nil, func(c *Server, v string) error {
-			c.Backup.URL = unquoted(v) // checkBackup validates it: an error here would quote any secret in it
+		kindUnquoted, nil, func(c *Server, v string) error {
+			c.Backup.URL = v // checkBackup validates it: an error here would quote any secret in it
 			return nil
 		}).onOverride(harmlessUnlessInFile),
 	timeSetting("backup-interval", "6h", "interval between full backups", kindDays,
@@ -83,7 +83,7 @@ func (c *Server) checkBackup(values map[string]sourcedValue) error {
 	switch dir, err := archiveurl.Dir(b.URL); {
 	case err != nil:
 		return Invalid("%s: %w", values["backup-url"].where, err)
-	case archiveurl.IsRelative(b.URL) && !isMeantAsPath(b.URL) && !c.HasDataDir(): // 0.3.0 accepted any
+	case archiveurl.IsRelative(b.URL) && !isMeantAsPath(b.URL):
 		return Invalid("%s %s is neither a URL nor an absolute path: use s3://bucket/prefix, or the absolute "+
 			"path of a mounted directory", values["backup-url"].where, b.URL)
 	case dir != "" && isWithin(dir, c.Dir):

@@ -1,7 +1,6 @@
 package loader
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -12,7 +11,7 @@ import (
 type Report struct {
 	Settings []UsedSetting
 	Warnings []string
-	Errors   []error // each is a reason why the server would not start, or a typo that puts data at risk
+	Errors   []error // each is a reason why the server would not start
 }
 
 // Check validates the settings as a start would, but writes nothing.
@@ -21,10 +20,6 @@ func Check(in Input) Report {
 	r.checkDataDirState()
 	if len(r.errs) == 0 {
 		r.fail(r.settings.ConfigureBackup())
-	}
-	for _, typo := range r.typos {
-		r.fail(Invalid("%s", typo))
-		r.warnings = slices.DeleteFunc(r.warnings, func(w string) bool { return w == typo })
 	}
 	return Report{r.used(), r.warnings, r.errs}
 }

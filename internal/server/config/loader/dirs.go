@@ -51,9 +51,8 @@ func (c *Server) foreignFiles() []string {
 	return append(paths[:foreignFilesMax], fmt.Sprintf("and %d more", len(paths)-foreignFilesMax))
 }
 
-// checkWALDir ignores a directory in which the WAL would mix with the member's other files. Releases up to 0.5.0 have
-// ignored every --wal-dir, and the WAL is on the same disk either way.
-func (c *Server) checkWALDir() {
+// checkWALDir rejects a directory in which the WAL would mix with the member's other files.
+func (c *Server) checkWALDir(where string) error {
 	wal, nested := absPath(c.WALDir), absPath(datadir.Nested(c.Dir))
 	const separator = string(filepath.Separator) // links are not resolved, because member/wal leads to --wal-dir
 	isShared := wal == absPath(c.Dir) || wal == nested
@@ -61,9 +60,8 @@ func (c *Server) checkWALDir() {
 		isShared = isShared || strings.HasPrefix(wal+separator, filepath.Join(nested, name)+separator)
 	}
 	if c.WALDir == "" || !isShared || wal == filepath.Join(nested, datadir.WALDir) {
-		return
+		return nil
 	}
-	c.notes = append(c.notes, fmt.Sprintf("--wal-dir %s is also used for other files of the member: choose a "+
-		"separate directory; ignored", c.WALDir))
-	c.WALDir = ""
+	return Invalid("%s %s is also used for other files of the member: remove the setting to keep the WAL in the "+
+		"data directory, or choose a separate directory", where, c.WALDir)
 }

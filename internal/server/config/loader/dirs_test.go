@@ -35,9 +35,8 @@ func TestCheckWALDir(t *testing.T) {
 	} {
 		c := &Server{Settings: settings.Settings{WALDir: data + "/" + name}}
 		c.Dir = data
-		c.checkWALDir()
-		if isUsed := c.WALDir != ""; isUsed != isValid || isUsed != (len(c.notes) == 0) {
-			t.Errorf("%s: got --wal-dir %q, and the notes %q", name, c.WALDir, c.notes)
+		if err := c.checkWALDir("--wal-dir"); (err == nil) != isValid {
+			t.Errorf("%s: got the error %v", name, err)
 		}
 	}
 }

@@ -54,8 +54,6 @@ func TestValuesThatEtcdAccepts(t *testing.T) {
 		{file: "name: x\na: {b: [c]}", warn: "line 2: a is not a known setting: ignored"},
 		{file: "name: x\nclient-transport-security:\n  ca-file:"},
 		{file: "name: x\nlisten-client-url: http://x:1", warn: "(did you mean listen-client-urls?): ignored"},
-		{file: "name: x\nname: y", want: "name=y", warn: "line 2: name overrides "},
-		{file: "name: x\n---\nname: y", want: "name=x", warn: "line 3: name conflicts with"},
 		{file: "a: &a {name: a}\nb: &b {name: b}\n<<: [*a, *b]", want: "name=a", warn: "a is not a known setting"},
 		{file: "client-transport-security: &a {trusted-ca-file: a}\npeer-transport-security: {<<: *a}",
 			want: "peer-trusted-ca-file=a", warn: "is served without TLS"},

@@ -23,9 +23,8 @@ type configFile struct {
 	warnings []string
 	visits   int // number of mappings read
 
-	merged      map[string]bool // the settings from a merge key, which are meant to be overridden
-	ambiguities []ambiguity
-	added       []string // the settings from documents after the first
+	merged     map[string]bool // the settings from a merge key, which are meant to be overridden
+	lostLimits []lostLimit
 }
 
 func newConfigFile(path string) *configFile {
@@ -33,6 +32,9 @@ func newConfigFile(path string) *configFile {
 		path: path, values: map[string]sourcedValue{}, keys: map[string]string{}, merged: map[string]bool{},
 	}
 }
+
+// configBytesMax bounds the memory of the YAML parser, which needs over a hundred times the size of a file.
+const configBytesMax = 1 << 20
 
 // readConfigFile reads a file in etcd's own format: YAML or JSON, with the names of flags as keys. A value with
 // several items can be a list, or text with commas. What etcd silently ignores is a warning.
@@ -42,7 +44,7 @@ func readConfigFile(path string) (*configFile, error) {
 	if path == "" {
 		return f, nil
 	}
-	b, err := textfile.Read(path)
+	b, err := textfile.ReadLimited(path, configBytesMax)
 	if err != nil {
 		return f, Invalid("--config-file: %w", err)
 	}
@@ -58,53 +60,32 @@ func (f *configFile) warn(format string, args ...any) {
 
 func (f *configFile) parse(b []byte) error {
 	documents, err := yamlfile.Documents[yaml.Node](b)
-	switch {
-	case err != nil && len(documents) < 2: // 0.4.0 started despite an error after the second document
-		return Invalid("--config-file %s: %w", f.path, cmp.Or(diagnoseSyntax(b), err))
-	case err != nil:
-		f.skipDocument(fmt.Errorf("%s: %w", f.path, err))
-	case len(bytes.TrimSpace(b)) == 0: // as after a failed export
-		f.mayHaveLostLimits("is empty")
-		return nil
-	case len(documents) == 0:
-		return nil
+	if err != nil {
+		return Invalid("--config-file %s: %w", f.path, err)
 	}
-	if cause := diagnoseSyntax(b); cause != nil && !hasSettingsOnly(&documents[0]) {
-		return Invalid("--config-file %s: %w", f.path, cause)
+	if len(bytes.TrimSpace(b)) == 0 { // as after a failed export
+		for _, name := range slices.Sorted(maps.Keys(defaultDeletes)) {
+			f.lostLimits = append(f.lostLimits, lostLimit{name, f.path + " is empty"})
+		}
 	}
-	if err := f.readDocument(&documents[0]); err != nil {
-		return err
-	}
-	for _, document := range documents[1:] {
-		f.addDocument(&document)
+	for i, document := range documents {
+		switch {
+		case isEmpty(&document):
+		case i > 0:
+			err = Invalid("--config-file %s: line %d starts another YAML document, which etcd would ignore: remove "+
+				"it, or merge it into the first. With another name, data-dir or store, an existing member would "+
+				"start without its data", f.path, document.Line)
+		case document.Content[0].Kind != yaml.MappingNode:
+			err = Invalid(`--config-file %s: line %d: expected settings, one "name: value" per line; load a file of `+
+				`variables into the environment instead`, f.path, document.Content[0].Line)
+		default:
+			err = f.read(document.Content[0], "", 0)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return nil
-}
-
-func hasSettingsOnly(document *yaml.Node) bool {
-	return isEmpty(document) || document.Content[0].Kind == yaml.MappingNode
-}
-
-func (f *configFile) readDocument(document *yaml.Node) error {
-	switch {
-	case isEmpty(document):
-		return nil
-	case !hasSettingsOnly(document):
-		return Invalid(`--config-file %s: line %d: expected settings, one "name: value" per line`, f.path,
-			document.Content[0].Line)
-	}
-	return f.read(document.Content[0], "", 0)
-}
-
-var variable = regexp.MustCompile(`(?m)^ *(export +)?(ETCD|BALSA)_[A-Z0-9_]+=`)
-
-// diagnoseSyntax is yamlfile.Diagnose, and also recognizes an environment file.
-func diagnoseSyntax(b []byte) error {
-	if line := yamlfile.LineOf(variable, b); line > 0 {
-		return fmt.Errorf(`line %d sets an environment variable: load the file into the environment (systemd: `+
-			`EnvironmentFile=, docker: --env-file), or use "name: value"`, line)
-	}
-	return yamlfile.Diagnose(b)
 }
 
 func isEmpty(n *yaml.Node) bool {
@@ -125,6 +106,10 @@ const (
 	visitsMax = 1000
 )
 
+// notInKey matches what no setting has in its name. Such a key is not unknown, but mistyped: it lacks the space after
+// its colon, or is indented with no-break spaces. Ignoring it would drop a setting.
+var notInKey = regexp.MustCompile(`[^!-~]|[:=]`)
+
 // read collects the settings of the file, or of one section.
 func (f *configFile) read(settings *yaml.Node, section string, depth int) error {
 	if f.visits++; depth > depthMax || f.visits > visitsMax {
@@ -139,11 +124,14 @@ func (f *configFile) read(settings *yaml.Node, section string, depth int) error 
 	}
 	for i := 0; i+1 < len(settings.Content); i += 2 {
 		key, node := resolveAlias(settings.Content[i]), resolveAlias(settings.Content[i+1])
-		name := strings.ReplaceAll(strings.ToLower(strings.TrimSpace(key.Value)), "_", "-")
+		name := strings.ReplaceAll(strings.ToLower(key.Value), "_", "-")
 		_, isSection := sections[name]
 		var err error
 		switch {
 		case key.Tag == "!!merge":
+		case notInKey.MatchString(key.Value):
+			err = Invalid(`%s line %d: %+q is not the name of a setting: write "name: value", with plain spaces`,
+				f.path, key.Line, key.Value)
 		case node.Kind == yaml.MappingNode && (isSection || section != ""):
 			err = f.read(node, cmp.Or(section, name), depth+1)
 		case isSection && !isEmpty(node) && (node.Value != "" || len(node.Content) > 0):
@@ -182,30 +170,23 @@ func (f *configFile) merge(node *yaml.Node, section string, depth int) error {
 	return nil
 }
 
-// set records the value of a key. As in etcd, the last of a repeated key wins. Two different keys for one setting must
-// agree, because etcd reads only one of them.
+// set records the value of a key. The keys for one setting must agree, because etcd silently uses only one of them.
 func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 	where := fmt.Sprintf("%s line %d: %s", f.path, line, key)
 	value, err := fileValue(node)
 	_, isEtcds := etcdFlags[name]
-	switch other, isSet := f.values[name]; {
-	case err == nil && value == "":
-		if slices.Contains(defaultDeletes, name) {
-			f.ambiguous(name, "%s has no value: set one, or remove the key", where)
-		}
+	other, isSet := f.values[name]
+	isRepeated := isSet && f.keys[name] == key && !f.merged[name]
+	switch {
+	case err == nil && value == "" && !isRepeated: // etcd's sample file has such keys
+		f.lostLimits = append(f.lostLimits, lostLimit{name, where + " has no value"})
 		return nil
 	case !isEtcds && (!IsSetting(name) || name == "config-file"):
 		return f.unknown(name, where)
 	case err != nil:
 		return Invalid("%s %w", where, err)
-	case !isSet || other.value == value:
-	case f.keys[name] != key:
+	case isSet && other.value != value && (isRepeated || f.keys[name] != key):
 		return Invalid("%s conflicts with %s: remove one of them", where, other.where)
-	// For compaction the last value counts, as in etcd. Without compaction the store would grow until writes stop.
-	case slices.Contains(defaultDeletes, name) && !f.merged[name]:
-		f.ambiguous(name, "%s conflicts with %s: remove one of them", where, other.where)
-	default:
-		f.warn("%s overrides %s", where, other.where)
 	}
 	f.values[name], f.keys[name] = sourcedValue{value, fromFile, where}, key
 	delete(f.merged, name)
@@ -220,15 +201,15 @@ var protective = regexp.MustCompile(
 // setting, or one of the Go field names through which etcd reads a CRL or a list of hosts.
 func (f *configFile) unknown(name, where string) error {
 	typo := suggest.Nearest(name, slices.Concat(settingNames(), slices.Sorted(maps.Keys(sections))), 2)
-	a, isMisspelled := misspelling(name, where, fromFile)
+	lost, err := checkMisspelling(name, where, fromFile)
+	f.lostLimits = append(f.lostLimits, lost...)
 	switch meant := meantSetting(name); {
 	case name == "clienttlsinfo" || name == "peertlsinfo" || name == "hostwhitelist":
 		return Invalid("%s is not supported: use the names of the flags as keys, such as client-crl-file", where)
 	case protective.MatchString(typo) || strings.HasSuffix(typo, "-security"):
-		return Invalid("%s is not a known setting (did you mean %s?): correct it, or remove it", where,
-			cmp.Or(meant, typo))
-	case isMisspelled:
-		f.ambiguities = append(f.ambiguities, a)
+		return misspelled(where, cmp.Or(meant, typo))
+	case err != nil:
+		return err
 	case meant != "":
 		f.warn("%s is not a known setting (did you mean %s?): ignored", where, meant)
 	default:

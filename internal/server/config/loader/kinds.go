@@ -23,8 +23,9 @@ type kind struct {
 
 var (
 	// Text is taken verbatim. Stripping quotes from a name or a path would change the data directory of an existing
-	// server.
+	// server: see checkText.
 	kindText          = kind{"string", "text", func(v string) (string, error) { return v, nil }}
+	kindUnquoted      = kind{"string", "text", func(v string) (string, error) { return unquoted(v), nil }}
 	kindWord          = kind{"string", "keyword", parseWord}
 	kindList          = kind{"list", "list", parseList}
 	kindURLs          = kind{"urls", "list of URLs", parseList}

@@ -23,8 +23,7 @@ type loadResult struct {
 	warnings []string
 	errs     []error // each is a reason why the server would not start
 
-	ambiguities []ambiguity
-	typos       []string // the warnings that Check reports as errors
+	lostLimits []lostLimit
 }
 
 func (r *loadResult) fail(err error) {
@@ -53,25 +52,10 @@ func load(in Input) *loadResult { return loadWith(in, (*loadResult).checkTogethe
 
 // loadWith is load with another comparison of the settings with each other.
 func loadWith(in Input, compare func(*loadResult)) *loadResult {
-	f, err := readConfigFile(in.configFile())
-	r := combine(in, f, err, compare)
-	if len(r.errs) > 0 && len(f.added) > 0 {
-		f.dropAdded(r.errs[0])
-		r = combine(in, f, err, compare)
-	}
-	return r
-}
-
-func (in Input) configFile() string {
-	return cmp.Or(in.Flags["config-file"], in.getenv("BALSA_CONFIG_FILE"), in.getenv("ETCD_CONFIG_FILE"))
-}
-
-// combine merges the file with the other sources, and validates the result.
-func combine(in Input, f *configFile, fileErr error, compare func(*loadResult)) *loadResult {
+	f, fileErr := readConfigFile(in.configFile())
 	r := &loadResult{
 		settings: &Server{Settings: settings.Settings{Version: in.Version}, joinUser: in.JoinLogin, asEtcd: in.AsEtcd},
-		warnings: slices.Concat(f.warnings, f.addedWarnings()), ambiguities: slices.Clone(f.ambiguities),
-		offline: in.Offline,
+		warnings: f.warnings, lostLimits: f.lostLimits, offline: in.Offline,
 	}
 	path, file := f.path, f.values
 	r.fail(fileErr)
@@ -89,7 +73,7 @@ func combine(in Input, f *configFile, fileErr error, compare func(*loadResult)) 
 	r.settings.otherDirs = findOtherDirs(in, r.values, file)
 	r.fail(r.chooseDataDir(in, file))
 	r.apply()
-	r.suspendDeletions()
+	r.checkLostLimits()
 	warnings, errs := checkEtcdFlags(r.values, r.settings.isBootstrapped())
 	r.warnings, r.errs = append(r.warnings, warnings...), append(errs, r.errs...)
 	if len(r.errs) == 0 { // otherwise the settings cannot be compared with each other
@@ -103,19 +87,24 @@ func combine(in Input, f *configFile, fileErr error, compare func(*loadResult)) 
 	return r
 }
 
+func (in Input) configFile() string {
+	return cmp.Or(in.Flags["config-file"], in.getenv("BALSA_CONFIG_FILE"), in.getenv("ETCD_CONFIG_FILE"))
+}
+
 // apply parses each setting, and stores it in r.settings.
 func (r *loadResult) apply() {
 	for _, s := range All {
 		g := r.values[s.Name]
 		cause := r.set(s, g)
+		var err error
 		if cause == nil {
-			r.checkUnit(s.Name, g)
-			r.checkQuotes(s, g)
-			continue
+			err = r.checkMeaning(s, g)
+		} else {
+			err = Invalid("%s %q %w", g.where, g.value, cause)
 		}
-		err := Invalid("%s %q %w", g.where, g.value, cause)
 		other := &substitute{}
 		switch {
+		case err == nil:
 		case errors.As(cause, &other), errors.Is(cause, errNoUnit) && g.origin == fromFile:
 			g.value = cmp.Or(other.value, s.value)
 			r.warnings = append(r.warnings, fmt.Sprintf("%v; using %s", err, cmp.Or(g.value, "the default")))
@@ -220,7 +209,9 @@ func (c *Server) finishMember(values map[string]sourcedValue) error {
 		return Invalid("%s must not be empty", values["name"].where)
 	}
 	c.defaultDataDir()
-	c.checkWALDir()
+	if err := c.checkWALDir(values["wal-dir"].where); err != nil {
+		return err
+	}
 	if c.HeartbeatInterval <= 0 || c.ElectionTimeout < 5*c.HeartbeatInterval {
 		return Invalid("--election-timeout (%v) must be at least five times --heartbeat-interval (%v)",
 			c.ElectionTimeout, c.HeartbeatInterval)

@@ -67,7 +67,7 @@ func (o override) allowsFewer() bool {
 }
 
 func (o override) keepsTokenType() bool {
-	return cmp.Or(unquoted(o.value), "simple") == cmp.Or(unquoted(o.base), "simple")
+	return cmp.Or(o.value, "simple") == cmp.Or(o.base, "simple")
 }
 
 func (o override) shortensTokenTTL() bool {

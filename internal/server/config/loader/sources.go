@@ -68,13 +68,14 @@ func (r *loadResult) resolve(in Input, file map[string]sourcedValue, isGuarded b
 			warn("--%s on the command line overrides %s", name, env[name].where)
 		}
 	}
-	r.checkEmptyVariables(in.Environ)
+	r.checkVariables(in.Environ)
 	for _, variable := range unknown {
-		if a, ok := misspelling(nameOfVariable(variable), variable, fromEnvironment); ok {
-			r.ambiguities = append(r.ambiguities, a)
-			continue
+		lost, err := checkMisspelling(nameOfVariable(variable), variable, fromEnvironment)
+		r.lostLimits = append(r.lostLimits, lost...)
+		r.fail(err)
+		if err == nil {
+			warn("%s is not a known setting%s: ignored", variable, suggestVariable(variable))
 		}
-		warn("%s is not a known setting%s: ignored", variable, suggestVariable(variable))
 	}
 	r.values = values
 }

@@ -143,7 +143,7 @@ var groups = []group{
 			"this member", kindDuration, func(c *Server) *time.Duration { return &c.ShutdownQuorumWait }),
 		newSetting("clock-drift", "0.1%",
 			"maximum difference in clock rate between members; leases last longer by this fraction",
-			kindText, nil, applyClockDrift).onOverride(harmless),
+			kindUnquoted, nil, applyClockDrift).onOverride(harmless),
 		newSetting("memory", "100%",
 			"memory limit: a size, or a percentage of the cgroup's or host's memory; near the limit, "+
 				"requests are rejected", kindSizeOrPercent, nil, applyMemory).onOverride(harmless),
@@ -354,7 +354,7 @@ func applyMaxRequestBytes(c *Server, v string) error {
 
 // applyClockDrift accepts 0.1% and 0.001.
 func applyClockDrift(c *Server, v string) error {
-	number, percent := strings.CutSuffix(strings.TrimSpace(v), "%")
+	number, percent := strings.CutSuffix(v, "%")
 	drift, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	if percent {
 		drift /= 100

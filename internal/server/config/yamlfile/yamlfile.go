@@ -1,4 +1,4 @@
-// Package yamlfile reads all documents of a YAML or JSON file that a person has written, and explains syntax errors.
+// Package yamlfile reads all documents of a YAML or JSON file that a person has written.
 package yamlfile
 
 import (
@@ -7,24 +7,33 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
+	"sort"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"go.yaml.in/yaml/v3"
 )
 
-// afterKey matches a key followed by a no-break space, as in a line copied from a web page. YAML does not treat that as
-// white space.
-var afterKey = regexp.MustCompile(`(?m)^([ "'\w-]+:)[ \t]*\x{a0}[ \t\x{a0}]*`)
-
-// Documents decodes each document into a T. An unknown field is an error. With an error it returns the documents before
-// the invalid one.
-func Documents[T any](text []byte) (all []T, err error) {
+// Documents decodes each document into a T. An unknown field is an error. Each error names a line.
+func Documents[T any](text []byte) ([]T, error) {
 	if json.Valid(text) { // the YAML parser does not support JSON's \/ escape
 		text = []byte(strings.NewReplacer(`\\`, `\\`, `\/`, `/`).Replace(string(text)))
 	}
-	decoder := yaml.NewDecoder(bytes.NewReader(afterKey.ReplaceAll(text, []byte("$1 "))))
+	all, err := decode[T](text)
+	if err == nil {
+		return all, nil
+	}
+	if invalid := textfile.Check(text); invalid != nil {
+		return nil, invalid
+	}
+	if !strings.Contains(err.Error(), "line ") { // as for line 1, a control character or an unknown anchor
+		err = fmt.Errorf("line %d: %w", firstLineWith[T](err, text), err)
+	}
+	return nil, fmt.Errorf("%w; correct the file at or after that line", err)
+}
+
+func decode[T any](text []byte) (all []T, _ error) {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	decoder.KnownFields(true)
 	for {
 		var document T
@@ -32,48 +41,17 @@ func Documents[T any](text []byte) (all []T, err error) {
 		case errors.Is(err, io.EOF):
 			return all, nil
 		case err != nil:
-			return all, err
+			return nil, err
 		}
 		all = append(all, document)
 	}
 }
 
-var causes = []struct {
-	pattern *regexp.Regexp
-	text    string
-}{
-	{regexp.MustCompile("(?m)^[ \t]*```"), "is a Markdown code fence: remove it"},
-	{regexp.MustCompile(`(?m)^<{7} `), "starts a merge conflict: resolve it"},
-	{regexp.MustCompile(`(?m)^ *\t[ \t]*[^ \t\r\n#]`), "begins with a tab, which YAML does not allow: use spaces"},
-	{regexp.MustCompile(`(?m)^[^#\n]*\x{a0}`), "has a no-break space (U+00A0): replace it with a space"},
-	{regexp.MustCompile(`(?m)^[^#\n]*[\x{200b}\x{feff}]`), "has a zero-width space or a byte order mark: remove it"},
-	{regexp.MustCompile(`(?m)^[^#\n]*[“”‘’]`), "has typographic quotes: use straight ones"},
-	{regexp.MustCompile(`}\s*{`), `is followed by a second JSON object: merge them, or put a line "---" between them`},
-}
-
-// Diagnose returns the likely reason why a file does not parse, where YAML's own error would mislead. Otherwise it
-// returns nil.
-func Diagnose(text []byte) error {
-	if err := textfile.CheckUTF8(text); err != nil {
-		return err
-	}
-	if json.Valid(text) { // it may be indented with tabs
-		return nil
-	}
-	text = afterKey.ReplaceAll(text, []byte("$1 "))
-	for _, c := range causes {
-		if line := LineOf(c.pattern, text); line > 0 {
-			return fmt.Errorf("line %d %s", line, c.text)
-		}
-	}
-	return nil
-}
-
-// LineOf returns the number of the line on which the first match starts, or 0.
-func LineOf(pattern *regexp.Regexp, text []byte) int {
-	at := pattern.FindIndex(text)
-	if at == nil {
-		return 0
-	}
-	return 1 + bytes.Count(text[:at[0]], []byte("\n"))
+// firstLineWith returns how many lines of a text it takes to cause its error.
+func firstLineWith[T any](want error, text []byte) int {
+	lines := bytes.SplitAfter(text, []byte("\n"))
+	return sort.Search(len(lines), func(n int) bool {
+		_, err := decode[T](bytes.Join(lines[:n], nil))
+		return err != nil && err.Error() == want.Error()
+	})
 }

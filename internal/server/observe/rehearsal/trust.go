@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
+	"github.com/balsa-raft/balsa/internal/storage/osfile"
 )
 
 // crlBytesMax is the size of the largest file that package certs loads. A larger CRL is not compared.
@@ -66,7 +66,7 @@ func describeCRL(path string) string {
 	if path == "" {
 		return "empty"
 	}
-	file, err := textfile.ReadRaw(path, crlBytesMax)
+	file, err := osfile.ReadLimited(path, crlBytesMax)
 	if err != nil {
 		return ""
 	}

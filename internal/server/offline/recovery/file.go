@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 )
 
 // A file has the lowest version that can express it. Releases reject the versions that they do not know.
@@ -73,7 +71,7 @@ func (f File) Encode() []byte {
 
 // Decode parses and verifies a file.
 func Decode(b []byte) (f File, err error) {
-	switch err := json.Unmarshal(textfile.Decode(b), &f); {
+	switch err := json.Unmarshal(b, &f); {
 	case f.Version > archiveVersion:
 		return f, errors.New("a newer version of Balsa wrote it: use the same version on all hosts")
 	case err != nil:

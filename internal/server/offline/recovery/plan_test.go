@@ -139,13 +139,10 @@ func TestStalePlan(t *testing.T) {
 
 func TestDecode(t *testing.T) {
 	b := File{Plan: samplePlan(t)}.Encode()
-	wide := []byte{0xff, 0xfe}
-	for _, c := range bytes.ReplaceAll(b, []byte("\n"), []byte("\r\n")) {
-		wide = append(wide, c, 0)
-	}
+	crlf := bytes.ReplaceAll(b, []byte("\n"), []byte("\r\n"))
 	edited := bytes.Replace(b, []byte(`"index": 8`), []byte(`"index": 9`), 1)
-	for i, content := range [][]byte{b, wide, append([]byte("\ufeff"), b...), edited, b[:100], []byte("{}")} {
-		if _, err := Decode(content); (err == nil) != (i < 3) {
+	for i, content := range [][]byte{b, crlf, edited, b[:100], []byte("{}")} {
+		if _, err := Decode(content); (err == nil) != (i < 2) {
 			t.Errorf("case %d: %v", i, err)
 		}
 	}
