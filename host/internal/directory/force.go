@@ -6,6 +6,8 @@ import (
 	"math"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/wal"
@@ -49,6 +51,12 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 	}
 	if o.Forced {
 		return o.Unfinished, FinishNewCluster(fsys, dir, &o)
+	}
+	//mutant:false forced-rehearsal-becomes-a-cluster
+	if lineage.IsRehearsal(o.ClusterID) { // with another ID, it would accept writes and upload them
+		abort := remedy.Args{File: datadir.AppliedPlanPath(dir), Dir: dir}
+		return false, errorf("balsa: %s is rehearsing a takeover, and was not changed. %w", dir,
+			abort.Show(remedy.AbortRecovery, "Abort the rehearsal first").Err())
 	}
 	// Detect corruption now: afterwards there is no way back to the old cluster.
 	f, err := readDir(fsys, dir, o)

@@ -25,6 +25,7 @@ func (p *Plan) TakesArchive() bool { return p.Archive != nil && p.Archive.IsSour
 func (p *Plan) TakeArchive(a Archive, bump int64) {
 	a.IsSource = true
 	p.Archive, p.Revision = &a, max(p.Revision, a.Revision+bump)
+	//mutant:true 2 rehearsal-gets-the-id-that-fences
 	if p.takesSuccessor() && !p.IsRehearsal() { // the members of both clusters have to be fenced
 		p.NewCluster = ID(lineage.RecoveredID(uint64(a.Cluster), uint64(p.NewCluster)))
 	}

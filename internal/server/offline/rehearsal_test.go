@@ -1,0 +1,31 @@
+package offline
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
+	"github.com/balsa-raft/balsa/kv"
+)
+
+// TestRehearsalKeepsItsID: with another ID, it would accept writes, and upload as the successor of production.
+func TestRehearsalKeepsItsID(t *testing.T) {
+	dir, _ := fixture(t, true)
+	d := openCopy(t, dir)
+	o := recovery.Options{Dead: []string{"2"}, Force: true, KeepSite: true, Rehearse: true}
+	must(d.Apply(t.Context(), must(recovery.NewPlan([]recovery.Report{must(d.Report())}, o)), ApplyOptions{}))
+	check(must(openMember(t, d, kv.New())).Close())
+
+	_, errForce := host.ForceNewCluster(writable, d.path, 9, func(host.Folder) error { return nil })
+	_, errPlan := recovery.NewPlan([]recovery.Report{must(d.Report())}, recovery.Options{Force: true})
+	for _, err := range []error{errForce, errPlan} {
+		if err == nil || !strings.Contains(err.Error(), "recover abort") {
+			t.Errorf("got %v, want the advice to abort", err)
+		}
+	}
+	if id := must(host.ReadIdentity(readOnly, d.path)).ClusterID; !lineage.IsRehearsal(id) {
+		t.Errorf("the cluster has the ID %x", id)
+	}
+}
