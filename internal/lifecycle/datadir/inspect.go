@@ -93,7 +93,9 @@ type State struct {
 
 // Inspect reads the metadata of a data directory, which need not exist, and changes nothing. It fails only for an I/O
 // error. A corrupt marker counts as absent here; the code that reads it at startup decides what that means.
-func Inspect(fsys vfs.FS, dir string) (s State, _ error) {
+func Inspect(fsys vfs.FS, dir string) (State, error) { return inspectChecked(fsys, dir, inspect) }
+
+func inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	names, err := List(fsys, dir)
 	if err != nil {
 		return s, err

@@ -25,6 +25,10 @@ func (s *State) readServerFiles(fsys vfs.FS) {
 // InspectWithEtcd inspects the MemberDir of a server's data directory, and compares it with the rest. The kinds that
 // this adds hide the state of Balsa's own files, which the tools for a stopped member need.
 func InspectWithEtcd(fsys vfs.FS, dataDir string) (State, error) {
+	return inspectChecked(fsys, dataDir, inspectWithEtcd)
+}
+
+func inspectWithEtcd(fsys vfs.FS, dataDir string) (State, error) {
 	dir, err := MemberDir(fsys, dataDir)
 	if err != nil {
 		return State{}, err
@@ -46,14 +50,14 @@ func InspectWithEtcd(fsys vfs.FS, dataDir string) (State, error) {
 // inspectMemberDir is Inspect, except that it does not read an operator's files beside etcd's as if they were Balsa's.
 func inspectMemberDir(fsys vfs.FS, dataDir, dir string) (State, error) {
 	if dir != dataDir || !HasEtcdDB(fsys, dataDir) && !IsMigrating(fsys, dataDir) {
-		return Inspect(fsys, dir)
+		return inspect(fsys, dir)
 	}
 	isFlat, err := HasFlatMember(fsys, dataDir)
 	if err != nil {
 		return State{}, err
 	}
 	if isFlat || IsPresent(fsys, fspath.Join(dir, Rollback.Clearing)) {
-		return Inspect(fsys, dir)
+		return inspect(fsys, dir)
 	}
 	s := State{Dir: dir, Kind: Empty, Err: fs.ErrNotExist}
 	s.readServerFiles(fsys)

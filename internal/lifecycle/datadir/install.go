@@ -125,13 +125,16 @@ func (in Install) Clear(also ...string) error {
 	others := slices.DeleteFunc(slices.Clone(also), func(name string) bool { return slices.Contains(Entries(), name) })
 	for _, name := range append(Entries(), others...) {
 		from, to := in.path(name), fspath.Join(in.Dir, in.Old, name)
+		isMovedFile := false
+		if err == nil && slices.Contains(moved, name) && !IsLink(from) {
+			isMovedFile, err = isFile(in.FS, from)
+		}
 		switch {
 		case err != nil, !slices.Contains(present, name), name == in.Clearing, strings.HasPrefix(in.Old, name+"/"):
 		case slices.Contains(in.Stay, name):
 			err = Copy(in.FS, from, to)
 		// These were moved, and then recreated before a crash.
-		case slices.Contains(moved, name) && !isDir(in.FS, from) && !IsLink(from),
-			name == MirrorDir && len(in.Stay) == 0 && slices.Contains(moved, IdentityName):
+		case isMovedFile, name == MirrorDir && len(in.Stay) == 0 && slices.Contains(moved, IdentityName):
 			err = removeOwn(in.FS, from)
 		case !slices.Contains(also, name):
 			err = MoveOwn(in.FS, from, to)

@@ -237,7 +237,17 @@ func hasAny(names []string, wanted ...string) bool {
 	return slices.ContainsFunc(wanted, func(name string) bool { return slices.Contains(names, name) })
 }
 
-// IsPresent reports whether a file exists. It is false if its directory cannot be listed.
+// Exists reports whether a file exists. It does not look into a parent that is a file, or another user's.
+func Exists(fsys vfs.FS, name string) (bool, error) {
+	has, err := exists(fsys, name)
+	if isOthersFile(err) {
+		return false, nil
+	}
+	return has, err
+}
+
+// IsPresent reports whether a file exists. It is false if its directory cannot be listed, so use Exists where an
+// absence lets files be overwritten.
 func IsPresent(fsys vfs.FS, name string) bool {
 	has, _ := exists(fsys, name)
 	return has

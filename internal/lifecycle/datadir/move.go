@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/oserr"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -28,6 +29,19 @@ func exists(fsys vfs.FS, name string) (bool, error) {
 func isDir(fsys vfs.FS, name string) bool {
 	_, err := fsys.List(name)
 	return err == nil
+}
+
+// isFile is the opposite of isDir, but fails if it cannot tell. A name that is missing counts as a file.
+func isFile(fsys vfs.FS, name string) (bool, error) {
+	_, err := fsys.List(name)
+	if err == nil || errors.Is(err, oserr.NotDir) || errors.Is(err, fs.ErrNotExist) {
+		return err != nil, nil
+	}
+	file, errOpen := fsys.Open(name) // a vfs.FS may have its own error for the listing of a file
+	if errOpen != nil {
+		return false, err
+	}
+	return true, file.Close()
 }
 
 // Rename renames a file or a directory atomically.

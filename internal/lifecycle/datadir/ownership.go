@@ -100,10 +100,12 @@ func ListByOwner(fsys vfs.FS, dir string) (own, foreign []string, _ error) {
 func ownParts(fsys vfs.FS, entry string) ([]string, error) {
 	name := fspath.Base(entry)
 	if ownNames[name] == nil {
-		if isDir(fsys, entry) { // Balsa's entry with this name is a file
-			return nil, nil
+		isOwn, err := isFile(fsys, entry) // Balsa's entry with this name is a file
+		//mutant:false unlisted-directory-taken-for-own-file
+		if !isOwn {
+			return nil, err
 		}
-		return []string{"."}, nil
+		return []string{"."}, err
 	}
 	own, foreign, err := ListByOwner(fsys, entry)
 	if errors.Is(err, oserr.NotDir) {
@@ -111,6 +113,7 @@ func ownParts(fsys vfs.FS, entry string) ([]string, error) {
 	}
 	// The next member uses the same disk. The WAL's directory may be the mount point of a disk that is missing.
 	staysInPlace := name == WALDir || slices.Contains(Volumes(), name) && IsLink(entry)
+	//mutant:false 1 unlisted-directory-taken-for-own
 	if err != nil || staysInPlace || len(foreign) > 0 {
 		return own, err
 	}
@@ -196,8 +199,15 @@ func visibleForeignFiles(fsys vfs.FS, dir string) (paths []string) {
 	return paths
 }
 
-// HasOnlyOwnFiles reports whether a data directory is missing, or has a member's files and nothing else.
+// HasOnlyOwnFiles reports whether a data directory is missing, or has a member's files and nothing else. It is
+// false after a failed read, because the caller would delete the directory.
 func HasOnlyOwnFiles(fsys vfs.FS, dataDir string) bool {
+	checked := &checkedFS{FS: fsys}
+	//mutant:true 2 unread-files-taken-for-own
+	return hasOnlyOwnFiles(checked, dataDir) && checked.err == nil
+}
+
+func hasOnlyOwnFiles(fsys vfs.FS, dataDir string) bool {
 	dir, err := Find(fsys, dataDir)
 	if err != nil || len(ForeignEntries(fsys, dir)) > 0 {
 		return false

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"os"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
@@ -79,7 +80,8 @@ func HasEtcdDB(fsys vfs.FS, dataDir string) bool {
 	}
 	db := readStart(fsys, DBPath(dataDir))
 	if names, _ := fsys.List(nested); hasMember(names) { // its placeholder may be corrupt
-		return len(db) >= dbBytesMin
+		info, err := os.Stat(DBPath(dataDir)) // readStart fails for a db that is read-only, or another user's
+		return len(db) >= dbBytesMin || err == nil && info.Size() >= dbBytesMin
 	}
 	return !IsPlaceholder(db)
 }
@@ -165,15 +167,16 @@ func StampPlaceholder(fsys vfs.FS, dir string) error {
 			return err
 		}
 	}
-	name := findPlaceholder(fsys, dataDir)
-	if name == "" {
-		return nil
+	checked := &checkedFS{FS: fsys}
+	name, last := findPlaceholder(checked, dataDir), lastStamp(checked, dir)
+	if name == "" || checked.err != nil { // the file may be a db that an operator has put there
+		return checked.err
 	}
 	m, err := ReadManifest(fsys, dir)
 	if err != nil {
 		return err
 	}
-	s := placeholderStamp{m.Incarnation, lastStamp(fsys, dir).count + 1}
+	s := placeholderStamp{m.Incarnation, last.count + 1}
 	//mutant:later stamp-recorded-before-its-placeholder
 	err = WriteFile(fsys, name, strings.NewReader(s.text()))
 	if err == nil {

@@ -106,8 +106,9 @@ func markStarted(in datadir.Install, built string) error {
 
 // hasPartial reports whether a restore by 0.3.0, which restores in place, was interrupted.
 func hasPartial(in datadir.Install) bool {
-	m, err := datadir.ReadManifest(in.FS, in.Dir)
-	return errors.Is(err, datadir.ErrPartialRestore) || m.Member == 0 && !isMissing(filepath.Join(in.Dir, in.Old))
+	_, err := datadir.ReadManifest(in.FS, in.Dir)
+	hasMoved := errors.Is(err, os.ErrNotExist) // an identity that cannot be read may be a complete member's
+	return errors.Is(err, datadir.ErrPartialRestore) || hasMoved && !isMissing(filepath.Join(in.Dir, in.Old))
 }
 
 func checkEmpty(in datadir.Install) error {
@@ -121,7 +122,7 @@ func checkEmpty(in datadir.Install) error {
 	isPlaceholder := func(name string) bool {
 		return datadir.IsNested(in.FS, in.Dir) && (name == datadir.SnapDir || name == datadir.StampName)
 	}
-	return checkOnly(in.Dir, func(name string) bool { return name == in.Work || isPlaceholder(name) })
+	return checkOnly(in.FS, in.Dir, func(name string) bool { return name == in.Work || isPlaceholder(name) })
 }
 
 // checkEmptyBeside checks the data directory around the member directory dir. It accepts the old files that Balsa keeps
@@ -130,7 +131,7 @@ func checkEmptyBeside(dirs memberdir.Dirs, dir string) error {
 	if dir == dirs.Data {
 		return nil
 	}
-	return checkOnly(dirs.Data, func(name string) bool {
+	return checkOnly(dirs.FS, dirs.Data, func(name string) bool {
 		isKept := name == datadir.EtcdFilesDir || strings.HasPrefix(name, datadir.ReplacedPrefix)
 		isLinked := datadir.IsSameDir(filepath.Join(dirs.Data, name), filepath.Join(dir, name))
 		return name == datadir.EtcdDir || isKept || isLinked ||
@@ -138,8 +139,8 @@ func checkEmptyBeside(dirs memberdir.Dirs, dir string) error {
 	})
 }
 
-func checkOnly(dir string, isAllowed func(name string) bool) error {
-	names, err := datadir.Contents(vfs.OS(), dir)
+func checkOnly(fsys vfs.FS, dir string, isAllowed func(name string) bool) error {
+	names, err := datadir.Contents(fsys, dir)
 	for _, name := range names {
 		if !isAllowed(name) {
 			return fmt.Errorf("%s contains %q: %w", dir, name, balsa.ErrDataDirNotEmpty)

@@ -39,15 +39,19 @@ func (d Dirs) SetAsideAll() (name string, err error) {
 }
 
 func (d Dirs) hasOldFiles() (bool, error) {
-	has, err := datadir.HasFlatMember(d.FS, d.Data)
-	has = has || datadir.IsPresent(d.FS, d.nested(datadir.IdentityName)) ||
-		datadir.IsPresent(d.FS, d.flat(datadir.EtcdRestore.Old)) ||
-		datadir.IsPresent(d.FS, d.flat(datadir.EtcdFilesDir))
-	if has || err != nil || d.WAL == "" {
-		return has, err
+	names := []string{d.nested(datadir.IdentityName), d.flat(datadir.EtcdRestore.Old), d.flat(datadir.EtcdFilesDir)}
+	if d.WAL != "" {
+		if has, err := datadir.HasWAL(d.FS, d.WAL); has || err != nil {
+			return has, err
+		}
+		names = append(names, fspath.Join(d.WAL, datadir.EtcdFilesDir))
 	}
-	has, err = datadir.HasWAL(d.FS, d.WAL)
-	return has || datadir.IsPresent(d.FS, fspath.Join(d.WAL, datadir.EtcdFilesDir)), err
+	for _, name := range names {
+		if has, err := datadir.Exists(d.FS, name); has || err != nil {
+			return has, err
+		}
+	}
+	return datadir.HasFlatMember(d.FS, d.Data)
 }
 
 func (d Dirs) aside() datadir.Install {
@@ -96,17 +100,20 @@ func (d Dirs) ClearNested(l datadir.Layout) error {
 // setAsideEtcdFiles moves what an earlier migration has kept in the data directory.
 func (d Dirs) setAsideEtcdFiles() error {
 	kept := d.flat(datadir.EtcdFilesDir)
-	if !datadir.IsPresent(d.FS, kept) {
-		return nil
+	if has, err := datadir.Exists(d.FS, kept); !has {
+		return err
 	}
 	return datadir.Move(d.FS, kept, d.flat(fspath.Join(datadir.EtcdRestore.Old, datadir.EtcdFilesDir)))
 }
 
 // setAsideEtcdWAL moves what an earlier migration has kept in --wal-dir.
 func (d Dirs) setAsideEtcdWAL() error {
-	kept := fspath.Join(d.WAL, datadir.EtcdFilesDir)
-	if d.WAL == "" || !datadir.IsPresent(d.FS, kept) {
+	if d.WAL == "" {
 		return nil
+	}
+	kept := fspath.Join(d.WAL, datadir.EtcdFilesDir)
+	if has, err := datadir.Exists(d.FS, kept); !has {
+		return err
 	}
 	return datadir.Move(d.FS, kept, d.flat(fspath.Join(datadir.EtcdRestore.Old, datadir.EtcdFilesDir, datadir.WALDir)))
 }
