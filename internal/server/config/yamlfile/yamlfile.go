@@ -29,7 +29,7 @@ func Documents[T any](text []byte) ([]T, error) {
 	if !strings.Contains(err.Error(), "line ") { // as for line 1, a control character or an unknown anchor
 		err = fmt.Errorf("line %d: %w", firstLineWith[T](err, text), err)
 	}
-	return nil, fmt.Errorf("%w; correct the file at or after that line", err)
+	return nil, fmt.Errorf("%w; correct the file near that line", err)
 }
 
 func decode[T any](text []byte) (all []T, _ error) {
