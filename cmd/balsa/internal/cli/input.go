@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
+	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 )
 
 // ErrInterrupted is the error of a command that was stopped, for example with Ctrl-C, before it did anything.

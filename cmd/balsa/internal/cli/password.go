@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
+	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 )
 
 // AskPassword prompts on the terminal with echo off.

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
+	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 )
 
 // The syntax is that of EnvironmentFile= in systemd.exec(5). Unlike a shell, systemd expands nothing, and keeps a "#"

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 )
 
 // daemonArgs is the variable that Debian's etcd.service puts on the command line.

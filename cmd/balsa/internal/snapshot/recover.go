@@ -13,8 +13,8 @@ import (
 	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/manual"
+	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
 )

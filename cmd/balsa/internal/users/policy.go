@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
+	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 	"github.com/balsa-raft/balsa/internal/server/config/yamlfile"
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.yaml.in/yaml/v3"

@@ -60,8 +60,9 @@ func TestReadPasswords(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "password")
 	for content, want := range map[string]string{
 		"pw\n": "pw", "\ufeffpw\r\n": "pw", "\xff\xfep\x00w\x00\r\x00\n\x00": "pw", " p w ": " p w ",
-		"\ufeff\ufeffpw": "", "\xff\xfep\x00w\x00\n": "", "\xff\xfep\x00\x3d\xd8": "", "“p\u00a0w”\x01": "“p\u00a0w”\x01",
-		"p\x00w\x00": "", "p\xe4w": "", "\ufeff\r\n": "",
+		"\ufeff\ufeffpw": "", "\xff\xfep\x00w\x00\n": "", "\xff\xfep\x00\x3d\xd8": "",
+		"“p\u00a0w”\x01": "“p\u00a0w”\x01",
+		"p\x00w\x00":     "", "p\xe4w": "", "\ufeff\r\n": "",
 		"pw\n \t\n": "pw", "pw \r\n\r\n ": "pw ", "p\n \nw\n": "p\n \nw", "\n \n": "",
 	} {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {

@@ -12,7 +12,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
+	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 )
 
 // HasPrivateKey reports whether text contains an age private key, and so must not be printed.

@@ -15,8 +15,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"

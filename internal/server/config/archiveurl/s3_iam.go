@@ -9,7 +9,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
+	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 )
 
 // iamSource gets the credentials of a web identity, a container role or an instance role.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
+	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 )
 
 // Input that may not mean what the server would take it to mean is an error. A wrong guess could delete backups, or

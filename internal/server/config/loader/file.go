@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
+	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 	"github.com/balsa-raft/balsa/internal/server/config/yamlfile"
 	"go.yaml.in/yaml/v3"
 )

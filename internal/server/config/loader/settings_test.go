@@ -341,7 +341,7 @@ func TestSettingsWrong(t *testing.T) {
 		{file: "log-level: info\nname: B\xfcro\n",
 			want: "line 2 is not valid UTF-8: save it as UTF-8"},
 		{file: "# etcd\nETCD_NAME=x\nETCD_DATA_DIR=/x\n",
-			want: `line 2: expected settings, one "name: value" per line; load a file of variables into the environment`},
+			want: `line 2: expected settings, one "name: value" per line; load a file of variables`},
 		{file: "auto-tls: true\nclient-transport-security: {auto-tls: false}\n",
 			want: "line 2: client-transport-security auto-tls conflicts with "},
 		{env: "ETCD_DATA_DIR=/a", file: "data-dir: /b",

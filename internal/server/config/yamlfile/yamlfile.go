@@ -7,10 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sort"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/encoding/textfile"
+	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -26,10 +25,7 @@ func Documents[T any](text []byte) ([]T, error) {
 	if invalid := textfile.Check(text); invalid != nil {
 		return nil, invalid
 	}
-	if !strings.Contains(err.Error(), "line ") { // as for line 1, a control character or an unknown anchor
-		err = fmt.Errorf("line %d: %w", firstLineWith[T](err, text), err)
-	}
-	return nil, fmt.Errorf("%w; correct the file near that line", err)
+	return nil, fmt.Errorf("%w; correct the file near that line", withLine[T](err, text))
 }
 
 func decode[T any](text []byte) (all []T, _ error) {
@@ -45,13 +41,4 @@ func decode[T any](text []byte) (all []T, _ error) {
 		}
 		all = append(all, document)
 	}
-}
-
-// firstLineWith returns how many lines of a text it takes to cause its error.
-func firstLineWith[T any](want error, text []byte) int {
-	lines := bytes.SplitAfter(text, []byte("\n"))
-	return sort.Search(len(lines), func(n int) bool {
-		_, err := decode[T](bytes.Join(lines[:n], nil))
-		return err != nil && err.Error() == want.Error()
-	})
 }

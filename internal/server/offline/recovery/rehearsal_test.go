@@ -61,7 +61,8 @@ func checkFencing(t *testing.T, old, writer ID, o Options) {
 		t.Errorf("cluster %x is a rehearsal: %t, and uploads: %t", id, p.IsRehearsal(), !lineage.IsDrill(id))
 	}
 	for _, cluster := range replaced {
-		if fences := (lineage.Record{Cluster: uint64(cluster)}).YieldsTo(lineage.Record{Cluster: id}); fences == o.Rehearse {
+		fences := lineage.Record{Cluster: uint64(cluster)}.YieldsTo(lineage.Record{Cluster: id})
+		if fences == o.Rehearse {
 			t.Errorf("cluster %x fences cluster %v: %t", id, cluster, fences)
 		}
 	}

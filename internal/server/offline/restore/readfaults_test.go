@@ -24,7 +24,8 @@ func TestFailedReadAdmitsNoRestore(t *testing.T) {
 	} {
 		data := t.TempDir()
 		member, file := datadir.Nested(data), filepath.Join(data, test.file)
-		err := cmp.Or(os.MkdirAll(member, 0o700), os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, nil, 0o600))
+		err := cmp.Or(os.MkdirAll(member, 0o700), os.MkdirAll(filepath.Dir(file), 0o700),
+			os.WriteFile(file, nil, 0o600))
 		if err == nil && test.hasMember {
 			_, err = datadir.Open(nosyncfs.OS(), member, datadir.Identity{ClusterID: 1, Member: 1, Incarnation: 1})
 		}

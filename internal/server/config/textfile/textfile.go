@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/storage/osfile"
 )
 
+// fileBytesMax is the size above which Read rejects a file.
 const fileBytesMax = 64 << 20
 
 // decoder leaves text without a byte order mark as it is. A UTF-8 decoder would replace each invalid byte, and so
