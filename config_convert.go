@@ -99,7 +99,7 @@ func (c Config) node() node.Config {
 	return node.Config{
 		Config: c.transport(), FS: c.FS, Dir: c.Dir, InitialMembers: c.memberIDs(), Addresses: c.Addresses,
 		ElectionTimeout: c.ElectionTimeout, AutoReplace: c.AutoReplace, ManyGroups: c.manyGroups,
-		IsTraced: c.Tracer != nil, Progress: c.Progress,
+		HasServerPeers: c.options.HasServerPeers, IsTraced: c.Tracer != nil, Progress: c.Progress,
 	}
 }
 

@@ -10,8 +10,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // offersFuncs has no type parameters, because go doc shows an embedded generic type even if it is unexported.
@@ -30,6 +32,13 @@ func (internalFuncs) WithOptions(config Config, options startup.Options) Config 
 func (internalFuncs) Replace(ctx context.Context, config Config, dir *datadir.Locked) error {
 	config.Dir = dir.Dir
 	return replace(ctx, config.withDefaults(), dir, datadir.OfOperator)
+}
+
+// CheckPeers is node.CheckPeers. It reads config's FS, Network, TLS and options.
+func (internalFuncs) CheckPeers(
+	ctx context.Context, config Config, dir datadir.State, cluster uint64, addresses []string,
+) error {
+	return node.CheckPeers(ctx, config.node(), dir, cluster, addresses)
 }
 
 // starter has the actions with which package startup starts a process and its first group.
@@ -66,7 +75,7 @@ func (s *starter[C, R]) execute(ctx context.Context) error {
 	if len(c.Members) == 0 {
 		settings.Mode = startup.ModeExisting
 	}
-	actions := startup.Actions{Logger: c.Logger, Replace: s.replace, Open: s.open}
+	actions := startup.Actions{Logger: c.Logger, CheckPeers: s.checkPeers, Replace: s.replace, Open: s.open}
 	return startup.Execute(ctx, c.FS, c.Dir, settings, actions)
 }
 
@@ -82,6 +91,23 @@ func (s *starter[C, R]) validate(ctx context.Context) error {
 	quiet := s.config
 	quiet.Logger = slog.New(slog.DiscardHandler) // open logs the warnings
 	return m.checkTypes(quiet)
+}
+
+func (s *starter[C, R]) checkPeers(ctx context.Context, files vfs.FS, dir datadir.State) error {
+	c := s.config
+	c.FS = files
+	var addresses []string
+	for _, m := range c.Members {
+		if m.ID != c.ID {
+			addresses = append(addresses, m.Address)
+		}
+	}
+	for id, address := range c.Addresses {
+		if id != c.ID {
+			addresses = append(addresses, address)
+		}
+	}
+	return node.CheckPeers(ctx, c.node(), dir, c.Cluster(), addresses)
 }
 
 func (s *starter[C, R]) open(ctx context.Context, step startup.Step) (err error) {

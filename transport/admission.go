@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strings"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -51,7 +51,7 @@ func isTLSMismatch(err error) bool {
 
 // isProtocolMismatch reports whether the other side speaks another protocol, or an unsupported version.
 func isProtocolMismatch(err error) bool {
-	return errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrVersion)
+	return errors.Is(err, wire.ErrMalformed) || errors.Is(err, wire.ErrVersion) || errors.Is(err, peerquery.ErrTooOld)
 }
 
 // rejectedError is the error when a peer has rejected our connection.
@@ -60,11 +60,8 @@ type rejectedError struct {
 	reason  string
 }
 
-// oldAdvice ends a reason from 0.4.0 and older. Its sender cannot know that this member has the quorum.
-const oldAdvice = ", and rejoin with an empty one (Config.Join, or balsa server --join)"
-
 func (r *rejectedError) Error() string {
-	return fmt.Sprintf("rejected, %v: %s", r.verdict, strings.TrimSuffix(r.reason, oldAdvice))
+	return fmt.Sprintf("rejected, %v: %s", r.verdict, r.reason)
 }
 
 // isFromPeer reports whether the peer itself rejected us, and not another process that now has its address.
@@ -107,6 +104,9 @@ func (t *Transport) checkHello(h wire.Hello) (wire.Verdict, error) {
 	}
 	if verdict, err := c.checkIDs(h); err != nil {
 		return verdict, err
+	}
+	if err := t.rejectKnownOld(h); err != nil {
+		return wire.WrongVersion, err
 	}
 	return t.admit(h.From, h.Incarnation)
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"net"
 
@@ -24,6 +25,10 @@ func (t *Transport) bind(conn net.Conn, h wire.Hello) (wire.Verdict, error) {
 	}
 	if err := t.verify(conn, h.From); err != nil {
 		return wire.UnknownSender, err
+	}
+	ask := func(ctx context.Context) error { return t.askRelease(ctx, h.ClusterID, h.From, h.Address) }
+	if err := t.checkDialer(h, ask); err != nil { // before Bind, which writes the data directory
+		return wire.WrongVersion, err
 	}
 	t.binding <- struct{}{}
 	defer func() { <-t.binding }()

@@ -35,6 +35,8 @@
 // Config.Admit decides which members to reject, such as one whose data directory was wiped. It is called for peers and
 // guests, on each new connection and at each Recheck. Its reason is passed to the rejected member's handler.
 //
+// A host also rejects a peer whose release is too old (release.go).
+//
 // # Queries
 //
 // A server that is about to join a cluster may know only addresses. Before it is a member, it can query any member
@@ -44,12 +46,11 @@
 //
 // The applications on two members can run their own protocol over peer streams ("conversations"): connections that one
 // opens with Dial and the other accepts from its Listener. They pass the same admission as packet connections, and then
-// belong to the application. Members of 0.1.0 would reject their handshake as malformed, so each stream starts with a
-// query that 0.1.0 also understands:
+// belong to the application. Each stream starts with a query:
 //
 //	dialer                                acceptor
 //	query: +conversation           ---->
-//	                               <----  response: I am member to; 0.1.0: no member, and it disconnects
+//	                               <----  response: I am member to
 //	hello{cluster, from, to, ...}  ---->
 //	                               <----  response: accepted, or rejected and why
 //	application data               <--->

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -80,11 +81,11 @@ func (in *inbound) pong() error {
 	return in.writePong(now, pongKeepalive)
 }
 
-// The bytes that an acceptor writes. Dialers running 0.1.0 treat all as keepalives.
+// The bytes that an acceptor writes.
 const (
 	pongKeepalive = 0
 	pongResponse  = 1 // the immediate response to an empty frame
-	pongControl   = 2 // offers a control connection; a keepalive to releases up to 0.4.0
+	pongControl   = 2 // offers a control connection
 )
 
 func (in *inbound) writePong(now time.Time, pong byte) error {
@@ -132,6 +133,12 @@ func (t *Transport) serve(accepted *unidentifiedConn) {
 		return // the dialer sees the error and retries
 	}
 	err = p.acceptStamps(in, h)
+	if err == nil {
+		err = t.checkDialer(h, func(ctx context.Context) error { return p.checkRelease(ctx, h.Boot, h.Address) })
+	}
+	if errors.Is(err, peerquery.ErrTooOld) {
+		t.recordRejection(conn, err)
+	}
 	betweenHosts := t.exchangesStamps(h.Boot) // other handlers are promised each packet at most once
 	if err == nil && h.Class == wire.Main && betweenHosts {
 		err = in.writePong(time.Now(), pongControl)

@@ -285,6 +285,12 @@ func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, mov
 		return err
 	}
 	conn.SetDeadline(time.Time{})
+	if err := p.checkAcceptor(p.ctx, a.Boot, address); err != nil {
+		return err
+	}
+	if l.class == wire.Main && p.knownRelease(a.Boot) == nil {
+		p.t.running.Go(func() { l.awaitRelease(conn, a.Boot, address) })
+	}
 	l.out.limitFrames(min(c.FrameBytesMax, int(min(a.FrameBytesMax, 1<<31-1))))
 	p.mu.Lock()
 	l.connected, l.boot, l.incarnation, p.incarnation = true, a.Boot, a.Incarnation, a.Incarnation

@@ -3,18 +3,14 @@ package transport
 import (
 	"net"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// misdirectedHook is a part of Config: the function that vetMisdirected calls, if it is set.
-type misdirectedHook = private.Option[func(Meeting)]
-
 // vetMisdirected reports a rejected hello that is for another member of this cluster, or of one that was recovered from
 // it. This server may have bootstrapped at that member's address.
 func (t *Transport) vetMisdirected(conn net.Conn, h wire.Hello) {
-	vet := *private.OptionOf[func(Meeting)](&t.config)
+	vet := t.hooks().Misdirected
 	if vet == nil || h.To == t.config.ID || h.Address == "" {
 		return
 	}

@@ -42,7 +42,7 @@ type ping struct {
 }
 
 const (
-	// pendingPingsMax bounds the pings that are timed. A member of 0.1.0 responds to none.
+	// pendingPingsMax bounds the pings that are timed.
 	pendingPingsMax = 256
 	// A write carries a ping after pingWrites writes or backlogBytes, but only once per pingGap, unless
 	// longBacklogBytes have passed.

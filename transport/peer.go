@@ -20,6 +20,7 @@ type peer struct {
 	lanes  [laneCount]lane // see laneClasses
 
 	activeAt atomic.Int64 // the transport's uptime when data last arrived or an inbound connection closed
+	release  atomic.Pointer[checkedRelease]
 
 	mu          sync.Mutex
 	guest       bool     // changes once, to false

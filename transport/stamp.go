@@ -22,8 +22,8 @@ import (
 // receives, before any packet. Then the dialer appends its latest stamp to each write, if that has changed.
 const stampFrameBytes = frameHeadBytes + packetHeadBytes + 16
 
-// stampBoot is the upper half of the boot ID of a member that supports stamps. The handshake has no other field in
-// which 0.1.0 and 0.2.0 accept a new value.
+// stampBoot is the upper half of the boot ID of a member that supports stamps, which a transport without a host does
+// not.
 const stampBoot = 0x53544d50
 
 // exchangesStamps reports whether connections with the peer that has this boot ID carry stamps.

@@ -95,7 +95,7 @@ func TestStamps(t *testing.T) {
 		packets int
 	}{
 		"current":  {current, 1},
-		"0.2.0":    {func(h handler) Handler { return h }, 1},
+		"no host":  {func(h handler) Handler { return h }, 1},
 		"reverted": {func(h handler) Handler { return withTracker(tracking{h, errors.New("reverted"), nil}) }, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -15,9 +15,8 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// ErrNoConversation reports that a peer does not support peer streams. Dial's error wraps it if the other member runs
-// 0.1.0, which must be upgraded first.
-var ErrNoConversation = errors.New("its version does not support peer streams; upgrade it")
+// ErrNoConversation is wrapped by Dial's error if the other member's release is too old for this one.
+var ErrNoConversation = errors.New("the peer must be upgraded")
 
 // A peerStream is a connection on which the applications of two members run their own protocol. It is opened and
 // admitted like a packet connection, and ends with the peer; in between, it belongs to the application.
@@ -108,7 +107,7 @@ func (t *Transport) Dial(ctx context.Context, to raft.NodeID) (net.Conn, error) 
 	return t.DialGroup(ctx, to, 0)
 }
 
-// DialGroup is Dial for the peer's GroupListener of a group. A peer of 0.2.0 has one listener for all groups.
+// DialGroup is Dial for the peer's GroupListener of a group.
 func (t *Transport) DialGroup(ctx context.Context, to raft.NodeID, group raft.GroupID) (net.Conn, error) {
 	if t.ctx.Err() != nil {
 		return nil, ErrClosed
@@ -140,7 +139,15 @@ func (p *peer) dialStream(ctx context.Context, group raft.GroupID) (c *peerStrea
 	}
 	err = errors.New("it has not advertised an address")
 	for i, address := range addresses {
-		c, failure := p.dialStreamAt(ctx, group, address, address == connected)
+		c, failure := p.dialStreamAt(ctx, group, address)
+		if failure == nil {
+			if failure = p.checkAcceptor(ctx, c.boot, address); failure != nil {
+				c.Close()
+			}
+		}
+		if errors.Is(failure, peerquery.ErrTooOld) {
+			return nil, fmt.Errorf("%w: %w", ErrNoConversation, failure)
+		}
 		if failure == nil {
 			return c, nil
 		}
@@ -148,7 +155,7 @@ func (p *peer) dialStream(ctx context.Context, group raft.GroupID) (c *peerStrea
 			return nil, context.Cause(ctx)
 		}
 		r, rejected := errors.AsType[*rejectedError](failure)
-		if rejected && r.isFinal() || errors.Is(failure, ErrNoConversation) {
+		if rejected && r.isFinal() {
 			return nil, failure
 		}
 		if i == 0 || rejected && r.isFromPeer() {
@@ -158,8 +165,8 @@ func (p *peer) dialStream(ctx context.Context, group raft.GroupID) (c *peerStrea
 	return nil, err
 }
 
-// dialStreamAt opens a stream at one address. known means that the peer is known to be there.
-func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address string, known bool) (*peerStream, error) {
+// dialStreamAt opens a stream at one address.
+func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address string) (*peerStream, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.t.config.HandshakeTimeout)
 	defer cancel()
 	if err := p.t.vet(ctx, p.id, address, false); err != nil {
@@ -170,7 +177,7 @@ func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address str
 		return nil, unwrapOpError(err)
 	}
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
-	c, err := p.handshakeStream(conn, group, known)
+	c, err := p.handshakeStream(conn, group)
 	if !stop() && err == nil {
 		c.Close()
 		return nil, ctx.Err() // the expired deadline has made conn unusable
@@ -187,8 +194,8 @@ func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address str
 	return nil, unwrapOpError(err)
 }
 
-// handshakeStream asks whether the other end of conn supports peer streams, and then sends the hello.
-func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID, known bool) (*peerStream, error) {
+// handshakeStream sends the query that every peer stream starts with, and then the hello.
+func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID) (*peerStream, error) {
 	t := p.t
 	if err := t.verify(conn, p.id); err != nil {
 		return nil, err
@@ -197,19 +204,16 @@ func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID, known bool) (*
 		return nil, err
 	}
 	a, err := wire.ReadAnswer(conn)
-	hasStreams, hasGroups := peerquery.ParseStreamSupport(a)
 	switch {
 	case err != nil:
 		return nil, err
 	case a.Verdict != wire.Told:
 		return nil, &rejectedError{a.Verdict, a.Reason}
-	case !hasStreams && known:
-		return nil, ErrNoConversation
-	case !hasStreams:
+	case a.Member == 0:
 		return nil, errors.New("the process at its address did not identify itself")
 	}
 	var hellos []byte
-	if group != 0 && hasGroups {
+	if group != 0 {
 		hellos = wire.AppendHello(nil, peerquery.StreamGroup(group))
 	}
 	if _, err := conn.Write(wire.AppendHello(hellos, t.hello(p.id, wire.Conversation))); err != nil {

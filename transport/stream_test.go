@@ -117,36 +117,6 @@ func TestNoListener(t *testing.T) {
 	})
 }
 
-// A member running 0.1.0 responds to the query as to any other, and is sent no hello.
-func TestPeerStreamWithTheFirstRelease(t *testing.T) {
-	old := newFakePeer(t)
-	one := start1(t, 1, func(c *Config) { c.Peers = map[raft.NodeID]string{2: old.address()} })
-	response := wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told, ClusterID: cluster})
-	main, _ := old.acceptHello()
-	dial := func() error {
-		failed := make(chan error, 1)
-		go func() {
-			_, err := one.Dial(t.Context(), 2)
-			failed <- err
-		}()
-		f, h := old.acceptHello()
-		if !h.Question() || h.Class != wire.Main {
-			t.Errorf("unexpected hello %+v", h)
-		}
-		f.write(response)
-		f.Close()
-		return <-failed
-	}
-	if err := dial(); err == nil || errors.Is(err, ErrNoConversation) {
-		t.Errorf("the address can be anybody's yet: %v", err)
-	}
-	main.accept()
-	one.waitConnected(t, 2)
-	if err := dial(); !errors.Is(err, ErrNoConversation) {
-		t.Errorf("the peer is there: %v", err)
-	}
-}
-
 // A peer stream is admitted like any connection, and is closed once Admit rejects it.
 func TestPeerStreamsAreAdmitted(t *testing.T) {
 	var rejectedID atomic.Uint64
@@ -392,31 +362,5 @@ func TestHostilePeerStreams(t *testing.T) {
 		if s := one.Stats(); s.Refused != before || len(s.Peers) != 0 {
 			t.Errorf("%+v, %d rejected before", s, before)
 		}
-	})
-}
-
-// A member running 0.2.0 would close the connection on a query that names a group, so it gets only the hello.
-func TestGroupIsNotNamedToOlderMembers(t *testing.T) {
-	inMemory(t, func(t *testing.T, n *memory) {
-		older, _ := n.listen("older:1")
-		defer older.Close()
-		one := n.start(t, 1, "n1:1", func(c *Config) { c.Peers = map[raft.NodeID]string{2: "older:1"} })
-		go func() {
-			for conn, err := older.Accept(); err == nil; conn, err = older.Accept() {
-				if h, _ := wire.ReadHello(conn); h.Address == wire.AboutConversations {
-					conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: 2}))
-					if h, _ := wire.ReadHello(conn); h.Class == wire.Conversation {
-						conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Accepted}))
-						io.Copy(io.Discard, conn)
-					}
-				}
-				conn.Close()
-			}
-		}()
-		conn, err := one.DialGroup(t.Context(), 2, 7)
-		if err != nil {
-			t.Fatal(err)
-		}
-		conn.Close()
 	})
 }

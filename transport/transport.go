@@ -24,7 +24,7 @@ import (
 // Config identifies this member and its peers. ID and Listen are required.
 type Config struct {
 	//lint:ignore U1000 it is reached through private.OptionOf
-	misdirectedHook
+	hooks
 
 	ID        raft.NodeID
 	ClusterID uint64

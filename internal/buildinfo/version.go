@@ -12,6 +12,9 @@ const DevVersion = "0.8.0-dev"
 
 const modulePath = "github.com/balsa-raft/balsa"
 
+// Release returns the release that this source code is, or will be. Unlike Version, no build can change it.
+func Release() string { return strings.TrimSuffix(DevVersion, "-dev") }
+
 // Version returns Balsa's version, given the one that the linker has set.
 func Version(linked string) string {
 	if info, ok := debug.ReadBuildInfo(); ok {

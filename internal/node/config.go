@@ -33,6 +33,7 @@ type Config struct {
 	ElectionTimeout time.Duration
 	AutoReplace     bool
 	ManyGroups      bool
+	HasServerPeers  bool // see startup.Options
 	IsTraced        bool
 	Progress        func(host.Progress) // may be nil
 	// OnPeer is called when a peer is down, and with a nil error when it is back.

@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/node/handshake"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
@@ -36,6 +37,7 @@ type Process struct {
 	// bootstrapAddress is this member's address in Config.Members, if this start has stored the initial members.
 	bootstrapAddress string
 
+	hasRun         bool // an earlier start has used the data directory
 	beganAlone     bool
 	guard          *handshake.Guard
 	membersChanged chan struct{} // capacity 1: signals a membership change in any group
@@ -59,6 +61,7 @@ func Open(ctx context.Context, config Config, hostConfig host.Config) (*Process,
 	}
 	files, notify := cancelfs.New(ctx, hostConfig.FS), hostConfig.Notify
 	p := &Process{config: config, stage: stagefs.New(files), bound: bound}
+	p.hasRun = datadir.HasRun(files, config.Dir)
 	p.membersChanged, p.reviewDue = make(chan struct{}, 1), make(chan struct{}, 1)
 	hostConfig.FS, hostConfig.Progress = p.stage, newStartLog(config, time.Now).report
 	hostConfig.Notify = func(group raft.GroupID, n host.Notice) {
@@ -107,6 +110,9 @@ func (p *Process) Prepare(ctx context.Context, given raft.Configuration) (initia
 
 // Start starts the transport and the host. members is the first group.
 func (p *Process) Start(members *host.Group, editor AddressEditor) error {
+	if err := datadir.RecordRelease(p.stage, p.config.Dir); err != nil {
+		return errprefix.Errorf("balsa: write to the data directory: %w", err)
+	}
 	// The member's identity must be durable before any peer learns of it.
 	if !p.IsWaiting() {
 		if err := p.stage.Commit(); err != nil {
@@ -146,7 +152,8 @@ func (p *Process) listen() (err error) {
 	}
 	t.Admit, t.Vet, t.Bind = p.admit, p.vet, p.bindCluster
 	t.MeetCluster = p.meetCluster
-	*private.OptionOf[func(transport.Meeting)](&t) = p.guard.VetMisdirected
+	hooks := private.OptionOf[peerquery.Hooks[transport.Meeting]](&t)
+	hooks.Misdirected, hooks.CheckRelease = p.guard.VetMisdirected, p.checkRelease
 	listening := make(chan struct{})
 	t.Find = func(query string) (raft.NodeID, uint64, raft.Index) {
 		// A query may arrive before Listen has returned.

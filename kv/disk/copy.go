@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/vfs"
@@ -24,10 +23,6 @@ import (
 // nil.
 func OpenCopy(o Options, source string) (kv.Disk, error) {
 	o.Dir = fspath.Clean(filepath.ToSlash(o.Dir))
-	source, err := datadir.FindStore(vfs.OS(), source)
-	if err != nil {
-		return nil, &openError{source, err}
-	}
 	o.FS = &overlay{FS: vfs.OS(), dir: o.Dir, source: source, hidden: map[string]bool{}}
 	return Open(o)
 }

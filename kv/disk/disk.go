@@ -14,7 +14,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/abspath"
 
 	"github.com/balsa-raft/balsa/internal/capability/private"
@@ -127,11 +126,7 @@ func Open(o Options) (kv.Disk, error) {
 		o.Logger = slog.Default()
 	}
 	if o.FS == nil {
-		dir, err := datadir.FindStore(vfs.OS(), o.Dir)
-		if err != nil {
-			return nil, &openError{o.Dir, err}
-		}
-		o.Dir = abspath.Of(dir)
+		o.Dir = abspath.Of(o.Dir)
 		o.SortDir = abspath.Of(o.SortDir)
 		o.EvidenceDir = abspath.Of(o.EvidenceDir)
 	}

@@ -26,7 +26,7 @@ const (
 )
 
 // The cause of a wait wraps one of these to report Unlisted, NoWALSource or Namesake. The member's probes still say
-// Replacing, NoWAL or Joining, which scripts match. A released doctor looks for these texts, followed by a colon.
+// Replacing, NoWAL or Joining, which scripts match.
 var (
 	ErrUnlisted    = errors.New("not listed by its peers")
 	ErrNoWALSource = errors.New("its peers may have bootstrapped a second cluster")

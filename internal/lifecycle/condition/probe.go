@@ -38,7 +38,7 @@ func FromProbe(kind Kind, detail, text string) error {
 	var d Detail
 	b, err := base64.StdEncoding.DecodeString(detail)
 	if err != nil || json.Unmarshal(b, &d) != nil {
-		d = releasedDetail(kind, text)
+		d = Detail{Kind: kind}
 	}
 	return d.condition(kind, text)
 }

@@ -12,7 +12,7 @@ func TestProbe(t *testing.T) {
 	for _, test := range []struct {
 		kind, refined Kind
 		cause         error
-		released      string
+		text          string
 	}{
 		{Replacing, Unlisted, ErrUnlisted, "d is corrupt; not listed by its peers: x"},
 		{NoWAL, NoWALSource, ErrNoWALSource, "its peers may have bootstrapped a second cluster: x"},
@@ -33,9 +33,8 @@ func TestProbe(t *testing.T) {
 		if !slices.Equal(got.Remedy.Commands(), save.Commands()) {
 			t.Errorf("%s: got %#v", test.kind, got.Remedy)
 		}
-		expect("only the text", header(errors.New(test.released)), test.released, test.kind)
-		expect("a released member", "", test.released, test.refined)
-		expect("a released member with another cause", "", "x", test.kind)
-		expect("an invalid header", "!", test.released, test.refined)
+		expect("only the text", header(errors.New(test.text)), test.text, test.kind)
+		expect("no header", "", test.text, test.kind)
+		expect("an invalid header", "!", test.text, test.kind)
 	}
 }

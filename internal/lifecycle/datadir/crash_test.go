@@ -153,12 +153,12 @@ func TestRemoveAllKeepsTheTargetOfALink(t *testing.T) {
 	}
 }
 
-// TestBlockEtcdCrashes: etcd's directory never exists without the placeholder.
+// TestBlockEtcdCrashes: the directory of etcd's db never exists without the placeholder.
 func TestBlockEtcdCrashes(t *testing.T) {
 	for n, err := 0, errCrash; errors.Is(err, errCrash); n++ {
 		dir, budget := t.TempDir(), n
-		err = BlockEtcd(crashFS{nosyncfs.OS(), &budget}, dir)
-		has, _ := exists(nosyncfs.OS(), path.Join(dir, EtcdDir))
+		err = BlockEtcd(crashFS{nosyncfs.OS(), &budget}, Nested(dir))
+		has, _ := exists(nosyncfs.OS(), path.Join(Nested(dir), SnapDir))
 		if (has || budget >= 0) && findPlaceholder(nosyncfs.OS(), dir) == "" {
 			t.Fatalf("crash %d: got %v and the files %q", n, err, contents(dir))
 		}

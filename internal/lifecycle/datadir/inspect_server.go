@@ -41,7 +41,7 @@ func inspectWithEtcd(fsys vfs.FS, dataDir string) (State, error) {
 	s.DetectSwap(fsys, dataDir)
 	// If 0.6.0 has resumed a later release's migration, the WAL may be in EtcdDir already.
 	isSplit := s.Kind == NoWAL && s.HasEtcdFiles && !HasRun(fsys, dir)
-	if (s.Kind == Usable || isSplit) && dir == dataDir && s.isDueToMove(fsys) {
+	if (s.Kind == Usable || isSplit) && dir == dataDir && IsPresent(fsys, fspath.Join(dir, MoveName)) {
 		s.Kind = Moving
 	}
 	return s, nil
@@ -131,11 +131,6 @@ func (s State) hasSecondMember(fsys vfs.FS) bool {
 	other, _ := ReadManifest(fsys, nested)
 	isOwn := other.Member == 0 || other.Identity == s.Identity
 	return !isOwn || !IsPresent(fsys, fspath.Join(s.Dir, MoveName))
-}
-
-// isDueToMove reports whether a flat directory is marked, or has a new member, which no older release has run.
-func (s State) isDueToMove(fsys vfs.FS) bool {
-	return IsPresent(fsys, fspath.Join(s.Dir, MoveName)) || IsUnstarted(fsys, s.Dir) && !IsNested(fsys, s.Dir)
 }
 
 // IsMigrating reports whether a migration from etcd is committed, and has not moved its identity into place.

@@ -127,19 +127,6 @@ func listAccessible(fsys vfs.FS, dir string) ([]string, error) {
 	return names, err
 }
 
-// FindStore is Find for the path of a disk store, as programs spell it that expect a flat directory.
-func FindStore(fsys vfs.FS, store string) (string, error) {
-	if fspath.Base(store) != StoreDir {
-		return store, nil
-	}
-	isOwn := func(name string) bool { return !IsForeign(store, name) }
-	if names, err := listAccessible(fsys, store); err != nil || slices.ContainsFunc(names, isOwn) {
-		return store, err
-	}
-	dir, err := Find(fsys, fspath.Dir(fspath.Clean(store)))
-	return fspath.Join(dir, StoreDir), err
-}
-
 // HasFlatData reports whether a data directory has a member's data outside EtcdDir and the volumes that it links to.
 // That includes data which is being set aside.
 func HasFlatData(fsys vfs.FS, dataDir string) (bool, error) {

@@ -16,6 +16,7 @@ const (
 	ProxiedName          = "proxied"
 	OriginName           = "origin"
 	archiveOriginName    = "archive-origin" // for 0.3.0: see Origin
+	releaseName          = "balsa-release"  // an application's own file may be called release
 	// EvidenceDir keeps corrupt files: the last segment and snapshot, the last WAL that was rebuilt, and the last
 	// directory that was replaced.
 	EvidenceDir = "corrupt"
@@ -24,7 +25,7 @@ const (
 	StoreDir           = "store"
 	TimelineName       = "timeline"
 	ServedName         = "served"
-	DowngradeName      = "downgrade"
+	DowngradeName      = "downgrade"    // of earlier releases; a server does not start with it
 	AppliedPlanName    = "applied-plan" // the plan that has created the directory
 	ClientSnapshotName = "client-snapshot.tmp"
 	// SnapDir has etcd's db, or a placeholder for it. StampName has the placeholder's stamp.
@@ -39,7 +40,7 @@ const (
 	CertsDir       = "fixtures"         // of --auto-tls
 	EtcdDir        = "member"           // the member directory, etcd's files, or a flat directory's placeholder
 	EtcdFilesDir   = "member.pre-balsa" // where a migration keeps etcd's files
-	MoveName       = "move-to-member"   // empty; the files of a flat directory are to move to EtcdDir
+	MoveName       = "move-to-member"   // empty; the files of a flat directory are moving to EtcdDir
 	ReplacedPrefix = "replaced-"        // with a time: the files of a member that a restore has displaced
 
 	// Temporary.
@@ -80,7 +81,7 @@ var entries = []struct {
 	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed}, {OriginName, checksummed},
 	{archiveOriginName, 0}, {ClientSnapshotName, 0}, {CopiesDir, 0}, {EvidenceDir, 0}, {DowngradeName, 0},
 	{HostName, 0}, {OutgoingDir, 0}, {ProxiedName, 0}, {RemovedDir, 0}, {ReplacingName, 0}, {SingleName, 0},
-	{TimelineName, 0}, {AppliedPlanName, 0}, {ServedName, 0},
+	{TimelineName, 0}, {AppliedPlanName, 0}, {ServedName, 0}, {releaseName, 0},
 }
 
 // Entries returns the names of all entries that belong to a member.

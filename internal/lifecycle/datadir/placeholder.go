@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// A placeholder is a text file at the path of etcd's db or, in a flat directory, of the db's directory. Without it, an
-// etcd that is started there by mistake bootstraps an empty cluster. 0.1.0 and 0.2.0 do not start there either.
+// A placeholder is a text file at the path of etcd's db. Without it, an etcd that is started there by mistake
+// bootstraps an empty cluster. Earlier releases have given a flat directory one at the path of the db's directory.
 
 const (
 	placeholderStart = "This data directory belongs to Balsa."
@@ -100,23 +100,12 @@ func findPlaceholder(fsys vfs.FS, dataDir string) string {
 	return name
 }
 
-// BlockEtcd creates the placeholders for a member directory that has none.
+// BlockEtcd creates the files by which deployers recognize a member of etcd, in a member directory that is not flat.
 func BlockEtcd(fsys vfs.FS, dir string) error {
 	text := placeholderText
 	if last := lastStamp(fsys, dir); last.count > 0 { // otherwise the new placeholder would be stale
 		text = last.text()
 	}
-	if IsNested(fsys, dir) {
-		return createPlaceholders(fsys, dir, text)
-	}
-	if findPlaceholder(fsys, dir) != "" {
-		return nil
-	}
-	return createInDir(fsys, Nested(dir), SnapDir, text)
-}
-
-// createPlaceholders creates the files by which deployers recognize a member of etcd.
-func createPlaceholders(fsys vfs.FS, dir, text string) error {
 	// First, because only this file stops etcd while the placeholder of a flat directory is replaced.
 	//mutant:later 2 etcd-unblocked-during-a-move
 	if err := createInDir(fsys, fspath.Join(dir, WALDir), WALPlaceholderName, placeholderText); err != nil {
@@ -158,11 +147,10 @@ func lastStamp(fsys vfs.FS, dir string) placeholderStamp {
 }
 
 // StampPlaceholder makes all copies of a member's placeholder stale. It creates one that is missing, unless the
-// directory is flat and has never had one.
+// directory is flat.
 func StampPlaceholder(fsys vfs.FS, dir string) error {
 	dataDir := dataDirOf(fsys, dir)
-	needsOne := dataDir != dir || IsPresent(fsys, fspath.Join(dir, StampName))
-	if needsOne && !HasEtcdDB(fsys, dataDir) {
+	if dataDir != dir && !HasEtcdDB(fsys, dataDir) {
 		if err := BlockEtcd(fsys, dir); err != nil {
 			return err
 		}

@@ -14,7 +14,12 @@ func memberWithPlaceholder(t *testing.T, dir string) *memfs.FS {
 	check(t, disk.MkdirAll(dir))
 	_, err := Open(disk, dir, Identity{1, 1, 7})
 	_, errEpoch := NextEpoch(disk, dir, 1)
-	check(t, err, errEpoch, BlockEtcd(disk, dir))
+	check(t, err, errEpoch)
+	if IsNested(disk, dir) {
+		check(t, BlockEtcd(disk, dir))
+	} else { // as earlier releases have created it
+		check(t, createInDir(disk, Nested(dir), SnapDir, placeholderText))
+	}
 	return disk
 }
 

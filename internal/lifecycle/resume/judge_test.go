@@ -2,7 +2,6 @@ package resume
 
 import (
 	"bytes"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -227,15 +226,12 @@ func configurationOf(sets [][]raft.NodeID) (c raft.Configuration) {
 	return c
 }
 
-func TestOldPeer(t *testing.T) {
-	for response, isOld := range map[string]bool{
-		string(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told})): true,
-
-		"": false, `{"Term":`: false, "HTTP/1.1 503 Service Unavailable": false,
+func TestOtherResponseIsNoReport(t *testing.T) {
+	for _, response := range []string{
+		string(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told})), "", `{"Term":`, "HTTP/1.1 503 Unavailable",
 	} {
-		_, err := ReadReport(strings.NewReader(response))
-		if err == nil || errors.Is(err, ErrUnsupported) != isOld {
-			t.Errorf("%q: %v", response, err)
+		if _, err := ReadReport(strings.NewReader(response)); err == nil {
+			t.Errorf("%q is read as a report", response)
 		}
 	}
 }

@@ -1,9 +1,7 @@
 package resume
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -12,7 +10,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wal"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // Group is the only group of a server.
@@ -117,16 +114,9 @@ func (r Report) Encode() []byte {
 	return b
 }
 
-// ErrUnsupported means that the peer runs 0.4.0 or earlier, which takes the query for the lookup of an address.
-var ErrUnsupported = errors.New("the peer does not report its log")
-
 // ReadReport decodes the response to peerquery.LogReport.
 func ReadReport(from io.Reader) (r Report, err error) {
-	var head bytes.Buffer
-	if _, err := wire.ReadAnswer(io.TeeReader(from, &head)); err == nil {
-		return r, ErrUnsupported
-	}
-	if err := json.NewDecoder(io.LimitReader(io.MultiReader(&head, from), reportBytesMax)).Decode(&r); err != nil {
+	if err := json.NewDecoder(io.LimitReader(from, reportBytesMax)).Decode(&r); err != nil {
 		return r, err
 	}
 	if r.Last.Term > r.Term || r.Term >= 1<<62 || r.Last.Index >= raft.UnknownIndex {

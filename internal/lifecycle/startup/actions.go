@@ -8,6 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability/hostoptions"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 // Actions carry out decisions. Only Open is required, and either Inspect or Logger.
@@ -19,6 +20,10 @@ type Actions struct {
 	// Link is for a caller that creates its files in datadir.Nested. It points the locked member directory to other
 	// disks. If a link has changed, the directory is inspected again.
 	Link func(*datadir.Locked) (changed bool, _ error)
+	// Check and CheckPeers precede Link and all actions, and must change nothing. CheckPeers fails if a peer is too
+	// old. It is called only at the member's first start with this release: once, or after each wait while it is empty.
+	Check      func(vfs.FS, datadir.State) error
+	CheckPeers func(context.Context, vfs.FS, datadir.State) error
 	// Begin precedes each action, also an exit.
 	Begin func(Step)
 
@@ -63,6 +68,8 @@ type Step struct {
 	State    datadir.State
 	Settings Settings
 	Survivor *Survivor
+	// IsFirstStart means that the member has not run with this release, or has been rolled back since.
+	IsFirstStart bool
 	// Locked is the file system for everything in the action that locks the data directory. It is nil for Ask, Add,
 	// Wait and Restore.
 	Locked *datadir.Locked
@@ -89,6 +96,8 @@ type Options struct {
 	Locked *datadir.Locked
 	// Host.Resume has a Floor only for the action Resume.
 	Host hostoptions.Options
+	// HasServerPeers means that the peers are servers whose /version has Balsa's release.
+	HasServerPeers bool
 }
 
 // failedAs returns the state of a directory whose member has failed to open with err, or "" if the table has none.

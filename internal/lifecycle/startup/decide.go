@@ -17,8 +17,6 @@ type Settings struct {
 	ManyGroups bool
 	// HasPlaceholder means that the directory has a placeholder for etcd's db, and so has had a member.
 	HasPlaceholder bool
-	// IsFlat means that the member's files are not in member/, so an operator who has deleted that has wiped nothing.
-	IsFlat bool
 	// Replica means that the server joins without a vote.
 	Replica bool
 }
@@ -26,11 +24,6 @@ type Settings struct {
 // RejoinsIfFenced reports whether a fenced server joins the new cluster by itself. Only a replica does: the voters of a
 // lost site would make the quorum depend on that site again.
 func (s Settings) RejoinsIfFenced() bool { return s.Mode == ModeJoin && s.Replica && s.AutoReplace }
-
-// verifiesCluster reports whether a server with a usable directory first compares it with the cluster of its settings.
-func (s Settings) verifiesCluster() bool {
-	return s.Mode == ModeJoin || s.Mode == ModeExisting && s.IsFlat
-}
 
 // Mode says how a server without data gets a cluster.
 type Mode string
@@ -141,7 +134,7 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return decideDuplicate(peers)
 	case stopped && !(stop.Replaceable() && s.AutoReplace):
 		return exit(stop)
-	case dir == datadir.Usable && !s.verifiesCluster():
+	case dir == datadir.Usable && s.Mode != ModeJoin:
 		return Decision{Action: Run}
 	case peers == Unasked:
 		return Decision{Action: Ask}
@@ -151,8 +144,6 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return decidePending(s, peers)
 	case dir == datadir.Empty:
 		return decideEmpty(s, peers)
-	case dir == datadir.Usable && s.Mode == ModeExisting && peers != OtherCluster:
-		return Decision{Action: Run}
 	case peers == Successor:
 		return Decision{Action: Fence}
 	//mutant:false missing-wal-taken-for-lost

@@ -19,6 +19,7 @@ import (
 // while the start waits for peers, so that an operator can examine, unmount or restore the directory.
 func Execute(ctx context.Context, fsys vfs.FS, dir string, settings Settings, actions Actions) error {
 	e := &executor{fs: fsys, dataDir: dir, settings: settings, actions: actions}
+	e.isFirstStart = !settings.WasMember
 	if actions.Inspect == nil {
 		e.actions.Inspect = e.inspectBesideEtcd
 	}
@@ -47,6 +48,8 @@ type executor struct {
 	needsLock bool            // in the next step
 	hasWaited bool
 	isOpen    bool
+	// isFirstStart stays false once the directory has shown this release, because a replacement empties it.
+	isFirstStart, arePeersChecked bool
 	// ignoresEtcd is set once the start has warned about etcd's files.
 	ignoresEtcd bool
 	// replacement is the incarnation of the directory that this start has created in place of another.
@@ -75,8 +78,15 @@ func (e *executor) step(ctx context.Context) error {
 	if err := e.inspect(); err != nil {
 		return e.retryOrFail(ctx, err)
 	}
+	if err := e.check(ctx); err != nil {
+		return err
+	}
+	wasMoving := e.known.state.Kind == datadir.Moving
 	if err := e.link(); err != nil {
 		return e.retryOrFail(ctx, err)
+	}
+	if !wasMoving && e.known.state.Kind == datadir.Moving { // Link has locked the WAL, which the move must lock too
+		return ctx.Err()
 	}
 	//mutant:false start-locks-another-directory
 	if e.locked != nil && e.locked.Dir != e.known.state.Dir { // another process has moved the files
@@ -106,6 +116,25 @@ func (e *executor) memberDir() (string, error) {
 		return datadir.Find(e.fs, e.dataDir)
 	}
 	return datadir.MemberDir(e.fs, e.dataDir)
+}
+
+// check calls Actions.Check and Actions.CheckPeers.
+func (e *executor) check(ctx context.Context) error {
+	files, state := e.fs, e.known.state
+	if e.locked != nil {
+		files = e.locked
+	}
+	if e.actions.Check != nil {
+		if err := e.actions.Check(files, state); err != nil {
+			return err
+		}
+	}
+	e.isFirstStart = e.isFirstStart && !datadir.RanThisRelease(files, state.Dir)
+	if !e.isFirstStart || e.arePeersChecked || e.actions.CheckPeers == nil {
+		return nil
+	}
+	e.arePeersChecked = true
+	return e.actions.CheckPeers(ctx, files, state)
 }
 
 // link calls Actions.Link, unless the locked directory is not, or not only, the member's.
@@ -196,9 +225,8 @@ func (e *executor) inspectBesideEtcd() (datadir.State, error) {
 // decide applies the table to the inspection and the findings.
 func (e *executor) decide() Step {
 	k := e.known
-	s := Step{State: k.state, Settings: e.settings, Survivor: k.survivor}
+	s := Step{State: k.state, Settings: e.settings, Survivor: k.survivor, IsFirstStart: e.isFirstStart}
 	s.Settings.HasPlaceholder = k.state.BlocksEtcd
-	s.Settings.IsFlat = e.actions.Link != nil && k.state.Dir == e.dataDir
 	if k.failure != nil {
 		s.State.Kind, s.State.Err = failedAs(k.failure), k.failure
 	}
@@ -372,6 +400,8 @@ func (e *executor) wait(ctx context.Context, s Step, cause error) error {
 func (e *executor) expireFindings(ctx context.Context) {
 	k := &e.known
 	e.hasWaited, e.needsLock = true, false
+	// A cluster to join may have come up. With a member, each check would lock the directory, and read its WAL.
+	e.arePeersChecked = e.arePeersChecked && k.state.Member != 0
 	k.response, k.isFailureStale = Response{}, k.failure != nil
 	// It may have lost its data too, as when all pods and volumes are deleted within seconds.
 	if k.survivor != nil && !k.survivor.IsRunning(ctx) {

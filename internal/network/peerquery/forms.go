@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -33,25 +32,26 @@ const (
 	joinerForm    = "+joiner"
 	archivedForm  = "+archived:%x.%x.%x"
 	logForm       = "+log"
+	releaseForm   = "+release"
 	streamsForm   = wire.AboutConversations
 	streamForm    = "+group:" // + group; it follows streamsForm
 )
 
 // The states of a replacement.
 const (
-	NotListed ReplacementState = iota // or the peer is catching up, or does not know the query
+	NotListed ReplacementState = iota // or the peer is catching up
 	NoLeader
 	Pending   // there is a leader
 	Connected // there is a connection to the member's listed incarnation
 	Committed
 )
 
-// The states of an archive. It is zero before the first check, and in 0.3.0.
+// The states of an archive. It is zero before the first check.
 const ArchiveEmpty, ArchiveHasBackup ArchiveState = 1, 2
 
 const hasNoEntries, hasEntries raft.Index = 1, 2
 
-// routesStreams is the last field of the response to StreamSupport, from a member that knows StreamGroup.
+// routesStreams is the last field of the response to StreamSupport. Without it, 0.7.0 sends no StreamGroup.
 const routesStreams raft.Index = 1
 
 // Serve returns the fields of a running member's response. It implements transport.Config.Find.
@@ -62,6 +62,8 @@ func Serve(r Responder, form string) (member raft.NodeID, incarnation uint64, la
 	switch {
 	case form == selfForm || form == labelsForm:
 		return self.fields()
+	case form == releaseForm:
+		return serveRelease(self)
 	case form == originForm || form == revisionForm:
 		return serveMigration(r, form)
 	case prefix == memberForm:
@@ -103,7 +105,7 @@ func memberIf(isFound bool, member raft.NodeID) raft.NodeID {
 
 func hex(group raft.GroupID) string { return strconv.FormatUint(uint64(group), 16) }
 
-// FindAddress looks up the member that is listed at an address. It is the only query that 0.1.0 knows.
+// FindAddress looks up the member that is listed at an address.
 func (p Peer) FindAddress(address string) (Lookup, error) {
 	a, err := p(address)
 	return Lookup{Cluster: a.ClusterID, Member: a.Member, Incarnation: a.Incarnation, Version: a.At}, err
@@ -120,23 +122,8 @@ func (p Peer) FindConnected(address string) (Lookup, error) {
 	return p.FindAddress(connectedForm + address)
 }
 
-// FindSelf looks up the asking member at a peer that has identified itself. It asks by ID, because the member may have
-// moved. Only for 0.1.0 does it need the address.
-func (p Peer) FindSelf(identity Lookup, id raft.NodeID, address string) (Lookup, error) {
-	switch {
-	case identity.findsByID():
-		return p.FindID(id)
-	case address == "":
-		return Lookup{}, errors.New("the query needs a peer address, and this server has none")
-	}
-	return p.FindAddress(address)
-}
-
-// findsByID is false for the response of 0.1.0 to Identify.
-func (l Lookup) findsByID() bool { return l.Member != 0 }
-
 // CommandVersion returns the peer's ID, and the command version that it supports for a group. Both are zero if it has
-// not started the group, or runs 0.1.0.
+// not started the group.
 func (p Peer) CommandVersion(group raft.GroupID) (raft.NodeID, uint32, error) {
 	a, err := p(versionForm + hex(group))
 	if a.Member == 0 {
@@ -195,7 +182,7 @@ func parseNextGroup(form string) (member raft.NodeID, after raft.GroupID, ok boo
 // The member field of the response to Archived has these flags, above 32 bits of checksum.
 const hasProgress, deletesObjects raft.NodeID = 1 << 32, 1 << 33
 
-// Archived asks the leader of a group how far it has archived the log. Any other member returns zero, as does 0.5.0.
+// Archived asks the leader of a group how far it has archived the log. Any other member returns zero.
 func (p Peer) Archived(cluster uint64, group raft.GroupID, q ArchivedQuery) Archived {
 	a, _ := p(fmt.Sprintf(archivedForm, uint64(group), q.History, q.FullMicros))
 	if a.ClusterID != cluster || a.Member&hasProgress == 0 {
@@ -215,7 +202,7 @@ func serveArchived(a Archived) (raft.NodeID, uint64, raft.Index) {
 }
 
 // Migration returns where the peer's cluster continues etcd's history, if it knows that. isMigrated is false unless its
-// directory blocks etcd, and for 0.3.0.
+// directory blocks etcd.
 func (p Peer) Migration() (m lineage.Migration, isMigrated bool, _ error) {
 	a, err := p(originForm)
 	if a.Member == 0 || a.At == 0 {
@@ -303,11 +290,6 @@ func IsStreamSupport(h wire.Hello) bool { return h.Question() && h.Address == st
 // ServeStreamSupport returns a member's response to StreamSupport.
 func ServeStreamSupport(cluster uint64, id raft.NodeID, incarnation uint64) wire.Answer {
 	return wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: id, Incarnation: incarnation, At: routesStreams}
-}
-
-// ParseStreamSupport decodes that response. 0.1.0 has no streams. 0.2.0 would close the connection on StreamGroup.
-func ParseStreamSupport(a wire.Answer) (hasStreams, hasGroups bool) {
-	return a.Member != 0, a.Member != 0 && a.At >= routesStreams
 }
 
 // StreamGroup returns the query that selects the group of the peer stream that follows. It gets no response.

@@ -53,7 +53,7 @@ func current(form string) (wire.Answer, error) {
 	return a, nil
 }
 
-// first is a member of 0.1.0, which takes every query for an address.
+// first knows no form, and takes every query for an address.
 func first(form string) (wire.Answer, error) {
 	a := wire.Answer{ClusterID: cluster}
 	a.Member, a.Incarnation, a.At = member{}.FindAddress(form).fields()
@@ -106,22 +106,13 @@ func TestReleasedForms(t *testing.T) {
 			t.Errorf("got %q, %q, %q; want %q, %q, %q", exchanged, result, old, test.wire, test.result, test.ofFirst)
 		}
 	}
+	if a := ServeStreamSupport(cluster, 1, 2); a.Member != 1 || a.At != 1 {
+		t.Errorf("0.7.0 would open no stream of a group after %+v", a)
+	}
 	got := show(NoLeader, Pending, Connected, Committed, ArchiveEmpty, ArchiveHasBackup, routesStreams,
 		LogReport().Address, StreamSupport().Address, StreamGroup(0xb).Address)
 	if want := "1 2 3 4 1 2 1 +log +conversation +group:b"; got != want {
 		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-func TestStreamSupport(t *testing.T) {
-	for response, want := range map[wire.Answer]string{
-		{At: 7}:                           "false false", // 0.1.0
-		{Member: 1}:                       "true false",  // 0.2.0
-		ServeStreamSupport(cluster, 1, 2): "true true",
-	} {
-		if got := show(ParseStreamSupport(response)); got != want {
-			t.Errorf("%+v: got %s, want %s", response, got, want)
-		}
 	}
 }
 
@@ -153,12 +144,11 @@ func TestDescribe(t *testing.T) {
 		self    raft.Member
 		disowns bool
 	}{
-		"listed":                   {current, raft.Member{ID: 0xa, Incarnation: 0xaa, Address: "moved:1"}, false},
-		"another directory":        {current, raft.Member{ID: 0xa, Incarnation: 1}, true},
-		"not listed":               {current, raft.Member{ID: 0xb, Incarnation: 1}, true},
-		"two servers respond":      {takenOver, raft.Member{ID: 0xa, Incarnation: 1}, false},
-		"0.1.0, another directory": {first, raft.Member{ID: 0xa, Incarnation: 1, Address: "listed:1"}, true},
-		"0.1.0, another address":   {first, raft.Member{ID: 0xa, Incarnation: 0xaa, Address: "moved:1"}, false},
+		"listed":                    {current, raft.Member{ID: 0xa, Incarnation: 0xaa, Address: "moved:1"}, false},
+		"another directory":         {current, raft.Member{ID: 0xa, Incarnation: 1}, true},
+		"not listed":                {current, raft.Member{ID: 0xb, Incarnation: 1}, true},
+		"two servers respond":       {takenOver, raft.Member{ID: 0xa, Incarnation: 1}, false},
+		"too old to know the query": {first, raft.Member{ID: 0xa, Incarnation: 0xaa}, false},
 	} {
 		own := lineage.Record{Cluster: cluster, Member: test.self.ID, Incarnation: test.self.Incarnation}
 		own.Membership.Members = []raft.Member{test.self}

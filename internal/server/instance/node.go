@@ -40,7 +40,9 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.No
 		r.Disk.MergeBytes = func() int64 { return min(st.Size(), resources.MergeBytesMax) }
 		r.Disk.FullSnapshotBytes = st.Size
 	}
-	options := startup.Options{Locked: locked, Host: hostoptions.Options{Resume: r.resume, Health: r.Health}}
+	options := startup.Options{
+		Locked: locked, Host: hostoptions.Options{Resume: r.resume, Health: r.Health}, HasServerPeers: r.ReportsRelease,
+	}
 	n, err := balsa.Open(ctx, library.WithOptions(r.nodeConfig(st), options), sm)
 	err = r.explainLostState(n, err)
 	if err != nil {

@@ -27,6 +27,8 @@ type Deps struct {
 	Env      serverenv.Env // the network and the file system
 	Logger   *slog.Logger
 	Progress func(balsa.Progress)
+	// ReportsRelease means that Settings.Version is Balsa's, as the peers' then is. server.Open has an application's.
+	ReportsRelease bool
 
 	ClientTLS    *tls.Config
 	PeerTLS      *balsa.TLS

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
@@ -147,10 +146,7 @@ func describeDelays(m *member) string {
 }
 
 func (r *Report) hasStalledWAL() bool {
-	if r.Health == nil {
-		return condition.OfDiskTrouble(r.DiskTrouble) == condition.DiskStalled
-	}
-	return r.Health.isStalled(health.WAL) || r.Fsync.Unfinished >= stallMin
+	return r.Health != nil && r.Health.isStalled(health.WAL) || r.Fsync.Unfinished >= stallMin
 }
 
 func (r *Report) mayHaveStalledWAL() bool { return r.hasStalledWAL() || r.Fsync.Unfinished > 0 }

@@ -36,11 +36,6 @@ func TestHealthFindings(t *testing.T) {
 			delay(health.WAL, 9*s, r[1])
 			r[0].Health.WritesStalled = true
 		}, `^Writes fail.*critical \[n2\]`, "available"},
-		"two WALs of 0.4.0": {func(r []*Report) {
-			for _, r := range r[1:] {
-				r.Health, r.DiskTrouble = nil, "balsa: the disk is stalled: one write has taken longer"
-			}
-		}, `^Writes fail.*critical \[n2 n3\]`, "available"},
 		"two idle WALs, briefly": {func(r []*Report) { r[1].Fsync.Unfinished, r[2].Fsync.Unfinished = 706*ms, 706*ms },
 			`^Writes may fail.*has not returned after 706 ms`, "fsync takes|critical"},
 		"two idle WALs": {func(r []*Report) { r[1].Fsync.Unfinished, r[2].Fsync.Unfinished = 3*s, 3*s },

@@ -84,7 +84,7 @@ func Install(dirs memberdir.Dirs, dir, built string) error {
 	if err := in.Finish(); err != nil {
 		return err
 	}
-	return errors.Join(datadir.BlockEtcd(in.FS, dir), datadir.StampPlaceholder(in.FS, dir))
+	return datadir.StampPlaceholder(in.FS, dir)
 }
 
 // markStarted marks the directory as being restored, and removes what an earlier attempt has left.

@@ -37,11 +37,9 @@ func TestStoreWithAnotherName(t *testing.T) {
 	}
 	standard, other := filepath.Join(c.Dir, "member", "store"), filepath.Join(c.Dir, "keys")
 	expectAdvice(other, "has not opened the disk store in "+standard)
-	flat, err := disk.Open(disk.Options{Dir: filepath.Join(c.Dir, "store"), Logger: c.Logger})
-	if check(t, err); flat.State().Index != 1 {
-		t.Error("a program that expects a flat directory has not found the store")
-	}
-	check(t, flat.Close(), os.Rename(standard, other))
+	flat := filepath.Join(c.Dir, "store")
+	expectAdvice(flat, "has not opened the disk store in "+standard)
+	check(t, os.RemoveAll(flat), os.Rename(standard, other))
 	expectAdvice(standard, "rename it to "+standard)
 	second, err := FromSnapshot(t.Context(), member(t, 1), Snapshot{Path: c.Dir}, Options{})
 	if err != nil || second.Keys == 0 || second.Keys != first.Keys {

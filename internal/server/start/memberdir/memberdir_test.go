@@ -108,7 +108,7 @@ func eachKill(do func(dying vfs.FS)) {
 
 func TestMoveIsKilled(t *testing.T) {
 	long.Sweep(t)
-	for _, wal := range []string{"inside", "linked", "flag", "flag for the flat WAL"} {
+	for _, wal := range []string{"inside", "linked", "flag", "ignored flag", "flag for the flat WAL"} {
 		t.Run(wal, func(t *testing.T) {
 			eachKill(func(dying vfs.FS) {
 				d, disk := Dirs{FS: dying, Data: t.TempDir()}, t.TempDir()
@@ -119,11 +119,17 @@ func TestMoveIsKilled(t *testing.T) {
 					check(t, os.Symlink(disk, d.flat("wal")))
 				case "flag":
 					d.WAL = disk
+					check(t, os.Symlink(disk, d.flat("wal")),
+						os.WriteFile(path.Join(disk, datadir.WALOwnerName), []byte(d.Data+"\n"), 0o600))
+				case "ignored flag":
+					d.WAL, disk = disk, d.nested("wal")
 				default:
 					d.WAL, disk = d.flat("wal"), d.flat("wal")
 				}
 				putMember(t, files, d.Data, 1, append(dataFiles, datadir.MoveName)...)
-				check(t, datadir.BlockEtcd(files, d.Data), datadir.StampPlaceholder(files, d.Data))
+				placeholder := strings.NewReader("This data directory belongs to Balsa.")
+				check(t, files.MkdirAll(d.nested("")), datadir.WriteFile(files, d.nested("snap"), placeholder),
+					datadir.StampPlaceholder(files, d.Data))
 				d.Move()
 				if !datadir.IsPresent(d.FS, d.flat("identity")) && !datadir.IsPresent(d.FS, d.nested("snap/db")) {
 					t.Fatal("an older release would find an empty directory")
@@ -171,10 +177,11 @@ func TestMoveKeepsAnotherWAL(t *testing.T) {
 	d := Dirs{FS: files, Data: t.TempDir(), WAL: path.Join(other, "wal")}
 	putMember(t, files, other, 2, dataFiles...)
 	putMember(t, files, d.Data, 1, dataFiles...)
-	if err := d.Move(); err == nil || !strings.Contains(err.Error(), "another WAL") {
-		t.Errorf("got %v", err)
+	check(t, datadir.WriteFile(files, path.Join(d.WAL, "wal-1"), strings.NewReader("other")), d.Move())
+	expectFiles(t, files, d.nested(""))
+	if kept, _ := os.ReadFile(path.Join(d.WAL, "wal-1")); string(kept) != "other" {
+		t.Errorf("the other WAL has %q", kept)
 	}
-	expectFiles(t, files, d.Data)
 }
 
 // swap creates a flat member, and a restored one with these files in its member/.

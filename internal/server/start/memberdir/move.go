@@ -32,20 +32,6 @@ func (d Dirs) Move() error {
 	return nil
 }
 
-// MoveDowngradeFile moves the file that an operator has created in the data directory to the member directory dir.
-func (d Dirs) MoveDowngradeFile(dir string) error {
-	const bytesMax = 32 // the file is empty, or has a cluster's ID; a longer one may be the operator's script
-	if dir == d.Data || !isShortFile(d.flat(datadir.DowngradeName), bytesMax) {
-		return nil
-	}
-	return datadir.Move(d.FS, d.flat(datadir.DowngradeName), d.nested(datadir.DowngradeName))
-}
-
-func isShortFile(name string, bytesMax int64) bool {
-	info, err := os.Stat(name)
-	return err == nil && info.Mode().IsRegular() && info.Size() <= bytesMax
-}
-
 // prepareMove creates the links and the placeholders. Without those, an older release would take a directory whose
 // identity has moved for an empty one.
 func (d Dirs) prepareMove() error {
@@ -53,9 +39,23 @@ func (d Dirs) prepareMove() error {
 	if errors.Is(err, os.ErrNotExist) && !datadir.IsMigrating(d.FS, d.Data) {
 		return nil
 	}
+	if keeps, err := d.keepsWAL(); err != nil {
+		return err
+	} else if keeps {
+		d.WAL = ""
+	}
 	return inOrder(d.checkOneWAL, d.linkVolumes,
 		func() error { return d.Link(d.nested("")) },
 		func() error { return datadir.BlockEtcd(d.FS, d.nested("")) })
+}
+
+// keepsWAL reports whether the member has run without using --wal-dir. Up to 0.5.0 that setting was ignored, so it may
+// name a disk that is not mounted, or that does not outlast a container.
+func (d Dirs) keepsWAL() (bool, error) {
+	if !d.IgnoresWAL(d.Data) || !datadir.HasRun(d.FS, d.Data) {
+		return false, nil
+	}
+	return datadir.HasWAL(d.FS, d.flat(datadir.WALDir))
 }
 
 // checkOneWAL keeps the segments that are about to move from overwriting others with the same names.
@@ -115,7 +115,7 @@ func (d Dirs) removeFlatWAL(movedTo string) {
 
 // stamp makes the placeholder the moved member's own.
 func (d Dirs) stamp() error {
-	if !datadir.IsPresent(d.FS, d.nested(datadir.IdentityName)) { // an operator has marked an empty directory
+	if !datadir.IsPresent(d.FS, d.nested(datadir.IdentityName)) { // the marker was in an empty directory
 		return nil
 	}
 	return datadir.StampPlaceholder(d.FS, d.nested(""))

@@ -183,19 +183,6 @@ func TestMoveStopsAtAFailedSafeguard(t *testing.T) {
 	}
 }
 
-func TestMoveDowngradeFile(t *testing.T) {
-	checkScenarios(t, func(d Dirs) error { return d.MoveDowngradeFile(d.nested("")) }, map[string]scenario{
-		"present": {
-			given: []string{"data/downgrade", "data/member/"},
-			want:  []string{"data/downgrade => data/member/downgrade"},
-		},
-		"absent": {given: []string{"data/member/downgrade"}},
-	})
-	checkScenarios(t, func(d Dirs) error { return d.MoveDowngradeFile(d.Data) }, map[string]scenario{
-		"flat": {given: []string{"data/downgrade", "data/member/"}},
-	})
-}
-
 func TestSetAsideFlat(t *testing.T) {
 	setAside := func(d Dirs) error {
 		if has, _ := datadir.HasFlatData(files, d.Data); !has { // a start would not call it again

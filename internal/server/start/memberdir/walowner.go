@@ -64,6 +64,10 @@ func (d Dirs) otherOwner(dir, wal string) string {
 	if owner == "" || datadir.IsSameDir(owner, dir) {
 		return ""
 	}
+	isMoving := dir == d.nested("") && datadir.IsPresent(d.FS, d.flat(datadir.MoveName))
+	if isMoving && datadir.IsSameDir(owner, d.Data) {
+		return ""
+	}
 	hasMember := datadir.IsPresent(d.FS, fspath.Join(owner, datadir.IdentityName))
 	if !hasMember || !datadir.IsSameDir(fspath.Join(owner, datadir.WALDir), wal) {
 		return ""
@@ -89,7 +93,7 @@ func (d Dirs) claimWAL(dir string) error {
 	if !datadir.IsLink(wal) || unmounted != nil || datadir.IsSameDir(readOwner(wal), dir) {
 		return nil
 	}
-	isOperatorsLink := dir == d.Data && d.WAL == "" // older releases expect only segments there
+	isOperatorsLink := dir == d.Data && d.WAL == "" // it is claimed when the files move
 	if err := d.checkWALFree(dir, wal); err != nil || isOperatorsLink {
 		return err
 	}

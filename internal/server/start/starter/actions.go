@@ -205,16 +205,12 @@ func (s *starter) warnIfAlone(st balsa.Status) {
 // before the member starts, or a crash in between would leave the directory unprotected permanently.
 func (s *starter) inheritOrigin(ctx context.Context, dir *datadir.Locked) {
 	origin, migrated := s.askOrigin(ctx, s.last)
-	//mutant:true replacement-lets-etcd-start
+	//mutant:true replacement-forgets-the-migration
 	if !migrated {
 		return
 	}
-	err := origin.Write(dir, dir.Dir, s.Join)
-	if !datadir.IsNested(dir, dir.Dir) { // deployers would take its placeholders for a member that has joined
-		err = errors.Join(err, datadir.BlockEtcd(dir, dir.Dir))
-	}
-	if err != nil {
-		s.Logger.Warn("failed to keep etcd from starting on the data directory", "error", err)
+	if err := origin.Write(dir, dir.Dir, s.Join); err != nil {
+		s.Logger.Warn("failed to record that the cluster was migrated from etcd", "error", err)
 	}
 }
 

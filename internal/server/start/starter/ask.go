@@ -64,8 +64,6 @@ func (s *starter) listed(cluster, id uint64, hasDirectory bool) response {
 func (s *starter) ask(ctx context.Context) (response, error) {
 	s.stopHoldingIfJoining()
 	switch kind := s.step.State.Kind; {
-	case kind == datadir.Usable && len(s.JoinEndpoints) == 0:
-		return s.askIfAddedElsewhere(ctx), nil
 	case kind == datadir.Usable:
 		return s.askAboutDirectory(ctx), nil
 	case kind == datadir.NoWAL:
@@ -201,9 +199,16 @@ func (s *starter) askExisting(ctx context.Context) response {
 // the member was added thus resumes as that member.
 func (s *starter) askByClient(ctx context.Context) (response, error) {
 	all, endpoint, err := s.toJoin(joinTimeout).members(ctx)
-	switch m := all.memberAt(s.PeerURLs); {
-	case err != nil:
+	if err != nil {
 		return s.failedCall(err)
+	}
+	m := all.memberAt(s.PeerURLs)
+	if s.step.IsFirstStart { // before the addition, and before 0.2.0 is taken for etcd
+		if err := s.checkPeersAt(ctx, nil, s.step.State, all.Cluster, all.peerAddresses(m.GetID())); err != nil {
+			return response{}, err
+		}
+	}
+	switch {
 	case !all.IsBalsa: // to etcd this server would be a voter that is down
 		return negative(startup.OtherCluster, "--join %s is an etcd cluster, which Balsa cannot join: bootstrap a "+
 			"Balsa cluster with --initial-cluster", strings.Join(s.JoinEndpoints, ",")), nil
@@ -220,10 +225,6 @@ func (s *starter) askByClient(ctx context.Context) (response, error) {
 
 func (s *starter) add(ctx context.Context) (response, error) {
 	added, err := s.toJoin(joinTimeout).add(ctx, s.last.addAt, s.PeerURLs, s.Replica)
-	if rpcerr.IsOrExtends(err, rpctypes.ErrGRPCTooManyLearners) {
-		err = fmt.Errorf("%w: %s runs 0.5.0 or earlier, which counts replicas as learners; upgrade it, or list an "+
-			"upgraded member first in --join", err, s.last.addAt)
-	}
 	if err != nil {
 		return s.failedCall(err)
 	}
@@ -290,23 +291,6 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 		return response{peers: startup.Unlisted, cause: s.removed(), endpoints: all.ClientURLs(s.ID)}
 	}
 	return response{peers: startup.Known, responded: all.peerAddresses(s.ID)}
-}
-
-// askIfAddedElsewhere finds a cluster that awaits this server as a new member, as after --force-new-cluster on a peer.
-// If the servers with old directories ran instead, their cluster would accept writes beside the new one.
-func (s *starter) askIfAddedElsewhere(ctx context.Context) response {
-	own := s.step.State.Identity
-	for _, reply := range s.askAt(ctx, s.others(), askTimeout) {
-		p := reply.Value
-		isAwaited := reply.Err == nil && p.Version > 0 && p.Member != 0 && p.Member != own.Member && p.Incarnation == 0
-		if isAwaited && s.compareCluster(p.Cluster).Is(lineage.Unrelated) {
-			return negative(startup.OtherCluster, "%s still has a member of cluster %x, but %s is in cluster %x, "+
-				"which has added this server as a new member. To join that cluster, move all contents of %[1]s aside: "+
-				"the member's files are not in member/. To run the old member, remove --initial-cluster-state existing",
-				s.Dir, own.ClusterID, reply.Address, p.Cluster)
-		}
-	}
-	return response{peers: startup.Expected}
 }
 
 // askForReplacement checks whether this server is the member that owns its data directory. If the directory has lost

@@ -11,8 +11,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/observe/surveyor"
 	"github.com/balsa-raft/balsa/transport"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 )
 
 // A namesake is a member that has the name of a joining server, at another peer URL (ADR 25).
@@ -61,13 +59,12 @@ func (s *starter) askAboutNamesakes(ctx context.Context, all Roster, endpoint st
 		return response{peers: startup.Unlisted}
 	}
 	presences, err := s.toJoin(joinTimeout).presences(ctx, endpoint)
-	hasNoSurvey := status.Code(err) == codes.Unimplemented // 0.2.0 and earlier
-	if err != nil && !hasNoSurvey {
+	if err != nil {
 		return s.waitFor(namesakes[0], "could not be checked: "+err.Error())
 	}
 	// A duplicate that is down is an earlier move of the same rollout, whose original was stopped but not removed.
 	for _, m := range slices.Concat(namesakes, all.duplicateVoters()) {
-		if presences[m.ID] != surveyor.Serving && !(hasNoSurvey && s.mayBeRunning(ctx, all.Cluster, m)) {
+		if presences[m.ID] != surveyor.Serving {
 			return s.askAboutAbsent(ctx, all, m, presences[m.ID])
 		}
 		if m.ID == s.silence.member {

@@ -29,8 +29,7 @@ func peerThatResponds(t *testing.T, a wire.Answer) string {
 	return l.Addr().String()
 }
 
-// TestFlatDirectoryInheritsAMigration: unlike one in member/, it has no other file that keeps etcd from starting there.
-func TestFlatDirectoryInheritsAMigration(t *testing.T) {
+func TestNewDirectoryInheritsAMigration(t *testing.T) {
 	const cluster = 7
 	for _, isMigrated := range []bool{false, true} {
 		a := wire.Answer{Verdict: wire.Told, ClusterID: cluster}
@@ -47,10 +46,8 @@ func TestFlatDirectoryInheritsAMigration(t *testing.T) {
 		s.Join = cluster
 		s.inheritOrigin(t.Context(), dir)
 
-		state, err := datadir.Inspect(dir, dir.Dir)
-		origin := datadir.ReadOrigin(dir, dir.Dir, cluster)
-		if err != nil || state.BlocksEtcd != isMigrated || (origin.Index == 40) != isMigrated {
-			t.Errorf("migrated: %v; blocks etcd: %v; origin %+v; %v", isMigrated, state.BlocksEtcd, origin, err)
+		if origin := datadir.ReadOrigin(dir, dir.Dir, cluster); (origin.Index == 40) != isMigrated {
+			t.Errorf("migrated: %v; origin %+v", isMigrated, origin)
 		}
 	}
 }

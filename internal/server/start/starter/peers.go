@@ -1,7 +1,6 @@
 package starter
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -55,7 +54,10 @@ func (s *starter) findPeerAndSelf(ctx context.Context, peer string) (other, self
 	if err != nil {
 		return other, self, err
 	}
-	self, err = s.peerAt(ctx, peer).FindSelf(other, raft.NodeID(s.ID), cmp.Or(addressesOf(s.PeerURLs)...))
+	if other.Member == 0 { // 0.1.0 would seem not to list this member
+		return other, self, peerquery.ErrTooOld
+	}
+	self, err = s.peerAt(ctx, peer).FindID(raft.NodeID(s.ID))
 	return other, self, err
 }
 

@@ -94,7 +94,7 @@ func (s *starter) askForChosen(ctx context.Context, plan *recovery.Plan) respons
 	}
 	addresses := withoutDuplicates(plan.VoterAddresses(recovery.ID(own.Member)), s.others())
 	for _, reply := range askAll(ctx, addresses, askTimeout, s.identify) {
-		// A survivor that runs 0.6.0 responds while it waits, without a configuration.
+		// Without a configuration, the peer has not heard from the chosen survivor.
 		if reply.Value.Cluster == own.ClusterID && reply.Value.Version > 0 {
 			return response{peers: startup.Expected}
 		}

@@ -44,7 +44,6 @@ type reverted struct {
 	members    raft.Configuration            // of the newest log that was reported
 	loadedAt   time.Time
 	hasMetPeer bool
-	hasOldPeer bool // in the last round, a member did not know the query
 	floor      *resume.Floor
 	judgedAt   time.Time
 }
@@ -79,8 +78,6 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 	case j.Verdict == resume.OtherBootstrap:
 		return negative(startup.Forked, "%w: the other members have bootstrapped the cluster again in empty "+
 			"directories, and lack the entries of %s", datadir.ErrLostWrite, s.Dir)
-	case v.hasOldPeer: // it may have a leader
-		return s.withoutReports(lookup)
 	case !v.hasMetPeer && time.Since(v.loadedAt) < reportWait:
 		return negative(startup.NoQuorum, "no other member has reported its log yet")
 	case !v.hasMetPeer, j.Verdict == resume.Serving:
@@ -189,13 +186,11 @@ func (s *starter) askForReports(ctx context.Context, v *reverted) map[raft.NodeI
 	found := map[raft.NodeID]resume.Report{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	v.hasOldPeer = false
 	for _, m := range v.members.Members {
 		asking.Go(func() {
 			r, err := s.askForReport(ctx, m.Address)
 			mu.Lock()
 			defer mu.Unlock()
-			v.hasOldPeer = v.hasOldPeer || errors.Is(err, resume.ErrUnsupported)
 			if err == nil && r.ClusterID == v.own.ClusterID && r.Member == m.ID {
 				found[m.ID] = r
 			}

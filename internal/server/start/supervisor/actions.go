@@ -29,6 +29,7 @@ func newSupervisor(c *loader.Server, ports *waiting.Ports, notifier Notifier) *S
 	for _, w := range c.DataDirWarnings() {
 		c.Logger.Warn(w)
 	}
+	c.ReportsRelease = true
 	a := &actions{Server: c, ports: ports, notifier: notifier, force: c.ForceNew}
 	s := &Supervisor{
 		Settings: &c.Settings, Logger: c.Logger, Ports: ports, Notifier: notifier, Start: a.start,
@@ -56,7 +57,7 @@ func (s *actions) start(ctx context.Context) (*starter.Member, error) {
 		Settings: &s.Settings, Deps: s.Deps, Ports: s.ports,
 		Startup: startup.Settings{Force: s.force, AutoRestore: s.Backup.AutoRestore && !onlyJoins, WasMember: s.hasRun},
 		Actions: startup.Actions{
-			Inspect: s.InspectDataDir, Migrate: s.migrate, Force: s.forceOnce, Restore: s.restore, Prepare: s.prepare,
+			Inspect: s.inspect, Migrate: s.migrate, Force: s.forceOnce, Restore: s.restore, Prepare: s.prepare,
 			Link: s.link, Move: s.move,
 		},
 	})

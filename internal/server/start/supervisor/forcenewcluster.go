@@ -76,14 +76,22 @@ func dryRun(ctx context.Context, c *loader.Server, ports *waiting.Ports, dir *da
 	if err != nil || !stage.Changed() {
 		return nil // forceNewCluster has the same error, or changes nothing
 	}
-	if f, err := balsa.InspectDataDir(balsa.Config{FS: dir, Dir: dir.Dir}); err == nil && f.Groups != nil {
-		return fmt.Errorf("%s is the data directory of a host with many groups, not of a server: choose another with "+
-			"--data-dir", c.Dir)
+	if err := checkOneGroup(c, dir); err != nil {
+		return err
 	}
 	if err := dryRunRecovery(c, stage, dir.Dir); err != nil {
 		return err
 	}
 	return dryRunPreflight(c, ports, dir)
+}
+
+// checkOneGroup rejects the directory of balsa.OpenHost.
+func checkOneGroup(c *loader.Server, dir *datadir.Locked) error {
+	if f, err := balsa.InspectDataDir(balsa.Config{FS: dir, Dir: dir.Dir}); err == nil && f.Groups != nil {
+		return fmt.Errorf("%s is the data directory of a host with many groups, not of a server: choose another with "+
+			"--data-dir", c.Dir)
+	}
+	return nil
 }
 
 // dryRunRecovery recovers the log, the snapshot and the store.

@@ -11,6 +11,21 @@ import (
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 )
 
+// inspect makes a flat directory move once it is usable. Commands that only read one do not see it as Moving.
+func (s *actions) inspect() (datadir.State, error) {
+	state, err := s.InspectDataDir()
+	if state.Kind == datadir.Usable && s.isFlat(state.Dir) {
+		state.Kind = datadir.Moving
+	}
+	return state, err
+}
+
+// isFlat is false if --data-dir names the member/ of a data directory.
+func (s *actions) isFlat(dir string) bool {
+	dirs := s.Dirs()
+	return dir == dirs.Data && !datadir.IsNested(dirs.FS, dir)
+}
+
 // link connects a member directory to the files that belong to it, and are outside.
 func (s *actions) link(dir *datadir.Locked) (changed bool, _ error) {
 	if s.force && !s.Dirs().IgnoresWAL(dir.Dir) { // a copy would rewrite the log of its original
@@ -31,9 +46,6 @@ func (s *actions) link(dir *datadir.Locked) (changed bool, _ error) {
 		s.describeWALOutside(slog.LevelWarn)
 	}
 	if err := s.Dirs().CleanUpMigration(dir.Dir); err != nil {
-		return false, err
-	}
-	if err := s.Dirs().MoveDowngradeFile(dir.Dir); err != nil {
 		return false, err
 	}
 	return !slices.Equal(before, memberdir.Targets(dir.Dir)), memberdir.LockWAL(dir)
@@ -57,6 +69,9 @@ func (s *actions) move(_ context.Context, step startup.Step) error {
 		}
 		return err
 	}
+	if err := s.checkBeforeMove(step); err != nil {
+		return err
+	}
 	err := s.Dirs().Move()
 	if err == nil {
 		log.Info("moved the member's files into member/", "data-dir", s.Dir)
@@ -64,12 +79,22 @@ func (s *actions) move(_ context.Context, step startup.Step) error {
 	return err
 }
 
+// checkBeforeMove keeps a start that is going to be rejected from moving the files.
+func (s *actions) checkBeforeMove(step startup.Step) error {
+	if datadir.IsPresent(step.Locked, fspath.Join(step.Locked.Dir, datadir.MoveName)) { // the move has begun
+		return nil
+	}
+	if err := checkOneGroup(s.Server, step.Locked); err != nil {
+		return err
+	}
+	return dryRunPreflight(s.Server, s.ports, step.Locked)
+}
+
 // describeLayout logs where the files of the member directory dir are, if etcd would have them elsewhere.
 func (s *actions) describeLayout(dir string) {
 	dirs, log := s.Dirs(), s.Logger
-	if dir == dirs.Data && !datadir.IsNested(dirs.FS, dir) {
-		log.Info("the member's files are directly in the data directory, so a copy of member/ is not a backup",
-			"advice", "to move them into member/, create the file "+fspath.Join(dir, datadir.MoveName)+", and restart")
+	if s.isFlat(dir) { // it is being repaired or resumed
+		log.Info("the member's files move into member/ at the next start; until then a copy of that is not a backup")
 	}
 	if dirs.IgnoresWAL(dir) {
 		advice := "stop the member, move the files wal-* from there to " + dirs.WAL + ", and start it"

@@ -1,0 +1,47 @@
+// Package oldpeer has a fake member of 0.5.0. It connects as a member, and responds to queries as that release.
+package oldpeer
+
+import (
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// Peer is a running fake.
+type Peer struct {
+	*transport.Transport
+	Packets atomic.Int64 // that it has received
+}
+
+// Start starts a fake with config's ID, ClusterID, Listen, Network and Peers. It stops at the end of the test.
+func Start(t testing.TB, config transport.Config) *Peer {
+	t.Helper()
+	const configurationIndex = 7
+	config.Logger = slog.New(slog.DiscardHandler)
+	config.Find = func(form string) (raft.NodeID, uint64, raft.Index) {
+		if form == "" || form == "&" {
+			return config.ID, config.Incarnation, configurationIndex
+		}
+		var listed raft.NodeID
+		fmt.Sscanf(form, "#%x", (*uint64)(&listed)) // it lists every ID; any other form finds no member
+		return listed, 0, configurationIndex
+	}
+	p := &Peer{}
+	var err error
+	if p.Transport, err = transport.Listen(config, handler{p}); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { p.Close() })
+	return p
+}
+
+type handler struct{ *Peer }
+
+func (h handler) Receive(_ raft.NodeID, batch []wire.Packet) { h.Packets.Add(int64(len(batch))) }
+func (handler) Unreachable(raft.NodeID)                      {}
+func (handler) Refused(raft.NodeID, wire.Verdict, string)    {}
