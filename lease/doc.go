@@ -1,6 +1,6 @@
 // Package lease is an implementation detail of package server: the expiry of leases. Applications do not need it. It
 // tracks the remaining TTL of each lease, serves keep-alive requests, and revokes the leases that no client renews. Its
-// API is kept compatible, but is not extended.
+// API may change in any release.
 //
 // Package kv replicates the leases and their attached keys. The remaining TTL of a lease is not replicated, so a
 // renewal writes nothing. One member, the primary lessor (kv.Keeper), tracks the TTLs. Each member has a [Lessor]. As

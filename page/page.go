@@ -1,6 +1,5 @@
 // Package page is an implementation detail of the balsa command: the playground. Applications do not need it. That is a
-// web page that shows a simulated Raft cluster and lets the user inject faults. Its API is kept compatible, but is not
-// extended.
+// web page that shows a simulated Raft cluster and lets the user inject faults. Its API may change in any release.
 //
 // This package embeds everything that the pages need, so they work offline. They are plain files: static/play.html is
 // the page, main.js is the entry point, and style.css is shared with other pages. The simulator is static/play.wasm.gz,

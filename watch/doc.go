@@ -1,6 +1,6 @@
 // Package watch is an implementation detail of package server: the delivery of watch events. Applications do not need
 // it. It delivers a store's changes to clients, each from a revision of its choice, in order and without gaps. Its API
-// is kept compatible, but is not extended.
+// may change in any release.
 //
 // # Streams are cursors
 //

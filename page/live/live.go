@@ -1,6 +1,6 @@
 // Package live is an implementation detail of the balsa command: the web console of a running cluster. Applications do
 // not need it. The console shows the cluster's health, the last day's history, and its clients, keys, leases and users.
-// Its API is kept compatible, but is not extended.
+// Its API may change in any release.
 //
 // The page calls etcd's JSON API, and Balsa's own under /v3/balsa/. The member serves these calls like any others, so
 // its authentication, permissions, limits and audit log apply. This package restricts which calls the page can make,

@@ -1,5 +1,5 @@
 // Package play is an implementation detail of the playground: it runs a simulation of package sim step by step, for
-// display in a web page. Applications do not need it. Its API is kept compatible, but is not extended.
+// display in a web page. Applications do not need it. Its API may change in any release.
 //
 // A page opens a Run, gets Moments from its Player with On, and performs actions with Do. Moments carry the lines of
 // the run's trace, which docs/internals/formats.md describes; nothing else is needed to draw them. To rewind, a page

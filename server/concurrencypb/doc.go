@@ -1,5 +1,5 @@
 // Package concurrencypb is an implementation detail of package server and the balsa command: the protobuf messages of
-// etcd's lock and election services. Applications do not need it. Its API is kept compatible, but is not extended.
+// etcd's lock and election services. Applications do not need it. Its API may change in any release.
 //
 // concurrency.pb.go is generated from concurrency.proto by protoc and protoc-gen-go (google.golang.org/protobuf): run
 // "go generate ./server/concurrencypb".

@@ -1,6 +1,5 @@
 // Package usagepb is an implementation detail of package server and the balsa command: the protobuf messages of the
-// service that reports a member's usage by client. Applications do not need it. Its API is kept compatible, but is not
-// extended.
+// service that reports a member's usage by client. Applications do not need it. Its API may change in any release.
 //
 // usage.pb.go is generated from usage.proto, as in package concurrencypb: run "go generate ./server/usagepb".
 package usagepb
