@@ -1,7 +1,7 @@
 // Package backup is an implementation detail of the balsa command and the server: the import and export of a cluster's
 // data. Applications do not need it: package balsa backs up their state. It saves a snapshot of a running server, reads
-// the snapshots and data directories of etcd and Balsa, and writes snapshots that etcd can restore. Its API is kept
-// compatible, but is not extended.
+// the snapshots and data directories of etcd and Balsa, and writes snapshots that etcd can restore. Its API may change
+// in any release.
 //
 // # What it reads
 //
