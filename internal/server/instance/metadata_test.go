@@ -54,13 +54,13 @@ func testRejectionIsExplained(t *testing.T) {
 	s := start(t, nil)
 	f := func(context.Context, balsa.Change) error {
 		return &balsa.ChangeError{Reason: balsa.ChangeUnreachable,
-			Detail: fmt.Sprintf("without n%d, n9, which é", s.config.ID)}
+			Detail: fmt.Sprintf("without member %x, member 9, which é", s.config.ID)}
 	}
 	s.node.change.Store(&f)
 	var trailer metadata.MD
 	_, err := pb.NewClusterClient(s.conn).MemberAdd(t.Context(),
 		&pb.MemberAddRequest{PeerURLs: []string{"http://a:1"}}, grpc.Trailer(&trailer))
-	want := fmt.Sprintf("without default (%x), 9, which ?", s.config.ID)
+	want := fmt.Sprintf("without default (%x), member 9, which ?", s.config.ID)
 	if err == nil || len(trailer.Get(etcdapi.MetadataReason)) != 1 || trailer.Get(etcdapi.MetadataReason)[0] != want {
 		t.Errorf("%v: %v, want %s", err, trailer, want)
 	}
