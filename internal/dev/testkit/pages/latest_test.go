@@ -42,7 +42,8 @@ func TestLatestManualExamples(t *testing.T) {
 
 	var breaks []string
 	adapterExample, _ := filepath.Glob(filepath.Join(source, "hashicorp/example/*.go")) // the pattern is valid
-	if _, err := run(filepath.Join(root, "hashicorp"), "go", append([]string{"vet"}, adapterExample...)...); err != nil {
+	vet := append([]string{"vet"}, adapterExample...)
+	if _, err := run(filepath.Join(root, "hashicorp"), "go", vet...); err != nil {
 		breaks = append(breaks, fmt.Sprintf("hashicorp/example: %v", err))
 	}
 
@@ -72,7 +73,8 @@ func examplesModule(t *testing.T, source string) (dir string) {
 		if err := errors.Join(err, os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o700)); err != nil {
 			return err
 		}
-		write(t, dir, name, strings.ReplaceAll(string(text), `"github.com/balsa-raft/balsa/internal/`, `"latest/internal/`))
+		const internal = `"github.com/balsa-raft/balsa/internal/`
+		write(t, dir, name, strings.ReplaceAll(string(text), internal, `"latest/internal/`))
 		return nil
 	}
 	for _, tree := range []string{"examples", "internal"} {
