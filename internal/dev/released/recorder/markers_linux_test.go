@@ -58,7 +58,7 @@ func TestOrdinaryFiles(t *testing.T) {
 	t.Parallel()
 	record(t, "sole-member", "The only member of a cluster was killed.",
 		markers{"identity", "epoch", "founders", "mirror/identity", "single", noWitness, "history", "wal-summary",
-			"store/current", "store/scrub", "timeline", "lock"},
+			"store/current", "store/scrub", "timeline", "lock", "balsa-release"},
 		starts{restart}, func(s *scene) {
 			s.bootstrap("", m0)
 			s.stop(m0)
@@ -91,12 +91,6 @@ func TestOrdinaryFiles(t *testing.T) {
 			s.bootstrap("", m1)
 			s.defineJoiner(m0, m1)
 			s.interruptAfter("openat", s.server(m0))
-		})
-	record(t, "downgrade", "The operator created the empty file before the first start, as the manual describes.",
-		markers{"downgrade", "identity"}, starts{restartTo("downgrade")}, func(s *scene) {
-			s.check(os.Mkdir(s.path(m0), 0o700))
-			s.check(os.WriteFile(s.path("m0/downgrade"), nil, 0o600))
-			s.bootstrap("", m0)
 		})
 }
 

@@ -1,9 +1,6 @@
 package recorder
 
-import (
-	"os"
-	"testing"
-)
+import "testing"
 
 const (
 	moveMarker = "/move-to-member"
@@ -12,16 +9,6 @@ const (
 
 // moved are the markers of a data directory whose files have all moved into member/.
 var moved = markers{"!" + moveMarker, "!/identity", "!/store", "/member/identity", "/member/" + stamp}
-
-// moveStages are the steps of memberdir.Dirs.Move.
-var moveStages = []stage{
-	{"wal-placeholder", markers{moveMarker, "/member/wal/placeholder.wal", "/member/snap", "/mirror"}},
-	{"snap-removed", markers{moveMarker, "/member/wal/placeholder.wal", "!/member/snap", "/mirror"}},
-	{"mirror-moved", markers{moveMarker, "/member/mirror", "/identity"}},
-	{"identity-moved", markers{moveMarker, "/member/identity", "/store"}},
-	{"store-moved", markers{moveMarker, "/member/store", "/founders"}},
-	{"stamped", markers{moveMarker, "/member/" + stamp}},
-}
 
 // TestMemberDirectory records what a server has in member/ besides the library's files.
 func TestMemberDirectory(t *testing.T) {
@@ -82,26 +69,20 @@ func TestPlaceholder(t *testing.T) {
 		})
 }
 
-// TestFlatDirectory runs the release on a directory of 0.5.0, and interrupts the move of its files into member/.
+// TestFlatDirectory interrupts memberdir.Dirs.Move.
 func TestFlatDirectory(t *testing.T) {
 	t.Parallel()
-	runFlat := func(s *scene) {
-		s.adoptFlat("migrated")
-		s.start(m0)
-		s.put(m0, "third")
-		s.stop(m0)
-	}
-	flat := markers{"/identity", "/" + stamp, "/member/snap", "!/member/identity"}
-	record(t, "flat", "The member has run on a directory that 0.5.0 had migrated.", flat, starts{restartTo(flat...)},
-		runFlat)
-
-	locked := stage{"locked", markers{moveMarker, "/member/lock", "!/member/wal/placeholder.wal"}}
-	stages := append([]stage{locked}, moveStages...)
-	stages = append(stages, stage{"flat-files-removed", markers{moveMarker, "!/lock", "!/placeholder-stamp"}})
-	recordStages(t, "move", "The operator created move-to-member in a flat directory, and the next start was killed.",
-		stages, starts{restartTo(moved...)}, func(s *scene) {
-			runFlat(s)
-			s.check(os.WriteFile(s.path(m0+moveMarker), nil, 0o600))
-			s.interrupt(s.server(m0))
-		})
+	recordStages(t, "move", "The first start on a flat directory was killed.", []stage{
+		{"marked", markers{moveMarker, "!/member/wal/placeholder.wal"}},
+		{"wal-placeholder", markers{moveMarker, "/member/wal/placeholder.wal", "/member/snap", "/mirror"}},
+		{"snap-removed", markers{moveMarker, "/member/wal/placeholder.wal", "!/member/snap", "/mirror"}},
+		{"mirror-moved", markers{moveMarker, "/member/mirror", "/identity"}},
+		{"identity-moved", markers{moveMarker, "/member/identity", "/store"}},
+		{"store-moved", markers{moveMarker, "/member/store", "/founders"}},
+		{"stamped", markers{moveMarker, "/member/" + stamp}},
+		{"flat-files-removed", markers{moveMarker, "!/lock", "!/placeholder-stamp"}},
+	}, starts{restartTo(moved...)}, func(s *scene) {
+		s.fixture.Keys = s.adoptFlat().Keys
+		s.interrupt(s.server(m0))
+	})
 }

@@ -156,14 +156,14 @@ func (s *scene) bootstrap(flags string, names ...string) {
 	s.put(names[0], "first", "second")
 }
 
-// adoptFlat replaces m0 with the flat directory of a fixture of 0.5.0. Later releases create no such directory.
-func (s *scene) adoptFlat(fixture string) {
+// adoptFlat replaces m0 with a flat directory, which no release after 0.7.0 leaves. It returns that fixture.
+func (s *scene) adoptFlat() released.Fixture {
 	s.t.Helper()
-	f := released.Named(s.t, "0.5.0").Fixture(s.t, fixture)
+	f := released.Named(s.t, "0.7.0").Fixture(s.t, "flat")
 	s.wipe(m0)
 	s.copy(f.Unpack(s.t), s.Dir)
 	s.fixture.Flags = f.Flags
-	s.fixture.Keys = f.Keys
+	return f
 }
 
 // launch starts members without waiting for them.

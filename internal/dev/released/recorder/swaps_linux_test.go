@@ -263,12 +263,10 @@ func TestMigration(t *testing.T) {
 		}, starts{restartTo(append(markers{"!migration", "replaced-*/identity", "replaced-*/store"}, converted...)...)},
 		func(s *scene) {
 			s.runEtcd()
+			s.put(m0, "only in the backup")
 			s.Run(s.t, "snapshot save backup.db --endpoints="+clientURL(m0))
 			s.stop(m0)
-			s.adoptFlat("migrated") // otherwise the restore would delete the member, and leave nothing to set aside
-			s.start(m0)
-			s.Run(s.t, "del first --endpoints="+clientURL(m0)) // which the restore undoes
-			s.stop(m0)
+			s.adoptFlat() // otherwise the restore would delete the member, and leave nothing to set aside
 			s.wipe("m0/member")
 			s.etcd("etcdutl").Run(s.t, "snapshot restore backup.db "+identityFlags(m0, m0)+" --data-dir=restored")
 			s.copy(s.path("restored/member"), s.path("m0/member"))
