@@ -18,9 +18,7 @@ func ownProgram() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		mainVersion = info.Main.Version
 	}
-	// A release's binary is built from a checkout. With "-dev", it would take an application with the same release of
-	// the library for another release.
-	return mainVersion + releaseSeparator + strings.TrimSuffix(buildinfo.Version(buildinfo.DevVersion), "-dev")
+	return mainVersion + releaseSeparator + buildinfo.Release()
 }
 
 func ownRelease() string { return head{Program: ownProgram()}.release() }
