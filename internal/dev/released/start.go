@@ -45,6 +45,8 @@ var corrected = map[string]Outcome{
 	"auto-restore-[34]-*/without-flag": {},
 	// It exited with 1, so systemd restarted it forever.
 	"replace-[1-7]-*/restart": {Exit: 21},
+	// Ignoring the file would raise the feature level for good. TestReleasedDowngradeFile starts without it.
+	"downgrade/restart": {Exit: 3},
 }
 
 // Check fails the test unless the program binary has the recorded outcome of a start, or the corrected one.
@@ -54,6 +56,9 @@ func (f Fixture) Check(t testing.TB, binary string, s Start) {
 		if matches, _ := path.Match(pattern, f.Name+"/"+s.Name); matches {
 			s.Outcome = outcome
 		}
+	}
+	if f.Name == "flat" { // the release left it flat
+		s.After = []Marker{"!/identity", "!/store", "!/move-to-member", "/member/identity", "/member/store/current"}
 	}
 	got := f.Try(t, Program{binary, f.Unpack(t)}, s)
 	if got.Exit != s.Outcome.Exit || !slices.Equal(got.Lost, s.Outcome.Lost) {
