@@ -201,7 +201,6 @@ func TestFlatDirectory(t *testing.T) {
 	flat := released.MemberDir(released.Named(t, "0.6.0").Fixture(t, "flat").Unpack(t))
 	noError(t, os.RemoveAll(filepath.Join(flat, "member.pre-balsa"))) // left by its migration from etcd
 	r.sh("cp -r " + flat + " flat; cp -r flat/member stale; cp -r flat m0; mv m0/wal disk; ln -s ../disk m0/wal")
-	r.sh("touch m0/move-to-member")
 	r.run("", "b")
 	r.sh(`[ "$(echo m0/*)" = "m0/member m0/wal" ]; ls disk/wal-0*`)
 	r.Binary = old

@@ -7,6 +7,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
@@ -24,7 +25,29 @@ func (s *starter) checkPeers(ctx context.Context, files vfs.FS, dir datadir.Stat
 			addresses = append(addresses, etcdapi.PeerAddresses(m.PeerURLs)...)
 		}
 	}
-	return s.checkPeersAt(ctx, files, dir, 0, addresses)
+	if err := s.checkPeersAt(ctx, files, dir, 0, addresses); err != nil {
+		return err
+	}
+	if dir.Kind == datadir.Moving && dir.Member != 0 && s.mode() == startup.ModeExisting {
+		return s.checkNotAddedElsewhere(ctx, dir)
+	}
+	return nil
+}
+
+// checkNotAddedElsewhere fails if another cluster awaits this server, as after --force-new-cluster on a peer. etcd's
+// runbook deletes member/, which does not wipe a flat directory. The old members would accept writes beside the new.
+func (s *starter) checkNotAddedElsewhere(ctx context.Context, dir datadir.State) error {
+	for _, reply := range s.askAt(ctx, s.others(), askTimeout) {
+		p := reply.Value
+		isAwaited := reply.Err == nil && p.Version > 0 && p.Member != 0 && p.Member != dir.Member && p.Incarnation == 0
+		if isAwaited && lineage.Compare(dir.Record(), lineage.Record{Cluster: p.Cluster}).Is(lineage.Unrelated) {
+			return condition.Invalidf("%s still has a member of cluster %x, but %s is in cluster %x, which has added "+
+				"this server as a new member. To join that cluster, move all contents of %[1]s aside: the member's "+
+				"files are not in member/. To run the old member, remove --initial-cluster-state existing",
+				s.Dir, dir.ClusterID, reply.Address, p.Cluster)
+		}
+	}
+	return nil
 }
 
 func (s *starter) checkPeersAt(
