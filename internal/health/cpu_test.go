@@ -20,7 +20,6 @@ func TestLackOfCPU(t *testing.T) {
 		{"its reads are late too", func(m members) { m[2].read = 400 * ms }, CPU, 0},
 		{"its applier falls behind", func(m members) { m[2].unapplied = 1 }, CPU, 0},
 		{"its disk stalls", func(m members) { m[2].read = time.Minute }, StoreRead, 1},
-		{"beside 0.5.0", func(m members) { m[0].runs050, m[1].runs050 = true, true }, None, 0},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			c := newCluster()
@@ -32,8 +31,8 @@ func TestLackOfCPU(t *testing.T) {
 			if m.view.Self.Degraded != row.want {
 				t.Errorf("%+v, want %v", m.view.Self, row.want)
 			}
-			if old := decode050(t, m.own.encode()); row.want == CPU && !old.IsUnfit {
-				t.Error("a leader that runs 0.5.0 would return leadership for a priority")
+			if row.want == CPU && !m.own.IsUnfit {
+				t.Error("the leader would return leadership for a priority")
 			}
 			m.late, m.read, m.unapplied = 0, 0, 0
 			c.pass(5 * time.Second)

@@ -68,7 +68,6 @@ func (m *Monitor) limit(c Component) (limit time.Duration, known bool) {
 	var limits []time.Duration
 	for p := range m.reportingVoters {
 		switch {
-		case c == CPU && !p.report.MeasuresCPU:
 		case c != Link:
 			limits = append(limits, slowFactor*p.report.Recent[c]+p.link.distance())
 		case m.isDetour(p):

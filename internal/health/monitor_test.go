@@ -17,7 +17,6 @@ type member struct {
 	read, write, late time.Duration
 	isMute            bool // it neither sends nor receives reports
 	hasReplicaRole    bool
-	runs050           bool
 	unapplied         raft.Index
 	appended          uint64
 	view              View
@@ -56,9 +55,6 @@ func newCluster() *cluster {
 		signal := &Signal{Store: m, IsBuildingResponse: func() bool { return m.isResponding }}
 		m.Monitor = NewMonitor(id, time.Second, signal, func(to raft.NodeID, b []byte) {
 			m.sent++
-			if m.runs050 {
-				b = b[:reportBytesMin]
-			}
 			if !m.isMute && !c.members[to-1].isMute {
 				c.members[to-1].Receive(id, b, c.now)
 			}

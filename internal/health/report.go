@@ -8,8 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// reportFormat is the first byte of a report. Reports travel as raft.Digests, whose own formats start at 1. Releases up
-// to 0.4.0 ignore a format that they do not know.
+// reportFormat is the first byte of a report. Reports travel as raft.Digests, whose own formats start at 1.
 const reportFormat = 0x81
 
 // report is a request or its response. Both describe their sender.
@@ -21,7 +20,7 @@ type report struct {
 	IsStarting bool
 	IsUnfit    bool // as in raft.Health
 
-	Degraded, Stalled Component // never CPU, which 0.5.0 would reject
+	Degraded, Stalled Component // never CPU, which a receiver rejects
 	Delays            Delays
 	Recent            Delays // the reference for the other members: see window
 	Score             uint16 // see verdict
@@ -32,10 +31,8 @@ type report struct {
 	Reach      uint16      // as in raft.Health
 	Distance   time.Duration
 
-	// These fields, and the delays of the CPU, are zero in a report of 0.5.0.
-
 	HasRecovered bool // see verdict
-	MeasuresCPU  bool
+	MeasuresCPU  bool // always set: without it, 0.7.0 ignores the delays of the CPU
 	LacksCPU     bool // now: its hold time shows only in IsUnfit
 }
 
@@ -48,8 +45,7 @@ func (r *report) fields() []any {
 	}
 }
 
-// The sizes of a report of 0.5.0, and of this release.
-const reportBytesMin, reportBytes = 163, 182
+const reportBytes = 182
 
 // delayMax keeps the arithmetic on another member's delays from overflowing.
 const delayMax = 10 * 365 * 24 * time.Hour
@@ -67,13 +63,14 @@ func (r report) encode() []byte {
 }
 
 func decodeReport(b []byte) (r report, ok bool) {
-	padded := make([]byte, reportBytes)
-	copy(padded, b)
-	for _, field := range r.fields() {
-		n, _ := binary.Decode(padded, binary.LittleEndian, field) // it fails only for a short buffer
-		padded = padded[n:]
+	if len(b) < reportBytes || !IsReport(b) {
+		return r, false
 	}
-	if len(b) < reportBytesMin || !IsReport(b) || max(r.Degraded, r.Stalled) >= CPU {
+	for _, field := range r.fields() {
+		n, _ := binary.Decode(b, binary.LittleEndian, field) // it fails only for a short buffer
+		b = b[n:]
+	}
+	if max(r.Degraded, r.Stalled) >= CPU {
 		return r, false
 	}
 	durations := slices.Concat(r.Delays[:], r.Recent[:], []time.Duration{r.SentAt, r.Distance})
