@@ -60,6 +60,10 @@ func (f Fixture) Check(t testing.TB, binary string, s Start) {
 	if f.Name == "flat" { // the release left it flat
 		s.After = []Marker{"!/identity", "!/store", "!/move-to-member", "/member/identity", "/member/store/current"}
 	}
+	s.After = slices.Clone(s.After)
+	if i := slices.Index(s.After, "archive-origin"); i >= 0 { // a restore that is repeated today writes only "origin"
+		s.After[i] = "*origin"
+	}
 	got := f.Try(t, Program{binary, f.Unpack(t)}, s)
 	if got.Exit != s.Outcome.Exit || !slices.Equal(got.Lost, s.Outcome.Lost) {
 		t.Errorf("%s\ngot  %+v\nwant %+v", f.About, got, s.Outcome)

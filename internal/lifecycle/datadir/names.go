@@ -15,7 +15,7 @@ const (
 	SingleName, HostName = "single", "host"
 	ProxiedName          = "proxied"
 	OriginName           = "origin"
-	archiveOriginName    = "archive-origin" // for 0.3.0: see Origin
+	archiveOriginName    = "archive-origin" // written up to 0.7.0: see ReadOrigin
 	releaseName          = "balsa-release"  // an application's own file may be called release
 	// EvidenceDir keeps corrupt files: the last segment and snapshot, the last WAL that was rebuilt, and the last
 	// directory that was replaced.

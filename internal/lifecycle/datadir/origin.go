@@ -2,11 +2,9 @@ package datadir
 
 import (
 	"encoding/binary"
-	"fmt"
 	"strconv"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -38,12 +36,6 @@ var originFile = File{Name: OriginName, Noun: "an origin", Magic: "BALSAOR1", Bo
 func (o Origin) Write(fsys vfs.FS, dir string, cluster uint64) error {
 	if o.Kind == 0 {
 		return nil
-	}
-	if o.History != 0 { // after a rollback, 0.3.0 would not know which history the cluster replaces
-		line := strings.NewReader(fmt.Sprintf("%016x %016x\n", cluster, o.History))
-		if err := WriteFile(fsys, fspath.Join(dir, archiveOriginName), line); err != nil {
-			return err
-		}
 	}
 	var body []byte
 	for _, n := range []uint64{cluster, uint64(o.Kind), o.History, o.Index, o.Term, o.Revision} {

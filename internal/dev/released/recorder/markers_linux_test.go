@@ -274,8 +274,8 @@ func TestRestore(t *testing.T) {
 			s.define(m0, m0)
 			s.interrupt(fromDir)
 		})
-	record(t, "archive-origin", "balsa backup restore has completed.", markers{"archive-origin"},
-		starts{restartTo("archive-origin")}, func(s *scene) {
+	record(t, "archive-origin", "balsa backup restore has completed.", markers{"origin"},
+		starts{restartTo("origin")}, func(s *scene) {
 			s.archive()
 			s.Run(s.t, "backup restore archive "+identityFlags(m0, m0))
 		})

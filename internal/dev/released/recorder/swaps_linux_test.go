@@ -200,12 +200,12 @@ func TestAutoRestore(t *testing.T) {
 	recordStages(t, "auto-restore", "A server with "+flag+" was killed while it restored its directory.", []stage{
 		{"partial", markers{"auto-restore/partial/identity"}},
 		{"prepared", markers{"auto-restore/prepared-*"}},
-		{"committed", markers{committed, "!founders", "!archive-origin"}},
+		{"committed", markers{committed, "!founders", "!origin"}},
 		{"moving", markers{committed + "/snapshots", "founders"}},
 		{"identity-moved", markers{committed + "/mirror", "identity"}},
 		{"moved", markers{committed, "!" + committed + "/*"}},
 	}, starts{
-		{Name: "restart", Flags: flag, After: markers{"!auto-restore", "archive-origin"}},
+		{Name: "restart", Flags: flag, After: markers{"!auto-restore", "origin"}},
 		{Name: "without-flag"},
 	}, func(s *scene) {
 		s.archive()
