@@ -217,6 +217,25 @@ func TestFlatDirectory(t *testing.T) {
 	r.balsa("data", "check", r.path("old"))
 }
 
+// TestFlatDirectoryWithIgnoredWALDir: a flat directory ignores a --wal-dir that member/ would use, or fail on.
+func TestFlatDirectoryWithIgnoredWALDir(t *testing.T) {
+	for name, prepare := range map[string]string{
+		"a copy":                 "mkdir given; cp m0/wal/wal-* given",
+		"a copy of a linked WAL": "mkdir given; cp m0/wal/wal-* given; mv m0/wal disk; ln -s ../disk m0/wal",
+		"a file":                 "touch given",
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRunbook(t)
+			flat := released.MemberDir(released.Named(t, "0.6.0").Fixture(t, "flat").Unpack(t))
+			r.sh("cp -r " + flat + " m0; rm -r m0/member.pre-balsa;" + prepare + "; cp -a m0 before")
+			r.SetFlag("--wal-dir", r.path("given"))
+			r.fails(cli.ExitInput, "remove --wal-dir")
+			r.sh("diff -r before m0; rm -r given")
+			r.run("", "a")
+		})
+	}
+}
+
 // TestReplacedFlatDirectory: the new member is in member/.
 func TestReplacedFlatDirectory(t *testing.T) {
 	long.Test(t)

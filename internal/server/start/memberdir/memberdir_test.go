@@ -177,8 +177,11 @@ func TestMoveKeepsAnotherWAL(t *testing.T) {
 	d := Dirs{FS: files, Data: t.TempDir(), WAL: path.Join(other, "wal")}
 	putMember(t, files, other, 2, dataFiles...)
 	putMember(t, files, d.Data, 1, dataFiles...)
-	check(t, datadir.WriteFile(files, path.Join(d.WAL, "wal-1"), strings.NewReader("other")), d.Move())
-	expectFiles(t, files, d.nested(""))
+	check(t, datadir.WriteFile(files, path.Join(d.WAL, "wal-1"), strings.NewReader("other")))
+	if d.CheckMove() == nil || d.Move() == nil {
+		t.Error("the move has accepted a WAL that may be the member's copy")
+	}
+	expectFiles(t, files, d.Data)
 	if kept, _ := os.ReadFile(path.Join(d.WAL, "wal-1")); string(kept) != "other" {
 		t.Errorf("the other WAL has %q", kept)
 	}

@@ -32,21 +32,48 @@ func (d Dirs) Move() error {
 	return nil
 }
 
+// CheckMove returns the error with which Move would reject the member's WAL. It changes nothing.
+func (d Dirs) CheckMove() error {
+	if !d.hasFilesToMove() {
+		return nil
+	}
+	_, err := d.withOneWAL()
+	return err
+}
+
+func (d Dirs) hasFilesToMove() bool {
+	_, err := datadir.ReadManifest(d.FS, d.Data)
+	return !errors.Is(err, os.ErrNotExist) || datadir.IsMigrating(d.FS, d.Data)
+}
+
 // prepareMove creates the links and the placeholders. Without those, an older release would take a directory whose
 // identity has moved for an empty one.
 func (d Dirs) prepareMove() error {
-	_, err := datadir.ReadManifest(d.FS, d.Data)
-	if errors.Is(err, os.ErrNotExist) && !datadir.IsMigrating(d.FS, d.Data) {
+	if !d.hasFilesToMove() {
 		return nil
 	}
-	if keeps, err := d.keepsWAL(); err != nil {
+	d, err := d.withOneWAL()
+	if err != nil {
 		return err
-	} else if keeps {
-		d.WAL = ""
 	}
-	return inOrder(d.checkOneWAL, d.linkVolumes,
+	return inOrder(d.linkVolumes,
 		func() error { return d.Link(d.nested("")) },
 		func() error { return datadir.BlockEtcd(d.FS, d.nested("")) })
+}
+
+// withOneWAL returns d without a --wal-dir that the member has ignored. It fails if the member has a second WAL.
+func (d Dirs) withOneWAL() (Dirs, error) {
+	keeps, err := d.keepsWAL()
+	if err != nil {
+		return d, err
+	}
+	if keeps {
+		if err := d.checkIgnoredWAL(); err != nil {
+			return d, err
+		}
+		d.WAL = ""
+	}
+	return d, d.checkOneWAL()
 }
 
 // keepsWAL reports whether the member has run without using --wal-dir. Up to 0.5.0 that setting was ignored, so it may
@@ -56,6 +83,26 @@ func (d Dirs) keepsWAL() (bool, error) {
 		return false, nil
 	}
 	return datadir.HasWAL(d.FS, d.flat(datadir.WALDir))
+}
+
+// checkIgnoredWAL rejects a --wal-dir that only a flat directory ignores. After the move, Link would take an outdated
+// copy there for the member's WAL, or fail, and so would the previous release.
+func (d Dirs) checkIgnoredWAL() error {
+	hasWAL, err := datadir.HasWAL(d.FS, d.WAL)
+	isForeign := false
+	if hasWAL {
+		isForeign, err = d.hasForeignWAL(d.Data)
+	}
+	own := d.flat(datadir.WALDir)
+	switch {
+	case err != nil:
+		return condition.Invalidf("this member's WAL is in %s, and --wal-dir cannot be read (%v): remove --wal-dir",
+			own, err)
+	case hasWAL && !isForeign:
+		return condition.Invalidf("this member's WAL is in %s, but --wal-dir %s has one too, which may be an "+
+			"outdated copy: remove --wal-dir, or move its files wal-* away", own, d.WAL)
+	}
+	return nil
 }
 
 // checkOneWAL keeps the segments that are about to move from overwriting others with the same names.

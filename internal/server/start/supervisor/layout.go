@@ -87,6 +87,9 @@ func (s *actions) checkBeforeMove(step startup.Step) error {
 	if err := checkOneGroup(s.Server, step.Locked); err != nil {
 		return err
 	}
+	if err := s.Dirs().CheckMove(); err != nil {
+		return err
+	}
 	return dryRunPreflight(s.Server, s.ports, step.Locked)
 }
 
