@@ -22,6 +22,8 @@ type actions struct {
 	notifier Notifier
 	force    bool // --force-new-cluster has not been applied yet
 	hasRun   bool
+	// staysFlat postpones the move into member/ to the next process.
+	staysFlat bool
 }
 
 // newSupervisor returns the supervisor of a member that determines its identity.

@@ -8,13 +8,15 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
+	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
+	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 )
 
 // inspect makes a flat directory move once it is usable. Commands that only read one do not see it as Moving.
 func (s *actions) inspect() (datadir.State, error) {
 	state, err := s.InspectDataDir()
-	if state.Kind == datadir.Usable && s.isFlat(state.Dir) {
+	if state.Kind == datadir.Usable && s.isFlat(state.Dir) && !s.staysFlat {
 		state.Kind = datadir.Moving
 	}
 	return state, err
@@ -60,7 +62,7 @@ func (s *actions) setAsideOldWAL(dir string) error {
 	return err
 }
 
-func (s *actions) move(_ context.Context, step startup.Step) error {
+func (s *actions) move(ctx context.Context, step startup.Step) error {
 	log := s.Logger
 	if step.State.Kind == datadir.Swapped {
 		name, err := s.Dirs().SetAsideFlat()
@@ -69,8 +71,16 @@ func (s *actions) move(_ context.Context, step startup.Step) error {
 		}
 		return err
 	}
-	if err := s.checkBeforeMove(step); err != nil {
-		return err
+	if hasBegun := datadir.IsPresent(step.Locked, fspath.Join(step.Locked.Dir, datadir.MoveName)); !hasBegun {
+		if err := s.checkBeforeMove(step); err != nil {
+			return err
+		}
+		// Such a start must fail without a change, because this may be the last copy. Or it repairs the member.
+		if err := s.tryRecovery(ctx, step.Locked); err != nil {
+			log.Warn("not moving the member's files into member/, because they do not open", "error", err)
+			s.staysFlat = true
+			return ctx.Err()
+		}
 	}
 	err := s.Dirs().Move()
 	if err == nil {
@@ -81,9 +91,6 @@ func (s *actions) move(_ context.Context, step startup.Step) error {
 
 // checkBeforeMove keeps a start that is going to be rejected from moving the files.
 func (s *actions) checkBeforeMove(step startup.Step) error {
-	if datadir.IsPresent(step.Locked, fspath.Join(step.Locked.Dir, datadir.MoveName)) { // the move has begun
-		return nil
-	}
 	if err := checkOneGroup(s.Server, step.Locked); err != nil {
 		return err
 	}
@@ -91,6 +98,18 @@ func (s *actions) checkBeforeMove(step startup.Step) error {
 		return err
 	}
 	return dryRunPreflight(s.Server, s.ports, step.Locked)
+}
+
+// tryRecovery opens the member's files, and changes none.
+func (s *actions) tryRecovery(ctx context.Context, dir *datadir.Locked) error {
+	if s.force { // without its peers, the member cannot get back a state that it has lost
+		if err := dryRun(ctx, s.Server, s.ports, dir); err != nil {
+			return err
+		}
+	}
+	stage := stagefs.New(cancelfs.New(ctx, dir))
+	defer stage.Discard()
+	return dryRunRecovery(s.Server, stage, dir.Dir)
 }
 
 // describeLayout logs where the files of the member directory dir are, if etcd would have them elsewhere.
