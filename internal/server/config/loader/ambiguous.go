@@ -42,7 +42,8 @@ func (r *loadResult) checkUnit(name, value string) error {
 	isImplausible := name == "backup-retention" && b.retention < b.interval && b.interval >= 10*time.Minute
 	switch {
 	case mayBeMonths && capitalM.MatchString(value), isImplausible && smallM.MatchString(value):
-		return errors.New("may mean minutes or months: write three minutes as 3m0s, and three months as 2160h")
+		return errors.New("may mean minutes or months: for example, write three minutes as 3m0s, and three months " +
+			"as 2160h")
 	case decidesDeletion.MatchString(name) && thousands.MatchString(value):
 		return errors.New("may have a decimal point or a thousands separator: use a whole number")
 	}
@@ -80,7 +81,7 @@ func (r *loadResult) dataDirCaution(name, value string) string {
 	case name == "data-dir", name == "wal-dir":
 		return caution + "move the files in " + strconv.Quote(absPath(value)) + " to the intended directory"
 	case name == "name" && r.values["data-dir"].value == "":
-		return caution + "rename its data directory, which is named after the member"
+		return caution + "set data-dir to " + strconv.Quote(absPath(value+defaultDirSuffix))
 	}
 	return ""
 }

@@ -39,6 +39,7 @@ func TestDoubtfulInputIsRejected(t *testing.T) {
 
 		{file: "backup-retention: 90d\nbackup-retention: 1d", want: "line 2: backup-retention conflicts with"},
 		{file: "client-cert-auth: true\nclient-cert-auth: false", want: "line 2: client-cert-auth conflicts with"},
+		{file: "data-dir: a\ndata-dir: b", want: "remove the earlier one"},
 		{file: "data-dir: a\ndata-dir:", want: "line 2: data-dir conflicts with"},
 		{file: "name: a\n---\ndata-dir: b", want: "line 2 starts another YAML document"},
 		{file: "---\n---\nname: a", want: "line 2 starts another YAML document"},
@@ -47,7 +48,7 @@ func TestDoubtfulInputIsRejected(t *testing.T) {
 		{env: `ETCD_DATA_DIR="/data"`, want: "ETCD_DATA_DIR has quotes that would be part of it: remove them. If " +
 			"this member has run with that value, it would then start without its data: first move the files"},
 		{env: "BALSA_DATA_DIR=data\r", want: "(U+000D)"},
-		{env: `ETCD_NAME='a'`, want: "first rename its data directory"},
+		{env: `ETCD_NAME='a'`, want: "'a'.balsa"},
 		{env: `BALSA_AUDIT_LOG="-"`, want: "BALSA_AUDIT_LOG has quotes"},
 		{env: "ETCD_NAME=n2 # note", want: "ETCD_NAME has a comment"},
 		{env: "ETCD_NAME=n2# note", want: "has a comment"}, // systemd's reading of "n2" # note

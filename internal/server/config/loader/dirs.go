@@ -12,6 +12,9 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
+// defaultDirSuffix follows the member's name in the default data directory.
+const defaultDirSuffix = ".balsa"
+
 // Dirs returns --data-dir and --wal-dir.
 func (c *Server) Dirs() memberdir.Dirs {
 	return memberdir.Dirs{FS: vfs.OS(), Data: c.Dir, WAL: c.WALDir}
@@ -20,7 +23,7 @@ func (c *Server) Dirs() memberdir.Dirs {
 // defaultDataDir sets the data directory if no setting does.
 func (c *Server) defaultDataDir() {
 	if c.Dir == "" {
-		c.Dir = c.Name + ".balsa"
+		c.Dir = c.Name + defaultDirSuffix
 		_, err := os.Lstat(c.Dir) // an empty one may be the volume that is meant for the data
 		prefersEtcds := c.asEtcd && errors.Is(err, os.ErrNotExist)
 		if etcds := c.Name + ".etcd"; prefersEtcds || !c.HasDataDir() && hasData(etcds, c.etcdDirs.wal) {

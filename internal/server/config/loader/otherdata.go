@@ -33,7 +33,7 @@ func findOtherDirs(in Input, values, file map[string]sourcedValue) otherDirs {
 	}
 	d := otherDirs{data: sources("data-dir", "DATA_DIR"), wal: sources("wal-dir", "WAL_DIR")}
 	if name := values["name"]; name.origin != fromDefault {
-		d.restores = []string{name.value + ".etcd", name.value + ".balsa"}
+		d.restores = []string{name.value + ".etcd", name.value + defaultDirSuffix}
 	}
 	if fallback := values["fallback-data-dir"]; fallback.value != "" {
 		d.data = append(d.data, fallback)
