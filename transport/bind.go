@@ -27,7 +27,7 @@ func (t *Transport) bind(conn net.Conn, h wire.Hello) (wire.Verdict, error) {
 		return wire.UnknownSender, err
 	}
 	ask := func(ctx context.Context) error { return t.askRelease(ctx, h.ClusterID, h.From, h.Address) }
-	if err := t.checkDialer(h, ask); err != nil { // before Bind, which writes the data directory
+	if err := t.checkDialer(h, ask); err != nil { // a rejected peer must not bind this member
 		return wire.WrongVersion, err
 	}
 	t.binding <- struct{}{}

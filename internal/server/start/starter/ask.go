@@ -203,7 +203,7 @@ func (s *starter) askByClient(ctx context.Context) (response, error) {
 		return s.failedCall(err)
 	}
 	m := all.memberAt(s.PeerURLs)
-	if s.step.IsFirstStart { // before the addition, and before 0.2.0 is taken for etcd
+	if s.step.IsFirstStart { // an old cluster must not add this server, and 0.2.0 would pass for etcd
 		if err := s.checkPeersAt(ctx, nil, s.step.State, all.Cluster, all.peerAddresses(m.GetID())); err != nil {
 			return response{}, err
 		}
