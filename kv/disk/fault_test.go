@@ -87,7 +87,7 @@ func work(fs *memfs.FS, deterministic bool) (synced, committed kv.DiskState, err
 
 // TestFaults: whichever operation fails, an error is returned promptly, and synced data survives a crash.
 func TestFaults(t *testing.T) {
-	long.Sweep(t)
+	long.Test(t)
 	for _, final := range []bool{false, true} {
 		for n := 1; ; n++ {
 			fs := memfs.New()

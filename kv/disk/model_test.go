@@ -428,7 +428,7 @@ func (p *modelTest) succeed() {
 }
 
 func TestModel(t *testing.T) {
-	long.Sweep(t)
+	long.Test(t)
 	for seed := range uint64(40) {
 		p := newModelTest(t, seed)
 		for range 100 {

@@ -183,7 +183,7 @@ func recordLibraryFixtures(t *testing.T) {
 
 // TestReleasedLibraryFixtures opens the directories with the marker files that no server writes.
 func TestReleasedLibraryFixtures(t *testing.T) {
-	long.Sweep(t)
+	long.Test(t)
 	recordOrCheck(t, "0.3.0", func() { recordLibraryFixtures(t) }, func(t *testing.T, r released.Release) {
 		unpack := func(name string) balsa.Config {
 			return soleMember(filepath.Join(r.Fixture(t, name).Unpack(t), released.Subject))

@@ -52,7 +52,7 @@ func recordArchive(t *testing.T, name string, encrypted bool) {
 
 // TestReleasedArchive restores the archives of each release from 0.3.0 on, and one in the first format.
 func TestReleasedArchive(t *testing.T) {
-	long.Sweep(t)
+	long.Test(t)
 	if released.Recording() != "" {
 		for name, encrypted := range archives {
 			recordArchive(t, name, encrypted)

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/dev/released"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/kv"
@@ -221,6 +222,7 @@ func recordStore(t *testing.T, name string, all bool) {
 // TestReleasedStore: a server finds everything in the data directories of each release that has the Pebble store, and
 // in clusters that are restored from such a directory or from a backup. It takes writes, and has them after a restart.
 func TestReleasedStore(t *testing.T) {
+	long.Test(t)
 	if released.Recording() != "" {
 		recordStore(t, "store", true)
 		recordStore(t, "store-keys", false)

@@ -9,11 +9,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 )
 
 func TestMain(m *testing.M) {
+	long.Overlap()
 	defer proctest.Cleanup()
 	m.Run()
 }
