@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -424,7 +425,7 @@ func (d *drill) loseObjects() {
 	})
 }
 
-// retainAMonth sets a retention that could be read as a minute, and takes it back.
+// retainAMonth starts the servers with a retention that could be read as a minute, and then without it.
 func (d *drill) retainAMonth() {
 	if !d.Backup || !d.isSound() {
 		return
@@ -437,13 +438,17 @@ func (d *drill) retainAMonth() {
 	d.stop(d.members...)
 	before := fullBackups()
 	d.sleep(2 * time.Minute)
-	d.setFlags("--backup-retention", "1M")
-	d.sleep(2 * reactionTime)
+	for _, h := range d.members {
+		p := d.spawn(h, slices.Concat([]string{"server"}, d.serverFlags(h), []string{"--backup-retention", "1M"})...)
+		if !d.await(2*reactionTime, p.hasEnded) || p.code != cli.ExitInput {
+			d.fail(nothingLost, "%s has not rejected a retention of 1M: %s", h, p)
+		}
+	}
 	after := fullBackups()
 	if gone := filter(before, func(key string) bool { return !slices.Contains(after, key) }); len(gone) > 0 {
 		d.fail(nothingLost, "a retention of 1M has deleted %v", gone)
 	}
-	d.setFlags()
+	d.start(d.members...)
 }
 
 // freezeOldHistories is a bucket's lifecycle rule, which moves the logs of retired histories to cold storage.
