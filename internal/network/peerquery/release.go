@@ -107,7 +107,7 @@ func (q ReleaseQuery) askMember(ctx context.Context, address string) (Release, e
 	case self.Cluster == 0: // it waits to be added
 		r.isUndecided = true
 		return r, nil
-	case self.Member == 0:
+	case self.Member == 0 && self.Version > 0: // any release responds with zeros while it waits for its replacement
 		r.tooOld = "0.2.0 or earlier"
 		return r, nil
 	}

@@ -19,11 +19,12 @@ import (
 
 // released responds as member 1 of a release before 0.8.0.
 type released struct {
-	minor     int
-	index     raft.Index // of its configuration
-	version   string     // at /version
-	isWaiting bool       // it responds to nothing
-	lacksHTTP bool       // it is a library's member, or a server that is starting
+	minor       int
+	index       raft.Index // of its configuration
+	version     string     // at /version
+	isWaiting   bool       // it responds to nothing
+	isReplacing bool       // it responds to everything with its cluster's ID alone
+	lacksHTTP   bool       // it is a library's member, or a server that is starting
 }
 
 func (r released) Ask(_ context.Context, _, form string) (wire.Answer, error) {
@@ -31,6 +32,7 @@ func (r released) Ask(_ context.Context, _, form string) (wire.Answer, error) {
 	switch {
 	case r.isWaiting:
 		return wire.Answer{}, io.EOF
+	case r.isReplacing:
 	case form == "&" && r.minor >= 3:
 		a.Member = 1
 	case form == "+archived:0.0.0" && r.minor >= 6:
@@ -69,21 +71,24 @@ func verdict(d Dialer, ofServer bool) string {
 func TestRelease(t *testing.T) {
 	const upTo2, upTo5 = "0.2.0 or earlier", "0.5.0 or earlier"
 	for peer, want := range map[released][2]string{ // for a library, for a server
-		{minor: 1, index: 7}: {upTo2, upTo2},
-		{minor: 2}:           {upTo2, upTo2},
-		{minor: 3, index: 7, version: "0.3.0-dev"}:    {upTo5, upTo5},
-		{minor: 5, index: 7, lacksHTTP: true}:         {upTo5, upTo5},
-		{minor: 5, version: "0.5.0-dev"}:              {"undecided", "0.5.0-dev"},
-		{minor: 6, index: 7, version: "0.6.0-dev"}:    {"ok", "0.6.0-dev"},
-		{minor: 6, version: "v0.6.0"}:                 {"undecided", "v0.6.0"},
-		{minor: 6, index: 7, lacksHTTP: true}:         {"ok", "no response"},
-		{minor: 7, index: 7, version: "0.7.0-dev"}:    {"ok", "ok"},
-		{minor: 7, version: "0.7.0"}:                  {"undecided", "ok"},
-		{minor: 7, index: 7}:                          {"ok", "ok"},
-		{minor: 7, index: 7, version: "0.3.0"}:        {"ok", "ok"}, // an application's
-		{minor: 7, index: 7, version: "0.60.0"}:       {"ok", "ok"},
-		{minor: 7, index: 7, version: "0.6.0-9-g81a"}: {"ok", "ok"},
-		{minor: 7, isWaiting: true}:                   {"no response", "no response"},
+		{minor: 1, index: 7}:                                {upTo2, upTo2},
+		{minor: 2, index: 7}:                                {upTo2, upTo2},
+		{minor: 2, version: "0.2.0-dev"}:                    {"undecided", "0.2.0-dev"},
+		{minor: 7, isReplacing: true, lacksHTTP: true}:      {"undecided", "no response"},
+		{minor: 7, isReplacing: true, version: "0.7.0-dev"}: {"undecided", "ok"},
+		{minor: 3, index: 7, version: "0.3.0-dev"}:          {upTo5, upTo5},
+		{minor: 5, index: 7, lacksHTTP: true}:               {upTo5, upTo5},
+		{minor: 5, version: "0.5.0-dev"}:                    {"undecided", "0.5.0-dev"},
+		{minor: 6, index: 7, version: "0.6.0-dev"}:          {"ok", "0.6.0-dev"},
+		{minor: 6, version: "v0.6.0"}:                       {"undecided", "v0.6.0"},
+		{minor: 6, index: 7, lacksHTTP: true}:               {"ok", "no response"},
+		{minor: 7, index: 7, version: "0.7.0-dev"}:          {"ok", "ok"},
+		{minor: 7, version: "0.7.0"}:                        {"undecided", "ok"},
+		{minor: 7, index: 7}:                                {"ok", "ok"},
+		{minor: 7, index: 7, version: "0.3.0"}:              {"ok", "ok"}, // an application's
+		{minor: 7, index: 7, version: "0.60.0"}:             {"ok", "ok"},
+		{minor: 7, index: 7, version: "0.6.0-9-g81a"}:       {"ok", "ok"},
+		{minor: 7, isWaiting: true}:                         {"no response", "no response"},
 
 		{minor: 7, index: 7, version: "0.6.1-0.20270105080000-81ab46fb0000"}: {"ok", "ok"},
 	} {

@@ -54,7 +54,7 @@ func (s *starter) findPeerAndSelf(ctx context.Context, peer string) (other, self
 	if err != nil {
 		return other, self, err
 	}
-	if other.Member == 0 { // 0.1.0 would seem not to list this member
+	if other.Member == 0 && other.Version > 0 { // 0.1.0 would seem not to list this member
 		return other, self, peerquery.ErrTooOld
 	}
 	self, err = s.peerAt(ctx, peer).FindID(raft.NodeID(s.ID))
