@@ -59,6 +59,8 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 		return s.withoutReports(r)
 	}
 	_ = s.waiter.ServePeers(s.servePeer) // a wait reports the error
+	// A silent peer makes a round take seconds, during which another one may start.
+	isLastRound := time.Since(v.loadedAt) >= reportWait
 	lookup := s.askForReplacement(ctx, otherAddresses(v.members, v.own.Member))
 	if lookup.peers == startup.Successor {
 		return lookup
@@ -78,7 +80,7 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 	case j.Verdict == resume.OtherBootstrap:
 		return negative(startup.Forked, "%w: the other members have bootstrapped the cluster again in empty "+
 			"directories, and lack the entries of %s", datadir.ErrLostWrite, s.Dir)
-	case !v.hasMetPeer && time.Since(v.loadedAt) < reportWait:
+	case !v.hasMetPeer && !isLastRound:
 		return negative(startup.NoQuorum, "no other member has reported its log yet")
 	case !v.hasMetPeer, j.Verdict == resume.Serving:
 		return s.withoutReports(lookup)
