@@ -129,7 +129,8 @@ func (e *executor) check(ctx context.Context) error {
 			return err
 		}
 	}
-	e.isFirstStart = e.isFirstStart && !datadir.RanThisRelease(files, state.Dir)
+	// A recovered member has left its cluster, whose dead hosts would only delay it.
+	e.isFirstStart = e.isFirstStart && state.Kind != datadir.Pending && !datadir.RanThisRelease(files, state.Dir)
 	if !e.isFirstStart || e.arePeersChecked || e.actions.CheckPeers == nil {
 		return nil
 	}
