@@ -18,12 +18,15 @@ import (
 // usersScript names the script that the balsa binary rejects entirely: it has no user commands and no passwords.
 const usersScript = "a name and a password while authentication is off"
 
+// downgradeScript has a command that the binary accepts only under the name etcdctl. TestTools compares that.
+const downgradeScript = "versions that a downgrade cannot have"
+
 // TestCommands runs the scripts of testdata/etcdctl.txt, with etcdctl against etcd and with balsa against Balsa.
 func TestCommands(t *testing.T) {
 	c := balsa(t)
 	p := pair{etcd: etcd(t).members[0], balsa: c.members}
 	for _, s := range readScripts(t, "testdata/etcdctl.txt") {
-		if s.name == usersScript {
+		if s.name == usersScript || s.name == downgradeScript {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
