@@ -186,8 +186,8 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 	case err != nil:
 		return Invalid("%s %w", where, err)
 	case isRepeated && other.value != value: // with the earlier data-dir, a member would start empty
-		return Invalid("%s conflicts with %s: remove the earlier one, because a server that has run with this file has "+
-			"used the later one", where, other.where)
+		return Invalid("%s conflicts with %s: remove the earlier one, because a server that has run with this file "+
+			"has used the later one", where, other.where)
 	case isSet && other.value != value && f.keys[name] != key:
 		return Invalid("%s conflicts with %s: remove one of them", where, other.where)
 	}
