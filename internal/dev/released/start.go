@@ -45,7 +45,7 @@ var corrected = map[string]Outcome{
 	"auto-restore-[34]-*/without-flag": {},
 	// It exited with 1, so systemd restarted it forever.
 	"replace-[1-7]-*/restart": {Exit: 21},
-	// Ignoring the file would raise the feature level for good. TestReleasedDowngradeFile starts without it.
+	// Ignoring the file would raise the feature level permanently. TestReleasedDowngradeFile starts without it.
 	"downgrade/restart": {Exit: 3},
 }
 

@@ -72,8 +72,8 @@ func (s *starter) checkDowngradeFile(files vfs.FS, dir datadir.State) error {
 		}
 	}
 	return condition.Invalidf("%s holds the cluster at feature level 1 for a rollback to 0.1.0, which this release "+
-		"does not support; nothing was changed. To keep the hold, start the previous release again. To end it for "+
-		"good, delete that file on every member", name)
+		"does not support; nothing was changed. To keep the hold, start the previous release again. To end it "+
+		"permanently, delete that file on every member", name)
 }
 
 // isDowngradeFile is for a file beside the member directory, where an operator's script may have that name.
