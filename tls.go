@@ -20,7 +20,8 @@ import (
 //	...
 //	config.TLS = &balsa.TLS{Accept: files.Accept(), Dial: files.Dial("")}
 //
-// Established connections stay open when certificates change or expire.
+// With package certs, an established connection is closed when its certificate is revoked, or its CA is no longer
+// trusted. With other configurations it stays open. Expiry closes no connection.
 type TLS struct {
 	// Accept is for incoming connections, and Dial for outgoing ones. Both can be the same tls.Config, with this
 	// member's certificate, and the cluster's CA as RootCAs.

@@ -12,9 +12,16 @@
 //
 // # Certificate rotation
 //
-// At most once per second, a handshake checks whether a file has changed. There is no goroutine, and nothing to close.
+// At most once per second, a handshake checks whether a file has changed. There is nothing to close.
 // Repointing a symbolic link, as Kubernetes does for a mounted secret, counts as a change.
 //
 // Invalid files are ignored: a key without its certificate, a partially written file, a missing file. The previous key
-// pair, CAs and CRL stay in use, and the failure is logged once. Open connections are never closed because of a reload.
+// pair, CAs and CRL stay in use, and the failure is logged once.
+//
+// # Revocation
+//
+// The connections of balsa.TLS and of server.Config.ClientTLS are verified again within about a second after a file has
+// changed. Those whose certificate is now revoked, or has no trusted CA, are closed, and all others stay open. A
+// client's connection is also closed when its certificate expires, but a connection between members is not. With any
+// other use, such as tls.NewListener, a change applies only to new connections.
 package certs

@@ -11,10 +11,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/network/certwatch"
 	"github.com/balsa-raft/balsa/internal/storage/abspath"
 )
 
-// checkInterval is the minimum time between two checks for changed files, which run during handshakes.
+// checkInterval is the minimum time between two checks for changed files. Handshakes and Files.sweep run them.
 const checkInterval = time.Second
 
 // Files holds certificates, CAs and a CRL, and reloads them when their files change. It is safe for concurrent use.
@@ -22,6 +23,7 @@ type Files struct {
 	config Config
 	now    func() time.Time
 	inUse  atomic.Pointer[contents]
+	open   openConns
 
 	mu        sync.Mutex // held while files are read; a handshake that finds it held does not wait
 	lastCheck time.Time
@@ -88,10 +90,13 @@ func (f *Files) Accept(protocols ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion: f.config.minVersion(), // for applications that inspect it; otherwise unused
 		NextProtos: protocols,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			now := f.current()
 			if now.pair == nil {
 				return nil, errors.New("certs: no server certificate is configured")
+			}
+			if hello != nil {
+				certwatch.Offer(hello.Context(), f.watcher(x509.ExtKeyUsageClientAuth))
 			}
 			c := now.accept.Clone()
 			c.NextProtos = protocols
@@ -118,7 +123,10 @@ func (f *Files) Dial(host string) *tls.Config {
 		},
 		// With Certificates instead, crypto/tls would present none if the server lists other CAs, and the server would
 		// misleadingly report a missing certificate.
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		GetClientCertificate: func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			if request != nil {
+				certwatch.Offer(request.Context(), f.watcher(x509.ExtKeyUsageServerAuth))
+			}
 			now := f.current()
 			return cmp.Or(now.dialPair, now.pair, &tls.Certificate{}), nil
 		},

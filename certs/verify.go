@@ -16,14 +16,17 @@ func (c Config) verifyServer(cas *x509.CertPool, state tls.ConnectionState) erro
 	if state.ServerName == "" { // Verify would accept any server's certificate
 		return errors.New("certs: no server name to verify the server's certificate against")
 	}
-	between := x509.NewCertPool()
-	for _, cert := range state.PeerCertificates[1:] {
-		between.AddCert(cert)
-	}
-	_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{
-		Roots: cas, Intermediates: between, DNSName: state.ServerName,
-	})
+	_, err := verifyChain(state.PeerCertificates, x509.VerifyOptions{Roots: cas, DNSName: state.ServerName})
 	return err
+}
+
+// verifyChain verifies a certificate, which is followed by its intermediates.
+func verifyChain(presented []*x509.Certificate, options x509.VerifyOptions) ([][]*x509.Certificate, error) {
+	options.Intermediates = x509.NewCertPool()
+	for _, cert := range presented[1:] {
+		options.Intermediates.AddCert(cert)
+	}
+	return presented[0].Verify(options)
 }
 
 // verifyMember rejects a client-only certificate if a member is required.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/network/certwatch"
 	"github.com/balsa-raft/balsa/internal/network/tlserr"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -173,9 +174,9 @@ func (c *TLS) dial(
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	conn := &secureConn{tls.Client(raw, config)}
+	conn := &secureConn{Conn: tls.Client(raw, config)}
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
-	err = conn.HandshakeContext(ctx)
+	err = conn.handshake(ctx)
 	if err == nil {
 		err = conn.awaitCertified()
 	}
@@ -186,7 +187,7 @@ func (c *TLS) dial(
 		err = errTLSAborted
 	}
 	if err != nil {
-		raw.Close()
+		conn.Close()
 		return nil, fmt.Errorf("%w: %w", errTLSHandshake, normalizeTLSError(err))
 	}
 	return conn, nil
@@ -204,7 +205,7 @@ func (c *secureConn) awaitCertified() error {
 }
 
 // Greet performs the server-side handshake on conn, which must have a deadline, and returns the connection from which
-// to read the hello. It returns a connection even with an error.
+// to read the hello. It returns a connection even with an error, and the caller must close that one.
 func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 	first := make([]byte, 1)
 	if _, err := conn.Read(first); isClosedByPeer(err) {
@@ -236,8 +237,8 @@ func (c *TLS) Greet(conn net.Conn) (net.Conn, error) {
 		}
 		return serverConfig(config)
 	}}
-	secure := &secureConn{tls.Server(conn, config)}
-	if err := secure.Handshake(); err != nil {
+	secure := &secureConn{Conn: tls.Server(conn, config)}
+	if err := secure.handshake(context.Background()); err != nil {
 		if offersOnlyHTTP2 {
 			err = fmt.Errorf("%w: %w", err, errGRPC)
 		} else if isClosedByPeer(err) { // a dialer that rejects the certificate sends an alert instead
@@ -286,11 +287,25 @@ func normalizeTLSError(err error) error {
 }
 
 // secureConn is a connection with TLS.
-type secureConn struct{ *tls.Conn }
+type secureConn struct {
+	*tls.Conn
+	unwatch func() // nil until the handshake has ended
+}
+
+// handshake runs the TLS handshake. From then on, the revocation of the peer's certificate closes the connection.
+func (c *secureConn) handshake(ctx context.Context) (err error) {
+	c.unwatch, err = certwatch.Handshake(ctx, c.Conn, certwatch.KeepExpired)
+	return err
+}
 
 // Close closes the underlying connection at once. tls.Conn.Close may block on a peer that does not read, and
 // connections are closed while locks are held.
-func (c *secureConn) Close() error { return c.NetConn().Close() }
+func (c *secureConn) Close() error {
+	if c.unwatch != nil {
+		c.unwatch()
+	}
+	return c.NetConn().Close()
+}
 
 // prefixedConn is a connection that replays the bytes already read from it.
 type prefixedConn struct {

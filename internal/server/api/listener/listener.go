@@ -3,12 +3,15 @@
 package listener
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
 	"slices"
+	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/internal/network/certwatch"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/transport"
 )
@@ -123,19 +126,30 @@ func (d Listener) handshake(c net.Conn) (net.Conn, error) {
 	handshake := &handshakeConn{replayConn: peeked, counted: clientConnAt(c.RemoteAddr())}
 	handshake.counted.charge(tlsConnBytes)
 	secure := tls.Server(handshake, d.TLS)
-	if err := secure.Handshake(); err != nil {
+	unwatch, err := certwatch.Handshake(context.Background(), secure, certwatch.CloseExpired)
+	if err != nil {
 		linger(c)
 		return nil, err
 	}
 	handshake.counted = nil
+	handshake.unwatch.Store(&unwatch)
 	return secure, nil
 }
 
 // handshakeConn is the connection below TLS.
 type handshakeConn struct {
 	*replayConn
-	counted    *clientConn // until the handshake has ended
-	offersHTTP bool        // the client has offered http/1.1
+	counted    *clientConn            // until the handshake has ended
+	offersHTTP bool                   // the client has offered http/1.1
+	unwatch    atomic.Pointer[func()] // atomic, because the watcher may close the connection at once
+}
+
+// Close closes the connection, and stops watching its certificate.
+func (c *handshakeConn) Close() error {
+	if unwatch := c.unwatch.Load(); unwatch != nil {
+		(*unwatch)()
+	}
+	return c.replayConn.Close()
 }
 
 // Read charges what the client sends during the handshake. TLS buffers messages of up to 256 KiB, and keeps the buffer.

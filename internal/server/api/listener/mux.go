@@ -100,6 +100,7 @@ func (s *Mux) route(c net.Conn) {
 	}
 	if !unhook() || err != nil {
 		c.Close()
+		established.Close() // or its certificate would stay watched
 		return
 	}
 	c.SetDeadline(time.Time{})

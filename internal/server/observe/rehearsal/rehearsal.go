@@ -1,5 +1,5 @@
 // Package rehearsal tests whether a running member could restart: it loads the files that a restart would load, and
-// makes new connections with them. Open connections prove nothing: they outlive certificates and firewall rules.
+// makes new connections with them. Open connections prove nothing: they outlive renewals and firewall rules.
 package rehearsal
 
 import (

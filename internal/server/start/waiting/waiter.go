@@ -139,11 +139,15 @@ func (w *Waiter) serve(conn net.Conn, serve func(net.Conn)) {
 	conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	if w.peerTLS == nil {
 		serve(conn)
-	} else if secured, err := (*transport.TLS)(w.peerTLS).Greet(conn); err == nil {
-		serve(secured)
-	} else {
-		w.ObservePeerError(err)
+		return
 	}
+	secured, err := (*transport.TLS)(w.peerTLS).Greet(conn)
+	defer secured.Close()
+	if err != nil {
+		w.ObservePeerError(err)
+		return
+	}
+	serve(secured)
 }
 
 // ObservePeerError records err for Wait, if a certificate has caused it. A server that no member dials learns of that
