@@ -1,15 +1,30 @@
 package httpapi
 
 import (
+	"expvar"
+	"fmt"
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 )
 
+// serveVars serves the variables of package expvar, except the command line, which may contain secrets.
+func serveVars(w http.ResponseWriter, _ *http.Request) {
+	var lines []string
+	expvar.Do(func(v expvar.KeyValue) {
+		if v.Key != "cmdline" {
+			lines = append(lines, fmt.Sprintf("%q: %s", v.Key, v.Value))
+		}
+	})
+	w.Header().Set("Content-Type", "application/json; charset=utf-8")
+	fmt.Fprintf(w, "{\n%s\n}\n", strings.Join(lines, ",\n"))
+}
+
 // onlyAt restricts a route to some listeners, if there are any. With --listen-client-http-urls etcd serves no HTTP at
-// the other client URLs, so operators count on it to keep profiles and the command line off a public address.
+// the other client URLs, so operators count on it to keep profiles off a public address.
 func onlyAt(listeners []listener.Listener, h http.HandlerFunc) http.HandlerFunc {
 	if len(listeners) == 0 {
 		return h

@@ -1,12 +1,14 @@
 package httpapi
 
 import (
+	"bytes"
 	"fmt"
 	"html"
 	"io"
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"runtime"
 	"runtime/pprof"
 	"strconv"
@@ -25,6 +27,9 @@ const (
 	symbolRequestBytes = 1 << 20
 )
 
+// callArguments matches the arguments in a stack dump. An array that is passed by value may be a secret or data.
+var callArguments = regexp.MustCompile(`(?m)\([^()\n]*0x[^()\n]*\)$`)
+
 // serveProfile serves a profile of runtime/pprof by its name, or their index.
 func serveProfile(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, pprofPath)
@@ -36,6 +41,11 @@ func serveProfile(w http.ResponseWriter, r *http.Request) {
 		pprofError(w, http.StatusNotFound, "Unknown profile")
 	case r.FormValue("seconds") != "":
 		serveDeltaProfile(w, r, profile, debug)
+	case name == "goroutine" && debug >= 2:
+		var stacks bytes.Buffer
+		profile.WriteTo(&stacks, debug)
+		setPlainText(w)
+		w.Write(callArguments.ReplaceAll(stacks.Bytes(), []byte("(...)")))
 	default:
 		if gc, _ := strconv.Atoi(r.FormValue("gc")); name == "heap" && gc > 0 {
 			runtime.GC()
@@ -86,9 +96,10 @@ func serveRecording(name string, standard time.Duration, start func(io.Writer) e
 	}
 }
 
+// serveCommandLine omits the arguments, which may contain secrets.
 func serveCommandLine(w http.ResponseWriter, _ *http.Request) {
 	setPlainText(w)
-	io.WriteString(w, strings.Join(os.Args, "\x00"))
+	io.WriteString(w, os.Args[0])
 }
 
 // serveSymbols names the functions at a list of addresses, which are separated by plus signs.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	_ "net/http/pprof" // the reference
+	"os"
 	"reflect"
 	"regexp"
 	"runtime/pprof"
@@ -62,6 +63,26 @@ func TestProfiles(t *testing.T) {
 	cpu(got, httptest.NewRequest(http.MethodGet, "/?seconds=0.001", nil))
 	if !strings.HasPrefix(got.Body.String(), gzipMagic) {
 		t.Errorf("the CPU profile: %d %.200q", got.Code, got.Body)
+	}
+}
+
+// TestDebugShowsNoSecrets: neither the command line nor the arguments of functions.
+func TestDebugShowsNoSecrets(t *testing.T) {
+	defer func(args []string) { os.Args = args }(os.Args)
+	os.Args = []string{"balsa", "--initial-cluster-token=secret"}
+	for _, test := range []struct {
+		handler            http.HandlerFunc
+		path, want, secret string
+	}{
+		{serveVars, "", `"memstats": {`, "secret"},
+		{serveCommandLine, "cmdline", "balsa", "secret"},
+		{serveProfile, "goroutine?debug=2", "TestDebugShowsNoSecrets(", fmt.Sprintf("%p", t)},
+	} {
+		got := httptest.NewRecorder()
+		test.handler(got, httptest.NewRequest(http.MethodGet, pprofPath+test.path, nil))
+		if body := got.Body.String(); !strings.Contains(body, test.want) || strings.Contains(body, test.secret) {
+			t.Errorf("%q: %.500s", test.path, body)
+		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"expvar"
 	"maps"
 	"net/http"
 	"runtime/pprof"
@@ -32,7 +31,7 @@ func (s *endpoints) probeRoutes() map[string]http.HandlerFunc {
 func (s *endpoints) routes(httpOnly []listener.Listener) map[string]http.HandlerFunc {
 	all := map[string]http.HandlerFunc{
 		"/version":    get(s.serveVersion),
-		"/debug/vars": onlyAt(httpOnly, get(expvar.Handler().ServeHTTP)),
+		"/debug/vars": onlyAt(httpOnly, get(serveVars)),
 	}
 	maps.Copy(all, s.probeRoutes())
 	if s.config.Pprof {
