@@ -66,11 +66,10 @@ type httpResponse struct {
 
 func (a httpResponse) String() string { return fmt.Sprintf("%d %s %s", a.status, a.header, a.body) }
 
-// comparedHeaders are the headers that clients may depend on.
+// comparedHeaders are the headers that clients may depend on. Those of CORS differ: by default etcd allows all origins.
 var comparedHeaders = []string{
 	"Content-Type", "Content-Encoding", "Allow", "Location", "Trailer", "Www-Authenticate",
 	"Grpc-Metadata-Content-Type",
-	"Access-Control-Allow-Origin", "Access-Control-Allow-Methods", "Access-Control-Allow-Headers",
 	"X-Content-Type-Options",
 }
 

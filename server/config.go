@@ -86,15 +86,15 @@ type Config struct {
 	// to report expiry in the metrics and the log.
 	Certificates map[string]func() []*x509.Certificate
 	// Page returns the handler of a web UI, which gets all HTTP paths that nothing else serves. Its argument is the
-	// handler of /v3/, even with NoGateway. With a Page, cross-origin requests are allowed only from the origins in
-	// CORS. By default there is no web UI.
+	// handler of /v3/, even with NoGateway. By default there is no web UI.
 	Page func(calls http.Handler) http.Handler
 	// NoGateway disables the JSON gateway under /v3/.
 	NoGateway bool
-	// CORS lists the origins, such as https://ui.example:8443, that may make cross-origin requests. By default, or with
-	// "*", all may.
+	// CORS lists the origins, such as https://ui.example:8443, whose pages may send requests through a browser. By
+	// default only the server's own pages may. With "*", all may.
 	CORS []string
-	// HostWhitelist lists the allowed Host headers of plaintext HTTP requests. By default, or with "*", all are.
+	// HostWhitelist lists the allowed Host headers of plaintext HTTP requests. By default, or with "*", all are,
+	// except for browsers: they need an IP address, localhost, or a name in this list, the client URLs or CORS.
 	HostWhitelist []string
 	// AdvertiseClientURLs are the URLs at which clients reach this member; by default those of ListenClients.
 	AdvertiseClientURLs []string

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/network/origin"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -47,6 +48,7 @@ func isHTTP2(head []byte) bool { return bytes.HasPrefix(head, []byte("PRI ")) }
 // httpRequest is the head of an HTTP/1 request.
 type httpRequest struct {
 	method, path string
+	header       textproto.MIMEHeader
 	etcdMember   raft.NodeID // zero unless the request names the etcd member that sent it
 }
 
@@ -56,14 +58,14 @@ func readHTTPRequest(from io.Reader) (r httpRequest, err error) {
 	if err != nil {
 		return r, err
 	}
-	header, err := text.ReadMIMEHeader()
+	r.header, err = text.ReadMIMEHeader()
 	if err != nil {
 		return r, err
 	}
 	r.method, line, _ = strings.Cut(line, " ")
 	line, _, _ = strings.Cut(line, " ")
 	r.path, _, _ = strings.Cut(line, "?")
-	if id, err := strconv.ParseUint(header.Get("X-Server-From"), 16, 64); err == nil {
+	if id, err := strconv.ParseUint(r.header.Get("X-Server-From"), 16, 64); err == nil {
 		r.etcdMember = raft.NodeID(id)
 	}
 	return r, nil
@@ -89,6 +91,13 @@ func (t *Transport) serveHTTP(conn net.Conn, head []byte) error {
 	case isEtcdProtocol(r.path):
 		return errEtcd
 	case get == nil || r.method != "GET" && r.method != "HEAD":
+		return errHTTP
+	}
+	browsers := origin.NewPolicy(nil, []string{t.config.Advertise})
+	if browsers.Check(origin.Request{
+		Method: r.method, Host: r.header.Get("Host"), Path: r.path, Header: r.header, TLS: isSecure(conn),
+	}) != nil {
+		r.respond(conn, "400 Bad Request", "text/plain", []byte("Web pages may not call a peer port: use curl\n"))
 		return errHTTP
 	}
 	if body := (*get)(r.path); body != nil {

@@ -23,10 +23,10 @@ func eachHTTPClient(t *testing.T, f func(t *testing.T, m *member, do httpDo)) {
 				return map[string][]byte{"/version": []byte("{}")}[path]
 			})
 			client := &http.Transport{TLSClientConfig: secure.Dial.Clone(), ForceAttemptHTTP2: c.h2}
-			f(t, m, func(method, path, from string) (int, string) {
+			f(t, m, func(method, path string, header ...string) (int, string) {
 				r, _ := http.NewRequestWithContext(t.Context(), method, URLOf(m.Addr(), c.tls != nil)+path, nil)
-				if from != "" {
-					r.Header.Set("X-Server-From", from)
+				if len(header) > 0 {
+					r.Header.Set(header[0], header[1])
 				}
 				response, err := client.RoundTrip(r)
 				if err != nil {
@@ -41,7 +41,7 @@ func eachHTTPClient(t *testing.T, f func(t *testing.T, m *member, do httpDo)) {
 }
 
 // httpDo returns the status code 0 if there is no response.
-type httpDo func(method, path, etcdMember string) (code int, body string)
+type httpDo func(method, path string, headerAndValue ...string) (code int, body string)
 
 // TestEtcdMemberDials: an etcd member gets no response that it could mistake for its removal, and is logged once.
 func TestEtcdMemberDials(t *testing.T) {
@@ -56,7 +56,7 @@ func TestEtcdMemberDials(t *testing.T) {
 		}
 		for range rounds {
 			for _, r := range requests {
-				if code, _ := do(r[0], r[1], r[2]); code != 0 {
+				if code, _ := do(r[0], r[1], "X-Server-From", r[2]); code != 0 {
 					t.Errorf("%s: status %d", r, code)
 				}
 			}
@@ -72,18 +72,31 @@ func TestEtcdMemberDials(t *testing.T) {
 func TestHTTPGet(t *testing.T) {
 	eachHTTPClient(t, func(t *testing.T, m *member, do httpDo) {
 		for method, want := range map[string]string{"GET": "{}", "HEAD": ""} {
-			if code, body := do(method, "/version?x=1", ""); code != 200 || body != want {
+			if code, body := do(method, "/version?x=1"); code != 200 || body != want {
 				t.Errorf("%s: %d %q", method, code, body)
 			}
 		}
 		if m.Refused() != 0 || m.logs.String() != "" {
 			t.Errorf("%d rejected, log:\n%s", m.Refused(), m.logs)
 		}
-		if code, body := do("GET", "/health", ""); code != 404 || !strings.Contains(body, "client URL") {
+		if code, body := do("GET", "/health"); code != 404 || !strings.Contains(body, "client URL") {
 			t.Errorf("a client's path: %d %q", code, body)
 		}
-		if code, _ := do("GET", "/version?"+strings.Repeat("x", httpHeadBytesMax), ""); code != 0 {
+		if code, _ := do("GET", "/version?"+strings.Repeat("x", httpHeadBytesMax)); code != 0 {
 			t.Errorf("a request beyond the limit: %d", code)
+		}
+	})
+}
+
+func TestHTTPFromBrowsers(t *testing.T) {
+	eachHTTPClient(t, func(t *testing.T, _ *member, do httpDo) {
+		for _, header := range [][]string{{"Origin", "https://other.example"}, {"Sec-Fetch-Site", "cross-site"}} {
+			if code, body := do("GET", "/version", header...); code != 400 {
+				t.Errorf("%s: %d %q", header, code, body)
+			}
+		}
+		if code, body := do("GET", "/version", "Sec-Fetch-Site", "none"); code != 200 {
+			t.Errorf("from the address bar: %d %q", code, body)
 		}
 	})
 }

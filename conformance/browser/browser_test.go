@@ -47,7 +47,8 @@ func openAt(t *testing.T, width int64, pages http.Handler, path string) *tab {
 		http.NewResponseController(w).EnableFullDuplex()
 		pages.ServeHTTP(w, r)
 	}))
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.DisableGPU)
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.NoSandbox, chromedp.DisableGPU,
+		chromedp.Flag("host-resolver-rules", "MAP *.example 127.0.0.1"), chromedp.IgnoreCertErrors)
 	ctx, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, stopTab := chromedp.NewContext(ctx)
 	b := &tab{t: t, ctx: ctx, url: server.URL + path}
@@ -120,6 +121,25 @@ func (b *tab) await(condition string) {
 			b.t.Fatalf("never: %s. The page says %s", condition, b.text(`document.body.innerText.slice(0, 3000)`))
 		}
 	}
+}
+
+// awaitReload is await for a page that is about to load, during which every expression fails.
+func (b *tab) awaitReload(condition string) {
+	b.t.Helper()
+	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		if yes, _ := chromedp.Run(b.ctx, chromedp.Evaluate[bool](condition)); yes {
+			return
+		}
+	}
+	b.t.Fatalf("never: %s. The page says %s", condition, b.text(`document.body.innerText.slice(0, 3000)`))
+}
+
+// forgetErrors is for a test whose pages are meant to fail.
+func (b *tab) forgetErrors() {
+	time.Sleep(time.Second) // lets the last error reach the browser's console
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.errors = nil
 }
 
 // drawn waits until the page has rendered the last action.

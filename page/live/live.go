@@ -3,8 +3,8 @@
 // Its API may change in any release.
 //
 // The page calls etcd's JSON API, and Balsa's own under /v3/balsa/. The member serves these calls like any others, so
-// its authentication, permissions, limits and audit log apply. This package restricts which calls the page can make,
-// and rejects cross-site requests.
+// its authentication, permissions, limits and audit log apply. This package restricts which calls the page can make.
+// The server that uses it must reject the requests of other origins, as a member's HTTP servers do.
 //
 // static/live.html is the page, and main.js is the entry point. There is no build step. Stored user data reaches the
 // page only as text, through text() and element() in page/static/dom.js.
@@ -16,12 +16,10 @@ import (
 	"fmt"
 	"io/fs"
 	"mime"
-	"net"
 	"net/http"
 	"net/url"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/page"
@@ -30,13 +28,10 @@ import (
 //go:embed static
 var files embed.FS
 
-// Options say what the page may do, and at which addresses.
+// Options say what the page may do.
 type Options struct {
 	// Edit lets users change keys, subject to their permissions.
 	Edit bool
-	// Hosts are the host names under which the page is served. IP addresses, localhost and any name over TLS are always
-	// allowed. "*" allows all names.
-	Hosts []string
 	// Secret, if set, is required with every call. Users open the page as /#secret=SECRET. It grants access in place of
 	// a client certificate, but does not authenticate them as a user.
 	Secret string
@@ -87,7 +82,7 @@ func Handler(calls http.Handler, o Options) http.Handler {
 	for _, path := range allowed {
 		mux.Handle("POST "+prefix+path, http.StripPrefix(prefix, onlyJSON(o.withSecret(calls))))
 	}
-	return o.guard(mux)
+	return withHeaders(mux)
 }
 
 // release matches the versions that have a tag.
@@ -133,24 +128,12 @@ func (o Options) withSecret(h http.Handler) http.Handler {
 	})
 }
 
-// guard rejects cross-site requests.
-func (o Options) guard(h http.Handler) http.Handler {
-	crossOrigin := http.NewCrossOriginProtection()
+// withHeaders sets the headers that restrict the page.
+func withHeaders(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// DNS rebinding: another site can point its own name at this server. The browser then sees a single origin, but
-		// the Host header still has that name.
-		if r.TLS == nil && !o.isHost(r.Host) {
-			http.Error(w, fmt.Sprintf("This page is not served for the host %q: use an IP address or https, or "+
-				"add the name to --host-whitelist.", r.Host), http.StatusMisdirectedRequest)
-			return
-		}
-		if err := crossOrigin.Check(r); err != nil {
-			http.Error(w, "Cross-site requests are not allowed.", http.StatusForbidden)
-			return
-		}
 		w.Header().Set("Content-Security-Policy", policy)
 		w.Header().Set("X-Content-Type-Options", "nosniff")
-		w.Header().Set("Referrer-Policy", "no-referrer")
+		w.Header().Set("Referrer-Policy", "same-origin") // with no-referrer, some browsers send "Origin: null"
 		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
 		w.Header().Set("Cache-Control", "no-cache") // another version may be served at this address tomorrow
 		if r.Method == http.MethodPost {
@@ -158,14 +141,4 @@ func (o Options) guard(h http.Handler) http.Handler {
 		}
 		h.ServeHTTP(w, r)
 	})
-}
-
-// isHost reports whether the page is served under a name, with or without a port.
-func (o Options) isHost(host string) bool {
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	host = strings.ToLower(strings.Trim(host, "[]"))
-	return net.ParseIP(host) != nil || host == "localhost" || strings.HasSuffix(host, ".localhost") ||
-		slices.ContainsFunc(o.Hosts, func(h string) bool { return h == "*" || strings.EqualFold(h, host) })
 }

@@ -13,59 +13,44 @@ import (
 // calls responds with the request's path.
 var calls = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "call "+r.URL.Path) })
 
-// request makes a request as a browser does for a page of the given origin, and returns the status and the response.
-func request(o Options, method, url, site, kind string) (int, string, http.Header) {
+// request makes a request, and returns the status and the response.
+func request(o Options, method, url, kind string) (int, string, http.Header) {
 	r := httptest.NewRequest(method, url, strings.NewReader("{}"))
-	if site != "" {
-		r.Header.Set("Origin", site)
-	}
 	r.Header.Set("Content-Type", kind)
 	w := httptest.NewRecorder()
 	Handler(calls, o).ServeHTTP(w, r)
 	return w.Code, w.Body.String(), w.Header()
 }
 
-// TestGuards: only the page itself makes calls, only those that it needs, and only under the server's own names.
+// TestGuards: the page can make only the calls that it needs.
 func TestGuards(t *testing.T) {
 	const own, json = "http://10.0.0.1:2379", "application/json"
 	for _, test := range []struct {
-		edit                    bool
-		method, url, site, kind string
-		code                    int
+		edit              bool
+		method, url, kind string
+		code              int
 	}{
-		{false, "POST", own + "/live/v3/kv/range", own, json, 200},
-		{false, "POST", own + "/live/v3/kv/range", own, json + "; charset=utf-8", 200},
-		{false, "POST", own + "/live/v3/balsa/members", own, json, 200},
-		{false, "POST", own + "/live/v3/kv/txn", own, json, 404},
-		{true, "POST", own + "/live/v3/kv/txn", own, json, 200},
-		{true, "POST", own + "/live/v3/kv/put", own, json, 404},
-		{false, "POST", own + "/live/v3/balsa/space", own, json, 200},
-		{false, "POST", own + "/live/v3/balsa/requests", own, json, 200},
-		{false, "POST", own + "/live/v3/lease/timetolive", own, json, 200},
-		{false, "POST", own + "/live/v3/auth/role/get", own, json, 200},
-		{true, "POST", own + "/live/v3/lease/revoke", own, json, 404},
-		{true, "POST", own + "/live/v3/auth/user/grant", own, json, 404},
-		{true, "POST", own + "/live/v3/kv/txn", "http://evil.example", json, 403},
-		{true, "POST", own + "/live/v3/kv/txn", "http://10.0.0.1:8080", json, 403},
-		{true, "POST", own + "/live/v3/kv/txn", "null", json, 403},
-		{true, "POST", own + "/live/v3/kv/txn", own, "text/plain", 415},
-		{true, "POST", own + "/live/v3/kv/txn", own, "", 415},
-		{true, "GET", own + "/live/v3/kv/txn", own, json, 405},
-		{true, "POST", own + "/live/v3/../v3/auth/disable", own, json, 307}, // to a path without dots
-		{true, "POST", own + "/live/v3/auth/disable", own, json, 404},
-		{false, "GET", "http://evil.example:2379/", "", "", 421},
-		{false, "POST", "http://evil.example:2379/live/v3/kv/range", "http://evil.example:2379", json, 421},
-		{false, "GET", "http://localhost.evil.example/", "", "", 421},
-		{false, "GET", "https://evil.example:2379/", "", "", 200}, // no certificate is valid for that name
-		{false, "GET", "http://localhost:2379/", "", "", 200},
-		{false, "GET", "http://[::1]:2379/", "", "", 200},
-		{false, "GET", "http://BALSA.example:2379/", "", "", 200},
+		{false, "POST", own + "/live/v3/kv/range", json, 200},
+		{false, "POST", own + "/live/v3/kv/range", json + "; charset=utf-8", 200},
+		{false, "POST", own + "/live/v3/balsa/members", json, 200},
+		{false, "POST", own + "/live/v3/kv/txn", json, 404},
+		{true, "POST", own + "/live/v3/kv/txn", json, 200},
+		{true, "POST", own + "/live/v3/kv/put", json, 404},
+		{false, "POST", own + "/live/v3/balsa/space", json, 200},
+		{false, "POST", own + "/live/v3/balsa/requests", json, 200},
+		{false, "POST", own + "/live/v3/lease/timetolive", json, 200},
+		{false, "POST", own + "/live/v3/auth/role/get", json, 200},
+		{true, "POST", own + "/live/v3/lease/revoke", json, 404},
+		{true, "POST", own + "/live/v3/auth/user/grant", json, 404},
+		{true, "POST", own + "/live/v3/kv/txn", "text/plain", 415},
+		{true, "POST", own + "/live/v3/kv/txn", "", 415},
+		{true, "GET", own + "/live/v3/kv/txn", json, 405},
+		{true, "POST", own + "/live/v3/../v3/auth/disable", json, 307}, // to a path without dots
+		{true, "POST", own + "/live/v3/auth/disable", json, 404},
 	} {
-		code, body, _ := request(Options{Edit: test.edit, Hosts: []string{"balsa.example"}}, test.method, test.url,
-			test.site, test.kind)
+		code, body, _ := request(Options{Edit: test.edit}, test.method, test.url, test.kind)
 		if code != test.code {
-			t.Errorf("%s %s by a page of %q with %q: %d, want %d: %s", test.method, test.url, test.site, test.kind,
-				code, test.code, body)
+			t.Errorf("%s %s with %q: %d, want %d: %s", test.method, test.url, test.kind, code, test.code, body)
 		}
 		if path, isCall := strings.CutPrefix(test.url, own+"/live"); isCall && code == 200 && body != "call "+path {
 			t.Errorf("%s: %s", test.url, body)
@@ -87,14 +72,14 @@ func TestFiles(t *testing.T) {
 			return err
 		}
 		path := "http://localhost/live/" + strings.TrimPrefix(name, "static/")
-		code, text, header := request(Options{}, "GET", path, "", "")
+		code, text, header := request(Options{}, "GET", path, "")
 		if code != http.StatusOK || header.Get("X-Content-Type-Options") != "nosniff" ||
 			!strings.Contains(header.Get("Content-Security-Policy"), "default-src 'none'") {
 			t.Errorf("%s: %d, %v", path, code, header)
 		}
 		for _, m := range named.FindAllStringSubmatch(text, -1) {
 			seen++
-			if code, _, _ := request(Options{}, "GET", "http://localhost"+m[1], "", ""); code != http.StatusOK {
+			if code, _, _ := request(Options{}, "GET", "http://localhost"+m[1], ""); code != http.StatusOK {
 				t.Errorf("%s names %s: %d", path, m[1], code)
 			}
 		}
@@ -116,7 +101,7 @@ func TestManualLinks(t *testing.T) {
 		"operate/doctor.md?version=0.5.0-dev": blob + "main/docs/operate/doctor.md",
 		"%2e%2e/%2e%2e/other.md":              "",
 	} {
-		_, _, header := request(Options{}, "GET", "http://localhost/live/docs/"+path, "", "")
+		_, _, header := request(Options{}, "GET", "http://localhost/live/docs/"+path, "")
 		if got := header.Get("Location"); got != want {
 			t.Errorf("%s leads to %q, want %q", path, got, want)
 		}

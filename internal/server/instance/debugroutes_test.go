@@ -1,6 +1,8 @@
 package instance
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
@@ -37,6 +39,36 @@ func TestRoutesByListener(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%s at the client, HTTP and metrics listeners: %v, want %v", path, got, want)
+		}
+		for _, l := range all {
+			expectOnlyOwnPages(t, "http://"+l.Addr().String()+path)
+		}
+	}
+	expectOnlyOwnPages(t, "http://"+all[0].Addr().String()+"/v3/watch")
+	w, r := httptest.NewRecorder(), httptest.NewRequest("POST", "http://localhost/v3/kv/range", nil)
+	r.Header.Set("Origin", "https://other.example")
+	if s.Calls().ServeHTTP(w, r); w.Code != http.StatusForbidden {
+		t.Errorf("Calls, from another origin: %d", w.Code)
+	}
+}
+
+// expectOnlyOwnPages sends a browser's request from another origin, and one after DNS rebinding.
+func expectOnlyOwnPages(t *testing.T, url string) {
+	t.Helper()
+	for _, want := range []int{http.StatusForbidden, http.StatusMisdirectedRequest} {
+		r, _ := http.NewRequestWithContext(t.Context(), "GET", url, nil)
+		r.Header.Set("User-Agent", "Mozilla/5.0")
+		if want == http.StatusForbidden {
+			r.Header.Set("Origin", "https://other.example")
+		} else {
+			r.Host = "other.example"
+		}
+		response, err := httpClient(t).Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if response.Body.Close(); response.StatusCode != want {
+			t.Errorf("%s: %d, want %d", url, response.StatusCode, want)
 		}
 	}
 }

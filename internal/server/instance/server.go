@@ -95,7 +95,9 @@ func (s *Server) serve(ds listener.Set) *Server {
 	s.proxy = rpc.NewProxyServer(s.member, s.health, s.start)
 	s.start(func() { s.proxy.Serve(s.peerTransport.Forwarded()) })
 	clients, probes := httpapi.Handlers(s.member, s.gateway, ds.ClientHTTP)
-	s.http, s.probes = listener.NewHTTP(clients, s.rejections), listener.NewHTTP(probes, s.rejections)
+	access := listener.NewAccessPolicy(s.run.Settings)
+	s.http = listener.NewHTTP(clients, access, s.rejections)
+	s.probes = listener.NewHTTP(probes, access.OnlyForBrowsers(), s.rejections)
 	s.start(func() { s.grpc.Serve(s.gateway.Listener) })
 	s.serveInProcess()
 	for _, d := range ds.Clients {
@@ -277,6 +279,8 @@ func (s *Server) transferLeadership() {
 }
 
 // Calls returns the handler of the JSON gateway (/v3/), for a web UI that the application serves on another port.
+// As on the client ports, Config.CORS and Config.HostWhitelist say which browsers may call it.
 func (s *Server) Calls() http.Handler {
-	return listener.TimeBodies(s.gateway.Handler, listener.BodyTimeout)
+	access := listener.NewAccessPolicy(s.run.Settings).OnlyForBrowsers()
+	return access.Guard(listener.TimeBodies(s.gateway.Handler, listener.BodyTimeout))
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/internal/storage/osfile"
 	"github.com/balsa-raft/balsa/page/live"
 )
@@ -26,7 +27,7 @@ func (d *Cluster) serveWebUI(members *running) (url string, stop func()) {
 		return "", func() {}
 	}
 	handler := live.Handler(members, live.Options{Edit: true, Secret: d.pageSecret})
-	s := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second}
+	s := &http.Server{Handler: listener.AccessPolicy{}.Guard(handler), ReadHeaderTimeout: 10 * time.Second}
 	go s.Serve(l)
 	return fmt.Sprintf("http://%v/", l.Addr()), func() { s.Close() }
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/incident"
+	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/page"
 	"github.com/balsa-raft/balsa/raft"
@@ -289,7 +290,7 @@ func (r *replayer) serve(ctx context.Context, t *incident.Trace) error {
 	mux, lines := http.NewServeMux(), t.Bytes()
 	mux.Handle("/", page.Handler())
 	mux.HandleFunc("GET /recording.jsonl", func(w http.ResponseWriter, _ *http.Request) { w.Write(lines) })
-	s := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second}
+	s := &http.Server{Handler: listener.AccessPolicy{}.Guard(mux), ReadHeaderTimeout: 10 * time.Second}
 	defer context.AfterFunc(ctx, func() { s.Close() })()
 	fmt.Fprintf(r.out, "Serving steps %d to %d at http://%v/play#recording until Ctrl-C.\n", t.First, t.Last, l.Addr())
 	r.out.Flush()

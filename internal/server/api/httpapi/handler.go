@@ -56,8 +56,17 @@ func (s *endpoints) clientHandler(probes *http.ServeMux) http.Handler {
 		mux.Handle("/v3/", s.gateway.WithWebsockets())
 	}
 	own := listener.TimeBodies(mux, listener.BodyTimeout)
-	policy := listener.NewAccessPolicy(s.config.CORS, s.config.HostWhitelist, s.config.Page != nil)
-	return policy.Guard(withApplication(s.config.Settings, s.config.Application, own))
+	return withLegacyPrefix(withApplication(s.config.Settings, s.config.Application, own))
+}
+
+// withLegacyPrefix rewrites the prefix /v3beta/ to /v3/.
+func withLegacyPrefix(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if rest, ok := strings.CutPrefix(r.URL.Path, "/v3beta/"); ok {
+			r.URL.Path = "/v3/" + rest
+		}
+		h.ServeHTTP(w, r)
+	})
 }
 
 // orPage routes the paths that probes does not serve to the web UI, if there is one.

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
@@ -62,9 +63,11 @@ func testSlowBodies(t *testing.T) {
 // TestAccess covers what etcd does not accept: names as people and browsers write them. The rest is compared with etcd
 // elsewhere.
 func TestAccess(t *testing.T) {
-	a := NewAccessPolicy([]string{"https://UI.example/", "http://b.example:80"},
-		[]string{"DB.example", "[::1]", "10.0.0.1:2379"}, false)
-	h := a.Guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	s := &settings.Settings{
+		CORS:          []string{"https://UI.example/", "http://b.example:80"},
+		HostWhitelist: []string{"DB.example", "[::1]", "10.0.0.1:2379"},
+	}
+	h := NewAccessPolicy(s).Guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	for _, test := range []struct {
 		host, origin string
 		code         int
@@ -73,7 +76,9 @@ func TestAccess(t *testing.T) {
 		{"db.example", "https://ui.example", 200, "https://ui.example"},
 		{"db.example:1", "https://ui.example:443", 200, "https://ui.example:443"},
 		{"[::1]:2379", "http://b.example", 200, "http://b.example"},
-		{"::1", "http://ui.example", 200, ""},
+		{"::1", "", 200, ""},
+		{"db.example", "http://db.example", 200, ""},
+		{"db.example", "http://ui.example", 403, ""},
 		{"10.0.0.1", "", 200, ""},
 		{"example", "https://ui.example", 421, ""},
 		{"", "", 421, ""},
@@ -85,35 +90,6 @@ func TestAccess(t *testing.T) {
 		h.ServeHTTP(w, r)
 		if got := w.Header().Get("Access-Control-Allow-Origin"); w.Code != test.code || got != test.allowed {
 			t.Errorf("%+v: %d %q", test, w.Code, got)
-		}
-	}
-}
-
-// TestWebsocketAccess: a disallowed origin gets no websocket, because browsers do not enforce CORS for them.
-func TestWebsocketAccess(t *testing.T) {
-	listed := NewAccessPolicy([]string{"https://ui.example"}, nil, false)
-	for _, test := range []struct {
-		a      *AccessPolicy
-		origin string
-		code   int
-	}{
-		{listed, "https://ui.example", 200},
-		{listed, "https://evil.example", 403},
-		{listed, "null", 403},                   // an opaque origin
-		{listed, "http://db.example:2379", 200}, // the server's own
-		{listed, "", 200},                       // no browser
-		{NewAccessPolicy(nil, nil, false), "https://evil.example", 200},
-	} {
-		r := httptest.NewRequest("GET", "/v3/watch", nil)
-		r.Host = "db.example:2379"
-		r.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}}
-		if test.origin != "" {
-			r.Header.Set("Origin", test.origin)
-		}
-		w := httptest.NewRecorder()
-		test.a.Guard(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).ServeHTTP(w, r)
-		if w.Code != test.code {
-			t.Errorf("%q: %d, want %d", test.origin, w.Code, test.code)
 		}
 	}
 }

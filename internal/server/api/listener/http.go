@@ -37,7 +37,8 @@ const httpIdleTimeout = 2 * time.Minute
 // HeaderBytesMax bounds the headers of an HTTP/1 request.
 const HeaderBytesMax = 64 << 10
 
-func NewHTTP(h http.Handler, rejections *Rejections) *http.Server {
+// NewHTTP returns a server for the connections of a Mux. The policy applies to all its routes.
+func NewHTTP(h http.Handler, access AccessPolicy, rejections *Rejections) *http.Server {
 	protocols := onlyHTTP2()
 	protocols.SetHTTP1(true)
 	return &http.Server{
@@ -45,7 +46,7 @@ func NewHTTP(h http.Handler, rejections *Rejections) *http.Server {
 			MaxConcurrentStreams: http2StreamsMax, MaxReadFrameSize: http2FrameBytes,
 			MaxReceiveBufferPerStream: http2WindowBytes, MaxReceiveBufferPerConnection: 2 * http2WindowBytes,
 		},
-		Handler: withConn(h), ConnContext: RememberConn, ErrorLog: rejections.httpLog(),
+		Handler: withConn(access.Guard(h)), ConnContext: RememberConn, ErrorLog: rejections.httpLog(),
 		ReadHeaderTimeout: HandshakeTimeout, IdleTimeout: httpIdleTimeout, MaxHeaderBytes: HeaderBytesMax,
 	}
 }

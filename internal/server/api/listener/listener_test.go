@@ -115,7 +115,7 @@ func TestHTTPWithAndWithoutTLS(t *testing.T) {
 		r *http.Request) {
 		fmt.Fprint(w, rpcinfo.VerifiedCommonName(r.TLS))
 	}),
-		rejections)
+		AccessPolicy{}, rejections)
 	served := make(chan error)
 	go func() { served <- s.Serve(all[0].HTTP(rejections)) }()
 	web := http.Client{Transport: &http.Transport{TLSClientConfig: client.Dial("127.0.0.1")}}

@@ -60,7 +60,12 @@ func (o override) wasUnset() bool            { return o.base == "" }
 func (o override) raisesMinVersion() bool    { return o.value >= o.base }
 func (o override) allowsNewestVersion() bool { return cmp.Or(o.value, "TLS1.3") == "TLS1.3" }
 
-// allowsFewer is for a list that allows everything by default. With --page, * allows more origins than that default.
+// allowsFewerOrigins is for a list that allows nothing by default.
+func (o override) allowsFewerOrigins() bool {
+	return o.value == "" || o.base == "*" || o.subsetOf(items(o.base))
+}
+
+// allowsFewer is for a list that allows everything by default.
 func (o override) allowsFewer() bool {
 	narrowsDefault := o.base == "" && !strings.Contains(o.value, "*")
 	return o.base == "*" || narrowsDefault || o.subsetOf(items(o.base))

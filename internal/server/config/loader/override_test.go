@@ -66,6 +66,7 @@ func TestOverridesBesideAFile(t *testing.T) {
 		{plain, "cipher-suites", "TLS_RSA_WITH_RC4_128_SHA", flagOnly},
 		{plain, "cipher-suites", suite, used},
 		{plain, "cors", "*", flagOnly},
+		{plain, "cors", "https://a", flagOnly},
 		{"auto-tls: true", "auto-tls", "false", flagOnly},
 		{plain, "page", "edit", flagOnly},
 		{plain, "client-cert-auth", "true", used},

@@ -87,11 +87,10 @@ var groups = []group{
 				c.NoGateway = v == "false"
 				return nil
 			}).overridableIf(override.turnsOff),
-		newSetting("cors", "", "origins allowed by CORS, such as https://ui.example (default: all)", kindList, nil,
-			applyCORS).overridableIf(override.allowsFewer),
-		newSetting("host-whitelist", "", "allowed Host headers of HTTP requests, against DNS rebinding (default: all)",
-			kindList,
-			nil, applyHosts).overridableIf(override.allowsFewer),
+		newSetting("cors", "", "other origins whose pages may call the HTTP API, such as https://ui.example", kindList,
+			nil, applyCORS).overridableIf(override.allowsFewerOrigins),
+		newSetting("host-whitelist", "", "host names for HTTP without TLS, also for browsers; * allows other clients "+
+			"any name (the default)", kindList, nil, applyHosts).overridableIf(override.allowsFewer),
 		webUISetting,
 	}},
 	{"Clustering", []Setting{
@@ -373,6 +372,10 @@ func applyCORS(c *Server, v string) error {
 		if origin != "*" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
 			strings.Trim(u.Path, "/") != "") {
 			return fmt.Errorf("contains %q: use http://HOST, https://HOST:PORT or *", origin)
+		}
+		if origin == "*" {
+			c.notes = append(c.notes, "--cors contains *, so any web page can call this server through a visitor's "+
+				"browser: remove it, or list the origins that need access")
 		}
 		c.CORS = append(c.CORS, origin)
 	}

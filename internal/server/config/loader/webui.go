@@ -2,8 +2,6 @@ package loader
 
 import (
 	"net/http"
-	"net/url"
-	"slices"
 
 	"github.com/balsa-raft/balsa/page/live"
 )
@@ -18,11 +16,6 @@ func (c *Server) addWebUI() {
 	if c.page == "off" {
 		return
 	}
-	options := live.Options{Edit: c.page == "edit", Hosts: slices.Clone(c.HostWhitelist)}
-	for _, text := range slices.Concat(c.advertise, c.listenClient, c.clientHTTP) {
-		if u, err := url.Parse(text); err == nil {
-			options.Hosts = append(options.Hosts, u.Hostname())
-		}
-	}
+	options := live.Options{Edit: c.page == "edit"}
 	c.Page = func(calls http.Handler) http.Handler { return live.Handler(calls, options) }
 }

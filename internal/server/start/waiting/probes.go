@@ -27,8 +27,8 @@ func startProbeServer(s *settings.Settings, deps settings.Deps, all listener.Set
 	server.respondWith(responses)
 	rejections := listener.NewRejections(deps.Logger)
 	conns := listener.NewConnBudget(s.MemoryBytes, deps.Logger)
-	policy := listener.NewAccessPolicy(s.CORS, s.HostWhitelist, deps.Page != nil)
-	server.http = listener.NewHTTP(policy.Guard(server), rejections)
+	// With the list of hosts, a liveness probe that passes at a running member's metrics port would fail here.
+	server.http = listener.NewHTTP(server, listener.NewAccessPolicy(s).OnlyForBrowsers(), rejections)
 	for i := range all.Clients {
 		all.Clients[i].DropsGRPC = true
 	}
@@ -60,12 +60,14 @@ type probes struct {
 func (p *probes) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", p.notReady)
-	mux.HandleFunc("/v3/", func(out http.ResponseWriter, r *http.Request) {
+	gateway := func(out http.ResponseWriter, r *http.Request) {
 		if condition.Of(p.why()) != condition.DiskFull {
 			panic(http.ErrAbortHandler) // not every client of the gateway fails over after a 503
 		}
 		p.notReady(out, r)
-	})
+	}
+	mux.HandleFunc("/v3/", gateway)
+	mux.HandleFunc("/v3beta/", gateway)
 	mux.HandleFunc("/livez", func(out http.ResponseWriter, _ *http.Request) { fmt.Fprint(out, "ok\n") })
 	mux.HandleFunc("/health", func(out http.ResponseWriter, r *http.Request) {
 		// An old kubeadm kills members that fail the check with serializable.
