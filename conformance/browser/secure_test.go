@@ -46,11 +46,7 @@ func TestSecretAndUsers(t *testing.T) {
 	b.await(says("key", "No older revisions"))
 	b.press("Sign out")
 	const signedOut = `document.title.includes("Please sign in")`
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if yes, _ := chromedp.Run(b.ctx, chromedp.Evaluate[bool](signedOut)); yes { // it fails while the page loads
-			break
-		}
-	}
+	b.awaitReload(signedOut)
 	b.await(signedOut + ` && !(document.body.textContent + location).includes("app/")`)
 	b.await(`document.getElementById("sign-out").hidden`)
 

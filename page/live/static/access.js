@@ -1,7 +1,9 @@
 // The permissions of the signed-in user. Knowing them lets the tabs avoid requests that the server would reject.
+// When the user loses one, the page forgets all that it has read.
 
 import { after, fromBase64, order, successor } from "/live/bytes.js";
 import { call, signedInUser } from "/live/calls.js";
+import { restart } from "/live/session.js";
 
 /**
  * @typedef {object} Span A range of keys.
@@ -16,36 +18,53 @@ import { call, signedInUser } from "/live/calls.js";
  * @property {boolean} [unknown] The roles could not be read, so the user may be an administrator after all.
  */
 
-const cacheMs = 30_000;
+const retryMs = 30_000;
 const everything = [{ from: new Uint8Array(0), end: new Uint8Array(1) }];
+const unrestricted = { admin: true, readable: everything };
+const unknown = { admin: false, readable: everything, unknown: true };
 
-/** @type {{user: string, expires: number, access: Promise<Access>} | null} */
-let cached = null;
+/** @type {Access} */
+let current = unrestricted;
+/** @type {string | null | undefined} The state of authentication that current belongs to. */
+let loadedAt;
+let retryDue = 0;
+
+/** Returns the permissions that followAccess has loaded. Loading needs a quorum, and browsing keys must not. */
+export const access = () => current;
 
 /**
- * Returns the cached permissions, and renews them in the background: that needs a quorum, and browsing keys must not.
- * @returns {Promise<Access>}
+ * Loads the permissions again if they may have changed. If the user may have lost one, it restarts the page. The tabs
+ * must wait for it, or they could read under a permission that it never sees.
+ * @param {string | null} authState
  */
-export function access() {
+export async function followAccess(authState) {
 	const user = signedInUser();
-	if (!user) return Promise.resolve({ admin: true, readable: everything });
-	const expires = performance.now() + cacheMs;
-	if (cached?.user !== user) {
-		const fallback = { admin: false, readable: everything, unknown: true };
-		cached = { user, expires, access: load(user).catch(() => fallback) };
-	} else if (performance.now() > cached.expires) {
-		const entry = Object.assign(cached, { expires });
+	if (!user) return;
+	if (authState !== loadedAt) {
+		const fresh = await load(user).catch(() => unknown);
+		if (loadedAt !== undefined && !includes(fresh, current)) await restart({ keepLogin: true });
+		[current, loadedAt] = [fresh, authState];
+	} else if (current.unknown && performance.now() > retryDue) {
+		// Nobody waits: without a quorum, that would hold up the status for seconds.
 		load(user).then(
-			(fresh) => (entry.access = Promise.resolve(fresh)),
-			() => {}, // keep the old permissions
+			(fresh) => {
+				// What was read without known permissions may exceed them.
+				if (!fresh.admin) restart({ keepLogin: true });
+				else if (authState === loadedAt) current = fresh;
+			},
+			() => {},
 		);
-	}
-	return cached.access;
+	} else return;
+	retryDue = performance.now() + retryMs;
 }
 
-/** Drops the cache, after the server has rejected a request that it allowed. */
-export function forgetAccess() {
-	cached = null;
+/** @type {(a: Access, b: Access) => boolean} Reports whether a certainly allows all that b may allow. */
+function includes(a, b) {
+	if (a.admin) return true;
+	if (a.unknown || b.unknown || b.admin) return false;
+	return b.readable.every((span) =>
+		a.readable.some(({ from, end }) => order(from, span.from) <= 0 && !endsBefore(end, span.end)),
+	);
 }
 
 /**
@@ -54,7 +73,7 @@ export function forgetAccess() {
  */
 async function load(user) {
 	const roles = (await call("auth/status")).enabled ? await rolesOf(user) : ["root"];
-	if (roles.includes("root")) return { admin: true, readable: everything };
+	if (roles.includes("root")) return unrestricted;
 	const permissions = (await Promise.all(roles.map(permissionsOf))).flat();
 	return { admin: false, readable: merge(permissions.filter((p) => p.type !== "WRITE")) };
 }

@@ -1,12 +1,10 @@
 // The calls of the page. They are etcd's, in JSON, with bytes in base64 and large numbers as strings.
 
 import { fromBase64, toBase64 } from "/live/bytes.js";
-
-let token = ""; // of the user who has signed in; it ends with the page
-let user = "";
+import { login } from "/live/session.js";
 
 // signedInUser returns the name of the user who has signed in, or "".
-export const signedInUser = () => user;
+export const signedInUser = () => login.user;
 
 let secret = ""; // of the page's link, if the server wants one
 
@@ -76,7 +74,7 @@ async function send(method, requests, signal = AbortSignal.timeout(patience), he
 		method: "POST",
 		headers: {
 			"Content-Type": "application/json",
-			...(token && { Authorization: token }),
+			...(login.token && { Authorization: login.token }),
 			...(secret && { "Balsa-Page-Secret": secret }),
 			...headers,
 		},
@@ -95,13 +93,16 @@ async function send(method, requests, signal = AbortSignal.timeout(patience), he
 }
 
 export async function signIn(name, password) {
-	token = user = "";
-	({ token } = await call("auth/authenticate", { name, password }));
-	user = name;
+	login.token = login.user = "";
+	login.token = (await call("auth/authenticate", { name, password })).token;
+	login.user = name;
 }
 
-// signOut reloads the page. So the token is gone, and with it all that the user has seen.
-export const signOut = () => location.replace(location.pathname);
+/** Returns the members' states, and a text that changes with every change of users, roles or permissions. */
+export async function members() {
+	const answer = await send("balsa/members", [{}]);
+	return { states: await answer.json(), authState: answer.headers.get("Grpc-Metadata-Balsa-Auth-State") };
+}
 
 // stream yields the responses of a call that has many, one in each line.
 async function* stream(method, ...requests) {

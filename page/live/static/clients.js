@@ -1,6 +1,6 @@
 // The Clients tab: the busiest clients and prefixes, summed over the members as in "balsa top".
 
-import { access, forgetAccess } from "/live/access.js";
+import { access } from "/live/access.js";
 import { encode, show, visible } from "/live/bytes.js";
 import { callMember, signedInUser } from "/live/calls.js";
 import { size } from "/live/cluster.js";
@@ -103,17 +103,13 @@ function table(noun, title, headings, columns) {
 
 /** @param {AbortSignal} signal */
 async function load(signal) {
-	const { admin, unknown } = await access();
-	if (signal.aborted) return;
+	const { admin, unknown } = access();
 	if (unknown) return clear("Failed to read your roles, which needs a quorum. The console will try again.");
 	if (!admin) return drawDenied();
 	// Only a restart aborts the signal, and its run draws instead.
 	const results = await mapConcurrently(members, signal, (member) => ask(member, signal)).catch(() => []);
 	if (signal.aborted) return;
-	if (results.some((result) => result.error?.denied)) {
-		forgetAccess(); // otherwise the cached role would cause more denied calls
-		return drawDenied();
-	}
+	if (results.some((result) => result.error?.denied)) return drawDenied();
 	draw(results);
 }
 

@@ -1,7 +1,7 @@
 // The Keys tab: breadcrumbs, search, one page of the list, and the open key. The URL fragment holds its state, so
 // that links and the browser's Back button work.
 
-import { access, forgetAccess } from "/live/access.js";
+import { access } from "/live/access.js";
 import { order, parse, same, show, size } from "/live/bytes.js";
 import { allowEdit, closeKey, newKey, openKey, refreshKey } from "/live/key.js";
 import { ancestors, currentPlace, parent, placeLink } from "/live/links.js";
@@ -216,13 +216,12 @@ async function read(signal, restarted) {
 	loadingText = "Loading …";
 	let fresh, error;
 	try {
-		admin = (await access()).admin;
+		admin = access().admin;
 		fresh = await readPage(place, signal, progress);
 	} catch (e) {
 		error = e;
 	}
 	if (signal.aborted) return;
-	if (error?.denied) forgetAccess();
 	failure = !error ? "" : error.denied ? "You may not read these keys." : `Failed to list keys: ${error.message}.`;
 	const refreshed = Boolean(page.revision);
 	page = fresh ?? (error.denied ? noPage : page);

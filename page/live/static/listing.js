@@ -32,7 +32,7 @@ const searchBatch = 5000; // keys per request
  * @returns {Promise<Page>}
  */
 export async function readPage({ prefix, from, search }, signal, progress) {
-	const { readable } = await access();
+	const { readable } = access();
 	const whole = clip(readable, prefix);
 	const complete = whole.length === 1 && same(whole[0].end, after(prefix)) && startsAt(whole[0], prefix);
 	const page = { rows: [], next: null, count: 0, revision: 0, restricted: !complete };

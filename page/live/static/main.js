@@ -1,11 +1,13 @@
 // The page of a cluster: main.js asks the server again and again, and others draw what it says.
 
-import { Refusal, call, signIn, signOut } from "/live/calls.js";
+import { followAccess } from "/live/access.js";
+import { Refusal, call, members, signIn, signedInUser } from "/live/calls.js";
 import { Cluster } from "/live/cluster.js";
 import { $, text } from "/static/dom.js";
 import { drawFindings, drawHealth, drawVerdict } from "/live/health.js";
 import { drawCluster, drawFound, drawLost } from "/live/members.js";
 import { drawSafeguards } from "/live/safeguards.js";
+import { restart, restartReason } from "/live/session.js";
 import { refreshTab, startTabs } from "/live/tabs.js";
 
 const pause = 1000; // between two questions, in milliseconds
@@ -33,8 +35,11 @@ async function follow() {
 // look asks how the cluster is, and reports whether it was told.
 async function look() {
 	try {
-		cluster.add(await call("balsa/members"), performance.now());
+		const { states, authState } = await members();
 		answered = performance.now();
+		cluster.add(states, answered);
+		await followAccess(authState);
+		$("sign-out").hidden = !signedInUser();
 		[hasAccess, outage] = [true, null];
 		showMain(true);
 		drawFound();
@@ -43,6 +48,8 @@ async function look() {
 		return true;
 	} catch (e) {
 		hasAccess = false;
+		// Whoever uses the page next must not find what it has read so far.
+		if ((e.who || e.link) && answered) await restart({ reason: signedInUser() && "Your session has ended." });
 		if (e.who) {
 			await askWho();
 			return look();
@@ -104,7 +111,7 @@ function showMain(yes) {
 
 // askWho waits for a user. No call that needs one is made meanwhile: each would be a rejection in the audit log.
 function askWho() {
-	text($("why-login"), "This cluster has authentication enabled.");
+	text($("why-login"), restartReason || "This cluster has authentication enabled.");
 	showMain(false);
 	drawWithoutAccess();
 	$("sign-out").hidden = true;
@@ -122,7 +129,6 @@ $("login").addEventListener("submit", async (event) => {
 	event.preventDefault();
 	try {
 		await signIn($("user").value, $("password").value);
-		$("sign-out").hidden = false;
 	} catch (e) {
 		if (!e.link && !/authentication is not enabled/.test(e.message)) {
 			text($("why-login"), `Sign-in failed: ${e.message}.`);
@@ -135,7 +141,7 @@ $("login").addEventListener("submit", async (event) => {
 	signedIn();
 });
 
-$("sign-out").addEventListener("click", signOut);
+$("sign-out").addEventListener("click", () => restart());
 
 const { edit } = await (await fetch("/live/may")).json();
 startTabs({ edit });

@@ -30,6 +30,9 @@ const (
 	MetadataBackupAge = "balsa-backup-age"
 	// MetadataBackupError in the headers of Status says why the archive is failing, if it is.
 	MetadataBackupError = "balsa-backup-error"
+	// MetadataAuthState in the headers of Usage/Members changes with each change of users, roles or permissions. The
+	// console then checks whether its user may still see what it shows.
+	MetadataAuthState = "balsa-auth-state"
 
 	// MetadataReason in a trailer adds detail to etcd's error text, for example when a membership change is rejected or
 	// a request is too large.

@@ -2,12 +2,14 @@ package rpc
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
@@ -65,6 +67,8 @@ func (s *states) all(ctx context.Context, _ *usagepb.MembersQuestion) (*usagepb.
 		// The caller may disconnect while others wait for the result.
 		s.last, s.at = s.fetchAll(context.WithoutCancel(ctx)), time.Now()
 	}
+	a := s.store.Auth()
+	grpc.SetHeader(ctx, metadata.Pairs(etcdapi.MetadataAuthState, fmt.Sprint(a.Enabled(), a.Revision())))
 	return s.last, nil
 }
 
