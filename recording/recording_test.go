@@ -22,7 +22,7 @@ func TestValues(t *testing.T) {
 		}
 	}
 	large := slices.Repeat([]raft.Proposal{{Data: make([]byte, 1<<20)}}, 100)
-	if v := valuesOf(Propose{large}); len(v[0]) != valueBytesMax || len(v) != stepsBytes/valueBytesMax {
+	if v := valuesOf(Propose{large}, nil); len(v[0]) != valueBytesMax || len(v) != stepsBytes/valueBytesMax {
 		t.Errorf("%d values of %d bytes", len(v), len(v[0]))
 	}
 }

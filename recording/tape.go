@@ -27,9 +27,18 @@ const (
 type Options struct {
 	// NoValues keeps only the sizes of commands. Otherwise the first KiB of each is kept, too.
 	NoValues bool
+	// Secrets, unless it is nil, selects the commands of which only the size is kept, as with NoValues.
+	Secrets SecretFinder
 	// PartBytes is the number of bytes of steps after which a new part starts. Zero means 8 MiB. A part's steps are at
 	// least as large as its image, or the core would spend most of its time making images.
 	PartBytes int
+}
+
+// SecretFinder recognizes the commands that must not be recorded.
+type SecretFinder interface {
+	// HasSecret gets the data of an entry, with the host's header. It runs on the core's goroutine, and must not keep
+	// or modify data.
+	HasSecret(data []byte) bool
 }
 
 // Tape buffers one recording between a member and a writer. If the writer is too slow, the tape drops steps, and
@@ -143,7 +152,7 @@ func (t *Tape) startStep(in Input) {
 	}
 	t.call.Input, t.step.b = in, t.step.b[:0]
 	if !t.options.NoValues {
-		t.call.Values = valuesOf(in)
+		t.call.Values = valuesOf(in, t.options.Secrets)
 	}
 	t.step.put(currentLayout().call, &t.call)
 	t.call = call{}
@@ -163,12 +172,14 @@ func (t *Tape) endStep(c *Core, o Outcome) {
 
 // valuesOf returns the prefixes of the commands in an input, as many as fit into a frame of steps. This is the only way
 // that client data gets into a recording.
-func valuesOf(in Input) (values []string) {
+func valuesOf(in Input, secrets SecretFinder) (values []string) {
 	budget := stepsBytes
 	add := func(command []byte) {
-		if command = command[:min(len(command), valueBytesMax)]; budget > 0 {
-			values, budget = append(values, string(command)), budget-len(command)
+		if budget <= 0 || secrets != nil && secrets.HasSecret(command) {
+			return
 		}
+		command = command[:min(len(command), valueBytesMax)]
+		values, budget = append(values, string(command)), budget-len(command)
 	}
 	switch in := in.(type) {
 	case Propose:

@@ -19,13 +19,17 @@ func ownMethodsWithLogin() (names []string) {
 	return names
 }
 
-// expectOnlyEtcdMethods checks what a client gets whose certificate names no user.
-func (c caller) expectOnlyEtcdMethods() {
+// expectOnlyHealthChecks checks what a client gets whose certificate names no user.
+func (c caller) expectOnlyHealthChecks() {
 	c.t.Helper()
 	c.mustCall("Status", "")
 	c.mustCall("MemberList", "")
 	c.mustCall("Alarm", "")
-	c.mustCall("LeaseGrant", "TTL:60")
+	for _, method := range []string{"LeaseGrant", "LeaseRevoke", "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases"} {
+		if got := c.firstError("/etcdserverpb.Lease/"+method, false, true); got != noSuchUser {
+			c.t.Errorf("%s: got %q, want %q", method, got, noSuchUser)
+		}
+	}
 	for _, name := range ownMethodsWithLogin() {
 		if got := c.firstError(name, false, true); got != noSuchUser {
 			c.t.Errorf("%s: got %q, want %q", name, got, noSuchUser)
@@ -45,18 +49,18 @@ func (c caller) expectDiagnosis() {
 	}
 }
 
-// TestCertificateOfNoUser: etcd serves some of its methods to any trusted certificate. Balsa's own need a user.
+// TestCertificateOfNoUser: any trusted certificate may check the cluster's health. All else needs a user.
 func TestCertificateOfNoUser(t *testing.T) { simulate(t, testCertificateOfNoUser) }
 
 func testCertificateOfNoUser(t *testing.T) {
 	s := start(t, func(c *Config) { c.ClientCertAuth = true })
 	c, root, _ := s.withUsers(t)
-	s.withCertificate(t, "somebody").expectOnlyEtcdMethods()
+	s.withCertificate(t, "somebody").expectOnlyHealthChecks()
 
 	ann := s.withCertificate(t, "ann")
 	ann.expectDiagnosis()
 	c.mustCall("UserDelete", `name:"ann"`, "token", root)
-	ann.expectOnlyEtcdMethods()
+	ann.expectOnlyHealthChecks()
 }
 
 // TestCertificateOfNoUserAtADegradedMember: only the proxy knows that the user has been deleted.
@@ -76,5 +80,5 @@ func testCertificateOfNoUserAtADegradedMember(t *testing.T) {
 	if _, exists := c.origin.Store.Auth().User("ann"); !exists {
 		t.Fatal("the degraded member has applied the deletion, so the test proves nothing")
 	}
-	ann.expectOnlyEtcdMethods()
+	ann.expectOnlyHealthChecks()
 }

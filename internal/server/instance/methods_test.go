@@ -36,7 +36,7 @@ var validRequests = map[string]proto.Message{
 	"MemberList":   &pb.MemberListRequest{Linearizable: true},
 	"MemberAdd":    &pb.MemberAddRequest{PeerURLs: []string{"http://a:1"}, IsLearner: true},
 	"MemberUpdate": &pb.MemberUpdateRequest{PeerURLs: []string{"http://a:1"}},
-	"UserAdd":      &pb.AuthUserAddRequest{Name: "a"},
+	"UserAdd":      &pb.AuthUserAddRequest{Name: "a", Password: "p"},
 	"RoleAdd":      &pb.AuthRoleAddRequest{Name: "a"},
 	"RoleGrantPermission": &pb.AuthRoleGrantPermissionRequest{
 		Name: "a", Perm: &authpb.Permission{Key: []byte("a")},

@@ -55,17 +55,21 @@ func testRecordIsForRoot(t *testing.T) {
 	with, without := record(root, false), record(root, true)
 	c.mustCall("UserAdd", `name:"the-user" password:"p"`, "token", root)
 	c.mustCall("Put", `key:"the-key" value:"the-value"`, "token", root)
+	c.mustCall("RoleAdd", `name:"the-role"`, "token", root)
+	tokenKey := s.Store.Auth().TokenKey()
 	s.Close()
 	for name, rest := range map[string]func() ([]byte, error){"early": early, "with": with, "without": without} {
 		b, err := rest()
 		if err == io.EOF {
 			t.Errorf("%s: the recording has no end reason", name)
 		}
-		for _, secret := range []string{"the-key", "the-value", "the-user", "$2a$"} {
-			sawHashes := name == "early" && secret == "$2a$" // before authentication was on
-			if has := bytes.Contains(b, []byte(secret)); has != (name == "with") && !sawHashes {
+		for _, secret := range []string{"the-key", "the-value", "the-role"} {
+			if has := bytes.Contains(b, []byte(secret)); has != (name == "with") {
 				t.Errorf("%s has %s: %v", name, secret, has)
 			}
+		}
+		if bytes.Contains(b, []byte("$2a$")) || bytes.Contains(b, tokenKey) {
+			t.Errorf("%s has a password hash or the token key", name)
 		}
 	}
 }

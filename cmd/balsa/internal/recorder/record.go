@@ -37,9 +37,9 @@ func RecordCommand(a *cli.App) *cobra.Command {
 the member stops. "balsa replay" replays the recording.
 
 The file keeps only the newest steps, so a recording can run for days until an
-incident happens. It never blocks the member. The file contains the keys, values
-and password hashes written meanwhile, unless you pass --no-values. With
-authentication enabled, recording requires the root role.`,
+incident happens. It never blocks the member. The file contains the keys and
+values written meanwhile, unless you pass --no-values, but no password hashes.
+With authentication enabled, recording requires the root role.`,
 		Args: cli.ArgCount(1, 1, "record FILE [flags]"),
 		RunE: func(cmd *cobra.Command, args []string) error { return record(cmd.Context(), a, f, args[0]) },
 	}

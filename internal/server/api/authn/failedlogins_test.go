@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/ratelog"
 )
 
@@ -17,10 +18,10 @@ func TestManyFailedLogins(t *testing.T) {
 		var log strings.Builder
 		logger, failed := slog.New(slog.NewTextHandler(&log, nil)), &failedLogins{}
 		for range 3 * ratelog.Burst {
-			failed.Log(logger, "a:1", "ann")
+			failed.Log(logger, "a:1", auth.User{Name: "ann"}, false)
 		}
 		time.Sleep(ratelog.Period)
-		failed.Log(logger, "a:1", "ann")
+		failed.Log(logger, "a:1", auth.User{Name: "ann"}, false)
 		if got := strings.Count(log.String(), "login"); got != ratelog.Burst+1 {
 			t.Errorf("%d lines", got)
 		}

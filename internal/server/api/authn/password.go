@@ -6,12 +6,12 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"strings"
 	"sync"
 
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/internal/ratelog"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 )
 
@@ -26,7 +26,6 @@ type Passwords struct {
 	// does not reveal which users exist.
 	dummyHash func() []byte
 	Failed    failedLogins
-	EmptyLog  ratelog.Limiter // logins with an empty password
 
 	secret []byte // HMAC key, random per process
 
@@ -61,8 +60,29 @@ func (p *Passwords) Hash(ctx context.Context, password string) (hash []byte, err
 	return hash, err
 }
 
+// bcryptKeyBytes is how much of a password bcrypt reads.
+const bcryptKeyBytes = 72
+
+// IsEmptyPassword reports whether a password has the same hashes as the empty one. bcrypt appends a zero byte to a
+// password and repeats the result, so it cannot tell zero bytes from none.
+func IsEmptyPassword(password string) bool {
+	return strings.Trim(password[:min(len(password), bcryptKeyBytes)], "\x00") == ""
+}
+
+// IsEmptyHash reports whether a hash is missing, or is one of the empty password.
+func (p *Passwords) IsEmptyHash(ctx context.Context, hash []byte) (isEmpty bool, err error) {
+	if len(hash) == 0 {
+		return true, nil
+	}
+	err = p.Work(ctx, func() { isEmpty = bcrypt.CompareHashAndPassword(hash, nil) == nil })
+	return isEmpty, err
+}
+
 // Check returns auth.ErrAuthFailed unless password matches hash, which is nil if the user does not exist.
 func (p *Passwords) Check(ctx context.Context, user string, hash []byte, password string) error {
+	if IsEmptyPassword(password) { // etcd and older releases have stored hashes of it
+		return auth.ErrAuthFailed
+	}
 	presented := p.present(hash, password)
 	origin, _ := rpcinfo.OriginOf(ctx)
 	//mutant:true 2 forwarded-login-with-an-old-password

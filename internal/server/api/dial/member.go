@@ -13,8 +13,9 @@ const (
 	// MetadataMember in a request is the hexadecimal ID of the member that is to serve it. Another member relays the
 	// request over the peer port. etcd, and Balsa 0.6.0 or older, ignore the key and serve the request themselves.
 	MetadataMember = "balsa-member"
-	// MetadataIncarnations in the header of a status has the IDs of the members' data directories. Unlike the cluster
-	// ID, they differ between clusters with equal settings. A server that sends the key knows MetadataMember.
+	// MetadataIncarnations in the header of Status and AuthStatus has the IDs of the members' data directories. Unlike
+	// the cluster ID, they differ between clusters with equal settings. A server that sends the key knows
+	// MetadataMember.
 	MetadataIncarnations = "balsa-incarnations"
 )
 

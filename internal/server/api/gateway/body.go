@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"encoding/json"
+	"errors"
 	"io"
 
 	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
@@ -111,8 +112,14 @@ func (j chargedJSON) decode(b *chargedBody, m proto.Message) error {
 	if err := b.charge(b.charged+structs, 0); err != nil {
 		return err
 	}
-	return j.UnmarshalOptions.Unmarshal(text, m)
+	err := j.UnmarshalOptions.Unmarshal(text, m)
+	if _, hasPassword := m.(interface{ GetPassword() string }); hasPassword && err != nil {
+		return errInvalidLogin // err quotes the value, such as a password that was sent as a number
+	}
+	return err
 }
+
+var errInvalidLogin = errors.New("balsa: the request is invalid: send the name and the password once, as JSON strings")
 
 // decodedJSONBytes is grpcmem.DecodedBytes for valid JSON.
 func decodedJSONBytes(text []byte) (bytes int64) {

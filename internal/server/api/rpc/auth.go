@@ -10,13 +10,16 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"golang.org/x/crypto/bcrypt"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
+	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/member"
@@ -31,6 +34,7 @@ import (
 type AuthService struct {
 	pb.UnimplementedAuthServer
 	config    *member.Config
+	node      raftnode.Node
 	store     raftnode.Store
 	view      *view.View
 	tokens    *authn.Tokens
@@ -43,7 +47,7 @@ type AuthService struct {
 func NewAuthService(m *member.Member) *AuthService {
 	return &AuthService{
 		config: &m.Config, store: m.Store, view: m.View, tokens: m.Tokens, passwords: m.Passwords, reads: m.Reads,
-		writes: m.Writes,
+		writes: m.Writes, node: m.Node,
 	}
 }
 
@@ -65,12 +69,18 @@ func (s *AuthService) AuthStatus(ctx context.Context, _ *pb.AuthStatusRequest) (
 	if err != nil {
 		return nil, err
 	}
+	// With these, the doctor tells two clusters with equal IDs apart at a URL that does not get its login.
+	grpc.SetHeader(ctx, metadata.MD{dial.MetadataIncarnations: incarnations(s.node.Status())})
 	return &pb.AuthStatusResponse{Header: s.header(), Enabled: a.Enabled(), AuthRevision: a.Revision()}, nil
 }
 
 func (s *AuthService) AuthEnable(ctx context.Context, r *pb.AuthEnableRequest) (*pb.AuthEnableResponse, error) {
 	enable := auth.Change{Op: auth.Enable}
-	if _, err := s.wouldChange(ctx, &enable); err != nil {
+	enables, err := s.wouldChange(ctx, &enable)
+	if enables {
+		err = s.checkRootPassword(ctx)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := s.ensureTokenKey(ctx); err != nil {
@@ -79,6 +89,29 @@ func (s *AuthService) AuthEnable(ctx context.Context, r *pb.AuthEnableRequest) (
 	header, err := s.change(ctx, r, enable)
 	return &pb.AuthEnableResponse{Header: header}, err
 }
+
+// checkRootPassword rejects a root with an empty password, as etcd and older releases stored it. That root could not
+// log in at this member, and anyone could log in as root at a member of an older release.
+func (s *AuthService) checkRootPassword(ctx context.Context) error {
+	root, _ := s.store.Auth().User(auth.Root)
+	if root.NoPassword {
+		return nil
+	}
+	isEmpty, err := s.passwords.IsEmptyHash(ctx, root.Hash)
+	if isEmpty {
+		return errEmptyRootPassword
+	}
+	return etcdapi.ClientError(err)
+}
+
+// These requests are rejected before they are proposed. In package auth, the check would make members of different
+// releases apply the same entry differently.
+var (
+	errEmptyPassword = status.Error(codes.InvalidArgument, "balsa: the password is empty: set one, or add the user "+
+		"with --no-password if it authenticates only with a certificate")
+	errEmptyRootPassword = status.Error(codes.FailedPrecondition,
+		`balsa: the password of root is empty: set one with "balsa user passwd root", and enable authentication again`)
+)
 
 func (s *AuthService) AuthDisable(ctx context.Context, r *pb.AuthDisableRequest) (*pb.AuthDisableResponse, error) {
 	header, err := s.change(ctx, r, auth.Change{Op: auth.Disable})
@@ -137,13 +170,9 @@ func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateReques
 		}
 		if err := s.passwords.Check(ctx, r.Name, user.Hash, r.Password); err != nil {
 			if errors.Is(err, auth.ErrAuthFailed) {
-				s.passwords.Failed.Log(s.config.Logger, rpcinfo.ClientAddress(ctx), r.Name)
+				s.passwords.Failed.Log(s.config.Logger, rpcinfo.ClientAddress(ctx), user, r.Password == "")
 			}
 			return nil, etcdapi.ClientError(err)
-		}
-		if r.Password == "" {
-			s.passwords.EmptyLog.Log(s.config.Logger.Warn, "user logged in with an empty password",
-				"remote-addr", rpcinfo.ClientAddress(ctx), "user", r.Name, "advice", "set one with balsa user passwd")
 		}
 		if s.tokens.Signer.UsesClusterKey() && len(a.TokenKey()) == 0 { // the users were restored from an etcd backup
 			root := &authn.Identity{Caller: auth.Caller{User: auth.Root, Revision: a.Revision()}}
@@ -184,7 +213,14 @@ func (s *AuthService) hash(ctx context.Context, password, hashed string) ([]byte
 		if _, bad := bcrypt.Cost(hash); err != nil || bad != nil {
 			return nil, status.Error(codes.InvalidArgument, "balsa: hashedPassword is not a bcrypt hash")
 		}
-		return hash, nil
+		isEmpty, err := s.passwords.IsEmptyHash(ctx, hash)
+		if isEmpty {
+			return nil, errEmptyPassword
+		}
+		return hash, etcdapi.ClientError(err)
+	}
+	if authn.IsEmptyPassword(password) {
+		return nil, errEmptyPassword
 	}
 	hash, err := s.passwords.Hash(ctx, password)
 	if err == bcrypt.ErrPasswordTooLong {
@@ -193,25 +229,17 @@ func (s *AuthService) hash(ctx context.Context, password, hashed string) ([]byte
 	return hash, etcdapi.ClientError(err)
 }
 
-// withoutPassword returns a request that is safe to log.
-func withoutPassword(request any) any {
-	switch r := request.(type) {
-	case *pb.AuthenticateRequest:
-		return &pb.AuthenticateRequest{Name: r.Name}
-	case *pb.AuthUserAddRequest:
-		return &pb.AuthUserAddRequest{Name: r.Name, Options: r.Options}
-	case *pb.AuthUserChangePasswordRequest:
-		return &pb.AuthUserChangePasswordRequest{Name: r.Name}
-	}
-	return request
-}
-
-// UserChangePassword with neither a password nor a hash stores no hash, so no password matches, as in etcd.
 func (s *AuthService) UserChangePassword(
 	ctx context.Context, r *pb.AuthUserChangePasswordRequest,
-) (_ *pb.AuthUserChangePasswordResponse, err error) {
+) (*pb.AuthUserChangePasswordResponse, error) {
+	a, err := s.latestState(ctx)
+	if err != nil {
+		return nil, err
+	}
 	c := auth.Change{Op: auth.UserChangePassword, User: r.Name}
-	if r.Password != "" || r.HashedPassword != "" {
+	user, _ := a.User(r.Name)
+	staysWithoutPassword := user.NoPassword && r.Password == "" && r.HashedPassword == ""
+	if !staysWithoutPassword {
 		if c.Hash, err = s.hash(ctx, r.Password, r.HashedPassword); err != nil {
 			return nil, err
 		}

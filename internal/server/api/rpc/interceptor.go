@@ -175,7 +175,7 @@ func (s *Interceptor) admitUnary(call *unaryCall) (err error) {
 func (s *Interceptor) endUnary(call *unaryCall, response any, err error) (*grpcmem.Encoded, error) {
 	m := call.counted.Method
 	ended := &rpcinfo.Call{
-		Ctx: &call.Unary, Method: call.method, Request: withoutPassword(call.request), Response: response,
+		Ctx: &call.Unary, Method: call.method, Request: s.withoutSecrets(call.request, err), Response: response,
 	}
 	if err == nil && call.Encoded != nil {
 		response, ended.ListedKeys = call.Encoded, call.Encoded.Keys

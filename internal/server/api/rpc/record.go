@@ -9,12 +9,14 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/member"
 	"github.com/balsa-raft/balsa/internal/server/member/access"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/streams"
+	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/recording"
 	"github.com/balsa-raft/balsa/server/usagepb"
 )
@@ -54,7 +56,7 @@ func (s *recorderService) record(stream grpc.ServerStream) error {
 	running, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(nil)
 	context.AfterFunc(ctx, func() { stop(errors.New(status.Convert(context.Cause(ctx)).Message())) })
-	o := recording.Options{NoValues: q.NoValues, PartBytes: int(q.PartBytes)}
+	o := recording.Options{NoValues: q.NoValues, PartBytes: int(q.PartBytes), Secrets: authSecrets{}}
 	err = s.node.Record(running, recordWriter{s.access, stream}, o)
 	switch _, isStatus := status.FromError(err); {
 	case ctx.Err() != nil:
@@ -65,6 +67,18 @@ func (s *recorderService) record(stream grpc.ServerStream) error {
 		return status.Error(codes.Unavailable, err.Error())
 	}
 	return err
+}
+
+// authSecrets keeps password hashes and the token key out of recordings, which are attached to bug reports.
+type authSecrets struct{}
+
+// HasSecret implements recording.SecretFinder.
+func (authSecrets) HasSecret(data []byte) bool {
+	var c kv.Command
+	if len(data) < host.HeaderBytes || c.UnmarshalBinary(data[host.HeaderBytes:]) != nil {
+		return true // nothing shows that it has none
+	}
+	return c.Auth != nil && len(c.Auth.Hash)+len(c.Auth.Key) > 0
 }
 
 // recordWriter sends a recording for as long as its client is authorized.

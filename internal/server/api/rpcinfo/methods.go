@@ -79,7 +79,7 @@ const (
 	// Anyone: anonymous clients too.
 	Anyone Permission = iota + 1
 	// AnyUser: authenticated clients, also with a certificate or a JWT that names no user. That is etcd's rule, and is
-	// only for etcd's methods.
+	// only for those of etcd's methods that health checks call.
 	AnyUser
 	// ExistingUser: clients that are authenticated as a user who exists.
 	ExistingUser
@@ -124,8 +124,8 @@ var Methods = map[string]*Method{
 	// Each watcher is NeedsCatchUp.
 	"/etcdserverpb.Watch/Watch": {voters, NeedsLocalView, Reads, PerOperation, InSteps, "watch"},
 
-	"/etcdserverpb.Lease/LeaseGrant":      {voters, NeedsProposal, Grows, AnyUser, Forward, "LeaseGrant"},
-	"/etcdserverpb.Lease/LeaseRevoke":     {voters, NeedsProposal, Frees, AnyUser, Forward, "LeaseRevoke"},
+	"/etcdserverpb.Lease/LeaseGrant":      {voters, NeedsProposal, Grows, ExistingUser, Forward, "LeaseGrant"},
+	"/etcdserverpb.Lease/LeaseRevoke":     {voters, NeedsProposal, Frees, ExistingUser, Forward, "LeaseRevoke"},
 	"/etcdserverpb.Lease/LeaseKeepAlive":  {voters, NeedsQuorum, Reads, PerMessage, InSteps, "lease-keepalive"},
 	"/etcdserverpb.Lease/LeaseTimeToLive": {voters, NeedsQuorum, Reads, PerMessage, Forward, ""},
 	"/etcdserverpb.Lease/LeaseLeases":     {voters, NeedsCatchUp, Reads, PerMessage, Forward, ""},

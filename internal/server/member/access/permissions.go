@@ -153,7 +153,7 @@ func (s *Checker) permitsMessage(a *auth.State, c *auth.Caller, request any) err
 		return s.permitsRenewal(a, c, r.ID)
 	case *pb.LeaseTimeToLiveRequest:
 		if !r.Keys {
-			return a.Authenticated(*c)
+			return requireUser(a, *c)
 		}
 		return s.permitsLease(a, c, r.ID, a.MayRead)
 	case *pb.LeaseLeasesRequest:
@@ -178,7 +178,7 @@ func (s *Checker) permitsMessage(a *auth.State, c *auth.Caller, request any) err
 func (s *Checker) permitsLease(
 	a *auth.State, c *auth.Caller, id int64, may func(auth.Caller, []byte, []byte) error,
 ) (err error) {
-	if err := a.Authenticated(*c); err != nil || a.MayAdminister(*c) == nil {
+	if err := requireUser(a, *c); err != nil || a.MayAdminister(*c) == nil {
 		return err
 	}
 	s.Store.VisitLeaseKeys(id, func(key string) bool {
@@ -190,7 +190,7 @@ func (s *Checker) permitsLease(
 
 // permitsAllLeases authorizes listing all leases. As in etcd, that needs read permission on all of their keys.
 func (s *Checker) permitsAllLeases(a *auth.State, c *auth.Caller) error {
-	if err := a.Authenticated(*c); err != nil || a.MayAdminister(*c) == nil {
+	if err := requireUser(a, *c); err != nil || a.MayAdminister(*c) == nil {
 		return err
 	}
 	for last := uint64(0); ; {
