@@ -16,6 +16,7 @@ import (
 	"net"
 	"net/url"
 	"path"
+	"regexp"
 	"strings"
 )
 
@@ -54,6 +55,22 @@ func IsSocket(address string) bool { return strings.HasPrefix(address, socketPre
 
 // IsSecure reports whether a URL uses TLS.
 func IsSecure(u string) bool { return strings.HasPrefix(u, "https:") || strings.HasPrefix(u, "unixs:") }
+
+// userinfo matches NAME:PASSWORD@ at the start of a URL or an address, also if the password is not escaped.
+var userinfo = regexp.MustCompile(`^(\s*[A-Za-z]+://)?.*@`)
+
+// WithoutUserinfo removes NAME:PASSWORD@ from a URL or an address, which need not be valid.
+func WithoutUserinfo(s string) string { return replaceUserinfo(s, "") }
+
+// Redact masks NAME:PASSWORD@ in a URL or an address, which need not be valid, so that an error can quote it.
+func Redact(s string) string { return replaceUserinfo(s, "***@") }
+
+func replaceUserinfo(s, with string) string {
+	if scheme, _, _ := cutScheme(strings.TrimSpace(s)); isUnix(scheme) { // a socket's path may contain @
+		return s
+	}
+	return userinfo.ReplaceAllString(s, "${1}"+with)
+}
 
 // IsLocal reports whether only this host can reach address: it is a Unix socket, localhost or a loopback IP address.
 func IsLocal(address string) bool {
@@ -101,17 +118,17 @@ func ParseListen(s string) (Endpoint, error) {
 	}
 	u, err := url.Parse(s)
 	if err != nil {
-		return Endpoint{}, fmt.Errorf("%q is not a URL: %w", s, err)
+		return Endpoint{}, fmt.Errorf("%q is not a URL: use http://HOST:PORT", Redact(s))
 	}
 	e := Endpoint{Network: "tcp", Address: u.Host, Secure: isSecure(u.Scheme)}
 	switch {
 	case isUnix(u.Scheme):
 		e.Network, e.Address = "unix", socketPath(u)
 	case !isHTTP(u.Scheme):
-		return Endpoint{}, fmt.Errorf("%q: the scheme must be http, https, unix or unixs", s)
+		return Endpoint{}, fmt.Errorf("%q: the scheme must be http, https, unix or unixs", Redact(s))
 	}
 	if e.Address == "" {
-		return Endpoint{}, fmt.Errorf("%q has no address to listen on", s)
+		return Endpoint{}, fmt.Errorf("%q has no address to listen on", Redact(s))
 	}
 	return e, nil
 }
@@ -121,16 +138,16 @@ func CheckURL(s string) error {
 	u, err := url.Parse(s)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%q, which is not a URL: use http://HOST:PORT", s)
+		return fmt.Errorf("%q, which is not a URL: use http://HOST:PORT", Redact(s))
 	case isUnix(u.Scheme) && socketPath(u) != "":
 		return nil
 	case !isHTTP(u.Scheme):
-		return fmt.Errorf("%q: use http://HOST:PORT or https://HOST:PORT", s)
+		return fmt.Errorf("%q: use http://HOST:PORT or https://HOST:PORT", Redact(s))
 	case exceedsHostPort(u):
-		return fmt.Errorf("%q with more than a host and a port: use http://HOST:PORT", s)
+		return fmt.Errorf("%q with more than a host and a port: use http://HOST:PORT", Redact(s))
 	}
 	if _, port, err := net.SplitHostPort(u.Host); err != nil || port == "" {
-		return fmt.Errorf("%q without a port: use http://HOST:PORT", s)
+		return fmt.Errorf("%q without a port: use http://HOST:PORT", Redact(s))
 	}
 	return nil
 }
@@ -151,13 +168,13 @@ func Normalize(s string, secure bool) (string, error) {
 	case isUnix(scheme):
 		return scheme + "://" + rest, nil
 	case !isHTTP(scheme):
-		return "", fmt.Errorf("%q: use HOST:PORT, http://HOST:PORT or https://HOST:PORT", s)
+		return "", fmt.Errorf("%q: use HOST:PORT, http://HOST:PORT or https://HOST:PORT", Redact(s))
 	}
 	if u, err := url.Parse(scheme + "://" + rest); err == nil {
 		rest = u.Host
 	}
 	if host, port, err := net.SplitHostPort(rest); err != nil || port == "" || host == "" {
-		return "", fmt.Errorf("%q: use HOST:PORT", s)
+		return "", fmt.Errorf("%q: use HOST:PORT", Redact(s))
 	}
 	if scheme == "https" {
 		return "https://" + rest, nil

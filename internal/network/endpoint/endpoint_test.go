@@ -56,3 +56,14 @@ func TestServerName(t *testing.T) {
 		}
 	}
 }
+
+func TestRedact(t *testing.T) {
+	for s, want := range map[string]string{
+		"http://a:1": "http://a:1", "https://ann:p@a:1": "https://***@a:1", "ann:p/@#@a:1": "***@a:1",
+		"unix:///run/a@b": "unix:///run/a@b", "unix:@abstract": "unix:@abstract",
+	} {
+		if got := Redact(s); got != want {
+			t.Errorf("%s: got %s, want %s", s, got, want)
+		}
+	}
+}

@@ -24,7 +24,7 @@ var ErrMalformed = errors.New("malformed URL")
 func PeerURL(s string) (string, error) {
 	u, err := InitialPeerURL(s)
 	if err == nil && !IsDialable(u) {
-		return "", fmt.Errorf("%q, %s", s, Undialable)
+		return "", fmt.Errorf("%q, %s", Redact(s), Undialable)
 	}
 	return u, err
 }
@@ -77,17 +77,17 @@ func InitialPeerURL(s string) (string, error) {
 	u, err := url.Parse(strings.TrimSpace(s))
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("%q is not a URL: use http://HOST:PORT", s)
+		return "", fmt.Errorf("%q is not a URL: use http://HOST:PORT", Redact(s))
 	case isUnix(u.Scheme):
 		return socketURL(strings.TrimSpace(s))
 	case !isHTTP(u.Scheme):
-		return "", fmt.Errorf("%q: use http://HOST:PORT or https://HOST:PORT", s)
+		return "", fmt.Errorf("%q: use http://HOST:PORT or https://HOST:PORT", Redact(s))
 	case exceedsHostPort(u) || u.Fragment != "":
-		return "", fmt.Errorf("%q has more than a host and a port: use http://HOST:PORT", s)
+		return "", fmt.Errorf("%q has more than a host and a port: use http://HOST:PORT", Redact(s))
 	}
 	address, err := canonical(u.Host)
 	if err != nil {
-		return "", fmt.Errorf("%q %w", s, err)
+		return "", fmt.Errorf("%q %w", Redact(s), err)
 	}
 	return u.Scheme + "://" + address, nil
 }
