@@ -35,7 +35,7 @@ func TestTruncatedPolicyRevokesNothing(t *testing.T) {
 	}
 }
 
-// TestPruneLastOfAKind: a section may disappear with its last entry, but a truncated file deletes no user.
+// TestPruneLastOfAKind: only a section that is explicitly empty deletes all, and a truncated file deletes no user.
 func TestPruneLastOfAKind(t *testing.T) {
 	t.Parallel()
 	const roles, users = "roles:\n  app: [{access: read, key: k}]\n", "users:\n  ann: {}\n"
@@ -46,12 +46,13 @@ func TestPruneLastOfAKind(t *testing.T) {
 		policy, want string
 		code         int
 	}{
-		{users, "Role app deleted", cli.ExitOK},
-		{users + "roles:\n", "Role app deleted", cli.ExitOK},
-		{"roles:\n" + users, "Role app deleted", cli.ExitOK},
-		{roles, "User ann deleted", cli.ExitOK},
-		{roles, `Warning: the file lists no users`, cli.ExitOK},
-		{"users:\n" + roles, "User ann deleted", cli.ExitOK},
+		{users + "roles: {}\n", "Role app deleted", cli.ExitOK},
+		{users, "The file lists no roles, so --prune keeps", cli.ExitOK},
+		{users + "roles:\n", "The file lists no roles", cli.ExitOK},
+		{"roles:\n" + users, "The file lists no roles", cli.ExitOK},
+		{roles + "users: {}\n", "User ann deleted", cli.ExitOK},
+		{roles, "The file lists no users, so --prune keeps", cli.ExitOK},
+		{"users:\n" + roles, "The file lists no users", cli.ExitOK},
 		{roles + "users:\n  O’Brien: {}\n", "User ann deleted", cli.ExitOK},
 		{roles + "users:\n", "may be truncated", cli.ExitInput},
 		{roles + "  other:\n", "may be truncated", cli.ExitInput},
@@ -61,7 +62,9 @@ func TestPruneLastOfAKind(t *testing.T) {
 			noError(t, os.WriteFile(path, []byte(policy), 0o600))
 			r = try(t, "", "auth", "apply", "--prune", path, "--endpoints", d.endpoints())
 		}
-		if r.code != step.code || !strings.Contains(r.out+r.err, step.want) {
+		deletes := strings.Contains(step.want, "deleted")
+		if r.code != step.code || !strings.Contains(r.out+r.err, step.want) ||
+			strings.Contains(r.out, "deleted") != deletes {
 			t.Errorf("%q: got %+v, want %q", step.policy, r, step.want)
 		}
 	}

@@ -22,7 +22,7 @@ func TestEtcdctlAcceptsBalsasLines(t *testing.T) {
 		{`etcdctl member update m0 $PEER`, "now has the peer URLs", 0},
 		{`etcdctl move-leader m0`, "is the leader", 0},
 		{`etcdctl get k --count-only`, "1\n", 0},
-		{`etcdctl get k --cacert "" -w table`, "kept", 0},
+		{`etcdctl get k --cert "" --key "" -w table`, "kept", 0},
 		{`etcdctl auth status -w fields`, "AuthRevision", 0},
 		{`ETCDCTL_ENDPOINTS=$AT,$AT etcdctl snapshot save s.db`, "verified", 0},
 		{`etcdctl snapshot restore s.db --data-dir r --bump-revision 1e9 --mark-compacted`, "1000000", 0},
@@ -38,6 +38,14 @@ func TestEtcdctlAcceptsBalsasLines(t *testing.T) {
 		{`etcdctl put k </dev/null`, "Error: put command needs", 128},
 		{`echo v | etcdctl put k --lease ""`, "Error: bad lease ID", 128},
 		{`etcdctl get k --print-value-only`, "kept", 0},
+
+		// An unset variable grants nothing, and trusts nobody.
+		{`etcdctl get k --cacert ""`, "Error: empty string is passed to --cacert", 128},
+		{`echo | etcdctl user add bob --interactive=false`, "password of bob is empty", 1},
+		{`echo | etcdctl user passwd ann --interactive=false`, "Error: empty password", 128},
+		{`etcdctl role add r; etcdctl role grant-permission r read "" --prefix`, "--all-keys", 1},
+		{`etcdctl role grant-permission r read --all-keys`, "Role r updated", 0},
+		{`etcdctl make-mirror $AT --prefix ""`, "--prefix is empty", 128},
 	} {
 		cmd := exec.Command("sh", "-c", test.script)
 		cmd.Dir = r.path("")

@@ -29,7 +29,7 @@ import (
 // Client holds the settings with which commands connect to a cluster. Its flags are etcdctl's.
 type Client struct {
 	Endpoints            []string // normalized: see endpoint.Normalize
-	RawEndpoints         []string // as the user typed them
+	RawEndpoints         []string // as the user typed them, without NAME:PASSWORD@
 	dialTimeout, Timeout time.Duration
 	Format               string // output format
 	hex                  bool
@@ -41,6 +41,9 @@ type Client struct {
 	// Member, unless it is zero, serves the unary requests, whichever member an endpoint leads to.
 	Member uint64
 
+	// given are the normalized --endpoints. Commands point copies of a Client at other servers, which get no login
+	// unless TLS verifies them.
+	given     []string
 	env       serverenv.Env // has the network
 	asEtcdctl bool
 	limits    grpc.DialOption // of message sizes, as etcdctl
@@ -70,6 +73,10 @@ func AddFlags(a *cli.App, cmd *cobra.Command, c *Client) {
 		}
 		if err := checkEtcdctlFlags(cmd.Flags()); err != nil {
 			return err
+		}
+		// With an unset variable there, the command would trust every public CA, or use no TLS.
+		if cmd.Flags().Changed("cacert") && c.TLS.cacert == "" {
+			return cli.InputError("--cacert is empty: name a file, or omit the flag")
 		}
 		if err := c.check(); err != nil {
 			return err
@@ -110,8 +117,9 @@ var EnvFlags = []string{
 
 // applyEnvironment sets shared flags that were not given to the values of BALSA_* or ETCDCTL_* variables.
 func applyEnvironment(a *cli.App, fs *pflag.FlagSet) error {
+	ignoresPassword := UserOverridesPassword(a, fs)
 	for _, name := range EnvFlags {
-		if fs.Changed(name) {
+		if fs.Changed(name) || name == passwordFlag && ignoresPassword {
 			continue
 		}
 		variable, value := LookupEnv(a, name)
@@ -154,6 +162,9 @@ func (c *Client) check() error {
 	}
 	var checked []string
 	c.Endpoints = slices.DeleteFunc(c.Endpoints, func(e string) bool { return strings.TrimSpace(e) == "" })
+	for i := range c.Endpoints {
+		c.Endpoints[i] = endpoint.WithoutUserinfo(c.Endpoints[i]) // it is never used, but errors and bundles quote it
+	}
 	for _, e := range c.Endpoints {
 		if e = strings.TrimSpace(e); c.asEtcdctl {
 			e = missingHost.ReplaceAllString(e, "${1}localhost:")
@@ -168,6 +179,7 @@ func (c *Client) check() error {
 		return cli.InputError("--endpoints must not be empty")
 	}
 	c.RawEndpoints, c.Endpoints = c.Endpoints, checked
+	c.given = slices.Clone(checked)
 	return nil
 }
 
@@ -177,14 +189,14 @@ func NormalizeEndpoint(e string) (string, error) { return endpoint.Normalize(e, 
 // ConnectError reports an unreachable endpoint.
 type ConnectError = dial.Error
 
-// Dial connects to one endpoint.
+// Dial connects to one endpoint. Every connection of a command is made here, so that WithholdsLogin applies to all.
 func (c *Client) Dial(ctx context.Context, endpoint string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	d := dial.Dialer{Timeout: c.dialTimeout, TLS: c.TLS.Config, Env: c.env}
 	options = append(options, cmp.Or(c.limits, grpc.WithChainUnaryInterceptor(explainTooLarge)))
 	if c.Member != 0 {
 		options = append(options, dial.ToMember(c.Member))
 	}
-	conn, err := d.Endpoint(ctx, endpoint, append(c.Login.DialOptions(), options...)...)
+	conn, err := d.Endpoint(ctx, endpoint, append(c.loginOptions(endpoint), options...)...)
 	if errors.Is(err, dial.ErrNoGRPC) {
 		if reason := c.standbyReason(ctx, endpoint); reason != nil {
 			return nil, &ConnectError{Endpoint: endpoint, Err: reason}

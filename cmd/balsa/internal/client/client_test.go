@@ -1,15 +1,24 @@
 package client
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/server/api/dial"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 )
 
@@ -45,5 +54,60 @@ func TestProbeConditionIsInTheHeader(t *testing.T) {
 	header.Set(condition.Header, string(condition.Migrating))
 	if got := condition.Of(probeCondition(header, text)); got != condition.Migrating {
 		t.Errorf("got %q", got)
+	}
+}
+
+// TestLoginGoesOnlyToEndpoints: a copy of a client that is pointed at another server sends it no credentials.
+func TestLoginGoesOnlyToEndpoints(t *testing.T) {
+	var sent atomic.Value
+	serve := func() string {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
+			method, _ := grpc.MethodFromServerStream(stream)
+			sent.Store(fmt.Sprint(path.Base(method), metadata.ValueFromIncomingContext(stream.Context(), "token")))
+			return rpctypes.ErrGRPCUserEmpty
+		}))
+		go s.Serve(l)
+		t.Cleanup(s.Stop)
+		return l.Addr().String()
+	}
+	given, advertised := serve(), serve()
+	for _, test := range []struct {
+		login    *dial.Login
+		to, want string
+	}{
+		{&dial.Login{User: "root", Password: "p"}, given, "Authenticate[]"},
+		{&dial.Login{User: "root", Password: "p"}, advertised, "Status[]"},
+		{&dial.Login{JWT: "jwt"}, given, "Status[jwt]"},
+		{&dial.Login{JWT: "jwt"}, advertised, "Status[]"},
+	} {
+		c := Client{Endpoints: []string{given}, Format: "simple", dialTimeout: time.Minute, Timeout: time.Minute}
+		c.TLS.plaintext = true
+		if err := c.check(); err != nil {
+			t.Fatal(err)
+		}
+		c.Login, c.Endpoints = test.login, []string{test.to}
+		err := c.Call(t.Context(), true, func(ctx context.Context, conn *grpc.ClientConn) error {
+			_, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+			return err
+		})
+		saysWhy := err.Error() == ErrLoginWithheld.Error()
+		if sent.Load() != test.want || saysWhy != (test.to == advertised) {
+			t.Errorf("got %v and %q, want %s", sent.Load(), err, test.want)
+		}
+	}
+}
+
+func TestOnlyVerifiedTLSGetsTheLogin(t *testing.T) {
+	c := Client{Login: &dial.Login{User: "root"}, given: []string{"https://given:1"}}
+	if c.WithholdsLogin("https://other:1") || !c.WithholdsLogin("given:1") || !c.WithholdsLogin("unix://socket") {
+		t.Error("the scheme does not decide")
+	}
+	c.TLS.skipVerify = true
+	if !c.WithholdsLogin("https://other:1") || c.WithholdsLogin("https://given:1") {
+		t.Error("without verification, --endpoints does not decide")
 	}
 }

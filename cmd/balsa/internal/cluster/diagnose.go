@@ -191,7 +191,7 @@ func connectionFlags(fs *pflag.FlagSet, c *client.Client) string {
 		}
 	}
 	if fs.Changed("user") && c.Login != nil {
-		words = append(words, "--user", cli.Quote(c.Login.User))
+		words = append(words, "--user", cli.Quote(c.UserName()))
 	}
 	return strings.Join(words, " ")
 }

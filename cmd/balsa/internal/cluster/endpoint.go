@@ -65,6 +65,9 @@ func (t target) client(c *client.Client) *client.Client {
 	return &one
 }
 
+// lacksLogin reports whether the client has a login that it does not send to the target.
+func (t target) lacksLogin(c *client.Client) bool { return t.err == nil && c.WithholdsLogin(t.address) }
+
 func eachEndpointCommand(a *cli.App, verb, short string, cluster *bool,
 	run func(context.Context, *cli.App, *client.Client, []target) error) *cobra.Command {
 	c := &client.Client{}
@@ -91,13 +94,36 @@ func selectTargets(ctx context.Context, a *cli.App, c *client.Client, cluster bo
 	if err != nil && a.Tool != "" {
 		return nil, rosterError(err)
 	}
-	if err != nil || a.Tool != "" { // scripts test the advertised URLs with etcdctl's --cluster
-		return members.endpoints(c), err
+	if err != nil {
+		return nil, err
+	}
+	members.Members = splitByURL(c, members.Members)
+	if a.Tool != "" {
+		return members.endpoints(ctx, c), nil
 	}
 	return members.routes(ctx, c), nil
 }
 
-// routes is like endpoints, but replaces the URLs that do not lead to their members from here.
+// splitByURL lists a member once for each of its URLs if one of them gets no login. The locator tests only one URL of a
+// member, and each of these needs its own route.
+func splitByURL(c *client.Client, members []*pb.Member) (all []*pb.Member) {
+	for _, m := range members {
+		if !anyLacksLogin(c, m) {
+			all = append(all, m)
+			continue
+		}
+		for _, t := range memberTargets(c, m) {
+			all = append(all, &pb.Member{ID: m.ID, Name: m.Name, ClientURLs: []string{t.name}})
+		}
+	}
+	return all
+}
+
+func anyLacksLogin(c *client.Client, m *pb.Member) bool {
+	return slices.ContainsFunc(memberTargets(c, m), func(t target) bool { return t.lacksLogin(c) })
+}
+
+// routes returns the targets for all members. It replaces the URLs that do not lead to their members from here.
 func (r roster) routes(ctx context.Context, c *client.Client) (all []target) {
 	located := newLocator(ctx, c, fetchStatus).locate(ctx, r.Roster)
 	for _, member := range r.Members {
@@ -127,28 +153,30 @@ func givenTargets(c *client.Client) (all []target) {
 	return all
 }
 
-// endpoints returns the targets for all members.
-func (r roster) endpoints(c *client.Client) (all []target) {
-	for _, m := range r.Members {
-		all = append(all, memberTargets(c, m)...)
+// endpoints returns the advertised URLs of all members, which scripts test with etcdctl's --cluster. Unlike routes, it
+// replaces only a URL that responds and gets no login.
+func (r roster) endpoints(ctx context.Context, c *client.Client) (all []target) {
+	var located []*memberStatus
+	if slices.ContainsFunc(r.Members, func(m *pb.Member) bool { return anyLacksLogin(c, m) }) {
+		located = newLocator(ctx, c, fetchStatus).locate(ctx, r.Roster)
+	}
+	for _, member := range r.Members {
+		i := slices.IndexFunc(located, func(m *memberStatus) bool { return m.member == member })
+		if i >= 0 && located[i].isRerouted {
+			all = append(all, located[i].at)
+			continue
+		}
+		all = append(all, memberTargets(c, member)...)
 	}
 	return all
 }
 
-// errPlaintextOnly reports a member that is skipped to protect the password.
-var errPlaintextOnly = errors.New("it advertises no TLS URL, so the password would be sent in plaintext: to allow " +
-	"that, pass its http:// URL in --endpoints")
-
 // memberTargets returns a member's client endpoints, best first. During a migration to TLS, members advertise URLs with
-// and without it. The scheme of the first of --endpoints then decides: a user who chose TLS never has the password sent
-// in plaintext.
+// and without it. The scheme of the first of --endpoints then decides.
 func memberTargets(c *client.Client, m *pb.Member) (all []target) {
 	secure := endpoint.IsSecure(c.Endpoints[0])
 	for _, u := range m.ClientURLs {
 		address, err := client.NormalizeEndpoint(u)
-		if err == nil && secure && !endpoint.IsSecure(address) && c.Login.DialOptions() != nil {
-			err = errPlaintextOnly
-		}
 		all = append(all, target{name: u, address: address, err: err})
 	}
 	rank := func(e target) int {
@@ -161,8 +189,8 @@ func memberTargets(c *client.Client, m *pb.Member) (all []target) {
 		return 0
 	}
 	slices.SortStableFunc(all, func(a, b target) int { return rank(a) - rank(b) })
-	if len(all) > 0 && all[0].err == nil {
-		all = slices.DeleteFunc(all, func(e target) bool { return e.err == errPlaintextOnly })
+	if secure && len(all) > 0 && rank(all[0]) == 0 { // the plaintext port may be closed to this client
+		all = slices.DeleteFunc(all, func(e target) bool { return rank(e) == 1 && e.lacksLogin(c) })
 	}
 	return all
 }

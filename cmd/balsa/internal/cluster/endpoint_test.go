@@ -13,8 +13,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TestMemberTargets: commands follow the user's choice of TLS if members advertise both schemes, and then send no
-// password in plaintext.
+// TestMemberTargets: commands follow the user's choice of TLS if members advertise both schemes, and then skip the
+// plaintext URL, which gets no login.
 func TestMemberTargets(t *testing.T) {
 	for _, test := range []struct {
 		chosen, user string
@@ -22,16 +22,16 @@ func TestMemberTargets(t *testing.T) {
 	}{
 		{"https://a:1", "", "http://b:1 https://b:1", "https://b:1 b:1"},
 		{"https://a:1", "root", "http://b:1 https://b:1", "https://b:1"},
-		{"https://a:1", "root", "http://b:1", "!http://b:1"},
+		{"https://a:1", "root", "http://b:1", "!b:1"},
 		{"https://a:1", "", "http://b:1", "b:1"},
-		{"a:1", "root", "https://b:1 http://b:1", "b:1 https://b:1"},
+		{"a:1", "root", "https://b:1 http://b:1", "!b:1 https://b:1"},
 		{"a:1", "root", "https://b:1", "https://b:1"},
 	} {
 		c := &client.Client{Endpoints: []string{test.chosen}, Login: &dial.Login{User: test.user}}
 		var got []string
 		for _, e := range memberTargets(c, &pb.Member{ClientURLs: strings.Fields(test.urls)}) {
-			if e.err != nil {
-				got = append(got, "!"+e.name)
+			if e.lacksLogin(c) {
+				got = append(got, "!"+e.address)
 				continue
 			}
 			got = append(got, e.address)

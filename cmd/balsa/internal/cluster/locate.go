@@ -20,8 +20,8 @@ import (
 //  2. One of --endpoints, such as a published port or a tunnel.
 //  3. A relay through one of --endpoints: see dial.MetadataMember.
 //
-// A relay would hide a broken client port. So it replaces only a URL that is not expected to work from here: see
-// isOutOfReach.
+// A relay would hide a broken client port. So it replaces only a URL that is not expected to work from here (see
+// isOutOfReach), or one that responds but gets no login (see probeURL).
 type locator struct {
 	client *client.Client
 	fetch  fetcher
@@ -94,9 +94,12 @@ func (l *locator) queryAdvertised(ctx context.Context, members []*pb.Member) (al
 		}
 		m := &memberStatus{Endpoint: targets[0].address, Name: member.Name, at: targets[0], member: member}
 		all = append(all, m)
-		if i := slices.Index(l.client.Endpoints, m.Endpoint); i >= 0 {
+		switch i := slices.Index(l.client.Endpoints, m.Endpoint); {
+		case i >= 0:
 			wait.Go(func() { *m = *l.given[i]().as(member) })
-		} else {
+		case l.client.WithholdsLogin(m.Endpoint):
+			wait.Go(func() { probeURL(ctx, l.client, m) })
+		default:
 			wait.Go(func() { l.fetch(ctx, l.client, m) })
 		}
 	}
@@ -114,9 +117,20 @@ func (l *locator) findGiven(matches func(*memberStatus) bool) *memberStatus {
 	return nil
 }
 
+// findMember returns the first of --endpoints that leads to a member of the entry's cluster, or nil.
+func (l *locator) findMember(member *pb.Member, entry *memberStatus) *memberStatus {
+	return l.findGiven(func(g *memberStatus) bool { return g.checkRoute(member, entry) == nil })
+}
+
 // chooseRoute takes the query of a member's advertised URL. entry is a given endpoint of the member's cluster.
 func (l *locator) chooseRoute(ctx context.Context, advertised, entry *memberStatus, isOutside bool) *memberStatus {
 	member := advertised.member
+	if advertised.mayBeMember(entry) {
+		if m := l.reroute(ctx, advertised, entry); m != nil {
+			return m
+		}
+		advertised = l.queryWithoutLogin(ctx, advertised)
+	}
 	cause := advertised.checkRoute(member, entry)
 	if cause == nil {
 		if advertised.sharesURL && entry.canRelay() { // a load balancer may choose another member the next time
@@ -124,11 +138,14 @@ func (l *locator) chooseRoute(ctx context.Context, advertised, entry *memberStat
 		}
 		return advertised
 	}
-	if advertised.Status != nil { // no request for this member may go there
+	if advertised.header() != nil { // no request for this member may go there
 		advertised.at.err = cause
 	}
+	if advertised.probe != nil {
+		advertised.Error = cause.Error()
+	}
 	isOutOfReach := advertised.isOutOfReach(cause, isOutside)
-	m := l.findGiven(func(g *memberStatus) bool { return g.checkRoute(member, entry) == nil })
+	m := l.findMember(member, entry)
 	switch {
 	case m != nil:
 		m = m.as(member)
@@ -139,7 +156,10 @@ func (l *locator) chooseRoute(ctx context.Context, advertised, entry *memberStat
 		m = l.relay(ctx, member, entry)
 	default:
 		m = &memberStatus{Endpoint: advertised.Endpoint, Name: member.Name, at: advertised.at, member: member}
-		m.Error = cause.Error() + ": add the member to --endpoints"
+		m.Error = cause.Error()
+		if m.Error != client.ErrLoginWithheld.Error() { // which has this advice
+			m.Error += ": add the member to --endpoints"
+		}
 	}
 	if isOutOfReach {
 		m.urlOutOfReach = true
@@ -179,18 +199,18 @@ func (m *memberStatus) canRelay() bool { return len(m.incarnations) > 0 }
 // checkRoute returns an error unless the query has reached that member of the entry's cluster.
 func (m *memberStatus) checkRoute(member *pb.Member, entry *memberStatus) error {
 	switch {
-	case m.Status == nil:
+	case m.header() == nil:
 		return errors.New(m.Error)
 	case !m.isInClusterOf(entry):
 		return errOtherCluster
-	case m.Status.GetHeader().GetMemberId() != member.ID:
+	case m.header().GetMemberId() != member.ID:
 		return errOtherMember
 	}
 	return nil
 }
 
 func (m *memberStatus) isInClusterOf(other *memberStatus) bool {
-	if m.Status.GetHeader().GetClusterId() != other.Status.GetHeader().GetClusterId() {
+	if m.header().GetClusterId() != other.header().GetClusterId() {
 		return false
 	}
 	if len(m.incarnations) == 0 || len(other.incarnations) == 0 {

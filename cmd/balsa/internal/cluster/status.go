@@ -67,7 +67,9 @@ type memberStatus struct {
 
 	// See locator.
 	incarnations  []string      // see dial.MetadataIncarnations
+	probe         *probe        // set if a server has responded at an advertised URL that gets no login
 	isGiven       bool          // Endpoint is one of --endpoints
+	isRerouted    bool          // Endpoint gets no login, so the requests go to one of --endpoints
 	sharesURL     bool          // another member advertises the same URL
 	urlOutOfReach bool          // its advertised URL does not lead to it from here, which is no fault
 	brokenURL     *memberStatus // the failed query of its advertised URL, if that is a fault, and another route works
@@ -230,10 +232,15 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 		return err
 	})
 	if err != nil {
-		m.failure = cmp.Or(m.failure, dialFailure(err))
-		m.Status, m.Error, m.Condition = nil, reason(err), diagnosis.KindOf(err)
-		m.detail = condition.DetailOf(err)
+		m.fail(err)
 	}
+}
+
+// fail records the error of a query.
+func (m *memberStatus) fail(err error) {
+	m.failure = cmp.Or(m.failure, dialFailure(err))
+	m.Status, m.Error, m.Condition = nil, reason(err), diagnosis.KindOf(err)
+	m.detail = condition.DetailOf(err)
 }
 
 // hasFoundServer reports whether anything has responded to the query, if only with an error.

@@ -53,7 +53,7 @@ func checkUserAdd(in *invocation) error {
 	case isOn(in.flags, "no-password"), text(in.flags, "new-user-password") != "":
 	case hasBoth && name == "":
 		return badArgs("empty user name is not allowed")
-	case !hasBoth:
+	case !hasBoth && !in.flags.Changed("new-user-password"):
 		password, err := newPassword(in)
 		in.args[0] += ":" + password
 		return err
@@ -90,6 +90,9 @@ func passwdCommand(a *cli.App) *cobra.Command {
 	cmd := clientCommand(a, "passwd NAME", "Change the password of a user", func(
 		ctx context.Context, c *client.Client, args []string,
 	) error {
+		if args[1] == "" {
+			return badArgs("empty password")
+		}
 		r, err := call(ctx, c, once, pb.NewAuthClient, pb.AuthClient.UserChangePassword,
 			&pb.AuthUserChangePasswordRequest{Name: args[0], Password: args[1]})
 		if err != nil {

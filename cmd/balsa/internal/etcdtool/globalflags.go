@@ -28,11 +28,12 @@ func globalFlags(a *cli.App) *pflag.FlagSet {
 func applyEnvironment(in *invocation) {
 	names := []string{"cluster"}
 	globalFlags(in.app).VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+	ignoresPassword := client.UserOverridesPassword(in.app, in.flags)
 	for _, name := range names {
 		variable, value := client.LookupEnv(in.app, name)
 		isEtcdctls := strings.HasPrefix(variable, "ETCDCTL_")
 		switch {
-		case value == "", in.flags.Lookup(name) == nil:
+		case value == "", in.flags.Lookup(name) == nil, name == "password" && ignoresPassword:
 		case !isEtcdctls && !slices.Contains(client.EnvFlags, name): // BALSA_MAX_REQUEST_BYTES is the server's
 		case !in.flags.Changed(name):
 			if err := in.flags.Set(name, value); err != nil { // etcdctl continues too
@@ -43,6 +44,9 @@ func applyEnvironment(in *invocation) {
 }
 
 func checkTLS(in *invocation) error {
+	if in.flags.Changed("cacert") && text(in.flags, "cacert") == "" {
+		return badArgs("empty string is passed to --cacert option")
+	}
 	if cert, key := text(in.flags, "cert"), text(in.flags, "key"); (cert == "") != (key == "") {
 		return badArgs("KeyFile and CertFile must both be present[key: %s, cert: %s]", key, cert)
 	}

@@ -50,10 +50,16 @@ func mirrorCommand(a *cli.App) (cmd *cobra.Command) {
 	cmd = clientCommand(a, "make-mirror DESTINATION", "Copy keys and their changes to another cluster", func(
 		ctx context.Context, c *client.Client, args []string,
 	) error {
+		if cmd.Flags().Changed("prefix") && m.prefix == "" { // as from an unset variable
+			return badArgs("--prefix is empty: name a prefix, or omit the flag to copy all keys")
+		}
 		source = c
 		set(destination.Flags(), "endpoints", args[0])
 		for _, name := range []string{"dial-timeout", "max-request-bytes", "max-recv-bytes"} {
 			set(destination.Flags(), name, text(cmd.Flags(), name))
+		}
+		if cmd.Flags().Changed("dest-cacert") && text(cmd.Flags(), "dest-cacert") == "" {
+			return badArgs("--dest-cacert is empty: name a file, or omit the flag")
 		}
 		if err := checkTLS(&invocation{flags: destination.Flags()}); err != nil {
 			return err

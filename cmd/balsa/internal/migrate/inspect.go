@@ -23,6 +23,8 @@ type clusterState struct {
 	auth    bool
 	leases  int
 	v2Keys  bool
+	// hasEmptyPassword is set if the check itself logs in with one.
+	hasEmptyPassword bool
 	// openCalls are the values of --auth-open-calls that some member serves without a login, although auth is set.
 	openCalls []string
 	err       error // set if auth, leases or openCalls could not be read
@@ -47,7 +49,10 @@ func inspect(ctx context.Context, c *client.Client) (s clusterState, err error) 
 		return s, nil
 	}
 	leader := *c
-	leader.Endpoints = []string{s.members[i].Endpoint}
+	if !c.WithholdsLogin(s.members[i].Endpoint) {
+		leader.Endpoints = []string{s.members[i].Endpoint}
+	}
+	s.hasEmptyPassword = c.Login.User != "" && c.Login.Password == "" && c.Login.JWT == ""
 	s.err = leader.Call(ctx, true, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		if s.auth, err = authEnabled(ctx, conn); err != nil {
 			return err

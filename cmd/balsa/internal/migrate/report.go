@@ -128,6 +128,10 @@ func (r *report) checkData(s clusterState) {
 	if s.auth {
 		r.note("auth", "users, passwords and roles are kept, but simple tokens are not: clients log in again")
 	}
+	if s.auth && s.hasEmptyPassword {
+		r.block("password", `the password of --user is empty, and Balsa accepts no such login: set one with `+
+			`"etcdctl user passwd"`)
+	}
 	if s.leases > 0 {
 		r.note("leases", "leases are kept (%d now), and restart with their full TTL", s.leases)
 	}

@@ -193,7 +193,7 @@ func (u *undo) commandLine(revision int64, flags ...string) string {
 	keys := u.given("prefix", "from-key", "namespace")
 	flags = slices.Concat([]string{"--revision", client.Itoa(revision)}, flags,
 		u.given("endpoints", "cacert", "cert", "key", "insecure-transport", "insecure-skip-tls-verify"))
-	if user, _, _ := strings.Cut(u.client.Login.User, ":"); user != "" {
+	if user := u.client.UserName(); user != "" {
 		flags = append(flags, "--user", cli.Quote(user))
 	}
 	if slices.ContainsFunc(u.args, func(arg string) bool { return strings.HasPrefix(arg, "-") }) {

@@ -40,13 +40,16 @@ repeat. It does not enable authentication.
     app:
       - {access: readwrite, prefix: /app/}
       - {access: read, key: a, range-end: m}
+    auditor:
+      - {access: read, all-keys: true}
   users:
     root: {password-file: /run/secrets/root, roles: [root]}
     app: {password-file: /run/secrets/app, roles: [app]}
 
 A new user without a password-file can authenticate only with a certificate.
 An existing one keeps its password.`
-	cmd.Flags().BoolVar(&prune, "prune", false, "delete the users and roles that are not in the file, except root")
+	cmd.Flags().BoolVar(&prune, "prune", false,
+		"delete the users and roles that the file's sections do not list, except root")
 	return cmd
 }
 
@@ -77,11 +80,17 @@ func (x applier) apply(ctx context.Context, p policy, passwords map[string]strin
 	if err := x.checkRevocations(ctx, p, users.Users, roles.Roles); err != nil {
 		return err
 	}
+	if p.Users == nil {
+		x.reportKept("users", staleUsers)
+		staleUsers = nil
+	}
+	if p.Roles == nil {
+		x.reportKept("roles", staleRoles)
+		staleRoles = nil
+	}
 	if p.mayLackUsers(staleUsers) {
 		x.warnOfOpenEnd(p.end, "--prune deletes the users that it does not list")
 	}
-	x.warnOfMissingSection("users", p.Users == nil, staleUsers)
-	x.warnOfMissingSection("roles", p.Roles == nil, staleRoles)
 	for _, name := range missing(append(roleNames, root), roles.Roles) {
 		if err := mutate(ctx, x.app, x.client, pb.AuthClient.RoleAdd, &pb.AuthRoleAddRequest{Name: name},
 			fmt.Sprintf("Role %s created", name)); err != nil {
@@ -140,11 +149,11 @@ func (x applier) warnOfOpenEnd(end openEnd, effect string) {
 		"{} or [] for none.\n", end.line, effect)
 }
 
-// warnOfMissingSection reports that --prune deletes all users or all roles, unless the file says so explicitly.
-func (x applier) warnOfMissingSection(section string, isMissing bool, stale []string) {
-	if isMissing && len(stale) > 0 {
-		fmt.Fprintf(x.app.Stderr, "Warning: the file lists no %s, so --prune deletes all but root. If that is "+
-			"intended, write \"%[1]s: {}\".\n", section)
+// reportKept says that --prune skips a section that is missing or has no value.
+func (x applier) reportKept(section string, unlisted []string) {
+	if len(unlisted) > 0 {
+		fmt.Fprintf(x.app.Stderr, "The file lists no %s, so --prune keeps all of them. To delete all but root, write "+
+			"\"%[1]s: {}\".\n", section)
 	}
 }
 

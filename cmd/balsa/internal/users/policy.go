@@ -32,8 +32,9 @@ type policy struct {
 type permission struct {
 	Access   string
 	Key      string
-	RangeEnd string  `yaml:"range-end"`
-	Prefix   *string // "" selects all keys
+	RangeEnd string `yaml:"range-end"`
+	Prefix   *string
+	AllKeys  bool `yaml:"all-keys"`
 }
 
 type user struct {
@@ -48,7 +49,7 @@ func parsePolicy(text []byte) (p policy, err error) {
 		return p, err
 	}
 	for _, node := range nodes {
-		if err := checkUnquoted(&node); err != nil {
+		if err := cmp.Or(checkUnquoted(&node), checkPasswordFiles(&node)); err != nil {
 			return p, err
 		}
 	}
@@ -106,6 +107,26 @@ func checkUnquoted(node *yaml.Node) error {
 	return nil
 }
 
+// checkPasswordFiles rejects a password-file without a value. The user would be created without a password, which
+// locks out a root that has no certificate.
+func checkPasswordFiles(node *yaml.Node) error {
+	for i, child := range node.Content {
+		isKey := node.Kind == yaml.MappingNode && i%2 == 0
+		if isKey && child.Value == "password-file" && isEmpty(node.Content[i+1]) {
+			return fmt.Errorf("line %d: password-file is empty: name a file, or remove the key for a user that "+
+				"authenticates only with a certificate", child.Line)
+		}
+		if err := checkPasswordFiles(child); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isEmpty(node *yaml.Node) bool {
+	return node.Kind == yaml.ScalarNode && (node.Value == "" || node.Tag == "!!null")
+}
+
 // mergeSection adds the users or the roles of one document.
 func mergeSection[T any](kind string, all *map[string]T, section map[string]T) error {
 	if *all == nil {
@@ -129,6 +150,12 @@ func encodePermissions(permissions []permission) (all []*authpb.Permission, err 
 		}
 		e := &authpb.Permission{PermType: authpb.Permission_Type(access)}
 		switch {
+		case p.AllKeys && (p.Prefix != nil || p.Key != "" || p.RangeEnd != ""):
+			return nil, errors.New("all-keys cannot be combined with a prefix, a key or a range-end")
+		case p.AllKeys:
+			e.Key, e.RangeEnd = allKeys()
+		case p.Prefix != nil && *p.Prefix == "": // an unset variable in a template would grant all keys
+			return nil, errors.New(`a prefix is empty: name one, or replace it by "all-keys: true"`)
 		case p.Prefix != nil && p.Key == "" && p.RangeEnd == "":
 			e.Key, e.RangeEnd, _ = client.KeyRange([]string{*p.Prefix}, true, false) // a lone prefix is always valid
 		case p.RangeEnd != "" && p.RangeEnd != "\x00" && p.RangeEnd <= p.Key:
@@ -136,7 +163,8 @@ func encodePermissions(permissions []permission) (all []*authpb.Permission, err 
 		case p.Prefix == nil && p.Key != "":
 			e.Key, e.RangeEnd = []byte(p.Key), []byte(p.RangeEnd)
 		default:
-			return nil, errors.New("give each permission either a prefix, or a key with an optional range-end")
+			return nil, errors.New("give each permission either a prefix, or a key with an optional range-end, or " +
+				`"all-keys: true"`)
 		}
 		// The store keeps one permission per range, so the second would replace the first.
 		if slices.ContainsFunc(all, sameRange(e)) {

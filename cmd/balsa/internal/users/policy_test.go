@@ -9,8 +9,8 @@ import (
 
 // policies maps a file to the error that it causes, or to "" if it is valid.
 var policies = map[string]string{
-	`roles: {a: [{access: read, prefix: ""}, {access: Write, key: a, range-end: m}]}`: "",
-	`{"users": {"root": {"roles": ["root"]}, "ann": null}}`:                           "",
+	`roles: {a: [{access: read, all-keys: true}, {access: Write, key: a, range-end: m}]}`: "",
+	`{"users": {"root": {"roles": ["root"]}, "ann": null}}`:                               "",
 
 	``:                                       "no users and no roles",
 	`user: {ann: {}}`:                        "field user not found",
@@ -24,6 +24,12 @@ var policies = map[string]string{
 	`roles: {a: [{access: read, key: k, prefix: k}]}`:               "either a prefix, or a key",
 	`roles: {a: [{access: read, key: k, range-end: a}]}`:            "must sort after",
 	`roles: {a: [{access: read, key: k}, {access: write, key: k}]}`: "merge them",
+
+	`roles: {a: [{access: read, prefix: ""}]}`:             "a prefix is empty",
+	`roles: {a: [{access: read, all-keys: false}]}`:        "either a prefix, or a key",
+	`roles: {a: [{access: read, all-keys: true, key: k}]}`: "cannot be combined",
+	`users: {ann: {password-file: ""}}`:                    "password-file is empty",
+	"users:\n ann:\n  password-file:\n":                    "line 3: password-file is empty",
 
 	"users: {ann: {roles: [a]}}\n---\n---\nroles: {a: []}": "",
 	"users: {ann: {}}\n---\nusers: {ann: {roles: [root]}}": "define it once",

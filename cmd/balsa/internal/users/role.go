@@ -73,11 +73,14 @@ func roleListCommand(a *cli.App) *cobra.Command {
 
 func roleGrantPermissionCommand(a *cli.App) *cobra.Command {
 	var keys permissionFlags
-	cmd := newCommand(a, "role", "grant-permission ROLE read|write|readwrite KEY [RANGE_END]",
+	cmd := newCommand(a, "role", "grant-permission ROLE read|write|readwrite [KEY] [RANGE_END]",
 		"Grant a role read or write access to keys", func(ctx context.Context, c *client.Client, args []string) error {
 			access, ok := authpb.Permission_Type_value[strings.ToUpper(args[1])]
 			if !ok {
 				return cli.InputError("%q: choose read, write or readwrite", args[1])
+			}
+			if len(args) > 2 && args[2] == "" { // with --prefix, an unset variable would grant all keys
+				return errEmptyKey
 			}
 			key, end, err := keys.of(args[2:])
 			if err != nil {
@@ -94,15 +97,18 @@ func roleGrantPermissionCommand(a *cli.App) *cobra.Command {
 
 func roleRevokePermissionCommand(a *cli.App) *cobra.Command {
 	var keys permissionFlags
-	cmd := newCommand(a, "role", "revoke-permission ROLE KEY [RANGE_END]", "Revoke a permission from a role", func(
+	cmd := newCommand(a, "role", "revoke-permission ROLE [KEY] [RANGE_END]", "Revoke a permission from a role", func(
 		ctx context.Context, c *client.Client, args []string,
 	) error {
 		key, end, err := keys.of(args[1:])
 		if err != nil {
 			return err
 		}
-		what := fmt.Sprintf("key %s", args[1])
-		if len(end) > 0 {
+		what := fmt.Sprintf("key %s", key)
+		switch {
+		case keys.all:
+			what = "all keys"
+		case len(end) > 0:
 			what = "range " + rangeText(args[1], string(end))
 		}
 		return mutate(ctx, a, c, pb.AuthClient.RoleRevokePermission,
@@ -114,17 +120,33 @@ func roleRevokePermissionCommand(a *cli.App) *cobra.Command {
 }
 
 // permissionFlags select the keys of a permission.
-type permissionFlags struct{ prefix, fromKey bool }
+type permissionFlags struct{ prefix, fromKey, all bool }
 
 func (f *permissionFlags) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.prefix, "prefix", false, "select all keys with the prefix KEY")
 	cmd.Flags().BoolVar(&f.fromKey, "from-key", false, "select all keys greater than or equal to KEY")
+	cmd.Flags().BoolVar(&f.all, "all-keys", false, "select all keys; takes no KEY")
 }
 
+var errEmptyKey = cli.InputError(
+	"the key is empty: name one, or pass --all-keys in place of KEY and --prefix or --from-key")
+
 func (f *permissionFlags) of(args []string) (key, end []byte, err error) {
+	switch {
+	case f.all && (len(args) > 0 || f.prefix || f.fromKey):
+		return nil, nil, cli.InputError("--all-keys cannot be combined with KEY, --prefix or --from-key")
+	case f.all:
+		key, end = allKeys()
+		return key, end, nil
+	case len(args) == 0:
+		return nil, nil, cli.InputError("KEY is missing: name one, or pass --all-keys")
+	}
 	key, end, err = client.KeyRange(args, f.prefix, f.fromKey)
 	if err == nil && len(key) == 0 {
-		err = cli.InputError(`the key is empty: use "" with --prefix for all keys`)
+		err = errEmptyKey
 	}
 	return key, end, err
 }
+
+// allKeys returns the range of all keys.
+func allKeys() (key, end []byte) { return []byte{0}, []byte{0} }

@@ -35,7 +35,8 @@ permissions from roles. Nothing is enforced before "balsa auth enable".
 func userAddCommand(a *cli.App) *cobra.Command {
 	var noPassword, interactive bool
 	var password string
-	cmd := newCommand(a, "user", "add NAME", "Add a user without roles", func(
+	var cmd *cobra.Command
+	cmd = newCommand(a, "user", "add NAME", "Add a user without roles", func(
 		ctx context.Context, c *client.Client, args []string,
 	) (err error) {
 		r := &pb.AuthUserAddRequest{Name: args[0], Password: password}
@@ -45,6 +46,10 @@ func userAddCommand(a *cli.App) *cobra.Command {
 		case noPassword, password != "":
 		case both && name == "":
 			return cli.InputError("the user name is empty")
+		case both && after == "", !both && cmd.Flags().Changed("new-user-password"):
+			// etcd and older releases would store it.
+			return cli.InputError("the password of %s is empty: set one, or pass --no-password for a user that "+
+				"authenticates only with a certificate", name)
 		case both:
 			r.Name, r.Password = name, after
 		default:
