@@ -25,14 +25,19 @@ func (c caller) expectOnlyHealthChecks() {
 	c.mustCall("Status", "")
 	c.mustCall("MemberList", "")
 	c.mustCall("Alarm", "")
-	for _, method := range []string{"LeaseGrant", "LeaseRevoke", "LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases"} {
-		if got := c.firstError("/etcdserverpb.Lease/"+method, false, true); got != noSuchUser {
-			c.t.Errorf("%s: got %q, want %q", method, got, noSuchUser)
-		}
-	}
+	c.expectNoSuchUser("LeaseGrant", "LeaseRevoke")
 	for _, name := range ownMethodsWithLogin() {
 		if got := c.firstError(name, false, true); got != noSuchUser {
 			c.t.Errorf("%s: got %q, want %q", name, got, noSuchUser)
+		}
+	}
+}
+
+func (c caller) expectNoSuchUser(leaseMethods ...string) {
+	c.t.Helper()
+	for _, method := range leaseMethods {
+		if got := c.firstError("/etcdserverpb.Lease/"+method, false, true); got != noSuchUser {
+			c.t.Errorf("%s: got %q, want %q", method, got, noSuchUser)
 		}
 	}
 }
@@ -61,6 +66,7 @@ func testCertificateOfNoUser(t *testing.T) {
 	ann.expectDiagnosis()
 	c.mustCall("UserDelete", `name:"ann"`, "token", root)
 	ann.expectOnlyHealthChecks()
+	ann.expectNoSuchUser("LeaseKeepAlive", "LeaseTimeToLive", "LeaseLeases")
 }
 
 // TestCertificateOfNoUserAtADegradedMember: only the proxy knows that the user has been deleted.

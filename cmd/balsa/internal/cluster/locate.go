@@ -157,7 +157,7 @@ func (l *locator) chooseRoute(ctx context.Context, advertised, entry *memberStat
 	default:
 		m = &memberStatus{Endpoint: advertised.Endpoint, Name: member.Name, at: advertised.at, member: member}
 		m.Error = cause.Error()
-		if m.Error != client.ErrLoginWithheld.Error() { // which has this advice
+		if !advertised.needsLogin { // that error has the same advice
 			m.Error += ": add the member to --endpoints"
 		}
 	}

@@ -69,6 +69,7 @@ type memberStatus struct {
 	incarnations  []string      // see dial.MetadataIncarnations
 	probe         *probe        // set if a server has responded at an advertised URL that gets no login
 	isGiven       bool          // Endpoint is one of --endpoints
+	needsLogin    bool          // the query has failed with client.ErrLoginWithheld
 	isRerouted    bool          // Endpoint gets no login, so the requests go to one of --endpoints
 	sharesURL     bool          // another member advertises the same URL
 	urlOutOfReach bool          // its advertised URL does not lead to it from here, which is no fault
@@ -240,7 +241,7 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 func (m *memberStatus) fail(err error) {
 	m.failure = cmp.Or(m.failure, dialFailure(err))
 	m.Status, m.Error, m.Condition = nil, reason(err), diagnosis.KindOf(err)
-	m.detail = condition.DetailOf(err)
+	m.detail, m.needsLogin = condition.DetailOf(err), client.FailedWith(err, client.ErrLoginWithheld)
 }
 
 // hasFoundServer reports whether anything has responded to the query, if only with an error.

@@ -113,7 +113,7 @@ func (j chargedJSON) decode(b *chargedBody, m proto.Message) error {
 		return err
 	}
 	err := j.UnmarshalOptions.Unmarshal(text, m)
-	if _, hasPassword := m.(interface{ GetPassword() string }); hasPassword && err != nil {
+	if err != nil && m.ProtoReflect().Descriptor().Fields().ByName("password") != nil {
 		return errInvalidLogin // err quotes the value, such as a password that was sent as a number
 	}
 	return err
