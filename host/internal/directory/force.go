@@ -58,6 +58,9 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 		return false, errorf("balsa: %s is rehearsing a takeover, and was not changed. %w", dir,
 			abort.Show(remedy.AbortRecovery, "Abort the rehearsal first").Err())
 	}
+	if lineage.IsDrill(o.ClusterID) { // with another kind of ID, it would upload to the original's archive
+		clusterID = lineage.Drill(clusterID)
+	}
 	// Detect corruption now: afterwards there is no way back to the old cluster.
 	f, err := readDir(fsys, dir, o)
 	if err != nil {

@@ -29,3 +29,29 @@ func TestRehearsalKeepsItsID(t *testing.T) {
 		t.Errorf("the cluster has the ID %x", id)
 	}
 }
+
+// TestDrillStaysADrill: with another kind of ID, it could upload to the archive of production.
+func TestDrillStaysADrill(t *testing.T) {
+	dir, _ := fixture(t, true)
+	d := openCopy(t, dir)
+	force := func(id uint64) {
+		check(host.ForgetNewCluster(writable, d.path))
+		must(host.ForceNewCluster(writable, d.path, id, func(host.Folder) error { return nil }))
+	}
+	recoverIt := func() {
+		plan := must(recovery.NewPlan([]recovery.Report{must(d.Report())}, recovery.Options{Force: true, Nonce: 5}))
+		must(d.Apply(t.Context(), plan, ApplyOptions{}))
+		check(must(openMember(t, d, kv.New())).Close())
+	}
+	old := lineage.Drill(7)
+	force(old)
+	for i, step := range []func(){func() { force(9) }, recoverIt, recoverIt, func() { force(11) }} {
+		step()
+		id := must(host.ReadIdentity(readOnly, d.path)).ClusterID
+		if isRecovery := i == 1 || i == 2; !lineage.IsDrill(id) || id == old ||
+			isRecovery != lineage.IsRecoveredFrom(id, old) {
+			t.Errorf("step %d: cluster %x became %x", i, old, id)
+		}
+		old = id
+	}
+}
