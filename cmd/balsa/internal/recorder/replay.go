@@ -270,7 +270,7 @@ func (r *replayer) show(ctx context.Context, f io.ReadSeeker, ended string) erro
 	}
 	t.Note(ended + ".")
 	if r.trace != "" {
-		if err := os.WriteFile(r.trace, t.Bytes(), 0o666); err != nil {
+		if err := os.WriteFile(r.trace, t.Bytes(), 0o600); err != nil {
 			return err
 		}
 		fmt.Fprintf(r.out, "Wrote steps %d to %d to %s; open it in the playground.\n", t.First, t.Last, r.trace)
