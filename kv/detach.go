@@ -1,5 +1,7 @@
 package kv
 
+import "github.com/balsa-raft/balsa/auth"
+
 // Detach removes all state that ties the store to its cluster: member attributes, alarms and the primary lessor. Keys,
 // leases, users and revisions are kept, but auth tokens become invalid. Call it before anything else uses the store. A
 // disk error is reported by the next operation.
@@ -24,11 +26,16 @@ func (s *Store) Detach() {
 // ForgetUsers deletes all users and roles, and disables authentication. Like Detach, call it before anything else uses
 // the store.
 func (s *Store) ForgetUsers() {
-	old := s.auth
-	if old == nil {
-		return
+	if s.auth != nil {
+		s.ReplaceUsers(emptyAuth)
 	}
-	s.auth = emptyAuth
+}
+
+// ReplaceUsers replaces all users and roles, and the state of authentication, with the result of another store's Auth.
+// Like Detach, call it before anything else uses the store.
+func (s *Store) ReplaceUsers(users *auth.State) {
+	old := s.auth
+	s.auth = users
 	_ = s.commitOffline(s.encodeNotes(dirtyNotes{auth: old})) // the store records the error
 }
 

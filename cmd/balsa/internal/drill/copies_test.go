@@ -147,6 +147,7 @@ func (d *drill) histories() []string {
 func (d *drill) restoreTest(flags ...string) (_ contents, failure string) {
 	defer d.postponeCrash()()
 	args := append([]string{"backup", "restore", archiveURL, "--drill", "--data-dir", dataDir}, flags...)
+	args = append(args, "--users-from", "point")
 	if d.identityFile != "" {
 		args = append(args, "--identity", d.identityFile)
 	}

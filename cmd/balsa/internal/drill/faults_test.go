@@ -296,7 +296,7 @@ func (d *drill) runTest(flags ...string) {
 	}
 	h := d.testHost()
 	if recent := filter(d.claimed, d.isOfThisCluster); len(recent) > 0 && d.random.IntN(2) == 0 {
-		flags = append(flags, "--revision", fmt.Sprint(pick(d, recent).revision))
+		flags = append(flags, "--revision", fmt.Sprint(pick(d, recent).revision), "--users-from", "point")
 	}
 	args := slices.Concat([]string{"backup", "restore", archiveURL}, d.memberFlags(h), flags)
 	if p := d.run(h, args...); p.code != 0 {

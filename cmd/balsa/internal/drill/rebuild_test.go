@@ -235,6 +235,10 @@ func (d *drill) restoreArchiveTo(choice target) bool {
 		if advises(p.advice(), remedy.NameHistory) && d.history != "" && !slices.Contains(point, "--history") {
 			p = d.run(h, slices.Concat(args, point, []string{"--history", d.history})...)
 		}
+		if p.code != 0 && strings.Contains(p.failure(), "--users-from point") {
+			point = append(point, "--users-from", "point")
+			p = d.run(h, append(args, point...)...)
+		}
 		if p.code != 0 && isCertain {
 			d.fail(greenIsTrue, "the archive was green, but cannot be restored: %s", p.failure())
 		} else if p.code != 0 {

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -34,12 +35,17 @@ with. For a test, add --drill.
 
 The revision is bumped above all that the archive has, and older revisions are
 compacted, so that clients of the old cluster reload their caches.
---bump-revision 0 keeps the revisions.`,
+--bump-revision 0 keeps the revisions.
+
+If the point grants access that the archive's newest state does not, such as
+with an old password or without a login, the command needs --users-from.`,
 		Args: cli.ArgCount(1, 1, "backup restore URL --data-dir DIR [flags]"),
 	}
 	r := &restoreFlags{}
 	r.register(cmd)
 	f := addArchiveFlags(cmd.Flags())
+	cmd.Flags().StringVar(&r.usersFrom, "users-from", "",
+		"take the users, roles and state of authentication from this `state`: newest, or point")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if isSnapshot(args[0]) {
 			return cli.InputError(`%s is not an archive: restore a snapshot or a data directory with "%s snapshot `+
@@ -73,6 +79,9 @@ func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags,
 	if err != nil {
 		return err
 	}
+	if m.options.UsersFrom, err = r.parseUsersFrom(); err != nil {
+		return err
+	}
 	f.identity = cmp.Or(f.identity, m.identityFile)
 	from, target, err := f.open(a, url)
 	if err != nil {
@@ -97,13 +106,40 @@ func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags,
 		return restore.FromArchive(cmd.Context(), m.config, from, target, o)
 	})
 	if err != nil {
-		return err
+		return explainUsers(err)
+	}
+	if err := result.NewestUsersErr; err != nil {
+		fmt.Fprintf(a.Stderr, "Warning: check the users and roles. Changes in the unreadable end of the archive are "+
+			"lost: %v\n", err)
 	}
 	at := result.From
 	fmt.Fprintf(a.Stdout, "That is the state of %s.\n", describePoint(at))
 	// A revision or a time is not enough: leases and users change without a revision, and the archive may grow.
-	same := remedy.Args{Flags: fmt.Sprintf("--history %s --index %d --bump-revision %d", at.History, at.Index,
-		result.Raised)}
+	same := remedy.Args{Flags: fmt.Sprintf("--history %s --index %d --bump-revision %d%s", at.History, at.Index,
+		result.Raised, r.usersFlag())}
 	result.printNextSteps(a, cmd, same.Do(remedy.RestoreOthers, "with {command}"))
 	return nil
+}
+
+func (r *restoreFlags) parseUsersFrom() (restore.UsersFrom, error) {
+	switch from := restore.UsersFrom(r.usersFrom); {
+	case from != "" && r.withoutUsers:
+		return "", cli.InputError("--users-from conflicts with --without-users: pass only one of them")
+	case from == "", from == restore.UsersFromNewest, from == restore.UsersFromPoint:
+		return from, nil
+	}
+	return "", cli.InputError("--users-from %q must be newest or point", r.usersFrom)
+}
+
+// explainUsers adds the flags that decide to restore.ErrUsersUndecided.
+func explainUsers(err error) error {
+	switch {
+	case errors.Is(err, restore.ErrUsersUnreadable):
+		return cli.InputError("%w. To restore the users and roles as they were at that point, and a server without "+
+			"a login if authentication was disabled then, add --users-from point", err)
+	case errors.Is(err, restore.ErrUsersUndecided):
+		return cli.InputError("%w. To restore the keys with the newest users and roles, add --users-from newest. To "+
+			"give that access back, add --users-from point", err)
+	}
+	return err
 }

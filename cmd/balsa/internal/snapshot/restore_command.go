@@ -23,7 +23,18 @@ var restoreSettings = []string{"name", "data-dir", "wal-dir", "initial-cluster",
 // restoreFlags has the flags of a restore that are not server settings.
 type restoreFlags struct {
 	skipHashCheck, withoutUsers, drill bool
-	etcdWAL                            string
+	etcdWAL, usersFrom                 string
+}
+
+// usersFlag returns the flag, after a space, without which other members would get other users.
+func (r *restoreFlags) usersFlag() string {
+	switch {
+	case r.withoutUsers:
+		return " --without-users"
+	case r.usersFrom != "":
+		return " --users-from " + r.usersFrom
+	}
+	return ""
 }
 
 func snapshotRestoreCommand(a *cli.App) *cobra.Command {
@@ -134,7 +145,7 @@ func restoreSnapshot(a *cli.App, cmd *cobra.Command, source string, r *restoreFl
 	if err != nil {
 		return err
 	}
-	same := remedy.Args{Flags: fmt.Sprintf("--bump-revision %d", restored.Raised)}
+	same := remedy.Args{Flags: fmt.Sprintf("--bump-revision %d%s", restored.Raised, r.usersFlag())}
 	restored.printNextSteps(a, cmd, same.Do(remedy.RestoreOthers, "from the same backup, with {command},"))
 	return nil
 }

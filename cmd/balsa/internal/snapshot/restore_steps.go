@@ -18,6 +18,9 @@ import (
 
 // printNextSteps prints how to start the cluster. same says how the other members get the same state.
 func (r Restored) printNextSteps(a *cli.App, cmd *cobra.Command, same remedy.Remedy) {
+	if !r.RequiresLogin {
+		fmt.Fprintln(a.Stdout, "Authentication is disabled in the restored data, so the cluster needs no login.")
+	}
 	member := r.member
 	words := append([]string{a.Program, "server"}, serverflags.ServerFlags(cmd)...)
 	if member.missingListenPeerURLs != "" {

@@ -11,18 +11,27 @@ import (
 )
 
 // FromArchive creates the data directory config.Dir from a point in an archive. If it cannot reach that point, it
-// leaves nothing behind, and returns the error of balsa.ReplayArchive.
+// leaves nothing behind, and returns the error of balsa.ReplayArchive. See also ErrUsersUndecided.
 func FromArchive(
 	ctx context.Context, config balsa.Config, a *balsa.Archive, t balsa.ArchiveTarget, o Options,
 ) (Result, error) {
 	var from balsa.ReplayResult
+	var newestUsersErr error
 	o.EndLeases = !o.KeepRevisions // an archive always lacks the last writes
 	result, err := run(ctx, config, o, func(w *workspace) (store kv.DurableStore, err error) {
 		store, from, err = w.replay(a, t)
 		w.origin = archive.OriginAt(from.History, archive.Point(from.ArchivePoint))
-		return store, err
+		if err != nil || o.WithoutUsers {
+			return store, err
+		}
+		users := usersCheck{workspace: w, archive: a, target: t, from: from, store: store}
+		if err := users.run(o.UsersFrom); err != nil {
+			return kv.DurableStore{}, errors.Join(err, store.Close())
+		}
+		newestUsersErr = users.stoppedBy
+		return store, nil
 	})
-	result.From = from
+	result.From, result.NewestUsersErr = from, newestUsersErr
 	return result, err
 }
 

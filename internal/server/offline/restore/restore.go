@@ -40,6 +40,8 @@ type Options struct {
 	EndLeases bool
 	// WithoutUsers drops the users and roles, and disables authentication.
 	WithoutUsers bool
+	// UsersFrom is for FromArchive.
+	UsersFrom UsersFrom
 	// Memory is for a server that cannot use the disk store as the only copy, such as one with --store memory. The
 	// directory gets a full snapshot instead.
 	Memory bool
@@ -65,6 +67,8 @@ type Result struct {
 	detach.Content
 	Raised int64              // the amount that was added to the revision
 	From   balsa.ReplayResult // set by FromArchive
+	// NewestUsersErr is why FromArchive has taken the last readable users for the newest ones.
+	NewestUsersErr error
 }
 
 // portableBytesMax is the size up to which the directory gets a full snapshot even without Options.Memory. That takes

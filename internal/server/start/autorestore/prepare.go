@@ -98,6 +98,9 @@ func (r *restorer) restore(ctx context.Context, dir string, from archive.Choice)
 		Memory: !r.OnDisk, Above: from.RevisionMax, Named: r.History != "", Staged: true,
 		Check: func(store *kv.Store) error { return r.checkUnlisted(ctx, from.History, store.Members()) },
 	})
+	if errors.Is(err, restore.ErrUsersUndecided) {
+		return fmt.Errorf(`%w: run "balsa backup restore" with --history and --users-from`, err)
+	}
 	if errors.Is(err, balsa.ErrNotArchived) || errors.Is(err, balsa.ErrBadBackup) {
 		return fmt.Errorf(`%w: to accept the loss of later writes, run "balsa backup restore" with --revision`, err)
 	}

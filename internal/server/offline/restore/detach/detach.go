@@ -17,6 +17,7 @@ import (
 type Content struct {
 	Revision, Compacted, Keys int64
 	Leases, Users             int
+	RequiresLogin             bool
 }
 
 // Summary is a state without its keys and values.
@@ -45,6 +46,7 @@ func Summarize(store *kv.Store) (Summary, error) {
 	all, err := store.Range(kv.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true})
 	s.Content = Content{
 		Revision: r.Current, Compacted: r.Compacted, Keys: all.Count, Leases: len(s.leases), Users: len(s.auth.Users),
+		RequiresLogin: s.auth.Enabled,
 	}
 	return s, err
 }
