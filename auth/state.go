@@ -79,11 +79,11 @@ func (s *State) Revision() uint64 { return s.revision }
 // Enabled reports whether authentication is on.
 func (s *State) Enabled() bool { return s.enabled }
 
-// TokenKey returns the shared secret that signs tokens, so that any member can verify another's. It is nil until a
-// member sets one.
+// TokenKey returns a random value that is nil until a member sets one, and that Disable discards. A server's simple
+// tokens are valid only while it stays the same. Backups contain it, so do not sign tokens with it.
 func (s *State) TokenKey() []byte { return s.tokenKey }
 
-// WithoutTokenKey returns the state without its TokenKey, which invalidates all tokens signed with that key.
+// WithoutTokenKey returns the state without its TokenKey, as a new cluster has it.
 func (s *State) WithoutTokenKey() *State {
 	next := *s
 	next.tokenKey = nil

@@ -25,6 +25,7 @@ const (
 	StoreDir           = "store"
 	TimelineName       = "timeline"
 	ServedName         = "served"
+	TokenKeysName      = "token-keys"
 	DowngradeName      = "downgrade"    // of earlier releases; a server does not start with it
 	AppliedPlanName    = "applied-plan" // the plan that has created the directory
 	ClientSnapshotName = "client-snapshot.tmp"
@@ -81,7 +82,7 @@ var entries = []struct {
 	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed}, {OriginName, checksummed},
 	{archiveOriginName, 0}, {ClientSnapshotName, 0}, {CopiesDir, 0}, {EvidenceDir, 0}, {DowngradeName, 0},
 	{HostName, 0}, {OutgoingDir, 0}, {ProxiedName, 0}, {RemovedDir, 0}, {ReplacingName, 0}, {SingleName, 0},
-	{TimelineName, 0}, {AppliedPlanName, 0}, {ServedName, 0}, {releaseName, 0},
+	{TimelineName, 0}, {AppliedPlanName, 0}, {ServedName, 0}, {releaseName, 0}, {TokenKeysName, 0},
 }
 
 // Entries returns the names of all entries that belong to a member.

@@ -31,6 +31,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/revisions"
 	"github.com/balsa-raft/balsa/internal/server/member/routing"
 	"github.com/balsa-raft/balsa/internal/server/member/streams"
+	"github.com/balsa-raft/balsa/internal/server/member/tokenkeys"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 	"github.com/balsa-raft/balsa/internal/server/member/writes"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
@@ -65,6 +66,7 @@ type Member struct {
 	Routing    *routing.Router
 	Streams    *streams.Registry
 	Faults     *faults.Detector
+	TokenKeys  *tokenkeys.Ring
 	Access     *access.Checker
 	Responses  *responses.Reserver
 	Levels     *levels.Gate
@@ -93,7 +95,6 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 		Clients:     clientlimit.NewTracker(config.clientLimits(), newScanSlots(st), config.Logger),
 		Conns:       listener.NewConnBudget(config.MemoryBytes, config.Logger),
 		Hashes:      semaphore.New(1),
-		Tokens:      authn.NewTokens(config.Signer, config.AuthTokenTTL),
 		Passwords:   authn.NewPasswords(config.BcryptCost),
 		RecentKeys:  &usage.RecentKeys{},
 		SlowLog:     usage.NewSlowLog(config.Logger, config.SlowRequest),
@@ -140,6 +141,7 @@ func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan 
 	start(func() { s.Quota.Run(ctx) })
 	start(func() { s.Reads.Run(ctx) })
 	start(func() { s.Routing.Run(ctx) })
+	start(func() { s.TokenKeys.Run(ctx) })
 	start(func() { s.Streams.Run(ctx) })
 	start(func() { s.Revisions.Run(ctx, ready) })
 	start(func() { s.Conns.TrackDescriptors(ctx) })

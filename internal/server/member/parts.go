@@ -2,6 +2,7 @@ package member
 
 import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
 	"github.com/balsa-raft/balsa/internal/server/member/access"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
@@ -18,6 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/revisions"
 	"github.com/balsa-raft/balsa/internal/server/member/routing"
 	"github.com/balsa-raft/balsa/internal/server/member/streams"
+	"github.com/balsa-raft/balsa/internal/server/member/tokenkeys"
 	"github.com/balsa-raft/balsa/internal/server/member/writes"
 	"github.com/balsa-raft/balsa/internal/server/observe/reports"
 	"github.com/balsa-raft/balsa/kv"
@@ -36,6 +38,11 @@ func (s *Member) addReadPath(c Config) {
 	})
 	s.Streams = streams.New(streams.Config{Settings: c.Settings, View: s.View, Routing: s.Routing})
 	s.Faults = faults.New(faults.Config{Settings: c.Settings, Node: s.Node, Health: c.Health})
+	s.TokenKeys = tokenkeys.New(tokenkeys.Config{
+		Logger: c.Logger, FS: c.Env.DataFiles(c.UnsafeNoFsync), MemberDir: c.MemberDir, AdvertisePeer: c.AdvertisePeer,
+		SimpleTokens: c.Signer.UsesClusterKey(), Node: s.Node, Store: s.Store, Peers: s.Peers, Reads: s.Reads,
+	})
+	s.Tokens = authn.NewTokens(c.Signer, s.TokenKeys, c.AuthTokenTTL)
 	s.Access = access.New(access.Config{
 		Settings: c.Settings, ID: c.ID, Preview: c.Preview,
 		Node: s.Node, Store: s.Store, Peers: s.Peers, Tokens: s.Tokens, Reads: s.Reads,

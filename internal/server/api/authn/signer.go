@@ -16,11 +16,10 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/certs"
 )
 
-// Signer is the token signing configuration. Without keys it uses the cluster's key: see auth.State.TokenKey.
+// Signer is the token signing configuration. Without key files it uses the cluster's Keys.
 type Signer struct {
 	method       jwt.SigningMethod
 	sign, verify any           // keys from files; without sign, this member can only verify tokens
@@ -28,19 +27,11 @@ type Signer struct {
 }
 
 var (
-	errNoTokenKey = errors.New("balsa: the cluster has no token signing key yet")
+	errNoTokenKey = errors.New("balsa: authentication was disabled during the login: try again")
 	errVerifyOnly = errors.New("balsa: this member can verify tokens but not issue them: it has no priv-key")
 )
 
 func (s *Signer) UsesClusterKey() bool { return s.verify == nil }
-
-// ClusterKey returns the cluster's key, or nil if the keys come from files.
-func (s *Signer) ClusterKey(a *auth.State) []byte {
-	if s.UsesClusterKey() {
-		return a.TokenKey()
-	}
-	return nil
-}
 
 // Options returns the options of a JWT signer that are in effect, except for its keys.
 func (s *Signer) Options() map[string]string {
@@ -67,26 +58,6 @@ func (s *Signer) KeyDigest() []byte {
 	// Without the prefix, the digest of a long secret would be the very key that HMAC derives from it.
 	sum := sha256.Sum256(append([]byte("balsa-token-key\x00"), key...))
 	return sum[:]
-}
-
-func (s *Signer) signingKey(a *auth.State) (any, error) {
-	switch {
-	case s.sign != nil:
-		return s.sign, nil
-	case !s.UsesClusterKey():
-		return nil, errVerifyOnly
-	}
-	return s.verificationKey(a)
-}
-
-func (s *Signer) verificationKey(a *auth.State) (any, error) {
-	if !s.UsesClusterKey() {
-		return s.verify, nil
-	}
-	if len(a.TokenKey()) == 0 {
-		return nil, errNoTokenKey
-	}
-	return a.TokenKey(), nil
 }
 
 // CheckAuthToken validates a value of Config.AuthToken.

@@ -5,6 +5,11 @@ package authn
 import (
 	"bytes"
 	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,8 +23,9 @@ import (
 // Clients log in once, and then send a token with each call. A token is a signed JWT (RFC 7519) that every member can
 // verify. It is therefore valid at all members and across restarts, and a login writes nothing.
 //
-// With the token type "simple" the key is replicated state, and a token expires when it has been unused for
-// AuthTokenTTL, as in etcd. With "jwt" the key comes from files, and a token expires at the time in its claims.
+// With the token type "simple" one of the cluster's Keys signs it, and it expires when it has been unused for
+// AuthTokenTTL, as in etcd. With "jwt" the key comes from files, and a token expires at the time in its claims. Two
+// clusters may share those files, and even their ID, so such a token names one of the cluster's Keys in a claim.
 
 const (
 	// cachedTokensMax bounds the token cache. An uncached token costs a signature check on every use.
@@ -28,9 +34,20 @@ const (
 	cachedTokenBytesMax = 4 << 10
 )
 
+// Keys are secrets that only the members of one cluster have.
+type Keys interface {
+	// Valid returns the keys that this member accepts. The first is for new tokens.
+	Valid(a *auth.State) [][]byte
+	// Prepare makes sure that there is a key for new tokens, and that the reachable members have it.
+	Prepare(ctx context.Context, a *auth.State)
+	// Refresh gets the keys of the reachable members.
+	Refresh(ctx context.Context)
+}
+
 // Tokens issues and verifies tokens.
 type Tokens struct {
 	Signer Signer
+	Keys   Keys
 	TTL    time.Duration
 	// RemainingAtPeers returns a token's remaining lifetime at the other members, where it may have been used since.
 	RemainingAtPeers func(ctx context.Context, token string) time.Duration
@@ -44,15 +61,15 @@ type Tokens struct {
 // cachedToken is a token with a verified signature.
 type cachedToken struct {
 	Caller auth.Caller
-	Key    []byte // the cluster key that verified it; nil with keys from files
+	Key    []byte // the one of Keys that it belongs to; nil for a token of an external issuer
 	Expiry atomic.Int64
 }
 
-func NewTokens(s Signer, ttl time.Duration) *Tokens {
+func NewTokens(s Signer, keys Keys, ttl time.Duration) *Tokens {
 	if s.ttl != 0 {
 		ttl = s.ttl
 	}
-	return &Tokens{Signer: s, TTL: ttl, PeerLookups: make(chan struct{}, peerLookupsMax),
+	return &Tokens{Signer: s, Keys: keys, TTL: ttl, PeerLookups: make(chan struct{}, peerLookupsMax),
 		Cache: map[string]*cachedToken{}}
 }
 
@@ -60,23 +77,41 @@ func NewTokens(s Signer, ttl time.Duration) *Tokens {
 type claims struct {
 	User     string  `json:"username"`
 	Revision float64 `json:"revision"`
+	// Cluster is a keyName. Simple tokens and those of external issuers have none.
+	Cluster string `json:"balsa_cluster,omitempty"`
 	jwt.RegisteredClaims
 }
 
+// keyName identifies one of the cluster's Keys without revealing it.
+func keyName(key []byte) string {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte("balsa_cluster"))
+	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil)[:16])
+}
+
 // Issue returns a new token for a user who authenticated at the revision of a.
-func (t *Tokens) Issue(a *auth.State, user string) (string, error) {
-	key, err := t.Signer.signingKey(a)
-	if err != nil {
-		return "", err
+func (t *Tokens) Issue(ctx context.Context, a *auth.State, user string) (string, error) {
+	if !t.Signer.UsesClusterKey() && t.Signer.sign == nil {
+		return "", errVerifyOnly
+	}
+	t.Keys.Prepare(ctx, a)
+	keys := t.Keys.Valid(a)
+	if len(keys) == 0 {
+		return "", errNoTokenKey
 	}
 	expiry := jwt.NewNumericDate(time.Now().Add(t.TTL))
-	payload := claims{user, float64(a.Revision()), jwt.RegisteredClaims{ExpiresAt: expiry}}
+	payload := claims{User: user, Revision: float64(a.Revision())}
+	payload.ExpiresAt = expiry
+	var key any = keys[0]
+	if !t.Signer.UsesClusterKey() {
+		key, payload.Cluster = t.Signer.sign, keyName(keys[0])
+	}
 	token, err := jwt.NewWithClaims(t.Signer.method, payload).SignedString(key)
 	if err != nil {
 		return "", err
 	}
 	// Members with a wrong clock rely on this entry: see Check.
-	cached := &cachedToken{Caller: auth.Caller{User: user, Revision: a.Revision()}, Key: t.Signer.ClusterKey(a)}
+	cached := &cachedToken{Caller: auth.Caller{User: user, Revision: a.Revision()}, Key: keys[0]}
 	cached.SetExpiry(expiry.Time)
 	t.addToCache(token, cached, time.Now())
 	return token, nil
@@ -88,9 +123,13 @@ func (t *Tokens) Check(ctx context.Context, a *auth.State, token string) (*cache
 	t.mu.RLock()
 	cached := t.Cache[token]
 	t.mu.RUnlock()
-	if cached == nil || !bytes.Equal(cached.Key, t.Signer.ClusterKey(a)) {
+	if cached == nil || !t.HasValidKey(a, cached) {
 		var err error
-		if cached, err = t.parse(a, token); err != nil {
+		if cached, err = t.parse(a, token); err == errUnknownKey { // another member may have just created it
+			t.Keys.Refresh(ctx)
+			cached, err = t.parse(a, token)
+		}
+		if err != nil {
 			return nil, auth.ErrInvalidAuthToken
 		}
 		defer t.addToCache(token, cached, now)
@@ -106,6 +145,12 @@ func (t *Tokens) Check(ctx context.Context, a *auth.State, token string) (*cache
 	}
 	t.Touch(cached)
 	return cached, nil
+}
+
+// HasValidKey reports whether the key that a token was verified with is still valid.
+func (t *Tokens) HasValidKey(a *auth.State, cached *cachedToken) bool {
+	isOwn := func(key []byte) bool { return bytes.Equal(key, cached.Key) }
+	return cached.Key == nil || slices.ContainsFunc(t.Keys.Valid(a), isOwn)
 }
 
 // KnownUser returns the user of a token whose signature this member has verified, or "". The token may have expired.
@@ -145,11 +190,38 @@ func (t *Tokens) Touch(cached *cachedToken) {
 	}
 }
 
+var errUnknownKey = errors.New("the token belongs to none of the cluster's keys")
+
+// verify checks the signature, fills payload, and returns cachedToken.Key.
+func (t *Tokens) verify(a *auth.State, token string, payload *claims) ([]byte, error) {
+	parser := jwt.NewParser(jwt.WithValidMethods([]string{t.Signer.method.Alg()}), jwt.WithoutClaimsValidation())
+	verifyWith := func(key any) error {
+		_, err := parser.ParseWithClaims(token, payload, func(*jwt.Token) (any, error) { return key, nil })
+		return err
+	}
+	belongsTo := func(key []byte) bool { return verifyWith(key) == nil }
+	if t.Signer.UsesClusterKey() {
+		if _, _, err := parser.ParseUnverified(token, payload); err != nil { // no other member has a key for it
+			return nil, err
+		}
+	} else {
+		if err := verifyWith(t.Signer.verify); err != nil || payload.Cluster == "" {
+			return nil, err
+		}
+		belongsTo = func(key []byte) bool { return keyName(key) == payload.Cluster }
+	}
+	for _, key := range t.Keys.Valid(a) {
+		if belongsTo(key) {
+			return key, nil
+		}
+	}
+	return nil, errUnknownKey
+}
+
 // parse verifies the signature and nbf, and returns the token's user and expiry. Like etcd, it ignores iat.
 func (t *Tokens) parse(a *auth.State, token string) (*cachedToken, error) {
 	var payload claims
-	_, err := jwt.ParseWithClaims(token, &payload, func(*jwt.Token) (any, error) { return t.Signer.verificationKey(a) },
-		jwt.WithValidMethods([]string{t.Signer.method.Alg()}), jwt.WithoutClaimsValidation())
+	key, err := t.verify(a, token, &payload)
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +230,7 @@ func (t *Tokens) parse(a *auth.State, token string) (*cachedToken, error) {
 	}
 	cached := &cachedToken{
 		Caller: auth.Caller{User: payload.User, Revision: uint64(max(0, payload.Revision))},
-		Key:    t.Signer.ClusterKey(a),
+		Key:    key,
 	}
 	expiry := never // a token from an external issuer may have no expiry
 	if payload.ExpiresAt != nil {

@@ -34,9 +34,16 @@ func usersWith(t testing.TB, key string) *auth.State {
 	return a
 }
 
+// stateKeys gives each state of usersWith its own key, as if it were another cluster's.
+type stateKeys struct{}
+
+func (stateKeys) Valid(a *auth.State) [][]byte         { return [][]byte{a.TokenKey()} }
+func (stateKeys) Prepare(context.Context, *auth.State) {}
+func (stateKeys) Refresh(context.Context)              {}
+
 // member returns the Tokens of another member, which looks up tokens at this one.
 func (t *Tokens) member() *Tokens {
-	other := NewTokens(t.Signer, t.TTL)
+	other := NewTokens(t.Signer, t.Keys, t.TTL)
 	other.RemainingAtPeers = func(_ context.Context, token string) time.Duration { return t.Remaining(token) }
 	return other
 }
@@ -49,9 +56,9 @@ func TestTokens(t *testing.T) {
 			t.Fatal(err)
 		}
 		a := usersWith(t, "key")
-		first := NewTokens(simple, 5*time.Minute).member()
+		first := NewTokens(simple, stateKeys{}, 5*time.Minute).member()
 		second := first.member()
-		token, err := first.Issue(a, "ann")
+		token, err := first.Issue(t.Context(), a, "ann")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,11 +83,11 @@ func TestTokens(t *testing.T) {
 		try("not used for long", second, a, token, auth.ErrInvalidAuthToken)
 		try("not used for long", first.member(), a, token, auth.ErrInvalidAuthToken)
 
-		token, err = first.Issue(a, "ann")
+		token, err = first.Issue(t.Context(), a, "ann")
 		if err != nil {
 			t.Fatal(err)
 		}
-		try("new", NewTokens(simple, 5*time.Minute), a, token, nil) // without peers to query
+		try("new", NewTokens(simple, stateKeys{}, 5*time.Minute), a, token, nil) // without peers to query
 		for _, bad := range []string{"", "x", token[1:], token + "x", token[:len(token)-8] + "AAAAAAAA"} {
 			try(fmt.Sprintf("%.10q...", bad), first, a, bad, auth.ErrInvalidAuthToken)
 		}
@@ -94,14 +101,14 @@ func TestTokens(t *testing.T) {
 func TestTokensAreBounded(t *testing.T) {
 	simple, _ := NewSigner("")
 	a := usersWith(t, "key")
-	tokens := NewTokens(simple, time.Minute)
+	tokens := NewTokens(simple, stateKeys{}, time.Minute)
 	now := time.Now()
 	for i := range cachedTokensMax {
 		seen := &cachedToken{}
 		seen.Expiry.Store(now.Add(time.Minute).UnixNano())
 		tokens.Cache[fmt.Sprint(i)] = seen
 	}
-	token, err := tokens.Issue(a, "ann")
+	token, err := tokens.Issue(t.Context(), a, "ann")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,23 +151,28 @@ func TestSignedTokens(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return NewTokens(s, time.Hour)
+		return NewTokens(s, stateKeys{}, time.Hour)
 	}
 	makes := open("jwt,sign-method=ES256,ttl=1m,priv-key=" + privateFile + ",pub-key=" + publicFile)
 	checks := open("jwt,sign-method=ES256,pub-key=" + publicFile)
 	a := usersWith(t, "key")
-	token, err := makes.Issue(a, "ann")
+	token, err := makes.Issue(t.Context(), a, "ann")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if seen, err := checks.Check(t.Context(), a, token); err != nil || seen.Caller.User != "ann" {
 		t.Errorf("%+v, %v", seen, err)
 	}
-	if _, err := checks.Issue(a, "ann"); err != errVerifyOnly {
+	for _, at := range []*Tokens{makes, checks} {
+		if _, err := at.Check(t.Context(), usersWith(t, "other"), token); err != auth.ErrInvalidAuthToken {
+			t.Errorf("at another cluster with the same key files: %v", err)
+		}
+	}
+	if _, err := checks.Issue(t.Context(), a, "ann"); err != errVerifyOnly {
 		t.Errorf("a member without the private key issued a token: %v", err)
 	}
 	shared := open("jwt,sign-method=HS256,priv-key=" + publicFile)
-	forged, err := shared.Issue(a, auth.Root)
+	forged, err := shared.Issue(t.Context(), a, auth.Root)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -188,7 +200,7 @@ func TestTokensThatNeverEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, tokens := usersWith(t, "key"), NewTokens(signer, time.Hour)
+	a, tokens := usersWith(t, "key"), NewTokens(signer, stateKeys{}, time.Hour)
 	for exp, want := range map[any]error{
 		nil: nil, int64(253402300799): nil, int64(1) << 40: nil,
 		1: auth.ErrInvalidAuthToken, int64(-1) << 34: auth.ErrInvalidAuthToken,
@@ -205,7 +217,7 @@ func TestTokensThatNeverEnd(t *testing.T) {
 			t.Errorf("exp %v: %v, want %v", exp, err, want)
 		}
 	}
-	token, err := tokens.Issue(a, "ann")
+	token, err := tokens.Issue(t.Context(), a, "ann")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -218,7 +230,7 @@ func TestTokensThatNeverEnd(t *testing.T) {
 func FuzzTokens(f *testing.F) {
 	simple, _ := NewSigner("")
 	a := usersWith(f, "key")
-	tokens := NewTokens(simple, time.Minute).member()
+	tokens := NewTokens(simple, stateKeys{}, time.Minute).member()
 	f.Add("eyJhbGciOiJub25lIn0.eyJ1c2VybmFtZSI6InJvb3QiLCJyZXZpc2lvbiI6OX0.")
 	f.Add("abcdefghijklmnop.12")
 	f.Fuzz(func(t *testing.T, token string) {

@@ -140,7 +140,8 @@ func (s *AuthService) wouldChange(ctx context.Context, c *auth.Change) (bool, er
 	return err == nil && next != a, etcdapi.ClientError(err)
 }
 
-// ensureTokenKey creates the cluster's token signing key, unless it exists.
+// ensureTokenKey sets auth.State.TokenKey, unless it exists. Without a new one, the simple tokens from before
+// authentication was disabled could become valid again.
 func (s *AuthService) ensureTokenKey(ctx context.Context) error {
 	if a := s.store.Auth(); len(a.TokenKey()) > 0 || !s.tokens.Signer.UsesClusterKey() {
 		return nil
@@ -156,38 +157,29 @@ const tokenKeyBytes = 32
 
 // Authenticate returns a token for a name and a password.
 func (s *AuthService) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	for {
-		a, err := s.latestState(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if !a.Enabled() {
-			return nil, rpctypes.ErrGRPCAuthNotEnabled
-		}
-		user, _ := a.User(r.Name)
-		if user.NoPassword {
-			return nil, etcdapi.ErrPasswordForNone
-		}
-		if err := s.passwords.Check(ctx, r.Name, user.Hash, r.Password); err != nil {
-			if errors.Is(err, auth.ErrAuthFailed) {
-				s.passwords.Failed.Log(s.config.Logger, rpcinfo.ClientAddress(ctx), user, r.Password == "")
-			}
-			return nil, etcdapi.ClientError(err)
-		}
-		if s.tokens.Signer.UsesClusterKey() && len(a.TokenKey()) == 0 { // the users were restored from an etcd backup
-			root := &authn.Identity{Caller: auth.Caller{User: auth.Root, Revision: a.Revision()}}
-			if err := s.ensureTokenKey(context.WithValue(ctx, authn.IdentityKey{}, root)); err != nil {
-				return nil, err
-			}
-			continue
-		}
-		// If the password was changed while it was checked, the token is invalid.
-		token, err := s.tokens.Issue(a, r.Name)
-		if err != nil {
-			return nil, status.Error(codes.FailedPrecondition, err.Error())
-		}
-		return &pb.AuthenticateResponse{Header: s.header(), Token: token}, nil
+	a, err := s.latestState(ctx)
+	if err != nil {
+		return nil, err
 	}
+	if !a.Enabled() {
+		return nil, rpctypes.ErrGRPCAuthNotEnabled
+	}
+	user, _ := a.User(r.Name)
+	if user.NoPassword {
+		return nil, etcdapi.ErrPasswordForNone
+	}
+	if err := s.passwords.Check(ctx, r.Name, user.Hash, r.Password); err != nil {
+		if errors.Is(err, auth.ErrAuthFailed) {
+			s.passwords.Failed.Log(s.config.Logger, rpcinfo.ClientAddress(ctx), user, r.Password == "")
+		}
+		return nil, etcdapi.ClientError(err)
+	}
+	// If the password was changed while it was checked, the token is invalid.
+	token, err := s.tokens.Issue(ctx, a, r.Name)
+	if err != nil {
+		return nil, status.Error(codes.FailedPrecondition, err.Error())
+	}
+	return &pb.AuthenticateResponse{Header: s.header(), Token: token}, nil
 }
 
 func (s *AuthService) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*pb.AuthUserAddResponse, error) {

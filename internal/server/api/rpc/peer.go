@@ -15,6 +15,7 @@ func RegisterPeerServices(g grpc.ServiceRegistrar, m *member.Member) {
 	g.RegisterService(m.Levels.PeerService(), nil)
 	g.RegisterService(m.Leases.PeerService(), nil)
 	g.RegisterService(m.Access.PeerService(), nil)
+	g.RegisterService(m.TokenKeys.PeerService(), nil)
 	g.RegisterService(m.Reports.PeerService(), nil)
 	g.RegisterService(m.Backups.Service(false), nil)
 	g.RegisterService(surveyor.PeerService(m), nil)

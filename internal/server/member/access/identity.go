@@ -1,7 +1,6 @@
 package access
 
 import (
-	"bytes"
 	"context"
 	"time"
 
@@ -67,7 +66,7 @@ func (s *Checker) CheckWatchToken(ctx context.Context) error {
 	who, a, isSimple := authn.IdentityOf(ctx), s.Store.Auth(), s.Tokens.Signer.UsesClusterKey()
 	switch {
 	case who == nil || who.Token == nil:
-	case isSimple && bytes.Equal(who.Token.Key, s.Tokens.Signer.ClusterKey(a)):
+	case isSimple && s.Tokens.HasValidKey(a, who.Token):
 		if who.Token.Valid(time.Now()) {
 			s.Tokens.Touch(who.Token)
 		}
@@ -87,7 +86,7 @@ func (s *Checker) TokenExpired(ctx context.Context) bool {
 	if who == nil || who.Token == nil || !a.Enabled() {
 		return false
 	}
-	if who.Token.Valid(time.Now()) && bytes.Equal(who.Token.Key, s.Tokens.Signer.ClusterKey(a)) {
+	if who.Token.Valid(time.Now()) && s.Tokens.HasValidKey(a, who.Token) {
 		s.Tokens.Touch(who.Token)
 		return false
 	}

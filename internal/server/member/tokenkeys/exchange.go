@@ -1,0 +1,154 @@
+package tokenkeys
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/wakeup"
+)
+
+const (
+	peerService = "balsa.TokenKeys"
+	// roundTimeout is how long a round waits for the peers, and a client for a round.
+	roundTimeout = time.Second
+	// roundInterval is the pause between rounds while a peer has not confirmed the keys.
+	roundInterval = time.Second
+)
+
+// membersView is the input of a round.
+type membersView struct {
+	held  keySet
+	peers []balsa.Member
+}
+
+func (v *membersView) equal(o *membersView) bool {
+	return v.held.equal(&o.held) && slices.Equal(v.peers, o.peers)
+}
+
+// Refresh implements authn.Keys. Concurrent callers share a round, so invalid tokens cannot flood the peers.
+func (r *Ring) Refresh(ctx context.Context) {
+	r.mu.Lock()
+	done := r.next
+	r.mu.Unlock()
+	r.wakeUp()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	case <-time.After(roundTimeout):
+	}
+}
+
+func (r *Ring) wakeUp() {
+	select {
+	case r.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Run exchanges and saves the keys until ctx ends.
+func (r *Ring) Run(ctx context.Context) {
+	for isRequested := false; ; {
+		r.round(ctx, isRequested)
+		select {
+		case <-r.wake:
+			isRequested = true
+		case <-time.After(wakeup.Until(roundInterval)):
+			isRequested = false
+		case <-ctx.Done():
+			r.save()
+			return
+		}
+	}
+}
+
+func (r *Ring) round(ctx context.Context, isRequested bool) {
+	if isRequested {
+		r.mu.Lock()
+		defer close(r.next)
+		r.next = make(chan struct{})
+		r.mu.Unlock()
+	}
+	r.save() // a peer that does not respond must not delay this
+	a := r.Store.Auth()
+	if !a.Enabled() {
+		return
+	}
+	st := r.Node.Status()
+	isSelf := func(m balsa.Member) bool { return m.ID == st.ID }
+	view := membersView{r.held.Load().in(a), slices.DeleteFunc(slices.Clone(st.Members), isSelf)}
+	if isRequested || !view.equal(&r.confirmed) {
+		r.exchange(ctx, view)
+		r.save()
+	}
+}
+
+// exchange sends the keys to all peers, and adds theirs.
+func (r *Ring) exchange(ctx context.Context, view membersView) {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	results := make([]codes.Code, len(view.peers))
+	var asked sync.WaitGroup
+	for i, m := range view.peers {
+		asked.Go(func() {
+			results[i] = status.Code(r.exchangeWith(ctx, m.ID, &view.held))
+			if results[i] == codes.Unimplemented { // a waiting client may give up before the slowest peer responds
+				r.hasOldPeer.Store(r.SimpleTokens)
+			}
+		})
+	}
+	asked.Wait()
+	// A member that reaches nobody keeps its last result, or it would reject the tokens of the clients that it serves.
+	isCutOff := len(results) > 0 && !slices.Contains(results, codes.OK)
+	if !isCutOff && !slices.Contains(results, codes.Unimplemented) {
+		r.hasOldPeer.Store(false)
+	}
+	r.hasExchanged.Store(true)
+	if r.confirmed = view; slices.ContainsFunc(results, func(c codes.Code) bool { return c != codes.OK }) {
+		r.confirmed = membersView{}
+	}
+}
+
+func (r *Ring) exchangeWith(ctx context.Context, peer balsa.NodeID, held *keySet) error {
+	conn, err := r.Peers.Conn(peer)
+	if err != nil {
+		return err
+	}
+	var response wrapperspb.BytesValue
+	if err := conn.Invoke(ctx, "/"+peerService+"/Exchange", wrapperspb.Bytes(held.encode()), &response); err != nil {
+		return err
+	}
+	if theirs := decode(response.Value); theirs == nil || !r.add(theirs) {
+		return errOtherPeriod
+	}
+	return nil
+}
+
+var errOtherPeriod = status.Error(codes.FailedPrecondition,
+	"balsa: the token keys are invalid, or authentication has been disabled since they were created")
+
+// PeerService exchanges keys with other members.
+func (r *Ring) PeerService() *grpc.ServiceDesc {
+	return &grpc.ServiceDesc{ServiceName: peerService, Methods: []grpc.MethodDesc{
+		etcdapi.UnaryMethod(peerService, "Exchange", r.serveExchange),
+	}}
+}
+
+func (r *Ring) serveExchange(ctx context.Context, request *wrapperspb.BytesValue) (*wrapperspb.BytesValue, error) {
+	theirs := decode(request.Value)
+	// At the first login, this member may not have applied the command that enables authentication.
+	isAdded := theirs != nil && (r.add(theirs) || r.Reads.AwaitReadable(ctx, false) == nil && r.add(theirs))
+	if !isAdded {
+		return nil, errOtherPeriod
+	}
+	held := r.held.Load().in(r.Store.Auth())
+	return wrapperspb.Bytes(held.encode()), nil
+}

@@ -1,0 +1,169 @@
+// Package tokenkeys keeps the secret keys that tie a token to the cluster that has issued it.
+//
+// The keys are not replicated state, so no log, snapshot, backup or recording has them, and a login proposes nothing.
+// Each member has them in a file, which a copy of its data directory ignores: see datadir.TokenKeysOwner.
+//
+// The members need no agreement. One that has no key at a login creates one, and they exchange their sets of keys and
+// keep the union. Usually that is a single key.
+package tokenkeys
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// Node is what the package needs of the Raft node.
+type Node interface {
+	Status() balsa.Status
+}
+
+// Store is what the package needs of the local store.
+type Store interface {
+	Auth() *auth.State
+}
+
+// Reads is what the package needs of reads.Barrier.
+type Reads interface {
+	AwaitReadable(ctx context.Context, serializable bool) error
+}
+
+// Config has the settings and the dependencies. member.Config and member.Member document them.
+type Config struct {
+	Logger        *slog.Logger
+	FS            vfs.FS
+	MemberDir     string
+	AdvertisePeer string
+	SimpleTokens  bool
+
+	Node  Node
+	Store Store
+	Peers raftnode.Peers
+	Reads Reads
+}
+
+// Ring implements authn.Keys. It is safe for concurrent use.
+type Ring struct {
+	Config
+
+	held atomic.Pointer[keySet] // changes under mu
+	// hasOldPeer is set while a member of 0.7.0 responds. That release signs simple tokens with auth.State.TokenKey,
+	// and accepts no other key. Backups have that key, so it is valid at no other time.
+	hasOldPeer   atomic.Bool
+	hasExchanged atomic.Bool // hasOldPeer is known
+
+	wake chan struct{}
+	mu   sync.Mutex
+	next chan struct{} // closed at the end of the next round
+
+	// Owned by Run.
+	saved      *keySet
+	saveFailed bool
+	confirmed  membersView // the last one in which all peers had the keys
+}
+
+// New returns a Ring with the keys in the member's directory.
+func New(c Config) *Ring {
+	r := &Ring{Config: c, wake: make(chan struct{}, 1), next: make(chan struct{})}
+	r.load()
+	return r
+}
+
+// Valid implements authn.Keys.
+func (r *Ring) Valid(a *auth.State) [][]byte {
+	keys := r.held.Load().in(a).keys
+	if r.hasOldPeer.Load() && len(a.TokenKey()) > 0 {
+		return append([][]byte{a.TokenKey()}, keys...)
+	}
+	return keys
+}
+
+// Prepare implements authn.Keys.
+func (r *Ring) Prepare(ctx context.Context, a *auth.State) {
+	isEmpty := len(r.held.Load().in(a).keys) == 0
+	if isEmpty {
+		r.create(a)
+	}
+	// Without the round, a token could be lost with this member, or be signed with a key that the others reject.
+	if isEmpty || !r.hasExchanged.Load() || r.hasOldPeer.Load() {
+		r.Refresh(ctx)
+	}
+}
+
+func (r *Ring) create(a *auth.State) {
+	key := make([]byte, keyBytes)
+	rand.Read(key) // never fails
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.held.Load().in(a).keys) == 0 { // concurrent logins share one key
+		r.addLocked(&keySet{a.TokenKey(), [][]byte{key}})
+	}
+}
+
+// add keeps the union with more. It reports false, and changes nothing, unless more is of the store's current period.
+func (r *Ring) add(more *keySet) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.addLocked(more)
+}
+
+func (r *Ring) addLocked(more *keySet) bool {
+	a := r.Store.Auth()
+	// While authentication is off, the peer port may be open to anyone.
+	if !a.Enabled() || !more.isOf(a) {
+		return false
+	}
+	held := r.held.Load().in(a)
+	if union := held.union(more); !union.equal(&held) {
+		r.held.Store(union)
+	}
+	return true
+}
+
+func (r *Ring) owner() datadir.TokenKeysOwner {
+	return datadir.TokenKeysOwner{Cluster: r.Node.Status().Cluster, PeerAddress: r.AdvertisePeer}
+}
+
+func (r *Ring) load() {
+	r.saved = &keySet{}
+	r.held.Store(r.saved)
+	if r.MemberDir == "" {
+		return
+	}
+	b, err := r.owner().Read(r.FS, r.MemberDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	if r.saved = decode(b); r.saved != nil { // otherwise save replaces the file, which may have the original's keys
+		r.held.Store(r.saved)
+	}
+	if err != nil {
+		r.Logger.Warn("failed to read the token keys; clients may have to log in again", "error", err)
+	}
+}
+
+// save writes the keys if they have changed. After an error they are still valid, so that root can log in to a member
+// with a full disk.
+func (r *Ring) save() {
+	held := r.held.Load()
+	if held == r.saved || r.MemberDir == "" {
+		return
+	}
+	err := r.owner().Write(r.FS, r.MemberDir, held.encode())
+	if err == nil {
+		r.saved = held
+	} else if !r.saveFailed {
+		r.Logger.Warn("failed to save the token keys; after a restart, clients may have to log in again", "error", err)
+	}
+	r.saveFailed = err != nil
+}
