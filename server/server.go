@@ -64,4 +64,5 @@ func (s *Server) Err() error { return s.instance().Err() }
 func (s *Server) Close() error { return s.instance().Close() }
 
 // Calls returns the handler of the JSON gateway (/v3/), for a web UI that the application serves on another port.
+// As on the client ports, Config.CORS and Config.HostWhitelist say which browsers may call it.
 func (s *Server) Calls() http.Handler { return s.instance().Calls() }

@@ -137,12 +137,8 @@ func (e *rotation) awaitServed(member int, ca *certs.CA) {
 	})
 }
 
-// TestProcessCertificates: a cluster's certificates, keys and CA are rotated, member by member, while clients write and
-// watch. No connection fails, and no write is lost.
-func TestProcessCertificates(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	e := newRotation(t)
+// load writes and watches on every member. finish stops the writers, and waits until each watch has seen every write.
+func (e *rotation) load() (finish func()) {
 	done := make(chan struct{})
 	var writers sync.WaitGroup
 	var seen []*sync.Map
@@ -150,6 +146,28 @@ func TestProcessCertificates(t *testing.T) {
 		seen = append(seen, e.watch(i))
 		writers.Go(func() { e.write(i, done) })
 	}
+	return func() {
+		close(done)
+		writers.Wait()
+		e.written.Range(func(key, _ any) bool {
+			for i := range seen {
+				await(e.t, fmt.Sprintf("the watch on %s to report %s", e.members[i].Name, key), func() bool {
+					_, ok := seen[i].Load(key)
+					return ok
+				})
+			}
+			return true
+		})
+	}
+}
+
+// TestProcessCertificates: a cluster's certificates, keys and CA are rotated, member by member, while clients write and
+// watch. No write is lost, and no connection fails, except those of the old CA once that is removed.
+func TestProcessCertificates(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	e := newRotation(t)
+	finish := e.load()
 
 	old, next := e.client.CA, testcerts.NewPKI(t).CA
 	all := append([]*testcerts.PKI{e.client}, e.pkis[:]...)
@@ -176,8 +194,15 @@ func TestProcessCertificates(t *testing.T) {
 	}
 	e.client.Issue("client")
 	time.Sleep(rereadTime)
+	finish() // its watches stay open, with a certificate of the old CA
+	finish = e.load()
 	for _, p := range all {
 		p.Write("ca.crt", next.Cert)
+	}
+	for _, m := range e.members {
+		await(t, m.Name+" to close the old watch", func() bool {
+			return strings.Contains(m.Log.String(), "certificate is no longer accepted")
+		})
 	}
 	ended, err := next.Issue(certs.Request{CommonName: "server", Hosts: []string{"127.0.0.1"}, Valid: -time.Second})
 	if err != nil {
@@ -189,18 +214,7 @@ func TestProcessCertificates(t *testing.T) {
 		return strings.Contains(e.members[0].Log.String(), "the certificate expired on")
 	})
 	time.Sleep(rereadTime / 4)
-	close(done)
-	writers.Wait()
-
-	e.written.Range(func(key, _ any) bool {
-		for i := range seen {
-			await(t, fmt.Sprintf("the watch on %s to report %s", e.members[i].Name, key), func() bool {
-				_, ok := seen[i].Load(key)
-				return ok
-			})
-		}
-		return true
-	})
+	finish()
 }
 
 // rereadTime is the time after which new connections use a changed file.

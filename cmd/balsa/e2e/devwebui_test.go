@@ -48,6 +48,16 @@ func TestDevPageWithTLS(t *testing.T) {
 		expect(call, secret[1:], "needs the secret")
 	}
 	expect("balsa/members", secret, `"n1"`)
+	rebound, _ := http.NewRequest("GET", page, nil)
+	rebound.Host = "other.example"
+	rebound.Header.Set("User-Agent", "Mozilla/5.0")
+	response, err := http.DefaultClient.Do(rebound)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if response.Body.Close(); response.StatusCode != http.StatusMisdirectedRequest {
+		t.Errorf("after DNS rebinding: %s", response.Status)
+	}
 
 	for _, command := range []string{"user add root --no-password", "auth enable"} {
 		args := append(strings.Fields(command), "--endpoints", d.endpoints())

@@ -87,6 +87,8 @@ func testDiskWaitWithTLS(t *testing.T) {
 			t.Errorf("%s: %s", u, r.Status)
 		}
 	}
+	expectOnlyOwnPages(t, config.ListenClients[0]+"/health")
+	expectOnlyOwnPages(t, config.ListenHTTP[0]+"/metrics")
 }
 
 // TestOpenOnAFullDisk: a member whose disk is full is not opened, and the error says how much free space it needs.
