@@ -95,7 +95,7 @@ func testHTTPAndGRPCOnOneConnection(t *testing.T) {
 		{"GET", "/health", "", "", "", "200 "},
 		{"POST", "/etcdserverpb.KV/Range", "application/grpc", "", rangeOfK, "200 0"},
 		{"POST", "/v3/kv/range", "application/json", "", `{"key":"aw=="}`, "200 "},
-		{"POST", "/etcdserverpb.KV/Range", "application/grpc", "https://example.com", rangeOfK, "404 "},
+		{"POST", "/etcdserverpb.KV/Range", "application/grpc", "https://example.com", rangeOfK, "403 "},
 	} {
 		r, _ := http.NewRequest(test.method, "https://"+s.address()+test.path, strings.NewReader(test.body))
 		r.Header.Set("Content-Type", test.kind)
