@@ -65,7 +65,7 @@ func TestJournalPriorities(t *testing.T) {
 		log.Info("level=error")
 		log.Warn("slow")
 		log.Error("failed")
-		Fatal(log, errors.New("the cause"))
+		Exit(log, errors.New("the cause"), true)
 		closeLog()
 		if got := logLine.ReplaceAllString(read(), "LINE "); strings.TrimSpace(got) != c.want {
 			t.Errorf("%+v: got %s", c, got)

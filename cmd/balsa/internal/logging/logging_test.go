@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
 )
@@ -25,17 +26,35 @@ func TestLogKeys(t *testing.T) {
 	}
 }
 
-// TestFatal: the last error is logged once, and keeps its exit code.
-func TestFatal(t *testing.T) {
+// TestExit: the last error is logged once, and keeps its exit code.
+func TestExit(t *testing.T) {
 	var out strings.Builder
 	level, _ := loader.ParseLogLevel("fatal")
 	log := serverlog.New(&out, level, "json")
 	cause := cli.InputError("no such flag")
-	if err := Fatal(log, Fatal(log, cause)); !errors.Is(err, cause) || Fatal(log, nil) != nil {
+	if err := Exit(log, Exit(log, cause, false), false); !errors.Is(err, cause) || Exit(log, nil, false) != nil {
 		t.Errorf("got %v", err)
 	}
-	if strings.Count(out.String(), `"level":"fatal"`) != 1 || !strings.Contains(out.String(), "no such flag") {
+	if strings.Count(out.String(), `"level":"error"`) != 1 || !strings.Contains(out.String(), "no such flag") {
 		t.Errorf("log: %s", &out)
+	}
+}
+
+// TestOnlyARemovalIsFatalAtStartup: Bitnami's entrypoint deletes the data directory after such a line.
+func TestOnlyARemovalIsFatalAtStartup(t *testing.T) {
+	kinds := []condition.Kind{
+		"", "a later kind", condition.Invalid, condition.Unreachable, condition.Fenced, condition.RecoveryInterrupted,
+		condition.Lost, condition.Corrupt, condition.LostWrite, condition.Removed,
+	}
+	for _, kind := range kinds {
+		for _, wasReady := range []bool{false, true} {
+			var out strings.Builder
+			Exit(serverlog.New(&out, slog.LevelInfo, "json"), cli.WithExitCode(condition.Sentinel(kind, "x")), wasReady)
+			isFatal, isRemoved := strings.Contains(out.String(), `"level":"fatal"`), kind == condition.Removed
+			if isFatal != (wasReady || isRemoved) || strings.Contains(out.String(), "removed from") != isRemoved {
+				t.Errorf("%q, was ready: %v: %s", kind, wasReady, &out)
+			}
+		}
 	}
 }
 
@@ -58,7 +77,7 @@ func TestExitWithBlockedStderr(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = Fatal(log, errors.New("the cause"))
+		err = Exit(log, errors.New("the cause"), true)
 		closeLog()
 		PrintError(stderr, err)
 		if !strings.Contains(stdout.String(), "the cause") {

@@ -71,7 +71,7 @@ func report(a *cli.App, err error) int {
 	}
 	a.Advise(remedy.Of(err))
 	if a.AsEtcd { // includes an invalid setting, which is found before the server has a logger
-		err = logging.Fatal(serverlog.New(a.Stderr, slog.LevelInfo, "json"), err)
+		err = logging.Exit(serverlog.New(a.Stderr, slog.LevelInfo, "json"), err, false)
 	}
 	logging.PrintError(a.Stderr, err)
 	var withCode *cli.ExitError

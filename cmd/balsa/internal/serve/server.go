@@ -67,7 +67,8 @@ func runServer(ctx context.Context, a *cli.App, c *loader.Server, warnings []str
 		return err
 	}
 	defer closeLog()
-	defer func() { err = logging.Fatal(log, cli.WithExitCode(err)) }()
+	wasReady := false
+	defer func() { err = logging.Exit(log, cli.WithExitCode(err), wasReady) }()
 	ctx, stopTuning := context.WithCancel(ctx)
 	defer stopTuning()
 	service := notifier{systemd.New(log)}
@@ -89,6 +90,11 @@ func runServer(ctx context.Context, a *cli.App, c *loader.Server, warnings []str
 	select {
 	case <-ctx.Done():
 	case <-s.Err():
+	}
+	select {
+	case <-s.Ready():
+		wasReady = true
+	default:
 	}
 	return s.Close()
 }

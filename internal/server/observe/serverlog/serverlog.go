@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 )
 
-// LevelFatal is the level of the error with which a server exits.
+// LevelFatal is the level of the error with which a server exits after it has been ready, or has been removed.
 const LevelFatal = slog.LevelError + 4
 
 // Streams are the outputs that are not files.
