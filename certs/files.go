@@ -87,8 +87,10 @@ func (f *Files) parsePair(files [][]byte) (*tls.Certificate, error) {
 //
 // Modifying the configuration has no effect: each connection uses the one that GetConfigForClient returns.
 func (f *Files) Accept(protocols ...string) *tls.Config {
+	first := f.inUse.Load().accept
 	return &tls.Config{
-		MinVersion: f.config.minVersion(), // for applications that inspect it; otherwise unused
+		// These three are for applications that inspect them, and otherwise unused.
+		MinVersion: f.config.minVersion(), ClientAuth: first.ClientAuth, ClientCAs: first.ClientCAs,
 		NextProtos: protocols,
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			now := f.current()

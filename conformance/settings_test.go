@@ -150,6 +150,11 @@ var rejections = []struct {
 		"--listen-peer-urls=https://127.0.0.1:$PEER --peer-cert-file=$PKI/n1.crt --peer-key-file=$PKI/n1.key", false},
 	{"has no peer TLS", "Balsa does not support a TLS proxy in front of the peer listener",
 		"--initial-advertise-peer-urls=https://127.0.0.1:$PEER", false},
+	{"would not be in force", "the server would lack the protection that was meant", "--client-cert-auth", false},
+	{"simple tokens have no options", "a token would not have the lifetime that was meant",
+		"--auth-token=simple,ttl=1m", false},
+	{"is unknown: use sign-method", "a misspelled option would be ignored",
+		"--auth-token=jwt,sign-method=HS256,priv-key=$PKI/n1.key,tll=1m", false},
 	{"makes TLS optional", "a peer could connect without TLS",
 		"--listen-peer-urls=http://127.0.0.1:$PEER,https://127.0.0.1:$SPARE --peer-auto-tls", false},
 }

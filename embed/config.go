@@ -23,7 +23,8 @@ type Config struct {
 	// File is a configuration file in etcd's format, YAML or JSON; none by default.
 	File string
 	// Settings are flags of "balsa server" by name, such as "data-dir": see docs/reference/settings.md. They override
-	// File. An unknown name is an error.
+	// File. An unknown name is an error. So is a protective setting that would not be in force, such as an empty
+	// "trusted-ca-file" beside TLS: omit the settings that you do not use.
 	//
 	// If "listen-client-urls" is "", the member serves clients only through Server.Dial. If "listen-peer-urls" is "",
 	// it has no peer port, and must be the only member.

@@ -80,7 +80,8 @@ type Config struct {
 	// any, only they serve /debug/.
 	ListenClientHTTP []string
 	// ClientTLS is the TLS configuration of the client listeners, including the verification of client certificates.
-	// Package certs builds it from files.
+	// Package certs builds it from files. Open fails if no listen address has TLS, if a plaintext address would bypass
+	// required client certificates, or if those have no CA: see "Protective settings" in docs/reference/settings.md.
 	ClientTLS *tls.Config
 	// Certificates returns the certificates that this member presents, by side: "client" and "peer". They are used only
 	// to report expiry in the metrics and the log.

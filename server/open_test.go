@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"crypto/tls"
 	"errors"
 	"log/slog"
 	"os"
@@ -9,7 +10,9 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/kv"
 	"github.com/balsa-raft/balsa/kv/disk"
 	"github.com/balsa-raft/balsa/server"
@@ -64,5 +67,40 @@ func TestWorkingDirectoryMayChange(t *testing.T) {
 	}
 	if files, _ := filepath.Glob("data/*"); len(files) != 1 {
 		t.Errorf("the new working directory has %v", files)
+	}
+}
+
+func TestProtectionIsInForce(t *testing.T) {
+	pki := testcerts.NewPKI(t, "a")
+	load := func(c certs.Config) *tls.Config {
+		c.Cert, c.Key = pki.Path("a.crt"), pki.Path("a.key")
+		files, err := certs.Load(c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return files.Accept()
+	}
+	mutual, secure := load(certs.Config{CA: pki.Path("ca.crt")}), []string{"https://127.0.0.1:0"}
+	for want, change := range map[string]func(*server.Config){
+		"no listen address has TLS": func(c *server.Config) { c.ClientTLS = mutual },
+		"127.0.0.1:0 has no TLS":    func(c *server.Config) { c.ClientCertAuth = true },
+		"there is no audit log":     func(c *server.Config) { c.AuditCalls = []string{"all"} },
+		"localhost:0 has no TLS": func(c *server.Config) {
+			c.ClientTLS, c.ListenClients, c.ListenClientHTTP = mutual, secure, []string{"localhost:0"}
+		},
+		"any public CA": func(c *server.Config) {
+			c.ClientTLS, c.ListenClients = load(certs.Config{DemandCert: true}), secure
+		},
+	} {
+		c := soleMember(t, t.TempDir())
+		c.ListenClients = []string{"127.0.0.1:0"}
+		change(&c)
+		s, err := server.Open(t.Context(), c)
+		if err == nil {
+			s.Close()
+		}
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
 	}
 }

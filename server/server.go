@@ -27,6 +27,9 @@ func (s *Server) instance() *instance.Server { return (*instance.Server)(s) }
 func Open(ctx context.Context, config Config) (*Server, error) {
 	config.Dir = abspath.Of(config.Dir)
 	s, id, deps := settings.FromFields(config)
+	if err := s.CheckProtection(deps.ClientTLS); err != nil {
+		return nil, err
+	}
 	if err := s.ValidateFor(id); err != nil {
 		return nil, err
 	}

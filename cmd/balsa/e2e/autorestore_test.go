@@ -244,7 +244,11 @@ func TestAutoRestoreHistory(t *testing.T) {
 	p := n.processes[0]
 	n.stopAndWipe("original")
 	_, history, _ := strings.Cut(p.Log.String(), `"history":"`)
-	n.expectFailure(cli.ExitFailure, "--backup-identity-file", "--backup-recipients=", "--backup-identity-file=")
+	withKeys := p.Args
+	recipients := slices.Index(withKeys, "--backup-recipients")
+	p.Args = slices.Delete(slices.Clone(withKeys), recipients, recipients+4) // both flags, with their values
+	n.expectFailure(cli.ExitFailure, "--backup-identity-file")
+	p.Args = withKeys
 	p.Args = append(p.Args, "--backup-auto-restore=false")
 	n.restart(p)
 	n.stopAndWipe("unrelated")

@@ -43,8 +43,14 @@ func TestPeerTLSByMemberUpdate(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	pki := testcerts.NewPKI(t, "peer")
-	c := startCluster(t, "--peer-cert-file", pki.Path("peer.crt"), "--peer-key-file", pki.Path("peer.key"),
-		"--peer-trusted-ca-file", pki.Path("ca.crt"))
+	c := startCluster(t)
+	for _, p := range c.processes {
+		p.Kill()
+		p.Args = append(p.Args, "--peer-cert-file", pki.Path("peer.crt"), "--peer-key-file", pki.Path("peer.key"),
+			"--peer-trusted-ca-file", pki.Path("ca.crt"))
+		p.start(t)
+		p.awaitReady(t)
+	}
 	for i, p := range c.processes {
 		status, err := pb.NewMaintenanceClient(c.conn(i)).Status(t.Context(), &pb.StatusRequest{})
 		if err != nil || strings.Contains(fmt.Sprint(status.Errors), "unsafe") {

@@ -104,7 +104,8 @@ func TestReleasedSettings(t *testing.T) {
 		isText := slices.Contains(textSettings, flag)
 		if !isText {
 			text := tryWith(t, nil, "", "server", "--data-dir", etcdDir, "--"+flag+"="+wrong).err
-			isText = !strings.Contains(text, wrong) && !strings.Contains(text, "is not supported") // it has no meaning
+			rejections := []string{wrong, "is not supported", "would not be in force", "unknown token type"}
+			isText = !slices.ContainsFunc(rejections, func(s string) bool { return strings.Contains(text, s) })
 		}
 		if isText {
 			text := cmp.Or(valid[flag], "text")

@@ -36,11 +36,5 @@ func isExposed(address string) bool {
 }
 
 func (r *run) requiresClientCert() bool {
-	config := r.ClientTLS
-	if get := config.GetConfigForClient; get != nil && r.Certificates["client"] != nil { // built by package certs
-		if current, err := get(&tls.ClientHelloInfo{}); err == nil && current != nil {
-			config = current
-		}
-	}
-	return r.ClientCertAuth || config.ClientAuth == tls.RequireAndVerifyClientCert
+	return r.ClientCertAuth || r.ClientTLS.ClientAuth == tls.RequireAndVerifyClientCert
 }

@@ -3,6 +3,8 @@ package serverflags
 
 import (
 	"cmp"
+	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -18,7 +20,7 @@ func NewServerCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "server", Args: noArguments}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		// The flags of "etcd grpc-proxy start" are unknown, but the command is the reason.
-		return cmp.Or(noArguments(cmd, cmd.Flags().Args()), cli.FlagError(cmd, err))
+		return cmp.Or(noArguments(cmd, cmd.Flags().Args()), unknownProtection(err), cli.FlagError(cmd, err))
 	})
 	AddFlags(cmd)
 	cmd.Flags().SortFlags = false
@@ -26,7 +28,21 @@ func NewServerCommand() *cobra.Command {
 	return cmd
 }
 
-func noArguments(_ *cobra.Command, args []string) error {
+// unknownProtection names the protective setting that an unknown flag stands for. The nearest spelling would suggest
+// --cert-file for --ca-file, and a server with that change would accept any client.
+func unknownProtection(err error) error {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
+		return nil
+	}
+	name := unknown.GetSpecifiedName()
+	if meant := loader.MeantProtection(strings.ToLower(name)); meant != "" {
+		return cli.InputError("unknown flag --%s (did you mean --%s?); see balsa server --help", name, meant)
+	}
+	return nil
+}
+
+func noArguments(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
@@ -36,6 +52,10 @@ func noArguments(_ *cobra.Command, args []string) error {
 	}
 	if _, err := loader.ParseBool(args[0]); err == nil {
 		return cli.InputError("usage: balsa server [flags]; a boolean flag takes its value as --flag=%s", args[0])
+	}
+	if given := Given(cmd); slices.ContainsFunc(slices.Collect(maps.Keys(given)), loader.IsSecret) {
+		// The argument may be the rest of that secret.
+		return cli.InputError("usage: balsa server [flags]; an argument is not a flag: quote values that have spaces")
 	}
 	return cli.InputError("usage: balsa server [flags]; %q is not a flag", args[0])
 }
@@ -68,13 +88,15 @@ func AddTextFlag(fs *pflag.FlagSet, name, value, kind, usage string) {
 // the file.
 type textValue struct {
 	text, kind string
-	repeats    bool // each occurrence adds to a list; otherwise the last one wins
+	repeats    bool     // each occurrence adds to a list; otherwise the last one wins
+	given      []string // the value of each occurrence
 }
 
 func (v *textValue) String() string { return v.text }
 func (v *textValue) Type() string   { return v.kind }
 
 func (v *textValue) Set(s string) error {
+	v.given = append(v.given, s)
 	if v.repeats && v.text != "" {
 		s = v.text + "," + s
 	}
@@ -132,7 +154,16 @@ func scan(fs *pflag.FlagSet, args []string) (normalized, names []string, hasWord
 }
 
 // Input returns the settings on cmd's command line and in the environment.
-func Input(a *cli.App, cmd *cobra.Command) loader.Input { return InputOf(a, Given(cmd)) }
+func Input(a *cli.App, cmd *cobra.Command) loader.Input {
+	in := InputOf(a, Given(cmd))
+	in.EarlierFlags = map[string][]string{}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if v, ok := f.Value.(*textValue); ok {
+			in.EarlierFlags[f.Name] = v.given[:len(v.given)-1]
+		}
+	})
+	return in
+}
 
 // Given returns the values of the server's flags on cmd's command line, by name.
 func Given(cmd *cobra.Command) map[string]string {
@@ -169,10 +200,10 @@ func ParseArgs(args []string) (*cobra.Command, error) {
 }
 
 // ServerFlags returns the server's flags on cmd's command line, quoted for a shell. A boolean flag needs the form
-// --name=value.
+// --name=value. It omits secrets, which only a bootstrap needs.
 func ServerFlags(cmd *cobra.Command) (words []string) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if loader.IsFlag(f.Name) {
+		if loader.IsFlag(f.Name) && !loader.IsSecret(f.Name) {
 			separator := " "
 			if f.NoOptDefVal != "" {
 				separator = "="

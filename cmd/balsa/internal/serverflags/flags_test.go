@@ -57,6 +57,7 @@ func TestInvalidCommandLine(t *testing.T) {
 		{args: "--no-such-thing-at-all", want: "unknown flag --no-such-thing-at-all; see server --help"},
 		{args: "-q", want: "unknown flag -q; see server --help"},
 		{args: "extra", want: "usage: balsa server [flags]"},
+		{args: "--ca-file x", want: "did you mean --trusted-ca-file?"},
 		{args: "--client-cert-auth true", want: "a boolean flag takes its value as --flag=true"},
 		{args: "grpc-proxy start --listen-addr x", want: `"etcd grpc-proxy" is not supported`},
 		{args: "--name=", want: "--name must not be empty"},

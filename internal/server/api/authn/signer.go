@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -67,30 +68,30 @@ func CheckAuthToken(option string) error {
 }
 
 // NewSigner parses etcd's --auth-token: "simple", or "jwt" with the signing method and key files, as in
-// "jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m".
+// "jwt,sign-method=RS256,pub-key=FILE,priv-key=FILE,ttl=10m". Its errors do not quote what may be a secret.
 func NewSigner(option string) (s Signer, err error) {
 	kind, rest, _ := strings.Cut(option, ",")
 	switch strings.TrimSpace(kind) {
 	case "", "simple":
+		if strings.TrimSpace(rest) != "" {
+			return s, errors.New("simple tokens have no options: remove them, and set the lifetime with " +
+				"--auth-token-ttl")
+		}
 		return Signer{method: jwt.SigningMethodHS256}, nil
 	case "jwt":
 	default:
-		return s, fmt.Errorf("unknown token type %q: use simple or jwt", kind)
+		return s, errors.New("unknown token type: use simple or jwt")
 	}
 	given := map[string]string{}
-	for item := range strings.SplitSeq(rest, ",") {
+	for i, item := range strings.Split(rest, ",") {
 		name, value, ok := strings.Cut(strings.TrimSpace(item), "=")
-		if _, twice := given[name]; !ok || twice {
-			return s, fmt.Errorf("%q: write each option once, as in sign-method=RS256", item)
+		if !ok || !slices.Contains([]string{"sign-method", "pub-key", "priv-key", "ttl"}, name) {
+			return s, fmt.Errorf("option %d is unknown: use sign-method=, pub-key=, priv-key= or ttl=", i+1)
+		}
+		if _, twice := given[name]; twice {
+			return s, fmt.Errorf("%s is given twice: write each option once", name)
 		}
 		given[name] = value
-	}
-	for name := range given {
-		switch name {
-		case "sign-method", "pub-key", "priv-key", "ttl":
-		default:
-			return s, fmt.Errorf("unknown option %q: use sign-method, pub-key, priv-key or ttl", name)
-		}
 	}
 	if s.method = jwt.GetSigningMethod(given["sign-method"]); s.method == nil || s.method.Alg() == "none" {
 		return s, fmt.Errorf("unknown sign-method=%s: use one such as RS256, ES256, EdDSA or HS256",
@@ -114,7 +115,8 @@ func (s *Signer) readKeys(privateFile, publicFile string) error {
 	var err error
 	if privateFile != "" {
 		if private, err = os.ReadFile(privateFile); err != nil {
-			return fmt.Errorf("priv-key: %w", err)
+			return fmt.Errorf("cannot read the file in priv-key (%w): give the path of a file, not the key itself",
+				errors.Unwrap(err)) // without the path
 		}
 	}
 	if publicFile != "" {

@@ -135,8 +135,6 @@ func checkMisspelling(name, where string, from origin) ([]lostLimit, error) {
 	case from == fromEnvironment && strings.HasPrefix(where, "ETCD_") && !decidesDeletion.MatchString(meant):
 	case keepsData.MatchString(meant):
 		return nil, misspelled(where, meant)
-	case strings.HasPrefix(name, "backup-recipient"):
-		return nil, misspelled(where, "backup-recipients")
 	case strings.Contains(name, "retention") && !strings.Contains(name, "compact"), name == "backup":
 		return []lostLimit{{"backup-retention", where + " is not a known setting"}}, nil
 	}

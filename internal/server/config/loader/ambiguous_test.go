@@ -34,7 +34,7 @@ func TestDoubtfulInputIsRejected(t *testing.T) {
 
 		{file: "backup-retension: 90d", want: "line 1: backup-retension is not a known setting (did you mean"},
 		{file: "backup-recipient: age1", want: "backup-recipients?"},
-		{env: "BALSA_BACKUP_RECIPIENTS_FILE=a", want: "backup-recipients?"},
+		{env: "BALSA_BACKUP_RECIPIENTS_FILE=a", want: "BALSA_BACKUP_RECIPIENTS?"},
 		{env: "ETCD_BACKUP_RETENSION=90d", want: "ETCD_BACKUP_RETENSION is not a known setting"},
 
 		{file: "backup-retention: 90d\nbackup-retention: 1d", want: "line 2: backup-retention conflicts with"},
@@ -63,7 +63,7 @@ func TestDoubtfulInputIsRejected(t *testing.T) {
 
 		{file: "name: a\n\ufeffenable-pprof: true", want: `line 2: "\ufeffenable-pprof" is not the name of a setting`},
 		{file: peer + "\u00a0\u00a0cert-file: a", want: `line 2: "\u00a0\u00a0cert-file" is not the name`},
-		{file: peer + "  {client-cert-auth:true}", want: `line 2: "client-cert-auth:true" is not the name`},
+		{file: peer + "  {client-cert-auth:true}", want: `line 2: "client-cert-auth:..." is not the name`},
 		{file: peer + "  client-cert-auth:true", want: "line 1: peer-transport-security must be a section"},
 		{file: "name:\u00a0a", want: "line 1: expected settings"},
 		{file: "name: a\nclient-cert-auth:true\nstore: disk", want: "line 2"},

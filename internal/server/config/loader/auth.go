@@ -3,9 +3,7 @@ package loader
 import (
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/server/api/requests"
@@ -56,16 +54,7 @@ func applyTokenTTL(c *Server, v string) (err error) {
 }
 
 func applyAuthToken(c *Server, v string) error {
-	options := slices.DeleteFunc(strings.Split(v, ","), func(option string) bool {
-		name, _, ok := strings.Cut(strings.TrimSpace(option), "=")
-		unknown := ok && !slices.Contains([]string{"sign-method", "pub-key", "priv-key", "ttl"}, name)
-		unknown = unknown && !strings.HasPrefix(v, option) // the first item is the token type
-		if unknown {
-			c.notes = append(c.notes, fmt.Sprintf("--auth-token has the unknown option %s: ignored, as in etcd", name))
-		}
-		return unknown
-	})
-	c.AuthToken = strings.Join(options, ",")
+	c.AuthToken = v
 	return checkAuthToken(c.AuthToken)
 }
 

@@ -96,9 +96,6 @@ func (c *Server) checkBackup(values map[string]sourcedValue) error {
 	} else if archiveurl.IsRelative(b.URL) {
 		c.risks = append(c.risks, relative+", or s3://bucket/prefix; backups now go to "+absPath(b.URL))
 	}
-	if b.Keys.IdentityFile != "" && len(b.Keys.Recipients) == 0 {
-		c.notes = append(c.notes, "--backup-identity-file only decrypts: to encrypt backups, set --backup-recipients")
-	}
 	if b.AutoRestore && c.JoinEndpoints != nil && c.clusterText == "" {
 		c.notes = append(c.notes, "--backup-auto-restore has no effect with --join alone: also list all members in "+
 			"--initial-cluster")

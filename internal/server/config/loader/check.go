@@ -71,10 +71,12 @@ func (r *loadResult) used() (all []UsedSetting) {
 func (r *loadResult) valueOf(name string) string {
 	c, value := r.settings, r.values[name].value
 	switch {
+	case r.hidden[name]:
+		return "(invalid)"
+	case IsSecret(name) && r.values[name].origin != fromDefault:
+		return "(hidden)"
 	case name == "backup-url":
 		return archiveurl.Redact(c.Backup.URL)
-	case archiveurl.HasPrivateKey(value):
-		return "(invalid)"
 	case value != "" || len(r.errs) > 0:
 		return value
 	case name == "data-dir":

@@ -113,15 +113,19 @@ func (f etcdFlag) reactionTo(value string) reaction {
 // sections are the parts of etcd's configuration file whose keys are not flag names, each with the prefix that turns a
 // key into one.
 var sections = map[string]string{
-	"client-transport-security": "", "peer-transport-security": "peer-", "discovery-config": "discovery-",
-	"socket-options": "socket-",
+	clientSection: "", peerSection: "peer-", "discovery-config": "discovery-", "socket-options": "socket-",
 }
+
+const (
+	clientSection = "client-transport-security"
+	peerSection   = "peer-transport-security"
+)
 
 // sectionFlag returns the name of the flag that does the same as a key of a section.
 func sectionFlag(section, key string) string {
 	name := strings.TrimPrefix(key, sections[section])
 	switch {
-	case section == "client-transport-security" && (strings.HasPrefix(name, "allowed-") || name == "crl-file"):
+	case section == clientSection && (strings.HasPrefix(name, "allowed-") || name == "crl-file"):
 		return strings.Replace("client-cert-"+strings.TrimSuffix(name, "s"), "cert-crl", "crl", 1)
 	case strings.HasPrefix(name, "allowed-"): // in etcd's sections these names lack "cert-"
 		name = strings.TrimSuffix("cert-"+name, "s")

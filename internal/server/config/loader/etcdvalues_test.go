@@ -37,12 +37,9 @@ func TestValuesThatEtcdAccepts(t *testing.T) {
 			warn: "is not a number of revisions"},
 		{args: "--host-whitelist http://a.example", want: "host-whitelist=http://a.example",
 			warn: "matches no request"},
-		{args: "--auth-token simple,a=b", warn: "the unknown option a: ignored"},
 		{args: "--initial-advertise-peer-urls http://[::]:2380", warn: "peers cannot dial the advertised peer URL"},
 		{args: "--listen-peer-urls http://0.0.0.0:1 --initial-cluster default=http://10.0.0.1:1"},
 
-		{env: "ETCD_CA_FILE=x", warn: "ETCD_CA_FILE is not a known setting (did you mean ETCD_TRUSTED_CA_FILE?)"},
-		{env: "ETCD_PEER_TRUSTED_CA=x", warn: "(did you mean ETCD_PEER_TRUSTED_CA_FILE?): ignored"},
 		{env: "ETCD_ROOT_PASSWORD=x", warn: "ETCD_ROOT_PASSWORD is not a known setting: ignored"},
 		{env: "ETCD_PORT=x ETCD_0_SERVICE_PORT_PEER=1 ETCD_CLIENT_PORT_2379_TCP_ADDR=x ETCD_VERSION=3.5"},
 		{env: "ETCD_ELECTION_TIMEOUT=soon", file: "name: x", want: "election-timeout=1s", warn: "is ignored because"},
@@ -55,8 +52,6 @@ func TestValuesThatEtcdAccepts(t *testing.T) {
 		{file: "name: x\nclient-transport-security:\n  ca-file:"},
 		{file: "name: x\nlisten-client-url: http://x:1", warn: "(did you mean listen-client-urls?): ignored"},
 		{file: "a: &a {name: a}\nb: &b {name: b}\n<<: [*a, *b]", want: "name=a", warn: "a is not a known setting"},
-		{file: "client-transport-security: &a {trusted-ca-file: a}\npeer-transport-security: {<<: *a}",
-			want: "peer-trusted-ca-file=a", warn: "is served without TLS"},
 		{file: "discovery-config: {client: {auth: {username: a}, dial-timeout: 0}}", warn: "username has no effect"},
 	} {
 		args, path := strings.Fields(test.args), ""

@@ -17,19 +17,21 @@ import (
 
 // configFile is a configuration file that is being read.
 type configFile struct {
-	path     string
-	values   map[string]sourcedValue
-	keys     map[string]string // by setting: the section and key that set it
-	warnings []string
-	visits   int // number of mappings read
+	path   string
+	values map[string]sourcedValue
+	keys   map[string]string // by setting: the section and key that set it
+	visits int               // number of mappings read
 
 	merged     map[string]bool // the settings from a merge key, which are meant to be overridden
 	lostLimits []lostLimit
+	emptyKeys  map[string]sourcedValue // by setting
+	unknowns   []unknownName
 }
 
 func newConfigFile(path string) *configFile {
 	return &configFile{
 		path: path, values: map[string]sourcedValue{}, keys: map[string]string{}, merged: map[string]bool{},
+		emptyKeys: map[string]sourcedValue{},
 	}
 }
 
@@ -54,14 +56,13 @@ func readConfigFile(path string) (*configFile, error) {
 	return f, nil
 }
 
-func (f *configFile) warn(format string, args ...any) {
-	f.warnings = append(f.warnings, fmt.Sprintf(format, args...))
-}
+// anchorName matches what the parser quotes of a value that starts with *, which may be a secret.
+var anchorName = regexp.MustCompile(`anchor '.*'`)
 
 func (f *configFile) parse(b []byte) error {
 	documents, err := yamlfile.Documents[yaml.Node](b)
 	if err != nil {
-		return Invalid("--config-file %s: %w", f.path, err)
+		return Invalid("--config-file %s: %s", f.path, anchorName.ReplaceAllString(err.Error(), "anchor"))
 	}
 	if len(bytes.TrimSpace(b)) == 0 { // as after a failed export
 		for _, name := range slices.Sorted(maps.Keys(defaultDeletes)) {
@@ -110,6 +111,9 @@ const (
 // its colon, or is indented with no-break spaces. Ignoring it would drop a setting.
 var notInKey = regexp.MustCompile(`[^!-~]|[:=]`)
 
+// gluedValue matches the value in such a key, which may be a secret.
+var gluedValue = regexp.MustCompile(`(?s)([a-zA-Z0-9]([:=]|[^!-~])).+`)
+
 // read collects the settings of the file, or of one section.
 func (f *configFile) read(settings *yaml.Node, section string, depth int) error {
 	if f.visits++; depth > depthMax || f.visits > visitsMax {
@@ -124,15 +128,20 @@ func (f *configFile) read(settings *yaml.Node, section string, depth int) error 
 	}
 	for i := 0; i+1 < len(settings.Content); i += 2 {
 		key, node := resolveAlias(settings.Content[i]), resolveAlias(settings.Content[i+1])
-		name := strings.ReplaceAll(strings.ToLower(key.Value), "_", "-")
+		name := nameOfKey(key)
 		_, isSection := sections[name]
 		var err error
 		switch {
 		case key.Tag == "!!merge":
 		case notInKey.MatchString(key.Value):
 			err = Invalid(`%s line %d: %+q is not the name of a setting: write "name: value", with plain spaces`,
-				f.path, key.Line, key.Value)
-		case node.Kind == yaml.MappingNode && (isSection || section != ""):
+				f.path, key.Line, gluedValue.ReplaceAllString(key.Value, "$1..."))
+		case isSection && section != "" && name != section && !isEmpty(node):
+			err = Invalid("%s line %d: %s is inside %s: remove its indentation", f.path, key.Line, key.Value, section)
+		case section == clientSection && strings.HasPrefix(name, "peer-") && isProtective(name) && !isEmpty(node):
+			err = Invalid("%s line %d: %s is in %s: move it to %s, or remove \"peer-\" if it is meant for clients",
+				f.path, key.Line, key.Value, section, peerSection)
+		case node.Kind == yaml.MappingNode && (isSection || section != "" && !IsFlag(sectionFlag(section, name))):
 			err = f.read(node, cmp.Or(section, name), depth+1)
 		case isSection && !isEmpty(node) && (node.Value != "" || len(node.Content) > 0):
 			err = Invalid("%s line %d: %s must be a section with nested settings", f.path, key.Line, key.Value)
@@ -180,9 +189,10 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 	switch {
 	case err == nil && value == "" && !isRepeated: // etcd's sample file has such keys
 		f.lostLimits = append(f.lostLimits, lostLimit{name, where + " has no value"})
+		f.emptyKeys[name] = sourcedValue{"", fromFile, where}
 		return nil
 	case !isEtcds && (!IsSetting(name) || name == "config-file"):
-		return f.unknown(name, where)
+		return f.unknown(name, sourcedValue{value, fromFile, where}, node)
 	case err != nil:
 		return Invalid("%s %w", where, err)
 	case isRepeated && other.value != value: // with the earlier data-dir, a member would start empty
@@ -196,29 +206,79 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 	return nil
 }
 
-// protective matches the settings without which a member would start empty, or admit more clients than intended.
-var protective = regexp.MustCompile(
-	`^(data-dir|initial-cluster|join)$|cert|key-file|ca-file|crl-file|tls|cipher|auth-token|whitelist|audit`)
+// findsData matches the settings without which a member would start empty.
+var findsData = regexp.MustCompile(`^(data-dir|initial-cluster|join)$`)
 
-// unknown handles a key that is not a setting. etcd ignores it, so it is an error only if it is a typo of a protective
-// setting, or one of the Go field names through which etcd reads a CRL or a list of hosts.
-func (f *configFile) unknown(name, where string) error {
+// unknown handles a key that is not a setting. etcd ignores it, so checkUnknownNames decides, once all values are
+// known. These are errors in any case: a typo with which the member would start empty, a misspelled section, and the Go
+// field names through which etcd reads a CRL or a list of hosts.
+func (f *configFile) unknown(name string, g sourcedValue, node *yaml.Node) error {
 	typo := suggest.Nearest(name, slices.Concat(settingNames(), slices.Sorted(maps.Keys(sections))), 2)
-	lost, err := checkMisspelling(name, where, fromFile)
-	f.lostLimits = append(f.lostLimits, lost...)
-	switch meant := meantSetting(name); {
+	switch {
 	case name == "clienttlsinfo" || name == "peertlsinfo" || name == "hostwhitelist":
-		return Invalid("%s is not supported: use the names of the flags as keys, such as client-crl-file", where)
-	case protective.MatchString(typo) || strings.HasSuffix(typo, "-security"):
-		return misspelled(where, cmp.Or(meant, typo))
-	case err != nil:
-		return err
-	case meant != "":
-		f.warn("%s is not a known setting (did you mean %s?): ignored", where, meant)
-	default:
-		f.warn("%s is not a known setting: ignored", where)
+		return Invalid("%s is not supported: use the names of the flags as keys, such as client-crl-file", g.where)
+	case findsData.MatchString(typo) || strings.HasSuffix(typo, "-security"):
+		return misspelled(g.where, typo)
+	case node.Anchor != "" && !strings.Contains(name, "secur"): // it only defines a value for other keys
+		g.value = ""
+	case g.value == "": // it has nested keys
+		return f.unknownSection(name, g, node)
+	}
+	f.unknowns = append(f.unknowns, unknownName{name: name, sourcedValue: g})
+	return nil
+}
+
+// unknownSection rejects a section that etcd does not have, if it contains protection.
+func (f *configFile) unknownSection(name string, g sourcedValue, node *yaml.Node) error {
+	key := f.findProtection(name, node, 0)
+	if key == nil {
+		f.unknowns = append(f.unknowns, unknownName{name: name, sourcedValue: g})
+		return nil
+	}
+	return Invalid("%s is not a known section, so %s in line %d would not be in force: put TLS settings into %s or "+
+		"%s, and all others at the top level, under the names of their flags", g.where,
+		gluedValue.ReplaceAllString(key.Value, "$1..."), key.Line, clientSection, peerSection)
+}
+
+// findProtection returns the first key below node that seems to be meant as protection, or nil. path has the names of
+// the keys above.
+func (f *configFile) findProtection(path string, node *yaml.Node, depth int) *yaml.Node {
+	if len(node.Content) == 0 {
+		return nil
+	}
+	f.visits++
+	if depth > depthMax || f.visits > visitsMax {
+		return nil
+	}
+	for i, child := range node.Content {
+		child = resolveAlias(child)
+		if node.Kind == yaml.SequenceNode {
+			if found := f.findProtection(path, child, depth+1); found != nil {
+				return found
+			}
+		}
+		if node.Kind != yaml.MappingNode || i%2 == 0 {
+			continue
+		}
+		key := node.Content[i-1]
+		name := nameOfKey(key)
+		value, err := fileValue(child)
+		if err != nil { // it has nested keys
+			if found := f.findProtection(path+"-"+name, child, depth+1); found != nil {
+				return found
+			}
+		}
+		for _, name := range []string{name, path + "-" + name} {
+			if (unknownName{name: name, sourcedValue: sourcedValue{value: value}}).checkUnknown(nil) != nil {
+				return key
+			}
+		}
 	}
 	return nil
+}
+
+func nameOfKey(key *yaml.Node) string {
+	return strings.ReplaceAll(strings.ToLower(key.Value), "_", "-")
 }
 
 func resolveAlias(n *yaml.Node) *yaml.Node {

@@ -11,6 +11,8 @@ import (
 type Input struct {
 	Flags   map[string]string // those that are set, by name; config-file names the file
 	Environ []string          // as os.Environ returns it
+	// EarlierFlags has the values of repeated flags that the last one has replaced, by name.
+	EarlierFlags map[string][]string
 	// ClientFlags are the names whose BALSA_ variables are meant for other commands, and cause no warning.
 	ClientFlags []string
 	JoinLogin   *dial.Login // for the servers in --join; nil: anonymous

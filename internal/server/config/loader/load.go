@@ -16,7 +16,7 @@ import (
 
 // loadResult is the result of reading all settings, from flags, environment and file.
 type loadResult struct {
-	offline bool // see Input
+	in Input
 
 	settings *Server
 	values   map[string]sourcedValue // by setting name, in canonical form
@@ -24,6 +24,8 @@ type loadResult struct {
 	errs     []error // each is a reason why the server would not start
 
 	lostLimits []lostLimit
+	emptyKeys  map[string]sourcedValue // the file's keys without a value, by setting name
+	hidden     map[string]bool         // the settings whose invalid value may be a secret
 }
 
 func (r *loadResult) fail(err error) {
@@ -54,13 +56,16 @@ func load(in Input) *loadResult { return loadWith(in, (*loadResult).checkTogethe
 func loadWith(in Input, compare func(*loadResult)) *loadResult {
 	f, fileErr := readConfigFile(in.configFile())
 	r := &loadResult{
-		settings: &Server{Settings: settings.Settings{Version: in.Version}, joinUser: in.JoinLogin, asEtcd: in.AsEtcd},
-		warnings: f.warnings, lostLimits: f.lostLimits, offline: in.Offline,
+		settings:   &Server{Settings: settings.Settings{Version: in.Version}, joinUser: in.JoinLogin, asEtcd: in.AsEtcd},
+		lostLimits: f.lostLimits, in: in,
+		emptyKeys: f.emptyKeys, hidden: map[string]bool{},
 	}
 	path, file := f.path, f.values
 	r.fail(fileErr)
 	r.fail(in.checkNames())
+	r.checkSwallowedFlags(in.Flags)
 	r.resolve(in, file, path != "" && !in.Embedded)
+	r.checkUnknownNames(append(f.unknowns, unknownVariables(in)...))
 	r.settings.etcdDirs = findEtcdDirs(r.values, file, in.getenv, path != "")
 	if in.Embedded { // etcd's embed uses the merged values, as its binary uses a file's
 		r.settings.etcdDirs = findEtcdDirs(r.values, r.values, in.getenv, true)
@@ -95,17 +100,11 @@ func (in Input) configFile() string {
 func (r *loadResult) apply() {
 	for _, s := range All {
 		g := r.values[s.Name]
-		cause := r.set(s, g)
-		var err error
-		if cause == nil {
-			err = r.checkMeaning(s, g)
-		} else {
-			err = Invalid("%s %q %w", g.where, g.value, cause)
-		}
+		err := r.parse(s, g)
 		other := &substitute{}
 		switch {
 		case err == nil:
-		case errors.As(cause, &other), errors.Is(cause, errNoUnit) && g.origin == fromFile:
+		case errors.As(err, &other), errors.Is(err, errNoUnit) && g.origin == fromFile:
 			g.value = cmp.Or(other.value, s.value)
 			r.warnings = append(r.warnings, fmt.Sprintf("%v; using %s", err, cmp.Or(g.value, "the default")))
 			r.fail(r.set(s, g))
@@ -115,6 +114,23 @@ func (r *loadResult) apply() {
 			r.fail(err)
 		}
 	}
+}
+
+// parse applies one setting, and returns an error that says where it is set.
+func (r *loadResult) parse(s Setting, g sourcedValue) error {
+	if problem := misplacedSecret(s, g.value); problem != "" {
+		r.hidden[s.Name] = true
+		return Invalid("%s %s", g.where, problem)
+	}
+	err := r.set(s, g)
+	switch {
+	case err == nil:
+		return r.checkMeaning(s, g)
+	case mayQuote(s.Name):
+		return Invalid("%s %q %w", g.where, g.value, err)
+	}
+	r.hidden[s.Name] = true
+	return Invalid("%s: %w", g.where, err)
 }
 
 func (r *loadResult) set(s Setting, g sourcedValue) error {
@@ -131,6 +147,10 @@ func (r *loadResult) set(s Setting, g sourcedValue) error {
 // checkTogether validates the settings against each other.
 func (r *loadResult) checkTogether() {
 	c := r.settings
+	r.checkProtection()
+	if len(r.errs) > 0 {
+		return
+	}
 	if err := c.finish(r.values); err != nil {
 		r.fail(err)
 		return
@@ -140,7 +160,7 @@ func (r *loadResult) checkTogether() {
 	err := c.readCluster(r.values)
 	c.adoptListedURLs(r.values["initial-advertise-peer-urls"].origin != fromDefault, net.DefaultResolver.LookupHost)
 	c.checkUndialable(again)
-	if !r.offline {
+	if !r.in.Offline {
 		r.fail(c.checkPeerScheme())
 	}
 	r.fail(c.checkNoPeerListener())

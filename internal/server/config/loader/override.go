@@ -43,6 +43,13 @@ func (s Setting) onOverride(classify func(override) risk) Setting {
 	return s
 }
 
+func (s Setting) riskOf(o override) risk {
+	if s.overrideRisk == nil {
+		return weakens
+	}
+	return s.overrideRisk(o)
+}
+
 // overridableIf is onOverride for a setting that protects the member, and that an override may only make stricter.
 func (s Setting) overridableIf(isStricter func(override) bool) Setting {
 	return s.onOverride(func(o override) risk { return unless(isStricter(o), weakens) })
@@ -126,11 +133,17 @@ func guardFile(values, file map[string]sourcedValue) (warnings []string, errs []
 			continue
 		}
 		r := weakens
-		if s.overrideRisk != nil && invalid == nil {
-			r = s.overrideRisk(o)
+		if invalid == nil {
+			r = s.riskOf(o)
 		}
+		// The file's value does not make up for an invalid variable, nor for the revocations in another list.
+		isLost := invalid != nil && isProtective(s.Name) || r != noRisk && strings.HasSuffix(s.Name, "crl-file")
 		switch undone := o.undoes(s); {
 		case r == noRisk, r == redirects && g.origin == fromFlag:
+		case g.origin == fromEnvironment && isLost:
+			values[s.Name] = base[s.Name]
+			errs = append(errs, notInForce(g.where, "a configuration file is used: set "+s.Name+" in the file, and "+
+				"remove the variable"))
 		case g.origin == fromEnvironment:
 			ignore(s.Name)
 		case undone != "":

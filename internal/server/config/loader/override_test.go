@@ -104,7 +104,7 @@ func TestOverridesBesideAFile(t *testing.T) {
 			}
 			r := load(in)
 			said := strings.Join(r.warnings, "\n")
-			if where[0] == '-' && len(r.errs) > 0 {
+			if len(r.errs) > 0 && (where[0] == '-' || test.name == "client-crl-file") {
 				said = r.errs[0].Error()
 			}
 			got := r.values[test.name].where == where && r.values[test.name].origin != fromDefault

@@ -94,7 +94,7 @@ func (c *Server) isSoleMember() bool {
 // checkPeerScheme rejects a TLS peer URL of a member without peer TLS, which etcd allows behind a TLS proxy.
 func (c *Server) checkPeerScheme() error {
 	i := slices.IndexFunc(c.PeerURLs, endpoint.IsSecure)
-	if i < 0 || c.peer.optional || slices.ContainsFunc(c.listenPeer, endpoint.IsSecure) {
+	if i < 0 || c.listensForPeerTLS() {
 		return nil
 	}
 	return Invalid("the peer URL %s has TLS, but this member has no peer TLS: use https:// in "+

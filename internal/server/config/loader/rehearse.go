@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/observe/rehearsal"
 )
@@ -109,6 +108,7 @@ func (c *Server) rehearseBackup() error {
 // checkRestart is checkTogether without the bootstrap settings, which a restart ignores, and whose check resolves
 // names. It leaves TLS to rehearseTLS.
 func (r *loadResult) checkRestart() {
+	r.checkProtection()
 	r.fail(r.settings.finishMember(r.values))
 	r.fail(r.settings.checkBackup(r.values))
 	if r.values["initial-advertise-peer-urls"].origin == fromDefault {
@@ -136,7 +136,7 @@ func (c *Server) rehearseTLS(l *rehearsal.Loaded, started [2]rehearsal.Side) err
 
 // readSides returns the certificates for clients and for peers.
 func (c *Server) readSides() (sides [2]rehearsal.Side) {
-	if slices.ContainsFunc(c.clientURLs(), endpoint.IsSecure) {
+	if c.hasClientTLS() {
 		sides[0] = rehearsal.ReadSide("client", c.client.files, hostsOf(c.advertise))
 	}
 	if c.hasPeerTLS() {
@@ -150,5 +150,5 @@ func (c *Server) readSides() (sides [2]rehearsal.Side) {
 }
 
 func (c *Server) hasPeerTLS() bool {
-	return slices.ContainsFunc(c.listenPeer, endpoint.IsSecure) || c.peer.optional
+	return c.listensForPeerTLS() || c.peer.optional
 }

@@ -184,7 +184,8 @@ func TestRehearsalSkipsPipes(t *testing.T) {
 		t.Skip(err)
 	}
 	for _, key := range []string{
-		"backup-identity-file: ", "backup-recipients: ", "auth-token: jwt,sign-method=RS256,priv-key=",
+		"backup-recipients: r\nbackup-identity-file: ", "backup-recipients: ",
+		"auth-token: jwt,sign-method=RS256,priv-key=",
 	} {
 		s, _, err := read(t, nil, nil, "backup-url: /b\n"+key+drained)
 		if err != nil {

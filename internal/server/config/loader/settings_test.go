@@ -30,7 +30,7 @@ func read(t *testing.T, args, environ []string, file string) (*Server, []string,
 // input parses a command line as etcd does. Package serverflags tests the binary's parser.
 func input(t *testing.T, args, environ []string) Input {
 	t.Helper()
-	in := Input{Flags: map[string]string{}, Environ: environ}
+	in := Input{Flags: map[string]string{}, EarlierFlags: map[string][]string{}, Environ: environ}
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	for _, f := range Flags() {
 		add := fs.Func
@@ -38,6 +38,9 @@ func input(t *testing.T, args, environ []string) Input {
 			add = fs.BoolFunc
 		}
 		add(f.Name, "", func(value string) error {
+			if earlier, isSet := in.Flags[f.Name]; isSet {
+				in.EarlierFlags[f.Name] = append(in.EarlierFlags[f.Name], earlier)
+			}
 			in.Flags[f.Name] = value
 			return nil
 		})
@@ -321,7 +324,7 @@ func TestSettingsWrong(t *testing.T) {
 		{args: "--auth-token jwt,pub-key=x", want: "unknown sign-method=: use one"},
 		{args: "--auth-token jwt,sign-method=RS256,pub-key=/none", want: "pub-key: open /none: no such file"},
 		{args: "--auth-token jwt,sign-method=RS256", want: "needs priv-key=FILE, or pub-key=FILE"},
-		{args: "--auth-token magic", want: `unknown token type "magic": use simple or jwt`},
+		{args: "--auth-token magic", want: `unknown token type: use simple or jwt`},
 		{args: "--auth-token-ttl soon", want: `--auth-token-ttl "soon" is not a duration`},
 		{args: "--bcrypt-cost much", want: `--bcrypt-cost "much" is not a number`},
 		{args: "--cors ui.example", want: `--cors "ui.example" contains "ui.example": use http://HOST, ` +

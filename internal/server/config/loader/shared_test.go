@@ -42,7 +42,7 @@ var sharedSettings = strings.Fields(`unsafe-no-fsync=true cluster-name=x heartbe
 	max-client-connections=9 max-client-streams=9 max-client-watches=9 max-client-request-rate=9
 	auto-compaction-mode=revision auto-compaction-retention=2 corrupt-check-time=1h compact-hash-check-time=1h
 	feature-gates=CompactHashCheck=false backup-url=s3://bucket/q backup-interval=1h backup-retention=9d
-	backup-recipients=recipients backup-auto-restore=true audit-log= audit-log-calls=all auth-open-calls=Status`)
+	backup-recipients=recipients backup-auto-restore=true audit-log audit-log-calls=all auth-open-calls=Status`)
 
 const sharedBase = `listen-client-urls=https://127.0.0.1:1 cert-file=a.crt key-file=a.key trusted-ca-file=ca.crt
 	listen-peer-urls=https://127.0.0.1:2 initial-advertise-peer-urls=https://127.0.0.1:2 peer-cert-file=a.crt
@@ -70,6 +70,9 @@ func sharedArgs(changes string) []string {
 	for arg := range strings.FieldsSeq(sharedBase + changes) {
 		name, _, _ := strings.Cut(arg, "=")
 		args[name] = "--" + arg
+		if name == arg { // a name without a value unsets it
+			delete(args, name)
+		}
 	}
 	return slices.Collect(maps.Values(args))
 }

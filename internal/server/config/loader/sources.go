@@ -48,7 +48,7 @@ func (r *loadResult) resolve(in Input, file map[string]sourcedValue, isGuarded b
 	values := defaults()
 	warn := func(format string, args ...any) { r.warnings = append(r.warnings, fmt.Sprintf(format, args...)) }
 	maps.Copy(values, file)
-	env, unknown := environment(in, IsSetting)
+	env := environment(in, IsSetting)
 	maps.Copy(values, env)
 	for name, value := range in.Flags {
 		if value != "" || !slices.Contains(unsetIfEmpty, name) {
@@ -69,31 +69,15 @@ func (r *loadResult) resolve(in Input, file map[string]sourcedValue, isGuarded b
 		}
 	}
 	r.checkVariables(in.Environ)
-	for _, variable := range unknown {
-		lost, err := checkMisspelling(nameOfVariable(variable), variable, fromEnvironment)
-		r.lostLimits = append(r.lostLimits, lost...)
-		r.fail(err)
-		if err == nil {
-			warn("%s is not a known setting%s: ignored", variable, suggestVariable(variable))
-		}
-	}
 	r.values = values
 }
 
 // foreignVariable matches the ETCD_ variables that are not meant as settings. Kubernetes sets dozens of them for a
-// Service whose name starts with etcd.
+// Service whose name starts with etcd. Bitnami's image writes those with ETCD_CFG_ into a configuration file.
 var foreignVariable = regexp.MustCompile(
-	`_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_[0-9]+_.+)?)$|^ETCD_(VERSION|UNSUPPORTED_ARCH)$`)
+	`_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_[0-9]+_.+)?)$|^ETCD_(VERSION|UNSUPPORTED_ARCH|CFG_.+)$`)
 
-// suggestVariable returns a "did you mean" suggestion for an unknown variable, or "".
-func suggestVariable(variable string) string {
-	prefix, _, _ := strings.Cut(variable, "_")
-	meant := meantSetting(nameOfVariable(variable))
-	if meant == "" {
-		return ""
-	}
-	return fmt.Sprintf(" (did you mean %s_%s?)", prefix, strings.ToUpper(strings.ReplaceAll(meant, "-", "_")))
-}
+var variablePrefixes = []string{"ETCD_", "BALSA_"} // the later one wins
 
 func nameOfVariable(variable string) string {
 	_, rest, _ := strings.Cut(variable, "_")
@@ -102,8 +86,8 @@ func nameOfVariable(variable string) string {
 
 // meantSetting returns the setting that an unknown name abbreviates, misspells or was called before etcd 3.4, or "".
 func meantSetting(name string) string {
-	if side, ok := strings.CutSuffix(name, "ca-file"); ok && (side == "" || side == "peer-") {
-		return side + "trusted-ca-file"
+	if meant := MeantProtection(name); meant != "" {
+		return meant
 	}
 	if IsSetting(name + "-file") {
 		return name + "-file"
@@ -118,29 +102,55 @@ func settingNames() (names []string) {
 	return names
 }
 
-// environment returns the settings that ETCD_* and BALSA_* variables set; BALSA_* wins. unknown are the variables that
-// name no setting.
-func environment(in Input, known func(string) bool) (env map[string]sourcedValue, unknown []string) {
-	env = map[string]sourcedValue{}
-	for _, prefix := range []string{"ETCD_", "BALSA_"} {
+// environment returns the settings that ETCD_* and BALSA_* variables set.
+func environment(in Input, known func(string) bool) map[string]sourcedValue {
+	env := map[string]sourcedValue{}
+	for _, g := range in.variables() {
+		name := nameOfVariable(g.where)
+		if _, isEtcds := etcdFlags[name]; g.value != "" && (known(name) || isEtcds) {
+			env[name] = g
+		}
+	}
+	return env
+}
+
+// variables returns the ETCD_* and then the BALSA_* variables, including empty ones.
+func (in Input) variables() (all []sourcedValue) {
+	for _, prefix := range variablePrefixes {
 		for _, pair := range in.Environ {
-			variable, value, _ := strings.Cut(pair, "=")
-			if !strings.HasPrefix(variable, prefix) || value == "" {
-				continue
-			}
-			name := nameOfVariable(variable)
-			_, isEtcds := etcdFlags[name]
-			switch {
-			case known(name) || isEtcds:
-				env[name] = sourcedValue{value, fromEnvironment, variable}
-			case foreignVariable.MatchString(variable):
-			case prefix == "ETCD_" || !slices.Contains(in.ClientFlags, name):
-				unknown = append(unknown, variable)
+			if variable, value, _ := strings.Cut(pair, "="); strings.HasPrefix(variable, prefix) {
+				all = append(all, sourcedValue{value, fromEnvironment, variable})
 			}
 		}
 	}
-	slices.Sort(unknown)
-	return env, unknown
+	return all
+}
+
+// variablesFor returns those of one setting.
+func (in Input) variablesFor(name string) []sourcedValue {
+	return slices.DeleteFunc(in.variables(), func(g sourcedValue) bool { return nameOfVariable(g.where) != name })
+}
+
+// unknownVariables returns the variables that seem to be meant for the server, but that it does not read.
+func unknownVariables(in Input) (all []unknownName) {
+	for _, pair := range slices.Sorted(slices.Values(in.Environ)) {
+		variable, value, _ := strings.Cut(pair, "=")
+		name, isOwn := nameOfVariable(variable), strings.HasPrefix(variable, "BALSA_")
+		var isUnknown bool
+		switch {
+		case value == "", foreignVariable.MatchString(variable):
+		case isOwn:
+			isUnknown = !IsFlag(name) && !slices.Contains(in.ClientFlags, name)
+		case strings.HasPrefix(variable, "ETCD_"):
+			isUnknown = !IsFlag(name)
+		default: // such as etcd_trusted_ca_file or ECTD_TRUSTED_CA_FILE
+			isUnknown = isProtective(name) && meantPrefix(variable) != ""
+		}
+		if isUnknown {
+			all = append(all, unknownName{name, sourcedValue{value, fromEnvironment, variable}, !isOwn})
+		}
+	}
+	return all
 }
 
 // checkEtcdFlags returns a warning for each of etcd's settings that does nothing here. For those that must not be
@@ -188,7 +198,7 @@ func checkDataDirConflict(in Input, file map[string]sourcedValue) error {
 		all = append(all, g)
 	}
 	// Both variables count as one source: an image sets ETCD_DATA_DIR, and its users can then set BALSA_DATA_DIR.
-	env, _ := environment(in, func(name string) bool { return name == "data-dir" })
+	env := environment(in, func(name string) bool { return name == "data-dir" })
 	if g, ok := env["data-dir"]; ok {
 		all = append(all, g)
 	}

@@ -29,6 +29,8 @@ type tlsSettings struct {
 	optional bool
 }
 
+func (s *tlsSettings) hasCertificate() bool { return s.files.Cert != "" || s.files.Key != "" || s.auto }
+
 var clientTLS = group{"Client TLS, for https:// and unixs:// URLs", []Setting{
 	fileSetting("cert-file", "certificate of this member",
 		func(c *Server) *string { return &c.client.files.Cert }).onOverride(harmless),
@@ -36,7 +38,8 @@ var clientTLS = group{"Client TLS, for https:// and unixs:// URLs", []Setting{
 		onOverride(harmless),
 	fileSetting("trusted-ca-file", "CA bundle to verify clients with; clients must then present a certificate",
 		func(c *Server) *string { return &c.client.files.CA }).overridableIf(override.wasUnset),
-	boolSetting("client-cert-auth", "require client certificates, by default signed by one of the system's roots",
+	boolSetting("client-cert-auth",
+		"use the common name of a client's certificate as its user; needs --trusted-ca-file",
 		func(c *Server) *bool { return &c.client.files.DemandCert }).overridableIf(override.turnsOn),
 	fileSetting("client-crl-file", "certificate revocation list",
 		func(c *Server) *string { return &c.client.files.CRL }).overridableIf(override.wasUnset),
@@ -171,29 +174,24 @@ func (c *Server) checkTLS() error {
 		return err
 	}
 	c.warnPlaintextClients()
-	if !slices.ContainsFunc(c.listenPeer, endpoint.IsSecure) && c.tryOptionalPeerTLS() {
-		return nil
+	hasListener := c.listenPeer[0] != endpoint.Nowhere
+	if hasListener && !c.listensForPeerTLS() && c.peer.hasCertificate() {
+		return c.checkOptionalPeerTLS()
 	}
 	return c.checkSecurity(&c.peer, "--peer-", c.listenPeer)
 }
 
-// tryOptionalPeerTLS lets a member that listens only on http:// use its certificate with peers that also have one.
-// etcd's migration to peer TLS depends on that: all members get certificates, and then switch to https:// one at a
-// time. It returns false if the settings are insufficient for https://, which must not prevent this start.
-func (c *Server) tryOptionalPeerTLS() bool {
+// checkOptionalPeerTLS lets a member that listens only on http:// use its certificate with peers that also have one:
+// see peersMayUseTLS.
+func (c *Server) checkOptionalPeerTLS() error {
 	var secure []string
 	for _, address := range uniqueAddresses(c.listenPeer) {
 		secure = append(secure, transport.URLOf(address, true))
 	}
-	trial := *c
-	trial.notes = nil
-	if trial.checkSecurity(&trial.peer, "--peer-", secure) != nil {
-		return false
-	}
-	c.peer, c.peer.optional = trial.peer, true
+	c.peer.optional = true
 	c.notes = append(c.notes, strings.Join(c.listenPeer, ",")+" accepts peers without TLS or a certificate, despite "+
 		"the peer certificate flags: use https:// to require them")
-	return true
+	return c.checkSecurity(&c.peer, "--peer-", secure)
 }
 
 // warnPlaintextClients warns about plaintext URLs, which are easily left behind in a migration to TLS.
@@ -218,10 +216,6 @@ func (c *Server) checkSecurity(s *tlsSettings, prefix string, urls []string) err
 	first := slices.IndexFunc(urls, endpoint.IsSecure)
 	isNamed := s.files.Cert != "" || s.files.Key != ""
 	switch {
-	case first < 0 && (isNamed || s.files.CA != "" || s.files.DemandCert || s.auto):
-		c.notes = append(c.notes, fmt.Sprintf("%s is served without TLS, so %scert-file and related flags have no "+
-			"effect: use https:// for TLS", strings.Join(urls, ","), prefix))
-		return nil
 	case first < 0:
 		return nil
 	case isNamed && s.auto:
@@ -249,7 +243,7 @@ func (c *Server) checkSecurity(s *tlsSettings, prefix string, urls []string) err
 	}
 	if s.auto {
 		s.files.SelfSigned = &certs.Request{CommonName: c.Name, Hosts: hostsOf(urls), Valid: c.selfSigned}
-		s.files.TrustAnybody = s.files.CA == "" && (s == &c.peer || !s.files.DemandCert)
+		s.files.TrustAnybody = s.files.CA == ""
 	}
 	_, err := s.load(slog.New(slog.DiscardHandler))
 	return err
@@ -295,7 +289,7 @@ func (s *tlsSettings) load(log *slog.Logger) (*certs.Files, error) {
 // ConfigureTLS enables TLS for the URLs that need it.
 func (c *Server) ConfigureTLS() error {
 	c.Certificates = map[string]func() []*x509.Certificate{}
-	if slices.ContainsFunc(c.clientURLs(), endpoint.IsSecure) {
+	if c.hasClientTLS() {
 		c.keepSelfSigned(&c.client, "client")
 		files, err := c.client.load(c.Logger)
 		if err != nil {

@@ -19,6 +19,7 @@ func TestTLSSettings(t *testing.T) {
 	files := strings.NewReplacer("DIR", p.Dir)
 	const on = "--listen-client-urls https://localhost:1 --cert-file DIR/a.crt --key-file DIR/a.key"
 	const peers = "--peer-cert-file DIR/a.crt --peer-key-file DIR/a.key --listen-peer-urls https://localhost:1"
+	member := "--data-dir " + memberDir(t) + " "
 	for _, test := range []struct {
 		name, args, env, file string
 		warn, fail            string
@@ -30,14 +31,15 @@ func TestTLSSettings(t *testing.T) {
 					c.ListenClients[0] == "https://localhost:1"
 			}},
 		{name: "environment", env: "ETCD_LISTEN_CLIENT_URLS=https://localhost:1 ETCD_CERT_FILE=DIR/a.crt " +
-			"BALSA_KEY_FILE=DIR/a.key ETCD_CLIENT_CERT_AUTH=true ETCD_TLS_MIN_VERSION=TLS1.3",
+			"BALSA_KEY_FILE=DIR/a.key ETCD_CLIENT_CERT_AUTH=true ETCD_TLS_MIN_VERSION=TLS1.3 " +
+			"ETCD_TRUSTED_CA_FILE=DIR/ca.crt",
 			check: func(c *Server) bool {
 				return c.ClientTLS != nil && c.client.files.DemandCert && c.ClientTLS.MinVersion == 0x0304
 			}},
 		{name: "etcd's file", file: "listen-client-urls: https://localhost:1\nclient-transport-security:\n" +
 			"  cert-file: DIR/a.crt\n  key-file: DIR/a.key\n  client-cert-auth: true\n  trusted-ca-file: DIR/ca.crt\n" +
 			"  allowed-cn: [x, y]\n  auto-tls: false\npeer-transport-security:\n  allowed-hostname: [z]\n" +
-			"  client-cert-auth: false\ntls-max-version: TLS1.3\n",
+			"  client-cert-auth: false\ntls-max-version: TLS1.3\n", args: peers + " --peer-trusted-ca-file DIR/ca.crt",
 			check: func(c *Server) bool {
 				return c.client.files.DemandCert && len(c.client.files.CommonNames) == 2 &&
 					c.peer.files.HostNames[0] == "z" && c.tlsMax == 0x0304
@@ -47,7 +49,7 @@ func TestTLSSettings(t *testing.T) {
 		{name: "named, and by itself", args: on + " --auto-tls", warn: "--auto-tls has no effect",
 			check: func(c *Server) bool { return c.client.files.SelfSigned == nil }},
 		{name: "in the clear", args: "--cert-file DIR/a.crt --key-file DIR/a.key",
-			warn: "http://localhost:2379 is served without TLS"},
+			fail: "http://localhost:2379 has no TLS"},
 		{name: "another's key", args: on + " --key-file DIR/b.key", fail: "does not match"},
 		{name: "no key", args: "--listen-client-urls https://localhost:1 --cert-file DIR/a.crt",
 			fail: "set both or neither"},
@@ -74,13 +76,12 @@ func TestTLSSettings(t *testing.T) {
 			warn:  "members may speak without TLS",
 			check: func(c *Server) bool { return c.PeerTLS.OrClear && !c.PeerTLS.Unverified }},
 		{name: "a peer certificate, and http://",
-			args:  "--peer-cert-file DIR/a.crt --peer-key-file DIR/a.key --peer-trusted-ca-file DIR/ca.crt",
+			args:  member + "--peer-cert-file DIR/a.crt --peer-key-file DIR/a.key --peer-trusted-ca-file DIR/ca.crt",
 			warn:  "accepts peers without TLS",
 			check: func(c *Server) bool { return c.PeerTLS.OrClear && c.PlainPeerURLs }},
 		{name: "a missing peer certificate, and http://",
-			args:  "--peer-cert-file DIR/none --peer-key-file DIR/a.key --peer-trusted-ca-file DIR/ca.crt",
-			warn:  "is served without TLS",
-			check: func(c *Server) bool { return c.PeerTLS == nil }},
+			args: member + "--peer-cert-file DIR/none --peer-key-file DIR/a.key --peer-trusted-ca-file DIR/ca.crt",
+			fail: "DIR/none: no such file"},
 		{name: "one address without TLS",
 			args: peers + ",http://localhost:2 --peer-trusted-ca-file DIR/ca.crt",
 			fail: "http://localhost:1,https://localhost:1"},
