@@ -73,11 +73,25 @@ func newCA(files PEM, key crypto.PrivateKey) (*CA, error) {
 // Issue generates a key and signs a certificate for it. The certificate expires no later than the CA's.
 func (ca *CA) Issue(r Request) (PEM, error) {
 	template := newTemplate(r, time.Now())
-	if template.NotAfter.After(ca.cert.NotAfter) {
-		template.NotAfter = ca.cert.NotAfter
-	}
 	if len(r.Hosts) == 0 {
 		template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+	}
+	return ca.issue(template)
+}
+
+// Renew is Issue for the subject, the alternative names and the extended key usages of an existing certificate.
+func (ca *CA) Renew(old *x509.Certificate, valid time.Duration) (PEM, error) {
+	template := newTemplate(Request{CommonName: old.Subject.CommonName, Valid: valid}, time.Now())
+	template.RawSubject = old.RawSubject
+	template.DNSNames, template.IPAddresses = old.DNSNames, old.IPAddresses
+	template.URIs, template.EmailAddresses = old.URIs, old.EmailAddresses
+	template.ExtKeyUsage, template.UnknownExtKeyUsage = old.ExtKeyUsage, old.UnknownExtKeyUsage
+	return ca.issue(template)
+}
+
+func (ca *CA) issue(template *x509.Certificate) (PEM, error) {
+	if template.NotAfter.After(ca.cert.NotAfter) {
+		template.NotAfter = ca.cert.NotAfter
 	}
 	files, _, err := sign(template, ca.cert, ca.key)
 	return files, err

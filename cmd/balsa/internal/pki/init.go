@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,11 +16,14 @@ import (
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/manual"
 	"github.com/balsa-raft/balsa/internal/storage/osfile"
 	"github.com/spf13/cobra"
 )
 
 const Day = 24 * time.Hour
+
+var rotationPage = manual.URL("docs/operate/tls.md#rotate-the-ca")
 
 // Generator holds the options of "balsa certs init".
 type Generator struct {
@@ -41,45 +45,106 @@ its addresses.
 
   balsa certs init n1=10.0.0.1 n2=10.0.0.2,n2.example n3=10.0.0.3
   balsa certs init n4=10.0.0.4 --clients alice     later, with the same CA
+  balsa certs init --overwrite                     renew all certificates
+  balsa certs init --overwrite n1                  renew one
 
 An existing CA in the directory is reused. Existing certificates are replaced
-only with --overwrite. Anyone who has ca.key can issue certificates: keep it off
-the servers.`,
+only with --overwrite. A renewed certificate has a new key, and keeps its name,
+hosts and usages unless you list other hosts. Anyone who has ca.key can issue
+certificates: keep it off the servers.`,
 		RunE: func(_ *cobra.Command, args []string) error { return initCerts(a, c, args) },
 	}
 	cmd.Flags().StringVar(&c.Dir, "dir", "certs", "output directory")
 	cmd.Flags().StringSliceVar(&c.clients, "clients", nil,
 		"names of client certificates, which are also user names for certificate authentication (default: client)")
 	cmd.Flags().IntVar(&c.Days, "days", 365, "validity of the certificates in days; the CA is valid for ten years")
-	cmd.Flags().BoolVar(&c.Overwrite, "overwrite", false, "replace existing certificates, but never the CA")
+	cmd.Flags().BoolVar(&c.Overwrite, "overwrite", false,
+		"replace the named certificates, or without names renew all; the CA is never replaced")
 	return cmd
 }
 
-// initCerts creates the files, after checking that none of them would be overwritten.
+func (c *Generator) path(name string) string { return filepath.Join(c.Dir, name) }
+func (c *Generator) validity() time.Duration { return time.Duration(c.Days) * Day }
+
+// order is a certificate to issue, as the files NAME.crt and NAME.key.
+type order struct {
+	name    string
+	request certs.Request
+	renews  *x509.Certificate // if set, it replaces the request
+}
+
+// initCerts creates the files, after checking that none of them would be overwritten by accident.
 func initCerts(a *cli.App, c *Generator, members []string) error {
 	if c.Days < 1 || c.Days > 3650 {
 		return cli.InputError("--days %d: choose 1 to 3650", c.Days)
 	}
-	requests, err := c.requests(members)
+	orders, err := c.orders(a, members)
 	if err != nil {
 		return err
 	}
-	for _, r := range requests {
+	for _, o := range orders {
 		for _, ending := range []string{".crt", ".key"} {
-			if path := filepath.Join(c.Dir, r.CommonName+ending); !c.Overwrite && Exists(path) {
+			if path := c.path(o.name + ending); !c.Overwrite && Exists(path) {
 				return cli.InputError("%s already exists: replace it with --overwrite, or choose another directory "+
 					"with --dir", path)
 			}
 		}
 	}
-	if err := c.Generate(requests); err != nil {
+	if err := c.checkCALifetime(a, orders); err != nil {
 		return err
 	}
-	return printUsage(a, c, requests)
+	if err := c.generate(orders); err != nil {
+		return err
+	}
+	return printUsage(a, c, orders)
+}
+
+// orders returns the certificates that the command line asks for.
+func (c *Generator) orders(a *cli.App, members []string) (all []order, _ error) {
+	leaves, unreadable := c.leaves()
+	clients, namesNone := c.clients, len(members)+len(c.clients) == 0
+	switch isRenewal := c.Overwrite && (len(leaves) > 0 || unreadable != nil); {
+	case isRenewal && !Exists(c.path("ca.key")): // a new CA would replace the certificates with untrusted ones
+		return nil, c.caError(errors.New("ca.key is missing"))
+	case isRenewal && namesNone && unreadable != nil:
+		return nil, cli.InputError("%w: remove that file, or replace it with --overwrite NAME=HOST,HOST", unreadable)
+	case isRenewal && namesNone:
+		names, err := c.ownLeaves(a, leaves)
+		for _, name := range names {
+			all = append(all, order{name: name, renews: leaves[name]})
+		}
+		return all, err
+	case !isRenewal:
+		if len(members) == 0 && (namesNone || len(leaves) == 0) {
+			members = []string{localHost()}
+		}
+		if len(clients) == 0 && !Exists(c.path("client.crt")) {
+			clients = []string{"client"}
+		}
+	}
+	requests, err := c.requests(members, clients)
+	for i, r := range requests {
+		o, old := order{name: r.CommonName, request: r}, leaves[r.CommonName]
+		switch isClient := i >= len(members); {
+		case old == nil:
+		case isClient && len(hostsIn(old)) == 0, !isClient && !strings.Contains(members[i], "="):
+			o.renews = old
+		}
+		all = append(all, o)
+	}
+	return all, err
 }
 
 // Generate issues the certificates, and creates the CA if there is none.
 func (c *Generator) Generate(requests []certs.Request) error {
+	var orders []order
+	for _, r := range requests {
+		orders = append(orders, order{name: r.CommonName, request: r})
+	}
+	return c.generate(orders)
+}
+
+func (c *Generator) generate(orders []order) error {
 	if err := os.MkdirAll(c.Dir, 0o755); err != nil {
 		return err
 	}
@@ -87,16 +152,20 @@ func (c *Generator) Generate(requests []certs.Request) error {
 	if err != nil {
 		return err
 	}
-	for _, r := range requests {
-		pair, err := ca.Issue(r)
+	var files []file
+	for _, o := range orders {
+		var pair certs.PEM
+		if o.renews != nil {
+			pair, err = ca.Renew(o.renews, c.validity())
+		} else {
+			pair, err = ca.Issue(o.request)
+		}
 		if err != nil {
 			return err
 		}
-		if err := c.write(r.CommonName, pair); err != nil {
-			return err
-		}
+		files = append(files, c.filesOf(o.name, pair)...)
 	}
-	return nil
+	return replace(files)
 }
 
 func Exists(path string) bool {
@@ -105,11 +174,8 @@ func Exists(path string) bool {
 }
 
 // requests returns the certificate requests: first for the members, and then for the clients.
-func (c *Generator) requests(members []string) (all []certs.Request, err error) {
-	valid := time.Duration(c.Days) * Day
-	if len(members) == 0 {
-		members = []string{localHost()}
-	}
+func (c *Generator) requests(members, clients []string) (all []certs.Request, err error) {
+	valid := c.validity()
 	for _, m := range members {
 		name, list, _ := strings.Cut(m, "=")
 		r := certs.Request{CommonName: name, Valid: valid}
@@ -119,10 +185,6 @@ func (c *Generator) requests(members []string) (all []certs.Request, err error) 
 			}
 		}
 		all = append(all, r)
-	}
-	clients := c.clients
-	if len(clients) == 0 && !Exists(filepath.Join(c.Dir, "client.crt")) {
-		clients = []string{"client"}
 	}
 	for _, name := range clients {
 		all = append(all, certs.Request{CommonName: name, Valid: valid})
@@ -166,11 +228,11 @@ func localHost() string {
 
 // ca loads the CA in the directory, or creates one.
 func (c *Generator) ca() (*certs.CA, error) {
-	cert, key := filepath.Join(c.Dir, "ca.crt"), filepath.Join(c.Dir, "ca.key")
+	cert, key := c.path("ca.crt"), c.path("ca.key")
 	if Exists(cert) || Exists(key) {
 		ca, err := certs.LoadCA(cert, key)
 		if err != nil {
-			return nil, cli.InputError("cannot load the CA in %s: %w", c.Dir, err)
+			return nil, c.caError(err)
 		}
 		return ca, nil
 	}
@@ -178,55 +240,95 @@ func (c *Generator) ca() (*certs.CA, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ca, c.write("ca", ca.PEM)
+	return ca, replace(c.filesOf("ca", ca.PEM))
 }
 
-// write writes a certificate and its key. Running servers keep the old pair until both are in place.
-func (c *Generator) write(name string, pair certs.PEM) error {
-	for _, f := range []struct {
-		name    string
-		content []byte
-		mode    os.FileMode
-	}{{name + ".key", pair.Key, 0o600}, {name + ".crt", pair.Cert, 0o644}} {
-		path := filepath.Join(c.Dir, f.name)
-		next := path + ".new"
-		osfile.Remove(next) // left by an interrupted run; it would keep its mode
-		if err := os.WriteFile(next, f.content, f.mode); err != nil {
-			return err
+func (c *Generator) caError(cause error) error {
+	return cli.InputError("cannot load the CA in %s: %w. Copy ca.crt and ca.key there. If the key is lost, rotate "+
+		"the CA: see %s", c.Dir, cause, rotationPage)
+}
+
+type file struct {
+	path    string
+	content []byte
+	mode    os.FileMode
+}
+
+func (c *Generator) filesOf(name string, pair certs.PEM) []file {
+	return []file{{c.path(name + ".key"), pair.Key, 0o600}, {c.path(name + ".crt"), pair.Cert, 0o644}}
+}
+
+// replace writes all files under temporary names, and only then renames them. So a full disk changes nothing. Running
+// servers keep their old pair until both of its files are in place.
+func replace(files []file) error {
+	const suffix = ".new"
+	defer func() {
+		for _, f := range files {
+			osfile.Remove(f.path + suffix)
 		}
-		if err := osfile.Rename(next, path); err != nil {
-			return err
+	}()
+	for _, f := range files {
+		if err := writeDurably(f.path+suffix, f.content, f.mode); err != nil {
+			return fmt.Errorf("%w; no certificate was changed", err)
+		}
+	}
+	for _, f := range files {
+		if err := osfile.Rename(f.path+suffix, f.path); err != nil {
+			return fmt.Errorf("%w; some files may be new: fix the cause, and repeat the command with --overwrite", err)
 		}
 	}
 	return nil
 }
 
-// printUsage lists the new files and shows how to use them.
-func printUsage(a *cli.App, c *Generator, requests []certs.Request) error {
-	w := a.Stdout
-	fmt.Fprintf(w, "Created in %s, each with a .key file and signed by ca.crt:\n\n", c.Dir)
-	for _, r := range requests {
-		what := "client"
-		if len(r.Hosts) > 0 {
-			what = "member at " + strings.Join(r.Hosts, ", ")
-		}
-		fmt.Fprintf(w, "  %-12s  %s\n", r.CommonName+".crt", what)
+func writeDurably(path string, content []byte, mode os.FileMode) error {
+	osfile.Remove(path) // left by an interrupted run; it would keep its mode
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	if err != nil {
+		return err
 	}
-	path := func(name string) string { return cli.Quote(filepath.Join(c.Dir, name)) }
-	if first := requests[0]; len(first.Hosts) > 0 {
+	_, err = f.Write(content)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// printUsage lists the new files and shows how to use them.
+func printUsage(a *cli.App, c *Generator, orders []order) error {
+	w, verb := a.Stdout, "Renewed"
+	if slices.ContainsFunc(orders, func(o order) bool { return o.renews == nil }) {
+		verb = "Created"
+	}
+	fmt.Fprintf(w, "%s in %s, each with a .key file and signed by ca.crt:\n\n", verb, c.Dir)
+	var expires time.Time
+	for _, o := range orders {
+		chain, err := certs.Read(c.path(o.name + ".crt"))
+		if err != nil {
+			return err
+		}
+		expires = chain[0].NotAfter
+		what := "client"
+		if hosts := hostsIn(chain[0]); len(hosts) > 0 {
+			what = "member at " + strings.Join(hosts, ", ")
+		}
+		fmt.Fprintf(w, "  %-12s  %s\n", o.name+".crt", what)
+	}
+	path := func(name string) string { return cli.Quote(c.path(name)) }
+	if first := orders[0]; first.renews == nil && len(first.request.Hosts) > 0 {
 		fmt.Fprintf(w, "\nServe clients with mutual TLS:\n\n"+
 			"  %s server --listen-client-urls %s"+shell.Continuation+
 			"--cert-file %s --key-file %s --trusted-ca-file %s\n",
-			a.Program, cli.Quote("https://"+net.JoinHostPort(first.Hosts[0], "2379")),
-			path(first.CommonName+".crt"), path(first.CommonName+".key"), path("ca.crt"))
+			a.Program, cli.Quote("https://"+net.JoinHostPort(first.request.Hosts[0], "2379")),
+			path(first.name+".crt"), path(first.name+".key"), path("ca.crt"))
 	}
-	if last := requests[len(requests)-1]; len(last.Hosts) == 0 {
+	if last := orders[len(orders)-1]; last.renews == nil && len(last.request.Hosts) == 0 {
 		fmt.Fprintf(w, "\nConnect as a client (etcdctl takes the same TLS flags):\n\n"+
 			"  %s status --endpoints https://HOST:2379"+shell.Continuation+
 			"--cacert %s --cert %s --key %s\n",
-			a.Program, path("ca.crt"), path(last.CommonName+".crt"), path(last.CommonName+".key"))
+			a.Program, path("ca.crt"), path(last.name+".crt"), path(last.name+".key"))
 	}
-	fmt.Fprintf(w, "\nThe certificates expire in %d days. Servers reload renewed ones without a restart.\n", c.Days)
+	if c.Overwrite {
+		fmt.Fprint(w, "\nCopy each .crt file with its .key file over the old pair on its host.\n")
+	}
+	fmt.Fprintf(w, "\nThe certificates expire in %d days. Servers reload renewed ones without a restart.\n",
+		time.Until(expires).Round(Day)/Day)
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -102,12 +103,17 @@ func purpose(cert *x509.Certificate) string {
 	if cert.IsCA {
 		return "signing (CA)"
 	}
-	hosts := cert.DNSNames
-	for _, ip := range cert.IPAddresses {
-		hosts = append(hosts, ip.String())
-	}
+	hosts := hostsIn(cert)
 	if len(hosts) == 0 {
 		return "clients"
 	}
 	return strings.Join(hosts, ", ")
+}
+
+func hostsIn(cert *x509.Certificate) []string {
+	hosts := slices.Clone(cert.DNSNames)
+	for _, ip := range cert.IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	return hosts
 }
