@@ -81,6 +81,9 @@ func AddFlags(a *cli.App, cmd *cobra.Command, c *Client) {
 		if err := c.check(); err != nil {
 			return err
 		}
+		if err := c.checkProtection(a, cmd.Flags()); err != nil {
+			return err
+		}
 		if c.asEtcdctl {
 			if c.limits, err = etcdctlLimits(cmd.Flags()); err != nil {
 				return err
