@@ -3,6 +3,7 @@ package e2e
 import (
 	"io"
 	"net"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -50,7 +51,8 @@ func TestPasswordsStayOutOfTheBundle(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, filepath.Join(t.TempDir(), "data"), 1, nil, "--nodes", "1")
 	const login = "root:" + rootPassword
-	endpoint := "http://" + login + "@" + strings.TrimPrefix(d.endpoints(), "http://")
+	address := strings.TrimPrefix(d.endpoints(), "http://")
+	endpoint := "http://" + login + "@" + address
 	bundle := filepath.Join(t.TempDir(), "bundle.tar.gz")
 	for _, test := range []struct{ args, want string }{
 		{"user add " + login, "created"},
@@ -66,6 +68,13 @@ func TestPasswordsStayOutOfTheBundle(t *testing.T) {
 		if text := got.out + got.err; !strings.Contains(text, test.want) || strings.Contains(text, rootPassword) {
 			t.Errorf("%s: got %+v, want %q", test.args, got, test.want)
 		}
+	}
+	response, err := http.Post("http://"+address+"/v3/auth/authenticate", "application/json",
+		strings.NewReader(`{"name": "root", "password": 12345678}`))
+	noError(t, err)
+	defer response.Body.Close()
+	if text, _ := io.ReadAll(response.Body); !strings.Contains(string(text), "as JSON strings") {
+		t.Errorf("a password that is sent as a number: %s", text)
 	}
 	files := readBundle(t, bundle)
 	if !strings.Contains(files, "login failed") || strings.Contains(files, rootPassword) ||

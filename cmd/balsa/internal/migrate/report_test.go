@@ -39,7 +39,8 @@ func TestFindings(t *testing.T) {
 		"note leases":       func(s state) { s.leases = 1 },
 		"block v2":          func(s state) { s.v2Keys = true },
 
-		"note learner, note even": func(s state) { s.members[1].Learner = true },
+		"block password, note auth": func(s state) { s.auth, s.hasEmptyPassword = true, true },
+		"note learner, note even":   func(s state) { s.members[1].Learner = true },
 	} {
 		s := healthy(3)
 		change(&s)
