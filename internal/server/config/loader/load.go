@@ -56,9 +56,10 @@ func load(in Input) *loadResult { return loadWith(in, (*loadResult).checkTogethe
 func loadWith(in Input, compare func(*loadResult)) *loadResult {
 	f, fileErr := readConfigFile(in.configFile())
 	r := &loadResult{
-		settings:   &Server{Settings: settings.Settings{Version: in.Version}, joinUser: in.JoinLogin, asEtcd: in.AsEtcd},
-		lostLimits: f.lostLimits, in: in,
-		emptyKeys: f.emptyKeys, hidden: map[string]bool{},
+		settings: &Server{
+			Settings: settings.Settings{Version: in.Version}, joinUser: in.JoinLogin, asEtcd: in.AsEtcd,
+		},
+		in: in, lostLimits: f.lostLimits, emptyKeys: f.emptyKeys, hidden: map[string]bool{},
 	}
 	path, file := f.path, f.values
 	r.fail(fileErr)
