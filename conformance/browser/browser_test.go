@@ -106,32 +106,19 @@ func (b *tab) text(code string) string {
 	return s
 }
 
-// await waits until an expression is true.
+// await waits until an expression is true. It ignores errors until then: every expression fails while a page loads.
 func (b *tab) await(condition string) {
 	b.t.Helper()
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
 		yes, err := chromedp.Run(b.ctx, chromedp.Evaluate[bool](condition))
-		if err != nil {
-			b.t.Fatalf("%s: %v", condition, err)
-		}
 		if yes {
 			return
 		}
 		if time.Now().After(end) {
-			b.t.Fatalf("never: %s. The page says %s", condition, b.text(`document.body.innerText.slice(0, 3000)`))
+			b.t.Fatalf("never: %s (%v). The page says %s", condition, err,
+				b.text(`document.body.innerText.slice(0, 3000)`))
 		}
 	}
-}
-
-// awaitReload is await for a page that is about to load, during which every expression fails.
-func (b *tab) awaitReload(condition string) {
-	b.t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if yes, _ := chromedp.Run(b.ctx, chromedp.Evaluate[bool](condition)); yes {
-			return
-		}
-	}
-	b.t.Fatalf("never: %s. The page says %s", condition, b.text(`document.body.innerText.slice(0, 3000)`))
 }
 
 // forgetErrors is for a test whose pages are meant to fail.

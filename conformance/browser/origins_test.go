@@ -113,10 +113,10 @@ func TestForeignPages(t *testing.T) {
 	for _, host := range []string{"127.0.0.1", "localhost", "db.example"} {
 		b.do(chromedp.Navigate("http://other.example:" + other.Port()))
 		s.expect(b, host, "/debug/vars", `location = url`, http.StatusForbidden)
-		b.awaitReload(`document.body.innerText.includes("address bar")`)
+		b.await(`document.body.innerText.includes("address bar")`)
 		b.do(chromedp.Navigate("http://other.example:" + other.Port()))
 		s.expect(b, host, "/", `location = url + "#key=a"`, http.StatusOK)
-		b.awaitReload(says("key", "version 1")) // no page has deleted it
+		b.await(says("key", "version 1")) // no page has deleted it
 	}
 	b.forgetErrors()
 }

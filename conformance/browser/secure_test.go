@@ -46,7 +46,6 @@ func TestSecretAndUsers(t *testing.T) {
 	b.await(says("key", "No older revisions"))
 	b.press("Sign out")
 	const signedOut = `document.title.includes("Please sign in")`
-	b.awaitReload(signedOut)
 	b.await(signedOut + ` && !(document.body.textContent + location).includes("app/")`)
 	b.await(`document.getElementById("sign-out").hidden`)
 

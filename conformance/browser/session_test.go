@@ -21,7 +21,7 @@ func TestLostAccess(t *testing.T) {
 	b.do(chromedp.Navigate("http://" + c.addresses[0]))
 	signIn := func(user, password string) {
 		t.Helper()
-		b.awaitReload(says("verdict", "Please sign in"))
+		b.await(says("verdict", "Please sign in"))
 		b.js(fmt.Sprintf(`user.value = %q; password.value = %q`, user, password))
 		b.press("Sign in")
 		b.await(`document.getElementById("sign-out").checkVisibility()`)
@@ -35,7 +35,7 @@ func TestLostAccess(t *testing.T) {
 	}
 	expectForgotten := func(secret string) {
 		t.Helper()
-		b.awaitReload(`!window.seen && /healthy|sign in/.test(document.getElementById("verdict").textContent)`)
+		b.await(`!window.seen && /healthy|sign in/.test(document.getElementById("verdict").textContent)`)
 		b.await(fmt.Sprintf(`!sessionStorage.length && !(document.body.innerHTML + location).includes(%q)`, secret))
 	}
 

@@ -32,7 +32,7 @@ export function restart({ reason, keepLogin } = {}) {
 	}
 	login.user = login.token = "";
 	const tab = document.querySelector("#tabs [aria-selected=true]")?.getAttribute("aria-controls");
-	history.replaceState(null, "", location.pathname + (keepLogin && tab ? `#tab=${tab}` : ""));
+	history.replaceState(null, "", location.pathname + (tab ? `#tab=${tab}` : ""));
 	document.body.hidden = true; // the server may be slow to send the page
 	location.reload();
 	return never;
