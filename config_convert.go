@@ -100,6 +100,7 @@ func (c Config) node() node.Config {
 		Config: c.transport(), FS: c.FS, Dir: c.Dir, InitialMembers: c.memberIDs(), Addresses: c.Addresses,
 		ElectionTimeout: c.ElectionTimeout, AutoReplace: c.AutoReplace, ManyGroups: c.manyGroups,
 		HasServerPeers: c.options.HasServerPeers, IsTraced: c.Tracer != nil, Progress: c.Progress,
+		PeerKeys: c.options.PeerKeys,
 	}
 }
 

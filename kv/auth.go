@@ -21,6 +21,17 @@ func (s *Store) Auth() *auth.State {
 	return emptyAuth
 }
 
+// NotifyAuth registers c for a non-blocking send whenever Auth returns a new state. Call it before the store is passed
+// to a node.
+func (s *Store) NotifyAuth(c chan<- struct{}) { s.authChanged = c }
+
+func (s *Store) notifyAuth() {
+	select {
+	case s.authChanged <- struct{}{}:
+	default:
+	}
+}
+
 // Permits returns nil if Command.Caller may run the command, or if authentication is off. A server calls it before it
 // proposes a command, to keep commands that will be rejected out of the log. But only the check at apply time is
 // authoritative: this member may lag, and a lease may have keys that the caller may not write.

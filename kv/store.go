@@ -26,7 +26,8 @@ type Store struct {
 
 	visible     revisions // what readers see; for an on-disk store it advances only at a commit
 	visibleAuth atomic.Pointer[auth.State]
-	visibleKeys int // number of keys at the visible revision
+	authChanged chan<- struct{} // see NotifyAuth
+	visibleKeys int             // number of keys at the visible revision
 
 	visibleCurrent, visibleCompacted atomic.Int64 // visible, for Revision
 
@@ -73,6 +74,7 @@ type revisions struct{ current, compacted int64 }
 func (s *Store) makeVisible() {
 	if s.visibleAuth.Load() != s.auth {
 		s.visibleAuth.Store(s.auth)
+		s.notifyAuth()
 	}
 	s.visible, s.visibleKeys = revisions{s.current, s.compacted}, s.keys.present
 	if s.disk != nil {

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -84,6 +85,38 @@ func decodeLabels(b []byte, members []Member) (rest []byte, ok bool) {
 		}
 	}
 	return b, slices.ContainsFunc(members, Member.Labeled)
+}
+
+// SetNames replaces the names of all members by those in named, where a member may be missing or have none. Like
+// recordLabels it keeps Configuration.Change. Call it on the leader, with the index of the configuration from which the
+// names were derived. An error is a *ChangeError.
+func (r *Raft) SetNames(base Index, named []Member) error {
+	r.ensureAwake()
+	c := r.members.inForce()
+	switch {
+	case r.role != Leader:
+		return &ChangeError{Reason: ChangeNotLeader, Detail: "the server that was asked is not the leader"}
+	//mutant:false names-overwrite-a-later-change
+	case c.Index != base:
+		return &ChangeError{Reason: ChangeStale, Detail: "the membership has changed"}
+	//mutant:false 1 names-set-while-joint
+	//mutant:false 2 names-set-before-first-commit
+	case c.Joint() || !r.hasCommittedInTerm() || r.transfer.to != 0:
+		return &ChangeError{Reason: ChangeBusy, Detail: "an election or another change is in progress"}
+	}
+	next := c.Configuration
+	next.Members = slices.Clone(c.Members)
+	for i := range next.Members {
+		m, _ := Configuration{Members: named}.Member(next.Members[i].ID)
+		next.Members[i].Name = m.Name
+	}
+	if err := cmp.Or(next.checkNames(), next.checkLabelSizes()); err != nil {
+		return &ChangeError{Reason: ChangeInvalid, Detail: err.Error()}
+	}
+	if !next.equal(c.Configuration) {
+		r.appendConfiguration(next)
+	}
+	return nil
 }
 
 // hasUnrecordedLabels reports whether Config.Labels adds anything to the configuration in force.

@@ -44,6 +44,10 @@ type (
 		Lost        bool
 	}
 	ReportHealth struct{ Health raft.Health }
+	SetNames     struct {
+		Base  raft.Index
+		Named []raft.Member
+	}
 )
 
 // inputs and messages are recorded by their positions in these lists. Append new ones at the end.
@@ -52,7 +56,7 @@ var (
 		Clock{}, Tick{}, Effects{}, Receive{}, Propose{}, Persisted{}, Applied{}, Loaded{}, ReadIndex{}, ReadLease{},
 		Unreachable{}, ChangeMembers{}, Introduce{}, TransferLeadership{}, Compact{}, SnapshotSent{},
 		LimitUncommitted{}, Slept{}, MaySleep{}, Wake{}, ReportMachine{}, AwaitReplacement{}, Replace{},
-		ReportHealth{},
+		ReportHealth{}, SetNames{},
 	}
 	messages = []any{
 		raft.RequestVote{}, raft.RequestVoteReply{}, raft.AppendEntries{}, raft.AppendEntriesReply{},
@@ -124,6 +128,8 @@ func dispatch(r *raft.Raft, in Input, silence raft.Silence) (o Outcome) {
 		r.ReportHealth(in.Health)
 	case AwaitReplacement:
 		r.AwaitReplacement()
+	case SetNames:
+		o.Err = r.SetNames(in.Base, in.Named)
 	case Replace:
 		o.Err = r.Replace(in.Member, in.Incarnation, in.Lost)
 	default:
@@ -323,6 +329,14 @@ func (c *Core) AwaitReplacement() {
 		return
 	}
 	c.record(AwaitReplacement{}, nil)
+}
+
+// SetNames is [raft.Raft.SetNames].
+func (c *Core) SetNames(base raft.Index, named []raft.Member) error {
+	if c.tapes == nil {
+		return c.Raft.SetNames(base, named)
+	}
+	return c.record(SetNames{base, named}, nil).Err
 }
 
 // Replace is [raft.Raft.Replace].

@@ -75,7 +75,7 @@ func (r *rejectedError) isFinal() bool { return r.isFromPeer() && r.verdict != w
 
 // checkHello decides whether to admit the sender of h. The sender need not be a known peer: its configuration may be
 // newer than this member's, or this member may be new and have none.
-func (t *Transport) checkHello(h wire.Hello) (wire.Verdict, error) {
+func (t *Transport) checkHello(conn net.Conn, h wire.Hello) (wire.Verdict, error) {
 	c, cluster := &t.config, t.cluster.Load()
 	relation := lineage.Compare(lineage.Record{Previous: c.Former}, lineage.Record{Cluster: h.ClusterID})
 	switch {
@@ -108,7 +108,12 @@ func (t *Transport) checkHello(h wire.Hello) (wire.Verdict, error) {
 	if err := t.rejectKnownOld(h); err != nil {
 		return wire.WrongVersion, err
 	}
-	return t.admit(h.From, h.Incarnation)
+	//mutant:false dialer-key-not-verified
+	if err := t.verifyKey(t.ctx, conn, h.From, ""); err != nil {
+		return verdictOf(err), err
+	}
+	err := t.admit(conn, h.From, h.Incarnation)
+	return verdictOf(err), err
 }
 
 // checkIDs returns an error unless h is from another member to this one.
@@ -124,20 +129,28 @@ func (c *Config) checkIDs(h wire.Hello) (wire.Verdict, error) {
 	return wire.Accepted, nil
 }
 
-// admit calls Config.Admit. The caller must not hold a lock that Stats takes. It must call admit again after it has
-// registered the connection, because a Recheck in between would have missed that connection.
-func (t *Transport) admit(id raft.NodeID, incarnation uint64) (wire.Verdict, error) {
-	if t.config.Admit == nil {
-		return wire.Accepted, nil
+// admit checks the key of conn, and calls Config.Admit. The caller must not hold a lock that Stats takes. It must call
+// admit again after it has registered the connection, because a Recheck in between would have missed that connection.
+func (t *Transport) admit(conn net.Conn, id raft.NodeID, incarnation uint64) error {
+	//mutant:false open-connection-keeps-its-key
+	if err := t.checkKey(conn, id); err != nil {
+		return err
 	}
-	err := t.config.Admit(id, incarnation)
+	if t.config.Admit == nil {
+		return nil
+	}
+	return t.config.Admit(id, incarnation)
+}
+
+// verdictOf returns the verdict for an error of admit.
+func verdictOf(err error) wire.Verdict {
 	switch {
 	case err == nil:
-		return wire.Accepted, nil
+		return wire.Accepted
 	case errors.Is(err, ErrUnknownSender):
-		return wire.UnknownSender, err
+		return wire.UnknownSender
 	}
-	return wire.WrongIncarnation, err
+	return wire.WrongIncarnation
 }
 
 // Recheck calls Config.Admit again for every open connection, and closes those that it now rejects, so that a rejected
@@ -167,21 +180,21 @@ func (p *peer) recheck() {
 	p.recheckPeerStreams()
 	inbounds, outbounds, incarnation, guest := p.connections()
 	for _, in := range inbounds {
-		if _, err := p.t.admit(p.id, in.incarnation); err != nil {
+		if err := p.t.admit(in.conn, p.id, in.incarnation); err != nil {
 			in.close()
 			p.t.log.Warn("closed connection from a peer that is no longer admitted",
 				"member-id", p.id.Hex(), "cause", err)
 		}
 	}
 	for _, out := range outbounds {
-		if _, err := p.t.admit(p.id, out.incarnation); err != nil {
+		if err := p.t.admit(out.conn, p.id, out.incarnation); err != nil {
 			p.disconnect(out.conn, err)
 		}
 	}
 	if !guest {
 		return
 	}
-	if _, err := p.t.admit(p.id, incarnation); err != nil {
+	if err := p.t.config.Admit(p.id, incarnation); err != nil {
 		p.t.mu.Lock()
 		defer p.t.mu.Unlock()
 		if p.isGuest() {

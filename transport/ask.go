@@ -30,7 +30,7 @@ func (c Config) Ask(ctx context.Context, peer, about string) (wire.Answer, error
 	if err := c.TLS.Check(); err != nil {
 		return wire.Answer{}, fmt.Errorf("transport: %w", err)
 	}
-	return c.network().secured(c.TLS, func(string, error) {}).askMember(ctx, peer, about)
+	return c.network().secured(c.TLS, func(string, error) {}).askMember(ctx, peer, about, c.secret().Exchange)
 }
 
 // Connect dials a peer address over c.Network, and performs the TLS handshake if c.TLS is set. It reads no other field.
@@ -38,16 +38,26 @@ func (c Config) Connect(ctx context.Context, peer string) (net.Conn, error) {
 	return c.network().secured(c.TLS, func(string, error) {}).dial(ctx, peer)
 }
 
-// Ask is like the function Ask, but uses t's network.
+// Ask is like the function Ask, but uses t's network. If t requires peer keys, only a member can respond.
 func (t *Transport) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, t.config.HandshakeTimeout)
 	defer cancel()
-	return t.net.askMember(ctx, peer, about)
+	return t.net.askMember(ctx, peer, about, func(conn net.Conn, h wire.Hello) (net.Conn, wire.Answer, error) {
+		conn, a, err := t.exchange(conn, h)
+		if err == nil && a.Verdict == wire.Told {
+			//mutant:skip any-server-responds-for-a-member
+			err = t.verifyKey(ctx, conn, 0, peer)
+		}
+		return conn, a, err
+	})
 }
 
+// exchanger sends a query, and reads the response: see Transport.exchange.
+type exchanger func(net.Conn, wire.Hello) (net.Conn, wire.Answer, error)
+
 // askMember is ask, but returns an error if the verdict is not wire.Told.
-func (n network) askMember(ctx context.Context, peer, about string) (wire.Answer, error) {
-	a, err := n.ask(ctx, peer, about)
+func (n network) askMember(ctx context.Context, peer, about string, exchange exchanger) (wire.Answer, error) {
+	a, err := n.ask(ctx, peer, about, exchange)
 	if err == nil && a.Verdict != wire.Told {
 		err = rejection{fmt.Errorf("the peer rejected the query: %v: %s", a.Verdict, a.Reason)}
 	}
@@ -57,7 +67,7 @@ func (n network) askMember(ctx context.Context, peer, about string) (wire.Answer
 	return a, nil
 }
 
-func (n network) ask(ctx context.Context, peer, about string) (wire.Answer, error) {
+func (n network) ask(ctx context.Context, peer, about string, exchange exchanger) (wire.Answer, error) {
 	if err := wire.CheckAddress(about); err != nil {
 		return wire.Answer{}, err
 	}
@@ -68,10 +78,7 @@ func (n network) ask(ctx context.Context, peer, about string) (wire.Answer, erro
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
-	if _, err := conn.Write(wire.AppendHello(nil, wire.Hello{Address: about})); err != nil {
-		return wire.Answer{}, err
-	}
-	a, err := wire.ReadAnswer(conn)
+	_, a, err := exchange(conn, wire.Hello{Address: about})
 	if isTimeout(err) {
 		err = errors.New("timed out waiting for a response")
 	}
@@ -84,7 +91,12 @@ var errQueryServed = errors.New("query served")
 // serveQuery responds to a query (see Ask).
 func (t *Transport) serveQuery(conn net.Conn, h wire.Hello) error {
 	if member, isRestricted := peerquery.Sender(h.Address); isRestricted {
-		if err := t.verify(conn, member); err != nil {
+		err := t.verify(conn, member)
+		//mutant:false 2 any-server-replaces-a-member
+		if err == nil && peerquery.ChangesMembers(h.Address) {
+			err = t.checkKey(conn, member)
+		}
+		if err != nil {
 			t.reject(conn, wire.UnknownSender, err)
 			return err
 		}

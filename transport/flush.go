@@ -79,8 +79,8 @@ type direct struct {
 
 // attach lets flush write to conn while the lane's writer is idle.
 func (o *outbox) attach(conn net.Conn) {
-	underlying := conn
-	if c, ok := conn.(*secureConn); ok {
+	underlying := withoutKeys(conn)
+	if c, ok := underlying.(*secureConn); ok {
 		underlying = c.NetConn()
 	}
 	socket, _ := underlying.(nonblockingWriter)

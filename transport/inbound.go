@@ -101,6 +101,10 @@ func (t *Transport) serve(accepted *unidentifiedConn) {
 	accepted.SetDeadline(time.Now().Add(t.config.HandshakeTimeout))
 	conn, h, err := t.handshake(accepted)
 	t.untrackUnidentified(accepted)
+	if err == nil && peerquery.IsJoiner(h) {
+		t.serveJoiner(conn)
+		return
+	}
 	if err == nil && h.Class == wire.Conversation {
 		t.serveStream(conn, h, accepted.group)
 		return
@@ -190,13 +194,19 @@ func (t *Transport) handshake(accepted *unidentifiedConn) (conn net.Conn, h wire
 		}
 	}
 	if err == nil {
-		h, err = t.acceptHello(conn, accepted)
+		h, err = t.readHello(conn, accepted)
+	}
+	if err == nil {
+		conn, h, err = t.challenge(conn, h)
+	}
+	if err == nil {
+		err = t.acceptHello(conn, h)
 	}
 	return conn, h, err
 }
 
-// acceptHello reads the dialer's hello. If the hello is rejected, it notifies the dialer and returns an error.
-func (t *Transport) acceptHello(conn net.Conn, accepted *unidentifiedConn) (wire.Hello, error) {
+// readHello reads the dialer's hello or query. It serves any other protocol that it knows, and then returns an error.
+func (t *Transport) readHello(conn net.Conn, accepted *unidentifiedConn) (wire.Hello, error) {
 	var head bytes.Buffer
 	h, err := wire.ReadHello(io.TeeReader(conn, &head))
 	accepted.sentData.Store(head.Len() > 0)
@@ -216,28 +226,33 @@ func (t *Transport) acceptHello(conn net.Conn, accepted *unidentifiedConn) (wire
 	if errors.Is(err, wire.ErrVersion) {
 		t.reject(conn, wire.WrongVersion, err)
 	}
-	if err != nil {
-		return h, unwrapOpError(err)
-	}
-	if h.Question() {
-		return h, t.serveQuery(conn, h)
+	return h, unwrapOpError(err)
+}
+
+// acceptHello returns nil if the connection goes on. If the hello is rejected, it notifies the dialer.
+func (t *Transport) acceptHello(conn net.Conn, h wire.Hello) error {
+	switch {
+	case peerquery.IsJoiner(h):
+		return nil
+	case h.Question():
+		return t.serveQuery(conn, h)
 	}
 	if err := t.admitHello(conn, h); err != nil {
 		t.vetMisdirected(conn, h)
-		return h, err
+		return err
 	}
 	if err := t.vetInbound(h); err != nil {
 		t.reject(conn, wire.UnknownSender, err)
-		return h, fmt.Errorf("member %x: %w", h.From, err)
+		return fmt.Errorf("member %x: %w", h.From, err)
 	}
-	return h, nil
+	return nil
 }
 
 // admitHello returns nil if the sender of h is admitted. Otherwise it sends the dialer a rejection.
 func (t *Transport) admitHello(conn net.Conn, h wire.Hello) error {
 	verdict, err := t.bind(conn, h)
 	if err == nil {
-		verdict, err = t.checkHello(h)
+		verdict, err = t.checkHello(conn, h)
 	}
 	if err == nil {
 		//mutant:skip peer-certificate-not-verified

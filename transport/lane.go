@@ -224,7 +224,8 @@ func (l *lane) connectAt(address string, moves int) (net.Conn, error) {
 	if err != nil {
 		return nil, unwrapOpError(err)
 	}
-	if err := l.handshake(ctx, conn, address, moves); err != nil {
+	conn, err = l.handshake(ctx, conn, address, moves)
+	if err != nil {
 		conn.Close()
 		p.t.identifyCluster(ctx, address, err)
 		return nil, unwrapOpError(err)
@@ -245,8 +246,9 @@ var (
 	errFlushed       = errors.New("all data was sent") // the peer is being removed
 )
 
-// handshake sends the hello and reads the response before ctx ends, and makes conn the lane's connection.
-func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, moves int) error {
+// handshake sends the hello and reads the response before ctx ends. It returns the lane's new connection, which is conn
+// or wraps it. The caller closes that after an error.
+func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, moves int) (net.Conn, error) {
 	p := l.peer
 	p.mu.Lock()
 	moved := p.moves != moves || p.ctx.Err() != nil
@@ -255,30 +257,37 @@ func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, mov
 	}
 	p.mu.Unlock()
 	if moved {
-		return errMoved
+		return conn, errMoved
 	}
 	deadline, _ := ctx.Deadline()
 	conn.SetDeadline(deadline)
-	c := &p.t.config
 	if err := p.t.verify(conn, p.id); err != nil {
-		return err
+		return conn, err
 	}
-	if _, err := conn.Write(wire.AppendHello(nil, p.t.hello(p.id, l.class))); err != nil {
-		return err
-	}
-	a, err := wire.ReadAnswer(conn)
+	conn, a, err := p.t.exchange(conn, p.t.hello(p.id, l.class))
 	switch {
 	case isTimeout(err):
-		return fmt.Errorf("no handshake response within %v", c.HandshakeTimeout)
+		return conn, fmt.Errorf("no handshake response within %v", p.t.config.HandshakeTimeout)
 	case errors.Is(err, io.EOF):
-		return errors.New("it closed the connection during the handshake")
+		return conn, errors.New("it closed the connection during the handshake")
 	case err != nil:
+		return conn, err
+	case a.Verdict != wire.Accepted:
+		return conn, &rejectedError{a.Verdict, a.Reason}
+	}
+	return conn, l.establish(conn, a, address)
+}
+
+// establish completes the handshake on a connection that the peer has accepted.
+func (l *lane) establish(conn net.Conn, a wire.Answer, address string) error {
+	p, c := l.peer, &l.peer.t.config
+	p.mu.Lock()
+	l.conn = conn
+	p.mu.Unlock()
+	if err := p.t.verifyKey(p.ctx, conn, p.id, address); err != nil {
 		return err
 	}
-	if a.Verdict != wire.Accepted {
-		return &rejectedError{a.Verdict, a.Reason}
-	}
-	if _, err := p.t.admit(p.id, a.Incarnation); err != nil {
+	if err := p.t.admit(conn, p.id, a.Incarnation); err != nil {
 		return err
 	}
 	if err := l.dialStamps(conn, a); err != nil {
@@ -296,7 +305,7 @@ func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, mov
 	l.connected, l.boot, l.incarnation, p.incarnation = true, a.Boot, a.Incarnation, a.Incarnation
 	p.mu.Unlock()
 	//mutant:earlier 3 lane-admitted-before-it-is-connected
-	_, err = p.t.admit(p.id, a.Incarnation) // again: a Recheck may have run before connected was set
+	err := p.t.admit(conn, p.id, a.Incarnation) // again: a Recheck may have run before connected was set
 	return err
 }
 

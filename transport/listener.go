@@ -14,10 +14,10 @@ import (
 type listener struct {
 	t      *Transport
 	group  raft.GroupID
-	shared *listener        // queues streams for groups that never had a listener; nil in that queue itself
-	slots  chan struct{}    // semaphore: one slot per stream that is not accepted yet
-	ready  chan *peerStream // never full: each queued stream holds a slot
-	ctx    context.Context  // ends when the listener is closed
+	shared *listener       // queues streams for groups that never had a listener; nil in that queue itself
+	slots  chan struct{}   // semaphore: one slot per stream that is not accepted yet
+	ready  chan net.Conn   // never full: each queued stream holds a slot
+	ctx    context.Context // ends when the listener is closed
 	cancel context.CancelFunc
 	once   sync.Once
 }
@@ -71,7 +71,7 @@ func (t *Transport) GroupListener(ctx context.Context, group raft.GroupID) net.L
 }
 
 func (t *Transport) newListener(ctx context.Context) *listener {
-	l := &listener{t: t, slots: make(chan struct{}, backlogMax), ready: make(chan *peerStream, backlogMax)}
+	l := &listener{t: t, slots: make(chan struct{}, backlogMax), ready: make(chan net.Conn, backlogMax)}
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	return l
 }
@@ -154,7 +154,7 @@ func (l *listener) reserve() error {
 func (l *listener) release() { <-l.slots }
 
 // deliver queues a stream that has reserved a slot.
-func (l *listener) deliver(c *peerStream) {
+func (l *listener) deliver(c net.Conn) {
 	l.ready <- c
 	if l.isClosed() {
 		l.closeQueued() // Close may have drained the queue before c was added

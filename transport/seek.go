@@ -103,7 +103,7 @@ func (t *Transport) memberAt(address string) raft.NodeID {
 	// A member that does not understand the first query may still recognize its own address.
 	for _, about := range []string{"", address} {
 		ctx, cancel := context.WithTimeout(t.ctx, t.config.HandshakeTimeout)
-		a, err := t.net.ask(ctx, address, about)
+		a, err := t.net.ask(ctx, address, about, t.config.secret().Exchange)
 		cancel()
 		if err != nil || a.Verdict != wire.Told || a.ClusterID != t.cluster.Load() {
 			return 0
@@ -130,8 +130,5 @@ func (t *Transport) handshakeOnce(id raft.NodeID, address string) {
 	// With only a deadline, Close would wait for a member that does not respond.
 	stop := context.AfterFunc(ctx, func() { conn.Close() })
 	defer stop()
-	if _, err := conn.Write(wire.AppendHello(nil, t.hello(id, wire.Main))); err != nil {
-		return
-	}
-	wire.ReadAnswer(conn) // the other side logs a rejection; there is nothing to do here
+	t.exchange(conn, t.hello(id, wire.Main)) // the other side logs a rejection; there is nothing to do here
 }

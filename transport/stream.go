@@ -91,7 +91,7 @@ func (p *peer) recheckPeerStreams() {
 	}
 	p.mu.Unlock()
 	for _, c := range all {
-		if _, err := p.t.admit(p.id, c.incarnation); err != nil {
+		if err := p.t.admit(c.Conn, p.id, c.incarnation); err != nil {
 			c.Close()
 			p.t.log.Warn("closed peer stream from a peer that is no longer admitted",
 				"member-id", p.id.Hex(), "cause", err)
@@ -177,7 +177,7 @@ func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address str
 		return nil, unwrapOpError(err)
 	}
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
-	c, err := p.handshakeStream(conn, group)
+	c, err := p.handshakeStream(ctx, conn, group, address)
 	if !stop() && err == nil {
 		c.Close()
 		return nil, ctx.Err() // the expired deadline has made conn unusable
@@ -195,7 +195,9 @@ func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address str
 }
 
 // handshakeStream sends the query that every peer stream starts with, and then the hello.
-func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID) (*peerStream, error) {
+func (p *peer) handshakeStream(
+	ctx context.Context, conn net.Conn, group raft.GroupID, address string,
+) (*peerStream, error) {
 	t := p.t
 	if err := t.verify(conn, p.id); err != nil {
 		return nil, err
@@ -212,25 +214,26 @@ func (p *peer) handshakeStream(conn net.Conn, group raft.GroupID) (*peerStream, 
 	case a.Member == 0:
 		return nil, errors.New("the process at its address did not identify itself")
 	}
-	var hellos []byte
 	if group != 0 {
-		hellos = wire.AppendHello(nil, peerquery.StreamGroup(group))
+		if _, err := conn.Write(wire.AppendHello(nil, peerquery.StreamGroup(group))); err != nil {
+			return nil, err
+		}
 	}
-	if _, err := conn.Write(wire.AppendHello(hellos, t.hello(p.id, wire.Conversation))); err != nil {
-		return nil, err
-	}
-	a, err = wire.ReadAnswer(conn)
+	conn, a, err = t.exchange(conn, t.hello(p.id, wire.Conversation))
 	if err != nil {
 		return nil, err
 	}
 	if a.Verdict != wire.Accepted {
 		return nil, &rejectedError{a.Verdict, a.Reason}
 	}
+	if err := t.verifyKey(ctx, conn, p.id, address); err != nil {
+		return nil, err
+	}
 	c := &peerStream{Conn: conn, peer: p, incarnation: a.Incarnation, boot: a.Boot}
 	if err := c.register(); err != nil {
 		return nil, err
 	}
-	if _, err := t.admit(p.id, a.Incarnation); err != nil { // after register, so that no Recheck is missed
+	if err := t.admit(conn, p.id, a.Incarnation); err != nil { // after register, so that no Recheck is missed
 		c.Close()
 		return nil, err
 	}

@@ -323,13 +323,13 @@ func (c *prefixedConn) Read(b []byte) (int, error) {
 }
 
 func isSecure(conn net.Conn) bool {
-	_, ok := conn.(*secureConn)
+	_, ok := withoutKeys(conn).(*secureConn)
 	return ok
 }
 
 // verify returns an error if TLS.VerifyMember rejects the certificate of conn's other end for this member ID.
 func (t *Transport) verify(conn net.Conn, member raft.NodeID) error {
-	c, ok := conn.(*secureConn)
+	c, ok := withoutKeys(conn).(*secureConn)
 	if !ok || t.config.TLS.VerifyMember == nil {
 		return nil
 	}

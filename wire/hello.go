@@ -26,6 +26,7 @@ type Hello struct {
 	Incarnation uint64 // of From's data directory
 	Boot        uint64 // random for each start of From's process; distinguishes a restart from a lost connection
 	Class       Class  // of the connection that it opens
+	WantsKeys   bool   // asks for the verdict ProveKey; members before 0.8.0 reject such a hello as malformed
 	// Address is From's advertised host:port, so that a member that does not know From can respond. It is empty if
 	// unknown. It has at most AddressBytesMax bytes, all of them visible ASCII characters.
 	Address string
@@ -105,6 +106,7 @@ const (
 	WrongIncarnation         // the acceptor knows the dialer's ID with another data directory
 	Told                     // the hello was a query, and this is its result, not a rejection
 	NotTaken                 // the acceptor's application accepts no peer streams, or no more for now
+	ProveKey                 // a TLS handshake with the members' keys follows, and then the hello again
 )
 
 var verdicts = [...]string{
@@ -116,6 +118,7 @@ var verdicts = [...]string{
 	WrongIncarnation: "wrong incarnation",
 	Told:             "told",
 	NotTaken:         "not taken",
+	ProveKey:         "key required",
 }
 
 func (v Verdict) String() string {
@@ -156,6 +159,8 @@ const (
 	helloMagic  = "BLSh"
 	answerMagic = "BLSa"
 
+	wantsKeysBit = 0x80 // in the byte of a hello's class
+
 	handshakeHeadBytes = 8
 	handshakeCRCBytes  = 4
 	helloFixedBytes    = 41 // of a hello's body; the address is the rest
@@ -175,7 +180,11 @@ func AppendHello(b []byte, h Hello) []byte {
 	for _, v := range [...]uint64{h.ClusterID, uint64(h.From), uint64(h.To), h.Incarnation, h.Boot} {
 		b = binary.LittleEndian.AppendUint64(b, v)
 	}
-	b = append(b, byte(h.Class))
+	class := byte(h.Class)
+	if h.WantsKeys {
+		class |= wantsKeysBit
+	}
+	b = append(b, class)
 	b = append(b, h.Address...)
 	return handshakeCRC(b, start)
 }
@@ -230,7 +239,7 @@ func ReadHello(r io.Reader) (Hello, error) {
 	if err := CheckAddress(address); err != nil {
 		return Hello{}, fmt.Errorf("%w: invalid hello: %w", ErrMalformed, err)
 	}
-	class := Class(g.body[helloFixedBytes-1])
+	class := Class(g.body[helloFixedBytes-1] &^ wantsKeysBit)
 	if class > Control {
 		return Hello{}, fmt.Errorf("%w: hello of connection class %d, which this version does not know",
 			ErrMalformed, class)
@@ -243,6 +252,7 @@ func ReadHello(r io.Reader) (Hello, error) {
 		Incarnation: u(3),
 		Boot:        u(4),
 		Class:       class,
+		WantsKeys:   g.body[helloFixedBytes-1]&wantsKeysBit != 0,
 		Address:     address,
 	}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
@@ -36,6 +37,7 @@ type Config struct {
 	HasServerPeers  bool // see startup.Options
 	IsTraced        bool
 	Progress        func(host.Progress) // may be nil
+	PeerKeys        *peerkey.Settings   // nil for a library
 	// OnPeer is called when a peer is down, and with a nil error when it is back.
 	OnPeer func(raft.NodeID, error)
 	// Archived responds to the peers' query of that name.

@@ -53,8 +53,11 @@ func (p *Process) vet(m transport.Meeting) error {
 	return p.guard.Vet(m)
 }
 
-// signalChange wakes reviewBootstrap and awaitVoter.
+// signalChange wakes reviewBootstrap, awaitVoter and the keyring.
 func (p *Process) signalChange(n host.Notice) {
+	if p.keys != nil && (n.Kind == host.NoticeMembers || n.Kind == host.NoticeLeader) {
+		p.keys.Changed()
+	}
 	switch n.Kind {
 	case host.NoticeMembers:
 		signal(p.membersChanged)

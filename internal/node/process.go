@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/node/handshake"
+	"github.com/balsa-raft/balsa/internal/node/keyring"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/raft"
@@ -44,7 +45,8 @@ type Process struct {
 	reviewDue      chan struct{} // capacity 1: signals that too, and a change of a leader
 
 	replacer *replacer
-	down     sync.Map // the keys are the IDs of the peers that are down
+	keys     *keyring.Keyring // nil for a library
+	down     sync.Map         // the keys are the IDs of the peers that are down
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -98,6 +100,9 @@ func (p *Process) Prepare(ctx context.Context, given raft.Configuration) (initia
 	if err := p.checkKind(); err != nil {
 		return initial, err
 	}
+	if err := p.openKeys(); err != nil {
+		return initial, err
+	}
 	if err := p.checkDataLost(ctx); err != nil {
 		return initial, err
 	}
@@ -135,6 +140,7 @@ func (p *Process) Start(members *host.Group, editor AddressEditor) error {
 	p.Go(p.watchPeers)
 	p.Go(func() { p.publishAddress(p.Ctx, editor) })
 	p.Go(p.reviewBootstrap)
+	p.runKeys()
 	if p.beganAlone {
 		p.Go(p.awaitVoter)
 	}

@@ -84,6 +84,9 @@ func (p *Process) checkRelease(ctx context.Context, cluster uint64, peer raft.No
 	if r.Cluster != cluster || r.Member != peer && r.Member != 0 {
 		return fmt.Errorf("another server responds at %s", address)
 	}
+	if p.keys != nil {
+		p.keys.Meet(peer, address)
+	}
 	err = r.Check()
 	// A new member may know no address, and then meets its cluster only now. One that replaces a directory has served.
 	isNew := !p.hasRun && !p.Host.Replacing() && p.Members.Status().LastIndex == 0

@@ -10,7 +10,7 @@ import (
 // checkDataLost asks the peers, before the member starts, whether an empty directory means lost data. Otherwise a
 // majority of empty members could elect a leader before the survivor has rejected them.
 func (p *Process) checkDataLost(ctx context.Context) error {
-	p.replacer = newReplacer(p.config, p.Host.Identity())
+	p.replacer = newReplacer(p.config, p.Host.Identity(), p.keys)
 	if p.IsWaiting() {
 		return nil
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/errprefix"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/node/keyring"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport"
@@ -24,8 +25,9 @@ import (
 type replacer struct {
 	config Config
 	self   host.Identity
-	done   chan struct{} // closed when Process.ReplaceSelf returns
-	lost   atomic.Bool   // this process is or was replacing a lost data directory
+	keys   *keyring.Keyring // nil for a library
+	done   chan struct{}    // closed when Process.ReplaceSelf returns
+	lost   atomic.Bool      // this process is or was replacing a lost data directory
 
 	waitsFor string // why the last request failed
 	loggedAt time.Time
@@ -34,8 +36,10 @@ type replacer struct {
 	inbound map[raft.NodeID]string // the addresses of peers that have dialed; with Config.Join no others may be known
 }
 
-func newReplacer(config Config, self host.Identity) *replacer {
-	return &replacer{config: config, self: self, done: make(chan struct{}), inbound: map[raft.NodeID]string{}}
+func newReplacer(config Config, self host.Identity, keys *keyring.Keyring) *replacer {
+	return &replacer{
+		config: config, self: self, keys: keys, done: make(chan struct{}), inbound: map[raft.NodeID]string{},
+	}
 }
 
 func (r *replacer) recordInbound(m transport.Meeting) {
@@ -67,21 +71,26 @@ const seekTimeout = 2 * time.Second
 // peers returns the addresses at which other members may be.
 func (r *replacer) peers(ctx context.Context) []string {
 	r.mu.Lock()
-	all := slices.Collect(maps.Values(r.inbound))
+	inbound := slices.Collect(maps.Values(r.inbound))
 	r.mu.Unlock()
-	all = slices.AppendSeq(all, maps.Values(r.config.Addresses))
-	for _, addresses := range r.config.Places {
+	return r.config.configuredPeers(ctx, inbound...)
+}
+
+// configuredPeers returns the addresses of other members that the configuration leads to, and the additional ones.
+func (c Config) configuredPeers(ctx context.Context, additional ...string) []string {
+	all := slices.AppendSeq(additional, maps.Values(c.Addresses))
+	for _, addresses := range c.Places {
 		all = append(all, addresses...)
 	}
-	if r.config.Seek != nil {
+	if c.Seek != nil {
 		ctx, cancel := context.WithTimeout(ctx, seekTimeout)
 		defer cancel()
-		found := r.config.Seek(ctx)
+		found := c.Seek(ctx)
 		all = append(all, found[:min(len(found), raft.MembersMax)]...)
 	}
 	slices.Sort(all)
 	return slices.DeleteFunc(slices.Compact(all), func(address string) bool {
-		return address == r.config.Advertise || address == r.config.Listen || transport.AnyPort(address)
+		return address == c.Advertise || address == c.Listen || transport.AnyPort(address)
 	})
 }
 
@@ -141,8 +150,14 @@ func (r *replacer) request(ctx context.Context, peers []string) bool {
 			waits = waitsForLeader
 		}
 	}
+	listing := slices.Collect(maps.Keys(responses))
+	if waits == waitsForLeader && r.keys != nil {
+		if err := r.keys.Authorize(ctx, listing); err != nil {
+			waits = err.Error()
+		}
+	}
 	if waits == waitsForLeader {
-		for _, a := range r.askToReplace(ctx, slices.Collect(maps.Keys(responses)), r.self.Incarnation) {
+		for _, a := range r.askToReplace(ctx, listing, r.self.Incarnation) {
 			if a.State == peerquery.Committed {
 				return true
 			}
@@ -166,7 +181,8 @@ const inboundTimeout = 5 * time.Second
 // RequestReplacement asks the peers to replace a stopped member's directory with the one that has the identity self,
 // and waits until that is committed. It listens only to learn their addresses.
 func RequestReplacement(ctx context.Context, c Config, self host.Identity) error {
-	r := newReplacer(c, self)
+	c, keys := c.withKeyring(stoppedHolder{self})
+	r := newReplacer(c, self, keys)
 	t, err := transport.Listen(transport.Config{
 		ID: c.ID, ClusterID: r.self.ClusterID, Incarnation: r.self.Incarnation, Logger: slog.New(slog.DiscardHandler),
 		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise, Network: c.Network, TLS: c.TLS,

@@ -4,6 +4,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/discovery"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -34,6 +35,13 @@ func (p responder) FindConnected(address string) peerquery.Lookup {
 		}
 	}
 	return peerquery.Lookup{Version: p.Members.Configuration().Index}
+}
+
+func (p responder) FindKey(key peerkey.Key) peerquery.Pin {
+	if p.keys == nil {
+		return peerquery.Pin{}
+	}
+	return p.keys.Lookup(key)
 }
 
 func (p responder) CommandVersion(group raft.GroupID) (version uint32, isStarted bool) {

@@ -8,6 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/capability/hostoptions"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -98,6 +99,8 @@ type Options struct {
 	Host hostoptions.Options
 	// HasServerPeers means that the peers are servers whose /version has Balsa's release.
 	HasServerPeers bool
+	// PeerKeys, if not nil, gives the member a peer key.
+	PeerKeys *peerkey.Settings
 }
 
 // failedAs returns the state of a directory whose member has failed to open with err, or "" if the table has none.

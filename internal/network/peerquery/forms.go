@@ -33,6 +33,8 @@ const (
 	archivedForm  = "+archived:%x.%x.%x"
 	logForm       = "+log"
 	releaseForm   = "+release"
+	keyForm       = "+key:" // + key
+	joinForm      = "+join"
 	streamsForm   = wire.AboutConversations
 	streamForm    = "+group:" // + group; it follows streamsForm
 )
@@ -66,6 +68,8 @@ func Serve(r Responder, form string) (member raft.NodeID, incarnation uint64, la
 		return serveRelease(self)
 	case form == originForm || form == revisionForm:
 		return serveMigration(r, form)
+	case strings.HasPrefix(form, keyForm):
+		return servePin(r, form)
 	case prefix == memberForm:
 		return r.FindID(raft.NodeID(number)).fields()
 	case prefix == connectedForm:

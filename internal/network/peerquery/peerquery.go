@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -59,6 +60,7 @@ type Responder interface {
 	FindID(raft.NodeID) Lookup
 	FindAddress(string) Lookup
 	FindConnected(address string) Lookup
+	FindKey(peerkey.Key) Pin
 	CommandVersion(raft.GroupID) (version uint32, isStarted bool)
 	HasEntries(raft.GroupID) bool
 	Replace(Replace) Replacement

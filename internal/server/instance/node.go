@@ -42,6 +42,7 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.No
 	}
 	options := startup.Options{
 		Locked: locked, Host: hostoptions.Options{Resume: r.resume, Health: r.Health}, HasServerPeers: r.ReportsRelease,
+		PeerKeys: r.peerKeySettings(st),
 	}
 	n, err := balsa.Open(ctx, library.WithOptions(r.nodeConfig(st), options), sm)
 	err = r.explainLostState(n, err)

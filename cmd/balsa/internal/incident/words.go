@@ -56,6 +56,8 @@ func Given(s recording.Step) string {
 		return fmt.Sprintf("It is asked to change the membership to %s.", members(in.Change.Members))
 	case recording.Replace:
 		return fmt.Sprintf("It is asked to replace the data directory of member %x.", in.Member)
+	case recording.SetNames:
+		return "It is asked to record the members' peer keys."
 	case recording.AwaitReplacement:
 		return "It learns that the cluster knows it with another data directory."
 	case recording.Introduce:

@@ -150,6 +150,9 @@ func (s *Interceptor) serveUnary(call *unaryCall, request any, handle grpc.Unary
 	if err == nil {
 		call.Identity, err = s.access.Authorize(call.Context, m, request, nil)
 	}
+	if err != nil && call.method == pb.Maintenance_Status_FullMethodName {
+		s.membership.SetPeerAddress(&call.Unary) // a server with a peer certificate, but no login, joins there
+	}
 	if err == nil && call.client == nil {
 		err = s.admitUnary(call)
 	}

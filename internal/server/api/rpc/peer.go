@@ -20,6 +20,8 @@ func RegisterPeerServices(g grpc.ServiceRegistrar, m *member.Member) {
 	g.RegisterService(m.Backups.Service(false), nil)
 	g.RegisterService(surveyor.PeerService(m), nil)
 	g.RegisterService(peerHistoryService(m), nil)
+	g.RegisterService(withMethods(pb.Cluster_ServiceDesc, "MemberList", "MemberAdd"), newJoinService(m))
+	g.RegisterService(withMethods(*surveyor.Service(m), "Survey"), nil)
 	g.RegisterService(withMethods(pb.Lease_ServiceDesc, "LeaseKeepAlive", "LeaseTimeToLive"),
 		newPeerLeaseService(m))
 	g.RegisterService(withMethods(pb.Maintenance_ServiceDesc, "HashKV"), newPeerHashService(m))

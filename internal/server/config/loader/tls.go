@@ -298,7 +298,9 @@ func (c *Server) ConfigureTLS() error {
 		c.ClientTLS, c.ClientCertAuth = files.Accept(), c.client.files.DemandCert
 		c.Certificates["client"] = files.Certificates
 	}
-	if slices.ContainsFunc(c.JoinEndpoints, endpoint.IsSecure) {
+	// Without --join, a replacement logs in at the client URLs of the other members.
+	mayLogIn := c.AutoReplace && c.ClientTLS != nil && !c.client.files.TrustAnybody
+	if mayLogIn || slices.ContainsFunc(c.JoinEndpoints, endpoint.IsSecure) {
 		if err := c.configureJoinTLS(); err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
@@ -145,6 +146,9 @@ func (s *Manager) Update(ctx context.Context, r *pb.MemberUpdateRequest) error {
 	priorities := metadata.ValueFromIncomingContext(ctx, priority.Metadata)
 	if len(priorities) > 0 {
 		return s.updatePriority(ctx, r, priorities[0])
+	}
+	if keys := metadata.ValueFromIncomingContext(ctx, peerkey.Metadata); len(keys) > 0 {
+		return s.updatePeerKey(ctx, r, keys[0])
 	}
 	urls, err := etcdapi.ParsePeerURLs(r.PeerURLs, s.PeerTLS != nil)
 	if err != nil {

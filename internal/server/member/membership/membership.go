@@ -44,6 +44,7 @@ func (s *Manager) Roster() Roster {
 			r.leaving = append(r.leaving, id)
 			continue
 		}
+		m.Name = "" // keeps the peer key, which the leader may pin while a change is on its way
 		r.want = append(r.want, m)
 		r.Members = append(r.Members, &pb.Member{
 			ID: id, Name: known[id].Name, IsLearner: view.IsLearner(m),

@@ -70,6 +70,13 @@ func (s *Manager) ownHeader() metadata.MD {
 	return md
 }
 
+// SetPeerAddress adds only this member's peer address to the response header.
+func (s *Manager) SetPeerAddress(ctx context.Context) {
+	if address := s.peerAddress(); address != "" {
+		grpc.SetHeader(ctx, metadata.Pairs(etcdapi.MetadataPeerAddress, address))
+	}
+}
+
 // RelayHeader passes on a proxy's membership and level headers, with this member's values in place of the proxy's.
 func (s *Manager) RelayHeader(ctx context.Context, ofProxy metadata.MD) {
 	if ofProxy[etcdapi.MetadataVersion] == nil {

@@ -45,6 +45,7 @@ type Store interface {
 	Measure(ctx context.Context, op kv.Op, bytesMax int64) (built, encoded int64)
 	// Auth returns the users and their permissions: see kv.Store.Auth.
 	Auth() *auth.State
+	NotifyAuth(chan<- struct{})
 	// Members returns what the members have published, in no particular order.
 	Members() []kv.MemberAttributes
 	// Pin keeps a revision readable over several reads.

@@ -22,6 +22,17 @@ type Survivor struct {
 	Cluster uint64   // the new one
 	Former  []uint64 // the IDs of the clusters that it replaces
 	Origin  datadir.Origin
+
+	PeerKey    datadir.PeerKey // of the old directory
+	HasPeerKey bool
+}
+
+func (s Survivor) keepPeerKey() error {
+	//mutant:true recovery-drops-the-peer-key
+	if !s.HasPeerKey {
+		return nil
+	}
+	return datadir.WritePeerKey(vfs.OS(), s.Dir, s.PeerKey)
 }
 
 // Create creates the data directory of the survivor whose state is kept.
@@ -63,6 +74,9 @@ func (s Survivor) create(ctx context.Context, members raft.Configuration, o Opti
 		})
 		return err
 	})
+	if err == nil {
+		err = s.keepPeerKey()
+	}
 	if err != nil {
 		return err
 	}
@@ -84,5 +98,5 @@ func (s Survivor) CreateEmpty() error {
 	}
 	// Without the marker, survivors that are configured as initial members could bootstrap an empty cluster.
 	err := datadir.SetMarker(fsys, filepath.Join(s.Dir, datadir.ReplacingName), true)
-	return errors.Join(err, s.Origin.Write(fsys, s.Dir, s.Cluster), manifest.Write(fsys, s.Dir))
+	return errors.Join(err, s.Origin.Write(fsys, s.Dir, s.Cluster), manifest.Write(fsys, s.Dir), s.keepPeerKey())
 }

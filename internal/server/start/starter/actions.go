@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
@@ -45,6 +46,7 @@ type starter struct {
 	reverted   atomic.Pointer[reverted] // the peer port reads it
 	failedRead failedRead
 	silence    silence
+	secret     *peerkey.Secret       // see peerKeys
 	probe      atomic.Pointer[probe] // the peer port reads it
 	// isEmptyJoiner means that the directory was empty at the last step, and --join is set. The peer port reads it.
 	isEmptyJoiner atomic.Bool
@@ -142,9 +144,11 @@ func (s *starter) wait(ctx context.Context, step startup.Step, cause error) erro
 
 // open starts the member: of a new cluster, of the peers' cluster, or of the data directory.
 func (s *starter) open(ctx context.Context, step startup.Step) (err error) {
+	var running []string // peers of a member that has no log yet
 	switch {
 	case step.Action == startup.Bootstrap:
 		s.configureInitial()
+		running = s.last.responded
 		if s.Replica {
 			s.Logger.Warn("bootstrapping as a voter despite --replica, because --initial-cluster lists this server",
 				"advice", `to make it a replica, run "balsa members voters" with the names of the other voters`)
@@ -152,18 +156,21 @@ func (s *starter) open(ctx context.Context, step startup.Step) (err error) {
 	case step.Action == startup.Join:
 		s.Logger.Info("this server is a member; starting it for the first time", "member-id", hex(s.ID),
 			"cluster-id", hex(s.Join))
-		s.inheritOrigin(ctx, step.Locked)
+		running = s.respondedOrSeek(ctx)
+		s.inheritOrigin(ctx, step.Locked, running)
 	case step.State.Replacing && step.State.Origin.Kind == datadir.Recovered: // its settings may name the old cluster
 		s.Logger.Info("joining the recovered cluster; waiting for its data from the survivor that the plan has chosen",
 			"member-id", hex(s.ID), "cluster-id", hex(s.Join))
 	case step.State.Replacing:
-		s.inheritOrigin(ctx, step.Locked)
+		running = s.respondedOrSeek(ctx)
+		s.inheritOrigin(ctx, step.Locked, running)
 	default:
 		s.configureRestart(step.State)
 	}
 	params := s.params(step.Locked)
 	params.Resume.AwaitVoters = true
 	params.Seek = s.seekOrResponded
+	params.PeerKeys.IsDemanded = s.peersRequireKeys(ctx, running)
 	if step.Action == startup.Resume {
 		floor := s.reverted.Swap(nil).floor
 		params.Resume.Floor = floor
@@ -203,8 +210,8 @@ func (s *starter) warnIfAlone(st balsa.Status) {
 
 // inheritOrigin gives a new directory the same protections as the other directories of a migrated cluster. It must run
 // before the member starts, or a crash in between would leave the directory unprotected permanently.
-func (s *starter) inheritOrigin(ctx context.Context, dir *datadir.Locked) {
-	origin, migrated := s.askOrigin(ctx, s.last)
+func (s *starter) inheritOrigin(ctx context.Context, dir *datadir.Locked, peers []string) {
+	origin, migrated := s.askOrigin(ctx, peers)
 	//mutant:true replacement-forgets-the-migration
 	if !migrated {
 		return

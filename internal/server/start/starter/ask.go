@@ -17,7 +17,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
 )
 
 const (
@@ -156,7 +155,7 @@ func (s *starter) askInitialMembers(ctx context.Context, addresses []string) res
 			"replaced this server at %s. To run this server as that member, start it with --initial-cluster-state "+
 			"existing", member, strings.Join(s.PeerURLs, ","))
 	}
-	return response{peers: startup.Expected}
+	return response{peers: startup.Expected, responded: []string{known.Address}}
 }
 
 // isOwnCluster reports whether these settings have bootstrapped a cluster: with Balsa, or with etcd before a migration.
@@ -246,12 +245,7 @@ func (s *starter) failedCall(err error) (response, error) {
 	if errors.As(err, new(*unreachableError)) {
 		return response{peers: startup.Silent, cause: err}, nil
 	}
-	if rpcerr.IsOrExtends(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound,
-		rpctypes.ErrGRPCPermissionDenied,
-		rpctypes.ErrGRPCAuthFailed) {
-		err = fmt.Errorf("%w: authentication is on, so set BALSA_USER and BALSA_PASSWORD to a user with the root role"+
-			" (in package embed, Config.JoinUser and JoinPassword)", err)
-	}
+	err = adviseOnLogin(err)
 	r := negative(startup.NoQuorum, "cannot join the cluster at %s: %w", strings.Join(s.JoinEndpoints, ","), err)
 	if isTransient(err) {
 		return r, nil

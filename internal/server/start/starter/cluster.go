@@ -23,6 +23,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 	"github.com/balsa-raft/balsa/internal/server/observe/surveyor"
+	"github.com/balsa-raft/balsa/transport"
 )
 
 // cluster is an existing cluster. It is queried at the client addresses of its servers.
@@ -32,11 +33,12 @@ type cluster struct {
 	tls       func(host string) *tls.Config
 	options   []grpc.DialOption
 	env       serverenv.Env
+	certified *transport.Config // nil without a peer certificate
 }
 
 // toJoin returns the cluster that this server joins.
 func (s *starter) toJoin(timeout time.Duration) cluster {
-	return cluster{s.JoinEndpoints, timeout, s.JoinTLS, s.JoinOptions, s.Env}
+	return cluster{s.JoinEndpoints, timeout, s.JoinTLS, s.JoinOptions, s.Env, s.certifiedDialer()}
 }
 
 const dialTimeout = 2 * time.Second
@@ -137,19 +139,14 @@ func (c cluster) add(
 
 // peerAddresses returns the peer addresses that the servers advertise. It queries all of them, and needs no leader.
 func (c cluster) peerAddresses(ctx context.Context) (all []string) {
-	found := make(chan []string, len(c.endpoints))
+	found := make(chan string, len(c.endpoints))
 	for _, endpoint := range c.endpoints {
-		go func() {
-			var header metadata.MD // an error leaves it empty
-			c.call(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
-				_, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header))
-				return err
-			})
-			found <- header.Get(etcdapi.MetadataPeerAddress)
-		}()
+		go func() { found <- c.peerAddressAt(ctx, endpoint) }()
 	}
 	for range c.endpoints {
-		all = append(all, <-found...)
+		if address := <-found; address != "" {
+			all = append(all, address)
+		}
 	}
 	return all
 }
@@ -162,8 +159,19 @@ func (e *unreachableError) Error() string {
 		strings.Join(e.failures, "; "))
 }
 
-// call connects to one endpoint, and sends it a request.
-func (c cluster) call(ctx context.Context, endpoint string, do func(context.Context, *grpc.ClientConn) error) error {
+// request makes one call on a connection.
+type request func(context.Context, *grpc.ClientConn) error
+
+// call sends a request to the server at one endpoint.
+func (c cluster) call(ctx context.Context, endpoint string, do request) error {
+	err := c.callAsClient(ctx, endpoint, do)
+	if needsRoot(err) && c.certified != nil {
+		return c.callAsPeer(ctx, endpoint, do, err)
+	}
+	return err
+}
+
+func (c cluster) callAsClient(ctx context.Context, endpoint string, do request) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	dialer := dial.Dialer{Timeout: min(dialTimeout, c.timeout), TLS: c.tls, Env: c.env}

@@ -44,7 +44,7 @@ func TestNewDirectoryInheritsAMigration(t *testing.T) {
 		s := &starter{Settings: &settings.Settings{}, last: response{responded: []string{peerThatResponds(t, a)}}}
 		s.Logger = slog.New(slog.DiscardHandler)
 		s.Join = cluster
-		s.inheritOrigin(t.Context(), dir)
+		s.inheritOrigin(t.Context(), dir, s.respondedOrSeek(t.Context()))
 
 		if origin := datadir.ReadOrigin(dir, dir.Dir, cluster); (origin.Index == 40) != isMigrated {
 			t.Errorf("migrated: %v; origin %+v", isMigrated, origin)

@@ -141,12 +141,17 @@ func (s *starter) seekOrResponded(ctx context.Context) []string {
 	return append(s.seek(ctx), s.last.responded...)
 }
 
-// askOrigin reports whether the cluster was migrated from etcd, as far as its members know.
-func (s *starter) askOrigin(ctx context.Context, r response) (o datadir.Origin, migrated bool) {
-	if len(r.responded) == 0 {
-		r.responded = s.seek(ctx)
+// respondedOrSeek returns the addresses that have responded to the latest query, or else those of seek.
+func (s *starter) respondedOrSeek(ctx context.Context) []string {
+	if len(s.last.responded) > 0 {
+		return s.last.responded
 	}
-	for _, peer := range r.responded {
+	return s.seek(ctx)
+}
+
+// askOrigin reports whether the cluster was migrated from etcd, as far as some of its members know.
+func (s *starter) askOrigin(ctx context.Context, peers []string) (o datadir.Origin, migrated bool) {
+	for _, peer := range peers {
 		ask := func(query string) (wire.Answer, error) {
 			ctx, cancel := context.WithTimeout(ctx, askTimeout) // per query, or a dead member would use up the time
 			defer cancel()

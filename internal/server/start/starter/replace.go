@@ -10,6 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
@@ -49,7 +50,7 @@ func (s *starter) replace(ctx context.Context, step startup.Step) error {
 		defer cancel()
 		awaitObsolete(attempt, step)
 	})
-	switch err := library.Replace(attempt, s.replaceConfig(), step.Locked); {
+	switch err := library.Replace(attempt, s.replaceConfig(step.Locked), step.Locked); {
 	case errors.Is(err, balsa.ErrNoLeader): // it has no peers
 		return cmp.Or(cause, s.last.cause, err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
@@ -69,7 +70,7 @@ func awaitObsolete(ctx context.Context, step startup.Step) {
 	}
 }
 
-func (s *starter) replaceConfig() balsa.Config {
+func (s *starter) replaceConfig(dir *datadir.Locked) balsa.Config {
 	config := balsa.Config{
 		Dir: s.Dir, ID: balsa.NodeID(s.ID), Join: s.Join, TLS: s.PeerTLS, Logger: s.Logger,
 		Listen: s.ListenPeer, ListenAlso: s.ListenPeerAlso, Network: s.Env.Network,
@@ -79,5 +80,5 @@ func (s *starter) replaceConfig() balsa.Config {
 	if len(s.PeerURLs) > 0 && s.UndialableURL() == "" {
 		config.Advertise = addressOf(s.PeerURLs[0])
 	}
-	return config
+	return library.WithOptions(config, startup.Options{PeerKeys: s.peerKeys(dir).WithoutStore()})
 }

@@ -1,0 +1,38 @@
+package instance
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// PeerKeys is what the start has found out about peer keys: see peerkey.Settings. It may be zero.
+type PeerKeys struct {
+	Secret     *peerkey.Secret
+	IsDemanded bool
+	Authorize  func(ctx context.Context, member raft.NodeID, key peerkey.Key, peers []string) error
+}
+
+// WithoutStore returns the settings of a member that does not run.
+func (k PeerKeys) WithoutStore() *peerkey.Settings {
+	if k.Secret == nil {
+		k.Secret = peerkey.NewSecret(peerkey.NewSeed())
+	}
+	never := func() bool { return false }
+	return &peerkey.Settings{
+		Secret: k.Secret, IsDemanded: k.IsDemanded, Authorize: k.Authorize, IsAuthOn: never, MayAuthBeOn: never,
+	}
+}
+
+// peerKeySettings returns the settings of the member that replicates st.
+func (r *run) peerKeySettings(st raftnode.Store) *peerkey.Settings {
+	changed := make(chan struct{}, 1)
+	st.NotifyAuth(changed)
+	needsCertificate := r.ClientTLS != nil && r.requiresClientCert()
+	settings := r.peerKeys.WithoutStore()
+	settings.IsAuthOn = func() bool { return needsCertificate || st.Auth().Enabled() }
+	settings.AuthChanged, settings.MayAuthBeOn = changed, r.Preview.ShowsAuth
+	return settings
+}

@@ -1,0 +1,45 @@
+package membership
+
+import (
+	"context"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
+)
+
+// updatePeerKey serves a MemberUpdate that has peerkey.Metadata. It pins the key of a server that is about to replace
+// the member's lost data directory, and so shuts out the old one.
+func (s *Manager) updatePeerKey(ctx context.Context, r *pb.MemberUpdateRequest, text string) error {
+	key := peerkey.Parse(text)
+	switch {
+	case key == "":
+		return status.Errorf(codes.InvalidArgument, "balsa: %s is %q, which is not a peer key", peerkey.Metadata, text)
+	case len(r.PeerURLs) > 0:
+		return status.Error(codes.InvalidArgument, "balsa: update the peer key and the peer URLs in separate calls")
+	}
+	isPinned := func(m balsa.Member) bool { return uint64(m.ID) == r.ID && m.Name == string(key) }
+	isConnected := func(c balsa.Connection) bool { return uint64(c.ID) == r.ID && c.Connected }
+	err := s.ChangeMembers(ctx, func(now Roster, _ bool) (balsa.Change, error) {
+		switch {
+		case now.Find(r.ID) == nil:
+			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+		case slices.ContainsFunc(now.status.Members, isPinned):
+			return balsa.Change{}, nil
+		//mutant:false running-member-loses-its-key
+		case r.ID == s.ID || slices.ContainsFunc(s.Node.Connections(), isConnected):
+			return balsa.Change{}, status.Errorf(codes.FailedPrecondition,
+				"balsa: member %x is running with its data directory: stop it before you replace that", r.ID)
+		}
+		return balsa.Change{Members: now.With(r.ID, func(m *balsa.Member) { m.Name = string(key) })}, nil
+	})
+	if err != nil {
+		return err
+	}
+	return s.awaitMember(ctx, r.ID, isPinned)
+}
