@@ -73,3 +73,25 @@ func TestLabelsWaitLikeAChange(t *testing.T) {
 	f.drain()
 	f.want(f.Configuration().Joint() && !f.Configuration().labeled(), "a joint configuration without labels")
 }
+
+func TestSetNames(t *testing.T) {
+	named := []Member{{ID: 2, Name: "b"}}
+	f := newFixture(t)
+	f.want(f.SetNames(f.Configuration().Index, named) != nil, "an error on a follower")
+	f.elect()
+	f.want(f.SetNames(f.Configuration().Index, named) != nil, "an error before the first commit")
+	f.ackAll(f.log.last)
+	before := f.Configuration()
+	f.want(f.SetNames(before.Index, named) == nil && f.Configuration().Members[1].Name == "b", "the name")
+	f.want(f.Configuration().Change == before.Change, "the same change")
+	f.want(f.SetNames(before.Index, nil) != nil, "an error for an outdated configuration")
+	twice := []Member{{ID: 1, Name: "b"}, {ID: 2, Name: "b"}}
+	f.want(f.SetNames(f.Configuration().Index, twice) != nil, "an error for a duplicate")
+	f.want(f.SetNames(f.Configuration().Index, nil) == nil && !f.Configuration().labeled(), "no names")
+
+	f = newFixture(t)
+	f.lead()
+	f.changeTo(1, 2)
+	f.ackAll(f.log.last)
+	f.want(f.Configuration().Joint() && f.SetNames(f.Configuration().Index, named) != nil, "an error while joint")
+}

@@ -24,6 +24,7 @@ var notInModel = map[string]string{
 	"ReadLease":    "without a clock there is no lease, and this is ReadIndex",
 	"MaySleep":     "it counts neither idle ticks nor the silence of hosts",
 	"ReportHealth": "it only leads to a transfer, which the model starts by itself",
+	"SetNames":     "it changes no role, and the model has no names",
 	"Wake":         "without MaySleep no server quiesces",
 }
 

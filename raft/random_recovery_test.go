@@ -53,6 +53,12 @@ func (w *world) replaceSome() {
 			w.seen["replacements rejected"]++
 		}
 		w.settle(l)
+		// The new names must not undo a change or a replacement, whichever leader continues that.
+		named := []Member{{ID: s.id, Name: "directory " + NodeID(s.incarnation).Hex()}}
+		if l.raft != nil && l.raft.SetNames(l.raft.Configuration().Index, named) == nil {
+			w.seen["names set"]++
+			w.settle(l)
+		}
 	}
 	if w.rand.IntN(3) == 0 {
 		w.failLeader()

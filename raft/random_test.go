@@ -57,6 +57,7 @@ func TestRandom(t *testing.T) {
 		"joint configurations cancelled", "disks lost", "voters that had lost their disk",
 		"logs removed", "logs found to be lost",
 		"corrupt logs", "logs extended by a repair", "replacements", "replacements rejected", "directories replaced",
+		"names set",
 		"quiesced servers", "woken servers", "paused clocks", "states lost", "limits changed",
 	} {
 		if seen[what] < *runsFlag/30 {

@@ -296,7 +296,7 @@ func TestPreviousClusterID(t *testing.T) {
 		8 << 60: "was forced into a new cluster",
 		5 << 60: "cluster ID mismatch",
 	} {
-		verdict, err := tr.checkHello(wire.Hello{ClusterID: cluster, From: 0xfedcba9876543211, To: tr.config.ID})
+		verdict, err := tr.checkHello(nil, wire.Hello{ClusterID: cluster, From: 0xfedcba9876543211, To: tr.config.ID})
 		if verdict != wire.WrongCluster || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("cluster %x: %v, %v; want %q", cluster, verdict, err, want)
 		} else if strings.Contains(err.Error(), "rejoin") { // the rejected member may have the quorum

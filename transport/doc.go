@@ -97,7 +97,8 @@
 // # Limits
 //
 // Without TLS it does not authenticate: any client that reaches the port can query the cluster's ID, impersonate any
-// member, and make this one dial an address. In that case keep the port on a private network.
+// member, and make this one dial an address. In that case keep the port on a private network. Only Balsa's server can
+// use peer keys instead (keys.go).
 //
 // It does not retry: the Raft core and the sender of a snapshot retransmit what is still needed.
 package transport

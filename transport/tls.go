@@ -62,6 +62,9 @@ func (c *TLS) Check() error {
 	return err
 }
 
+// IsStrict reports whether every connection has a certificate that a CA has signed. It is false for nil.
+func (c *TLS) IsStrict() bool { return c != nil && !c.OrClear && !c.Unverified }
+
 // serverConfig returns a copy of c for accepted connections. It requires a verified client certificate.
 func serverConfig(c *tls.Config) (*tls.Config, error) {
 	c = baseConfig(c)

@@ -21,7 +21,7 @@ func (c Config) withKeyring(m keyring.Member) (Config, *keyring.Keyring) {
 	}
 	keys := keyring.New(keyring.Config{
 		Settings: *c.PeerKeys, Member: m, Dialer: c.Config, Moved: c.Addresses,
-		IsCertified: c.TLS != nil && !c.TLS.OrClear && !c.TLS.Unverified,
+		IsCertified: c.TLS.IsStrict(),
 	})
 	private.OptionOf[peerquery.Hooks[transport.Meeting]](&c.Config).Keys = keys
 	return c, keys

@@ -175,7 +175,7 @@ func startOthers() remedy.Remedy {
 func (m Member) rejoin(moveAside string) remedy.Remedy {
 	return remedy.Numbered(m.do(remedy.Rejoin, moveAside), remedy.Join(
 		remedy.Text("Start this server with its usual configuration, and with "), JoinFlags(m.endpoints()),
-		remedy.Text(". With authentication, also set BALSA_USER and BALSA_PASSWORD "+
+		remedy.Text(". With authentication, but no peer certificate, also set BALSA_USER and BALSA_PASSWORD "+
 			"(in package embed, Config.JoinUser and JoinPassword)")))
 }
 

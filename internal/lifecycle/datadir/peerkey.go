@@ -27,4 +27,6 @@ func ReadPeerKey(fsys vfs.FS, dir string) (_ PeerKey, isFound bool, _ error) {
 }
 
 // WritePeerKey durably stores the key in dir.
-func WritePeerKey(fsys vfs.FS, dir string, key PeerKey) error { return peerKeyFile.Write(fsys, dir, key[:]) }
+func WritePeerKey(fsys vfs.FS, dir string, key PeerKey) error {
+	return peerKeyFile.Write(fsys, dir, key[:])
+}

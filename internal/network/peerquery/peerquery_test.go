@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
 )
@@ -30,6 +31,12 @@ func (member) FindAddress(address string) Lookup            { return found(addre
 func (member) FindConnected(address string) Lookup          { return found(address == "moved:1") }
 func (member) CommandVersion(g raft.GroupID) (uint32, bool) { return 3, g == 0xb }
 func (member) HasEntries(g raft.GroupID) bool               { return g == 0xb }
+
+var someKey = peerkey.Key("sha256:" + strings.Repeat("A", 43))
+
+func (member) FindKey(key peerkey.Key) Pin {
+	return Pin{Member: found(key == someKey).Member, Version: 7, HasKeys: true, IsPinned: true}
+}
 
 func (member) Replace(q Replace) Replacement {
 	return map[Replace]Replacement{{0xa, cluster, 0xd}: {Committed, 0xd}}[q]
@@ -94,6 +101,11 @@ func TestReleasedForms(t *testing.T) {
 		{"+archived:b.2.3 300000005 6 4;", "{4 5 6 true}", "{0 0 0 false}", func(p Peer) string {
 			return show(p.Archived(cluster, 0xb, ArchivedQuery{2, 3}))
 		}},
+		{
+			"+key:" + string(someKey) + " a 5 7;",
+			"{12 10 7 true false true false}", "{12 0 7 false false false false}",
+			func(p Peer) string { return show(p.FindKey(someKey)) },
+		},
 		{"+restore 0 0 7;", "{0 0 0} false", "{0 0 0} false", func(p Peer) string { return show(p.Restore()) }},
 	} {
 		exchanged := ""

@@ -27,7 +27,7 @@ func (r *Keyring) Authorize(ctx context.Context, peers []string) error {
 		err = r.config.Authorize(ctx, self, own, r.confirmedAddresses(ctx, all))
 	}
 	if err != nil {
-		return fmt.Errorf("clients must authenticate, so the cluster admits a new data directory only for root: %w", err)
+		return fmt.Errorf("clients must authenticate, so only root can admit a new data directory: %w", err)
 	}
 	return nil
 }

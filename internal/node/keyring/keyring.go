@@ -42,7 +42,7 @@ type Config struct {
 	IsCertified bool
 }
 
-// removalGrace is how long the key of a removed member stays valid. A leader that removes itself must still commit that.
+// removalGrace is how long the key of a removed member stays valid. A leader must still commit its own removal.
 const removalGrace = 10 * time.Second
 
 // Keyring implements peerkey.Policy. It is safe for concurrent use.

@@ -107,7 +107,7 @@ func pinned(c raft.ConfigurationAt, keys map[raft.NodeID]peerkey.Key, isRequired
 			m.Name = string(key)
 		}
 	}
-	// The first pin starts the enforcement, which would cut off a member of 0.7.0. One that is down may be such a member.
+	// The first pin starts the enforcement, which would cut off a member of 0.7.0. Any that is down may be one.
 	//mutant:false 1 old-member-cut-off
 	if hasOld && !isRequired || hasUnknown && !hasPins(c) {
 		for i := range named {

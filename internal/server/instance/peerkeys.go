@@ -6,6 +6,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport"
 )
 
 // PeerKeys is what the start has found out about peer keys: see peerkey.Settings. It may be zero.
@@ -34,5 +35,7 @@ func (r *run) peerKeySettings(st raftnode.Store) *peerkey.Settings {
 	settings := r.peerKeys.WithoutStore()
 	settings.IsAuthOn = func() bool { return needsCertificate || st.Auth().Enabled() }
 	settings.AuthChanged, settings.MayAuthBeOn = changed, r.Preview.ShowsAuth
+	isCertified := (*transport.TLS)(r.PeerTLS).IsStrict()
+	r.IsPeerKeyDue = func() bool { return !isCertified && settings.IsAuthOn() }
 	return settings
 }

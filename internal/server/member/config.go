@@ -43,6 +43,8 @@ type Config struct {
 	HasServedState bool
 	// Preview was filled by the node at its start. It may be nil.
 	Preview *logpreview.Preview
+	// IsPeerKeyDue, if not nil, reports whether clients must authenticate, and peers need no certificate.
+	IsPeerKeyDue func() bool
 }
 
 func (c *Config) clientLimits() clientlimit.Limits {

@@ -28,6 +28,7 @@ const (
 type host struct {
 	name, ip, dir string
 	scheme        string
+	peerScheme    string
 	isTest        bool // it is not production's: see testHost
 	isStandby     bool // it is in the second site
 	isReplica     bool // its current role
@@ -91,7 +92,7 @@ func (h *host) memberID() string {
 func (h *host) String() string    { return h.name }
 func (h *host) data() string      { return filepath.Join(h.dir, "data") }
 func (h *host) clientURL() string { return h.scheme + h.ip + ":2379" }
-func (h *host) peerURL() string   { return h.scheme + h.ip + ":2380" }
+func (h *host) peerURL() string   { return h.peerScheme + h.ip + ":2380" }
 
 func (d *drill) newIP() string {
 	d.ips++
@@ -100,9 +101,12 @@ func (d *drill) newIP() string {
 
 func (d *drill) newHost(name string) *host {
 	h := &host{name: name, ip: d.newIP(), dir: d.newPath("host"), autoReplace: d.AutoReplace}
-	h.unmounted, h.scheme = map[string]string{}, "http://"
+	h.unmounted, h.scheme, h.peerScheme = map[string]string{}, "http://", "http://"
 	if d.TLS {
 		h.scheme = "https://"
+	}
+	if d.hasPeerTLS() {
+		h.peerScheme = "https://"
 	}
 	d.renewCertificates(h)
 	must(os.MkdirAll(h.data(), 0o700))

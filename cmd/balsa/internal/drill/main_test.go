@@ -39,6 +39,7 @@ var (
 	replay   = flag.String("plan", "", "run this plan instead of seeds: JSON, or a name in "+plansDir)
 	keep     = flag.Bool("keep", false, "add each failing plan to "+plansDir)
 	showLogs = flag.Bool("logs", false, "add the servers' logs and the commands' output to the story")
+	secured  = flag.String("secured", "", `give every seed passwords, and its peers "certificates" or "keys"`)
 	etcdutl  = flag.String("etcdutl", "", "the path of etcdutl; without it, balsa restores in its place")
 )
 

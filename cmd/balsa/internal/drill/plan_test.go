@@ -19,6 +19,7 @@ type plan struct {
 	AutoReplace, Backup, AutoRestore, Encrypt bool `json:",omitzero"`
 
 	TLS, Auth     bool  `json:",omitzero"` // Auth needs TLS, and TLS a new cluster
+	PlainPeers    bool  `json:",omitzero"` // with TLS for clients only, so that the members need peer keys
 	LosesUnsynced bool  `json:",omitzero"` // at a power failure, and at a step's crash
 	LogBytes      int64 `json:",omitzero"` // between two compactions of the log
 	// CloseSnapshots takes volume snapshots faster than the members save their peers' positions.
@@ -137,7 +138,10 @@ func newPlan(seed uint64) plan {
 	p.TLS = p.Origin == "" && r.IntN(3) == 0
 	p.Auth, p.LosesUnsynced = p.TLS && r.IntN(3) > 0, r.IntN(3) > 0
 	p.LogBytes = []int64{0, 0, 2 << 10, 8 << 10}[r.IntN(4)]
-	p.CloseSnapshots = seed%2 == 1
+	p.CloseSnapshots, p.PlainPeers = seed%2 == 1, p.TLS && seed%3 == 0
+	if *secured != "" {
+		p.Origin, p.TLS, p.Auth, p.PlainPeers = "", true, true, *secured == "keys"
+	}
 	add := func(action string) { p.Steps = append(p.Steps, newStep(r, action)) }
 	for range 2 + r.IntN(2) {
 		actions := slices.Concat(ordinary, faults, faults)
@@ -180,6 +184,7 @@ func (p plan) String() string {
 		"--auto-replace": p.AutoReplace, "--backup-url": p.Backup, "--backup-auto-restore": p.AutoRestore,
 		"--backup-recipients": p.Encrypt, "the data of " + p.Origin: p.Origin != "",
 		"TLS": p.TLS, "authentication": p.Auth, "disks that lose unsynced writes": p.LosesUnsynced,
+		"peer keys":      p.PlainPeers,
 		"compacted logs": p.LogBytes > 0, fmt.Sprint(p.Replicas, " replicas"): p.Replicas > 0,
 	} {
 		if on {
@@ -210,7 +215,7 @@ func (p plan) simpler() (plans []plan) {
 	change(func(q *plan) { q.AutoRestore = false })
 	change(func(q *plan) { q.Encrypt = false })
 	change(func(q *plan) { q.AutoReplace = false })
-	change(func(q *plan) { q.TLS, q.Auth = false, false })
+	change(func(q *plan) { q.TLS, q.Auth, q.PlainPeers = false, false, false })
 	change(func(q *plan) { q.Auth = false })
 	change(func(q *plan) { q.LosesUnsynced = false })
 	change(func(q *plan) { q.LogBytes = 0 })

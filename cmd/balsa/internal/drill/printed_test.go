@@ -139,7 +139,8 @@ var serverCommand = regexp.MustCompile(`(?m)^\s+balsa server .*`)
 // checkServerCommands fails if a printed command would start a member without TLS or backups.
 func (d *drill) checkServerCommands(p *process) {
 	for _, command := range serverCommand.FindAllString(p.stdout.String(), -1) {
-		if d.TLS && strings.Contains(command, " http://") || d.Backup && !strings.Contains(command, "--backup-url") {
+		dropsTLS := d.hasPeerTLS() && strings.Contains(command, " http://")
+		if dropsTLS || d.Backup && !strings.Contains(command, "--backup-url") {
 			d.fail(adviceWorks, "a printed command drops TLS or backups: %s", command)
 		}
 	}

@@ -55,12 +55,18 @@ func (p *pki) clientConfig(host string) *tls.Config {
 	}
 }
 
+func (p plan) hasPeerTLS() bool { return p.TLS && !p.PlainPeers }
+
 // securityFlags are a server's.
 func (d *drill) securityFlags(h *host) (flags []string) {
 	if !d.TLS {
 		return nil
 	}
-	for _, port := range []string{"", "peer-"} {
+	ports := []string{""}
+	if d.hasPeerTLS() {
+		ports = append(ports, "peer-")
+	}
+	for _, port := range ports {
 		own := d.pki.path(port + h.ip)
 		flags = append(flags, "--"+port+"cert-file", own+".crt", "--"+port+"key-file", own+".key",
 			"--"+port+"trusted-ca-file", d.pki.path("ca.crt"))
@@ -75,7 +81,7 @@ func (d *drill) environment(h *host) map[string]string {
 		env["BALSA_CACERT"] = d.pki.path("ca.crt")
 		env["BALSA_CERT"], env["BALSA_KEY"] = d.pki.path("operator.crt"), d.pki.path("operator.key")
 	}
-	if d.Auth {
+	if d.Auth && (!d.hasPeerTLS() || h == d.laptop || h == d.shell) { // a server with a peer certificate needs no login
 		env["BALSA_USER"], env["BALSA_PASSWORD"] = "root", rootPassword
 	}
 	return env
@@ -103,7 +109,7 @@ func (d *drill) renewCertificates(hosts ...*host) bool {
 
 // renewByOtherCA leaves the established connections working, so only a check of the files can notice it.
 func (d *drill) renewByOtherCA(h *host) {
-	if !d.TLS || len(d.members) == 1 {
+	if !d.hasPeerTLS() || len(d.members) == 1 {
 		return
 	}
 	ca := newCA()

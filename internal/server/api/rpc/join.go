@@ -18,7 +18,9 @@ type joinService struct {
 	audit *auditpolicy.Auditor
 }
 
-func newJoinService(m *member.Member) joinService { return joinService{newClusterService(m), m.Config.Audit} }
+func newJoinService(m *member.Member) joinService {
+	return joinService{newClusterService(m), m.Config.Audit}
+}
 
 func (s joinService) MemberList(ctx context.Context, r *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	if err := s.reads.RequireLeader(ctx); err != nil {

@@ -181,7 +181,7 @@ var exposures = []exposure{{
 	"Anyone who reaches the peer port can act as a member, and read or change all data: it does not require TLS.",
 	"Generate certificates, and restart the members with --peer-cert-file, --peer-key-file, " +
 		"--peer-trusted-ca-file and https:// peer URLs.",
-	func(_ *Report, l Listener) bool { return l.Peer && l.Plaintext },
+	func(r *Report, l Listener) bool { return l.Peer && l.Plaintext && r.PeerKeys == "" },
 	[]remedy.Action{remedy.CreateCertificates},
 }, {
 	"Client traffic, with its values and passwords, is not encrypted.",
@@ -209,7 +209,29 @@ func checkSecurity(c *cluster) (found []Finding) {
 			found = append(found, f)
 		}
 	}
-	return append(found, unsafePeers(c)...)
+	return slices.Concat(found, pendingPeerKeys(c), unsafePeers(c))
+}
+
+// pendingPeerKeys reports members whose peer port is still a way around the login, also on a local address.
+func pendingPeerKeys(c *cluster) []Finding {
+	f := Finding{
+		Severity: Warning,
+		advice: remedy.Do(remedy.FixSettings, "Upgrade every member, and start or remove those that are down. The "+
+			"members then require peer keys by themselves."),
+		commands: c.command(remedy.ListMembers),
+	}
+	for _, m := range c.running() {
+		// A member that is catching up may not have the pins yet.
+		if r := m.seen.Report; r.PeerKeys == PeerKeysPending && r.Leader == r.ID {
+			f.Members = append(f.Members, m.title)
+			f.Evidence = append(f.Evidence, m.title+" leads, and has not got the peer key of every member")
+		}
+	}
+	if len(f.Members) == 0 {
+		return nil
+	}
+	f.Problem = "Clients must authenticate, but anyone who reaches a peer port can still act as a member."
+	return []Finding{f}
 }
 
 // unsafePeers reports members that have peer TLS, but do not enforce it.

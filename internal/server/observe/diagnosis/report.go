@@ -102,6 +102,7 @@ type Report struct {
 	Backup *Backup `json:"backup,omitzero"`
 
 	Auth         bool          `json:"auth,omitzero"`
+	PeerKeys     PeerKeys      `json:"peerKeys,omitzero"`
 	Listeners    []Listener    `json:"listeners,omitzero"`
 	Certificates []Certificate `json:"certificates,omitzero"`
 	Restart      *Restart      `json:"restart,omitzero"`
@@ -232,6 +233,16 @@ func (b *Backup) remedy() remedy.Remedy {
 	}
 	return b.Advice.Remedy()
 }
+
+// PeerKeys says how a member whose clients must authenticate treats a peer without a certificate. It is empty for any
+// other member, for one that accepts no such peer, and for 0.7.0.
+type PeerKeys string
+
+// The values of PeerKeys.
+const (
+	PeerKeysRequired PeerKeys = "required"
+	PeerKeysPending  PeerKeys = "pending" // until all members support them
+)
 
 // Listener is a TCP port that other hosts may be able to reach.
 type Listener struct {

@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
 	"github.com/balsa-raft/balsa/internal/server/observe/diagnosis"
@@ -46,6 +47,7 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 		Stopped: n.Stopped, Repair: n.Repair, Divergence: etcdapi.WithMemberNames(s.Store, n.Divergence),
 		DiskTrouble: n.Disk, Unsafe: s.Unsafe(n), Heartbeat: s.HeartbeatInterval,
 		Store: st.store(), Auth: s.Store.Auth().Enabled(), Listeners: s.Listeners,
+		PeerKeys: s.peerKeys(n),
 	}
 	r.StartedAs = diagnosis.RoleVoter
 	if s.Membership.Replica {
@@ -115,6 +117,18 @@ func (s *Reporter) dirCondition() condition.Kind {
 		return condition.Migrating
 	}
 	return ""
+}
+
+// peerKeys mirrors the rule of package keyring, for a member that has caught up.
+func (s *Reporter) peerKeys(n balsa.Status) diagnosis.PeerKeys {
+	hasPin := func(m balsa.Member) bool { return peerkey.Parse(m.Name) != "" }
+	switch {
+	case s.IsPeerKeyDue == nil || !s.IsPeerKeyDue():
+		return ""
+	case slices.ContainsFunc(n.Members, hasPin):
+		return diagnosis.PeerKeysRequired
+	}
+	return diagnosis.PeerKeysPending
 }
 
 // ReportedMembers returns the membership. It falls back to the initial names for members whose published names are not

@@ -68,6 +68,7 @@ type Config struct {
 	Audit          *auditpolicy.Auditor
 	BackupInterval time.Duration
 	Preview        *logpreview.Preview
+	IsPeerKeyDue   func() bool
 	InitialNames   map[uint64]string
 	SharedSettings map[string]string
 	TokenKey       diagnosis.KeyDigest

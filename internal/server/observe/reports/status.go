@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/observe/diagnosis"
 	"github.com/balsa-raft/balsa/server/usagepb"
 )
 
@@ -44,9 +45,10 @@ func (s *Reporter) LocalState() *usagepb.MemberState {
 	return own
 }
 
-// Unsafe returns Status.Unsafe, unless the peer URLs already show that peer traffic is plaintext.
+// Unsafe returns Status.Unsafe, unless the peer URLs already show that peer traffic is plaintext, or peer keys protect
+// it.
 func (s *Reporter) Unsafe(n balsa.Status) string {
-	if s.PlainPeerURLs {
+	if s.PlainPeerURLs || s.peerKeys(n) == diagnosis.PeerKeysRequired {
 		return ""
 	}
 	return n.Unsafe

@@ -57,7 +57,8 @@ func (c cluster) peerAddressAt(ctx context.Context, endpoint string) string {
 	}
 	anonymous := c
 	anonymous.options = nil
-	if err := anonymous.callAsClient(ctx, endpoint, status); needsRoot(err) && header[etcdapi.MetadataPeerAddress] == nil {
+	err := anonymous.callAsClient(ctx, endpoint, status)
+	if needsRoot(err) && header[etcdapi.MetadataPeerAddress] == nil {
 		c.callAsClient(ctx, endpoint, status)
 	}
 	if found := header.Get(etcdapi.MetadataPeerAddress); len(found) > 0 {

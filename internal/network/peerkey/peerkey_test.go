@@ -1,0 +1,64 @@
+package peerkey
+
+import (
+	"bytes"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// tapped records what a dialer writes.
+type tapped struct {
+	net.Conn
+	written *bytes.Buffer
+}
+
+func (c tapped) Write(b []byte) (int, error) {
+	c.written.Write(b)
+	return c.Conn.Write(b)
+}
+
+func TestExchange(t *testing.T) {
+	dialer, acceptor := NewSecret(NewSeed()), NewSecret(NewSeed())
+	dialed, accepted := net.Pipe()
+	defer dialed.Close()
+	seen := make(chan Key, 1)
+	go func() {
+		defer accepted.Close()
+		wire.ReadHello(accepted)
+		conn, _, _ := acceptor.Challenge(accepted)
+		seen <- KeyOf(conn)
+		conn.Write(wire.AppendAnswer(nil, wire.Answer{}))
+		conn.Read(make([]byte, 64))
+	}()
+	tap := tapped{dialed, &bytes.Buffer{}}
+	conn, a, err := dialer.Exchange(tap, wire.Hello{From: 1})
+	if err != nil || a.Verdict != wire.Accepted || KeyOf(conn) != acceptor.Key || <-seen != dialer.Key {
+		t.Fatalf("got %+v, %v, and the key %q", a, err, KeyOf(conn))
+	}
+	if _, err := conn.Write([]byte("a value")); err != nil || bytes.Contains(tap.written.Bytes(), []byte("a value")) {
+		t.Errorf("the write is not encrypted: %v", err)
+	}
+}
+
+// TestKeyOfASeed: a change would lock every member out of its cluster. OpenSSL computes the same hash.
+func TestKeyOfASeed(t *testing.T) {
+	if got := NewSecret(Seed{}).Key; got != "sha256:M54v-RdjBQe2pCO1zghOKF0fpl2Ts-J6YZXTu-vJriM" {
+		t.Errorf("got %s", got)
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add("sha256:" + strings.Repeat("A", 43))
+	f.Add("sha256:" + strings.Repeat("A", 42) + "B")
+	f.Add("sha256:" + strings.Repeat("A", 43) + "\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		// A key goes into a query's address, and must have only one spelling.
+		key := Parse(text)
+		if key != "" && (string(key) != text || len(key) != 50 || wire.CheckAddress(text) != nil) {
+			t.Errorf("%q is the key %q", text, key)
+		}
+	})
+}

@@ -1,0 +1,269 @@
+package keyring
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/wire"
+)
+
+// secrets has the key of each member, by its ID. The last one is no member's.
+var secrets = func() (all [7]*peerkey.Secret) {
+	for i := range all {
+		all[i] = peerkey.NewSecret(peerkey.Seed{byte(i)})
+	}
+	return all
+}()
+
+const stranger = 6
+
+func keyOf(id raft.NodeID) peerkey.Key { return secrets[id].Key }
+
+func addressOf(id raft.NodeID) string { return fmt.Sprint("n", int(id), ":2380") }
+
+// configuration pins all members but those with a negative ID.
+func configuration(index raft.Index, ids ...int) raft.ConfigurationAt {
+	c := raft.ConfigurationAt{Index: index}
+	for _, signed := range ids {
+		id := raft.NodeID(max(signed, -signed))
+		m := raft.Member{ID: id, Address: addressOf(id), Incarnation: uint64(id)}
+		if signed > 0 {
+			m.Name = string(keyOf(id))
+		}
+		c.Members = append(c.Members, m)
+	}
+	return c
+}
+
+// world is member 1, and the servers that it can reach.
+type world struct {
+	*Keyring
+	own        raft.ConfigurationAt
+	leader     raft.NodeID
+	isAuthOn   bool
+	isCaughtUp bool
+	servers    map[string]server
+	authorized []string
+}
+
+// server responds under its key, with what its configuration says.
+type server struct {
+	secret *peerkey.Secret
+	knows  raft.ConfigurationAt
+}
+
+func newWorld(own raft.ConfigurationAt) *world {
+	w := &world{own: own, isAuthOn: true, isCaughtUp: true, servers: map[string]server{}}
+	w.Keyring = New(Config{Member: w, Dialer: w, Settings: peerkey.Settings{
+		Secret: secrets[1], IsAuthOn: func() bool { return w.isAuthOn }, MayAuthBeOn: func() bool { return false },
+		Authorize: func(_ context.Context, _ raft.NodeID, _ peerkey.Key, peers []string) error {
+			w.authorized = slices.Sorted(slices.Values(peers))
+			return nil
+		},
+	}})
+	return w
+}
+
+// run starts a server with one member's key, at the address of another or the same.
+func (w *world) run(at, key raft.NodeID, knows raft.ConfigurationAt) {
+	w.servers[addressOf(at)] = server{secrets[key], knows}
+}
+
+func (w *world) Self() (uint64, raft.NodeID, uint64) { return 9, 1, 1 }
+func (w *world) Configuration() raft.ConfigurationAt { return w.own }
+func (w *world) Leader() raft.NodeID                 { return w.leader }
+func (w *world) IsCaughtUp() bool                    { return w.isCaughtUp }
+
+func (w *world) Addresses(context.Context) []string {
+	return []string{addressOf(2), addressOf(3), addressOf(4)}
+}
+
+func (w *world) Ask(context.Context, string, string) (wire.Answer, error) {
+	return wire.Answer{}, errors.ErrUnsupported
+}
+
+func (w *world) Connect(_ context.Context, address string) (net.Conn, error) {
+	s, runs := w.servers[address]
+	if !runs {
+		return nil, errors.New("connection refused")
+	}
+	dialed, accepted := net.Pipe()
+	go func() {
+		defer accepted.Close()
+		wire.ReadHello(accepted)
+		conn, h, _ := s.secret.Challenge(accepted)
+		a := wire.Answer{Verdict: wire.Told, ClusterID: 9}
+		a.Member, a.Incarnation, a.At = peerquery.Serve(responder{server: s}, h.Address)
+		conn.Write(wire.AppendAnswer(nil, a))
+	}()
+	return dialed, nil
+}
+
+type responder struct {
+	peerquery.Responder
+	server
+}
+
+func (r responder) Identify() peerquery.Lookup { return peerquery.Lookup{} }
+
+func (r responder) FindKey(key peerkey.Key) peerquery.Pin {
+	return peerquery.Pin{Member: holderOf(r.knows, key).ID, Version: r.knows.Index, IsRequired: true, IsPinned: true}
+}
+
+func TestVerify(t *testing.T) {
+	old, next := configuration(5, 1, 2, 3), configuration(8, 1, 2, 3, 5)
+	forged := configuration(99, 1, 2, 3, 5)
+	forged.Members[3].Name = string(keyOf(stranger))
+	for _, test := range []struct {
+		name        string
+		own         raft.ConfigurationAt
+		start       func(*world)
+		member, key raft.NodeID
+		dialed      string
+		want        bool
+	}{
+		{name: "a pinned key", own: old, member: 2, key: 2, want: true},
+		{name: "the key of another member", own: old, member: 2, key: 3},
+		{name: "a stranger at a member's address", own: old, member: 2, key: stranger, dialed: addressOf(2)},
+		{name: "a response from a stranger", own: old, key: stranger, dialed: addressOf(2)},
+		{
+			name: "a member that a known one confirms", own: old, member: 5, key: 5, want: true,
+			start: func(w *world) { w.run(2, 2, next) },
+		},
+		{
+			name: "a stranger that confirms itself", own: old, member: 5, key: stranger,
+			start: func(w *world) { w.run(2, stranger, forged) },
+		},
+		{
+			name: "a removed member that an outdated one confirms", own: configuration(9, 1, 2, 3), member: 5, key: 5,
+			start: func(w *world) { w.run(2, 2, next) },
+		},
+		{
+			name: "a new member at its address", own: configuration(6, 1, -5), member: 5, key: 5, dialed: addressOf(5),
+			want: true,
+		},
+		{
+			name: "a new member that dials", own: configuration(6, 1, -5), member: 5, key: 5, want: true,
+			start: func(w *world) { w.run(5, 5, raft.ConfigurationAt{}) },
+		},
+		{
+			name: "a stranger that dials as a new member", own: configuration(6, 1, -5), member: 5, key: stranger,
+			start: func(w *world) { w.run(5, 5, raft.ConfigurationAt{}) },
+		},
+		{
+			name: "a stranger at the address of a member that has been pinned since", own: configuration(6, 1, 2, -5),
+			member: 5, key: stranger, dialed: addressOf(5), start: func(w *world) { w.run(2, 2, next) },
+		},
+		{
+			name: "an empty member follows the majority", member: 5, key: 5, want: true,
+			start: func(w *world) { w.run(2, 2, next); w.run(3, 3, next); w.run(4, stranger, forged) },
+		},
+		{
+			name: "an empty member ignores the minority", member: 5, key: stranger,
+			start: func(w *world) { w.run(2, 2, next); w.run(4, stranger, forged) },
+		},
+		{
+			name: "a server at two addresses has one vote", member: 5, key: stranger,
+			start: func(w *world) { w.run(2, 2, next); w.run(3, stranger, forged); w.run(4, stranger, forged) },
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(test.own)
+			if test.start != nil {
+				test.start(w)
+			}
+			if err := w.Verify(t.Context(), test.member, keyOf(test.key), test.dialed); (err == nil) != test.want {
+				t.Errorf("%s: got %v", test.name, err)
+			}
+		})
+	}
+}
+
+// TestKeysExpire: no confirmation outlives the configuration that decides about it.
+func TestKeysExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(configuration(5, 1, 2, -3))
+		expect := func(member, key raft.NodeID, want bool) {
+			t.Helper()
+			if err := w.Check(member, keyOf(key)); (err == nil) != want {
+				t.Errorf("member %d with key %d: got %v", member, key, err)
+			}
+		}
+		w.Verify(t.Context(), 3, keyOf(stranger), addressOf(3))
+		expect(3, stranger, true)
+		w.own = configuration(6, 1, 3)
+		expect(3, stranger, false)
+		expect(2, 2, true)
+		time.Sleep(removalGrace)
+		expect(2, 2, false)
+	})
+}
+
+func TestIsRequired(t *testing.T) {
+	w := newWorld(configuration(5, -1, -2))
+	if w.IsRequired() {
+		t.Error("keys are required without pins")
+	}
+	w.own, w.isAuthOn, w.isCaughtUp = configuration(6, 1, 2), false, false
+	if w.ObserveDemand(2, keyOf(stranger)); w.IsRequired() {
+		t.Error("a stranger has made keys required")
+	}
+	if w.ObserveDemand(2, keyOf(2)); !w.IsRequired() {
+		t.Error("a member that is behind ignores that its peer requires keys")
+	}
+	if w.isCaughtUp = true; w.IsRequired() {
+		t.Error("keys are required without authentication")
+	}
+}
+
+func TestPinned(t *testing.T) {
+	type keys = map[raft.NodeID]peerkey.Key
+	all := keys{1: keyOf(1), 2: keyOf(2)}
+	unstarted := configuration(0, -1, -2)
+	unstarted.Members[1].Incarnation = 0
+	for _, test := range []struct {
+		name       string
+		own        raft.ConfigurationAt
+		keys       keys
+		isRequired bool
+		want       []peerkey.Key
+	}{
+		{"all are upgraded", configuration(0, -1, -2), all, false, []peerkey.Key{keyOf(1), keyOf(2)}},
+		{"one runs 0.7.0", configuration(0, -1, -2), keys{1: keyOf(1), 2: ""}, false, []peerkey.Key{"", ""}},
+		{"one is down", configuration(0, -1, -2), keys{1: keyOf(1)}, false, []peerkey.Key{"", ""}},
+		{"one has never started", unstarted, keys{1: keyOf(1)}, false, []peerkey.Key{keyOf(1), ""}},
+		{"one is down later", configuration(0, 1, 2), keys{1: keyOf(1)}, true, []peerkey.Key{keyOf(1), keyOf(2)}},
+		{"one claims 0.7.0", configuration(0, 1, 2), keys{2: ""}, true, []peerkey.Key{keyOf(1), keyOf(2)}},
+		{"a new key", configuration(0, 1, 2), keys{2: keyOf(3)}, false, []peerkey.Key{keyOf(1), keyOf(3)}},
+		{"a new key needs a login", configuration(0, 1, 2), keys{2: keyOf(3)}, true, []peerkey.Key{keyOf(1), keyOf(2)}},
+	} {
+		named := pinned(test.own, test.keys, test.isRequired)
+		if got := []peerkey.Key{pinOf(named[0]), pinOf(named[1])}; !slices.Equal(got, test.want) {
+			t.Errorf("%s: got %q", test.name, got)
+		}
+	}
+}
+
+// TestLoginGoesToMembers: a stranger listens at the address of a member that is down.
+func TestLoginGoesToMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, c := newWorld(raft.ConfigurationAt{}), configuration(5, 2, 3, 4, 5)
+		forged := configuration(99, 2, 3, 4, 5, stranger)
+		w.run(2, 2, c)
+		w.run(3, 3, c)
+		w.run(4, stranger, forged)
+		err := w.Authorize(t.Context(), w.Addresses(t.Context()))
+		if want := []string{addressOf(2), addressOf(3)}; err != nil || !slices.Equal(w.authorized, want) {
+			t.Errorf("got %v, %v", w.authorized, err)
+		}
+	})
+}
