@@ -237,6 +237,10 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 		if !member {
 			return // otherwise non-members could exhaust the memory
 		}
+		//mutant:false forward-of-a-replaced-directory-accepted
+		if r.mayBeFromReplaced(from) {
+			return // its stream would start from scratch: a duplicate would be appended, or rejected although it was
+		}
 		r.inflow.streams = append(r.inflow.streams, inStream{from: from, incarnation: sender.Incarnation})
 		s = &r.inflow.streams[len(r.inflow.streams)-1]
 	}
@@ -272,6 +276,16 @@ func (r *Raft) onForwardProposals(from NodeID, m ForwardProposals) {
 		s.accept(r, m.Commands)
 	}
 	s.answerDue = true
+}
+
+// mayBeFromReplaced reports whether a member's message may have been queued since before Replace. A message does not
+// name its data directory. The doubt ends when the new one responds to the leader.
+func (r *Raft) mayBeFromReplaced(from NodeID) bool {
+	if r.role != Leader {
+		return r.inflow.find(from, 0) != nil
+	}
+	p := r.peer(from)
+	return p != nil && p.since != 0 && !p.heard
 }
 
 // learnIncarnations assigns the incarnations in c, the configuration in force, to the streams that have none.

@@ -81,3 +81,21 @@ func TestUnsafeRejoin(t *testing.T) {
 	f.lead()
 	f.want(f.Configuration().Index == 5, "no entry for the outdated report")
 }
+
+// TestForwardOfAReplacedDirectory: the old directory has retransmitted a proposal, which was queued during Replace.
+func TestForwardOfAReplacedDirectory(t *testing.T) {
+	f := newFixture(t)
+	f.lead()
+	f.Introduce(3, 30)
+	f.drain()
+	f.ackAll(f.log.last)
+	m := ForwardProposals{Term: f.Term(), Stream: 1, Seq: 1, Commands: [][]byte{[]byte("x")}}
+	f.receive(3, m)
+	f.ok(f.Replace(3, 33, true))
+	last := f.log.last
+	f.receive(3, m)
+	f.want(f.log.last == last, "no duplicate")
+	f.ok(f.Receive(3, AppendEntriesReply{Term: f.Term(), ReadSeq: f.reads.round}))
+	f.receive(3, m)
+	f.want(f.log.last == last+1, "the proposal of the new directory")
+}
