@@ -107,7 +107,10 @@ func (c *testCluster) moveAll(t *testing.T, rotate bool, flags func(all []*proce
 // write. No operator command is needed, and no write is lost.
 func TestProcessesMove(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	inEverySecurity(t, testProcessesMove)
+}
+
+func testProcessesMove(t *testing.T) {
 	c := startCluster(t, "--heartbeat-interval", "50", "--election-timeout", "500")
 	l := startLoad(c, 4)
 	defer l.wait.Wait()

@@ -14,7 +14,10 @@ import (
 // TestAutoReplace wipes a member as soon as the one before is ready, and then two at once.
 func TestAutoReplace(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	inEverySecurity(t, testAutoReplace)
+}
+
+func testAutoReplace(t *testing.T) {
 	dir := t.TempDir()
 	c := startClusterIn(t, dir, binary(t), "--auto-replace", "--heartbeat-interval=50", "--election-timeout=500")
 	wipe := func(all ...*process) {
@@ -28,9 +31,11 @@ func TestAutoReplace(t *testing.T) {
 			p.start(t)
 		}
 	}
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: securityOf(t).clientTLS()}}
+	defer client.CloseIdleConnections()
 	awaitReadyz := func(p *process) {
 		await(t, p.Name+" to pass /readyz", func() bool {
-			r, err := http.Get("http://" + p.Client + "/readyz")
+			r, err := client.Get(securityOf(t).urls("http://" + p.Client + "/readyz")[0])
 			return err == nil && r.Body.Close() == nil && r.StatusCode == http.StatusOK
 		})
 	}

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -26,7 +27,11 @@ func serverAt(client string) *process { return &process{&proctest.Member{Client:
 
 func (p *process) start(t *testing.T) {
 	t.Helper()
-	p.StartWith(t, securityOf(t).serverArgs(p.Args))
+	s := securityOf(t)
+	if login := s.serverEnv(); login != nil && p.Env == nil {
+		p.Env = append(os.Environ(), login...)
+	}
+	p.StartWith(t, s.serverArgs(p.Args))
 }
 
 func (p *process) awaitReady(t *testing.T) {

@@ -48,7 +48,10 @@ func (p *process) restart(t *testing.T, more ...string) {
 // turns out that one of them has not.
 func TestProcessForceNewCluster(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	inEverySecurity(t, testProcessForceNewCluster)
+}
+
+func testProcessForceNewCluster(t *testing.T) {
 	n := newTestCluster(t)
 	all := n.three()
 	survivor, away, lost := all[0], all[1], all[2]

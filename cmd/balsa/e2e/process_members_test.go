@@ -24,7 +24,10 @@ var membersSeed = flag.Uint64("members-seed", 1, "the seed of TestProcessMembers
 // documented commands. At each step a member is killed and restarted. No acknowledged write is lost.
 func TestProcessMembers(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	inEverySecurity(t, testProcessMembers)
+}
+
+func testProcessMembers(t *testing.T) {
 	random := rand.New(rand.NewPCG(*membersSeed, 0))
 	n := newTestCluster(t)
 	n.bootstrap()
@@ -81,7 +84,10 @@ func TestProcessMembers(t *testing.T) {
 // is another server's is rejected, and the advice in the error works.
 func TestProcessJoin(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	inEverySecurity(t, testProcessJoin)
+}
+
+func testProcessJoin(t *testing.T) {
 	n := newTestCluster(t)
 	first := n.bootstrap()
 	second := n.make("--join", "http://"+first.Client)
@@ -96,8 +102,8 @@ func TestProcessJoin(t *testing.T) {
 
 	// This member is added by hand first.
 	third := n.make("--join", second.Client)
-	if out := n.do("members", "add", "--learner", third.Peer); !strings.Contains(out, "--join http://") ||
-		!strings.Contains(out, third.Peer) {
+	if out := n.do("members", "add", "--learner", third.Peer); !containsURL(t, out, "--join http://") ||
+		!containsURL(t, out, third.Peer) {
 		t.Errorf("wrong next steps: %s", out)
 	}
 	n.start(third)
@@ -195,7 +201,10 @@ func TestProcessAlone(t *testing.T) {
 // second cluster, and then it is removed. Each time the server exits and reports why.
 func TestProcessLost(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	inEverySecurity(t, testProcessLost)
+}
+
+func testProcessLost(t *testing.T) {
 	c := startCluster(t, "--heartbeat-interval", "50", "--election-timeout", "500")
 	ctx, cancel := context.WithTimeout(t.Context(), clitest.Timeout)
 	defer cancel()

@@ -12,7 +12,10 @@ import (
 // TestRecover follows docs/operate/disaster-recovery.md. The two members that were declared dead then come back.
 func TestRecover(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	inEverySecurity(t, testRecover)
+}
+
+func testRecover(t *testing.T) {
 	dir := t.TempDir()
 	c := startClusterIn(t, dir, binary(t))
 	survivor, old := c.processes[0], c.processes[1:]
@@ -61,7 +64,7 @@ func TestRecover(t *testing.T) {
 		t.Fatalf("restart of a fenced member: exit code %d:\n%s", code, old[0].Log)
 	}
 	survivor.start(t)
-	if !strings.Contains(next, "--join http://"+survivor.Client) || strings.Contains(next, "balsa server") {
+	if !containsURL(t, next, "--join http://"+survivor.Client) || strings.Contains(next, "balsa server") {
 		t.Fatalf("want --join, and no command that lacks the usual configuration:\n%s", next)
 	}
 	old[0].rejoin(t, survivor)

@@ -17,7 +17,10 @@ import (
 )
 
 // security turns on mutual TLS and authentication for all servers and commands of one test. Nil changes nothing.
-type security struct{ *testcerts.PKI }
+type security struct {
+	*testcerts.PKI
+	hasPeerKeys bool // no CA signs the peers' certificates
+}
 
 const rootPassword = "s3cr3t"
 
@@ -37,9 +40,20 @@ func plainAndSecure(t *testing.T, test func(*testing.T)) {
 	})
 }
 
+// inEverySecurity runs an operator's procedure without security, with mutual TLS and passwords, and with peer keys in
+// place of peer certificates. Only in the last case do the servers know root's password.
+func inEverySecurity(t *testing.T, test func(*testing.T)) {
+	plainAndSecure(t, test)
+	t.Run("keys", func(t *testing.T) {
+		t.Parallel()
+		secure(t).hasPeerKeys = true
+		test(t)
+	})
+}
+
 // secure applies to what the test starts from now on. The certificate "laptop" names no user, so it needs a password.
 func secure(t *testing.T) *security {
-	s := &security{testcerts.NewPKI(t, "member", "root", "laptop")}
+	s := &security{PKI: testcerts.NewPKI(t, "member", "root", "laptop")}
 	securedTests.Store(t, s)
 	return s
 }
@@ -61,17 +75,33 @@ func (s *security) urls(args ...string) []string {
 	return args
 }
 
+// containsURL is strings.Contains for a text with a URL, whose scheme depends on the test's security.
+func containsURL(t *testing.T, output, text string) bool {
+	return strings.Contains(output, securityOf(t).urls(text)[0])
+}
+
 // serverArgs puts the TLS flags first, so that a test can override them.
 func (s *security) serverArgs(args []string) []string {
 	if s == nil {
 		return args
 	}
-	var flags []string
-	for _, side := range []string{"--", "--peer-"} {
+	flags, sides := []string{"--bcrypt-cost=4"}, []string{"--", "--peer-"}
+	if s.hasPeerKeys {
+		flags, sides = append(flags, "--peer-auto-tls"), sides[:1]
+	}
+	for _, side := range sides {
 		flags = append(flags, side+"cert-file", s.Path("member.crt"), side+"key-file", s.Path("member.key"),
 			side+"trusted-ca-file", s.Path("ca.crt"), side+"client-cert-auth")
 	}
 	return slices.Insert(s.urls(args...), 1, flags...)
+}
+
+// serverEnv has the login with which a server without a peer certificate joins.
+func (s *security) serverEnv() []string {
+	if s == nil || !s.hasPeerKeys {
+		return nil
+	}
+	return []string{"BALSA_USER=root", "BALSA_PASSWORD=" + rootPassword}
 }
 
 // commandEnv authenticates a command as root: by password if it has --user, or else by certificate.

@@ -77,7 +77,10 @@ func (u *upgrade) change(p *process, signal syscall.Signal, to string) {
 // lead, and members of both are killed. In the end every acknowledged write is on all members.
 func TestUpgrade(t *testing.T) {
 	long.Test(t)
-	t.Parallel()
+	inEverySecurity(t, testUpgrade)
+}
+
+func testUpgrade(t *testing.T) {
 	old, today := released.BuildLatest(t, "./cmd/balsa"), binary(t)
 	u := &upgrade{t: t, c: startClusterOf(t, old)}
 	a, b, c := u.c.processes[0], u.c.processes[1], u.c.processes[2]

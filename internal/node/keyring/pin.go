@@ -131,7 +131,9 @@ func (r *Keyring) gatherKeys(
 		if p == nil || m.Incarnation == 0 {
 			continue
 		}
-		if !p.isAsked && !r.identify(ctx, m.ID, p) {
+		// The first pins need fresh responses: a member that has stopped since may be on its way back to 0.7.0.
+		isDue := !p.isAsked || !hasPins(c)
+		if isDue && !r.identify(ctx, m.ID, p) {
 			hasFailed = true
 			continue
 		}
