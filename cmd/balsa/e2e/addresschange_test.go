@@ -46,7 +46,7 @@ func (c *testCluster) awaitListed(t *testing.T) {
 		return !slices.ContainsFunc(c.processes, func(asked *process) bool {
 			last = try(t, "", "members", "-w", "simple", "--endpoints", asked.Client).out
 			return slices.ContainsFunc(c.processes,
-				func(p *process) bool { return !strings.Contains(last, p.Peer+",") })
+				func(p *process) bool { return !containsURL(t, last, p.Peer+",") })
 		})
 	})
 }
@@ -75,7 +75,7 @@ var moves = []struct {
 	{"the client addresses", func(all []*process, p *process) []string {
 		var clients []string
 		for _, o := range all {
-			clients = append(clients, o.Client)
+			clients = append(clients, "http://"+o.Client)
 		}
 		return []string{"--join", strings.Join(clients, ",")}
 	}},

@@ -137,10 +137,10 @@ func (c *testCluster) reconnect(t *testing.T, p *process) {
 
 func dialProcess(t *testing.T, p *process) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+p.Client, grpc.WithTransportCredentials(securityOf(t).credentials()),
+	conn, err := grpc.NewClient("passthrough:///"+p.Client, append(securityOf(t).dialOptions(),
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: clitest.Timeout, Backoff: backoff.Config{
 			BaseDelay: 20 * time.Millisecond, Multiplier: 1.5, MaxDelay: 100 * time.Millisecond,
-		}}))
+		}}))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,6 +198,11 @@ func (c *testCluster) endpoints() string {
 		all = append(all, p.Client)
 	}
 	return strings.Join(all, ",")
+}
+
+// clientURLs is endpoints with the scheme, which a secured test changes.
+func (c *testCluster) clientURLs() string {
+	return "http://" + strings.ReplaceAll(c.endpoints(), ",", ",http://")
 }
 
 // do runs a command and returns its output. It retries, because on a stalled host members lose contact and leadership

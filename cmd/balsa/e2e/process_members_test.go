@@ -46,7 +46,7 @@ func testProcessMembers(t *testing.T) {
 	}
 	killOne()
 
-	n.start(n.make("--join", n.endpoints()))
+	n.start(n.make("--join", n.clientURLs()))
 	killOne()
 	n.awaitVoters(2)
 
@@ -60,7 +60,7 @@ func testProcessMembers(t *testing.T) {
 	n.awaitVoters(3)
 
 	for voters := 4; voters <= 5; voters++ {
-		n.start(n.make("--join", n.endpoints()))
+		n.start(n.make("--join", n.clientURLs()))
 		killOne()
 		n.awaitVoters(voters)
 	}
@@ -101,7 +101,7 @@ func testProcessJoin(t *testing.T) {
 	n.awaitVoters(2)
 
 	// This member is added by hand first.
-	third := n.make("--join", second.Client)
+	third := n.make("--join", "http://"+second.Client)
 	if out := n.do("members", "add", "--learner", third.Peer); !containsURL(t, out, "--join http://") ||
 		!containsURL(t, out, third.Peer) {
 		t.Errorf("wrong next steps: %s", out)
@@ -146,7 +146,7 @@ func (n *testCluster) loseDataDir(p *process) {
 	if code := p.end(t); code != cli.ExitReplaced {
 		t.Fatalf("without its data directory it exited with %d: %s", code, p.Log)
 	}
-	said := regexp.MustCompile(`(?m)^  balsa doctor --endpoints (.*)$`).FindStringSubmatch(p.Log.String())
+	said := regexp.MustCompile(`(?m)^  balsa doctor --endpoints (\S*)`).FindStringSubmatch(p.Log.String())
 	if said == nil {
 		t.Fatalf("the error has no advice: %s", p.Log)
 	}

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -11,7 +12,10 @@ import (
 
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
+	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 )
@@ -19,10 +23,12 @@ import (
 // security turns on mutual TLS and authentication for all servers and commands of one test. Nil changes nothing.
 type security struct {
 	*testcerts.PKI
-	hasPeerKeys bool // no CA signs the peers' certificates
+	hasPeerKeys bool // only passwords, and no TLS
 }
 
 const rootPassword = "s3cr3t"
+
+var rootLogin = []string{"BALSA_USER=root", "BALSA_PASSWORD=" + rootPassword}
 
 var securedTests sync.Map // from *testing.T to *security
 
@@ -40,8 +46,8 @@ func plainAndSecure(t *testing.T, test func(*testing.T)) {
 	})
 }
 
-// inEverySecurity runs an operator's procedure without security, with mutual TLS and passwords, and with peer keys in
-// place of peer certificates. Only in the last case do the servers know root's password.
+// inEverySecurity runs an operator's procedure without security, with mutual TLS and passwords, and with passwords
+// alone. Only in the last case do the servers know root's password.
 func inEverySecurity(t *testing.T, test func(*testing.T)) {
 	plainAndSecure(t, test)
 	t.Run("keys", func(t *testing.T) {
@@ -68,7 +74,7 @@ func securityOf(t *testing.T) *security {
 func (s *security) urls(args ...string) []string {
 	args = slices.Clone(args)
 	for i := range args {
-		if s != nil {
+		if s != nil && !s.hasPeerKeys {
 			args[i] = strings.ReplaceAll(args[i], "http://", "https://")
 		}
 	}
@@ -85,11 +91,11 @@ func (s *security) serverArgs(args []string) []string {
 	if s == nil {
 		return args
 	}
-	flags, sides := []string{"--bcrypt-cost=4"}, []string{"--", "--peer-"}
+	flags := []string{"--bcrypt-cost=4"}
 	if s.hasPeerKeys {
-		flags, sides = append(flags, "--peer-auto-tls"), sides[:1]
+		return slices.Insert(slices.Clone(args), 1, flags...)
 	}
-	for _, side := range sides {
+	for _, side := range []string{"--", "--peer-"} {
 		flags = append(flags, side+"cert-file", s.Path("member.crt"), side+"key-file", s.Path("member.key"),
 			side+"trusted-ca-file", s.Path("ca.crt"), side+"client-cert-auth")
 	}
@@ -101,7 +107,7 @@ func (s *security) serverEnv() []string {
 	if s == nil || !s.hasPeerKeys {
 		return nil
 	}
-	return []string{"BALSA_USER=root", "BALSA_PASSWORD=" + rootPassword}
+	return rootLogin
 }
 
 // commandEnv authenticates a command as root: by password if it has --user, or else by certificate.
@@ -111,6 +117,8 @@ func (s *security) commandEnv(command string) []string {
 		return nil
 	case strings.Contains(command, "--user"):
 		return []string{"ETCDCTL_PASSWORD=" + rootPassword}
+	case s.hasPeerKeys:
+		return []string{"ETCDCTL_USER=root", "ETCDCTL_PASSWORD=" + rootPassword}
 	case strings.Contains(command, "--cacert"):
 		return nil
 	}
@@ -120,8 +128,11 @@ func (s *security) commandEnv(command string) []string {
 
 // loginFlags are those of an operator who logs in with a password.
 func (s *security) loginFlags() []string {
-	if s == nil {
+	switch {
+	case s == nil:
 		return nil
+	case s.hasPeerKeys:
+		return []string{"--user", "root"}
 	}
 	return []string{"--cacert", s.Path("ca.crt"), "--cert", s.Path("laptop.crt"), "--key", s.Path("laptop.key"),
 		"--user", "root"}
@@ -138,10 +149,18 @@ func (s *security) clientTLS() *tls.Config {
 }
 
 func (s *security) credentials() credentials.TransportCredentials {
-	if s == nil {
+	if s == nil || s.hasPeerKeys {
 		return insecure.NewCredentials()
 	}
 	return credentials.NewTLS(s.clientTLS())
+}
+
+// dialOptions authenticate as root.
+func (s *security) dialOptions() (options []grpc.DialOption) {
+	if s != nil && s.hasPeerKeys {
+		options = (&dial.Login{User: "root", Password: rootPassword}).DialOptions()
+	}
+	return append(options, grpc.WithTransportCredentials(s.credentials()))
 }
 
 // enableAuth does nothing if the cluster of p has authentication on.
@@ -156,7 +175,7 @@ func (s *security) enableAuth(p *process) {
 		ctx, cancel := context.WithTimeout(s.T.Context(), 5*time.Second)
 		defer cancel()
 		if status, err := auth.AuthStatus(ctx, &pb.AuthStatusRequest{}); err != nil || status.Enabled {
-			return err == nil
+			return err == nil || errors.Is(err, rpctypes.ErrGRPCNotSupportedForLearner) // a voter came first
 		}
 		// The next status shows whether these have succeeded.
 		auth.UserAdd(ctx, &pb.AuthUserAddRequest{Name: "root", Password: rootPassword})

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -85,7 +86,8 @@ func testUpgrade(t *testing.T) {
 	u := &upgrade{t: t, c: startClusterOf(t, old)}
 	a, b, c := u.c.processes[0], u.c.processes[1], u.c.processes[2]
 	replica := &process{u.c.servers.Add(t, "replica")}
-	replica.Args = append(replica.Args, "--join", c.Client, "--replica")
+	replica.Args = append(replica.Args, "--join", "http://"+c.Client, "--replica")
+	replica.Env = append(os.Environ(), rootLogin...) // 0.7.0 needs it also with a peer certificate
 	u.c.start(replica)
 	replica.awaitReady(t)
 	u.load = startLoad(u.c, 4)

@@ -255,9 +255,9 @@ func (c *Server) checkPeers(urls []string) error {
 		return Invalid("--peer-auto-tls generates a self-signed certificate, but --peer-trusted-ca-file " +
 			"requires one signed by a CA: set --peer-cert-file and --peer-key-file, or remove one of the two flags")
 	}
-	if c.peer.auto {
-		c.notes = append(c.notes, `--peer-auto-tls does not authenticate peers, so anyone who can reach `+
-			`--listen-peer-urls can act as a member: "balsa certs init" creates peer certificates`)
+	if c.peer.auto && !c.client.files.DemandCert {
+		c.notes = append(c.notes, `--peer-auto-tls does not authenticate peers: they prove their keys only while `+
+			`authentication is enabled`)
 	}
 	if !slices.ContainsFunc(urls, isPlaintext) {
 		return nil
