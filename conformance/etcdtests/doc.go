@@ -9,6 +9,7 @@
 //	go test -v -run 'TestEtcds/e2e/CtlV3'  # some
 //
 // Omitted are the tests of etcd's command line, proxies and logs; EtcdPeerLocalAddr, which needs a second host address;
+// CtlV3AuthCertCN and CtlV3AuthCertCNAndUsername, which add a user with an empty password;
 // and CtlV3AuthCertCNWithWithConcurrentOperation, which starts 400 processes in 40 seconds: TestCertificates in package
 // server does the same with one.
 package etcdtests

@@ -107,7 +107,12 @@ func (c *testCluster) moveAll(t *testing.T, rotate bool, flags func(all []*proce
 // write. No operator command is needed, and no write is lost.
 func TestProcessesMove(t *testing.T) {
 	long.Test(t)
-	inEverySecurity(t, testProcessesMove)
+	t.Parallel()
+	withPasswords(t, testProcessesMove) // a certificate would lack the new addresses
+	t.Run("plain", func(t *testing.T) {
+		t.Parallel()
+		testProcessesMove(t)
+	})
 }
 
 func testProcessesMove(t *testing.T) {

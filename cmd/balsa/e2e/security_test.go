@@ -50,6 +50,11 @@ func plainAndSecure(t *testing.T, test func(*testing.T)) {
 // alone. Only in the last case do the servers know root's password.
 func inEverySecurity(t *testing.T, test func(*testing.T)) {
 	plainAndSecure(t, test)
+	withPasswords(t, test)
+}
+
+// withPasswords runs a test in parallel, with passwords and without TLS.
+func withPasswords(t *testing.T, test func(*testing.T)) {
 	t.Run("keys", func(t *testing.T) {
 		t.Parallel()
 		secure(t).hasPeerKeys = true

@@ -73,7 +73,7 @@ func roleListCommand(a *cli.App) *cobra.Command {
 
 func roleGrantPermissionCommand(a *cli.App) *cobra.Command {
 	var keys permissionFlags
-	cmd := newCommand(a, "role", "grant-permission ROLE read|write|readwrite [KEY] [RANGE_END]",
+	cmd := newCommand(a, "role", "grant-permission ROLE read|write|readwrite [KEY [END]]",
 		"Grant a role read or write access to keys", func(ctx context.Context, c *client.Client, args []string) error {
 			access, ok := authpb.Permission_Type_value[strings.ToUpper(args[1])]
 			if !ok {
@@ -97,7 +97,7 @@ func roleGrantPermissionCommand(a *cli.App) *cobra.Command {
 
 func roleRevokePermissionCommand(a *cli.App) *cobra.Command {
 	var keys permissionFlags
-	cmd := newCommand(a, "role", "revoke-permission ROLE [KEY] [RANGE_END]", "Revoke a permission from a role", func(
+	cmd := newCommand(a, "role", "revoke-permission ROLE [KEY [END]]", "Revoke a permission from a role", func(
 		ctx context.Context, c *client.Client, args []string,
 	) error {
 		key, end, err := keys.of(args[1:])

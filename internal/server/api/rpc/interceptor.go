@@ -139,6 +139,9 @@ func (s *Interceptor) interceptUnary(
 		s.abandonedReads.Add(-1)
 		return nil, rpctypes.ErrGRPCCanceled // the client has the proxy's response
 	}
+	if err != nil && call.method == pb.Maintenance_Status_FullMethodName {
+		s.membership.SetPeerAddress(&call.Unary) // a server with a peer certificate, but no login, joins there
+	}
 	return s.endUnary(call, response, err)
 }
 
@@ -149,9 +152,6 @@ func (s *Interceptor) serveUnary(call *unaryCall, request any, handle grpc.Unary
 	authState := s.store.Auth()
 	if err == nil {
 		call.Identity, err = s.access.Authorize(call.Context, m, request, nil)
-	}
-	if err != nil && call.method == pb.Maintenance_Status_FullMethodName {
-		s.membership.SetPeerAddress(&call.Unary) // a server with a peer certificate, but no login, joins there
 	}
 	if err == nil && call.client == nil {
 		err = s.admitUnary(call)

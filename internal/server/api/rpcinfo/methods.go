@@ -157,7 +157,7 @@ var Methods = map[string]*Method{
 	"/etcdserverpb.Auth/AuthStatus":           {voters, NeedsQuorum, Reads, Anyone, Forward, ""},
 	"/etcdserverpb.Auth/AuthEnable":           {voters, NeedsProposal, Administers, Admin, Forward, ""},
 	"/etcdserverpb.Auth/AuthDisable":          {voters, NeedsProposal, Administers, Admin, Forward, ""},
-	"/etcdserverpb.Auth/Authenticate":         {voters, NeedsQuorum, Reads, Anyone, Forward, ""},
+	"/etcdserverpb.Auth/Authenticate":         {AnyMember, NeedsQuorum, Reads, Anyone, Forward, ""},
 	"/etcdserverpb.Auth/UserAdd":              {voters, NeedsProposal, Administers, Admin, Forward, ""},
 	"/etcdserverpb.Auth/UserGet":              {voters, NeedsQuorum, Reads, PerMessage, Forward, ""},
 	"/etcdserverpb.Auth/UserList":             {voters, NeedsQuorum, Reads, Admin, Forward, ""},
