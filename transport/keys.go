@@ -49,7 +49,11 @@ func (t *Transport) needsKey(conn net.Conn) bool {
 // call verifyKey before it relies on a response. A rejection needs no proof: it says only that the dial has failed.
 func (t *Transport) exchange(conn net.Conn, h wire.Hello) (net.Conn, wire.Answer, error) {
 	h.WantsKeys = t.needsKey(conn)
-	return t.config.secret().Exchange(conn, h)
+	conn, a, err := t.config.secret().Exchange(conn, h)
+	if key := peerkey.KeyOf(conn); key != "" && !h.WantsKeys { // nobody dials a member that was removed
+		t.config.keys().ObserveDemand(h.To, key)
+	}
+	return conn, a, err
 }
 
 // challenge has the sender of h prove its key, if either side wants that. It returns what to use in place of its

@@ -9,6 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
 // TestDirectoryIsSwappedWhileRunning: if the server exited, a service manager would start an empty one.
@@ -67,6 +68,29 @@ func TestFlatDirectoryAfterForcedCluster(t *testing.T) {
 	if got := f.Try(t, p, rejoin); got.Exit != cli.ExitOK || len(got.Lost) > 0 {
 		t.Errorf("without them: %+v", got)
 	}
+}
+
+// TestFlatDirectoryOfThisRelease is the same for a member that has stayed flat during a start with this release.
+func TestFlatDirectoryOfThisRelease(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := startCluster(t)
+	for _, p := range c.processes {
+		p.Kill()
+	}
+	flat, survivor := c.processes[0], c.processes[1].withFlags("--force-new-cluster")
+	for _, name := range datadir.Entries() {
+		os.Rename(filepath.Join(flat.Dir, "member", name), filepath.Join(flat.Dir, name)) // most do not exist
+	}
+	noError(t, os.RemoveAll(filepath.Join(flat.Dir, "member")))
+	survivor.start(t)
+	survivor.awaitReady(t)
+	if got := try(t, "", "members", "add", flat.Peer, "--endpoints", survivor.Client); got.code != cli.ExitOK {
+		t.Fatalf("%+v", got)
+	}
+	flat.SetFlag("--initial-cluster-state", "existing")
+	flat.start(t)
+	flat.AwaitLog(t, "has added this server as a new member")
 }
 
 // TestRestoreWarnsOfUncertainLog: the log of such a copy may end later, or earlier, than its operator assumes.

@@ -131,7 +131,8 @@ func (e *executor) check(ctx context.Context) error {
 	}
 	// A recovered member has left its cluster, whose dead hosts would only delay it.
 	e.isFirstStart = e.isFirstStart && state.Kind != datadir.Pending && !datadir.RanThisRelease(files, state.Dir)
-	if !e.isFirstStart || e.arePeersChecked || e.actions.CheckPeers == nil {
+	isDue := e.isFirstStart || state.Kind == datadir.Moving
+	if !isDue || e.arePeersChecked || e.actions.CheckPeers == nil {
 		return nil
 	}
 	e.arePeersChecked = true

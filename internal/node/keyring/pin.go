@@ -73,8 +73,8 @@ func (r *Keyring) Pin(ctx context.Context, actions Actions) {
 			continue
 		}
 		leaderless++
-		// Once is enough for an ordinary election. Its peers may require keys without this member knowing that.
-		if leaderless > 1 && !r.config.IsCertified && r.isRemoved(ctx) {
+		isElectionOverdue := leaderless > 1
+		if isElectionOverdue && r.IsRequired() && r.isRemoved(ctx) {
 			actions.Removed()
 			return
 		}

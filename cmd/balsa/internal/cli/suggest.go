@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -19,6 +20,10 @@ var flagHints = map[string]string{
 
 // FlagError turns a flag parsing error into one with a suggestion.
 func FlagError(cmd *cobra.Command, err error) error {
+	if invalid, ok := errors.AsType[*pflag.InvalidSyntaxError](err); ok {
+		name, _, _ := strings.Cut(invalid.GetSpecifiedFlag(), "=") // the value may be a secret
+		return InputError("bad flag syntax: %s; a flag starts with two dashes", name)
+	}
 	var missing *pflag.NotExistError
 	if !errors.As(err, &missing) {
 		return &ExitError{ExitInput, err}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
@@ -268,6 +269,11 @@ func TestReplacementWithoutALogin(t *testing.T) {
 			if _, err := peerquery.At(s.Context(), dialer, name+":2380").Replace(request); err == nil {
 				s.Errorf("%s has served a request without a key", name)
 			}
+			other := peerkey.NewSecret(peerkey.NewSeed())
+			peer := peerquery.KeyHolder(s.Context(), dialer, other, name+":2380", new(peerkey.Key))
+			if _, err := peer.Replace(request); err == nil {
+				s.Errorf("%s has served a request with another key", name)
+			}
 		}
 		s.copy("original", "c")
 		s.start("c")
@@ -292,6 +298,49 @@ func TestReplacementWithALogin(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestLoginStaysAtTheNamedHosts: without --join, the members' advertised URLs are not the operator's word.
+func TestLoginStaysAtTheNamedHosts(t *testing.T) {
+	onSecured(t, func(s *secured) {
+		for _, name := range []string{"a", "b"} {
+			s.members[name].Close()
+			c := s.config(name, name)
+			c.AdvertiseClientURLs = []string{"http://x:2379"}
+			_, err := s.openAll(c)
+			s.must(err)
+		}
+		l, err := s.network.Host("x").Listen(s.Context(), "tcp", "x:2379")
+		s.must(err)
+		defer l.Close()
+		go func() {
+			if conn, err := l.Accept(); err == nil {
+				s.Error("the server has dialed the advertised URL")
+				conn.Close()
+			}
+		}()
+		s.members["c"].Close()
+		c := withLogin(s.config("c", "c"))
+		c.AutoReplace = true
+		s.must(os.RemoveAll(c.Dir))
+		s.startOpening(c).expectWaiting(10*time.Second, "replace")
+	})
+}
+
+func TestRunningMemberKeepsItsKey(t *testing.T) {
+	onSecured(t, func(s *secured) {
+		for _, name := range []string{"a", "c"} {
+			body := fmt.Sprintf(`{"ID":"%d"}`, uint64(s.members[name].Status().ID))
+			request := httptest.NewRequest("POST", "/v3/cluster/member/update", strings.NewReader(body))
+			request.Header.Set("Authorization", s.token)
+			request.Header.Set("Grpc-Metadata-"+peerkey.Metadata, string(peerkey.NewSecret(peerkey.NewSeed()).Key))
+			response := httptest.NewRecorder()
+			s.members["a"].Calls().ServeHTTP(response, request)
+			if !strings.Contains(response.Body.String(), "is running with its data directory") {
+				s.Errorf("%s: %s", name, response.Body)
+			}
+		}
+	})
 }
 
 // TestReplacementKeepsTheKey: a reverted directory still proves that its server is the member.
@@ -367,6 +416,22 @@ func TestMemberMissesItsLeadersAddition(t *testing.T) {
 		s.makeLeader("e")
 		s.start("c")
 		s.expectServing("c")
+	})
+}
+
+// TestRemovalOfAMemberThatMissedAuthEnable: only its own dials show it that keys are required.
+func TestRemovalOfAMemberThatMissedAuthEnable(t *testing.T) {
+	t.Parallel()
+	onPlatform(t, func(p *platform) {
+		s := &secured{platform: p}
+		s.members["c"].Close()
+		time.Sleep(3 * time.Second)
+		s.enableAuth("a")
+		s.remove("a", "c")
+		time.Sleep(time.Minute)
+		if _, err := s.open(s.config("c", "c")); !errors.Is(err, balsa.ErrRemoved) {
+			s.Errorf("got %v", err)
+		}
 	})
 }
 
