@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/wire"
@@ -109,7 +110,7 @@ func (t *Transport) checkHello(conn net.Conn, h wire.Hello) (wire.Verdict, error
 		return wire.WrongVersion, err
 	}
 	//mutant:false dialer-key-not-verified
-	if err := t.verifyKey(t.ctx, conn, h.From, ""); err != nil {
+	if err := t.verifyKey(t.ctx, conn, peerkey.Claim{Member: h.From, Address: h.Address}); err != nil {
 		return verdictOf(err), err
 	}
 	err := t.admit(conn, h.From, h.Incarnation)
@@ -182,8 +183,7 @@ func (p *peer) recheck() {
 	for _, in := range inbounds {
 		if err := p.t.admit(in.conn, p.id, in.incarnation); err != nil {
 			in.close()
-			p.t.log.Warn("closed connection from a peer that is no longer admitted",
-				"member-id", p.id.Hex(), "cause", err)
+			p.logClosed("connection", err)
 		}
 	}
 	for _, out := range outbounds {
@@ -200,6 +200,13 @@ func (p *peer) recheck() {
 		if p.isGuest() {
 			p.t.drop(p)
 		}
+	}
+}
+
+// logClosed logs why a Recheck has closed something that the peer had opened.
+func (p *peer) logClosed(what string, cause error) {
+	if !errors.Is(cause, peerkey.ErrNoKey) { // the lane logs that once
+		p.t.log.Warn("closed "+what+" from a peer that is no longer admitted", "member-id", p.id.Hex(), "cause", cause)
 	}
 }
 

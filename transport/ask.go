@@ -40,16 +40,26 @@ func (c Config) Connect(ctx context.Context, peer string) (net.Conn, error) {
 
 // Ask is like the function Ask, but uses t's network. If t requires peer keys, only a member can respond.
 func (t *Transport) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
+	if !t.verifiesResponses() {
+		return t.askAnybody(ctx, peer, about)
+	}
 	ctx, cancel := context.WithTimeout(ctx, t.config.HandshakeTimeout)
 	defer cancel()
 	return t.net.askMember(ctx, peer, about, func(conn net.Conn, h wire.Hello) (net.Conn, wire.Answer, error) {
 		conn, a, err := t.exchange(conn, h)
 		if err == nil && a.Verdict == wire.Told {
 			//mutant:skip any-server-responds-for-a-member
-			err = t.verifyKey(ctx, conn, 0, peer)
+			err = t.verifyKey(ctx, conn, dialedAt(peer, 0))
 		}
 		return conn, a, err
 	})
+}
+
+// askAnybody is Ask for a response that needs no key.
+func (t *Transport) askAnybody(ctx context.Context, peer, about string) (wire.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, t.config.HandshakeTimeout)
+	defer cancel()
+	return t.net.askMember(ctx, peer, about, t.config.secret().Exchange)
 }
 
 // exchanger sends a query, and reads the response: see Transport.exchange.

@@ -237,7 +237,14 @@ func (t *Transport) acceptHello(conn net.Conn, h wire.Hello) error {
 	case h.Question():
 		return t.serveQuery(conn, h)
 	}
-	if err := t.admitHello(conn, h); err != nil {
+	err := t.admitHello(conn, h)
+	// This member may have bootstrapped again, and so have forgotten the key.
+	if errors.As(err, new(unknownKeyError)) {
+		if finding := t.vetInbound(h); errors.Is(finding, ErrRejected) {
+			return finding
+		}
+	}
+	if err != nil {
 		t.vetMisdirected(conn, h)
 		return err
 	}

@@ -3,7 +3,6 @@ package transport
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 
 	"github.com/balsa-raft/balsa/internal/capability/private"
@@ -14,7 +13,8 @@ import (
 )
 
 // Servers whose clients must authenticate require a peer key on each connection that has no verified certificate: see
-// package peerkey. A key is checked ahead of Config.Vet and Config.Admit, because both act on what the peer claims.
+// package peerkey. A key is checked ahead of Config.Admit, which acts on what the peer claims. Config.Vet also sees
+// other servers, and has Meeting.IsMember.
 
 // keys returns nil unless this is a server's transport.
 func (c *Config) keys() peerkey.Policy { return private.OptionOf[peerquery.Hooks[Meeting]](c).Keys }
@@ -72,11 +72,22 @@ func (t *Transport) challenge(conn net.Conn, h wire.Hello) (net.Conn, wire.Hello
 }
 
 // verifyKey returns nil if conn needs no key, or has that of the member. It may query other members.
-func (t *Transport) verifyKey(ctx context.Context, conn net.Conn, member raft.NodeID, dialed string) error {
+func (t *Transport) verifyKey(ctx context.Context, conn net.Conn, claim peerkey.Claim) error {
 	if !t.needsKey(conn) {
 		return nil
 	}
-	return keyRejection(t.config.keys().Verify(ctx, member, peerkey.KeyOf(conn), dialed))
+	claim.Key = peerkey.KeyOf(conn)
+	return keyRejection(t.config.keys().Verify(ctx, claim))
+}
+
+// dialedAt returns the claim of the server that has accepted a connection.
+func dialedAt(address string, member raft.NodeID) peerkey.Claim {
+	return peerkey.Claim{Member: member, Address: address, IsDialed: true}
+}
+
+func (t *Transport) verifiesResponses() bool {
+	keys := t.config.keys()
+	return keys != nil && keys.VerifiesResponses()
 }
 
 // checkKey is verifyKey without queries.
@@ -93,5 +104,10 @@ func keyRejection(err error) error {
 	if err == nil || errors.Is(err, peerkey.ErrOtherKey) {
 		return err
 	}
-	return fmt.Errorf("%w: %w", ErrUnknownSender, err)
+	return unknownKeyError{err}
 }
+
+// unknownKeyError wraps ErrUnknownSender, and keeps its text.
+type unknownKeyError struct{ error }
+
+func (e unknownKeyError) Unwrap() []error { return []error{e.error, ErrUnknownSender} }

@@ -284,7 +284,7 @@ func (l *lane) establish(conn net.Conn, a wire.Answer, address string) error {
 	p.mu.Lock()
 	l.conn = conn
 	p.mu.Unlock()
-	if err := p.t.verifyKey(p.ctx, conn, p.id, address); err != nil {
+	if err := p.t.verifyKey(p.ctx, conn, dialedAt(address, p.id)); err != nil {
 		return err
 	}
 	if err := p.t.admit(conn, p.id, a.Incarnation); err != nil {

@@ -19,6 +19,5 @@ func (t *Transport) vetMisdirected(conn net.Conn, h wire.Hello) {
 	if !isRelated || t.verify(conn, h.From) != nil {
 		return
 	}
-	ask := func(about string) (wire.Answer, error) { return t.Ask(t.ctx, h.Address, about) }
-	vet(Meeting{Peer: h.From, Called: true, Address: h.Address, Ask: ask})
+	vet(t.meeting(t.ctx, h.From, h.Address, true))
 }

@@ -93,8 +93,7 @@ func (p *peer) recheckPeerStreams() {
 	for _, c := range all {
 		if err := p.t.admit(c.Conn, p.id, c.incarnation); err != nil {
 			c.Close()
-			p.t.log.Warn("closed peer stream from a peer that is no longer admitted",
-				"member-id", p.id.Hex(), "cause", err)
+			p.logClosed("peer stream", err)
 		}
 	}
 }
@@ -226,7 +225,7 @@ func (p *peer) handshakeStream(
 	if a.Verdict != wire.Accepted {
 		return nil, &rejectedError{a.Verdict, a.Reason}
 	}
-	if err := t.verifyKey(ctx, conn, p.id, address); err != nil {
+	if err := t.verifyKey(ctx, conn, dialedAt(address, p.id)); err != nil {
 		return nil, err
 	}
 	c := &peerStream{Conn: conn, peer: p, incarnation: a.Incarnation, boot: a.Boot}

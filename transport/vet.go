@@ -18,6 +18,9 @@ type Meeting struct {
 	Address string
 	// Ask sends a query to the peer's presumed address: see the function Ask. Another server may respond there.
 	Ask func(about string) (wire.Answer, error)
+	// IsMember is false if members need keys, and the server at that address has none. Its responses must then change
+	// nothing. It may be nil, which means true.
+	IsMember func() bool
 }
 
 var errNoAddress = errors.New("it did not advertise an address")
@@ -27,13 +30,25 @@ func (t *Transport) vet(ctx context.Context, peer raft.NodeID, address string, i
 	if t.config.Vet == nil {
 		return nil
 	}
-	ask := func(about string) (wire.Answer, error) {
+	return t.config.Vet(t.meeting(ctx, peer, address, isInbound))
+}
+
+func (t *Transport) meeting(ctx context.Context, peer raft.NodeID, address string, isInbound bool) Meeting {
+	m := Meeting{Peer: peer, Called: isInbound, Address: address}
+	m.Ask = func(about string) (wire.Answer, error) {
 		if address == "" {
 			return wire.Answer{}, errNoAddress
 		}
-		return t.Ask(ctx, address, about)
+		return t.askAnybody(ctx, address, about)
 	}
-	return t.config.Vet(Meeting{Peer: peer, Called: isInbound, Address: address, Ask: ask})
+	m.IsMember = func() bool {
+		if !t.verifiesResponses() {
+			return true
+		}
+		found, err := peerquery.At(ctx, t, address).Identify()
+		return err == nil && found.Member == peer
+	}
+	return m
 }
 
 // vetInbound calls Config.Vet for the sender of h. It skips a process to which there is an outbound connection: that

@@ -38,12 +38,15 @@ func TestTranscripts(t *testing.T) {
 // These expressions match what differs from run to run, only where it appears.
 var (
 	jsonSizes = regexp.MustCompile(`"(dbSize|dbSizeInUse|dbSizeQuota|raftIndex|raftAppliedIndex)":\d+`)
-	memberIDs = regexp.MustCompile(`\b[0-9a-f]{10,16}\b`)
-	goVersion = regexp.MustCompile(`(?m)^(Go Version|Go OS/Arch|Git SHA): .*$`)
+	// The leader pins its peer key beside the entries that make it ready.
+	firstIndexes = regexp.MustCompile(`(\| 1 +\| )[34]( +\| )[34]( +\| +\|)|(, false, 1, )[34](, )[34](, )`)
+	memberIDs    = regexp.MustCompile(`\b[0-9a-f]{10,16}\b`)
+	goVersion    = regexp.MustCompile(`(?m)^(Go Version|Go OS/Arch|Git SHA): .*$`)
 )
 
 func steady(text string) string {
 	text = jsonSizes.ReplaceAllString(text, `"$1":N`)
+	text = firstIndexes.ReplaceAllString(text, "${1}${4}N${2}${5}N${3}${6}")
 	text = memberIDs.ReplaceAllStringFunc(text, func(id string) string {
 		if id == "3ffc10ea47b3dffa" { // n1
 			return id

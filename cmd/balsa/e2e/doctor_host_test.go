@@ -296,11 +296,11 @@ func TestDoctorOpenPorts(t *testing.T) {
 	n.start(p)
 	doctor := newDoctor(t, p)
 	f := doctor.first("insecure", "authentication is off", "m0")
+	doctor.has("insecure", "peer port")
 	runPrinted(t, strings.Replace(f.Commands[0], "root", "root:"+rootPassword, 1))
 	runPrinted(t, f.Commands[1])
 	doctor.flags = append(doctor.flags, "--user", "root:"+rootPassword)
-	doctor.first("insecure", "peer port", "m0")
-	doctor.has("insecure", "not encrypted")
+	doctor.first("insecure", "not encrypted", "m0") // the finding about the peer port would precede it
 	secure(t)
 	p.restart(t)
 	newDoctor(t, p).awaitHealthy()

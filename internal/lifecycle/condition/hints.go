@@ -38,6 +38,10 @@ func (m Member) hintWhileWaiting(k Kind) remedy.Remedy {
 	case Replacing, Unlisted:
 		return remedy.Join(m.do(remedy.MountVolume, "If its volume is not mounted, stop it and mount that. "),
 			startOthers())
+	case NoLogin:
+		return remedy.Join(m.do(remedy.MountVolume, "If its volume is not mounted, stop it and mount that. "),
+			m.do(remedy.FixSettings, "Otherwise restart it with root's login in BALSA_USER and BALSA_PASSWORD, and "+
+				"with the client URLs of the other members in --join"))
 	case Recovering:
 		return remedy.Join(
 			m.do(remedy.StartMembers, "If the old cluster is lost, start the survivor that the plan has chosen. "),

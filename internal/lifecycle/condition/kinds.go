@@ -18,34 +18,40 @@ const (
 	Replacing   Kind = "replacing"   // it waits for a quorum to replace its data directory
 	Recovering  Kind = "recovering"  // it waits for the chosen survivor of a takeover to start
 	Restarting  Kind = "restarting"
-	Restoring   Kind = "restoring" // it restores the backup archive, or waits for the others to do so
-	Unlisted    Kind = "unlisted"  // as Replacing, but the members that respond do not list it: see Refine
-	Namesake    Kind = "namesake"  // as Joining, but it waits for a member that has the name of another, and is down
+	Restoring   Kind = "restoring"     // it restores the backup archive, or waits for the others to do so
+	Unlisted    Kind = "unlisted"      // as Replacing, but the members that respond do not list it: see Refine
+	NoLogin     Kind = "login-missing" // as Replacing, but the cluster does not admit its new directory
+	Namesake    Kind = "namesake"      // as Joining, but it waits for a member that has the name of another, and is down
 
 	NoWALSource Kind = "wal-source-missing" // as NoWAL, but the members that respond are from another bootstrap
 )
 
-// The cause of a wait wraps one of these to report Unlisted, NoWALSource or Namesake. The member's probes still say
-// Replacing, NoWAL or Joining, which scripts match.
+// The cause of a wait wraps one of these to report Unlisted, NoLogin, NoWALSource or Namesake. The member's probes still
+// say Replacing, NoWAL or Joining, which scripts match.
 var (
 	ErrUnlisted    = errors.New("not listed by its peers")
+	ErrNoLogin     = errors.New("only root can admit a new data directory")
 	ErrNoWALSource = errors.New("its peers may have bootstrapped a second cluster")
 	ErrNamesake    = errors.New("its name is in use")
 )
 
-var refinements = map[Kind]struct {
+var refinements = []struct {
+	of    Kind
 	cause error
 	kind  Kind
 }{
-	Replacing: {ErrUnlisted, Unlisted},
-	NoWAL:     {ErrNoWALSource, NoWALSource},
-	Joining:   {ErrNamesake, Namesake},
+	{Replacing, ErrUnlisted, Unlisted},
+	{Replacing, ErrNoLogin, NoLogin},
+	{NoWAL, ErrNoWALSource, NoWALSource},
+	{Joining, ErrNamesake, Namesake},
 }
 
 // Refine returns the kind of a member that reports k, and waits for this cause.
 func (k Kind) Refine(cause error) Kind {
-	if r, ok := refinements[k]; ok && errors.Is(cause, r.cause) {
-		return r.kind
+	for _, r := range refinements {
+		if r.of == k && errors.Is(cause, r.cause) {
+			return r.kind
+		}
 	}
 	return k
 }

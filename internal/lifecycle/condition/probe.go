@@ -44,8 +44,10 @@ func FromProbe(kind Kind, detail, text string) error {
 }
 
 func (d Detail) condition(kind Kind, text string) error {
-	if r, ok := refinements[kind]; ok && r.kind == d.Kind {
-		return New(kind, d.Remedy.In(text), nil, r.cause)
+	for _, r := range refinements {
+		if r.of == kind && r.kind == d.Kind {
+			return New(kind, d.Remedy.In(text), nil, r.cause)
+		}
 	}
 	return New(kind, d.Remedy.In(text), nil)
 }

@@ -14,10 +14,10 @@ package peerkey
 import (
 	"crypto/ed25519"
 	"crypto/rand"
-	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"math/big"
 	"net"
@@ -27,29 +27,33 @@ import (
 	"github.com/balsa-raft/balsa/wire"
 )
 
-// Key identifies a public key by the SHA-256 hash of its SubjectPublicKeyInfo. The zero Key is none.
+// Key is a public key as text. The zero Key is none.
 type Key string
 
 // Metadata is a gRPC metadata key. In a MemberUpdate request without peer URLs, it has the member's new Key.
 const Metadata = "balsa-peer-key"
 
-const keyPrefix = "sha256:"
+const keyPrefix = "ed25519:"
+
+var encoding = base64.RawURLEncoding
+
+func keyOf(public ed25519.PublicKey) Key { return Key(keyPrefix + encoding.EncodeToString(public)) }
+
+// public returns nil unless k is a result of keyOf.
+func (k Key) public() ed25519.PublicKey {
+	public, _ := encoding.DecodeString(strings.TrimPrefix(string(k), keyPrefix))
+	if len(public) != ed25519.PublicKeySize || keyOf(public) != k {
+		return nil
+	}
+	return public
+}
 
 // Parse returns the zero Key unless text is a Key.
 func Parse(text string) Key {
-	digits, hasPrefix := strings.CutPrefix(text, keyPrefix)
-	sum, err := base64.RawURLEncoding.DecodeString(digits)
-	if !hasPrefix || err != nil || len(sum) != sha256.Size || keyOfSum(sum) != Key(text) {
+	if Key(text).public() == nil {
 		return ""
 	}
 	return Key(text)
-}
-
-func keyOfSum(sum []byte) Key { return Key(keyPrefix + base64.RawURLEncoding.EncodeToString(sum)) }
-
-func keyOf(c *x509.Certificate) Key {
-	sum := sha256.Sum256(c.RawSubjectPublicKeyInfo)
-	return keyOfSum(sum[:])
 }
 
 // Seed is a private key, as a data directory stores it.
@@ -66,7 +70,8 @@ type Secret struct {
 	Key  Key
 	Seed Seed
 
-	config *tls.Config
+	private ed25519.PrivateKey
+	config  *tls.Config
 }
 
 // NewSecret returns the secret with this seed.
@@ -75,10 +80,9 @@ func NewSecret(seed Seed) *Secret {
 	template := &x509.Certificate{SerialNumber: big.NewInt(1)} // only the public key is ever read
 	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
 	must.Be(err == nil, "an Ed25519 key signs a certificate: %v", err)
-	leaf, err := x509.ParseCertificate(der)
-	must.Be(err == nil, "a new certificate is valid: %v", err)
-	return &Secret{Key: keyOf(leaf), Seed: seed, config: &tls.Config{
-		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private, Leaf: leaf}},
+	key := keyOf(private.Public().(ed25519.PublicKey))
+	return &Secret{Key: key, Seed: seed, private: private, config: &tls.Config{
+		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}},
 		// There is no CA. The handshake shows that the other side has a key, and the caller compares Conn.Key.
 		InsecureSkipVerify: true, ClientAuth: tls.RequireAnyClientCert,
 		MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true,
@@ -106,7 +110,11 @@ func handshake(c *tls.Conn) (*Conn, error) {
 	if err := c.Handshake(); err != nil {
 		return nil, fmt.Errorf("it has not proved a peer key: %w", err)
 	}
-	return &Conn{c, keyOf(c.ConnectionState().PeerCertificates[0])}, nil
+	public, ok := c.ConnectionState().PeerCertificates[0].PublicKey.(ed25519.PublicKey)
+	if !ok {
+		return nil, errors.New("its peer key is not an Ed25519 key")
+	}
+	return &Conn{c, keyOf(public)}, nil
 }
 
 // Exchange is the dialer's side. It sends a hello, and returns the response and the connection to use from then on,

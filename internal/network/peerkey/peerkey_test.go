@@ -43,22 +43,26 @@ func TestExchange(t *testing.T) {
 	}
 }
 
-// TestKeyOfASeed: a change would lock every member out of its cluster. OpenSSL computes the same hash.
+// TestKeyOfASeed: a change would lock every member out of its cluster. OpenSSL computes the same key.
 func TestKeyOfASeed(t *testing.T) {
-	if got := NewSecret(Seed{}).Key; got != "sha256:M54v-RdjBQe2pCO1zghOKF0fpl2Ts-J6YZXTu-vJriM" {
+	if got := NewSecret(Seed{}).Key; got != "ed25519:O2onvM62pC1io6jQKm8Nc2UyFXcd4kOmOsBIoYtZ2ik" {
 		t.Errorf("got %s", got)
 	}
 }
 
-func FuzzParse(f *testing.F) {
-	f.Add("sha256:" + strings.Repeat("A", 43))
-	f.Add("sha256:" + strings.Repeat("A", 42) + "B")
-	f.Add("sha256:" + strings.Repeat("A", 43) + "\n")
-	f.Fuzz(func(t *testing.T, text string) {
+func FuzzPinOf(f *testing.F) {
+	signer := NewSecret(Seed{})
+	f.Add("ed25519:" + strings.Repeat("A", 42) + "B")
+	f.Add(string(signer.Key) + "\n")
+	f.Add(signer.Sign(1, 2, signer.Key, 3).String())
+	f.Fuzz(func(t *testing.T, name string) {
 		// A key goes into a query's address, and must have only one spelling.
-		key := Parse(text)
-		if key != "" && (string(key) != text || len(key) != 50 || wire.CheckAddress(text) != nil) {
-			t.Errorf("%q is the key %q", text, key)
+		pin := PinOf(name)
+		if pin != (Pin{}) && (pin.String() != name || len(pin.Key) != 51 || wire.CheckAddress(string(pin.Key)) != nil) {
+			t.Errorf("%q is the pin %+v", name, pin)
+		}
+		if pin.IsSignedBy(pin.Key, 2, 2) && pin.Key == signer.Key {
+			t.Errorf("%q is valid in another cluster", name)
 		}
 	})
 }

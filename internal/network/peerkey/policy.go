@@ -10,6 +10,19 @@ import (
 // ErrOtherKey is wrapped by the error of a Policy for a member that the cluster knows with another key.
 var ErrOtherKey = errors.New("its data directory is not the one that the cluster has admitted")
 
+// ErrNoKey is the error of a Policy for the zero Key. Honest members get it for the connections that they have opened
+// before keys were required.
+var ErrNoKey = errors.New("authentication is now enabled, so the members connect again with their peer keys")
+
+// Claim is a server's claim to be a member.
+type Claim struct {
+	Member raft.NodeID
+	Key    Key // which it has proved
+	// Address is where this member has dialed the server, if IsDialed. Otherwise the server has dialed, and named it.
+	Address  string
+	IsDialed bool
+}
+
 // Policy decides for a transport which keys belong to the cluster. With member zero, the key of any member will do.
 type Policy interface {
 	Secret() *Secret
@@ -17,9 +30,10 @@ type Policy interface {
 	IsRequired() bool
 	// Check returns nil if the key is known to be the member's. It does not block.
 	Check(member raft.NodeID, key Key) error
-	// Verify is like Check, but may query other members. dialed is the address at which this member has reached the
-	// key's holder. It is empty if the holder has dialed.
-	Verify(ctx context.Context, member raft.NodeID, key Key, dialed string) error
+	// Verify is like Check, but may send queries.
+	Verify(context.Context, Claim) error
+	// VerifiesResponses reports whether a response to a query needs a member's key too.
+	VerifiesResponses() bool
 	// ObserveDemand reports that the holder of a key has asked this member for the proof.
 	ObserveDemand(member raft.NodeID, key Key)
 }
@@ -28,8 +42,10 @@ type Policy interface {
 type Settings struct {
 	// Secret is stored in a data directory that has no key yet.
 	Secret *Secret
-	// IsAuthOn reports whether clients must authenticate, as far as this member has applied its log. AuthChanged gets a
-	// value when that may have changed.
+	// NeedsClientCert means that clients must present a certificate.
+	NeedsClientCert bool
+	// IsAuthOn reports whether clients must log in, as far as this member has applied its log. AuthChanged gets a value
+	// when that may have changed.
 	IsAuthOn    func() bool
 	AuthChanged <-chan struct{}
 	// MayAuthBeOn reports whether there is another sign of that. It counts until the member has caught up.

@@ -32,7 +32,7 @@ func (member) FindConnected(address string) Lookup          { return found(addre
 func (member) CommandVersion(g raft.GroupID) (uint32, bool) { return 3, g == 0xb }
 func (member) HasEntries(g raft.GroupID) bool               { return g == 0xb }
 
-var someKey = peerkey.Key("sha256:" + strings.Repeat("A", 43))
+var someKey = peerkey.Key("ed25519:" + strings.Repeat("A", 43))
 
 func (member) FindKey(key peerkey.Key) Pin {
 	return Pin{Member: found(key == someKey).Member, Version: 7, HasKeys: true, IsPinned: true}

@@ -132,6 +132,9 @@ func (g *Guard) gather(m transport.Meeting) (own State, peer lineage.Record, err
 	return own, peer, err
 }
 
+// isMember reports whether a peer's responses may stop this member. With authentication, those of any process must not.
+func isMember(m transport.Meeting) bool { return m.IsMember == nil || m.IsMember() }
+
 func isExpected(m transport.Meeting, own State, peer lineage.Record) bool {
 	return peer.Cluster == own.Cluster && peer.Member == m.Peer
 }
@@ -153,7 +156,8 @@ func (g *Guard) vetAlone(m transport.Meeting) error {
 		return nil // that server rejects the handshake, and gives the reason
 	case !lineage.Compare(own.Record, peer).Proves(lineage.OtherBootstrap):
 		return nil
-	case m.Called && g.alone.Load():
+	//mutant:true 3 any-server-stops-a-sole-member
+	case m.Called && g.alone.Load() && isMember(m):
 		g.member.BegunTwice(m.Peer)
 	}
 	return errOtherBootstrap(own.Member, m.Peer)
@@ -187,12 +191,14 @@ func (g *Guard) vetInitialVoter(m transport.Meeting) error {
 	case err != nil || !isExpected(m, own, peer):
 		return nil // the handshake reports what is wrong
 	case !peer.Disowns(own.Record):
-		g.unverified.Delete(m.Peer)
+		if isMember(m) {
+			g.unverified.Delete(m.Peer)
+		}
 		return nil
 	case !hasBootstrapped || own.WasLost:
 		return nil
 	case g.migration.Index != 0: // this cluster was not bootstrapped empty: the peer has missed a restore
-	case lineage.Compare(own.Record, peer).Proves(lineage.OtherBootstrap):
+	case lineage.Compare(own.Record, peer).Proves(lineage.OtherBootstrap) && isMember(m):
 		g.member.BegunTwice(m.Peer)
 	}
 	return errOtherBootstrap(own.Member, m.Peer)
@@ -211,7 +217,7 @@ func (g *Guard) vetRejection(m transport.Meeting) error {
 	case err != nil || !isExpected(m, own, peer):
 	case result.Is(lineage.OtherBootstrap):
 		return errOtherBootstrap(own.Member, m.Peer)
-	case result.Is(lineage.Superseded) && !own.IsReplacing && confirmsReplacement(m, own, peer):
+	case result.Is(lineage.Superseded) && !own.IsReplacing && confirmsReplacement(m, own, peer) && isMember(m):
 		//mutant:skip superseded-directory-waits
 		g.member.Supersede(m.Peer)
 	}

@@ -1,7 +1,8 @@
 // Package keyring decides which peer keys belong to a server's cluster (ADR 47). The configuration pins each member's
-// key as its raft.Member.Name. A key that it does not pin is accepted in three cases:
+// key as its raft.Member.Name. A key that it does not pin is accepted in four cases:
 //
 //   - Other members confirm it. This member's configuration may be outdated, or it may have none yet.
+//   - A member that this one knows has signed its pin, in a configuration that this one has missed.
 //   - Its holder responds at the listed address of a member that has no pin, because it was just added.
 //   - Its member was removed moments ago, and must still learn that the removal is committed.
 package keyring
@@ -16,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
@@ -77,12 +79,12 @@ func New(c Config) *Keyring {
 	return r
 }
 
-func pinOf(m raft.Member) peerkey.Key { return peerkey.Parse(m.Name) }
+func pinOf(m raft.Member) peerkey.Key { return peerkey.PinOf(m.Name).Key }
 
 // holderOf returns the member for which a configuration pins a key, or the zero Member.
 func holderOf(c raft.ConfigurationAt, key peerkey.Key) raft.Member {
 	for _, m := range c.Members {
-		if key != "" && m.Name == string(key) {
+		if key != "" && pinOf(m) == key {
 			return m
 		}
 	}
@@ -105,13 +107,19 @@ func (r *Keyring) isPinned(c raft.ConfigurationAt) bool {
 func (r *Keyring) Secret() *peerkey.Secret { return r.config.Secret }
 
 // IsRequired implements peerkey.Policy.
-func (r *Keyring) IsRequired() bool {
+func (r *Keyring) IsRequired() bool { return r.isEnforcing(r.config.NeedsClientCert) }
+
+// VerifiesResponses implements peerkey.Policy. A second bootstrap needs client certificates from its start, and must
+// still believe the peers of the first, whose keys it cannot know.
+func (r *Keyring) VerifiesResponses() bool { return r.isEnforcing(false) }
+
+func (r *Keyring) isEnforcing(alsoWithoutLogin bool) bool {
 	c, isDemanded := &r.config, r.isDemanded.Load()
 	// A member that is behind may not have applied the command that enables authentication.
 	isSuspected := !c.Member.IsCaughtUp() && (isDemanded || c.MayAuthBeOn())
 	//mutant:false 1 lagging-member-requires-no-keys
-	mayNeedLogin := isSuspected || c.IsAuthOn()
-	return mayNeedLogin && !c.IsCertified && (isDemanded && isSuspected || hasPins(c.Member.Configuration()))
+	isProtected := isSuspected || alsoWithoutLogin || c.IsAuthOn()
+	return isProtected && !c.IsCertified && (isDemanded && isSuspected || hasPins(c.Member.Configuration()))
 }
 
 // ObserveDemand implements peerkey.Policy.
@@ -158,12 +166,10 @@ func (r *Keyring) confirm(key peerkey.Key, reason confirmation) {
 	r.confirmed[key] = reason
 }
 
-var errNoKey = errors.New("it has not proved a peer key, which members need while clients must authenticate")
-
 // Check implements peerkey.Policy.
 func (r *Keyring) Check(member raft.NodeID, key peerkey.Key) error {
 	if key == "" {
-		return errNoKey
+		return peerkey.ErrNoKey
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -176,14 +182,14 @@ func (r *Keyring) Check(member raft.NodeID, key peerkey.Key) error {
 	m, isListed := c.Member(member)
 	switch {
 	case pinOf(m) != "":
-		return fmt.Errorf("member %x has another peer key: %w. If that directory is lost, replace the member",
-			uint64(member), peerkey.ErrOtherKey)
+		// The peer logs this. It gets no advice: its directory may be the only copy of another cluster's data.
+		err := fmt.Errorf("member %x has another peer key: %w", uint64(member), peerkey.ErrOtherKey)
+		return condition.New(condition.OtherDirectory, err, nil)
 	case isListed:
 		return fmt.Errorf("member %x has no peer key yet, and must respond at its listed address, %s, to get one",
 			uint64(member), r.addressOf(m))
 	}
-	return errors.New("its peer key is not that of a member. If it has been added, start a member that this one " +
-		"knows, or replace this one")
+	return errors.New("its peer key is not that of any member that this one knows")
 }
 
 func (r *Keyring) addressOf(m raft.Member) string {

@@ -99,7 +99,9 @@ func (w *world) Connect(_ context.Context, address string) (net.Conn, error) {
 	dialed, accepted := net.Pipe()
 	go func() {
 		defer accepted.Close()
-		wire.ReadHello(accepted)
+		if h, _ := wire.ReadHello(accepted); !h.WantsKeys {
+			return
+		}
 		conn, h, _ := s.secret.Challenge(accepted)
 		a := wire.Answer{Verdict: wire.Told, ClusterID: 9}
 		a.Member, a.Incarnation, a.At = peerquery.Serve(responder{server: s}, h.Address)
@@ -181,10 +183,38 @@ func TestVerify(t *testing.T) {
 			if test.start != nil {
 				test.start(w)
 			}
-			if err := w.Verify(t.Context(), test.member, keyOf(test.key), test.dialed); (err == nil) != test.want {
+			claim := peerkey.Claim{
+				Member: test.member, Key: keyOf(test.key), Address: test.dialed, IsDialed: test.dialed != "",
+			}
+			if err := w.Verify(t.Context(), claim); (err == nil) != test.want {
 				t.Errorf("%s: got %v", test.name, err)
 			}
 		})
+	}
+}
+
+func TestSignatures(t *testing.T) {
+	signed := func(id, signer raft.NodeID, base raft.Index) raft.Member {
+		return raft.Member{ID: id, Name: secrets[signer].Sign(9, id, keyOf(id), base).String()}
+	}
+	ofAnother := signed(4, 2, 5)
+	ofAnother.ID = 5
+	for name, test := range map[string]struct {
+		theirs []raft.Member
+		key    raft.NodeID
+		want   confirmation
+	}{
+		"by a known member":       {[]raft.Member{signed(5, 2, 5)}, 5, confirmation{member: 5, version: 6}},
+		"by one that was added":   {[]raft.Member{signed(3, 4, 8), signed(4, 2, 5)}, 3, confirmation{member: 3, version: 9}},
+		"by itself":               {[]raft.Member{signed(5, 5, 5)}, 5, confirmation{}},
+		"by an unverified member": {[]raft.Member{signed(4, stranger, 5), signed(5, 4, 8)}, 5, confirmation{}},
+		"before its removal":      {[]raft.Member{signed(5, 2, 4)}, 5, confirmation{}},
+		"for another member":      {[]raft.Member{ofAnother}, 4, confirmation{}},
+	} {
+		theirs := raft.Configuration{Members: test.theirs}
+		if got := followSignatures(9, configuration(5, 1, 2), theirs, keyOf(test.key)); got != test.want {
+			t.Errorf("%s: got %+v", name, got)
+		}
 	}
 }
 
@@ -198,7 +228,7 @@ func TestKeysExpire(t *testing.T) {
 				t.Errorf("member %d with key %d: got %v", member, key, err)
 			}
 		}
-		w.Verify(t.Context(), 3, keyOf(stranger), addressOf(3))
+		w.Verify(t.Context(), peerkey.Claim{Member: 3, Key: keyOf(stranger), Address: addressOf(3), IsDialed: true})
 		expect(3, stranger, true)
 		w.own = configuration(6, 1, 3)
 		expect(3, stranger, false)

@@ -86,6 +86,12 @@ func (r *Keyring) pinAll(ctx context.Context, actions Actions) (isDone bool) {
 	c := r.config.Member.Configuration()
 	keys, hasFailed := r.gatherKeys(ctx, c)
 	named := pinned(c, keys, r.IsRequired())
+	cluster, _, _ := r.config.Member.Self()
+	for i, m := range named {
+		if pin := peerkey.PinOf(m.Name); pin.Key != "" && !pin.IsSigned() {
+			named[i].Name = r.config.Secret.Sign(cluster, m.ID, pin.Key, c.Index).String()
+		}
+	}
 	if slices.Equal(named, c.Members) {
 		return !hasFailed
 	}
@@ -138,7 +144,8 @@ func (r *Keyring) gatherKeys(
 			continue
 		}
 		// The query has a connection of its own, at which another server may have responded.
-		isAdmitted := p.key == "" || !r.IsRequired() || r.Verify(ctx, m.ID, p.key, p.address) == nil
+		claim := peerkey.Claim{Member: m.ID, Key: p.key, Address: p.address, IsDialed: true}
+		isAdmitted := p.key == "" || !r.IsRequired() || r.Verify(ctx, claim) == nil
 		if p.incarnation == m.Incarnation && isAdmitted {
 			keys[m.ID] = p.key
 		}

@@ -14,55 +14,61 @@ import (
 const queryTimeout = 2 * time.Second
 
 // Verify implements peerkey.Policy.
-func (r *Keyring) Verify(ctx context.Context, member raft.NodeID, key peerkey.Key, dialed string) error {
-	err := r.Check(member, key)
-	if err == nil || key == "" {
+func (r *Keyring) Verify(ctx context.Context, claim peerkey.Claim) error {
+	check := func() error { return r.Check(claim.Member, claim.Key) }
+	err := check()
+	if err == nil || claim.Key == "" {
 		return err
 	}
 	select {
 	case r.asking <- struct{}{}:
 		defer func() { <-r.asking }()
 	case <-time.After(queryTimeout):
-		return r.Check(member, key)
+		return check()
 	case <-ctx.Done():
 		return err
 	}
-	if r.Check(member, key) != nil { // the previous holder of the semaphore may have confirmed it
-		r.seekConfirmation(ctx, member, key, dialed)
+	if check() == nil { // the previous holder of the semaphore has confirmed it
+		return nil
 	}
-	return r.Check(member, key)
+	if reason := r.seekConfirmation(ctx, claim); reason.member != 0 {
+		r.confirm(claim.Key, reason)
+	}
+	return check()
 }
 
-// seekConfirmation confirms a key if other members pin it, or its holder is the first at a new member's address.
-func (r *Keyring) seekConfirmation(ctx context.Context, member raft.NodeID, key peerkey.Key, dialed string) {
+// seekConfirmation returns why a key without a pin is valid, or zero.
+func (r *Keyring) seekConfirmation(ctx context.Context, claim peerkey.Claim) confirmation {
 	c := r.config.Member.Configuration()
 	if _, self, _ := r.config.Member.Self(); r.config.Member.Leader() != self { // no member knows more than the leader
-		pin := r.askWitnesses(ctx, c, key)
-		if pin.Member != 0 && pin.Version > c.Index {
-			r.confirm(key, confirmation{member: pin.Member, version: pin.Version})
-		}
+		// A newer configuration decides: the member may have been pinned or removed since.
 		//mutant:false outdated-member-admits-at-an-address
-		if pin.Version > c.Index { // the member may have got a pin since
-			return
+		if pin := r.askWitnesses(ctx, c, claim.Key); pin.Version > c.Index {
+			return confirmation{member: pin.Member, version: pin.Version}
+		}
+		//mutant:false majority-waits-for-a-witness
+		if reason := r.askForSignature(ctx, c, claim.Key, claim.Address); reason.member != 0 {
+			return reason
 		}
 	}
 	for _, m := range c.Members {
-		isClaimed := m.ID == member || member == 0 && r.addressOf(m) == dialed
+		isClaimed := m.ID == claim.Member || claim.Member == 0 && r.addressOf(m) == claim.Address
 		//mutant:true 2 pinned-member-admitted-by-its-address
 		//mutant:true 3 new-member-admitted-from-anywhere
-		if isClaimed && pinOf(m) == "" && r.isAt(ctx, key, r.addressOf(m), dialed) {
-			r.confirm(key, confirmation{member: m.ID})
+		if isClaimed && pinOf(m) == "" && r.isAt(ctx, claim, r.addressOf(m)) {
+			return confirmation{member: m.ID}
 		}
 	}
+	return confirmation{}
 }
 
 // isAt reports whether the holder of a key responds at an address.
-func (r *Keyring) isAt(ctx context.Context, key peerkey.Key, address, dialed string) bool {
-	if address == dialed {
-		return address != ""
+func (r *Keyring) isAt(ctx context.Context, claim peerkey.Claim, address string) bool {
+	if claim.IsDialed && claim.Address == address {
+		return true
 	}
 	w, err := r.ask(ctx, address, "")
-	return err == nil && w.key == key
+	return err == nil && w.key == claim.Key
 }
 
 // witness is a server that has responded to FindKey.

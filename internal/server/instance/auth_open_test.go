@@ -70,8 +70,8 @@ func TestOpenMemberListConfirmsNoClient(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		c := newProxyCluster(t, func(c *Config) { c.AuthOpenCalls = requests.OpenCalls })
 		c.origin.stallWALSyncs(t)
+		c.proxy.withUsers(t) // it takes a second, in which the member would replace a route that the test has set
 		c.origin.forwardTo(t, c.proxy)
-		c.proxy.withUsers(t)
 		c.mustCall("MemberList", "")
 		c.mustCall("LeaseGrant", "TTL:60")
 		c.origin.rejectsUnauthenticated(t, "Members")

@@ -31,11 +31,11 @@ func (k PeerKeys) WithoutStore() *peerkey.Settings {
 func (r *run) peerKeySettings(st raftnode.Store) *peerkey.Settings {
 	changed := make(chan struct{}, 1)
 	st.NotifyAuth(changed)
-	needsCertificate := r.ClientTLS != nil && r.requiresClientCert()
 	settings := r.peerKeys.WithoutStore()
-	settings.IsAuthOn = func() bool { return needsCertificate || st.Auth().Enabled() }
+	settings.NeedsClientCert = r.ClientTLS != nil && r.requiresClientCert()
+	settings.IsAuthOn = func() bool { return st.Auth().Enabled() }
 	settings.AuthChanged, settings.MayAuthBeOn = changed, r.Preview.ShowsAuth
 	isCertified := (*transport.TLS)(r.PeerTLS).IsStrict()
-	r.IsPeerKeyDue = func() bool { return !isCertified && settings.IsAuthOn() }
+	r.IsPeerKeyDue = func() bool { return !isCertified && (settings.NeedsClientCert || settings.IsAuthOn()) }
 	return settings
 }

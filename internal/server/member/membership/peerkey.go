@@ -23,7 +23,7 @@ func (s *Manager) updatePeerKey(ctx context.Context, r *pb.MemberUpdateRequest, 
 	case len(r.PeerURLs) > 0:
 		return status.Error(codes.InvalidArgument, "balsa: update the peer key and the peer URLs in separate calls")
 	}
-	isPinned := func(m balsa.Member) bool { return uint64(m.ID) == r.ID && m.Name == string(key) }
+	isPinned := func(m balsa.Member) bool { return uint64(m.ID) == r.ID && peerkey.PinOf(m.Name).Key == key }
 	isConnected := func(c balsa.Connection) bool { return uint64(c.ID) == r.ID && c.Connected }
 	err := s.ChangeMembers(ctx, func(now Roster, _ bool) (balsa.Change, error) {
 		switch {

@@ -3,6 +3,7 @@ package raftnode
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"io"
 	"math"
 	"net"
@@ -97,7 +98,11 @@ func (d demux) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, e
 		return nil, nil, err
 	}
 	if string(first) != forwardingPrefix {
-		return d.TransportCredentials.ServerHandshake(peekedConn{conn, io.MultiReader(bytes.NewReader(first), conn)})
+		peeked := peekedConn{conn, io.MultiReader(bytes.NewReader(first), conn)}
+		if joiner, ok := conn.(interface{ ConnectionState() tls.ConnectionState }); ok { // for the audit log
+			return peeked, credentials.TLSInfo{State: joiner.ConnectionState()}, nil
+		}
+		return d.TransportCredentials.ServerHandshake(peeked)
 	}
 	if !d.isFromMember(conn) {
 		return nil, nil, io.EOF

@@ -77,9 +77,10 @@ func (r *Ring) round(ctx context.Context, isRequested bool) {
 		r.next = make(chan struct{})
 		r.mu.Unlock()
 	}
-	r.save() // a peer that does not respond must not delay this
+	r.save()                  // a peer that does not respond must not delay this
+	r.isUpgraded.Store(false) // a rollback removes the pins
 	a := r.Store.Auth()
-	if !a.Enabled() {
+	if !a.Enabled() || r.usesReplicatedKey(a) {
 		return
 	}
 	st := r.Node.Status()
@@ -98,21 +99,11 @@ func (r *Ring) exchange(ctx context.Context, view membersView) {
 	results := make([]codes.Code, len(view.peers))
 	var asked sync.WaitGroup
 	for i, m := range view.peers {
-		asked.Go(func() {
-			results[i] = status.Code(r.exchangeWith(ctx, m.ID, &view.held))
-			if results[i] == codes.Unimplemented { // a waiting client may give up before the slowest peer responds
-				r.hasOldPeer.Store(r.SimpleTokens)
-			}
-		})
+		asked.Go(func() { results[i] = status.Code(r.exchangeWith(ctx, m.ID, &view.held)) })
 	}
 	asked.Wait()
-	// A member that reaches nobody keeps its last result, or it would reject the tokens of the clients that it serves.
-	isCutOff := len(results) > 0 && !slices.Contains(results, codes.OK)
-	if !isCutOff && !slices.Contains(results, codes.Unimplemented) {
-		r.hasOldPeer.Store(false)
-	}
-	r.hasExchanged.Store(true)
-	if r.confirmed = view; slices.ContainsFunc(results, func(c codes.Code) bool { return c != codes.OK }) {
+	r.confirmed = view
+	if slices.ContainsFunc(results, func(c codes.Code) bool { return c != codes.OK }) {
 		r.confirmed = membersView{}
 	}
 }

@@ -13,12 +13,14 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -56,11 +58,8 @@ type Config struct {
 type Ring struct {
 	Config
 
-	held atomic.Pointer[keySet] // changes under mu
-	// hasOldPeer is set while a member of 0.7.0 responds. That release signs simple tokens with auth.State.TokenKey,
-	// and accepts no other key. Backups have that key, so it is valid at no other time.
-	hasOldPeer   atomic.Bool
-	hasExchanged atomic.Bool // hasOldPeer is known
+	held       atomic.Pointer[keySet] // changes under mu
+	isUpgraded atomic.Bool            // caches a result of usesReplicatedKey, until the next round
 
 	wake chan struct{}
 	mu   sync.Mutex
@@ -81,22 +80,30 @@ func New(c Config) *Ring {
 
 // Valid implements authn.Keys.
 func (r *Ring) Valid(a *auth.State) [][]byte {
-	keys := r.held.Load().in(a).keys
-	if r.hasOldPeer.Load() && len(a.TokenKey()) > 0 {
-		return append([][]byte{a.TokenKey()}, keys...)
+	if r.usesReplicatedKey(a) {
+		return [][]byte{a.TokenKey()}
 	}
-	return keys
+	return r.held.Load().in(a).keys
+}
+
+// usesReplicatedKey reports whether a member may still run 0.7.0, which signs simple tokens with auth.State.TokenKey.
+// Backups have that key, so it is valid only until the leader pins the peer keys. No other key may exist until then,
+// because any process could read it at a peer port without TLS.
+func (r *Ring) usesReplicatedKey(a *auth.State) bool {
+	if r.isUpgraded.Load() || !r.SimpleTokens || len(a.TokenKey()) == 0 {
+		return false
+	}
+	hasPin := func(m balsa.Member) bool { return peerkey.PinOf(m.Name).Key != "" }
+	isUpgraded := slices.ContainsFunc(r.Node.Status().Members, hasPin)
+	r.isUpgraded.Store(isUpgraded)
+	return !isUpgraded
 }
 
 // Prepare implements authn.Keys.
 func (r *Ring) Prepare(ctx context.Context, a *auth.State) {
-	isEmpty := len(r.held.Load().in(a).keys) == 0
-	if isEmpty {
+	if len(r.Valid(a)) == 0 {
 		r.create(a)
-	}
-	// Without the round, a token could be lost with this member, or be signed with a key that the others reject.
-	if isEmpty || !r.hasExchanged.Load() || r.hasOldPeer.Load() {
-		r.Refresh(ctx)
+		r.Refresh(ctx) // or the token could be lost with this member
 	}
 }
 
@@ -120,7 +127,7 @@ func (r *Ring) add(more *keySet) bool {
 func (r *Ring) addLocked(more *keySet) bool {
 	a := r.Store.Auth()
 	// While authentication is off, the peer port may be open to anyone.
-	if !a.Enabled() || !more.isOf(a) {
+	if !a.Enabled() || !more.isOf(a) || r.usesReplicatedKey(a) {
 		return false
 	}
 	held := r.held.Load().in(a)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/vfs"
@@ -47,10 +49,21 @@ func newCluster(t *testing.T, id uint64, size int) *cluster {
 	for i := range size {
 		c.members = append(c.members, balsa.Member{ID: balsa.NodeID(i + 1)})
 	}
+	c.pin(somePin)
 	c.change(auth.Change{Op: auth.UserAdd, User: auth.Root},
 		auth.Change{Op: auth.UserGrantRole, User: auth.Root, Role: auth.Root})
 	c.enable("in the archive")
 	return c
+}
+
+var somePin = string(peerkey.NewSecret(peerkey.Seed{}).Key)
+
+// pin sets the pin of the first member.
+func (c *cluster) pin(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.members = slices.Clone(c.members)
+	c.members[0].Name = name
 }
 
 func (c *cluster) change(all ...auth.Change) {
@@ -77,6 +90,8 @@ func (c *cluster) Auth() *auth.State {
 func (c *cluster) AwaitReadable(context.Context, bool) error { return nil }
 
 func (m *member) Status() balsa.Status {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	return balsa.Status{ID: m.id, Cluster: m.cluster.id, Members: m.members}
 }
 
@@ -215,21 +230,24 @@ func (replicatedKey) Valid(a *auth.State) [][]byte         { return [][]byte{a.T
 func (replicatedKey) Prepare(context.Context, *auth.State) {}
 func (replicatedKey) Refresh(context.Context)              {}
 
-// TestReplicatedKeyEndsWithTheUpgrade: it is valid only while a member of 0.7.0 runs.
+// TestReplicatedKeyEndsWithTheUpgrade: and no other key exists before that.
 func TestReplicatedKeyEndsWithTheUpgrade(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 7, 3)
 		old := &member{cluster: c, id: 3, tokens: newTokens(replicatedKey{})}
 		token := old.login()
+		c.pin("")
 		first, second := c.start(1, newDisk(t), "a"), c.start(2, newDisk(t), "b")
-		first.expect(false, "while a member is down", token)
-
 		c.set(3, nil, true)
 		first.expect(true, "beside 0.7.0", token)
 		old.expect(true, "an upgraded member's token", second.login())
+		planted := keySet{c.Auth().TokenKey(), [][]byte{make([]byte, keyBytes)}}
+		if _, err := second.ring.serveExchange(t.Context(), wrapperspb.Bytes(planted.encode())); err == nil {
+			t.Error("a key was exchanged while the peer port may be open")
+		}
 
 		third := c.start(3, newDisk(t), "c")
-		time.Sleep(2 * roundInterval)
+		c.pin(somePin)
 		for _, m := range []*member{first, second, third} {
 			m.expect(false, "after the upgrade", token)
 			m.expect(true, "a new token", first.login())

@@ -49,7 +49,7 @@ func explainNeverJoined(f *Finding, m *member) {
 	f.advice = remedy.Join(
 		remedy.Do(remedy.StartMembers, "Start %s soon, while the others are running. Until it has joined, it "+
 			"cannot tell if another member loses its disk, and may form a quorum with it that lacks acknowledged "+
-			"writes. ", m.title),
+			"writes. Without peer certificates, any server at its peer URL is admitted in its place. ", m.title),
 		remedy.Do(remedy.FixSettings, "Change the settings of the others to --join, but restart none of them until "+
 			"then: see %s.\n", manual.URL("docs/operate/duplicate-bootstrap.md")),
 		f.advice)

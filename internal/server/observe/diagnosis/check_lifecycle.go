@@ -17,6 +17,7 @@ var problems = map[condition.Kind]string{
 	condition.NoWALSource:    "has no WAL, and the other members may have bootstrapped a second cluster",
 	condition.Replacing:      "has no usable data directory, and waits for a quorum to replace it",
 	condition.Lost:           "has lost its data directory, and waits for it to return; a restart would start empty",
+	condition.NoLogin:        "has no usable data directory, and cannot log in to replace it",
 	condition.Unlisted:       "has no usable data directory, and the members that it reaches do not list it",
 	condition.Reverted:       "has an older copy of its data directory, and waits to compare it with the others",
 	condition.Recovering:     "has left its cluster for a takeover, and waits for the new cluster to start",

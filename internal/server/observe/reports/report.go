@@ -121,7 +121,7 @@ func (s *Reporter) dirCondition() condition.Kind {
 
 // peerKeys mirrors the rule of package keyring, for a member that has caught up.
 func (s *Reporter) peerKeys(n balsa.Status) diagnosis.PeerKeys {
-	hasPin := func(m balsa.Member) bool { return peerkey.Parse(m.Name) != "" }
+	hasPin := func(m balsa.Member) bool { return peerkey.PinOf(m.Name).Key != "" }
 	switch {
 	case s.IsPeerKeyDue == nil || !s.IsPeerKeyDue():
 		return ""

@@ -45,10 +45,12 @@ func (s *Reporter) LocalState() *usagepb.MemberState {
 	return own
 }
 
-// Unsafe returns Status.Unsafe, unless the peer URLs already show that peer traffic is plaintext, or peer keys protect
-// it.
+// Unsafe returns Status.Unsafe, unless the peer URLs already show that peer traffic is plaintext, or peer keys make
+// up for --peer-auto-tls.
 func (s *Reporter) Unsafe(n balsa.Status) string {
-	if s.PlainPeerURLs || s.peerKeys(n) == diagnosis.PeerKeysRequired {
+	hasKeys := s.peerKeys(n) == diagnosis.PeerKeysRequired
+	isChangingToTLS := s.Membership.PeerTLS != nil && s.Membership.PeerTLS.OrClear
+	if s.PlainPeerURLs || hasKeys && !isChangingToTLS {
 		return ""
 	}
 	return n.Unsafe

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -52,6 +53,8 @@ func (s *starter) peersRequireKeys(ctx context.Context, addresses []string) bool
 	})
 }
 
+var errLoginRejected = errors.New("the cluster has rejected this server")
+
 var errNoEndpoint = errors.New("no member of --initial-cluster has a client URL that is safe for a login: set --join " +
 	"to the client URLs of the members")
 
@@ -73,7 +76,10 @@ func (s *starter) authorizeKey(ctx context.Context, member raft.NodeID, key peer
 			return err
 		})
 	}
-	return adviseOnLogin(err)
+	if needsRoot(err) {
+		return fmt.Errorf("%w: %w", errLoginRejected, adviseOnLogin(err))
+	}
+	return err
 }
 
 // loginEndpoints returns the client URLs of the members at some peer addresses, as far as a password may go there: the

@@ -13,11 +13,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
@@ -323,7 +325,7 @@ func TestLoginStaysAtTheNamedHosts(t *testing.T) {
 		c := withLogin(s.config("c", "c"))
 		c.AutoReplace = true
 		s.must(os.RemoveAll(c.Dir))
-		s.startOpening(c).expectWaiting(10*time.Second, "replace")
+		s.startOpening(c).expectWaiting(10*time.Second, "only root can admit")
 	})
 }
 
@@ -431,6 +433,53 @@ func TestRemovalOfAMemberThatMissedAuthEnable(t *testing.T) {
 		time.Sleep(time.Minute)
 		if _, err := s.open(s.config("c", "c")); !errors.Is(err, balsa.ErrRemoved) {
 			s.Errorf("got %v", err)
+		}
+	})
+}
+
+// TestMajorityOfStrangers: no member that c knows is running, but one of them has signed the new member's pin.
+func TestMajorityOfStrangers(t *testing.T) {
+	onSecured(t, func(s *secured) {
+		s.members["c"].Close()
+		time.Sleep(3 * time.Second)
+		d := withLogin(s.joining("d"))
+		d.Name, d.JoinEndpoints = "d", []string{"a:2379"}
+		d.AutoReplace = false
+		s.call("a", "cluster/member/add", `{"peerURLs":["http://d:2380"],"isLearner":true}`)
+		_, err := s.openAll(d)
+		s.must(err)
+		s.call("a", "cluster/member/promote", fmt.Sprintf(`{"ID":"%d"}`, uint64(s.members["d"].Status().ID)))
+		s.remove("b", "a")
+		time.Sleep(5 * time.Second)
+		s.members["a"].Close()
+		s.members["b"].Close()
+		s.start("c")
+		s.expectServing("c", "d")
+	})
+}
+
+// TestSecondBootstrapWithKeys: the peers of the first cluster cannot prove who they are. With passwords, they must not
+// stop the second, because any process could then stop a cluster.
+func TestSecondBootstrapWithKeys(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := &platform{T: t, network: memnet.New(), root: t.TempDir(), members: map[string]*Member{}}
+		s, alone := &secured{platform: p}, p.config("a", "a")
+		alone.InitialCluster = alone.InitialCluster[:1]
+		_, err := s.openAll(alone)
+		s.must(err)
+		s.join("a", "b")
+		s.members["a"].Close()
+		s.members["b"].Close()
+		s.must(os.RemoveAll(alone.Dir))
+		var log proctest.Buffer
+		alone.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		_, err = s.openAll(alone)
+		s.must(err)
+		s.enableAuth("a")
+		s.openWithin(10*time.Second, s.config("b", "b"))
+		if err := s.members["a"].Err(); err != nil || !strings.Contains(log.String(), "there are two clusters") {
+			s.Errorf("the error is %v, and the log:\n%s", err, &log)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/kv"
 )
@@ -80,5 +82,14 @@ func (s *starter) replaceConfig(dir *datadir.Locked) balsa.Config {
 	if len(s.PeerURLs) > 0 && s.UndialableURL() == "" {
 		config.Advertise = addressOf(s.PeerURLs[0])
 	}
-	return library.WithOptions(config, startup.Options{PeerKeys: s.peerKeys(dir).WithoutStore()})
+	keys := s.peerKeys(dir)
+	keys.Authorize = func(ctx context.Context, member balsa.NodeID, key peerkey.Key, peers []string) error {
+		err := s.authorizeKey(ctx, member, key, peers)
+		// Without this, the probes and the doctor would blame the quorum.
+		if errors.Is(err, errNoEndpoint) || errors.Is(err, errLoginRejected) {
+			s.waiter.WaitFor(condition.Replacing, fmt.Errorf("%w: %w", condition.ErrNoLogin, err))
+		}
+		return err
+	}
+	return library.WithOptions(config, startup.Options{PeerKeys: keys.WithoutStore()})
 }
