@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -68,6 +69,25 @@ func TestCertsRenewal(t *testing.T) {
 	if pki.Exists(d.path("stranger.key")) {
 		t.Error("another CA's certificate was renewed")
 	}
+}
+
+func TestCertsInitCreatesNothingUnrequested(t *testing.T) {
+	d := certsDir{t, filepath.Join(t.TempDir(), "certs")}
+	for _, args := range [][]string{{}, {"n1"}, {"n1=10.0.0.1", "--clients", "alice"}} {
+		d.init(cli.ExitInput, "nothing to renew in", append(args, "--overwrite")...)
+	}
+	if pki.Exists(d.dir) {
+		t.Error("a renewal has created the directory")
+	}
+	d.init(cli.ExitOK, "", "n1", "--clients", "alice")
+	d.init(cli.ExitOK, "", "n4=127.0.0.1")
+	if pki.Exists(d.path("client.crt")) {
+		t.Error("a new member came with a client certificate")
+	}
+
+	// A member's host has certificates, but should not have the CA's key.
+	noError(t, errors.Join(os.Remove(d.path("ca.crt")), os.Remove(d.path("ca.key"))))
+	d.init(cli.ExitInput, "ca.key is missing", "n5")
 }
 
 // TestFailedRenewalChangesNothing tries a file that cannot be written, a missing CA key, and a CA that expires soon.

@@ -56,10 +56,11 @@ certificates: keep it off the servers.`,
 	}
 	cmd.Flags().StringVar(&c.Dir, "dir", "certs", "output directory")
 	cmd.Flags().StringSliceVar(&c.clients, "clients", nil,
-		"names of client certificates, which are also user names for certificate authentication (default: client)")
+		"names of client certificates, which are also user names for certificate authentication "+
+			"(default in a new directory: client)")
 	cmd.Flags().IntVar(&c.Days, "days", 365, "validity of the certificates in days; the CA is valid for ten years")
 	cmd.Flags().BoolVar(&c.Overwrite, "overwrite", false,
-		"replace the named certificates, or without names renew all; the CA is never replaced")
+		"replace the named certificates, or without names renew all; the CA is never replaced or created")
 	return cmd
 }
 
@@ -103,9 +104,13 @@ func initCerts(a *cli.App, c *Generator, members []string) error {
 func (c *Generator) orders(a *cli.App, members []string) (all []order, _ error) {
 	leaves, unreadable := c.leaves()
 	clients, namesNone := c.clients, len(members)+len(c.clients) == 0
-	switch isRenewal := c.Overwrite && (len(leaves) > 0 || unreadable != nil); {
-	case isRenewal && !Exists(c.path("ca.key")): // a new CA would replace the certificates with untrusted ones
+	isNew, hasKey := len(leaves) == 0 && unreadable == nil, Exists(c.path("ca.key"))
+	switch isRenewal := c.Overwrite && !isNew; {
+	case !isNew && !hasKey: // the holders of these certificates would not trust a new CA
 		return nil, c.caError(errors.New("ca.key is missing"))
+	case c.Overwrite && isNew && (!hasKey || namesNone):
+		return nil, cli.InputError("nothing to renew in %s: pass --dir with the directory that has ca.key and the "+
+			"certificates. To create new ones, omit --overwrite", c.Dir)
 	case isRenewal && namesNone && unreadable != nil:
 		return nil, cli.InputError("%w: remove that file, or replace it with --overwrite NAME=HOST,HOST", unreadable)
 	case isRenewal && namesNone:
@@ -115,10 +120,10 @@ func (c *Generator) orders(a *cli.App, members []string) (all []order, _ error) 
 		}
 		return all, err
 	case !isRenewal:
-		if len(members) == 0 && (namesNone || len(leaves) == 0) {
+		if len(members) == 0 && (namesNone || isNew) {
 			members = []string{localHost()}
 		}
-		if len(clients) == 0 && !Exists(c.path("client.crt")) {
+		if len(clients) == 0 && isNew {
 			clients = []string{"client"}
 		}
 	}
