@@ -179,8 +179,7 @@ func startOthers() remedy.Remedy {
 func (m Member) rejoin(moveAside string) remedy.Remedy {
 	return remedy.Numbered(m.do(remedy.Rejoin, moveAside), remedy.Join(
 		remedy.Text("Start this server with its usual configuration, and with "), JoinFlags(m.endpoints()),
-		remedy.Text(". With authentication, but no peer certificate, also set BALSA_USER and BALSA_PASSWORD "+
-			"(in package embed, Config.JoinUser and JoinPassword)")))
+		remedy.Text(". "+JoinLogin+" (in package embed, Config.JoinUser and JoinPassword)")))
 }
 
 func (m Member) salvage() remedy.Remedy {

@@ -113,6 +113,10 @@ func JoinFlags(urls string) remedy.Remedy {
 		"{command} in place of --initial-cluster (with --backup-auto-restore, set both)")
 }
 
+// JoinLogin is the sentence that follows JoinFlags, unless the server is known to need no login.
+const JoinLogin = "With authentication, but without a peer certificate from a CA, also set BALSA_USER and " +
+	"BALSA_PASSWORD to a user with the root role"
+
 func (m Member) checkCluster() remedy.Remedy {
 	return remedy.Args{Flags: m.flags()}.Show(remedy.RunDoctor,
 		"Check the cluster, with the TLS flags and --user that its clients need")

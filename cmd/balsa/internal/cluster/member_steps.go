@@ -69,7 +69,8 @@ func printStart(a *cli.App, added *pb.MemberAddResponse, reports []*diagnosis.Re
 				"--initial-advertise-peer-urls "+shell.Quote(peer)+" as its peer URL.",
 			"Start it with "+role+condition.JoinFlags(join).String()+"."))
 	}
-	if slices.ContainsFunc(reports, func(r *diagnosis.Report) bool { return r.Auth }) {
-		fmt.Fprintln(a.Stdout, "Authentication is on: set BALSA_USER and BALSA_PASSWORD to a user with the root role.")
+	needsLogin := func(r *diagnosis.Report) bool { return r.Auth && !r.AdmitsByCertificate(added.Member.PeerURLs) }
+	if slices.ContainsFunc(reports, needsLogin) {
+		fmt.Fprintln(a.Stdout, condition.JoinLogin+".")
 	}
 }

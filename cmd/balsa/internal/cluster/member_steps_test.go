@@ -34,6 +34,29 @@ func TestPrintStart(t *testing.T) {
 	}
 }
 
+func TestLoginAdvice(t *testing.T) {
+	for _, test := range []struct {
+		peer, ca   string
+		auth, want bool
+	}{
+		{"http://b:1", "", false, false},
+		{"http://b:1", "", true, true},
+		{"http://b:1", "a CA", true, true},
+		{"https://b:1", "", true, true},
+		{"https://b:1", diagnosis.NotSet, true, true}, // --peer-auto-tls
+		{"https://b:1", "a CA", true, false},
+	} {
+		var out strings.Builder
+		report := &diagnosis.Report{Auth: test.auth, Settings: map[string]string{"peer-trusted-ca-file": test.ca}}
+		added := &pb.MemberAddResponse{Member: &pb.Member{ID: 2, PeerURLs: []string{test.peer}}}
+		printStart(&cli.App{Stdout: &out}, added, []*diagnosis.Report{report}, false)
+		got := out.String()
+		if strings.Contains(got, "BALSA_USER") != test.want || strings.Contains(got, "peer certificate") != test.want {
+			t.Errorf("%+v:\n%s", test, got)
+		}
+	}
+}
+
 func TestWarnIfServing(t *testing.T) {
 	reports := []*diagnosis.Report{{ID: 1, Leader: 1}, {ID: 2}, {ID: 3, Leader: 1, Stopped: "I/O error"}}
 	for id := uint64(1); id <= 4; id++ {

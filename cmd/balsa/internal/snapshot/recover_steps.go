@@ -125,7 +125,7 @@ func joinStep(a *cli.App, p *recovery.Plan, urls []string) string {
 		"URLs and the certificates.", strings.Join(names, ", "), a.Advise(condition.JoinFlags(strings.Join(urls, ","))),
 		p.Member(p.Survivor).Label())
 	if p.Chosen().Store.Auth {
-		step += " Authentication is on: set BALSA_USER and BALSA_PASSWORD to a user with the root role."
+		step += " " + condition.JoinLogin + "." // a data directory does not show whether its peer certificate has a CA
 	}
 	return step + " For later starts, list all other members in --join."
 }

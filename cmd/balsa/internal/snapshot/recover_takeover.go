@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
@@ -50,8 +51,7 @@ func printTakeover(a *cli.App, p *recovery.Plan, member recovery.ID, dir string)
 		return
 	}
 	rejoin := "To bring a lost member back as a replica, start it with --replica --auto-replace " + join + " in " +
-		"place of --initial-cluster. It keeps its old files. With authentication, also set BALSA_USER and " +
-		"BALSA_PASSWORD."
+		"place of --initial-cluster. It keeps its old files. " + condition.JoinLogin + "."
 	fmt.Fprintln(a.Stdout, shell.Steps(append(steps, rejoin)...))
 	if member == p.Survivor {
 		fmt.Fprintf(a.Stdout, "\nUntil %s has started, this undoes the plan on this host:\n  %s\n", chosen, abort)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
@@ -180,11 +181,18 @@ func (c *cluster) joinStep(m *member) remedy.Remedy {
 		urls = append(urls, o.ClientURLs...)
 	}
 	end := "." + keepReplica(m.Replica)
-	if c.newest.Auth || c.newest.Partial {
-		end += " With authentication, also set BALSA_USER and BALSA_PASSWORD to a user with the root role."
+	if (c.newest.Auth || c.newest.Partial) && !c.newest.AdmitsByCertificate(m.PeerURLs) {
+		end += " " + condition.JoinLogin + "."
 	}
 	return remedy.Join(remedy.Text("Start it with its usual configuration, and with "),
 		condition.JoinFlags(strings.Join(urls, ",")), remedy.Text(end))
+}
+
+// AdmitsByCertificate reports whether a server with these peer URLs is known to join r's cluster without a login.
+// https:// alone does not show that, because the certificates of --peer-auto-tls admit nobody.
+func (r *Report) AdmitsByCertificate(peerURLs []string) bool {
+	ca := r.Settings["peer-trusted-ca-file"]
+	return ca != "" && ca != NotSet && slices.ContainsFunc(peerURLs, endpoint.IsSecure)
 }
 
 // adviseRemoval returns further lines on how to remove a member, or nil if it must stay.
@@ -211,7 +219,7 @@ func (c *cluster) adviseOnSplit() remedy.Remedy {
 	if quorums := c.quorums(); len(quorums) == 1 {
 		choose += sprintf(" Only the cluster of %s has a quorum: keep it, unless it lacks your data.", quorums[0])
 	}
-	end := ". With authentication, also set BALSA_USER and BALSA_PASSWORD."
+	end := ". " + condition.JoinLogin + "."
 	if len(c.replicas()) > 0 {
 		end += " Set --replica on those that are not to vote."
 	}

@@ -146,6 +146,11 @@ func TestAdviceTexts(t *testing.T) {
 	secured := surveyIn(inQuorum, inQuorum, crashed)
 	r := secured.Observations[0].Report
 	r.Auth, r.Members[2].Name, r.Members[2].PeerURLs = true, "x\n  reboot", []string{"https://[::1]:1", "https://b:1"}
+	certified := surveyIn(inQuorum, inQuorum, crashed)
+	for _, o := range certified.Observations[:2] {
+		o.Report.Auth, o.Report.Members[2].PeerURLs = true, []string{"https://b:1"}
+		o.Report.Settings = map[string]string{"peer-trusted-ca-file": "a CA"}
+	}
 	exited := surveyIn(inQuorum, inQuorum, crashed)
 	exited.Observations[0].Report.Peers[1] = Peer{ID: 3, LastContact: now, Error: "connection refused"}
 	displaced := surveyIn(inQuorum, inQuorum, crashed)
@@ -172,7 +177,8 @@ func TestAdviceTexts(t *testing.T) {
 		{displaced, "members replace 3 PEER-URL", "systemctl restart"},
 		{twins, "2 separate histories", "members replace"},
 		{exited, "members replace 3", "Do not replace"},
-		{secured, "BALSA_USER", "balsa server"},
+		{secured, "without a peer certificate from a CA, also set BALSA_USER", "balsa server"},
+		{certified, "Start it with its usual configuration", "BALSA_USER"},
 		{surveyIn(restored, inQuorum, inQuorum), "Only the cluster of n2 and n3 has a quorum", "stop all members"},
 		{surveyIn(inQuorum, inQuorum, accusing), "n3 is running, but", "another data directory"},
 		{surveyIn(inQuorum, inQuorum, migrating), "etcdutl", "remaining etcd members"},

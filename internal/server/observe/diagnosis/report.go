@@ -112,6 +112,9 @@ type Report struct {
 	TokenKeys KeyDigests `json:"-"`
 }
 
+// NotSet is the value in Report.Settings of a setting that a member lacks.
+const NotSet = "not set"
+
 // Role is what a server's settings ask for. Its cluster may have given it another.
 type Role string
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/internal/server/observe/diagnosis"
 	"github.com/balsa-raft/balsa/internal/storage/osfile"
 )
 
@@ -18,7 +19,7 @@ import (
 const crlBytesMax = 16 << 20
 
 // NotSet is the shared value of a setting that is empty.
-const NotSet = "not set"
+const NotSet = diagnosis.NotSet
 
 // Trust describes whom this side admits, by flag name, in a form that is equal for files and lists with equal effect.
 // It omits an invalid file, which other checks report. It also omits a rule for peers that does not admit this member:
