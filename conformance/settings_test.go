@@ -151,6 +151,7 @@ var rejections = []struct {
 	{"has no peer TLS", "Balsa does not support a TLS proxy in front of the peer listener",
 		"--initial-advertise-peer-urls=https://127.0.0.1:$PEER", false},
 	{"would not be in force", "the server would lack the protection that was meant", "--client-cert-auth", false},
+	{"did you mean --config-file", "the server would start without the file's protection", "--config=x", false},
 	{"simple tokens have no options", "a token would not have the lifetime that was meant",
 		"--auth-token=simple,ttl=1m", false},
 	{"is unknown: use sign-method", "a misspelled option would be ignored",

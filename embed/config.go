@@ -48,7 +48,10 @@ type Config struct {
 }
 
 func (c Config) load() (_ *loader.Server, warnings []string, _ error) {
-	flags := map[string]string{"config-file": c.File}
+	flags := map[string]string{}
+	if c.File != "" {
+		flags["config-file"] = c.File
+	}
 	maps.Copy(flags, c.Settings)
 	if c.File != "" && flags["config-file"] != c.File {
 		return nil, nil, loader.Invalid("Config.File and the setting config-file differ: remove one of them")

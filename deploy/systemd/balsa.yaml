@@ -1,5 +1,5 @@
 # These are the settings of one member: /etc/balsa/balsa.yaml. Each flag of "balsa server" can be set here under its own
-# name; "balsa server --help" lists them. If a name is misspelt, the member does not start, and says so.
+# name; "balsa server --help" lists them. "balsa config check FILE" reports misspelled names.
 
 # These differ from host to host. The address is the one at which the other hosts reach this one.
 name: n1
@@ -20,8 +20,9 @@ initial-cluster: n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.
 # initial-cluster. It names some members, by their client URLs.
 # join: http://10.0.0.1:2379,http://10.0.0.2:2379
 
-# Without TLS, any client that reaches these ports can read and write everything. So let a firewall open 2379 only to
-# clients, and 2380 only to members; or write https:// in all URLs, with certificates that "balsa certs init" makes:
+# With these settings, anyone who reaches either port can read and write everything. "balsa auth enable" protects both
+# ports, but the clients' values and passwords stay unencrypted. So let a firewall open 2379 only to clients, and 2380
+# only to members; or write https:// in all URLs, with certificates that "balsa certs init" makes:
 # client-transport-security:
 #   cert-file: /etc/balsa/n1.crt
 #   key-file: /etc/balsa/n1.key

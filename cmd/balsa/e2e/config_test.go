@@ -66,3 +66,14 @@ func TestConfigCheckWrong(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigCheckRejectsEmptyPath(t *testing.T) {
+	for _, args := range [][]string{{""}, {"--config-file", ""}} {
+		if got := try(t, "", append([]string{"config", "check"}, args...)...); got.code != cli.ExitInput {
+			t.Errorf("%q: %+v", args, got)
+		}
+	}
+	if got := try(t, "", "config", "check"); got.code != cli.ExitOK {
+		t.Errorf("%+v", got)
+	}
+}

@@ -42,11 +42,11 @@ Exit codes: 0 the settings are valid, 3 the server would not start.`,
 			case path != "" && len(args) > 0:
 				return cli.InputError("both %s and --config-file %s are given: a server reads only one configuration "+
 					"file", args[0], path)
-			case len(args) > 0:
-				path = args[0]
 			}
 			in := Input(a, cmd)
-			in.Flags["config-file"] = path
+			if len(args) > 0 {
+				in.Flags["config-file"] = args[0]
+			}
 			return printReport(a, loader.Check(in), write)
 		},
 	}

@@ -62,7 +62,9 @@ func TestValuesThatEtcdAccepts(t *testing.T) {
 			}
 		}
 		in := input(t, args, strings.Fields(test.env))
-		in.Flags["config-file"] = path
+		if path != "" {
+			in.Flags["config-file"] = path
+		}
 		r := load(in)
 		name, want, _ := strings.Cut(test.want, "=")
 		warnings := strings.Join(r.warnings, "; ")

@@ -147,9 +147,9 @@ func (f *configFile) read(settings *yaml.Node, section string, depth int) error 
 			err = Invalid("%s line %d: %s must be a section with nested settings", f.path, key.Line, key.Value)
 		case isSection:
 		case section != "":
-			err = f.set(sectionFlag(section, name), section+" "+key.Value, key.Line, node)
+			err = f.set(section, sectionFlag(section, name), section+" "+key.Value, key.Line, node)
 		default:
-			err = f.set(name, key.Value, key.Line, node)
+			err = f.set("", name, key.Value, key.Line, node)
 		}
 		if err != nil {
 			return err
@@ -180,7 +180,7 @@ func (f *configFile) merge(node *yaml.Node, section string, depth int) error {
 }
 
 // set records the value of a key. The keys for one setting must agree, because etcd silently uses only one of them.
-func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
+func (f *configFile) set(section, name, key string, line int, node *yaml.Node) error {
 	where := fmt.Sprintf("%s line %d: %s", f.path, line, key)
 	value, err := fileValue(node)
 	_, isEtcds := etcdFlags[name]
@@ -191,8 +191,8 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 		f.lostLimits = append(f.lostLimits, lostLimit{name, where + " has no value"})
 		f.emptyKeys[name] = sourcedValue{"", fromFile, where}
 		return nil
-	case !isEtcds && (!IsSetting(name) || name == "config-file"):
-		return f.unknown(name, sourcedValue{value, fromFile, where}, node)
+	case !isEtcds && !IsSetting(name), includesFile(name, value):
+		return f.unknown(section, name, sourcedValue{value, fromFile, where}, node)
 	case err != nil:
 		return Invalid("%s %w", where, err)
 	case isRepeated && other.value != value: // with the earlier data-dir, a member would start empty
@@ -210,15 +210,20 @@ func (f *configFile) set(name, key string, line int, node *yaml.Node) error {
 var findsData = regexp.MustCompile(`^(data-dir|initial-cluster|join)$`)
 
 // unknown handles a key that is not a setting. etcd ignores it, so checkUnknownNames decides, once all values are
-// known. These are errors in any case: a typo with which the member would start empty, a misspelled section, and the Go
-// field names through which etcd reads a CRL or a list of hosts.
-func (f *configFile) unknown(name string, g sourcedValue, node *yaml.Node) error {
+// known. These are errors in any case: a typo with which the member would start empty, a misspelled section, another
+// file, and the Go field names through which etcd reads a CRL or a list of hosts.
+func (f *configFile) unknown(section, name string, g sourcedValue, node *yaml.Node) error {
 	typo := suggest.Nearest(name, slices.Concat(settingNames(), slices.Sorted(maps.Keys(sections))), 2)
 	switch {
 	case name == "clienttlsinfo" || name == "peertlsinfo" || name == "hostwhitelist":
 		return Invalid("%s is not supported: use the names of the flags as keys, such as client-crl-file", g.where)
 	case findsData.MatchString(typo) || strings.HasSuffix(typo, "-security"):
 		return misspelled(g.where, typo)
+	case section == clientSection || section == peerSection:
+		f.unknowns = append(f.unknowns, unknownName{name: name, sourcedValue: g, isInTLSSection: true})
+		return nil
+	case includesFile(name, g.value) && absPath(g.value) != absPath(f.path):
+		return notInForce(g.where, onlyOneFile)
 	case node.Anchor != "" && !strings.Contains(name, "secur"): // it only defines a value for other keys
 		g.value = ""
 	case g.value == "": // it has nested keys

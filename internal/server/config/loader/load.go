@@ -64,6 +64,7 @@ func loadWith(in Input, compare func(*loadResult)) *loadResult {
 	path, file := f.path, f.values
 	r.fail(fileErr)
 	r.fail(in.checkNames())
+	r.fail(in.checkConfigFile())
 	r.checkSwallowedFlags(in.Flags)
 	r.resolve(in, file, path != "" && !in.Embedded)
 	r.checkUnknownNames(append(f.unknowns, unknownVariables(in)...))
@@ -91,10 +92,6 @@ func loadWith(in Input, compare func(*loadResult)) *loadResult {
 		r.settings.advertiseActualPorts()
 	}
 	return r
-}
-
-func (in Input) configFile() string {
-	return cmp.Or(in.Flags["config-file"], in.getenv("BALSA_CONFIG_FILE"), in.getenv("ETCD_CONFIG_FILE"))
 }
 
 // apply parses each setting, and stores it in r.settings.

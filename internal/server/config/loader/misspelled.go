@@ -4,6 +4,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
@@ -17,6 +18,8 @@ type unknownName struct {
 	sourcedValue
 	// mayBeForeign means that other programs use such names too, as with ETCD_CACERT. Only a close match counts then.
 	mayBeForeign bool
+	// isInTLSSection means that protection was meant, whatever the name is. The value is "" if it has nested keys.
+	isInTLSSection bool
 }
 
 // otherNames are names for protective settings from etcd before 3.4, from the sections of its file, and from other
@@ -43,7 +46,9 @@ var distinctiveWords = []struct {
 }{
 	{regexp.MustCompile(`crl`), [2]string{"client-crl-file", "peer-crl-file"}},
 	{regexp.MustCompile(`trust(ed)?-?ca`), [2]string{"trusted-ca-file", "peer-trusted-ca-file"}},
-	{regexp.MustCompile(`cert-?auth\b`), [2]string{"client-cert-auth", "peer-client-cert-auth"}},
+	{regexp.MustCompile(`cert(ificate)?s?-?auth(n|entication)?\b|(verify|require)-?client|` +
+		`(client|peer)-?(certs?-?)?(auth(n|entication)?|verify|verification|required?)(-enabled?)?$`),
+		[2]string{"client-cert-auth", "peer-client-cert-auth"}},
 	{regexp.MustCompile(`allowed-?cn`), [2]string{"client-cert-allowed-cn", "peer-cert-allowed-cn"}},
 	{regexp.MustCompile(`c[iy]pher`), [2]string{"cipher-suites", "cipher-suites"}},
 	{regexp.MustCompile(`^(backups?-?)?(age-)?recipient`), [2]string{"backup-recipients", "backup-recipients"}},
@@ -52,6 +57,12 @@ var distinctiveWords = []struct {
 // securityWords show that protection was meant, though not which.
 var securityWords = regexp.MustCompile(`\b(cas?|m?tls|ssl|cors|jwt|auth|authentication|cacerts?|certs?)\b|` +
 	`certificate|cert-?file|key-?file|secur|encrypt|recipient|audit|allowed|(white|allow)-?list|trusted|revo[ck]`)
+
+// loginWords show that clients were meant to log in. BALSA_PASSWORD_FILE is left to a wrapper that sets BALSA_PASSWORD.
+var loginWords = regexp.MustCompile(`passw(or)?d$|(root|admin)-?pass|\b(rbac|acls?|login)\b|anonymous|allow-?none`)
+
+// permissiveWords are in the names that protect when they are off.
+var permissiveWords = regexp.MustCompile(`anonymous|allow-?none`)
 
 var separators = regexp.MustCompile(`[^a-z0-9]`)
 
@@ -90,14 +101,8 @@ var ownCertificate = regexp.MustCompile(`(cert|key)-file$`)
 // checkUnknown returns an error if ignoring the name would drop protection. values are the settings in use.
 func (u unknownName) checkUnknown(values map[string]sourcedValue) error {
 	meant := MeantProtection(u.name)
-	if meant == "" {
-		asBool, _ := ParseBool(u.value)
-		isOff := u.value == "" || asBool == "false"
-		if isOff || u.mayBeForeign || !securityWords.MatchString(u.name) {
-			return nil
-		}
-		return Invalid(`%s is not a known setting, and seems to be meant as protection: use a name from `+
-			`"balsa server --help", or remove it`, u.where)
+	if meant == "" || u.isInTLSSection && u.value == "" {
+		return u.checkWords()
 	}
 	s := All[slices.IndexFunc(All, func(s Setting) bool { return s.Name == meant })]
 	isRedundant := s.isDefault(u.value) || unquoted(u.value) == unquoted(values[meant].value)
@@ -108,6 +113,24 @@ func (u unknownName) checkUnknown(values map[string]sourcedValue) error {
 		meant = variableLike(u.where, meant)
 	}
 	return misspelled(u.where, meant)
+}
+
+// checkWords is checkUnknown for a name that resembles no setting.
+func (u unknownName) checkWords() error {
+	asBool, _ := ParseBool(u.value)
+	isOff := u.value == "" || asBool == strconv.FormatBool(permissiveWords.MatchString(u.name))
+	switch {
+	case u.isInTLSSection:
+		return Invalid(`%s is not a known TLS setting: use a name from "balsa server --help", or remove it`, u.where)
+	case isOff || u.mayBeForeign:
+	case loginWords.MatchString(u.name):
+		return Invalid(`%s is not a known setting, and no setting makes clients log in: remove it, and use `+
+			`"balsa user add" and "balsa auth enable"`, u.where)
+	case securityWords.MatchString(u.name):
+		return Invalid(`%s is not a known setting, and seems to be meant as protection: use a name from `+
+			`"balsa server --help", or remove it`, u.where)
+	}
+	return nil
 }
 
 // checkUnknownNames rejects the unknown names that would drop protection, and warns of the others.

@@ -131,6 +131,8 @@ func (s Setting) isDefault(value string) bool {
 	return value == "" || err == nil && (parsed == "" || parsed == byDefault)
 }
 
+const isEmptyReason = "it is empty, as from an unset shell variable: give it a value, or remove it"
+
 // checkEmpty rejects an empty value that leaves something unprotected. Empty keys and ETCD_ variables are accepted:
 // etcd's sample file has them, and Bitnami's image always exports ETCD_TRUSTED_CA_FILE. No such template has
 // backup-recipients.
@@ -143,7 +145,7 @@ func (r *loadResult) checkEmpty(s Setting, p protection) error {
 		mayBeTemplate := g.origin == fromFile || strings.HasPrefix(g.where, "ETCD_")
 		isEmpty := g.origin != fromDefault && s.isDefault(g.value)
 		if isEmpty && (!mayBeTemplate || s.Name == "backup-recipients") {
-			return notInForce(g.where, "it is empty, as from an unset shell variable: give it a value, or remove it")
+			return notInForce(g.where, isEmptyReason)
 		}
 	}
 	return nil

@@ -40,7 +40,7 @@ func newChecker(t *testing.T) func(protectionCase) Report {
 	).Replace
 	return func(c protectionCase) Report {
 		in := input(t, strings.Fields(expand(c.args)), strings.Fields(c.env))
-		in.ClientFlags = []string{"cacert", "cert", "key", "auth-jwt-token"}
+		in.ClientFlags = []string{"cacert", "cert", "key", "auth-jwt-token", "password"}
 		if c.file != "" {
 			in.Flags["config-file"] = "f.yml"
 			if err := os.WriteFile("f.yml", []byte(expand(c.file)), 0o600); err != nil {
@@ -116,7 +116,7 @@ func TestProtectionIsInForce(t *testing.T) {
 		{file: "allowed-cn: [a]", want: "client-cert-allowed-cn?"},
 		{file: "trustedCaFile: x", want: "trusted-ca-file?"},
 		{file: client + "trusted-ca: x", want: "trusted-ca-file?"},
-		{file: client + "ca: x", want: "seems to be meant as protection"},
+		{file: client + "ca: x", want: "is not a known TLS setting"},
 		{file: client + "trusted-ca-file: {{ ca }}", want: "must be a single value"},
 		{file: client + "peer-trusted-ca-file: x", want: "move it to peer-transport-security"},
 		{file: client + "peer-transport-security: {cert-file: a.crt}", want: "remove its indentation"},
@@ -126,6 +126,36 @@ func TestProtectionIsInForce(t *testing.T) {
 		{file: "client-security: &a {trusted-ca-file: x}", want: "is not a known section"},
 		{file: "etcd: {a: [{client-cert-auth: true}]}", want: "is not a known section"},
 		{file: "backup: {recipients: [x]}", want: "is not a known section"},
+		{file: client + "verify-client: true", want: "client-cert-auth?"},
+		{file: client + "mode: strict", want: "is not a known TLS setting"},
+		{file: client + "optional: &a false", want: "is not a known TLS setting"},
+		{file: client + "only: [{cn: a}]", want: "is not a known TLS setting"},
+		{file: "peer-transport-security: {options: {strict: true}}", want: "is not a known TLS setting"},
+		{env: "ETCD_CLIENT_CERT_AUTHENTICATION=true", want: "ETCD_CLIENT_CERT_AUTH?"},
+		{env: "ETCD_PEER_CLIENT_CERTIFICATE_AUTH=true", want: "ETCD_PEER_CLIENT_CERT_AUTH?"},
+		{env: "ETCD_CLIENT_AUTH_ENABLED=true", want: "ETCD_CLIENT_CERT_AUTH?"},
+		{env: "ETCD_CLIENT_CERT_REQUIRED=true", want: "ETCD_CLIENT_CERT_AUTH?"},
+		{env: "ETCD_VERIFY_CLIENT_CERT=true", want: "ETCD_CLIENT_CERT_AUTH?"},
+		{env: "BALSA_ROOT_PASSWORD=x", want: "balsa auth enable"},
+		{env: "BALSA_ROOT_PASSWORD_FILE=x", want: "balsa auth enable"},
+		{env: "BALSA_ENABLE_RBAC=true", want: "balsa auth enable"},
+		{env: "BALSA_ALLOW_NONE_AUTHENTICATION=no", want: "balsa auth enable"},
+		{file: "allow-anonymous: false", want: "balsa auth enable"},
+		{file: "users: [{name: root, password: x}]", want: "is not a known section"},
+
+		{args: "--config-file=", want: empty},
+		{env: "BALSA_CONFIG_FILE=", want: empty},
+		{args: "--config-file=a --config-file=f.yml", file: "name: a", want: "reads only one"},
+		{file: "config-file: tls.yml", want: "reads only one"},
+		{file: "config: tls.yml", want: "reads only one"},
+		{file: "include: [tls.yml]", want: "reads only one"},
+		{args: "--config=f", want: "--config-file?"},
+		{env: "BALSA_CONFIG=f", want: "BALSA_CONFIG_FILE?"},
+		{env: "BALSA_CONF_PATH=f", want: "BALSA_CONFIG_FILE?"},
+		{env: "BALSA_CONFG_FILE=f", want: "BALSA_CONFIG_FILE?"},
+		{env: "ETCD_CONFIGFILE=f", want: "ETCD_CONFIG_FILE?"},
+		{env: "ETCD_CONFIG=f.yaml", want: "ETCD_CONFIG_FILE?"},
+		{env: "ECTD_CONFIG_FILE=f", want: "ETCD_CONFIG_FILE?"},
 	} {
 		if got := fmt.Sprint(check(c).Errors); !strings.Contains(got, c.want) {
 			t.Errorf("%+v:\n%s", c, got)
@@ -168,7 +198,19 @@ func TestDeliberateSettingsStart(t *testing.T) {
 			ETCD_INIT_SNAPSHOT_FILENAME=x ETCD_NEW_MEMBERS_ENV_FILE=x ETCD_DAEMON_USER=x ETCD_DAEMON_GROUP=x
 			ETCD_CLUSTER_DOMAIN=x ETCD_START_FROM_SNAPSHOT=no ETCD_DISASTER_RECOVERY=no ETCD_ON_K8S=yes ETCD_PID_FILE=x
 			ETCD_PREUPGRADE_START_DELAY=1 ETCD_ACTIVE_ENDPOINTS=x ETCD_CFG_TRUSTED_CA_FILE=x`},
+		{env: "ETCD_CONFIG_FILE= ETCD_CONF_FILE=etcd.yaml ETCD_CONFIG=disabled ETCD_CONFIG_DIR=x BALSA_CONFIG_PORT=x"},
+		{file: "config-file: f.yml", env: "BALSA_CONFIG=f.yml BALSA_CONFIG_DIR=. BALSA_CONFIG_FILE="},
+		{file: "allow-anonymous: true", env: "BALSA_ROOT=x BALSA_PASSWORD=x BALSA_PASSWORD_FILE=x BALSA_RBAC=false"},
+		// All keys that the sections of any etcd have had.
+		{file: `
+client-transport-security: &all {ca-file: ca.crt, trusted-ca-file: ca.crt, cert-file: a.crt, key-file: a.key,
+  client-cert-file: a.crt, client-key-file: a.key, client-cert-auth: true, auto-tls: false, allowed-cn: [a],
+  skip-client-san-verification: false, allowed-hostname: [], unknown: }
+peer-transport-security: *all
+listen-client-urls: https://10.0.0.1:1
+listen-peer-urls: https://10.0.0.1:2`},
 		// Kubernetes, and clients.
+		{env: "ETCD_CLIENT_AUTH_TOKEN=x ETCD_CERT_AUTHORITY=x ETCD_PASSWORD=x ETCD_AUTH_ENABLED=true ETCD_USE_SSL=1"},
 		{env: `ETCD_PORT_2379_TCP=x ETCD_CRL_SERVICE_HOST=x BALSA_TLS_PORT=x ETCD_CACERT=x ETCD_CA_CERT_FILE=x ETCD_CA=x
 			ETCD_CERT=x ETCD_KEYFILE=x ETCD_SSL_DIR=x ETCD_CFG_FILE=x ETCD_LOG_FILE=x ETCD_BACKUP_SCRIPT=x
 			ETCDCTL_CA_FILE=x BALSA_CACERT=x BALSA_CERT=x BALSA_AUTH_JWT_TOKEN=x`},

@@ -144,10 +144,11 @@ func unknownVariables(in Input) (all []unknownName) {
 		case strings.HasPrefix(variable, "ETCD_"):
 			isUnknown = !IsFlag(name)
 		default: // such as etcd_trusted_ca_file or ECTD_TRUSTED_CA_FILE
-			isUnknown = isProtective(name) && meantPrefix(variable) != ""
+			isUnknown = (isProtective(name) || name == "config-file") && meantPrefix(variable) != ""
 		}
 		if isUnknown {
-			all = append(all, unknownName{name, sourcedValue{value, fromEnvironment, variable}, !isOwn})
+			g := sourcedValue{value, fromEnvironment, variable}
+			all = append(all, unknownName{name: name, sourcedValue: g, mayBeForeign: !isOwn})
 		}
 	}
 	return all

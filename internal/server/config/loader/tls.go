@@ -181,6 +181,10 @@ func (c *Server) checkTLS() error {
 	return c.checkSecurity(&c.peer, "--peer-", c.listenPeer)
 }
 
+// peerKeysNote is conditional, because the settings do not show whether authentication is enabled.
+const peerKeysNote = "Unless clients must log in or present a certificate, such peers prove no key either, and their " +
+	"traffic can be read and forged"
+
 // checkOptionalPeerTLS lets a member that listens only on http:// use its certificate with peers that also have one:
 // see peersMayUseTLS.
 func (c *Server) checkOptionalPeerTLS() error {
@@ -189,8 +193,8 @@ func (c *Server) checkOptionalPeerTLS() error {
 		secure = append(secure, transport.URLOf(address, true))
 	}
 	c.peer.optional = true
-	c.notes = append(c.notes, strings.Join(c.listenPeer, ",")+" accepts peers without TLS or a certificate, despite "+
-		"the peer certificate flags: use https:// to require them")
+	c.notes = append(c.notes, strings.Join(c.listenPeer, ",")+" accepts peers without a certificate, despite the "+
+		"peer certificate flags. "+peerKeysNote+": use https:// to require certificates")
 	return c.checkSecurity(&c.peer, "--peer-", secure)
 }
 
@@ -255,9 +259,9 @@ func (c *Server) checkPeers(urls []string) error {
 		return Invalid("--peer-auto-tls generates a self-signed certificate, but --peer-trusted-ca-file " +
 			"requires one signed by a CA: set --peer-cert-file and --peer-key-file, or remove one of the two flags")
 	}
-	if c.peer.auto && !c.client.files.DemandCert {
+	if c.peer.auto && c.client.files.CA == "" {
 		c.notes = append(c.notes, `--peer-auto-tls does not authenticate peers: they prove their keys only while `+
-			`authentication is enabled`)
+			`clients must log in or present a certificate`)
 	}
 	if !slices.ContainsFunc(urls, isPlaintext) {
 		return nil
@@ -270,8 +274,8 @@ func (c *Server) checkPeers(urls []string) error {
 				"only https://, or during a migration both schemes for each address: %s,%s", without, with)
 		}
 	}
-	c.notes = append(c.notes, "members may speak without TLS, and such traffic can be read and forged: once all "+
-		"members use TLS, keep only https:// in --listen-peer-urls")
+	c.notes = append(c.notes, "http:// in --listen-peer-urls accepts peers without a certificate. "+peerKeysNote+
+		": once all members have certificates, keep only https://")
 	return nil
 }
 
