@@ -136,7 +136,7 @@ func maskFields(v any, shape bool) any {
 		}
 		for name, field := range v {
 			// This is an ID that the server has chosen.
-			if id, _ := field.(string); slices.Contains(clusterFields, name) || name == "ID" && len(id) > 15 {
+			if id, _ := field.(string); slices.Contains(clusterFields, name) || name == "ID" && len(id) > 11 {
 				v[name] = "X"
 			} else {
 				v[name] = maskFields(field, shape && !isError)
