@@ -142,12 +142,12 @@ func (w *Waiter) serve(conn net.Conn, serve func(net.Conn)) {
 		return
 	}
 	secured, err := (*transport.TLS)(w.peerTLS).Greet(conn)
-	defer secured.Close()
-	if err != nil {
+	if err == nil {
+		serve(secured)
+	} else {
 		w.ObservePeerError(err)
-		return
 	}
-	serve(secured)
+	secured.Close() // Greet returns a connection also with an error
 }
 
 // ObservePeerError records err for Wait, if a certificate has caused it. A server that no member dials learns of that
