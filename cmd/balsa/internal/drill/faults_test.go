@@ -392,6 +392,13 @@ func (d *drill) throttleS3(h *host) {
 }
 
 func (d *drill) fixS3() (fixed bool) {
+	for _, h := range d.members {
+		var fault s3Fault
+		d.s3.with(func() { fault = d.s3.faults[h.ip] })
+		if fault == otherBucket && h.leads() { // to a leader that keeps running, its uploads are deleted
+			d.detectionDelay = auditTime
+		}
+	}
 	d.s3.with(func() {
 		fixed = len(d.s3.faults) > 0
 		clear(d.s3.faults)

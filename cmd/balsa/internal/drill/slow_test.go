@@ -152,6 +152,17 @@ func (d *drill) leadership() (leader *host, term uint64) {
 	return nil, 0
 }
 
+// leads is false for a host that does not respond.
+func (h *host) leads() bool {
+	if h.client.conn == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	r, err := pb.NewMaintenanceClient(h.client.conn).Status(ctx, &pb.StatusRequest{})
+	return err == nil && r.Leader == r.Header.MemberId
+}
+
 // provoke gives work to the components that the workload hardly uses.
 func (d *drill) provoke(s slowdown, leader *host) (elections uint64) {
 	switch s.Component {
