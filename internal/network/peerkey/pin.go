@@ -42,7 +42,7 @@ func (p Pin) IsSigned() bool { return p.signature != "" }
 
 // statement is what a leader signs. The TLS handshake signs only messages that start with spaces.
 func (p Pin) statement(cluster uint64, member raft.NodeID) []byte {
-	return fmt.Appendf(nil, "balsa peer key: %x %x %x %s", cluster, uint64(member), uint64(p.Base), p.Key)
+	return fmt.Appendf(nil, "balsa-peer-key %x %x %x %s", cluster, uint64(member), uint64(p.Base), p.Key)
 }
 
 // Sign returns the pin of a member's key, for the configuration that follows the one at base.
