@@ -21,13 +21,13 @@ const (
 	Restoring   Kind = "restoring"     // it restores the backup archive, or waits for the others to do so
 	Unlisted    Kind = "unlisted"      // as Replacing, but the members that respond do not list it: see Refine
 	NoLogin     Kind = "login-missing" // as Replacing, but the cluster does not admit its new directory
-	Namesake    Kind = "namesake"      // as Joining, but it waits for a member that has the name of another, and is down
+	Namesake    Kind = "namesake"      // as Joining, but it waits for a member that has another's name, and is down
 
 	NoWALSource Kind = "wal-source-missing" // as NoWAL, but the members that respond are from another bootstrap
 )
 
-// The cause of a wait wraps one of these to report Unlisted, NoLogin, NoWALSource or Namesake. The member's probes still
-// say Replacing, NoWAL or Joining, which scripts match.
+// The cause of a wait wraps one of these to report Unlisted, NoLogin, NoWALSource or Namesake. The member's probes
+// still say Replacing, NoWAL or Joining, which scripts match.
 var (
 	ErrUnlisted    = errors.New("not listed by its peers")
 	ErrNoLogin     = errors.New("only root can admit a new data directory")

@@ -5,10 +5,15 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // pollInterval is how often a member checks what no event announces: the end of removalGrace, and its own removal.
 const pollInterval = time.Second
+
+// enableDelay is how long connections without keys stay open once keys are required. One of them may carry the response
+// to a forwarded "auth enable".
+const enableDelay = 100 * time.Millisecond
 
 func signal(c chan<- struct{}) {
 	select {
@@ -25,14 +30,19 @@ func (r *Keyring) Changed() {
 
 // Enforce calls recheck whenever an open connection may have lost its right, until ctx ends.
 func (r *Keyring) Enforce(ctx context.Context, recheck func()) {
-	for {
+	for wasRequired := r.IsRequired(); ; {
 		var poll <-chan time.Time
 		if r.hasGrace() { // also when keys are not required: the grace must start at the removal
 			poll = time.After(pollInterval)
 		}
-		if r.IsRequired() {
+		isRequired := r.IsRequired()
+		if isRequired && !wasRequired && !wakeup.Sleep(ctx, enableDelay) {
+			return
+		}
+		if isRequired {
 			recheck()
 		}
+		wasRequired = isRequired
 		select {
 		case <-r.enforceDue:
 		case <-r.config.AuthChanged:

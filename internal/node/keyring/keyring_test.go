@@ -204,8 +204,10 @@ func TestSignatures(t *testing.T) {
 		key    raft.NodeID
 		want   confirmation
 	}{
-		"by a known member":       {[]raft.Member{signed(5, 2, 5)}, 5, confirmation{member: 5, version: 6}},
-		"by one that was added":   {[]raft.Member{signed(3, 4, 8), signed(4, 2, 5)}, 3, confirmation{member: 3, version: 9}},
+		"by a known member": {[]raft.Member{signed(5, 2, 5)}, 5, confirmation{member: 5, version: 6}},
+		"by one that was added": {
+			[]raft.Member{signed(3, 4, 8), signed(4, 2, 5)}, 3, confirmation{member: 3, version: 9},
+		},
 		"by itself":               {[]raft.Member{signed(5, 5, 5)}, 5, confirmation{}},
 		"by an unverified member": {[]raft.Member{signed(4, stranger, 5), signed(5, 4, 8)}, 5, confirmation{}},
 		"before its removal":      {[]raft.Member{signed(5, 2, 4)}, 5, confirmation{}},

@@ -36,7 +36,9 @@ func (r *Keyring) askForSignature(
 
 // followSignatures looks for a chain of signatures from a key that own pins to one in the untrusted configuration
 // theirs.
-func followSignatures(cluster uint64, own raft.ConfigurationAt, theirs raft.Configuration, key peerkey.Key) confirmation {
+func followSignatures(
+	cluster uint64, own raft.ConfigurationAt, theirs raft.Configuration, key peerkey.Key,
+) confirmation {
 	var signers []peerkey.Key
 	for _, m := range own.Members {
 		signers = append(signers, pinOf(m))

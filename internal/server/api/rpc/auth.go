@@ -23,6 +23,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/member"
+	"github.com/balsa-raft/balsa/internal/server/member/membership"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
@@ -41,13 +42,14 @@ type AuthService struct {
 	passwords *authn.Passwords
 	reads     *reads.Barrier
 	writes    *writes.Proposer
+	members   *membership.Manager
 }
 
 // NewAuthService returns the service of a member.
 func NewAuthService(m *member.Member) *AuthService {
 	return &AuthService{
 		config: &m.Config, store: m.Store, view: m.View, tokens: m.Tokens, passwords: m.Passwords, reads: m.Reads,
-		writes: m.Writes, node: m.Node,
+		writes: m.Writes, node: m.Node, members: m.Membership,
 	}
 }
 
@@ -78,6 +80,7 @@ func (s *AuthService) AuthEnable(ctx context.Context, r *pb.AuthEnableRequest) (
 	enable := auth.Change{Op: auth.Enable}
 	enables, err := s.wouldChange(ctx, &enable)
 	if enables {
+		s.members.AwaitPeerKeys(ctx) // or the peer port would stay open, and the first tokens would end with the pins
 		err = s.checkRootPassword(ctx)
 	}
 	if err != nil {

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -11,7 +12,23 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/wakeup"
 )
+
+// pinWait bounds AwaitPeerKeys. A cluster with a member of 0.7.0 gets no pins.
+const pinWait = time.Second
+
+// AwaitPeerKeys gives the leader of a new cluster the moment that it needs to pin the keys of all started members.
+func (s *Manager) AwaitPeerKeys(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, pinWait)
+	defer cancel()
+	lacksPin := func(m balsa.Member) bool { return m.Incarnation != 0 && peerkey.PinOf(m.Name).Key == "" }
+	for slices.ContainsFunc(s.Node.Status().Members, lacksPin) {
+		if !wakeup.Sleep(ctx, memberPollInterval) {
+			return
+		}
+	}
+}
 
 // updatePeerKey serves a MemberUpdate that has peerkey.Metadata. It pins the key of a server that is about to replace
 // the member's lost data directory, and so shuts out the old one.

@@ -99,7 +99,7 @@ func (d demux) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, e
 	}
 	if string(first) != forwardingPrefix {
 		peeked := peekedConn{conn, io.MultiReader(bytes.NewReader(first), conn)}
-		if joiner, ok := conn.(interface{ ConnectionState() tls.ConnectionState }); ok { // for the audit log
+		if joiner, ok := conn.(joinerStream); ok { // for the audit log
 			return peeked, credentials.TLSInfo{State: joiner.ConnectionState()}, nil
 		}
 		return d.TransportCredentials.ServerHandshake(peeked)
@@ -115,6 +115,11 @@ func (d demux) ServerHandshake(conn net.Conn) (net.Conn, credentials.AuthInfo, e
 	}
 	return nil, nil, io.EOF
 }
+
+// joinerStream is the peer stream of a server that is no member yet, and has a certificate.
+type joinerStream interface{ ConnectionState() tls.ConnectionState }
+
+var _ joinerStream = (*tls.Conn)(nil)
 
 // isFromMember keeps out the servers that the transport admits only because they may have been added just now.
 func (d demux) isFromMember(conn net.Conn) bool {

@@ -22,6 +22,8 @@ const (
 	roundTimeout = time.Second
 	// roundInterval is the pause between rounds while a peer has not confirmed the keys.
 	roundInterval = time.Second
+	// attemptsMax and attemptPause outlast a reconnection. The first login follows "auth enable", which causes one.
+	attemptsMax, attemptPause = 4, 50 * time.Millisecond
 )
 
 // membersView is the input of a round.
@@ -99,7 +101,14 @@ func (r *Ring) exchange(ctx context.Context, view membersView) {
 	results := make([]codes.Code, len(view.peers))
 	var asked sync.WaitGroup
 	for i, m := range view.peers {
-		asked.Go(func() { results[i] = status.Code(r.exchangeWith(ctx, m.ID, &view.held)) })
+		asked.Go(func() {
+			for range attemptsMax {
+				results[i] = status.Code(r.exchangeWith(ctx, m.ID, &view.held))
+				if results[i] != codes.Unavailable || !wakeup.Sleep(ctx, attemptPause) {
+					return
+				}
+			}
+		})
 	}
 	asked.Wait()
 	r.confirmed = view

@@ -127,6 +127,8 @@ func TestAdviceWithoutReports(t *testing.T) {
 		switch kind {
 		case condition.Restarting, condition.OtherDirectory, condition.SecondCluster: // it waits for no other member
 			continue
+		case condition.NoLogin: // it has found a quorum
+			continue
 		case condition.Restoring: // it has no data to recover
 			command = `"balsa backup restore"`
 		}
