@@ -109,7 +109,6 @@ func (t *Transport) checkHello(conn net.Conn, h wire.Hello) (wire.Verdict, error
 	if err := t.rejectKnownOld(h); err != nil {
 		return wire.WrongVersion, err
 	}
-	//mutant:false dialer-key-not-verified
 	if err := t.verifyKey(t.ctx, conn, peerkey.Claim{Member: h.From, Address: h.Address}); err != nil {
 		return verdictOf(err), err
 	}

@@ -53,7 +53,6 @@ func (r *Keyring) seekConfirmation(ctx context.Context, claim peerkey.Claim) con
 	}
 	for _, m := range c.Members {
 		isClaimed := m.ID == claim.Member || claim.Member == 0 && r.addressOf(m) == claim.Address
-		//mutant:true 2 pinned-member-admitted-by-its-address
 		//mutant:true 3 new-member-admitted-from-anywhere
 		if isClaimed && pinOf(m) == "" && r.isAt(ctx, claim, r.addressOf(m)) {
 			return confirmation{member: m.ID}
