@@ -48,7 +48,7 @@ async function look() {
 		return true;
 	} catch (e) {
 		hasAccess = false;
-		// Whoever uses the page next must not find what it has read so far.
+		// The next user of the page must not find what it has read so far.
 		if ((e.who || e.link) && answered) await restart({ reason: signedInUser() && "Your session has ended." });
 		if (e.who) {
 			await askWho();

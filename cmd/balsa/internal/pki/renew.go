@@ -36,7 +36,7 @@ func (c *Generator) leaves() (map[string]*x509.Certificate, error) {
 	return all, errors.Join(errs...)
 }
 
-// ownLeaves returns the names of the certificates that a CA in ca.crt has signed. Any other may be a stranger's, who
+// ownLeaves returns the names of the certificates that a CA in ca.crt has signed. Any other may be a third party's, who
 // must not get a certificate from this CA by accident.
 func (c *Generator) ownLeaves(a *cli.App, leaves map[string]*x509.Certificate) (names []string, _ error) {
 	cas, err := certs.Read(c.path("ca.crt"))

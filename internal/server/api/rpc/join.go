@@ -12,7 +12,7 @@ import (
 )
 
 // joinService is the part of etcdserverpb.Cluster that a server with a peer certificate needs to join. It asks for no
-// login: whoever may open a peer stream can already act as a member.
+// login: a server that may open a peer stream can already act as a member.
 type joinService struct {
 	*clusterService
 	audit *auditpolicy.Auditor

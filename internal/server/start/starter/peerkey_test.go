@@ -437,8 +437,8 @@ func TestRemovalOfAMemberThatMissedAuthEnable(t *testing.T) {
 	})
 }
 
-// TestMajorityOfStrangers: no member that c knows is running, but one of them has signed the new member's pin.
-func TestMajorityOfStrangers(t *testing.T) {
+// TestMajorityWithAnUnknownMember: no member that c knows is running, but one of them has signed the new member's pin.
+func TestMajorityWithAnUnknownMember(t *testing.T) {
 	onSecured(t, func(s *secured) {
 		s.members["c"].Close()
 		time.Sleep(3 * time.Second)
