@@ -1,4 +1,4 @@
-# P is a package, T a duration: make fuzz P=./wire T=1m
+# P is a package, T a duration: make fuzz P=./internal/protocol/wire T=1m
 P ?= ./...
 T ?= 20s
 
@@ -39,7 +39,7 @@ bench:
 	go test $(P) -run '^$$' -bench . -benchmem
 
 compare: # the working tree's speed relative to REV: make compare REV=9590258 ARGS='-loads put -rounds 7'
-	cd bench && go run . compare -rev '$(REV)' $(ARGS)
+	cd test/bench && go run . compare -rev '$(REV)' $(ARGS)
 
 dev: # a cluster of three on this machine
 	go run ./cmd/balsa dev

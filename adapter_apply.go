@@ -5,8 +5,8 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/encoding/codec"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/node/codec"
 )
 
 // sessionReply pairs a session command's result slot with the waiter that receives the state machine's reply.

@@ -6,8 +6,8 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/capability/nearmiss"
-	"github.com/balsa-raft/balsa/internal/capability/restoremethod"
+	"github.com/balsa-raft/balsa/internal/host/restoremethod"
+	"github.com/balsa-raft/balsa/internal/node/nearmiss"
 )
 
 // CheckStateMachine returns an error if m almost implements an optional interface, such as OnDiskStateMachine. Balsa

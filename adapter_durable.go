@@ -1,8 +1,8 @@
 package balsa
 
 import (
-	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"io"
 
-	"github.com/balsa-raft/balsa/internal/capability/restoremethod"
+	"github.com/balsa-raft/balsa/internal/host/restoremethod"
 )
 
 // Snapshot implements host.Machine.

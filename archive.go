@@ -8,8 +8,8 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
+	"github.com/balsa-raft/balsa/internal/base/abspath"
 	"github.com/balsa-raft/balsa/internal/capability/private"
-	"github.com/balsa-raft/balsa/internal/storage/abspath"
 )
 
 // ObjectStore is where an Archive keeps its objects: a directory (DirStore), or a bucket. It must be safe for

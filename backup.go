@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 )
 
 // Backup is the metadata of a backup: see Node.Backup.

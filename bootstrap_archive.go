@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/raft"
 )
 

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"log/slog"
 
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/encoding/codec"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/node/codec"
 )
 
 // Codec encodes and decodes commands and results. The defaults are:

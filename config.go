@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/abspath"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/internal/storage/abspath"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/trace"
-	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // ticksPerHeartbeat is the resolution of the Raft clock. Randomized election timeouts differ by whole ticks.

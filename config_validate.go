@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // validate returns an error for the first invalid field.

@@ -1,10 +1,10 @@
 package balsa
 
 import (
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/base/errprefix"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // ChangeError is wrapped by the error of Node.ChangeMembers if the change was rejected. Nothing has changed.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/base/errprefix"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/raft"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/raft"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 )
 
 // ErrNotLeader is the cause with which a context of Node.WaitLeadership ends, and is wrapped by the errors of its

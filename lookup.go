@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // MemberLookup is the result of a member lookup, according to the member that was asked: see

@@ -3,8 +3,8 @@ package balsa
 import (
 	"fmt"
 
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // Member is a server of the cluster. Callers set the first six fields; Status sets all of them. An entry of

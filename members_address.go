@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // addressEditor implements node.AddressEditor.

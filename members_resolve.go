@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/raft"
 )
 

@@ -1,7 +1,7 @@
 package balsa
 
 import (
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // Network is how members reach each other: see Config.Network. A net.ListenConfig and a net.Dialer together implement

@@ -3,7 +3,7 @@ package balsa
 import (
 	"sync/atomic"
 
-	"github.com/balsa-raft/balsa/internal/asynclog"
+	"github.com/balsa-raft/balsa/internal/base/asynclog"
 	"github.com/balsa-raft/balsa/raft"
 )
 

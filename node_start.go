@@ -5,13 +5,13 @@ import (
 	"errors"
 	"log/slog"
 
-	"github.com/balsa-raft/balsa/internal/asynclog"
+	"github.com/balsa-raft/balsa/internal/base/asynclog"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/capability/private"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )

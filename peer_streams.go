@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // ErrStreamsUnsupported is wrapped by the error of Node.Dial if the other member is too old for peer streams. Upgrade

@@ -3,7 +3,7 @@ package balsa
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 )
 
 // Pipeline proposes commands asynchronously and in order, without a goroutine for each one in flight. They take effect

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"context"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 )
 
 // Result is the outcome of a command that was applied.

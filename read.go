@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 )
 
 // Read is a read barrier: it waits until this member's state machine is as fresh as level requires. The caller then

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // Restore creates, from a backup, the data directory of a member of a new cluster. Open then starts the member with the

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 )
 
 // Retryable reports whether a call that has failed with err should be repeated, with a new context, on any member. If

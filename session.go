@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 )
 
 // Session is a client session (thesis §6.3): its commands are applied exactly once, despite timeouts, member failures

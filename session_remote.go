@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 )
 
 // RequestID identifies a command of a remote client: see Node.ProposeOnce. The client chooses it, and sends the same

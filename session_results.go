@@ -1,6 +1,6 @@
 package balsa
 
-import "github.com/balsa-raft/balsa/host"
+import "github.com/balsa-raft/balsa/internal/host"
 
 // ResultStore is an OnDiskStateMachine that stores the results of session commands in its own transactions, so that a
 // retry gets its result even after all members have crashed. Open detects it by its methods.

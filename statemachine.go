@@ -5,7 +5,7 @@ import (
 	"io"
 	"iter"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 )
 
 // StateMachine applies committed commands of type C, and replies to each with an R. Every member runs its own instance.

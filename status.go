@@ -4,11 +4,11 @@ import (
 	"errors"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/errprefix"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/errprefix"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // Status is a member's local view of the cluster at one moment.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // TLS configures mutual TLS between members: see Config.TLS. Each member presents a certificate, and accepts only peers

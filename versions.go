@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/base/errprefix"
 	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/host"
 )
 
 // VersionedStateMachine is implemented by a state machine whose commands have changed since its first release, with new

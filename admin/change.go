@@ -9,8 +9,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/discovery"
-	"github.com/balsa-raft/balsa/internal/network/adminapi"
+	"github.com/balsa-raft/balsa/internal/diagnosis/adminapi"
+	"github.com/balsa-raft/balsa/internal/host/discovery"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/node"
 )

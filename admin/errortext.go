@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/oserr"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
 )
 
 // publicText is for the error of a connection. A member that has failed rejects its peers with its own error, which may

@@ -7,10 +7,10 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/diagnosis/adminapi"
+	"github.com/balsa-raft/balsa/internal/diagnosis/diskprobe"
 	"github.com/balsa-raft/balsa/internal/lifecycle/volatile"
-	"github.com/balsa-raft/balsa/internal/network/adminapi"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/storage/diskprobe"
 )
 
 // surveysMax bounds the concurrent surveys of a process. Further ones wait.

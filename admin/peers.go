@@ -12,7 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/network/adminapi"
+	"github.com/balsa-raft/balsa/internal/diagnosis/adminapi"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 )
 

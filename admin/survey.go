@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // survey collects the reports of a group's members, this one's first. It needs no quorum.

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability/restoremethod"
+	"github.com/balsa-raft/balsa/internal/host/restoremethod"
 )
 
 // player applies the history to a state machine, and compares its results and state with those of the others.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/encoding/codec"
+	"github.com/balsa-raft/balsa/internal/node/codec"
 )
 
 // Release describes the commands of an application's previous release. Keep a copy of their type, Old, in the test.

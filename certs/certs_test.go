@@ -18,8 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/unixonly"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
 )
 
 // certDir is a directory of certificates, with a fake clock.

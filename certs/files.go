@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/network/certwatch"
-	"github.com/balsa-raft/balsa/internal/storage/abspath"
+	"github.com/balsa-raft/balsa/internal/base/abspath"
+	"github.com/balsa-raft/balsa/internal/base/certwatch"
 )
 
 // checkInterval is the minimum time between two checks for changed files. Handshakes and Files.sweep run them.

@@ -13,7 +13,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 )
 
 // CA is a certificate authority.

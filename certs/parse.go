@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 )
 
 var errNoCertificate = errors.New("no PEM certificate found")

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/storage/abspath"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
+	"github.com/balsa-raft/balsa/internal/base/abspath"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 )
 
 // settleTime is how old a changed file must be before it is read. A CA bundle is often written in several steps, each

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/network/certwatch"
+	"github.com/balsa-raft/balsa/internal/base/certwatch"
 )
 
 // openConns are the connections that are verified again when the files change: see package certwatch.

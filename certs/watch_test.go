@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/network/certwatch"
+	"github.com/balsa-raft/balsa/internal/base/certwatch"
 )
 
 // watched is one end of a connection, which its Files watch.

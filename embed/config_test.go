@@ -9,7 +9,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa/internal/buildinfo"
+	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 )
 
 func TestInvalidSettings(t *testing.T) {

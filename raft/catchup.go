@@ -1,6 +1,6 @@
 package raft
 
-import "github.com/balsa-raft/balsa/internal/flow"
+import "github.com/balsa-raft/balsa/internal/base/flow"
 
 // Congestion control for a peer that catches up: not in the thesis. Entries that are already committed are not urgent,
 // and must not fill a link that the quorum's traffic shares. No safety rule depends on this.

@@ -3,7 +3,7 @@ package raft
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/flow"
+	"github.com/balsa-raft/balsa/internal/base/flow"
 )
 
 // laggingPeer returns a leader that has committed large entries without n3, and the last entry that n3 has.

@@ -1,6 +1,6 @@
 package raft
 
-import "github.com/balsa-raft/balsa/internal/must"
+import "github.com/balsa-raft/balsa/internal/base/must"
 
 // durability tracks which persistent state has been passed to the host in a Save, and which is on disk. Messages that
 // depend on a save are withheld until Persisted, so the host may carry out all effects concurrently.

@@ -3,7 +3,7 @@ package raft
 import (
 	"cmp"
 
-	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/internal/base/must"
 )
 
 // Leader election: §3.4, the election restriction §3.6.1, and Pre-Vote §9.6. Leader stickiness (§4.2.3) and CheckQuorum

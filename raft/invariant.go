@@ -1,6 +1,6 @@
 package raft
 
-import "github.com/balsa-raft/balsa/internal/must"
+import "github.com/balsa-raft/balsa/internal/base/must"
 
 // The invariants of a single server. checkState checks one state, and checkStep the transition between two. They run
 // whenever effects are drained, in production too, so a server that violates one emits nothing. The simulator checks

@@ -1,6 +1,6 @@
 package raft
 
-import "github.com/balsa-raft/balsa/internal/must"
+import "github.com/balsa-raft/balsa/internal/base/must"
 
 // Leader leases: §6.4.1. A server that hears from a leader promises not to vote for another server for a while. A
 // leader with promises from a quorum knows that no other server can be elected, and serves reads without a round trip.

@@ -3,7 +3,7 @@ package raft
 import (
 	"sort"
 
-	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/internal/base/must"
 )
 
 // log is the figure's log[]: the terms of all entries, as runs, and the newest entries themselves.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/internal/base/must"
 )
 
 // The configuration in force is the latest one in the log, committed or not (§4.1). If a server adopted a configuration

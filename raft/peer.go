@@ -1,8 +1,8 @@
 package raft
 
 import (
-	"github.com/balsa-raft/balsa/internal/flow"
-	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/internal/base/flow"
+	"github.com/balsa-raft/balsa/internal/base/must"
 )
 
 // peer is a leader's record of another server, like etcd's Progress. It lasts for one term as leader.

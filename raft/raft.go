@@ -3,7 +3,7 @@ package raft
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/internal/base/must"
 )
 
 // Role is a server's Raft state: follower, pre-candidate, candidate or leader.

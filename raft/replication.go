@@ -3,7 +3,7 @@ package raft
 import (
 	"fmt"
 
-	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/internal/base/must"
 )
 
 // Log replication: §3.5, pipelined (§10.2.2), the leader's disk in parallel (§10.2.1).

@@ -1,6 +1,6 @@
 package raft
 
-import "github.com/balsa-raft/balsa/internal/must"
+import "github.com/balsa-raft/balsa/internal/base/must"
 
 // Log compaction and snapshots: ch. 5. The core decides which peers need a snapshot, and how a snapshot changes the
 // log. The host writes, streams and restores snapshots.

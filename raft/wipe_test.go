@@ -3,7 +3,7 @@ package raft
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/admission"
+	"github.com/balsa-raft/balsa/internal/host/admission"
 )
 
 // These tests play the counterexamples of internal/dev/models/incarnations.pml.

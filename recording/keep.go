@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/storage/abspath"
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
+	"github.com/balsa-raft/balsa/internal/base/abspath"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/internal/base/must"
 	"github.com/balsa-raft/balsa/raft"
 )
 

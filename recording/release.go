@@ -5,7 +5,7 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/buildinfo"
+	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 )
 
 // releaseSeparator precedes Balsa's version in head.Program. 0.7.0 and earlier recorded only the main module's version,

@@ -10,7 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // MaxRequestBytesLimit is the highest value of Config.MaxRequestBytes. Peer messages have a size limit, and a request
@@ -116,9 +116,9 @@ type Config struct {
 	// Seek, if set, returns addresses at which to rediscover other members: see balsa.Config.Seek.
 	Seek func(ctx context.Context) []string
 
-	// OpenStore opens the on-disk storage engine, which the server then owns: see package kv/disk. By default the keys
-	// are kept in memory. StoreCacheBytes is the size of the cache in front of the engine; by default 64 MiB, or a
-	// quarter of MemoryBytes if that is less.
+	// OpenStore opens the on-disk storage engine, which the server then owns: see package internal/store/disk. By
+	// default the keys are kept in memory. StoreCacheBytes is the size of the cache in front of the engine; by default
+	// 64 MiB, or a quarter of MemoryBytes if that is less.
 	OpenStore       func() (kv.Disk, error)
 	StoreCacheBytes int64
 

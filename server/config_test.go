@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // A store on disk would outlive its WAL, and a caller that names a directory expects data in it.

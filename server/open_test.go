@@ -13,8 +13,8 @@ import (
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/internal/store/disk"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/server"
 )
 

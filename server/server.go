@@ -6,11 +6,11 @@ import (
 	"net/http"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/base/abspath"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
 	"github.com/balsa-raft/balsa/internal/server/start/starter"
-	"github.com/balsa-raft/balsa/internal/storage/abspath"
 )
 
 // ErrDiskFull is wrapped by Server.Err if the member stopped because its disk is full and the other members have a

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/sim/internal/shrink"
-	"github.com/balsa-raft/balsa/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/shrink"
 )
 
 // TestShrinkAdded: shrinking keeps only the added faults that the failure needs.

@@ -3,9 +3,9 @@ package sim
 import (
 	"io"
 
-	"github.com/balsa-raft/balsa/sim/internal/shrink"
-	"github.com/balsa-raft/balsa/sim/plan"
-	"github.com/balsa-raft/balsa/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/shrink"
 )
 
 // Added is a fault injected in addition to those that the seed chooses. See [plan.Added] for its fields.

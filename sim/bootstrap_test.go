@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/sim/internal/cluster"
-	"github.com/balsa-raft/balsa/sim/internal/operator"
+	"github.com/balsa-raft/balsa/internal/sim/cluster"
+	"github.com/balsa-raft/balsa/internal/sim/operator"
 )
 
 // evidenceOf returns what a server with an empty disk learns, while no running member has a log.

@@ -4,16 +4,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/sim/check"
+	"github.com/balsa-raft/balsa/internal/sim/client"
+	"github.com/balsa-raft/balsa/internal/sim/cluster"
+	"github.com/balsa-raft/balsa/internal/sim/fault"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
+	"github.com/balsa-raft/balsa/internal/storage/wal"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/sim/internal/check"
-	"github.com/balsa-raft/balsa/sim/internal/client"
-	"github.com/balsa-raft/balsa/sim/internal/cluster"
-	"github.com/balsa-raft/balsa/sim/internal/fault"
-	"github.com/balsa-raft/balsa/sim/internal/whole"
-	"github.com/balsa-raft/balsa/sim/plan"
-	"github.com/balsa-raft/balsa/sim/record"
-	"github.com/balsa-raft/balsa/wal"
 )
 
 // stage is a fake cluster of three, whose members do only what a test scripts.

@@ -6,13 +6,13 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/sim/check"
+	"github.com/balsa-raft/balsa/internal/sim/client"
+	"github.com/balsa-raft/balsa/internal/sim/cluster"
+	"github.com/balsa-raft/balsa/internal/sim/loop"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/sim/internal/check"
-	"github.com/balsa-raft/balsa/sim/internal/client"
-	"github.com/balsa-raft/balsa/sim/internal/cluster"
-	"github.com/balsa-raft/balsa/sim/internal/loop"
-	"github.com/balsa-raft/balsa/sim/plan"
 )
 
 // Companion is application code that runs alongside the state machine on each member. It can use a clock, propose,

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
 )
 
 // TestFlags: the flags that reproduce a run can be parsed again.

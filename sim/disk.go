@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"github.com/balsa-raft/balsa/balsatest"
+	"github.com/balsa-raft/balsa/internal/sim/cluster"
+	"github.com/balsa-raft/balsa/internal/sim/fault"
+	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/sim/internal/cluster"
-	"github.com/balsa-raft/balsa/sim/internal/fault"
-	"github.com/balsa-raft/balsa/sim/record"
 )
 
 // embeddedDisk is a state machine's disk, with the state that the checks track for it.

@@ -3,9 +3,9 @@ package sim
 import (
 	"math"
 
-	"github.com/balsa-raft/balsa/sim/internal/cluster"
-	"github.com/balsa-raft/balsa/sim/internal/loop"
-	"github.com/balsa-raft/balsa/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/cluster"
+	"github.com/balsa-raft/balsa/internal/sim/loop"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
 )
 
 // diskErrorChances is the probability, per thousand calls, that a disk error is armed. Most calls of Apply return

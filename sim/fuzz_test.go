@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/sim/plan"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/sim/plan"
 )
 
 // FuzzSchedule searches for schedules that reach code which random seeds do not. The input determines the seed, the

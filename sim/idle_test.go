@@ -4,12 +4,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/sim/internal/check"
-	"github.com/balsa-raft/balsa/sim/internal/client"
-	"github.com/balsa-raft/balsa/sim/internal/cluster"
-	"github.com/balsa-raft/balsa/sim/internal/scene"
-	"github.com/balsa-raft/balsa/sim/internal/whole"
-	"github.com/balsa-raft/balsa/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/check"
+	"github.com/balsa-raft/balsa/internal/sim/client"
+	"github.com/balsa-raft/balsa/internal/sim/cluster"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/scene"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 )
 
 // idleCluster returns three members that use leases, at a moment when all of them skip ticks. As in production, a

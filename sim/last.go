@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/sim/cluster"
+	"github.com/balsa-raft/balsa/internal/sim/operator"
+	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/sim/internal/cluster"
-	"github.com/balsa-raft/balsa/sim/internal/operator"
-	"github.com/balsa-raft/balsa/sim/record"
 )
 
 // finalCommands is the number of commands with which state machines are compared at the end of a run.

@@ -3,8 +3,8 @@ package sim
 import (
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/sim/check"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/sim/internal/check"
 )
 
 func TestInForce(t *testing.T) {

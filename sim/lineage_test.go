@@ -7,17 +7,17 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node/handshake"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
+	"github.com/balsa-raft/balsa/internal/sim/cluster"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/sim/internal/cluster"
-	"github.com/balsa-raft/balsa/sim/internal/whole"
-	"github.com/balsa-raft/balsa/sim/plan"
-	"github.com/balsa-raft/balsa/transport"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 var handshakeSeeds = flag.Uint64("handshake-seeds", 6, "the number of seeds of TestHandshakesInOneCluster")

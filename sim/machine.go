@@ -13,9 +13,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/balsatest"
-	"github.com/balsa-raft/balsa/sim/internal/shrink"
-	"github.com/balsa-raft/balsa/sim/plan"
-	"github.com/balsa-raft/balsa/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/shrink"
 )
 
 // Machine describes an application's state machine for Test. Command is required, and either New or Disk. The other

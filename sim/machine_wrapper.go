@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/capability/restoremethod"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/host/restoremethod"
+	"github.com/balsa-raft/balsa/internal/sim/cluster"
+	"github.com/balsa-raft/balsa/internal/sim/fault"
+	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/sim/internal/cluster"
-	"github.com/balsa-raft/balsa/sim/internal/fault"
-	"github.com/balsa-raft/balsa/sim/record"
 )
 
 // visitor wraps and checks one instance of the application's state machine: that of a member's process, or the

@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/sim/internal/check"
-	"github.com/balsa-raft/balsa/sim/internal/operator"
-	"github.com/balsa-raft/balsa/sim/internal/whole"
-	"github.com/balsa-raft/balsa/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/check"
+	"github.com/balsa-raft/balsa/internal/sim/operator"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 )
 
 // TestReplicas runs two sites with clients at the learners.

@@ -4,11 +4,11 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/balsa-raft/balsa/sim/internal/cluster"
-	"github.com/balsa-raft/balsa/sim/internal/shrink"
-	"github.com/balsa-raft/balsa/sim/internal/whole"
-	"github.com/balsa-raft/balsa/sim/plan"
-	"github.com/balsa-raft/balsa/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/cluster"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/shrink"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 )
 
 // Run simulates one cluster and checks it. If a property is violated, the error is a *Violation, and the report covers

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/sim/plan"
-	"github.com/balsa-raft/balsa/sim/record"
 )
 
 var (

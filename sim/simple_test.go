@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
 )
 
 // TestSimplest: a fully simplified run passes, and omitted features do not occur.

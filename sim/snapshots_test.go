@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/sim/internal/whole"
-	"github.com/balsa-raft/balsa/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 )
 
 // TestSnapshotOptions plays seeds with each combination of snapshots by count, snapshots by time and compression.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/cputime"
+	"github.com/balsa-raft/balsa/internal/base/cputime"
 )
 
 // BenchmarkRun measures simulated time per second of CPU time, with five members, the usual clients and all faults.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/sim/plan"
-	"github.com/balsa-raft/balsa/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/record"
 )
 
 // TestProperties: every property that a checker names has a description, a source and a trail, and every described

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/record"
 )
 
 // TestQuiescence runs clusters whose group quiesces whenever it is idle.

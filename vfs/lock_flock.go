@@ -9,7 +9,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 )
 
 // lockFile uses flock, which the kernel releases when the process exits. The file is never removed: otherwise two

@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 )
 
 // lockFile creates the file, and removes it when the lock is closed. This system has no lock that is released on

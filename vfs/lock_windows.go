@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"unsafe"
 
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 )
 
 // Package syscall loads this library from the system directory only.

@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/oserr"
-	"github.com/balsa-raft/balsa/internal/storage/dirpin"
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
-	"github.com/balsa-raft/balsa/internal/storage/simdisk"
+	"github.com/balsa-raft/balsa/internal/base/dirpin"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
+	"github.com/balsa-raft/balsa/internal/base/simdisk"
 )
 
 // OS is the operating system's file system. Its errors are *fs.PathError or *os.LinkError, which name the path.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 )
 
 // osFile syncs with os.File.Sync, which flushes the disk's cache too: F_FULLFSYNC on macOS, and FlushFileBuffers on

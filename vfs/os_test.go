@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/storage/vfstest"
 	"github.com/balsa-raft/balsa/vfs"
-	"github.com/balsa-raft/balsa/vfs/vfstest"
 )
 
 func TestOS(t *testing.T) {

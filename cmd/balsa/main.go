@@ -9,7 +9,7 @@ import (
 	_ "time/tzdata" // the images have no zoneinfo, so --time would silently ignore TZ
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
-	"github.com/balsa-raft/balsa/internal/buildinfo"
+	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 )
 
 // version is set in a release build with -ldflags "-X main.version=...".

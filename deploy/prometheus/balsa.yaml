@@ -1,4 +1,4 @@
-# These alerts use metrics that only Balsa has. etcd's alerts are in etcd.yaml. The tests in conformance/alerts inject
+# These alerts use metrics that only Balsa has. etcd's alerts are in etcd.yaml. The tests in test/conformance/alerts inject
 # the fault behind each alert.
 groups:
   - name: balsa

@@ -1,6 +1,6 @@
 # etcd's own alerts, unchanged: contrib/mixin of go.etcd.io/etcd/v3@v3.7.3.
 # Copyright The etcd Authors. Licensed under the Apache License, Version 2.0.
-# Written by: go test -run TestDeployedRules -update, in conformance/alerts.
+# Written by: go test -run TestDeployedRules -update, in test/conformance/alerts.
 groups:
 - name: "etcd"
   rules:

@@ -18,7 +18,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/hashicorp"
 	"github.com/balsa-raft/balsa/hashicorp/internal/persist"
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // checkDirectories rejects unusable targets before the replay, which can take long.

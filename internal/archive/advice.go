@@ -3,7 +3,7 @@ package archive
 import (
 	"errors"
 
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 var (

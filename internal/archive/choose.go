@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // Restorer describes the cluster that a restore creates.

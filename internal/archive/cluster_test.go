@@ -14,7 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/archive/fakestore"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 

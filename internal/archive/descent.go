@@ -1,6 +1,6 @@
 package archive
 
-import "github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+import "github.com/balsa-raft/balsa/internal/protocol/lineage"
 
 // A leader continues a history only if its log descends from that history's last entry. Otherwise the writes that a
 // revert has abandoned would be hidden behind a gap, and later pruned.

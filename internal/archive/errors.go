@@ -7,7 +7,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/oserr"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
 )
 
 // The errors of reading an archive. Package balsa documents them.

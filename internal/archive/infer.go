@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 // An archive of 0.3.0 has no claims, so its current history is inferred from times. A leader records the result.

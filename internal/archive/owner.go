@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/internal/base/must"
 	"github.com/balsa-raft/balsa/raft"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 // conflict describes another cluster's use of the archive.

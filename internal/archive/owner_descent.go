@@ -1,6 +1,6 @@
 package archive
 
-import "github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+import "github.com/balsa-raft/balsa/internal/protocol/lineage"
 
 // continues reports whether the leader may append its log to a history.
 func (o *owner) continues(all records, h candidate) bool {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 // mayTakeOver reports whether m's history replaces the current one. If so, it records the end of the replaced one in

@@ -1,6 +1,6 @@
 package archive
 
-import "github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+import "github.com/balsa-raft/balsa/internal/protocol/lineage"
 
 // The rules of the ownership protocol, without I/O. An owner gathers their inputs, and writes the records.
 

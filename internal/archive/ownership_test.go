@@ -3,7 +3,7 @@ package archive
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 func TestTakeover(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/internal/base/must"
 	"github.com/balsa-raft/balsa/raft"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 // Survivor is the member of a cluster from which that is about to be recovered.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 )
 
 // The requests of an archive. Their names are relative to Archive.Prefix.

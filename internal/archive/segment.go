@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/encoding/uvarint"
+	"github.com/balsa-raft/balsa/internal/base/uvarint"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // segmentName is the parsed name of a log segment, log/HISTORY/LAST-FIRST-TIME-CHECKSUM. The last index comes first, so

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive/fakestore"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 // WriterOf describes the cluster that has written a history: its ID, and the data directories that it had at its last

@@ -20,7 +20,7 @@ type BulkDisk[DiskBatch any] interface {
 	CommitNow(b *DiskBatch) error
 }
 
-// SortedDisk is a kv.Disk that loads faster in key order: see kv/disk/bulkload.go.
+// SortedDisk is a kv.Disk that loads faster in key order: see internal/store/disk/bulkload.go.
 type SortedDisk[DiskChange any] interface {
 	SortDir() string
 	AddSorted(DiskChange) error

@@ -1,6 +1,6 @@
 package capability
 
-import "github.com/balsa-raft/balsa/internal/encoding/keyvalue"
+import "github.com/balsa-raft/balsa/internal/store/keyvalue"
 
 // Hub is what a *watch.Hub offers, through package private. Stream is *watch.Stream.
 type Hub[Stream any] interface {

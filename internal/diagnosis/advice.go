@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // All advice to replace or remove a member is decided and written here, from the reports of all members.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
 )
 
 // situation is the true state of a member, from which surveyIn derives what the doctor sees.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/manual"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/manual"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // backupAgeMax applies to a leader that does not report whether its backup is overdue.

@@ -3,7 +3,7 @@ package diagnosis
 import (
 	"cmp"
 
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // The checks of clients that take much of a member.

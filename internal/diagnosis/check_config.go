@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // The checks of how members are set up: clocks, certificates, versions, settings and security.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // The checks of the data: corruption, space and compaction.

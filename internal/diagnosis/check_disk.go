@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The checks of slow and stalled disks. The health signal decides. The fsync latency covers what it cannot: an idle

@@ -1,6 +1,6 @@
 package diagnosis
 
-import "github.com/balsa-raft/balsa/internal/remedy"
+import "github.com/balsa-raft/balsa/internal/base/remedy"
 
 // checkForeignFiles reports an operator's files among a member's own, where the next restore would delete them.
 func checkForeignFiles(c *cluster) []Finding {

@@ -3,8 +3,8 @@ package diagnosis
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/manual"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/manual"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // Initial members that have never joined. They extend the findings of other checks: one of their own would change the

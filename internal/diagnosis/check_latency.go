@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The checks of what makes a cluster slow: lag, pauses and elections.

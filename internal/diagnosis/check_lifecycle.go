@@ -3,8 +3,8 @@ package diagnosis
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // The checks of members that are not running with their own data. Their advice is that of the condition.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // The check of the round trips between members.

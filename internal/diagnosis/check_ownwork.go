@@ -1,8 +1,8 @@
 package diagnosis
 
 import (
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // A member times its disk from within its process. So its own work delays those operations too, and a faster disk or

@@ -3,8 +3,8 @@ package diagnosis
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 // checkRehearsal reports the members that rehearse a takeover, because that does not end by itself.

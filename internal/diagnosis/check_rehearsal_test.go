@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 // TestRehearsal: an operator must not be asked to choose between production and a rehearsal, or forget the latter.

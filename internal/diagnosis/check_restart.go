@@ -4,7 +4,7 @@ import (
 	"crypto/x509"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // Restart is what a member would find if it restarted now: see package rehearsal.

@@ -1,8 +1,8 @@
 package diagnosis
 
 import (
-	"github.com/balsa-raft/balsa/internal/manual"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/manual"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // The check for members that have started from older copies of their data directories.

@@ -1,6 +1,6 @@
 package diagnosis
 
-import "github.com/balsa-raft/balsa/internal/remedy"
+import "github.com/balsa-raft/balsa/internal/base/remedy"
 
 // shareFullPercent is the use of a share from which the doctor warns.
 const shareFullPercent = 90

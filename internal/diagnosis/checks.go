@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // Severity says how urgent a finding is.

@@ -7,8 +7,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // cluster is what the checks see: a survey, arranged by member.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 )
 
 // The tests in cmd/balsa/e2e cause each condition. These cover thresholds, and states that take hours to reach.

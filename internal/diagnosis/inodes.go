@@ -1,6 +1,6 @@
 package diagnosis
 
-import "github.com/balsa-raft/balsa/internal/remedy"
+import "github.com/balsa-raft/balsa/internal/base/remedy"
 
 // The alerts BalsaInodesLow and BalsaInodesExhausted have the same thresholds.
 const (

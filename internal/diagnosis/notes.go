@@ -3,7 +3,7 @@ package diagnosis
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/manual"
+	"github.com/balsa-raft/balsa/internal/base/manual"
 )
 
 // notes lists the risks of a setup that may be deliberate, as in a test. As findings they would never go away.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 )
 
 // withTwoReplicas adds n4 and n5 to the healthy voters. They are the leader's peers 2 and 3.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // ID is a member's, cluster's or data directory's ID. In JSON it is a hexadecimal string: JavaScript would round a

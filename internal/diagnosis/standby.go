@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/manual"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/manual"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // CheckVoters says why these members could not run the cluster alone. An operator may accept the risks, which concern

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/network/tlserr"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 // Now is the wall clock of reports and surveys. Tests replace it, because they cannot set the clock of one process.

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
+	"github.com/balsa-raft/balsa/internal/base/shell"
 )
 
 var sprintf = fmt.Sprintf

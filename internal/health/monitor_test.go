@@ -8,7 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Package sim/internal/link tests whole hosts. These tests cover the inputs that it does not simulate.
+// Package internal/sim/link tests whole hosts. These tests cover the inputs that it does not simulate.
 
 const ms = time.Millisecond
 

@@ -3,7 +3,7 @@ package node
 import (
 	"cmp"
 
-	"github.com/balsa-raft/balsa/internal/discovery"
+	"github.com/balsa-raft/balsa/internal/host/discovery"
 	"github.com/balsa-raft/balsa/raft"
 )
 

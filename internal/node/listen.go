@@ -5,9 +5,9 @@ import (
 	"errors"
 	"net"
 
-	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/base/errprefix"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // prebound is a Network whose listeners were opened ahead of the transport.

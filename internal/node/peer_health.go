@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/errprefix"
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/base/errprefix"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 const (

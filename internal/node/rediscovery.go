@@ -6,15 +6,15 @@ import (
 	"net"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // When a member restarts at another address, as containers do, the other members discover it there
-// (transport/addresses.go). The member then updates its address in the configuration, for servers that start later and
-// for clients.
+// (internal/network/transport/addresses.go). The member then updates its address in the configuration, for servers that
+// start later and for clients.
 //
 // It does so only if a peer has reached it at the new address, and cannot reach it at the listed one. So stale flags
 // change nothing. If the listed address has changed since the member started, the member leaves it alone: an

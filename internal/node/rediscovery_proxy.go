@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // proxiedName is a file that records a listed address which is not the member's own, but that of a load balancer, a NAT

@@ -3,8 +3,8 @@ package node
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/wire"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 )
 
 // checkDataLost asks the peers, before the member starts, whether an empty directory means lost data. Otherwise a

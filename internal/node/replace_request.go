@@ -11,14 +11,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/base/errprefix"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node/keyring"
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // replacer asks the peers to replace this member's previous data directory with the one that has the identity self.

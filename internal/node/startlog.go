@@ -3,7 +3,7 @@ package node
 import (
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 )
 
 // startLogInterval is the time between progress messages.

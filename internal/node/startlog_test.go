@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // TestStartLog: a slow recovery logs its progress every few seconds, and finally the duration of each phase. A short

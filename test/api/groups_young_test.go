@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/oserr"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/storage/vfstest"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
-	"github.com/balsa-raft/balsa/vfs/vfstest"
 )
 
 func TestConformance(t *testing.T) {

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
+	"github.com/balsa-raft/balsa/internal/store/disk"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // smallStore returns a store with a history, a compaction and a lease.
@@ -116,7 +116,7 @@ func TestEtcdDataDirOnDisk(t *testing.T) {
 		return disk.Open(disk.Options{Dir: t.TempDir(), CacheBytes: 1 << 20})
 	}
 	for _, version := range []string{"3.4.23", "3.7.3"} {
-		packed, err := os.ReadFile("../../../backup/testdata/" + version + "-folder.tar.gz")
+		packed, err := os.ReadFile("../../../internal/server/offline/backup/testdata/" + version + "-folder.tar.gz")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -67,7 +67,7 @@ func TestNoEmptyStartBesideEtcd(t *testing.T) {
 // TestStartAfterRestoreBesideEtcd: restored data starts beside etcd's, and is not overlooked under etcd's name.
 func TestStartAfterRestoreBesideEtcd(t *testing.T) {
 	proctest.RequireRepository(t)
-	packed, err := os.ReadFile("../../../backup/testdata/3.7.3-snapshot.gz")
+	packed, err := os.ReadFile("../../../internal/server/offline/backup/testdata/3.7.3-snapshot.gz")
 	if err != nil {
 		t.Fatal(err)
 	}

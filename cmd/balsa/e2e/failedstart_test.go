@@ -31,8 +31,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/internal/store/disk"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/server"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 )
 
 // mounts is a cluster with one key, whose directories are moved as if volumes were mounted and unmounted.

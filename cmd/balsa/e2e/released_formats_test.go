@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	plans "github.com/balsa-raft/balsa/internal/server/offline/recovery"
 	"github.com/balsa-raft/balsa/vfs"
 )

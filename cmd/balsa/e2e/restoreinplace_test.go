@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestRestoreInPlace restores so much that the disk store is the only copy. That member forms a cluster with one that

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestRestoreGivesNoAccessBack: an earlier point with an open server or a deleted user needs the operator's choice.

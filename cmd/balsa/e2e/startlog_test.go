@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
-	"github.com/balsa-raft/balsa/internal/buildinfo"
+	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/archive/fakestore"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 )
 
 // extendedStore is an application's store with the optional methods of 0.5.0.

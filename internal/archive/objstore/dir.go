@@ -12,8 +12,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

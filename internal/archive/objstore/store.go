@@ -10,7 +10,7 @@ import (
 	"io/fs"
 	"math"
 
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 )
 
 // Store is an object store. It is safe for concurrent use. Its names and its guarantees are those of balsa.ObjectStore.

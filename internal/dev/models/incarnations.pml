@@ -1,7 +1,7 @@
 // Three initial members bootstrap a cluster. At any moment one loses its disk, restarts with its original settings, and
 // may be replaced. No committed entry may be lost, and until the loss any two members must be able to elect a leader.
 //
-// Code: raft/bootstrap.go, raft/members.go, raft/replace.go, host/membership_admission.go.
+// Code: raft/bootstrap.go, raft/members.go, raft/replace.go, internal/host/membership_admission.go.
 #include "common.pml"
 
 // A host rejects a peer if its configuration records another data directory for it.

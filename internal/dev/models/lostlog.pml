@@ -2,7 +2,7 @@
 // are reverted and resume. No leader may lack a committed entry, and no term may have two leaders. After a revert, that
 // holds for the entries and terms of which any member has a copy.
 //
-// Code: raft/rejoin.go, raft/repair.go, host/internal/repair, internal/lifecycle/resume.
+// Code: raft/rejoin.go, raft/repair.go, internal/host/repair, internal/lifecycle/resume.
 #include "common.pml"
 
 // A member votes as if its log still reached its lost log position.

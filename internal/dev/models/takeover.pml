@@ -12,8 +12,8 @@
 // a step that needs the site or a link may never be taken, and any query may get no response. A log is the number of
 // its writes, and the first write takes a lock. Only the chosen survivor has the new cluster's state.
 //
-// Code: internal/server/offline and its recovery, internal/server/start/starter/pending.go, host/fence.go. ADR 29
-// has the argument.
+// Code: internal/server/offline and its recovery, internal/server/start/starter/pending.go, internal/host/fence.go. ADR
+// 29 has the argument.
 #include "common.pml"
 
 // A member of the old cluster stops when it finds a successor's ID at a peer's address.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/checkout"
-	"github.com/balsa-raft/balsa/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
 )
 
 const (
@@ -49,7 +49,7 @@ func strategies(seed uint64) ([]*strategy, error) {
 			return simulatorRound(plan.Workloads[(start+number)%len(plan.Workloads)], 12, number, first)
 		}},
 		{name: "drills", share: 25, round: func(_ int, first uint64) string {
-			const etcdutl = `"$(bash conformance/build.sh etcdutl-3.7)/etcdutl-3.7"`
+			const etcdutl = `"$(bash test/conformance/build.sh etcdutl-3.7)/etcdutl-3.7"`
 			return fmt.Sprintf("%s -test.run='^TestDrills$' -keep -seed=%d -duration=30s -etcdutl=%s",
 				drills, first, etcdutl)
 		}},

@@ -10,7 +10,7 @@ from mkdocs.config.defaults import MkDocsConfig
 
 log = logging.getLogger("mkdocs.hooks.links")
 
-STORIES = Path(__file__).resolve().parents[3] / "page/static/stories.json"
+STORIES = Path(__file__).resolve().parents[3] / "internal/page/static/stories.json"
 
 
 class Document(HTMLParser):

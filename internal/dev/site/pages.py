@@ -80,7 +80,7 @@ def on_files(files: Files, config: MkDocsConfig) -> None:
     pages = [name for name in repository_files() if PAGE.fullmatch(name)]
     for name in pages + files_below("docs/images"):
         files.append(File.generated(config, name, abs_src_path=str(ROOT / name)))
-    files.append(File.generated(config, "assets/icon.svg", abs_src_path=str(ROOT / "page/static/icon.svg")))
+    files.append(File.generated(config, "assets/icon.svg", abs_src_path=str(ROOT / "internal/page/static/icon.svg")))
 
     linked = {resolve(page, link) for page in pages for _, link in LINK.findall(read(page)) if link}
     for path in sorted(linked):

@@ -12,7 +12,7 @@ from pathlib import Path
 from mkdocs.config.defaults import MkDocsConfig
 from mkdocs.structure.files import File, Files
 
-STATIC = Path(__file__).resolve().parents[3] / "page/static"
+STATIC = Path(__file__).resolve().parents[3] / "internal/page/static"
 MEDIA_TYPES = {
     ".css": "text/css",
     ".gz": "application/gzip",

@@ -30,9 +30,9 @@ var (
 	// defaultNetwork lists the functions that implement the default for a Config without a Network, and the exported
 	// ones that are documented to dial TCP.
 	defaultNetwork = []string{
-		"transport/net.go:tcp", "transport/net.go:network", "transport/socket.go:ListenAt",
+		"internal/network/transport/net.go:tcp", "internal/network/transport/net.go:network", "internal/network/transport/socket.go:ListenAt",
 		"internal/node/listen.go:bind",
-		"transport/ask.go:Ask", "lookup.go:FindMember", "lookup.go:FindMemberByAddress",
+		"internal/network/transport/ask.go:Ask", "lookup.go:FindMember", "lookup.go:FindMemberByAddress",
 		"internal/network/endpoint/dial.go:Dial",
 		"internal/node/rediscovery_proxy.go:isOwnIP", // a route lookup, which reaches no peer
 	}

@@ -17,7 +17,7 @@ func TestErrorPrefixPlanted(t *testing.T) {
 }
 
 func checkErrorPrefix(src *source) (found []finding) {
-	below := slices.Concat(filesOf(src, "host/internal/directory"), filesOf(src, "internal/lifecycle/datadir"))
+	below := slices.Concat(filesOf(src, "internal/host/directory"), filesOf(src, "internal/lifecycle/datadir"))
 	for _, f := range slices.Concat(filesOf(src, "."), filesOf(src, "host"), below) {
 		ast.Inspect(f.ast, func(n ast.Node) bool {
 			if call, ok := n.(*ast.CallExpr); ok {

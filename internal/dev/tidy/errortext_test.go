@@ -34,8 +34,8 @@ func TestErrorTextPlanted(t *testing.T) {
 
 var (
 	// assertOnText is test support that checks what a message says.
-	assertOnText = []string{"internal/dev/testkit/rights/try.go", "sim/internal/cluster/digests.go",
-		"vfs/vfstest/vfstest.go"}
+	assertOnText = []string{"internal/dev/testkit/rights/try.go", "internal/sim/cluster/digests.go",
+		"internal/storage/vfstest/vfstest.go"}
 
 	textCall  = regexp.MustCompile(`^(Error|Message|ErrorDesc|GetCancelReason|GetErrors)$`)
 	textField = regexp.MustCompile(

@@ -17,8 +17,8 @@ func TestFileNames(t *testing.T) {
 	src, names := loadModule(t), append(datadir.Entries(), datadir.LockName, datadir.EtcdFilesDir)
 	// These have directories of their own, or examine those of other programs and releases.
 	others := []string{
-		"internal/lifecycle/datadir", "internal/lifecycle/condition", "internal/server/offline/etcddata",
-		"kv/disk", "internal/dev/released", "internal/dev/testkit", "sim", "examples",
+		"internal/lifecycle/datadir", "internal/base/condition", "internal/server/offline/etcddata",
+		"internal/store/disk", "internal/dev/released", "internal/dev/testkit", "sim", "examples",
 	}
 	for _, f := range src.files {
 		if f.test || inAny(f.dir, others) {

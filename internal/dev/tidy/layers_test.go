@@ -50,7 +50,7 @@ var (
 // layers is the import order, lowest first. It is policy: do not change it to fix a build. It keeps I/O out of the
 // core, third-party code out of the library, and Pebble out of programs that do not choose it.
 var layers = []layer{
-	{trees: []string{"raft"}, only: []string{"internal/flow", "internal/must"}},
+	{trees: []string{"raft"}, only: []string{"internal/base/flow", "internal/base/must"}},
 	{trees: []string{"vfs", "certs", "auth"}, only: []string{"internal"}},
 	{trees: []string{"wire", "trace", "recording"}, only: []string{"internal", "raft"}},
 	// transport satisfies host's interface without importing it.
@@ -62,17 +62,17 @@ var layers = []layer{
 	{trees: []string{"balsatest"}},
 	{trees: []string{"admin"}, only: []string{"internal", root}},
 	{trees: []string{"sim"}},
-	{trees: []string{"page"}, only: []string{"internal/manual", "sim"}},
+	{trees: []string{"page"}, only: []string{"internal/base/manual", "sim"}},
 	// The store and the examples prove that the root package is enough to build on.
 	{trees: []string{"kv"}, only: []string{"internal", root, "auth"}, modules: []string{"github.com/tidwall/btree"},
-		tests: []string{"kv/disk"}},
+		tests: []string{"internal/store/disk"}},
 	{trees: []string{"examples", "internal/dev/released/member"}, only: []string{root, "admin"},
 		modules: []string{bbolt}},
 	{trees: []string{"lease"}, only: []string{root, "kv"}},
 	{trees: []string{"watch"}, only: []string{"internal", root, "kv"}, modules: etcdModules},
 	{trees: []string{"backup"}, modules: append([]string{bbolt}, etcdModules...)},
-	{trees: []string{"server", "etcdtest"}, modules: serverModules, tests: []string{"kv/disk"}},
-	{trees: []string{"kv/disk"}, only: []string{"internal", root, "vfs", "kv"}, modules: []string{pebble, s2}},
+	{trees: []string{"server", "etcdtest"}, modules: serverModules, tests: []string{"internal/store/disk"}},
+	{trees: []string{"internal/store/disk"}, only: []string{"internal", root, "vfs", "kv"}, modules: []string{pebble, s2}},
 	{trees: []string{"embed"}, modules: embedModules},
 	{trees: []string{"examples/embedded"}, only: []string{"embed"}, modules: etcdModules},
 	{trees: []string{"cmd"}, modules: binaryModules},

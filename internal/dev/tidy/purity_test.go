@@ -24,11 +24,11 @@ import (
 // pure is the packages whose behaviour must depend on their inputs alone, so that a seed replays a run. So must every
 // package below pureTree.
 var pure = []string{
-	"raft", "host", "internal/lifecycle/datadir", "internal/encoding/uvarint", "internal/flow", "internal/health",
-	"internal/lifecycle/lineage",
+	"raft", "host", "internal/lifecycle/datadir", "internal/base/uvarint", "internal/base/flow", "internal/health",
+	"internal/protocol/lineage",
 }
 
-const pureTree = "host/internal"
+const pureTree = "internal/host"
 
 // withPureTree returns dirs and the packages below pureTree.
 func withPureTree(src *source, dirs ...string) []string {

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/internal/errprefix"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/errprefix"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/raft"
 )
 

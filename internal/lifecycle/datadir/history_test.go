@@ -5,8 +5,8 @@ import (
 	"encoding/hex"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
-	"github.com/balsa-raft/balsa/internal/lifecycle/stamp"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 )
 
 var (

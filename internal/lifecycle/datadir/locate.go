@@ -6,7 +6,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/oserr"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/vfs"
 )

@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"sync"
 
-	"github.com/balsa-raft/balsa/internal/storage/dirpin"
+	"github.com/balsa-raft/balsa/internal/base/dirpin"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/vfs"
 )

@@ -8,7 +8,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/oserr"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/vfs"
 )

@@ -6,8 +6,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

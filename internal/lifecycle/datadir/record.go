@@ -1,6 +1,6 @@
 package datadir
 
-import "github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+import "github.com/balsa-raft/balsa/internal/protocol/lineage"
 
 // Record returns what a directory's files other than the log say about its history.
 func (s State) Record() lineage.Record {

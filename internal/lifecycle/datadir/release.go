@@ -3,7 +3,7 @@ package datadir
 import (
 	"bytes"
 
-	"github.com/balsa-raft/balsa/internal/buildinfo"
+	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

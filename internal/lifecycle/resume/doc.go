@@ -14,7 +14,7 @@
 // that they are older, and may be a quorum. Two rules cover that case:
 //
 //   - The first election after a start waits briefly for all voters, so that the newest log wins it
-//     (host/shard_first_election.go).
+//     (internal/host/shard_first_election.go).
 //   - Until that election, a reverted member resumes even if the others are a quorum. The argument above does not
 //     depend on their number. Beside a cluster that has had a leader it is replaced, which needs fewer assumptions.
 package resume

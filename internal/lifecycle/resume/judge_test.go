@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
+	"github.com/balsa-raft/balsa/internal/storage/wal"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wal"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // testLog has a letter for each entry: a for term 1, b for term 2. A capital is a command of another leader of that

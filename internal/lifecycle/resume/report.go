@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/storage/wal"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wal"
 )
 
 // Group is the only group of a server.

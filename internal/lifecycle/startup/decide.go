@@ -3,7 +3,7 @@ package startup
 import (
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 

@@ -4,8 +4,8 @@ package volatile
 import (
 	"path/filepath"
 
+	"github.com/balsa-raft/balsa/internal/base/simdisk"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/storage/simdisk"
 )
 
 // Place is a directory whose file system is in memory. An fsync succeeds there, but a reboot erases the files.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // Sender sends packets in batches. Its methods never block.

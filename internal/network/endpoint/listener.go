@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/oserr"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
 )
 
 // FreeOnClose wraps the results of net.Listen, so that Close frees a TCP port at once. Otherwise a child process that

@@ -23,8 +23,8 @@ import (
 	"net"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/must"
-	"github.com/balsa-raft/balsa/wire"
+	"github.com/balsa-raft/balsa/internal/base/must"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 )
 
 // Key is a public key as text. The zero Key is none.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/wire"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 )
 
 // tapped records what a dialer writes.

@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // A query is a hello whose address field has one of these forms, or an address to look up. A release that does not

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // Pin is what a peer knows about a key.

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 const cluster = 0xc

@@ -8,12 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // membership has a letter for the directory of each member from 1 on: 0 if it is unrecorded, and - for no member.

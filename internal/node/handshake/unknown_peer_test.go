@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // In these tests the own cluster has the members 1, 3 and 4, and so does not know the peer.

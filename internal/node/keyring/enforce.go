@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // pollInterval is how often a member checks what no event announces: the end of removalGrace, and its own removal.

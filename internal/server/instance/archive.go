@@ -5,12 +5,12 @@ import (
 	"path/filepath"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
 	"github.com/balsa-raft/balsa/internal/server/member/backups"
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/auth"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // loadBackupPolicy must precede the start of the node.

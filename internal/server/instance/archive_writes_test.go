@@ -3,8 +3,8 @@ package instance
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/auth"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 func TestClientWrites(t *testing.T) {

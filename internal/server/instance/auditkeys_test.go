@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestAuditNamesTheWrittenKey: a client cannot change a key under another name, and a lock's lease ID stays secret.

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/api/rpc"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // These benchmarks measure only this package: the node responds immediately. The Handler benchmarks bypass gRPC, and

@@ -6,10 +6,10 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// bulkFiles is a disk with checkpoints that batches commands, as kv/disk does. It keeps only their index.
+// bulkFiles is a disk with checkpoints that batches commands, as internal/store/disk does. It keeps only their index.
 type bulkFiles struct {
 	kv.Disk
 	checkpoint.Store

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestQueuesCheckBeforeProposing: a lock or election call without the permission writes nothing to the Raft log, not

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 func TestDivergedLeaderStops(t *testing.T) { simulate(t, testDivergedLeaderStops) }

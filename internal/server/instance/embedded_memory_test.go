@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // TestApplicationHeap: the heap and GOMEMLIMIT count only after LimitMemory. It changes the process, so it is not

@@ -24,7 +24,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 const writeUnknown = "Unavailable: etcdserver: request timed out"

@@ -8,9 +8,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
 // TestLoginsAreBounded: concurrent logins are queued up to a limit, and the next one is rejected early.

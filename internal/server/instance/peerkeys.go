@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // PeerKeys is what the start has found out about peer keys: see peerkey.Settings. It may be zero.

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
 )
 
 // preflight checks what the member needs before it changes a file, and returns the client listeners.

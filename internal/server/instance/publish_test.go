@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestFollowerRemovesItself: a follower that removes itself responds as soon as it is removed. It does not try to

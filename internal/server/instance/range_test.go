@@ -22,7 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
 	"github.com/balsa-raft/balsa/internal/server/api/rpc"
 	"github.com/balsa-raft/balsa/internal/server/member/writes"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // everything returns a request for all keys.

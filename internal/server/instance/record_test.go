@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
-	"github.com/balsa-raft/balsa/server/usagepb"
+	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/diagnosis/diskprobe"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/internal/storage/diskprobe"
 )
 
 func TestReplicaLag(t *testing.T) { simulate(t, testReplicaLag) }

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/health"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/asynclog"
+	"github.com/balsa-raft/balsa/internal/base/asynclog"
 	"github.com/balsa-raft/balsa/internal/server/api/gateway"
 	"github.com/balsa-raft/balsa/internal/server/api/httpapi"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"

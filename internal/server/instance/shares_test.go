@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // smallMemory has space for about 1,500 leases.

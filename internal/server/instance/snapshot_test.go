@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/server/api/rpc"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestSnapshot: the saved file matches the member's data.

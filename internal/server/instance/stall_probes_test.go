@@ -10,10 +10,10 @@ import (
 
 	"google.golang.org/grpc/health/grpc_health_v1"
 
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // TestProbesDuringStall stalls the WALs of followers.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/asynclog"
+	"github.com/balsa-raft/balsa/internal/base/asynclog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/logpreview"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // openStore returns the store, and the state machine that wraps it for the node.

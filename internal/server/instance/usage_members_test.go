@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/server/usagepb"
+	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 

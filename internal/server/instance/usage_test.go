@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/internal/server/api/rpc"
+	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
 	"github.com/balsa-raft/balsa/internal/server/observe/reports"
-	"github.com/balsa-raft/balsa/server/usagepb"
 )
 
 // askSpace calls Space as a client does.

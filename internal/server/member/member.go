@@ -6,10 +6,9 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/base/semaphore"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
-	"github.com/balsa-raft/balsa/internal/fair"
-	"github.com/balsa-raft/balsa/internal/semaphore"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
@@ -39,7 +38,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/observe/reports"
 	"github.com/balsa-raft/balsa/internal/server/observe/timeline"
 	"github.com/balsa-raft/balsa/internal/server/observe/usage"
-	"github.com/balsa-raft/balsa/watch"
+	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/store/watch"
 )
 
 // Member lists the parts. Only constructors take it: a handler keeps the parts that it uses. It is immutable, and what

@@ -3,8 +3,8 @@ package member
 import (
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // Cached tokens may take 1/tokenCacheShare of the memory.

@@ -1,7 +1,7 @@
 package member
 
 import (
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
 	"github.com/balsa-raft/balsa/internal/server/member/access"
@@ -23,7 +23,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/tokenkeys"
 	"github.com/balsa-raft/balsa/internal/server/member/writes"
 	"github.com/balsa-raft/balsa/internal/server/observe/reports"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // A part gets pointers to the parts that it uses, so it must be created after them.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 )
 
 // notifyWatches advances the watches whenever the store changes.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"

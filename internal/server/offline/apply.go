@@ -9,16 +9,16 @@ import (
 	"sync"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
+	"github.com/balsa-raft/balsa/internal/base/shell"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
 	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

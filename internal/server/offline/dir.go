@@ -15,11 +15,11 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/internal/storage/snapshot"
+	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

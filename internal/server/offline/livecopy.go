@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/kv/disk"
-	"github.com/balsa-raft/balsa/snapshot"
-	"github.com/balsa-raft/balsa/wal"
+	"github.com/balsa-raft/balsa/internal/storage/snapshot"
+	"github.com/balsa-raft/balsa/internal/storage/wal"
+	"github.com/balsa-raft/balsa/internal/store/disk"
 )
 
 // A live copy is a copy of a running member's directory, as "cp -r" makes it. Each file is from another moment, so the

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
-	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/internal/store/disk"
 )
 
 // cp lists a directory before it copies the files. So the MANIFEST of a copied store may list tables that were created
@@ -95,7 +95,8 @@ func linkFile(from, to string) error {
 	return os.Symlink(from, to)
 }
 
-// chunkEnds returns the offset after each chunk of a MANIFEST. kv/disk/manifest.go has the format, and verifies it.
+// chunkEnds returns the offset after each chunk of a MANIFEST. internal/store/disk/manifest.go has the format, and
+// verifies it.
 func chunkEnds(manifest []byte) (ends []int) {
 	const blockBytes, headerBytes, lengthOffset = 32 << 10, 7, 4
 	for at := 0; at+headerBytes <= len(manifest); {

@@ -14,12 +14,12 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/internal/storage/wal"
+	"github.com/balsa-raft/balsa/internal/store/disk"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wal"
 )
 
 // moments are atomic copies of a running member. Its log has 10 more entries in each, and the store lacks the last 5.

@@ -18,19 +18,19 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/backup"
-	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/internal/storage/snapshot"
+	"github.com/balsa-raft/balsa/internal/storage/wal"
+	"github.com/balsa-raft/balsa/internal/store/auth"
+	"github.com/balsa-raft/balsa/internal/store/disk"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/snapshot"
 	"github.com/balsa-raft/balsa/vfs"
-	"github.com/balsa-raft/balsa/wal"
 )
 
 var faults = flag.Int("faults", 0, "how many random faults TestSalvage adds")

@@ -11,15 +11,15 @@ import (
 	"syscall"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/oserr"
 	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/internal/storage/snapshot"
+	"github.com/balsa-raft/balsa/internal/storage/wal"
+	"github.com/balsa-raft/balsa/internal/store/disk"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/snapshot"
-	"github.com/balsa-raft/balsa/wal"
 )
 
 // Salvaged is a server's state, as far as it is readable.

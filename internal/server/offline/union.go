@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // merge adds the keys that another source has, and that s may have lost. They get new revisions.

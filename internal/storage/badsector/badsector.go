@@ -11,7 +11,7 @@ import (
 	"io"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/oserr"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/balsa-raft/balsa/internal/storage/dirpin"
+	"github.com/balsa-raft/balsa/internal/base/dirpin"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

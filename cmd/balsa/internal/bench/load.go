@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/latency"
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/base/latency"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 )
 
 const (

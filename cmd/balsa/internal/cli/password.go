@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/balsa-raft/balsa/internal/encoding/escape"
+	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/encoding/escape"
+	"github.com/balsa-raft/balsa/internal/base/escape"
 )
 
 // Linef writes one line. A name among args cannot start another line, or control the terminal.

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/term"
 
-	"github.com/balsa-raft/balsa/internal/encoding/escape"
+	"github.com/balsa-raft/balsa/internal/base/escape"
 )
 
 // TerminalColumns is the minimum width that a terminal is assumed to have.

@@ -11,7 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/balsa-raft/balsa/internal/encoding/escape"
+	"github.com/balsa-raft/balsa/internal/base/escape"
 )
 
 // Printer writes responses in one of the output formats. simple, json and fields are etcdctl's.

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/encoding/escape"
+	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/buildinfo"
+	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 )
 
 // Timeout is how long a test waits for something that takes at most a second on an idle host.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/encoding/escape"
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
-	"github.com/balsa-raft/balsa/internal/network/adminapi"
+	"github.com/balsa-raft/balsa/internal/base/escape"
+	"github.com/balsa-raft/balsa/internal/base/shell"
+	"github.com/balsa-raft/balsa/internal/diagnosis/adminapi"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"

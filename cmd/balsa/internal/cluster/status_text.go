@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 

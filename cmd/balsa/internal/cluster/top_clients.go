@@ -7,8 +7,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/encoding/escape"
 )
 
 // topClientsOnce is the number of clients shown when no screen limits it.

@@ -13,8 +13,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/encoding/escape"
-	"github.com/balsa-raft/balsa/server/usagepb"
+	"github.com/balsa-raft/balsa/internal/base/escape"
+	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
 )
 
 // topRow is a table row: a prefix and the usage of its keys.

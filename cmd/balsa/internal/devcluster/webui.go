@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/page/live"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
-	"github.com/balsa-raft/balsa/page/live"
 )
 
 // serveWebUI serves the web UI on the port below the first member's, or on any other if that is in use, and returns its

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 

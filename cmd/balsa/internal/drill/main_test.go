@@ -24,10 +24,10 @@ import (
 
 	"google.golang.org/grpc/grpclog"
 
+	"github.com/balsa-raft/balsa/internal/base/simdisk"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/storage/simdisk"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 // What platforms do with volumes and hosts. If nothing else is wrong, the manual promises a certain outcome.

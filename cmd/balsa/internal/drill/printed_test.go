@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/remedy"
 )
 
 var (

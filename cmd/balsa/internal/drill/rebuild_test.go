@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
+	"github.com/balsa-raft/balsa/internal/base/shell"
 )
 
 // The procedures of the manual that make a new cluster. Hosts that are off miss them, and return with their old data.

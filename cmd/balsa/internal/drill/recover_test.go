@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
 )
 

@@ -15,11 +15,11 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
 )
 
 // restoreCommand calls snapshot.Restore with etcdutl's defaults.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/proto"
 )

@@ -1,5 +1,6 @@
 // Package etcdtool makes the binary behave as etcdctl and etcdutl 3.7: their commands, defaults, output, error texts
-// and exit codes. docs/reference/etcd-tools.md lists the exceptions, and conformance/tools_test.go compares the rest.
+// and exit codes. docs/reference/etcd-tools.md lists the exceptions, and test/conformance/tools_test.go compares the
+// rest.
 //
 // Most commands are balsa's own, behind a check of their arguments. cli.App.Tool selects the output where that differs.
 //

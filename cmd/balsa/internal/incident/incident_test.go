@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
+	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/recording"
-	"github.com/balsa-raft/balsa/sim/record"
 )
 
 func TestOutages(t *testing.T) {

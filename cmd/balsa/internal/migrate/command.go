@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
-	"github.com/balsa-raft/balsa/internal/encoding/escape"
+	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
-	"github.com/balsa-raft/balsa/internal/encoding/escape"
+	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
 )
 

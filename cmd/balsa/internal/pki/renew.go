@@ -12,7 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/base/shell"
 )
 
 // leaves returns the certificates in the directory that are not CAs, by the name of their file without ".crt".

@@ -23,7 +23,7 @@ import (
 // chdirToSnapshot changes to a new directory with the file s.db.
 func chdirToSnapshot(t *testing.T) {
 	proctest.RequireRepository(t)
-	packed, err := os.ReadFile("../../../../backup/testdata/3.7.3-snapshot.gz")
+	packed, err := os.ReadFile("../../../../internal/server/offline/backup/testdata/3.7.3-snapshot.gz")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,10 +28,10 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/undo"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/users"
-	"github.com/balsa-raft/balsa/internal/manual"
-	"github.com/balsa-raft/balsa/internal/memory"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/manual"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/grpclog"
 )

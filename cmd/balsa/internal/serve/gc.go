@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 )
 
 // By default Go lets garbage grow to the size of the live heap. Most of a member's heap is caches that are cheap to

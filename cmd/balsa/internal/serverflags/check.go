@@ -6,7 +6,7 @@ import (
 	"text/tabwriter"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/encoding/escape"
+	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/cputime"
-	"github.com/balsa-raft/balsa/internal/manual"
+	"github.com/balsa-raft/balsa/internal/base/cputime"
+	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/sim"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"

@@ -13,8 +13,8 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"

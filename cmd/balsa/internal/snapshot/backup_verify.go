@@ -18,9 +18,9 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 func backupVerifyCommand(a *cli.App) *cobra.Command {

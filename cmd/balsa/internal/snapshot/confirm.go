@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 )
 
 // confirmTimeoutMax bounds the wait for a quorum at one endpoint, which outlasts an election. Then the next is tried.

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/backup"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 )
 
 func TestConfirmation(t *testing.T) {

@@ -3,8 +3,8 @@ package snapshot
 import (
 	"fmt"
 
-	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 )
 
 // Doubts returns what a backup says against itself. Every command that reads one shows that on standard error.

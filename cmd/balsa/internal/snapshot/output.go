@@ -5,7 +5,7 @@ import (
 	"os"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 )
 
 // openOutput opens a regular file or a stream for writing, with additional flags. It waits for the reader of a pipe.

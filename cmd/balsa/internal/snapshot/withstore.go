@@ -3,9 +3,9 @@ package snapshot
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // WithStore calls use with the store that load returns, and then removes its temporary files. If ctx is done first, it

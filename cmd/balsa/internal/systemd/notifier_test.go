@@ -10,7 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 )
 
 func newNotifier(t *testing.T, watchdogMicros string) (*Notifier, *clitest.NotifyListener) {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 )
 
 // Waiting reports why the member is not running, and feeds the watchdog, until Follow or Stopping is called. A waiting

@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 const storeCacheBytes = 32 << 20

@@ -13,7 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 )
 
 const progressInterval = 50 * time.Millisecond

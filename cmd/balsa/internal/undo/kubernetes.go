@@ -12,8 +12,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/balsa-raft/balsa/internal/storage/extsort"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/extsort"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // registry is the default --etcd-prefix of kube-apiserver.

@@ -9,7 +9,7 @@ import (
 	"math"
 	"os"
 
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 )
 
 // spoolMemoryBytes is how much of a spool stays in memory, so that a small job needs no temporary directory.

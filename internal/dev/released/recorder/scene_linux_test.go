@@ -20,7 +20,7 @@ import (
 
 var (
 	binary  = flag.String("binary", "", "the absolute path of the release's binary")
-	etcdDir = flag.String("etcd", "", "the directory that conformance/build.sh prints")
+	etcdDir = flag.String("etcd", "", "the directory that test/conformance/build.sh prints")
 )
 
 const m0, m1, m2 = released.Subject, "m1", "m2"

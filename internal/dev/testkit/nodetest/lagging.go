@@ -6,7 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // Lagging is a node, and its store, that has not applied the newest commands. Only a linearizable read makes it catch

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/transport"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // Peer is a running fake.

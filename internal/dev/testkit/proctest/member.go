@@ -62,7 +62,7 @@ func (m *Member) Stop() error { return stopServer(m.Process) }
 
 func stopServer(p *Process) error {
 	err := p.Stop()
-	isEtcd := strings.HasPrefix(filepath.Base(p.Cmd.Path), "etcd-") // as conformance/build.sh names it
+	isEtcd := strings.HasPrefix(filepath.Base(p.Cmd.Path), "etcd-") // as test/conformance/build.sh names it
 	if _, exited := errors.AsType[*exec.ExitError](err); exited && isEtcd {
 		return nil
 	}

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/internal/base/ratelog"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
 // UnknownUser replaces, in all logs, a name that is not a user. Such a name may be a password in the wrong field, or

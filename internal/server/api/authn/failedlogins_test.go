@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/internal/base/ratelog"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
 // TestManyFailedLogins: some of them are logged, along with their total.

@@ -17,7 +17,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/balsa-raft/balsa/certs"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 )
 
 // Signer is the token signing configuration. Without key files it uses the cluster's Keys.

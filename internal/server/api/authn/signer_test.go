@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 )
 
 // TestKeyFilesOfTokens: key files are read even if an editor has re-encoded them. A shared secret is used verbatim.

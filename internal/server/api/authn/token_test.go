@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/golang-jwt/jwt/v5"
 )
 

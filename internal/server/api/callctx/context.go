@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
 	"github.com/balsa-raft/balsa/internal/server/api/ranges"
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // Unary is the context of a unary call. It belongs to the call's goroutine.

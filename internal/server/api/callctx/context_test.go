@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
 // TestUserOf: any context derived from a call's context has the user.

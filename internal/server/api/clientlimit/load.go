@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/fair"
+	"github.com/balsa-raft/balsa/internal/store/fair"
 )
 
 // busiestMax is the number of clients that Load lists.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/fair"
+	"github.com/balsa-raft/balsa/internal/store/fair"
 )
 
 // holderInterval is how often the largest holder of a resource is searched while calls are refused.

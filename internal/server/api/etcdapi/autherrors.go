@@ -3,7 +3,7 @@ package etcdapi
 import (
 	"errors"
 
-	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"

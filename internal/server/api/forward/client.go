@@ -14,7 +14,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
@@ -24,6 +23,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 	"github.com/balsa-raft/balsa/internal/server/member/routing"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // These errors mean that a proxy has given no result. Clients never see them.

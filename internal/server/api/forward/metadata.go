@@ -14,8 +14,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
+	"github.com/balsa-raft/balsa/internal/server/observe/audit"
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
-	"github.com/balsa-raft/balsa/server/audit"
 )
 
 // A proxy sends this metadata to the member that has forwarded a call.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // stalledWriter is a ResponseWriter whose client reads nothing.

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/tap"
 
-	"github.com/balsa-raft/balsa/internal/fair"
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // Class selects the budget for a call's fixed cost: its goroutines, and grpc-go's state for the stream.

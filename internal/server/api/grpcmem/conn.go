@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/grpc/peer"
 
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // Conn is a connection whose frames are charged to their calls.

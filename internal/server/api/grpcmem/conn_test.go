@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/grpc/tap"
 
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // wire fakes both the client's side of a connection and grpc-go's use of the server's side.

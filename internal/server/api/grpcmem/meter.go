@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/internal/fair"
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 const (

@@ -3,7 +3,7 @@ package grpcmem
 import (
 	"google.golang.org/grpc/mem"
 
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 const (

@@ -14,12 +14,12 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/errprefix"
+	"github.com/balsa-raft/balsa/internal/base/errprefix"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // healthCheck is one check of /livez or /readyz, and also has its own subpath. Names and texts are etcd's.

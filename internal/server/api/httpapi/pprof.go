@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 )
 
 // This file serves the protocol of net/http/pprof. Importing that package would publish the profiles on the

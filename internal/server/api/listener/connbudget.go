@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/internal/base/ratelog"
 )
 
 // ConnBudget bounds the connections of all client listeners together, by file descriptors and by memory. It is safe

@@ -6,9 +6,9 @@ import (
 	"math"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/internal/storage/openfiles"
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/store/openfiles"
 )
 
 // A member stops when it cannot open its next WAL segment. So client connections get only the file descriptors that

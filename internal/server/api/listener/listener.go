@@ -11,9 +11,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/balsa-raft/balsa/internal/network/certwatch"
+	"github.com/balsa-raft/balsa/internal/base/certwatch"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // Listener is a client listener, with or without TLS.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/balsa-raft/balsa/internal/base/ratelog"
 	"github.com/balsa-raft/balsa/internal/network/tlserr"
-	"github.com/balsa-raft/balsa/internal/ratelog"
 )
 
 // Rejections counts and logs rejected connections.

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 

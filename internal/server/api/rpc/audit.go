@@ -5,12 +5,12 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
+	"github.com/balsa-raft/balsa/internal/server/observe/audit"
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/audit"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // noteQueueKey notes the key that a lock or election call writes. The client chooses name, key and lease ID freely, so

@@ -5,13 +5,13 @@ import (
 	"math"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/fair"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
+	"github.com/balsa-raft/balsa/internal/store/fair"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/internal/server/api/concurrency"
+	"github.com/balsa-raft/balsa/internal/server/api/concurrencypb"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
 	"github.com/balsa-raft/balsa/internal/server/member"
@@ -22,8 +23,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/responses"
 	"github.com/balsa-raft/balsa/internal/server/member/streams"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
-	"github.com/balsa-raft/balsa/server/concurrencypb"
-	"github.com/balsa-raft/balsa/watch"
+	"github.com/balsa-raft/balsa/internal/store/watch"
 )
 
 // queues is the state that the Lock and Election services share. It gives etcd's recipe (package concurrency)

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/balsa-raft/balsa/internal/server/api/concurrency"
-	"github.com/balsa-raft/balsa/server/concurrencypb"
+	"github.com/balsa-raft/balsa/internal/server/api/concurrencypb"
 )
 
 // These have etcd's texts.

@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
@@ -20,6 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/member/routing"
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
 // routeUnary serves a call here, unless a proxy does.

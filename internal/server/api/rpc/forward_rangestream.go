@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
@@ -17,7 +18,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
 	"github.com/balsa-raft/balsa/internal/server/member/routing"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // Only the member that has sent the first part of a RangeStream knows its revision. So this member and the proxy race

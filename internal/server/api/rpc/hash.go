@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/corruption"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // Hash hashes this member's applied state. Members that have applied the same entries have the same hash.

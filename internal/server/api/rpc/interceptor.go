@@ -11,8 +11,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/tap"
 
-	"github.com/balsa-raft/balsa/internal/fair"
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
@@ -32,6 +30,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
 	"github.com/balsa-raft/balsa/internal/server/observe/usage"
+	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // admit returns an error if this member lacks what the method needs. It runs before each handler.

@@ -21,7 +21,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/writes"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
 	"github.com/balsa-raft/balsa/internal/server/observe/usage"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // KVService is etcdserverpb.KV. Its methods are on the hot path, so they allocate each response as one block.

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 type lagging struct{ nodetest.Lagging }

@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
@@ -25,7 +24,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 	"github.com/balsa-raft/balsa/internal/server/member/writes"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // LeaseService is etcdserverpb.Lease for clients.

@@ -11,7 +11,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/member"
 	"github.com/balsa-raft/balsa/internal/server/member/leases"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
@@ -20,6 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/streams"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // keepAliveServer is what the streams of renewals share.

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/balsa-raft/balsa/internal/server/api/concurrency"
-	"github.com/balsa-raft/balsa/server/concurrencypb"
+	"github.com/balsa-raft/balsa/internal/server/api/concurrencypb"
 )
 
 // ErrLockExpired has etcd's text.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/semaphore"
+	"github.com/balsa-raft/balsa/internal/base/semaphore"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
@@ -21,7 +21,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // Alarm lists, raises or disarms alarms. As in etcd, disarming an inactive alarm is not an error.

@@ -9,7 +9,6 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/gateway"
@@ -18,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/api/watchcall"
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // This file passes every request and response through package grpcmem, which charges their memory.

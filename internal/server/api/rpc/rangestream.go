@@ -10,14 +10,14 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
 	"github.com/balsa-raft/balsa/internal/server/api/ranges"
 	"github.com/balsa-raft/balsa/internal/server/api/requests"
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
 	"github.com/balsa-raft/balsa/internal/server/observe/usage"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // RangeStream serves a range in parts, and holds one part in memory however large the range is. All parts are at one

@@ -7,9 +7,9 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
 // userStream authorizes a streaming RPC: each message from the client, and again before a response if the permissions

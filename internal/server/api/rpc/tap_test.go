@@ -17,7 +17,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestRejectedCallLeavesNothing: the context of a call that is rejected by its header ends. Otherwise its timer keeps

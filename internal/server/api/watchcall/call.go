@@ -23,7 +23,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/streams"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 	"github.com/balsa-raft/balsa/internal/server/observe/usage"
-	"github.com/balsa-raft/balsa/watch"
+	"github.com/balsa-raft/balsa/internal/store/watch"
 )
 
 // Service is etcdserverpb.Watch.

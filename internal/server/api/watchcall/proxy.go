@@ -12,12 +12,12 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
 	"github.com/balsa-raft/balsa/internal/server/member/routing"
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // proxyFeed serves a call's watchers from one stream to a proxy.

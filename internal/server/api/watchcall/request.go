@@ -5,7 +5,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa/watch"
+	"github.com/balsa-raft/balsa/internal/store/watch"
 )
 
 // fromProto returns the form that a watcher keeps. The message is twice as large, and may have unknown fields.

@@ -6,7 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
-	"github.com/balsa-raft/balsa/watch"
+	"github.com/balsa-raft/balsa/internal/store/watch"
 )
 
 // table has the watchers of a call as its client knows them, and sends all responses. It never waits for the disk.

@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/watch"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/store/watch"
 )
 
 // fixture is a table whose sources and client the test plays.

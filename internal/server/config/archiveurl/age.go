@@ -12,8 +12,8 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 	"github.com/balsa-raft/balsa/internal/server/config/textfile"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
 )
 
 // HasPrivateKey reports whether text contains an age private key, and so must not be printed.

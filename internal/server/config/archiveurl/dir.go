@@ -11,7 +11,7 @@ import (
 	"syscall"
 
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
-	"github.com/balsa-raft/balsa/internal/oserr"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
 )
 
 // dirStore is an archive in a directory, for a process that may run in the sandbox of a systemd unit.

@@ -15,9 +15,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/config/textfile"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"

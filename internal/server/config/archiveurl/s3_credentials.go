@@ -13,8 +13,8 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"gopkg.in/ini.v1"
 
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 	"github.com/balsa-raft/balsa/internal/server/config/textfile"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
 )
 
 const credentialsAdvice = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_SHARED_CREDENTIALS_FILE; for an " +

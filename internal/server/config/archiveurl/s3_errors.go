@@ -13,7 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // s3Error is a response that its operation cannot use.

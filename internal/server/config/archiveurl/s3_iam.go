@@ -11,8 +11,8 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 	"github.com/balsa-raft/balsa/internal/server/config/textfile"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
 )
 
 // iamSource gets the credentials of a web identity, a container role or an instance role.

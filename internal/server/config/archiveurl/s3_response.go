@@ -14,7 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 )
 
 // documentBytesMax is well above a page of 1,000 names. A request for anything but an object fails if its response is

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 )
 
 func hang(_ http.ResponseWriter, r *http.Request) {

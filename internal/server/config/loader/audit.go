@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/server/observe/audit"
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
-	"github.com/balsa-raft/balsa/server/audit"
 )
 
 // auditLog has the audit log settings.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // An application's settings follow the fields of etcd's embed.Config where those differ from etcd's flags: they

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/start/migration"
 	"github.com/balsa-raft/balsa/vfs"

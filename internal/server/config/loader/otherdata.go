@@ -11,9 +11,9 @@ import (
 	"syscall"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/encoding/shell"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
+	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/oserr"
 	"github.com/balsa-raft/balsa/internal/server/start/migration"
 	"github.com/balsa-raft/balsa/vfs"
 )

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // With a configuration file, etcd ignores all flags and variables, so images and units carry stale ones. Balsa uses

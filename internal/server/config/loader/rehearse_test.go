@@ -19,9 +19,9 @@ import (
 
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
 	"github.com/balsa-raft/balsa/internal/server/observe/rehearsal"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // issued is a certificate that is in NAME.crt and NAME.key.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

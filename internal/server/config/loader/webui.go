@@ -3,7 +3,7 @@ package loader
 import (
 	"net/http"
 
-	"github.com/balsa-raft/balsa/page/live"
+	"github.com/balsa-raft/balsa/internal/page/live"
 )
 
 // webUISetting enables the web UI.

@@ -1,21 +1,21 @@
 // Package serverenv lets a test run whole servers on a simulated network and file system, such as memnet and memfs, and
 // so inside a testing/synctest bubble. A server gets its Env as one of its settings.Deps.
 //
-// The caller opens the store, so Deps.OpenStore must pass the same FS to kv/disk. The audit log and key files are not
-// part of the data directory, and are always the operating system's. A server that determines its identity, and the
-// commands, use only the network: for their files, see package simdisk.
+// The caller opens the store, so Deps.OpenStore must pass the same FS to internal/store/disk. The audit log and key
+// files are not part of the data directory, and are always the operating system's. A server that determines its
+// identity, and the commands, use only the network: for their files, see package simdisk.
 package serverenv
 
 import (
 	"context"
 	"net"
 
+	"github.com/balsa-raft/balsa/internal/base/abspath"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/internal/storage/abspath"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
-	"github.com/balsa-raft/balsa/transport"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // DefaultToken is the default of Token, as in etcd.

@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/must"
+	"github.com/balsa-raft/balsa/internal/base/must"
 )
 
 // FromFields converts a server.Config. It copies each field to the one with the same name in Settings, Identity or

@@ -3,8 +3,8 @@ package settings
 import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // GoMemoryBytes returns MemoryBytes minus OutsideBytes, but at least a quarter of it, in case the cache is too large.

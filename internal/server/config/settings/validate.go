@@ -9,8 +9,8 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/balsa-raft/balsa/internal/server/api/requests"
+	"github.com/balsa-raft/balsa/internal/server/observe/audit"
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
-	"github.com/balsa-raft/balsa/server/audit"
 )
 
 // MaxRequestBytesLimit is the highest value of MaxRequestBytes. Peer messages have a size limit, and a request may take

@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/oserr"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

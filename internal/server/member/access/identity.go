@@ -8,11 +8,11 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
 
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
 // CertificateUser returns the common name in the client's certificate if certificate authentication is on. It is empty

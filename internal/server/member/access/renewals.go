@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
 // permitsRenewal returns an error unless the user may write all keys of a lease. The store caches the result, or each

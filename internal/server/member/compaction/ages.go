@@ -5,8 +5,8 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/ratelog"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/ratelog"
 )
 
 // A member stores the ages of its samples, or one that restarts more often than the period would never compact. An age

@@ -6,12 +6,12 @@ import (
 	"log/slog"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/semaphore"
+	"github.com/balsa-raft/balsa/internal/base/semaphore"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // Node is what the package needs of the Raft node.

@@ -14,12 +14,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/manual"
+	"github.com/balsa-raft/balsa/internal/base/manual"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/internal/wakeup"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 var runbook = manual.URL("docs/operate/troubleshooting.md#data-corruption-corrupt-alarm")

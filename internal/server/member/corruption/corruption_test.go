@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // hashOf is a member's response: a hash, and the revision and compaction at which it was made.

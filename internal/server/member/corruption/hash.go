@@ -3,7 +3,7 @@ package corruption
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // LocalHashKV hashes this member's own history, for the comparison with others.

@@ -5,14 +5,14 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/lease"
+	"github.com/balsa-raft/balsa/internal/store/auth"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/store/lease"
 )
 
 // Node is what the package needs of the Raft node.

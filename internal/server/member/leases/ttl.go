@@ -10,12 +10,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
-	"github.com/balsa-raft/balsa/lease"
+	"github.com/balsa-raft/balsa/internal/store/lease"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // Remaining is the result of a query for a lease's TTL.

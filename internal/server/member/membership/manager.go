@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // Node is what the package needs of the Raft node.

@@ -11,11 +11,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // forced reports whether the client requests a forced membership change.

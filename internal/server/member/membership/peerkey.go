@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // pinWait bounds AwaitPeerKeys. A cluster with a member of 0.7.0 gets no pins.

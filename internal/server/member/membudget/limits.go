@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // cgroupInterval is how often the cgroup's limit is read.

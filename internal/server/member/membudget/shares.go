@@ -4,9 +4,9 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/fair"
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // Leases, and users with their roles, stay in memory whatever the store. Every member must apply a command alike, so

@@ -3,7 +3,7 @@ package membudget
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/fair"
+	"github.com/balsa-raft/balsa/internal/store/fair"
 )
 
 // TestShares: a share is a third of what the rest leaves free, however much of it is used, and never nothing.

@@ -3,7 +3,7 @@ package membudget
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // streamWait is how long a stream waits for the memory of a response. Stalled clients are evicted well before that.

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 )
 
 // Position bounds the state from which a response was made. Either field suffices, and the other may be zero.

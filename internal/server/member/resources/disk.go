@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
+	"github.com/balsa-raft/balsa/internal/base/simdisk"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/diagnosis/diskprobe"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/oserr"
-	"github.com/balsa-raft/balsa/internal/storage/diskprobe"
-	"github.com/balsa-raft/balsa/internal/storage/simdisk"
 )
 
 // A WAL write that finds the disk full stops the member. So the member keeps a reserve free, and acts early:

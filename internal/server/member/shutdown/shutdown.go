@@ -13,8 +13,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // The values of diagnosis.Report.Shutdown, which members of different releases exchange.

@@ -5,8 +5,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // openStream is a streaming RPC in flight.

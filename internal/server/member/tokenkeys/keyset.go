@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
 const (

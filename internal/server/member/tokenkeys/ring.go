@@ -18,10 +18,10 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

@@ -3,8 +3,8 @@ package writes
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/memory"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // A write's cost in the window is its size, plus the keys that the applier scans for it. Those are known only

@@ -3,8 +3,8 @@ package writes
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/fair"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestWritesPayForTheirScans: once a write has scanned many keys in the applier, its client's next ones cost as much.

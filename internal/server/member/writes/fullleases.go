@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // The expiry of a lease deletes all its keys in one command, which cannot be rejected: see tombstones.go. So with the

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 func TestLongKeysAreRejected(t *testing.T) {

@@ -8,11 +8,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/fair"
-	"github.com/balsa-raft/balsa/internal/memory"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/ranges"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // The scan limit (fair.RescansMax) is checked with a sweep line over the ranges of a transaction. An operation is one

@@ -3,9 +3,9 @@ package writes
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/internal/memory"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/auth"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // checkShares rejects a command that adds a lease, a user, a role or a permission beyond the memory for them.

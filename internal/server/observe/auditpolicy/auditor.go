@@ -19,7 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
-	"github.com/balsa-raft/balsa/server/audit"
+	"github.com/balsa-raft/balsa/internal/server/observe/audit"
 )
 
 // The kinds of calls in Config.AuditCalls.

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/balsa-raft/balsa/server/audit"
-	"github.com/balsa-raft/balsa/server/concurrencypb"
+	"github.com/balsa-raft/balsa/internal/server/api/concurrencypb"
+	"github.com/balsa-raft/balsa/internal/server/observe/audit"
 )
 
 // Note is what the audit entry of a unary call needs beyond its request and response.

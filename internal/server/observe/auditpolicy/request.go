@@ -5,10 +5,10 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/balsa-raft/balsa/internal/server/api/concurrencypb"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
-	"github.com/balsa-raft/balsa/server/audit"
-	"github.com/balsa-raft/balsa/server/concurrencypb"
+	"github.com/balsa-raft/balsa/internal/server/observe/audit"
 )
 
 // describeRequest adds the keys and names of a request to e, and no secrets. A lease ID is a secret, because it is

@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/server/audit"
+	"github.com/balsa-raft/balsa/internal/server/observe/audit"
 )
 
 // auditedStream logs the start of a streaming RPC, and the start and end of each of its watches.

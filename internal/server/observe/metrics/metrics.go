@@ -19,11 +19,11 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/host"
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
 	"github.com/balsa-raft/balsa/internal/server/member/roundtrip"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/server/usagepb"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/trace"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // dial connects without TLS. It sends the query that every release serves, because a proxy accepts connections even if

@@ -13,7 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/asynclog"
+	"github.com/balsa-raft/balsa/internal/base/asynclog"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -24,8 +24,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/watch"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/store/watch"
 )
 
 // gaugeSpec is a metric whose value is read at scrape time.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/wakeup"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 const (

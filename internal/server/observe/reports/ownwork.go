@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/cputime"
 	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/cputime"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/memory"
+	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // ownWorkSamples is how many samples, one per second, a report's OwnWork covers.

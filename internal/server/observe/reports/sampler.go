@@ -5,13 +5,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/storage/diskprobe"
-	"github.com/balsa-raft/balsa/internal/wakeup"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/diagnosis/diskprobe"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 const (

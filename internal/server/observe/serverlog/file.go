@@ -6,7 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 )
 
 // file is a log file that another program may rotate.

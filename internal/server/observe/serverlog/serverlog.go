@@ -10,8 +10,8 @@ import (
 	"path"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/asynclog"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/asynclog"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/server/observe/serverlog/reopen"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 )

@@ -5,9 +5,9 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // Presence is what a survey shows of whether a member is running. The zero value means that it shows nothing.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
-	"github.com/balsa-raft/balsa/internal/oserr"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
 )
 

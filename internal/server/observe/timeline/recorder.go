@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/cputime"
+	"github.com/balsa-raft/balsa/internal/base/cputime"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/fair"
+	"github.com/balsa-raft/balsa/internal/store/fair"
 )
 
 // busiestDepth is the most separators that a client's busiest prefix has.

@@ -4,7 +4,7 @@ package usage
 import (
 	"strings"
 
-	"github.com/balsa-raft/balsa/server/usagepb"
+	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
 )
 
 // Counts are the counters of a key or a prefix.

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/fair"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/store/fair"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/fair"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/store/fair"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 

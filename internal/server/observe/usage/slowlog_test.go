@@ -12,7 +12,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa/internal/ratelog"
+	"github.com/balsa-raft/balsa/internal/base/ratelog"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 )
 

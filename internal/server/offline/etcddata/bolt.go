@@ -8,7 +8,7 @@ import (
 	"io"
 	"math"
 
-	"github.com/balsa-raft/balsa/internal/storage/boltpages"
+	"github.com/balsa-raft/balsa/internal/server/offline/boltpages"
 )
 
 // bbolt itself writes only to a file. boltWriter produces the same format as a stream:

@@ -1,7 +1,7 @@
 package etcddata
 
 import (
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	"google.golang.org/protobuf/encoding/protowire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	"google.golang.org/protobuf/encoding/protowire"
 )
 

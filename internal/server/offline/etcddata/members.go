@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/bbolt"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
 )
 
 // The membership comes from the newest Raft snapshot and the changes in the WAL after it. The db has a copy, but etcd

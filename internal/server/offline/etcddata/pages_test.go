@@ -11,8 +11,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/balsa-raft/balsa/internal/storage/boltpages"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/server/offline/boltpages"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // pagedDB returns a db with an inline bucket, and two buckets that each have a branch and leaves with overflow pages.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/api/requests"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"

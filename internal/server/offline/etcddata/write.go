@@ -13,8 +13,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // Stream is a history as an etcd db file that is generated while it is written. The file starts with its own size, so

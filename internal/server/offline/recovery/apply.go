@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

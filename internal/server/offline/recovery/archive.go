@@ -3,7 +3,7 @@ package recovery
 import (
 	"fmt"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 // Archive is the end of the current history in the backup archive, when the plan was made.

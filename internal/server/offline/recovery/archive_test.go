@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 func TestTakeArchive(t *testing.T) {

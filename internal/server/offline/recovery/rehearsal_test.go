@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 // TestOnlyARealPlanFences crosses each way to get a cluster ID with a rehearsal. A cluster fences by its ID alone, and

@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // FromArchive creates the data directory config.Dir from a point in an archive. If it cannot reach that point, it

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

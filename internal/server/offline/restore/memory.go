@@ -6,7 +6,7 @@ import (
 	"os"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/host"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

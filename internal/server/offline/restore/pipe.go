@@ -6,7 +6,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 const pipeBytes = 1 << 20

@@ -9,16 +9,16 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -81,7 +81,7 @@ func TestNewHistoryIsTheDefault(t *testing.T) {
 // The cluster ID is a hash of the whole state, so this compares the state with that of a restore through memory.
 func TestSameStateAsInMemory(t *testing.T) {
 	t.Parallel()
-	packed, err := os.ReadFile("../../../../backup/testdata/3.7.3-folder.tar.gz")
+	packed, err := os.ReadFile("../backup/testdata/3.7.3-folder.tar.gz")
 	check(t, err)
 	etcd := released.Unpack(t, packed)
 	inStore := member(t, 1)

@@ -9,15 +9,15 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/internal/store/disk"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/server"
 )
 
 // TestStoreWithAnotherName: an application that opens the store itself may not use the binary's name for it.
 func TestStoreWithAnotherName(t *testing.T) {
 	t.Parallel()
-	packed, err := os.ReadFile("../../../../backup/testdata/3.7.3-folder.tar.gz")
+	packed, err := os.ReadFile("../backup/testdata/3.7.3-folder.tar.gz")
 	check(t, err)
 	c := server.Config{
 		Name: "a", ID: 1, Dir: filepath.Join(t.TempDir(), "data"), ListenClients: []string{"127.0.0.1:0"},

@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
-	"github.com/balsa-raft/balsa/internal/storage/osfile"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/internal/store/auth"
+	"github.com/balsa-raft/balsa/internal/store/disk"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // An earlier point of an archive may grant access that has been taken away since. Neither state is always the safe one:

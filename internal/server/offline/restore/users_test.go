@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/auth"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
 func TestGrantsMore(t *testing.T) {

@@ -11,16 +11,16 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/internal/remedy"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

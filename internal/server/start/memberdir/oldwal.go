@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
-	"github.com/balsa-raft/balsa/wal"
+	"github.com/balsa-raft/balsa/internal/storage/wal"
 )
 
 // SetAsideOldWAL makes way in --wal-dir for a restore in the member directory dir that has never run. It returns where

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/storage/wal"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wal"
 )
 
 const restoreIncarnation, oldIncarnation = 1, 2

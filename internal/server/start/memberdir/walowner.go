@@ -5,11 +5,11 @@ import (
 	"os"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/bounded"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/dirpin"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/oserr"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
-	"github.com/balsa-raft/balsa/internal/storage/dirpin"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/vfs"
 )

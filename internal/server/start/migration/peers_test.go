@@ -5,8 +5,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // TestRunningMemberGetsOnlyQueries: it would log each request of the migration protocol as an error.

@@ -14,22 +14,22 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/balsa-raft/balsa/backup"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
-	"github.com/balsa-raft/balsa/kv"
-	"github.com/balsa-raft/balsa/kv/disk"
+	"github.com/balsa-raft/balsa/internal/store/disk"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // killedEtcd returns the configuration for the directory of a sole member whose last writes are only in its WAL.
 func killedEtcd(t *testing.T, version string) Config {
 	proctest.Require(t)
 	dir := t.TempDir()
-	sample := "../../../../backup/testdata/" + version + "-folder.tar.gz"
+	sample := "../../offline/backup/testdata/" + version + "-folder.tar.gz"
 	out, err := exec.Command("tar", "xzf", sample, "-C", dir).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
 // Reason classifies an Error. Package bootstrap exports both, and documents the values.

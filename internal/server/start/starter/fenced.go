@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/lineage"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
 // askAsFenced checks that the cluster to join was recovered from the directory's. The member list is linearizable, so

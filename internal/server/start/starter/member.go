@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/server/instance"
-	"github.com/balsa-raft/balsa/internal/wakeup"
 )
 
 // Member is a server that runs as a member of its cluster.

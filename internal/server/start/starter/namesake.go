@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/condition"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/observe/surveyor"
-	"github.com/balsa-raft/balsa/transport"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 

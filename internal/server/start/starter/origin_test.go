@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/vfs"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // peerThatResponds returns the address of a peer with one response to all queries.

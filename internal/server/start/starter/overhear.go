@@ -8,9 +8,9 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/transport"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // The members of a cluster may all be others than its initial ones: it has grown from one member, or its voters have

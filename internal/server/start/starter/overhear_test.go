@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 func TestOverhearWait(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/wire"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 )
 
 // A server that has a member's peer address is evidence that the member is gone from there. Advertising that address

@@ -5,7 +5,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/wire"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 )
 
 // connectedPeer is connected to member 1 at an address, unless that is empty.

@@ -6,13 +6,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/bounded"
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/internal/remedy"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
-	"github.com/balsa-raft/balsa/internal/storage/bounded"
-	"github.com/balsa-raft/balsa/wire"
 )
 
 // An old member of any release stops as soon as a member of a recovered cluster responds to it. So a directory that a

@@ -3,7 +3,7 @@ package starter
 import (
 	"strings"
 
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // addressOf returns the host:port or unix://PATH of a validated peer URL.

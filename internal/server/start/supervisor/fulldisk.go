@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/wakeup"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 )
 
 const (

@@ -18,9 +18,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/transport"
 )
 
 // Ports are the ports of one server. They are safe for concurrent use.

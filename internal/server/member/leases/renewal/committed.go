@@ -3,10 +3,10 @@ package renewal
 import (
 	"time"
 
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/private"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/auth"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // AppliedStore is what Committed reads of a *kv.Store. None of it waits for the disk.

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/auth"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // replica is a log, a store that lags behind it, and the true state at the commit index.

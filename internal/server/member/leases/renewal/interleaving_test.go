@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/balsa-raft/balsa/auth"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/auth"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // pausingStore calls pause before and after each read.

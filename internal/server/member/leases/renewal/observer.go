@@ -2,9 +2,9 @@ package renewal
 
 import (
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/auth"
 	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/auth"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // commandsMax bounds the commands that an observer keeps. Further ones count as unknown.

@@ -3,7 +3,7 @@ package renewal
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/kv"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // TestIsConfirmedBy: the lessor with token 7 has renewed lease 1, unaware of a command that the read then reveals.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/balsa-raft/balsa/internal/asynclog"
+	"github.com/balsa-raft/balsa/internal/base/asynclog"
 )
 
 // The oldest lines are dropped beyond linesMax, and each line is truncated at lineBytesMax.

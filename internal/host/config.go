@@ -1,0 +1,156 @@
+package host
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/capability/hostoptions"
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
+	"github.com/balsa-raft/balsa/internal/storage/fspath"
+	"github.com/balsa-raft/balsa/internal/storage/wal"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/trace"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// Transport carries packets to other members. It may lose them.
+type Transport interface {
+	// Send never blocks, and retains nothing of p after it returns.
+	Send(to raft.NodeID, p wire.Packet)
+	// SetPeer sets a member's address. An empty address removes the peer.
+	SetPeer(id raft.NodeID, address string)
+	// Recheck calls Host.Admit again for all connections.
+	Recheck()
+}
+
+// Config configures a host. The first group of fields is required.
+type Config struct {
+	FS        vfs.FS
+	Dir       string // created if it does not exist
+	ID        raft.NodeID
+	ClusterID uint64
+	Rand      Rand
+	// Epoch should increase with every start, like the wall clock in nanoseconds. If it does not, the host derives a
+	// larger one from a file in the data directory.
+	Epoch uint64
+
+	Tick           time.Duration // one unit of the core's time; 10 ms by default
+	Promise, Lease time.Duration // as in raft.Config; zero by default, which disables leases
+	// Sleep is the idle time after which a group quiesces: it uses no messages and no CPU until it gets input. Groups
+	// quiesce only among hosts that all have this set. Zero, the default, disables quiescence.
+	Sleep time.Duration
+	// Addresses override the members' addresses in the configuration; none by default.
+	Addresses       map[raft.NodeID]string
+	CommandBytesMax int // 8 MiB by default
+	PendingBytesMax int // bounds the pending proposals of one group; 64 MiB by default
+	// SharedBytesMax bounds the pending proposals of all groups together, and likewise the uncommitted entries of all
+	// leaders on this host. By default only the per-group bounds apply.
+	SharedBytesMax int
+	// KeepFounders stores each group's initial members, which makes Join durable: the group is in Stored from then on,
+	// and can be joined again without them. The lower 48 bits of the group IDs must be unique and nonzero. Of the IDs
+	// that start with 0xffff only the largest is allowed, and its initial members are not stored.
+	KeepFounders bool
+	// ScrubInterval is how often all files are read and verified: 24 hours by default, and never if it is negative.
+	ScrubInterval time.Duration
+	// AutoReplace keeps a member with an empty log running if a peer knows it with another data directory: Replacing
+	// becomes true, and the caller has the leader call Group.Replace. By default the member stops with ErrReplaced.
+	AutoReplace bool
+	// AutoTransfer measures the health of each group's members, and reports it to the core: see raft.Health. It must
+	// not be combined with Sleep.
+	AutoTransfer bool
+
+	Log        wal.Options
+	Compaction CompactionOptions
+	Logger     *slog.Logger // none by default
+	Observer   Observer     // none by default
+	Tracer     trace.Tracer // none by default
+	Meter      trace.Meter  // none by default
+	// Notify is called for each change in a group, by the component that made it; none by default. It must not block
+	// or call the host, except for Group.Status.
+	Notify func(raft.GroupID, Notice)
+	// Progress receives the progress of startup; none by default. Calls are serialized. They come from Open, and then
+	// from the goroutines that join groups and replay their logs. They do not identify the group.
+	Progress func(Progress)
+	// Stray is notified of messages for groups that this host has not joined; none by default. It must not block.
+	Stray func(from raft.NodeID, of raft.GroupID)
+	// AnyCluster ignores ClusterID. An existing data directory stays in its cluster, and a new one waits for Bind.
+	AnyCluster bool
+
+	serverOptions
+}
+
+func (c Config) withDefaults() Config {
+	if c.Tick == 0 {
+		c.Tick = 10 * time.Millisecond
+	}
+	if c.CommandBytesMax == 0 {
+		c.CommandBytesMax = 8 << 20
+	}
+	if c.PendingBytesMax == 0 {
+		c.PendingBytesMax = 64 << 20
+	}
+	if c.ScrubInterval == 0 {
+		c.ScrubInterval = datadir.DefaultScrubInterval
+	}
+	c.Compaction = c.Compaction.withDefaults()
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	return c
+}
+
+// logOptions returns c.Log, completed from the rest of the configuration.
+func (c *Config) logOptions(incarnation uint64) wal.Options {
+	o := c.Log
+	o.Summary = fspath.Join(c.Dir, datadir.SummaryName)
+	if o.ID == 0 {
+		o.ID = incarnation // so that a log that was copied from another directory is rejected
+	}
+	if o.BytesMax == 0 {
+		o.BytesMax = c.Compaction.sharedBytes()
+	}
+	if tracer, id := c.Tracer, c.ID; tracer != nil {
+		o.Written = func() { tracer.Hop(trace.Hop{Step: trace.Written, Node: id}) }
+	}
+	if meter := c.Meter; meter != nil {
+		o.Took = func(write, sync time.Duration) {
+			meter.Took(trace.Writing, 0, write)
+			meter.Took(trace.Syncing, 0, sync)
+			meter.Took(trace.Saving, 0, write+sync)
+		}
+	}
+	if progress := c.Progress; progress != nil {
+		o.Recovering = func(done, total int64) { progress(Progress{ReadingLog, done, total}) }
+	}
+	return o
+}
+
+// sharedRand lets several goroutines use one source of randomness: the shard's, and those that join groups.
+type sharedRand struct {
+	mu   sync.Mutex
+	rand Rand
+}
+
+// IntN implements Rand.
+func (r *sharedRand) IntN(n int) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.rand.IntN(n)
+}
+
+// Uint64 implements Rand.
+func (r *sharedRand) Uint64() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.rand.Uint64()
+}
+
+// serverOptions is embedded in Config.
+type serverOptions = private.Option[hostoptions.Options]
+
+func (c *Config) options() *hostoptions.Options {
+	return private.OptionOf[hostoptions.Options](&c.serverOptions)
+}

@@ -1,0 +1,170 @@
+package host
+
+import (
+	"io"
+
+	"github.com/balsa-raft/balsa/internal/host/directory"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/vfs"
+)
+
+// ReadIdentity returns the identity of the data directory dir. The error wraps fs.ErrNotExist if dir has none yet.
+func ReadIdentity(fsys vfs.FS, dir string) (Identity, error) {
+	m, err := findManifest(fsys, dir)
+	return Identity(m.Identity), err
+}
+
+// ReadFormer returns the previous cluster IDs of the data directory dir, oldest first.
+func ReadFormer(fsys vfs.FS, dir string) ([]uint64, error) {
+	m, err := findManifest(fsys, dir)
+	return m.Former, err
+}
+
+func findManifest(fsys vfs.FS, dir string) (datadir.Manifest, error) {
+	dir, err := datadir.Find(fsys, dir)
+	if err != nil {
+		return datadir.Manifest{}, err
+	}
+	return datadir.ReadManifest(fsys, dir)
+}
+
+// Founders returns the cluster's initial configuration: the given one or, if that is empty, the one that the data
+// directory has stored, which may be empty too. The directory stores the first one that is given.
+func (h *Host) Founders(given raft.Configuration) (raft.Configuration, error) {
+	return datadir.Founders(h.config.FS, h.config.Dir, given)
+}
+
+// Folder describes the contents of a data directory.
+//
+// Definition:
+//
+//	type Folder struct {
+//		Identity
+//		Former []uint64    // its previous cluster IDs, oldest first
+//		Groups []GroupData // ascending by ID
+//		WasForced bool
+//	}
+type Folder = directory.Folder
+
+// GroupData describes one group in a data directory.
+//
+// Definition:
+//
+//	type GroupData struct {
+//		ID            raft.GroupID
+//		Log           raft.LogState // as the next start will find it
+//		Snapshot      snapshot.Meta // the newest one; its Index is zero if there is none
+//		Configuration raft.ConfigurationAt
+//	}
+//
+//	func (GroupData) LastTerm() raft.Term
+//	func (GroupData) Incomplete() error // wraps ErrCorrupt if the log has lost entries
+type GroupData = directory.GroupData
+
+// Identity says to whom a data directory belongs.
+//
+// Definition:
+//
+//	type Identity struct {
+//		ClusterID   uint64
+//		Member      raft.NodeID
+//		Incarnation uint64 // random; distinguishes a wiped directory from the member's old one
+//	}
+type Identity = directory.Identity
+
+// Beginning is the initial state of a member of a new cluster. It is the same on all initial members, except for ID.
+//
+// Definition:
+//
+//	type Beginning struct {
+//		Group        raft.GroupID
+//		ID           raft.NodeID // this member's ID
+//		ClusterID    uint64      // as in the members' Config; the cluster gets another ID
+//		Members      raft.Configuration
+//		Index        raft.Index            // the last entry that the state reflects; 1 by default
+//		Term         raft.Term             // of that entry; 1 by default
+//		State        func(io.Writer) error // writes what Machine.Restore reads; called exactly once
+//		WithSessions bool                  // State writes the session table first
+//		Check        func(io.Reader) error // optional; verifies the state as it is read back
+//		Rand         Rand
+//		Install      func() (soleCopy bool, err error) // optional; builds a Durable state machine's files
+//	}
+type Beginning = directory.Beginning
+
+// Rand is a host's source of randomness, such as *rand.Rand of math/rand/v2. One goroutine at a time uses it.
+//
+// Definition:
+//
+//	type Rand interface {
+//		raft.Rand
+//		Uint64() uint64
+//	}
+type Rand = directory.Rand
+
+var (
+	// ErrFolderInUse is wrapped by the error of Begin for a directory that is not empty.
+	ErrFolderInUse = directory.ErrFolderInUse
+	// ErrNothingToSave is wrapped by the error of ForceNewCluster for a data directory without any entries.
+	ErrNothingToSave = directory.ErrNothingToSave
+)
+
+// ReadFolder inspects the data directory dir, without modifying it.
+func ReadFolder(fsys vfs.FS, dir string) (Folder, error) {
+	dir, err := datadir.Find(fsys, dir)
+	if err != nil {
+		return Folder{}, err
+	}
+	return directory.ReadFolder(fsys, dir)
+}
+
+// Begin bootstraps an empty directory for a member with an initial state.
+func Begin(fsys vfs.FS, dir string, b Beginning) (Identity, error) {
+	return directory.Begin(fsys, dir, b)
+}
+
+// Adopt prepares an empty directory for a member of a cluster that another system has run so far.
+func Adopt(fsys vfs.FS, dir string, b Beginning) error { return directory.Adopt(fsys, dir, b) }
+
+// FillSnapshot gives a restored member that has never run a full snapshot, if it has only metadata.
+func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled bool, err error) {
+	dir, err = datadir.Find(fsys, dir)
+	if err != nil {
+		return false, err
+	}
+	return directory.FillSnapshot(fsys, dir, state)
+}
+
+// Succeed sets the cluster ID of a directory that Begin has just created, and records its previous cluster IDs.
+func Succeed(fsys vfs.FS, dir string, former []uint64, cluster uint64) error {
+	return directory.Succeed(fsys, dir, former, cluster)
+}
+
+// ForceNewCluster turns the data directory dir into a single-member cluster with the given ID, if check passes.
+func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folder) error) (done bool, err error) {
+	dir, err = datadir.Find(fsys, dir)
+	if err != nil {
+		return false, err
+	}
+	return directory.ForceNewCluster(fsys, dir, clusterID, check)
+}
+
+// ForgetNewCluster records that this start does not force a new cluster, so that the next start that does takes effect.
+func ForgetNewCluster(fsys vfs.FS, dir string) error {
+	dir, err := datadir.Find(fsys, dir)
+	if err != nil {
+		return err
+	}
+	return directory.ForgetNewCluster(fsys, dir)
+}
+
+// ReadStopped reports why the member of a data directory has stopped permanently: because some member's directory was
+// reverted, or because its own state has diverged. Both are false if the marker is missing or unreadable.
+func ReadStopped(fsys vfs.FS, dir string, id Identity) (revert, diverged bool) {
+	dir, err := datadir.Find(fsys, dir)
+	if err != nil {
+		return false, false
+	}
+	s, _ := datadir.ReadStopped(fsys, dir, datadir.Identity(id))
+	return len(s.Reverts)+len(s.LostWrites) > 0, len(s.Divergences) > 0
+}

@@ -1,0 +1,37 @@
+package host
+
+import (
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/host/directory"
+	"github.com/balsa-raft/balsa/internal/host/discovery"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// tracking is embedded in Host, where package balsa and the simulator find it.
+type tracking = private.Option[discovery.Tracker]
+
+func (h *Host) tracker() *discovery.Tracker { return private.OptionOf[discovery.Tracker](&h.tracking) }
+
+// discoveryLink implements discovery.Local.
+type discoveryLink struct{ h *Host }
+
+func (l discoveryLink) Stored() []raft.GroupID         { return l.h.Stored() }
+func (l discoveryLink) IsClaimed(id raft.GroupID) bool { return l.h.registry.isClaimed(id) }
+
+// RemovedAt returns zero if the tombstone is unreadable. Join then reports the error.
+func (l discoveryLink) RemovedAt(id raft.GroupID) raft.Index {
+	if r, err := l.h.repairs.Tombstone(id); err == nil && !r.Repair {
+		return r.LastIndex
+	}
+	return 0
+}
+
+// HasReplaced looks for a record of Expect, which stays until its group is removed.
+func (l discoveryLink) HasReplaced() bool {
+	return slices.ContainsFunc(l.h.Stored(), func(id raft.GroupID) bool {
+		stored, _, _ := directory.KeptFounders(l.h.log, id)
+		return stored.Change == bootstrapped.Change && len(stored.Members) == 0
+	})
+}

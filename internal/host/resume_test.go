@@ -1,0 +1,68 @@
+package host
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/protocol/stamp"
+	"github.com/balsa-raft/balsa/vfs/memfs"
+)
+
+func (r *recoveryRun) logReportOf(m *member) resume.Report {
+	report, err := resume.ReadReport(bytes.NewReader(m.stampTracker().(stamp.Reporter).LogReport()))
+	r.must(err)
+	return report
+}
+
+// TestResume cuts the power at every step. The member then either does not start, or honors its floor.
+func TestResume(t *testing.T) {
+	r := newBareQuorum(t)
+	copied, own := r.victim.fs.KillClone(), r.logReportOf(r.victim)
+	r.write("after the copy")
+	seen := r.victim.stampTracker().Latest()
+	seen.Position += 1 << 30 // the copy is days old
+	second, newest := r.logReportOf(r.member(2)), r.logReportOf(r.leader)
+	own.Reverted, second.Reverted, second.Term = true, true, 5
+	second.HasLeader, newest.HasLeader = false, false
+	j := resume.Judge(own, []resume.Report{newest, second})
+	expect(t, "verdict", j.Verdict, resume.Stranded)
+	r.victim.kill()
+	r.victim.fs = copied
+	r.victim.start()
+	r.victim.stampTracker().Verify(1, seen)
+	r.expectStoppedForGood(ErrReplaced)
+
+	config, other := r.victim.config(), j.Floor
+	other.Own.Index++
+	config.options().Resume.Floor = &other
+	if _, err := Open(config); !errors.Is(err, ErrReplaced) {
+		t.Fatalf("with the floor of another log: %v", err)
+	}
+	config.options().Resume.Floor = &j.Floor
+	var crashes []*memfs.FS
+	disk, random := r.victim.fs, rand.New(rand.NewPCG(1, 1))
+	disk.SetHook(func(op memfs.Op, _ string) error {
+		if op == memfs.OpSync || op == memfs.OpSyncDir {
+			crashes = append(crashes, disk.CrashClone(memfs.CrashConfig{}),
+				disk.CrashClone(memfs.CrashConfig{Probability: 0.5, Rand: random}))
+		}
+		return nil
+	})
+	_, err := Open(config)
+	r.must(err)
+	for i, crashed := range append(crashes, disk.CrashClone(memfs.CrashConfig{})) {
+		r.victim.fs, r.sent = crashed, newRecoveryRun(t, memoryMachines).sent
+		if errors.Is(r.tryStart(), ErrReplaced) && i < len(crashes) {
+			continue
+		}
+		r.victim.start()
+		last := newest.Last
+		expect(t, "votes in a term that a peer has seen", r.grantsVote(5, last.Index, last.Term), false)
+		expect(t, "votes for a shorter log", r.grantsVote(6, last.Index-1, last.Term), false)
+		expect(t, "votes for the newest log", r.grantsVote(7, last.Index, last.Term), true)
+	}
+	r.must(r.victim.stampTracker().Verify(1, seen))
+}

@@ -1,0 +1,124 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/protocol/stamp"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
+)
+
+// Ask queries the member at peer (host:port) for its cluster ID, and for the member that is registered at the address
+// about. The response's Verdict is Told. It reflects that member's view, which may be stale.
+func Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
+	return (*TLS)(nil).Ask(ctx, peer, about)
+}
+
+// Ask is like the function Ask, but uses TLS unless t is nil.
+func (t *TLS) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
+	return Config{TLS: t}.Ask(ctx, peer, about)
+}
+
+// Ask is like the function Ask, but uses c.Network and c.TLS. It needs no Transport and reads no other field.
+func (c Config) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeoutDefault)
+	defer cancel()
+	if err := c.TLS.Check(); err != nil {
+		return wire.Answer{}, fmt.Errorf("transport: %w", err)
+	}
+	return c.network().secured(c.TLS, func(string, error) {}).askMember(ctx, peer, about, c.secret().Exchange)
+}
+
+// Connect dials a peer address over c.Network, and performs the TLS handshake if c.TLS is set. It reads no other field.
+func (c Config) Connect(ctx context.Context, peer string) (net.Conn, error) {
+	return c.network().secured(c.TLS, func(string, error) {}).dial(ctx, peer)
+}
+
+// Ask is like the function Ask, but uses t's network. If t requires peer keys, only a member can respond.
+func (t *Transport) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
+	if !t.verifiesResponses() {
+		return t.askAnybody(ctx, peer, about)
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.config.HandshakeTimeout)
+	defer cancel()
+	return t.net.askMember(ctx, peer, about, func(conn net.Conn, h wire.Hello) (net.Conn, wire.Answer, error) {
+		conn, a, err := t.exchange(conn, h)
+		if err == nil && a.Verdict == wire.Told {
+			//mutant:skip any-server-responds-for-a-member
+			err = t.verifyKey(ctx, conn, dialedAt(peer, 0))
+		}
+		return conn, a, err
+	})
+}
+
+// askAnybody is Ask for a response that needs no key.
+func (t *Transport) askAnybody(ctx context.Context, peer, about string) (wire.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, t.config.HandshakeTimeout)
+	defer cancel()
+	return t.net.askMember(ctx, peer, about, t.config.secret().Exchange)
+}
+
+// exchanger sends a query, and reads the response: see Transport.exchange.
+type exchanger func(net.Conn, wire.Hello) (net.Conn, wire.Answer, error)
+
+// askMember is ask, but returns an error if the verdict is not wire.Told.
+func (n network) askMember(ctx context.Context, peer, about string, exchange exchanger) (wire.Answer, error) {
+	a, err := n.ask(ctx, peer, about, exchange)
+	if err == nil && a.Verdict != wire.Told {
+		err = rejection{fmt.Errorf("the peer rejected the query: %v: %s", a.Verdict, a.Reason)}
+	}
+	if err != nil {
+		return wire.Answer{}, fmt.Errorf("transport: ask %s: %w", peer, unwrapOpError(err))
+	}
+	return a, nil
+}
+
+func (n network) ask(ctx context.Context, peer, about string, exchange exchanger) (wire.Answer, error) {
+	if err := wire.CheckAddress(about); err != nil {
+		return wire.Answer{}, err
+	}
+	conn, err := n.dial(ctx, peer)
+	if err != nil {
+		return wire.Answer{}, err
+	}
+	defer conn.Close()
+	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
+	defer stop()
+	_, a, err := exchange(conn, wire.Hello{Address: about})
+	if isTimeout(err) {
+		err = errors.New("timed out waiting for a response")
+	}
+	return a, err
+}
+
+// errQueryServed ends a connection whose query has been served.
+var errQueryServed = errors.New("query served")
+
+// serveQuery responds to a query (see Ask).
+func (t *Transport) serveQuery(conn net.Conn, h wire.Hello) error {
+	if member, isRestricted := peerquery.Sender(h.Address); isRestricted {
+		err := t.verify(conn, member)
+		//mutant:false 2 any-server-replaces-a-member
+		if err == nil && peerquery.ChangesMembers(h.Address) {
+			err = t.checkKey(conn, member)
+		}
+		if err != nil {
+			t.reject(conn, wire.UnknownSender, err)
+			return err
+		}
+	}
+	if reporter, ok := t.tracker.(stamp.Reporter); ok && peerquery.IsLogReport(h.Address) {
+		conn.Write(reporter.LogReport()) // if that fails, the peer asks again
+		return errQueryServed
+	}
+	a := wire.Answer{Verdict: wire.Told, ClusterID: t.cluster.Load()}
+	if t.config.Find != nil {
+		a.Member, a.Incarnation, a.At = t.config.Find(h.Address)
+	}
+	conn.Write(wire.AppendAnswer(nil, a)) // a write error cannot be reported to anyone
+	return errQueryServed
+}

@@ -1,0 +1,29 @@
+package backup
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+)
+
+// readEtcdDir reads the data directory of a stopped etcd: its db file, and the entries that are only in its WAL.
+func readEtcdDir(path string, o Options) (*kv.Store, Info, error) {
+	dir, err := etcddata.OpenDir(path, o.WAL)
+	if err != nil {
+		return nil, Info{}, err
+	}
+	defer dir.Close()
+	info := Info{Kind: EtcdFolder, Version: dir.Version, Bytes: dir.Bytes}
+	store, err := loadEtcd(context.Background(), dir.DB, o)
+	if err != nil {
+		return nil, Info{}, err
+	}
+	r := dir.Replay(store)
+	err = dir.Entries(dir.Index, func(e etcddata.Entry) error {
+		info.Entries++
+		return r.Apply([]etcddata.Entry{e})
+	})
+	info.Corrupt = r.Corrupt()
+	return o.finishRead(store, info, err)
+}

@@ -1,0 +1,78 @@
+package disk
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable/blob"
+
+	"github.com/balsa-raft/balsa/internal/store/keyorder"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+)
+
+var _ keyorder.Reader[kv.Stored] = (*reader)(nil)
+
+// A sort buffer has 1/sortShare of the size of the block cache, within these bounds.
+const sortShare, sortBytesMin, sortBytesMax = 2, 8 << 20, 512 << 20
+
+// SortBytes implements keyorder.Reader.
+func (r *reader) SortBytes() int {
+	return int(min(max(r.s.dataDir.CacheBytes/sortShare, sortBytesMin), sortBytesMax))
+}
+
+// Walk implements keyorder.Reader.
+func (r *reader) Walk(floor int64, visit func(key []byte, v *kv.Stored) bool) error {
+	for valid := r.it.First(); valid; {
+		key, err := parseVersion(r.it.Key(), &r.v)
+		if err != nil || !visit(key, &r.v) {
+			return err
+		}
+		if r.v.ModRevision > floor {
+			valid = r.it.Next()
+		} else {
+			valid = r.it.NextPrefix()
+		}
+	}
+	return wrap(r.it.Error())
+}
+
+// Locate implements keyorder.Reader.
+func (r *reader) Locate() (keyorder.Handle, error) {
+	v := r.it.LazyValue()
+	if !r.openUncached(v) {
+		return keyorder.Handle{}, r.value(r.it)
+	}
+	return handleOf(v), nil
+}
+
+// handleOf returns the location of a value in a blob file.
+func handleOf(v pebble.LazyValue) keyorder.Handle {
+	h := blob.DecodeHandleSuffix(v.ValueOrHandle)
+	return keyorder.Handle{File: uint64(v.Fetcher.BlobFileID), Block: uint32(h.BlockID), Index: uint32(h.ValueID)}
+}
+
+// Fetch implements keyorder.Reader.
+func (r *reader) Fetch(h keyorder.Handle, length int) ([]byte, error) {
+	return r.uncached.fetch(h, length)
+}
+
+func (u *uncachedValues) fetch(h keyorder.Handle, length int) ([]byte, error) {
+	if !u.mayKeep(length) {
+		return u.copyValue(h, length)
+	}
+	return u.fetchIntoBuffers(h, length)
+}
+
+func (u *uncachedValues) fetchIntoBuffers(h keyorder.Handle, length int) ([]byte, error) {
+	at := blob.Handle{BlockID: blob.BlockID(h.Block), ValueID: blob.BlockValueID(h.Index)}
+	setFileID(&at.BlobFileID, h.File)
+	value, _, err := u.fetcher.Fetch(context.Background(), at.BlobFileID, at.BlockID, at.ValueID)
+	if err == nil && len(value) != length {
+		return nil, &corruptionError{wholeStore, fmt.Sprintf("value %+v has %d bytes, not %d", h, len(value), length)}
+	}
+	return value, wrap(err)
+}
+
+// setFileID is generic because Pebble does not export the type.
+func setFileID[ID ~uint64](id *ID, file uint64) { *id = ID(file) }

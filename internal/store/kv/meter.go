@@ -1,0 +1,94 @@
+package kv
+
+import (
+	"context"
+
+	"github.com/balsa-raft/balsa/internal/store/memory"
+)
+
+// meter charges the memory of one response to the budget of the waiting request. The zero value has no limit.
+type meter struct {
+	ctx       context.Context // carries the budget; nil: there is none
+	unawaited bool            // no caller waits for the response
+
+	held    int64 // current size of the response
+	charged int64 // peak of held. Nothing is refunded before the request finishes, so a reservation stays intact
+	err     error // of the first charge that failed
+}
+
+const (
+	// chargeStep is how many bytes a response may hold before they are charged, so that a small one takes no lock.
+	chargeStep = 4 << 10
+	// keyValueBytes is the overhead of a key in a response: a KeyValue in a growing slice, and the server's protocol
+	// buffer message for it.
+	keyValueBytes = 160 + 144
+	// opBytes is the overhead of the response to one operation of a transaction, without its keys.
+	opBytes = 512
+)
+
+// building reports whether the response is still needed. If not, a command makes its changes and skips its reads.
+func (m *meter) building() bool { return !m.unawaited && m.err == nil }
+
+// fits charges the budget for n more bytes without adding them to the response, and reports whether that succeeded.
+func (m *meter) fits(n int64) bool {
+	if due := m.held + n - m.charged; due > chargeStep && m.ctx != nil && m.building() {
+		m.err = memory.Of(m.ctx).Take(due)
+		m.charged += due
+	}
+	return m.building()
+}
+
+// hold adds n bytes to the response, and reports whether they may be allocated.
+func (m *meter) hold(n int64) bool {
+	ok := m.fits(n)
+	m.held += n
+	return ok
+}
+
+// keyCost returns the memory that a key uses in a response. The value counts only if it is copied from a disk.
+func (v *view) keyCost(key, value int) int64 {
+	if v.disk == nil {
+		value = 0
+	}
+	return int64(keyValueBytes + key + value)
+}
+
+// holdKey is meter.hold for a version that goes into the response.
+func (v *view) holdKey(c *chain, ver *version) bool {
+	return v.meter.hold(v.keyCost(len(c.key), len(ver.value)))
+}
+
+// abandoned reports whether a read has failed or was canceled. A command is never abandoned: every member must make the
+// same changes.
+func (v *view) abandoned() bool {
+	if v.applying {
+		return false
+	}
+	if v.meter.err == nil && v.meter.ctx != nil {
+		v.meter.err = v.meter.ctx.Err()
+	}
+	return v.meter.err != nil
+}
+
+// startResponse marks the applier as reading for a caller, until endResponse. Otherwise the health signal would take
+// that time for a fault of this member.
+func (v *view) startResponse() {
+	if v.applying && v.meter.building() {
+		v.s.isResponding.Store(true)
+	}
+}
+
+func (v *view) endResponse() {
+	if v.applying {
+		v.s.isResponding.Store(false)
+	}
+}
+
+// IsBuildingResponse implements capability.Store.
+func (ps privateStore) IsBuildingResponse() bool { return ps.s.isResponding.Load() }
+
+// largeCommandKeys is how many keys a command changes or scans before it counts as large: tens of milliseconds.
+const largeCommandKeys = 10_000
+
+// LargeCommandSteps implements capability.Store.
+func (ps privateStore) LargeCommandSteps() int64 { return ps.s.largeCommandSteps.Load() }

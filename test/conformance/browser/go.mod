@@ -1,0 +1,13 @@
+module github.com/balsa-raft/balsa/test/conformance/browser
+
+go 1.26.0
+
+require (
+	github.com/balsa-raft/balsa v0.0.0
+	github.com/chromedp/cdproto v0.160.1
+	github.com/chromedp/chromedp v0.23.1
+)
+
+require github.com/go-json-experiment/json v0.0.0-20260213210345-44df1a37e875 // indirect
+
+replace github.com/balsa-raft/balsa => ../../..
