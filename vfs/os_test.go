@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/storage/vfstest"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/vfstest"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

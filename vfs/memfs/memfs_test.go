@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/storage/vfstest"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/vfstest"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
-	plans "github.com/balsa-raft/balsa/internal/server/offline/recovery"
+	plans "github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/vfs"
 )
 

@@ -35,7 +35,7 @@ func TestErrorTextPlanted(t *testing.T) {
 var (
 	// assertOnText is test support that checks what a message says.
 	assertOnText = []string{"internal/dev/testkit/rights/try.go", "internal/sim/cluster/digests.go",
-		"internal/storage/vfstest/vfstest.go"}
+		"internal/dev/testkit/vfstest/vfstest.go"}
 
 	textCall  = regexp.MustCompile(`^(Error|Message|ErrorDesc|GetCancelReason|GetErrors)$`)
 	textField = regexp.MustCompile(

@@ -3,7 +3,7 @@ package offline
 import (
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
+	"github.com/balsa-raft/balsa/internal/recovery"
 )
 
 // swap replaces the files of a server's directory by those of the new cluster. The old identity is fenced first and

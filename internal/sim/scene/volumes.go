@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/protocol/stamp"
-	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
+	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/internal/sim/check"
 	"github.com/balsa-raft/balsa/internal/sim/client"
 	"github.com/balsa-raft/balsa/internal/sim/cluster"

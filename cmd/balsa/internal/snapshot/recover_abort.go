@@ -13,8 +13,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/internal/server/offline"
-	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
 )
 
 func recoverAbortCommand(a *cli.App) *cobra.Command {

@@ -15,8 +15,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/internal/server/offline"
-	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
 )
 
 // applier has the plan and the flags of "balsa recover apply".

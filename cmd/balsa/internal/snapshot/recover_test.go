@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
-	"github.com/balsa-raft/balsa/internal/server/offline/recovery"
+	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/raft"
 )
 
