@@ -37,7 +37,7 @@ func writeNotices(root, file string) error {
 	if err != nil {
 		return fmt.Errorf("go env GOROOT: %w", err)
 	}
-	vendored, err := filepath.Glob(filepath.Join(root, "page", "live", "static", "vendor", "*.LICENSE"))
+	vendored, err := filepath.Glob(filepath.Join(root, "internal/page/live/static/vendor/*.LICENSE"))
 	if err != nil {
 		return err
 	}

@@ -1,5 +1,5 @@
-# These alerts use metrics that only Balsa has. etcd's alerts are in etcd.yaml. The tests in test/conformance/alerts inject
-# the fault behind each alert.
+# These alerts use metrics that only Balsa has. etcd's alerts are in etcd.yaml. The tests in test/conformance/alerts
+# inject the fault behind each alert.
 groups:
   - name: balsa
     rules:

@@ -44,14 +44,14 @@ func buildGo(ctx context.Context, dir, program string, env ...string) error {
 	}
 	command := slices.Concat([]string{"env"}, env, []string{"go", "build", "-o", program, "."})
 	if _, err := runIn(ctx, dir, command...); err != nil {
-		return fmt.Errorf("build %s (run this command in the directory bench): %w", dir, err)
+		return fmt.Errorf("build %s (run this command in the directory test/bench): %w", dir, err)
 	}
 	return nil
 }
 
 // buildEtcd returns the path of one of etcd's binaries. The first call on a host builds it, which takes minutes.
 func buildEtcd(ctx context.Context, program string) (string, error) {
-	dir, err := runIn(ctx, filepath.Join(checkout, "conformance"), "bash", "build.sh", program)
+	dir, err := runIn(ctx, filepath.Join(checkout, "test", "conformance"), "bash", "build.sh", program)
 	return filepath.Join(dir, program), err
 }
 

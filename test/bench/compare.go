@@ -108,7 +108,11 @@ func (b *serverBench) compareServer(ctx context.Context, commit, tree string) er
 // compareLibrary measures the commit with its own build of this command, because the current one may need newer APIs.
 func (b *serverBench) compareLibrary(ctx context.Context, commit, tree string, w library.Workload) error {
 	old := library.System{Name: "balsa", Title: commit, Program: tree + ".bench"}
-	if err := buildGo(ctx, filepath.Join(tree, "bench"), old.Program); err != nil {
+	source := filepath.Join(tree, "test", "bench")
+	if _, err := os.Stat(source); err != nil {
+		source = filepath.Join(tree, "bench") // up to 0.7.0
+	}
+	if err := buildGo(ctx, source, old.Program); err != nil {
 		return err
 	}
 	return b.libraries(ctx, []library.System{old, {Name: "balsa", Title: workingTree}}, w, byOperation)

@@ -5,7 +5,7 @@
 #include "common.pml"
 
 // A host rejects a peer if its configuration records another data directory for it.
-#define REJECT_OTHER_DIRECTORY RULE(1) // host TestRecordedDirectoryProtectsAWrite
+#define REJECT_OTHER_DIRECTORY RULE(1) // internal/host TestRecordedDirectoryProtectsAWrite
 // It admits a peer without a record, or a late member could not stand in for one that has died.
 #define ADMIT_UNRECORDED RULE(2) // raft TestLateMemberStandsIn
 // A new leader records the directories that it knows before it accepts a command.

@@ -22,9 +22,9 @@
 // The newest log must contain all others.
 #define RESUME_WITHOUT_FORK RULE(8) // internal/lifecycle/resume TestLogs
 // It then votes in no term that a report has.
-#define RESUME_ABOVE_TERMS RULE(9) // host TestResume
+#define RESUME_ABOVE_TERMS RULE(9) // internal/host TestResume
 // The end of the newest log becomes its lost log position.
-#define RESUME_WITH_NEWEST_LOG RULE(10) // host TestResume
+#define RESUME_WITH_NEWEST_LOG RULE(10) // internal/host TestResume
 
 #define TERMS 3
 #define ENTRIES 3

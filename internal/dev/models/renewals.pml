@@ -5,31 +5,32 @@
 // There is no clock. The model ends one TTL after the request. So a deadline that was set after the request never
 // passes, and an earlier one can pass at any step. Raft is a log of committed commands, and any member may propose.
 //
-// Code: lease, internal/server/member/leases/renewal, the lease commands of kv. ADR 10 has the argument.
+// Code: internal/store/lease, internal/server/member/leases/renewal, the lease commands of internal/store/kv. ADR 10
+// has the argument.
 #include "common.pml"
 
 // A revocation has no effect once its fencing token is replaced.
-#define FENCE_BY_TOKEN RULE(1) // lease TestDeposedPrimary
+#define FENCE_BY_TOKEN RULE(1) // internal/store/lease TestDeposedPrimary
 // Nor has it on a lease that was granted again under its ID.
-#define FENCE_BY_GRANT RULE(2) // lease TestGrantedAnew
+#define FENCE_BY_GRANT RULE(2) // internal/store/lease TestGrantedAnew
 // A new token names the one that it replaces, so a late proposal cannot bring an old one back.
-#define REPLACE_NAMED_TOKEN RULE(3) // kv TestLeases
+#define REPLACE_NAMED_TOKEN RULE(3) // internal/store/kv TestLeases
 // A new lessor gives each lease a full TTL.
-#define FULL_TTL_AT_TAKEOVER RULE(4) // lease TestNewLeaderGivesFullTime
+#define FULL_TTL_AT_TAKEOVER RULE(4) // internal/store/lease TestNewLeaderGivesFullTime
 // A lessor that has proposed to revoke a lease does not renew it.
-#define NO_RENEWAL_WHILE_REVOKING RULE(5) // lease TestRenewalOfAnEndingLease
+#define NO_RENEWAL_WHILE_REVOKING RULE(5) // internal/store/lease TestRenewalOfAnEndingLease
 // Only the lessor renews a lease whose grant it has not applied.
-#define UNAPPLIED_GRANT_BY_LESSOR RULE(6) // lease TestUnappliedGrantOfAnotherLessor
+#define UNAPPLIED_GRANT_BY_LESSOR RULE(6) // internal/store/lease TestUnappliedGrantOfAnotherLessor
 // A result is confirmed after a linearizable read.
 #define CONFIRM_AFTER_READ RULE(7) // internal/server/instance TestUnconfirmedRenewals
 // The confirming state must have the result's token.
-#define CONFIRM_TOKEN RULE(8) // lease TestDeposedLessorRenews
+#define CONFIRM_TOKEN RULE(8) // internal/store/lease TestDeposedLessorRenews
 // It must have the lease too.
-#define CONFIRM_LEASE RULE(9) // lease TestLessorRenewsARevokedLease
+#define CONFIRM_LEASE RULE(9) // internal/store/lease TestLessorRenewsARevokedLease
 // A lessor that is committed counts before it is applied.
-#define BACKLOG_HAS_LESSORS RULE(10) // lease TestDeposedLessorRenews
+#define BACKLOG_HAS_LESSORS RULE(10) // internal/store/lease TestDeposedLessorRenews
 // A renewal waits while a revocation is committed, but not applied.
-#define BACKLOG_HAS_REVOCATIONS RULE(11) // lease TestLessorRenewsARevokedLease
+#define BACKLOG_HAS_REVOCATIONS RULE(11) // internal/store/lease TestLessorRenewsARevokedLease
 
 #define ENTRIES 4
 #define TOKENS 3

@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -17,7 +18,11 @@ import (
 func TestLatestManualProcedures(t *testing.T) {
 	long.Test(t)
 	cmd := exec.Command("go", "test", "-count=1", "-vet=off", "-v", "-run=^TestManual$", "-skip=^TestManual$/^upgrade$")
-	cmd.Dir = filepath.Join(released.LatestSource(t), "test/conformance/manual")
+	source := released.LatestSource(t)
+	cmd.Dir = filepath.Join(source, "test/conformance/manual")
+	if _, err := os.Stat(cmd.Dir); err != nil {
+		cmd.Dir = filepath.Join(source, "conformance/manual") // up to 0.7.0
+	}
 	cmd.Env = append(cmd.Environ(), "GOWORK=off", proctest.BinaryVariable+"="+proctest.Balsa(t))
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)

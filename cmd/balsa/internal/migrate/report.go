@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
 )
 
-// The inputs of the estimates. The times are from BenchmarkMigratePause in conformance, and the rates are per byte of
-// etcd's db.
+// The inputs of the estimates. The times are from BenchmarkMigratePause in test/conformance, and the rates are per
+// byte of etcd's db.
 const (
 	convertBytesPerSecond = 30 << 20
 	copyBytesPerSecond    = 100 << 20 // for copying the store to a second member; also the limit of 1 Gbit/s

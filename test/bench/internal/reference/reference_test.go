@@ -119,8 +119,8 @@ func makeEqual(r *Results) {
 func TestProductCode(t *testing.T) {
 	const tree = "100644 blob 1\traft/raft.go\n"
 	for name, matters := range map[string]bool{
-		"kv/kv.go": true, "go.mod": true, "README.md": false, dayFile: false, resultsFile: false,
-		"test/bench/main.go": false, "kv/kv_test.go": false,
+		"raft/log.go": true, "go.mod": true, "README.md": false, dayFile: false, resultsFile: false,
+		"test/bench/main.go": false, "raft/log_test.go": false,
 	} {
 		isChanged := ProductCode(tree+"100644 blob 2\t"+name) != ProductCode(tree)
 		if isChanged != matters {

@@ -26,7 +26,7 @@ const (
 var generated = regexp.MustCompile(`(?s)<!-- generated: ([a-z0-9-]+) -->\n.*?<!-- end -->\n`)
 
 // missing replaces a block that lacks figures. Its old figures may be of another commit.
-const missing = "These figures are missing: run `go run . reference` in `bench`.\n"
+const missing = "These figures are missing: run `go run . reference` in `test/bench`.\n"
 
 // blocks returns the text of a page's blocks by their names.
 type blocks map[string]func() (string, error)

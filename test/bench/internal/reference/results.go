@@ -106,7 +106,7 @@ func ProductCode(tree string) string {
 		line = strings.TrimSpace(line)
 		_, name, _ := strings.Cut(line, "\t")
 		isTest := strings.HasSuffix(name, "_test.go") || strings.Contains(name, "testdata/")
-		if IsCode(name) && !isTest && !strings.HasPrefix(name, "bench/") {
+		if IsCode(name) && !isTest && !strings.HasPrefix(name, "test/bench/") {
 			fmt.Fprintln(hash, line)
 		}
 	}
