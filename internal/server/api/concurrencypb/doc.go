@@ -1,8 +1,8 @@
-// Package concurrencypb is an implementation detail of package server and the balsa command: the protobuf messages of
-// etcd's lock and election services. Applications do not need it. Its API may change in any release.
+// Package concurrencypb has the protobuf messages of etcd's lock and election services.
 //
-// concurrency.pb.go is generated from concurrency.proto by protoc and protoc-gen-go (google.golang.org/protobuf): run
-// "go generate ./internal/server/api/concurrencypb".
+// "go generate" writes concurrency.pb.go from concurrency.proto, and needs protoc and protoc-gen-go
+// (google.golang.org/protobuf). It names the file by its path in the module: protobuf registers that name for the whole
+// process, and panics if a package of etcd has it too.
 package concurrencypb
 
-//go:generate protoc -I../.. --go_out=../.. --go_opt=paths=source_relative internal/server/api/concurrencypb/concurrency.proto
+//go:generate protoc -I../../../.. --go_out=../../../.. --go_opt=paths=source_relative internal/server/api/concurrencypb/concurrency.proto

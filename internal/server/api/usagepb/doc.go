@@ -1,9 +1,7 @@
-// Package usagepb is an implementation detail of package server and the balsa command: the protobuf messages of the
-// service that reports a member's usage by client. Applications do not need it. Its API may change in any release.
+// Package usagepb has the protobuf messages of the services that report a member's usage and record its Raft node.
 //
-// usage.pb.go is generated from usage.proto, as in package concurrencypb: run "go generate
-// ./internal/server/api/usagepb".
+// "go generate" writes the .pb.go files from the .proto files, as in package concurrencypb.
 package usagepb
 
-//go:generate protoc -I../.. --go_out=../.. --go_opt=paths=source_relative internal/server/api/usagepb/usage.proto
-//go:generate protoc -I../.. --go_out=../.. --go_opt=paths=source_relative internal/server/api/usagepb/record.proto
+//go:generate protoc -I../../../.. --go_out=../../../.. --go_opt=paths=source_relative internal/server/api/usagepb/usage.proto
+//go:generate protoc -I../../../.. --go_out=../../../.. --go_opt=paths=source_relative internal/server/api/usagepb/record.proto
