@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/observe/audit"
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
 )
@@ -14,10 +15,10 @@ import (
 var auditLog = group{"Audit log", []Setting{
 	textSetting("audit-log", "", "audit log destination: a file, or - for standard output (default: disabled)",
 		func(c *Server) *string { return &c.AuditLog }).onOverride(harmlessUnlessInFile),
-	newSetting("audit-log-calls", "writes,refusals",
+	newSetting("audit-log-calls", strings.Join(settings.DefaultAuditCalls(), ","),
 		"requests to log: all, writes, refusals, or admin (changes to users, "+
 			"roles and members)", kindList, nil, applyAuditCalls).onOverride(harmlessUnlessInFile),
-	newSetting("audit-log-bytes", "1073741824",
+	newSetting("audit-log-bytes", fmt.Sprint(settings.DefaultAuditLogBytes),
 		"maximum total size of the audit log files; the oldest entries are deleted first",
 		kindBytes, nil,
 		func(c *Server, v string) error {

@@ -16,10 +16,12 @@ var authentication = group{"Authentication", []Setting{
 		"token type: simple (default), signed with a cluster key, or jwt with key files, such as "+
 			"jwt,sign-method=RS256,priv-key=FILE", kindUnquoted, nil, applyAuthToken).
 		overridableIf(override.keepsTokenType),
-	newSetting("auth-token-ttl", "", "lifetime of a simple token after its last use (default: 5m)", kindSeconds, nil,
-		applyTokenTTL).overridableIf(override.shortensTokenTTL),
+	newSetting("auth-token-ttl", "",
+		"lifetime of a simple token after its last use (default: "+inLargestUnit(settings.DefaultAuthTokenTTL)+")",
+		kindSeconds, nil, applyTokenTTL).overridableIf(override.shortensTokenTTL),
 	newSetting("bcrypt-cost", "",
-		"bcrypt cost of password hashes, from 4 to 31 (default: 10); each step doubles the work",
+		fmt.Sprintf("bcrypt cost of password hashes, from %d to %d (default: %d); each step doubles the work",
+			settings.BcryptCostMin, settings.BcryptCostMax, settings.DefaultBcryptCost),
 		kindNumber, nil, applyBcryptCost).overridableIf(override.raisesBcryptCost),
 	newSetting("auth-open-calls", "",
 		"calls that need no login, as in etcd before 3.6.9, such as MemberList,LeaseKeepAlive "+
@@ -68,8 +70,8 @@ func applyBcryptCost(c *Server, v string) error {
 	}
 	if c.BcryptCost = int(n); n < uint64(settings.BcryptCostMin) || n > uint64(settings.BcryptCostMax) {
 		c.BcryptCost = 0
-		c.notes = append(c.notes, fmt.Sprintf("--bcrypt-cost %d is not between %d and %d: using 10, as etcd does", n,
-			settings.BcryptCostMin, settings.BcryptCostMax))
+		c.notes = append(c.notes, fmt.Sprintf("--bcrypt-cost %d is not between %d and %d: using %d, as etcd does", n,
+			settings.BcryptCostMin, settings.BcryptCostMax, settings.DefaultBcryptCost))
 	}
 	return nil
 }

@@ -36,9 +36,10 @@ var continuousBackup = group{"Continuous backup", []Setting{
 			}
 			return nil
 		}).onOverride(harmlessUnlessInFile),
-	timeSetting("backup-interval", "6h", "interval between full backups; if unset, the cluster's applies", kindDays,
+	timeSetting("backup-interval", inDays(backuppolicy.DefaultInterval),
+		"interval between full backups; if unset, the cluster's applies", kindDays,
 		func(c *Server) *time.Duration { return &c.Backup.interval }).onOverride(harmlessUnlessInFile),
-	timeSetting("backup-retention", "7d",
+	timeSetting("backup-retention", inDays(backuppolicy.DefaultRetention),
 		"how far back a restore can go; older backups are deleted; if unset, the cluster's applies", kindDays,
 		func(c *Server) *time.Duration { return &c.Backup.retention }).onOverride(harmlessUnlessInFile),
 	newSetting("backup-recipients", "",

@@ -1,16 +1,23 @@
 package loader
 
-import "math"
+import (
+	"math"
+	"strconv"
+
+	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
+)
 
 // clientLimits has the per-client resource limits.
 var clientLimits = group{"Per-client limits", []Setting{
-	clientLimit("max-client-connections", "10000", "maximum connections per client; 0: no limit",
+	clientLimit("max-client-connections", clientlimit.ConnectionsDefault, "maximum connections per client; 0: no limit",
 		func(c *Server) *int { return &c.MaxClientConnections }).onOverride(harmless),
-	clientLimit("max-client-streams", "20000", "maximum requests and streams in flight per client; 0: no limit",
+	clientLimit("max-client-streams", clientlimit.StreamsDefault,
+		"maximum requests and streams in flight per client; 0: no limit",
 		func(c *Server) *int { return &c.MaxClientStreams }).onOverride(harmless),
-	clientLimit("max-client-watches", "100000", "maximum watches per client; 0: no limit",
+	clientLimit("max-client-watches", clientlimit.WatchesDefault, "maximum watches per client; 0: no limit",
 		func(c *Server) *int { return &c.MaxClientWatches }).onOverride(harmless),
-	clientLimit("max-client-request-rate", "200000", "rate limit per client, in requests per second; 0: no limit",
+	clientLimit("max-client-request-rate", clientlimit.RequestRateDefault,
+		"rate limit per client, in requests per second; 0: no limit",
 		func(c *Server) *int { return &c.MaxClientRequestRate }).onOverride(harmless),
 	newSetting("max-client-answer-bytes", "0",
 		"maximum unread response bytes per client; 0: only the memory limit",
@@ -21,8 +28,8 @@ var clientLimits = group{"Per-client limits", []Setting{
 		}).onOverride(harmless),
 }}
 
-func clientLimit(name, value, usage string, to func(*Server) *int) Setting {
-	return newSetting(name, value, usage, kindNumber, nil, func(c *Server, v string) error {
+func clientLimit(name string, value int, usage string, to func(*Server) *int) Setting {
+	return newSetting(name, strconv.Itoa(value), usage, kindNumber, nil, func(c *Server, v string) error {
 		n, err := count(v, math.MaxInt32)
 		if *to(c) = int(n); n == 0 {
 			*to(c) = -1

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 )
 
@@ -21,7 +22,8 @@ var maintenance = group{"Compaction and corruption checks", []Setting{
 	newSetting("auto-compaction-retention", "0", "history to retain: a duration (hours without a unit) or a number of "+
 		"revisions; 0: no automatic compaction",
 		kindRetention, nil, (*Server).setRetention).onOverride(harmlessUnlessInFile),
-	newSetting("scrub-interval", "24h0m0s", "interval at which the checksums of all files are verified; 0: never",
+	newSetting("scrub-interval", datadir.DefaultScrubInterval.String(),
+		"interval at which the checksums of all files are verified; 0: never",
 		kindDuration, nil, func(c *Server, v string) (err error) {
 			if c.ScrubInterval, err = time.ParseDuration(v); c.ScrubInterval == 0 {
 				c.ScrubInterval = -1

@@ -22,7 +22,7 @@ import (
 // file is name.
 type Setting struct {
 	Name  string
-	value string // the default
+	value string // the default as text; a typed one comes from settings/defaults.go
 	usage string
 	kind  kind
 	words []string // the allowed values, if the setting is an enumeration
@@ -103,7 +103,7 @@ var groups = []group{
 			}).onOverride(harmlessUnlessInFile),
 		textSetting("cluster-name", "", "name of the cluster in the console and in \"balsa doctor\"",
 			func(c *Server) *string { return &c.ClusterName }),
-		textSetting("initial-cluster-token", "etcd-cluster",
+		textSetting("initial-cluster-token", settings.DefaultToken,
 			"token that distinguishes this cluster from others at bootstrap",
 			func(c *Server) *string { return &c.Token }).onOverride(harmlessUnlessInFile),
 		choiceSetting("initial-cluster-state", "new", "new, or existing for a member that joins a running cluster",
@@ -136,14 +136,15 @@ var groups = []group{
 			"loss of quorum", func(c *Server) *bool { return &c.ForceNew }).overridableIf(override.turnsOff),
 	}},
 	{"Timeouts and limits", []Setting{
-		timeSetting("heartbeat-interval", "100", "interval between the leader's heartbeats", kindMilliseconds,
+		timeSetting("heartbeat-interval", inMilliseconds(settings.DefaultHeartbeatInterval),
+			"interval between the leader's heartbeats", kindMilliseconds,
 			func(c *Server) *time.Duration { return &c.HeartbeatInterval }).onOverride(harmless),
-		timeSetting("election-timeout", "1000", "time without a leader before a follower starts an election",
-			kindMilliseconds,
+		timeSetting("election-timeout", inMilliseconds(settings.DefaultElectionTimeout),
+			"time without a leader before a follower starts an election", kindMilliseconds,
 			func(c *Server) *time.Duration { return &c.ElectionTimeout }).onOverride(harmless),
 		timeSetting("shutdown-quorum-wait", "0s", "maximum time that a shutdown waits while the quorum depends on "+
 			"this member", kindDuration, func(c *Server) *time.Duration { return &c.ShutdownQuorumWait }),
-		newSetting("clock-drift", "0.1%",
+		newSetting("clock-drift", inPercent(settings.DefaultClockDrift),
 			"maximum difference in clock rate between members; leases last longer by this fraction",
 			kindUnquoted, nil, applyClockDrift).onOverride(harmless),
 		newSetting("memory", "100%",
@@ -155,35 +156,36 @@ var groups = []group{
 		newSetting("quota-backend-bytes", "0",
 			"maximum size of the store; 0: limited by the disk, or with the memory store "+
 				"2/3 of the memory limit; negative: no limit", kindBytes, nil, applyQuota).onOverride(harmless),
-		limitSetting("max-txn-ops", "128", "maximum number of operations in a transaction", 1<<20,
+		limitSetting("max-txn-ops", settings.DefaultMaxTxnOps, "maximum number of operations in a transaction", 1<<20,
 			func(c *Server) *int { return &c.MaxTxnOps }).onOverride(harmless),
-		newSetting("max-request-bytes", "1572864", "maximum size of a write request, up to 24 MiB", kindBytes, nil,
-			applyMaxRequestBytes).onOverride(harmless),
-		limitSetting("max-learners", "1", "maximum number of learners besides replicas, checked where one is added",
-			1<<10, func(c *Server) *int { return &c.MaxLearners }).onOverride(harmless),
-		newSetting("max-concurrent-streams", "4294967295", "maximum concurrent streams per client connection",
-			kindNumber, nil,
+		newSetting("max-request-bytes", fmt.Sprint(settings.DefaultMaxRequestBytes),
+			"maximum size of a write request, up to 24 MiB", kindBytes, nil, applyMaxRequestBytes).onOverride(harmless),
+		limitSetting("max-learners", settings.DefaultMaxLearners,
+			"maximum number of learners besides replicas, checked where one is added", 1<<10,
+			func(c *Server) *int { return &c.MaxLearners }).onOverride(harmless),
+		newSetting("max-concurrent-streams", fmt.Sprint(settings.DefaultMaxConcurrentStreams),
+			"maximum concurrent streams per client connection", kindNumber, nil,
 			func(c *Server, v string) error {
 				n, err := count(v, math.MaxUint32)
 				c.MaxConcurrentStreams = uint32(n)
 				return err
 			}).onOverride(harmless),
-		timeSetting("watch-progress-notify-interval", "10m0s",
+		timeSetting("watch-progress-notify-interval", settings.DefaultWatchProgressInterval.String(),
 			"interval of progress notifications for idle watches that request them", kindDuration,
 			func(c *Server) *time.Duration { return &c.WatchProgressInterval }).onOverride(harmless),
-		timeSetting("grpc-keepalive-min-time", "5s", "minimum interval between a client's pings, without TLS",
-			kindDuration,
+		timeSetting("grpc-keepalive-min-time", settings.DefaultKeepAliveMinTime.String(),
+			"minimum interval between a client's pings, without TLS", kindDuration,
 			func(c *Server) *time.Duration { return &c.KeepAliveMinTime }).onOverride(harmless),
-		newSetting("grpc-keepalive-interval", "2h", "interval at which the server pings an idle client; 0: never",
-			kindDuration,
-			nil,
+		newSetting("grpc-keepalive-interval", inLargestUnit(settings.DefaultKeepAliveInterval),
+			"interval at which the server pings an idle client; 0: never", kindDuration, nil,
 			func(c *Server, v string) (err error) {
 				if c.KeepAliveInterval, err = time.ParseDuration(v); c.KeepAliveInterval == 0 {
 					c.KeepAliveInterval = -1
 				}
 				return err
 			}).onOverride(harmless),
-		timeSetting("grpc-keepalive-timeout", "20s", "time to wait for the response to a ping", kindDuration,
+		timeSetting("grpc-keepalive-timeout", settings.DefaultKeepAliveTimeout.String(),
+			"time to wait for the response to a ping", kindDuration,
 			func(c *Server) *time.Duration { return &c.KeepAliveTimeout }).onOverride(harmless),
 	}},
 	authentication,
@@ -206,8 +208,8 @@ var groups = []group{
 				c.LogOutputs = slices.Compact(slices.Sorted(strings.SplitSeq(v, ",")))
 				return nil
 			}).onOverride(harmless),
-		timeSetting("warning-unary-request-duration", "300ms", "requests that take longer are logged as slow",
-			kindDuration,
+		timeSetting("warning-unary-request-duration", settings.DefaultSlowRequest.String(),
+			"requests that take longer are logged as slow", kindDuration,
 			func(c *Server) *time.Duration { return &c.SlowRequest }).onOverride(harmless),
 		newSetting("metrics", "extensive", "extensive, or basic, which omits the latency histograms by method",
 			kindWord,
@@ -269,8 +271,8 @@ func boolSetting(name, usage string, to func(*Server) *bool) Setting {
 }
 
 // limitSetting is for a number from 1 to maximum.
-func limitSetting(name, value, usage string, maximum uint64, to func(*Server) *int) Setting {
-	return newSetting(name, value, usage, kindNumber, nil, func(c *Server, v string) error {
+func limitSetting(name string, value int, usage string, maximum uint64, to func(*Server) *int) Setting {
+	return newSetting(name, strconv.Itoa(value), usage, kindNumber, nil, func(c *Server, v string) error {
 		n, err := limit(v, maximum)
 		*to(c) = int(n)
 		return err

@@ -12,9 +12,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 )
 
-// DefaultToken is the default of Token, as in etcd.
-const DefaultToken = "etcd-cluster"
-
 // Joins reports whether the settings name a cluster that exists already.
 func (s *Settings) Joins() bool { return s.Existing || len(s.JoinEndpoints) > 0 }
 

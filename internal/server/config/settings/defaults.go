@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"math"
 	"time"
 
 	"golang.org/x/crypto/bcrypt"
@@ -12,47 +13,67 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
 )
 
-// These are the limits of etcd and of its gRPC server.
+// These are the defaults of the Settings. Package loader prints them in the help and in the reference. Where etcd has
+// the setting, the default is etcd's.
 const (
-	maxTxnOpsDefault       = 128
-	maxRequestBytesDefault = 3 << 19 // 1.5 MiB
-	maxLearnersDefault     = 1
-	clockDriftDefault      = 0.001
-	slowRequestDefault     = 300 * time.Millisecond
+	DefaultToken = "etcd-cluster"
+
+	DefaultHeartbeatInterval = 100 * time.Millisecond
+	DefaultElectionTimeout   = time.Second
+	DefaultClockDrift        = 0.001
+
+	DefaultMaxTxnOps                   = 128
+	DefaultMaxRequestBytes             = 3 << 19 // 1.5 MiB
+	DefaultMaxLearners                 = 1
+	DefaultMaxConcurrentStreams uint32 = math.MaxUint32
+
+	DefaultWatchProgressInterval = 10 * time.Minute
+	DefaultKeepAliveMinTime      = 5 * time.Second
+	DefaultKeepAliveInterval     = 2 * time.Hour
+	DefaultKeepAliveTimeout      = 20 * time.Second
+
+	DefaultAuthTokenTTL = 5 * time.Minute
+	DefaultBcryptCost   = bcrypt.DefaultCost
+
+	DefaultAuditLogBytes = 1 << 30
+	DefaultSlowRequest   = 300 * time.Millisecond
 )
 
-const auditBytesDefault = 1 << 30
+// DefaultAuditCalls returns the default of AuditCalls.
+func DefaultAuditCalls() []string {
+	return []string{auditpolicy.AuditWrites, auditpolicy.AuditRefusals}
+}
 
 // WithDefaults returns a copy in which defaults have replaced the zero values. It is for a caller that reads a few of
 // the settings, while others may be missing or invalid. A server gets its defaults from validation.
 func (s Settings) WithDefaults() *Settings {
-	setDefault(&s.HeartbeatInterval, 100*time.Millisecond)
-	setDefault(&s.ElectionTimeout, time.Second)
+	setDefault(&s.HeartbeatInterval, DefaultHeartbeatInterval)
+	setDefault(&s.ElectionTimeout, DefaultElectionTimeout)
 	setDefault(&s.Timeout, 5*time.Second+2*s.ElectionTimeout)
-	setDefault(&s.ClockDrift, clockDriftDefault)
+	setDefault(&s.ClockDrift, DefaultClockDrift)
 	if s.MemoryBytes == 0 {
 		s.MemoryBytes = resources.MemoryBytes()
 	}
 	setDefault(&s.StoreCacheBytes, min(64<<20, s.MemoryBytes/4))
 	setDefault(&s.ScrubInterval, datadir.DefaultScrubInterval)
-	setDefault(&s.MaxTxnOps, maxTxnOpsDefault)
-	setDefault(&s.MaxRequestBytes, maxRequestBytesDefault)
-	setDefault(&s.MaxLearners, maxLearnersDefault)
+	setDefault(&s.MaxTxnOps, DefaultMaxTxnOps)
+	setDefault(&s.MaxRequestBytes, DefaultMaxRequestBytes)
+	setDefault(&s.MaxLearners, DefaultMaxLearners)
 	setDefault(&s.MaxClientConnections, clientlimit.ConnectionsDefault)
 	setDefault(&s.MaxClientStreams, clientlimit.StreamsDefault)
 	setDefault(&s.MaxClientWatches, clientlimit.WatchesDefault)
 	setDefault(&s.MaxClientRequestRate, clientlimit.RequestRateDefault)
-	setDefault(&s.SlowRequest, slowRequestDefault)
-	setDefault(&s.WatchProgressInterval, 10*time.Minute)
+	setDefault(&s.SlowRequest, DefaultSlowRequest)
+	setDefault(&s.WatchProgressInterval, DefaultWatchProgressInterval)
 	s.WatchProgressInterval = max(s.WatchProgressInterval, 100*time.Millisecond)
-	setDefault(&s.KeepAliveMinTime, 5*time.Second)
-	setDefault(&s.KeepAliveInterval, 2*time.Hour)
-	setDefault(&s.KeepAliveTimeout, 20*time.Second)
-	setDefault(&s.AuthTokenTTL, 5*time.Minute)
-	setDefault(&s.BcryptCost, bcrypt.DefaultCost)
-	setDefault(&s.AuditLogBytes, auditBytesDefault)
+	setDefault(&s.KeepAliveMinTime, DefaultKeepAliveMinTime)
+	setDefault(&s.KeepAliveInterval, DefaultKeepAliveInterval)
+	setDefault(&s.KeepAliveTimeout, DefaultKeepAliveTimeout)
+	setDefault(&s.AuthTokenTTL, DefaultAuthTokenTTL)
+	setDefault(&s.BcryptCost, DefaultBcryptCost)
+	setDefault(&s.AuditLogBytes, DefaultAuditLogBytes)
 	if s.AuditCalls == nil {
-		s.AuditCalls = []string{auditpolicy.AuditWrites, auditpolicy.AuditRefusals}
+		s.AuditCalls = DefaultAuditCalls()
 	}
 	if len(s.PeerURLs) > 0 {
 		setDefault(&s.AdvertisePeer, etcdapi.PeerAddress(s.PeerURLs[0]))

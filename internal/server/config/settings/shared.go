@@ -26,7 +26,7 @@ func (s *Settings) Shared(deps Deps, signer authn.Signer) map[string]string {
 		"auto-compaction-retention": retention,
 		"corrupt-check-time":        max(s.CorruptCheckInterval, 0),
 		"compact-hash-check-time":   max(s.CompactHashCheckInterval, 0),
-		"max-concurrent-streams":    cmp.Or(s.MaxConcurrentStreams, math.MaxUint32),
+		"max-concurrent-streams":    cmp.Or(s.MaxConcurrentStreams, DefaultMaxConcurrentStreams),
 		"max-client-connections":    max(s.MaxClientConnections, 0),
 		"max-client-streams":        max(s.MaxClientStreams, 0),
 		"max-client-watches":        max(s.MaxClientWatches, 0),
