@@ -25,11 +25,11 @@ func checkAliasDocs(src *source) (found []finding) {
 			case *ast.GenDecl:
 				doc = n.Doc
 			case *ast.TypeSpec:
-				target, ok := n.Type.(*ast.SelectorExpr)
-				if !ok || !n.Assign.IsValid() || !n.Name.IsExported() {
+				target := aliasTarget(n)
+				if target == nil || !n.Name.IsExported() {
 					continue
 				}
-				want := definitionOf(src, lastName(target.X), target.Sel.Name)
+				want := definitionOf(src, importedDir(src, n, lastName(target.X)), target.Sel.Name)
 				if len(want) == 0 || !slices.Equal(documentedDefinition(doc.Text()), want) {
 					found = append(found, src.at(n.Pos(), "the comment of %s must end with Definition:\n\t%s",
 						n.Name, strings.Join(want, "\n\t")))
@@ -38,6 +38,22 @@ func checkAliasDocs(src *source) (found []finding) {
 		}
 	}
 	return found
+}
+
+// aliasTarget returns the type of another package that spec declares an alias of, or nil.
+func aliasTarget(spec *ast.TypeSpec) *ast.SelectorExpr {
+	if !spec.Assign.IsValid() {
+		return nil
+	}
+	target := spec.Type
+	switch generic := target.(type) {
+	case *ast.IndexExpr:
+		target = generic.X
+	case *ast.IndexListExpr:
+		target = generic.X
+	}
+	selector, _ := target.(*ast.SelectorExpr)
+	return selector
 }
 
 // documentedDefinition returns the lines after "Definition:", without comments and alignment.

@@ -18,21 +18,26 @@ func TestDialingPlanted(t *testing.T) {
 	expectPlanted(t, src, checkDialing(src))
 }
 
+const (
+	transportDir  = "internal/network/transport"
+	transportPath = modulePath + "/" + transportDir
+)
+
 var (
 	// ownSockets matches, by import path, the names that dial or listen without a Config.
 	ownSockets = map[string]*regexp.Regexp{
-		"net":                     regexp.MustCompile(`^(Dial.*|Listen(|Config|TCP|UDP|Unix.*|IP|Packet|Multi.*))$`),
-		"crypto/tls":              regexp.MustCompile(`^(Dial.*|Listen)$`),
-		"net/http":                regexp.MustCompile(`^(Client|Transport|Default.*|Get|Head|Post.*|ListenAnd.*)$`),
-		"net/rpc":                 regexp.MustCompile(`^Dial`),
-		modulePath + "/transport": regexp.MustCompile(`^(Ask|ListenAt)$`),
+		"net":         regexp.MustCompile(`^(Dial.*|Listen(|Config|TCP|UDP|Unix.*|IP|Packet|Multi.*))$`),
+		"crypto/tls":  regexp.MustCompile(`^(Dial.*|Listen)$`),
+		"net/http":    regexp.MustCompile(`^(Client|Transport|Default.*|Get|Head|Post.*|ListenAnd.*)$`),
+		"net/rpc":     regexp.MustCompile(`^Dial`),
+		transportPath: regexp.MustCompile(`^(Ask|ListenAt)$`),
 	}
 	// defaultNetwork lists the functions that implement the default for a Config without a Network, and the exported
 	// ones that are documented to dial TCP.
 	defaultNetwork = []string{
-		"internal/network/transport/net.go:tcp", "internal/network/transport/net.go:network", "internal/network/transport/socket.go:ListenAt",
+		transportDir + "/net.go:tcp", transportDir + "/net.go:network", transportDir + "/socket.go:ListenAt",
 		"internal/node/listen.go:bind",
-		"internal/network/transport/ask.go:Ask", "lookup.go:FindMember", "lookup.go:FindMemberByAddress",
+		transportDir + "/ask.go:Ask", "lookup.go:FindMember", "lookup.go:FindMemberByAddress",
 		"internal/network/endpoint/dial.go:Dial",
 		"internal/node/rediscovery_proxy.go:isOwnIP", // a route lookup, which reaches no peer
 	}

@@ -16,9 +16,13 @@ func TestErrorPrefixPlanted(t *testing.T) {
 	expectPlanted(t, src, checkErrorPrefix(src))
 }
 
+// prefixErrors are the packages whose errors start with "balsa: ".
+var prefixErrors = []string{
+	root, "internal/node", "internal/host", "internal/host/directory", "internal/lifecycle/datadir",
+}
+
 func checkErrorPrefix(src *source) (found []finding) {
-	below := slices.Concat(filesOf(src, "internal/host/directory"), filesOf(src, "internal/lifecycle/datadir"))
-	for _, f := range slices.Concat(filesOf(src, "."), filesOf(src, "host"), below) {
+	for _, f := range filesOf(src, prefixErrors...) {
 		ast.Inspect(f.ast, func(n ast.Node) bool {
 			if call, ok := n.(*ast.CallExpr); ok {
 				fun, ok := call.Fun.(*ast.SelectorExpr)

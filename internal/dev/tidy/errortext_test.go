@@ -18,7 +18,7 @@ import (
 // The check is syntactic. It follows a text through local variables, and otherwise goes by names.
 func TestErrorText(t *testing.T) {
 	expectNone(t, checkErrorText(loadModule(t)))
-	for _, dir := range slices.AppendSeq([]string{"bench", "release"}, maps.Keys(forEmbedders)) {
+	for _, dir := range slices.AppendSeq([]string{"test/bench", "release"}, maps.Keys(forEmbedders)) {
 		src, err := load("../../../" + dir)
 		if err != nil {
 			t.Fatal(err)

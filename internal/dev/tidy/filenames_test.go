@@ -11,17 +11,18 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
+// ownFileNames are the trees that have directories of their own, or examine those of other programs and releases.
+var ownFileNames = []string{
+	"internal/lifecycle/datadir", "internal/base/condition", "internal/server/offline/etcddata", "internal/store/disk",
+	"internal/dev/released", "internal/dev/testkit", "internal/sim", "sim", "examples",
+}
+
 // TestFileNames: only package datadir spells the names in a data directory. Otherwise a file that it does not know
 // would outlive the member when that is replaced. Many names are ordinary words, so only paths and constants count.
 func TestFileNames(t *testing.T) {
 	src, names := loadModule(t), append(datadir.Entries(), datadir.LockName, datadir.EtcdFilesDir)
-	// These have directories of their own, or examine those of other programs and releases.
-	others := []string{
-		"internal/lifecycle/datadir", "internal/base/condition", "internal/server/offline/etcddata",
-		"internal/store/disk", "internal/dev/released", "internal/dev/testkit", "sim", "examples",
-	}
 	for _, f := range src.files {
-		if f.test || inAny(f.dir, others) {
+		if f.test || inAny(f.dir, ownFileNames) {
 			continue
 		}
 		check := func(values []ast.Expr) {

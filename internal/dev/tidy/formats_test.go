@@ -29,7 +29,14 @@ func TestFormats(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectNone(t, checkFormats("docs/internals/formats.md", string(text), loadValues(t)))
+	v := loadValues(t)
+	expectNone(t, checkFormats("docs/internals/formats.md", string(text), v))
+	names := slices.Collect(maps.Keys(v))
+	for _, f := range formatKinds {
+		if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, f.prefix) }) {
+			t.Errorf("no constant starts with %s: update formatKinds", f.prefix)
+		}
+	}
 }
 
 func TestFormatsPlanted(t *testing.T) {

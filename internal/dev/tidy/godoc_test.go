@@ -107,8 +107,8 @@ var funcField = regexp.MustCompile(` +func\(`)
 
 // checkAliasTarget finds an alias whose comment neither links to a public type, nor repeats the definition.
 func checkAliasTarget(src *source, spec *ast.TypeSpec, comment string) []finding {
-	target, isImported := spec.Type.(*ast.SelectorExpr)
-	if !isImported || !spec.Assign.IsValid() {
+	target := aliasTarget(spec)
+	if target == nil {
 		return nil
 	}
 	dir := importedDir(src, spec, lastName(target.X))

@@ -30,9 +30,8 @@ var (
 	// lookAlike are the files that print a diagnosis.ID, which is hexadecimal with %v, or log an address as "peer".
 	lookAlike = []string{"internal/diagnosis/check_endpoints.go",
 		"internal/server/start/autorestore/restorer.go"}
-	// developerTrees are the packages whose output is for developers, who run members with small IDs. The parts of
-	// the server are not among them.
-	developerTrees = []string{"sim/...", "internal/...", "balsatest", "vfs/..."}
+	// developerTrees are the packages whose output is for developers, who run members with small IDs.
+	developerTrees = []string{"balsatest", "internal/dev", "internal/sim", "sim", "vfs"}
 	logCalls       = []string{"Debug", "Info", "Warn", "Error", "Log", "warn", "tell", "With"}
 )
 
@@ -40,7 +39,7 @@ var (
 func checkIDs(src *source) (found []finding) {
 	for _, f := range src.files {
 		isExempt := slices.Contains(inTranscripts, f.path) || slices.Contains(lookAlike, f.path)
-		if f.test || isExempt || isForDevelopers(f.dir) {
+		if f.test || isExempt || inAny(f.dir, developerTrees) {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {
@@ -56,11 +55,6 @@ func checkIDs(src *source) (found []finding) {
 		})
 	}
 	return found
-}
-
-func isForDevelopers(dir string) bool {
-	isListed := slices.ContainsFunc(developerTrees, func(tree string) bool { return inTree(dir, tree) })
-	return isListed && roleOf(dir) != serverPart
 }
 
 // checkKeys checks the keys of a log call: the strings after its message.

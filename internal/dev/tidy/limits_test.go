@@ -89,7 +89,7 @@ func (v value) is(number string) bool {
 
 // unbounded are the directories whose constants are left out of the inventory of bounds: they are not part of a member.
 var unbounded = []string{"balsatest", "cmd/...", "examples/...", "internal/dev/mutants",
-	"internal/dev/testkit/randomcalls", "page/...", "sim/..."}
+	"internal/dev/testkit/randomcalls", "internal/page/...", "internal/sim/...", "sim"}
 
 // TestBounds: every constant that is named as a bound has a comment. With -v it prints them all, as an inventory.
 func TestBounds(t *testing.T) {

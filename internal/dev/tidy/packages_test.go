@@ -105,7 +105,8 @@ func checkPackageStability(src *source) (found []finding) {
 func checkPackageNames(src *source) (found []finding) {
 	for _, f := range src.files {
 		name := strings.TrimSuffix(f.ast.Name.Name, "_test")
-		for _, part := range append(strings.Split(f.dir, "/"), name) {
+		dir := strings.TrimPrefix(f.dir, base+"/") // the lowest layer, which is not a package
+		for _, part := range append(strings.Split(dir, "/"), name) {
 			if slices.Contains(vagueNames, part) {
 				found = append(found, src.at(f.ast.Package, "%s names no purpose: put the code where it is used", part))
 				break

@@ -16,11 +16,15 @@ func TestPortabilityPlanted(t *testing.T) {
 }
 
 var (
-	// needNoWindows matches the files that do not use the operating system's files, or only support development.
-	needNoWindows = regexp.MustCompile(`_(linux|darwin|unix|flock)\.go$|^(examples|sim|vfs/memfs|` +
-		`cmd/balsa/internal/(clitest|drill)|internal/dev)/`)
-	// implementPortability matches the files that others must call instead, and a probe that works only on Linux.
-	implementPortability = regexp.MustCompile(`^internal/(oserr/|storage/(osfile/|dirpin/mount\.go))`)
+	// notForWindows matches the files that are not built for it.
+	notForWindows = regexp.MustCompile(`_(linux|darwin|unix|flock)\.go$`)
+	// needNoWindows lists the trees that do not use the operating system's files, or only support development.
+	needNoWindows = []string{
+		"cmd/balsa/internal/clitest", "cmd/balsa/internal/drill", "examples", "internal/dev", "internal/sim", "sim",
+		"vfs/memfs",
+	}
+	// implementPortability lists what others must call instead, and a probe that works only on Linux.
+	implementPortability = []string{"internal/base/oserr", "internal/base/osfile", "internal/base/dirpin/mount.go"}
 	// haveOtherPaths lists the files whose paths are those of URLs, objects, gRPC methods or cgroups.
 	haveOtherPaths = []string{
 		"internal/archive/segment.go", "internal/network/endpoint/endpoint.go",
@@ -35,7 +39,8 @@ var (
 
 func checkPortability(src *source) (found []finding) {
 	for _, f := range src.files {
-		if f.test || needNoWindows.MatchString(f.path) || implementPortability.MatchString(f.path) {
+		isExempt := inAny(f.dir, needNoWindows) || inAny(f.path, implementPortability)
+		if f.test || isExempt || notForWindows.MatchString(f.path) {
 			continue
 		}
 		ast.Inspect(f.ast, func(n ast.Node) bool {

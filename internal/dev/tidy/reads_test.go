@@ -3,7 +3,6 @@ package tidy
 import (
 	"go/ast"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -37,8 +36,11 @@ func TestBoundedReadsPlanted(t *testing.T) {
 }
 
 var (
-	// readsOwnData matches the files that support development, or show how to use the library.
-	readsOwnData = regexp.MustCompile(`^(examples|sim|cmd/balsa/internal/(clitest|drill|soak)|internal/dev)/`)
+	// readOwnData lists the trees that support development, or show how to use the library.
+	readOwnData = []string{
+		"cmd/balsa/internal/clitest", "cmd/balsa/internal/drill", "cmd/balsa/internal/soak", "examples", "internal/dev",
+		"internal/sim", "sim",
+	}
 
 	// boundedElsewhere says what bounds the reads of a file.
 	boundedElsewhere = map[string]string{
@@ -60,7 +62,7 @@ var (
 
 func checkReads(src *source) (found []finding) {
 	for _, f := range src.files {
-		if f.test || readsOwnData.MatchString(f.path) {
+		if f.test || inAny(f.dir, readOwnData) {
 			continue
 		}
 		for n := range ast.Preorder(f.ast) {

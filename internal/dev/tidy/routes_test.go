@@ -6,7 +6,6 @@ import (
 	"go/types"
 	"os"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,6 +13,9 @@ import (
 
 // routesTest checks that the current server serves the listed paths that each release served.
 const routesTest = "server/released_routes_test.go"
+
+// routeDirs are the packages that register HTTP paths.
+var routeDirs = []string{"server", "internal/server/instance", "internal/server/api/httpapi"}
 
 // TestRoutes: a path that is not in that list could disappear unnoticed in the next release.
 func TestRoutes(t *testing.T) {
@@ -37,9 +39,7 @@ func TestRoutesPlanted(t *testing.T) {
 
 // checkRoutes finds the HTTP paths that package server serves and that are not listed. n is the total number of paths.
 func checkRoutes(src *source, listed string) (found []finding, n int) {
-	files := slices.Concat(filesOf(src, "server"), filesOf(src, "internal/server/instance"),
-		filesOf(src, "internal/server/api/httpapi"))
-	for _, f := range files {
+	for _, f := range filesOf(src, routeDirs...) {
 		ast.Inspect(f.ast, func(node ast.Node) bool {
 			for _, text := range routesOf(node) {
 				n++

@@ -9,20 +9,6 @@ import (
 
 const settingsDir = "internal/server/config/settings"
 
-// TestPublicPackagesAreOnTop: the server's public packages only convert and wrap. Its tests may use them.
-func TestPublicPackagesAreOnTop(t *testing.T) {
-	src := loadModule(t)
-	for _, f := range src.files {
-		for _, spec := range f.ast.Imports {
-			dir, own := ownDir(spec)
-			isWrapper := own && slices.Contains([]string{"server", "embed"}, dir)
-			if isWrapper && isShared(f.dir) && !f.test {
-				t.Error(src.at(spec.Pos(), "%s may not import %s: use the internal package that it wraps", f.dir, dir))
-			}
-		}
-	}
-}
-
 // TestEverySettingIsUsed finds a field of Settings or Deps that flags and the public Config fill in vain. It goes by
 // names, so it misses one whose name another struct has too.
 func TestEverySettingIsUsed(t *testing.T) {

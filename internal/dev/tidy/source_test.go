@@ -102,8 +102,8 @@ func load(root string) (*source, error) {
 }
 
 func isOutside(dir string) bool {
-	base := filepath.Base(dir)
-	if base == "testdata" || strings.HasPrefix(base, ".") || strings.HasPrefix(base, "_") {
+	name := filepath.Base(dir)
+	if name == "testdata" || strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") {
 		return true
 	}
 	return isModule(dir)

@@ -30,7 +30,7 @@ func (v value) String() string {
 }
 
 // unlimited lists the packages whose values are not collected: their state lasts only as long as a command or a test.
-var unlimited = []string{"balsatest", "cmd/...", "internal/...", "page/...", "sim/..."}
+var unlimited = []string{"balsatest", "cmd/...", "internal/dev/...", "internal/page/...", "internal/sim/...", "sim"}
 
 // moduleValues caches the result of loadValues.
 var moduleValues values
@@ -43,7 +43,7 @@ func loadValues(t *testing.T) values {
 		return moduleValues
 	}
 	src := loadModule(t)
-	v := &valueLoader{src: src, outside: exports(t, src.fset), checked: map[string]*types.Package{}, values: values{}}
+	v := newValueLoader(t, src)
 	for _, p := range src.packages(notTest) {
 		if !slices.ContainsFunc(unlimited, func(row string) bool { return inTree(p.dir, row) }) {
 			v.load(p)
@@ -59,6 +59,10 @@ type valueLoader struct {
 	outside types.Importer
 	checked map[string]*types.Package
 	values  values
+}
+
+func newValueLoader(t *testing.T, src *source) *valueLoader {
+	return &valueLoader{src: src, outside: exports(t, src.fset), checked: map[string]*types.Package{}, values: values{}}
 }
 
 func (v *valueLoader) Import(name string) (*types.Package, error) {

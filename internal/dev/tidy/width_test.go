@@ -90,7 +90,8 @@ func checkTree(t *testing.T, root string) (found []finding) {
 var generatedCode = regexp.MustCompile(`(?m)^// Code generated .* DO NOT EDIT\.$`)
 
 // checkWidth finds lines that are too wide and could be wrapped. What cannot be wrapped passes: a row of a Markdown
-// table, the text inside a raw string, and a line with a word that would be too wide on a line of its own.
+// table, the text inside a raw string, a go:generate directive, and a line with a word that would be too wide on a line
+// of its own.
 func checkWidth(name string, text []byte) (found []finding) {
 	var isText []bool // by line, from 1: is it the inside of a raw string?
 	switch path.Ext(name) {
@@ -110,7 +111,7 @@ func checkWidth(name string, text []byte) (found []finding) {
 		n++
 		line = strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "    ")
 		switch width := utf8.RuneCountInString(line); {
-		case width <= widthMax, hasLongWord(line):
+		case width <= widthMax, hasLongWord(line), strings.HasPrefix(line, "//go:generate "):
 		case n < len(isText) && isText[n]:
 		case path.Ext(name) == ".md" && strings.HasPrefix(strings.TrimLeft(line, " "), "|"):
 		default:

@@ -42,7 +42,7 @@ func TestSteps(t *testing.T) {
 	}
 	constants := regexp.MustCompile(`(?m)^\t(Fault[A-Z][A-Za-z]*)( Faults = 1 << iota)?$`).FindAllSubmatch(faults, -1)
 	if len(constants) != plan.FaultKinds+1 {
-		t.Errorf("internal/sim/plan/faults.go has %d constants for %d faults and FaultNone", len(constants), plan.FaultKinds)
+		t.Errorf("plan/faults.go has %d constants for %d faults and FaultNone", len(constants), plan.FaultKinds)
 	}
 	for _, c := range constants {
 		if name := string(c[1]); !strings.Contains(string(api), "\t"+name+" = plan."+name+"\n") {

@@ -53,7 +53,8 @@ func successorFor(old Disk, r io.Reader) (Disk, error) {
 	if d, ok := old.(checkpointDisk); ok {
 		return d.SuccessorFrom(files)
 	}
-	return nil, errors.New("it consists of another member's files, which this disk cannot use: open it with the Pebble store")
+	return nil, errors.New("it consists of another member's files, which this disk cannot use: " +
+		"open it with the Pebble store")
 }
 
 // openCheckpoint opens the state in a checkpoint whose sender had the given applied index. It replaces the stored index

@@ -1,5 +1,7 @@
 package balsa
 
+import "github.com/balsa-raft/balsa/raft"
+
 // Definition:
 //
 //	type ID uint64

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	_ "github.com/balsa-raft/balsa/host"
-	"github.com/balsa-raft/balsa/transport"
+	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 var dialer net.Dialer // want "net.Dialer"

@@ -26,6 +26,9 @@ type Bare = b.Options // want "must link to [b.Options]"
 // Hidden is a [c.Size].
 type Hidden = c.Size // want "Bytes int"
 
+// Generic has a type parameter.
+type Generic[T any] = c.List[T] // want "type List []T"
+
 // Defined is a size.
 //
 // Definition:

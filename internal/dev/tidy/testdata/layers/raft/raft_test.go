@@ -1,12 +1,12 @@
-package raft_test
+package raft
 
 import (
-	_ "testing"
-
-	_ "github.com/balsa-raft/balsa/host"
-	_ "github.com/balsa-raft/balsa/internal/script"
-	_ "github.com/balsa-raft/balsa/kv" // want "layer raft may not link github.com/balsa-raft/balsa/kv"
+	_ "github.com/balsa-raft/balsa/internal/dev/testkit/script"
+	_ "github.com/balsa-raft/balsa/internal/host"
+	_ "github.com/balsa-raft/balsa/internal/host/queue" // want "may not import"
+	_ "github.com/balsa-raft/balsa/internal/store/kv"   // want "may not import"
 	_ "github.com/balsa-raft/balsa/raft"
-	_ "github.com/tidwall/btree" // want "layer raft may not link github.com/tidwall/btree"
+	_ "github.com/tidwall/btree" // want "may not import"
 	_ "pgregory.net/rapid"
+	_ "testing"
 )

@@ -2,3 +2,5 @@
 package c
 
 type Size struct{ Bytes int }
+
+type List[T any] []T

@@ -1,8 +1,6 @@
 package part
 
 import (
-	_ "testing"
-
-	_ "github.com/balsa-raft/balsa/embed" // want "layer server may not link github.com/balsa-raft/balsa/embed"
-	_ "github.com/balsa-raft/balsa/kv/disk"
+	_ "github.com/balsa-raft/balsa/embed" // want "may not import"
+	_ "github.com/balsa-raft/balsa/server"
 )

@@ -1,3 +1,0 @@
-package first
-
-import _ "github.com/balsa-raft/balsa/internal/second"

@@ -1,0 +1,1 @@
+package unlisted // want "is in no layer"

@@ -1,1 +1,0 @@
-package unlisted // want "unlisted is in no layer"
