@@ -67,14 +67,7 @@ func restoreMachine(m Machine, r io.Reader, i raft.Index, t raft.Term) error {
 
 // restoreWhole is restoreMachine for a full snapshot, which the state machine must read to its end.
 func restoreWhole(m Machine, r io.Reader, i raft.Index, t raft.Term) error {
-	return RequireRead(r, func(r io.Reader) error { return restoreMachine(m, r, i, t) })
-}
-
-// RequireRead calls restore with the snapshot in r. It fails if restore returns nil although it has left more unread
-// than a short trailer, or has ignored a read error. A Group checks its Machine in this way. Use it in a Machine that
-// passes snapshots on to another state machine.
-func RequireRead(r io.Reader, restore func(io.Reader) error) error {
-	return restoremethod.RequireRead(r, restore)
+	return restoremethod.RequireRead(r, func(r io.Reader) error { return restoreMachine(m, r, i, t) })
 }
 
 // SoleKeeper is a Durable state machine that needs no full snapshots. While it says so, the log is compacted with

@@ -5,10 +5,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa"
 )
 
 // Restore calls fsm.Restore. It also fails if that leaves state unread, or takes a read error for the end.
 func Restore(fsm raft.FSM, snapshot io.Reader) error {
-	return host.RequireRead(snapshot, func(r io.Reader) error { return fsm.Restore(io.NopCloser(r)) })
+	return balsa.RequireRead(snapshot, func(r io.Reader) error { return fsm.Restore(io.NopCloser(r)) })
 }
