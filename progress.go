@@ -22,8 +22,6 @@ type Progress = host.Progress
 // Definition:
 //
 //	type Phase int
-//
-//	func (Phase) String() string
 type Phase = host.Phase
 
 // The phases, in chronological order.

@@ -129,7 +129,7 @@ func (s stage) serves(id raft.NodeID, a check.Ask, i raft.Index) {
 		m.Machine.Applied = 1
 	}
 	check.CheckerOf(s).Fresh(m, &record.Call{
-		Operation: Operation{Index: i, Member: id}, Level: a.Level, Floor: check.CheckerOf(s).Floor(m, a),
+		Operation: record.Operation{Index: i, Member: id}, Level: a.Level, Floor: check.CheckerOf(s).Floor(m, a),
 	}, a, i)
 }
 
@@ -280,16 +280,22 @@ func TestChecker(t *testing.T) {
 			s.applies(1, 2, 1, 1, 9, 100)
 		}},
 		{"rejected, then applied", "Outcome", func(s stage) {
-			check.CheckerOf(s).Wrote(&record.Call{Operation: Operation{Value: 100, Outcome: OutcomeRefused}})
+			check.CheckerOf(s).Wrote(&record.Call{
+				Operation: record.Operation{Value: 100, Outcome: record.OutcomeRefused},
+			})
 			s.replicates()
 		}},
 		{"applied, then rejected", "Outcome", func(s stage) {
 			s.replicates()
-			check.CheckerOf(s).Wrote(&record.Call{Operation: Operation{Value: 100, Outcome: OutcomeRefused}})
+			check.CheckerOf(s).Wrote(&record.Call{
+				Operation: record.Operation{Value: 100, Outcome: record.OutcomeRefused},
+			})
 		}},
 		{"applied elsewhere", "Outcome", func(s stage) {
 			s.replicates()
-			check.CheckerOf(s).Wrote(&record.Call{Operation: Operation{Value: 100, Outcome: OutcomeApplied, Index: 2}})
+			check.CheckerOf(s).Wrote(&record.Call{
+				Operation: record.Operation{Value: 100, Outcome: record.OutcomeApplied, Index: 2},
+			})
 		}},
 		{"two responses to one command", "State Machine Safety", func(s stage) {
 			check.CheckerOf(s).Replied(100, []byte("a"))
@@ -298,19 +304,21 @@ func TestChecker(t *testing.T) {
 		{"a different response returned", "Session", func(s stage) {
 			s.replicates()
 			check.CheckerOf(s).Replied(100, []byte("a"))
-			check.CheckerOf(s).Answered(&record.Call{Operation: Operation{Value: 100, Index: 1}}, 1, []byte("b"), true)
+			check.CheckerOf(s).Answered(&record.Call{
+				Operation: record.Operation{Value: 100, Index: 1},
+			}, 1, []byte("b"), true)
 		}},
 		{"an evicted response returned", "Session", func(s stage) {
 			s.replicates()
 			check.CheckerOf(s).Replied(100, []byte("a"))
-			check.CheckerOf(s).Answered(&record.Call{Operation: Operation{Value: 100, Index: 1}}, 1, nil, false)
+			check.CheckerOf(s).Answered(&record.Call{Operation: record.Operation{Value: 100, Index: 1}}, 1, nil, false)
 		}},
 		{"a response evicted although there is space", "Session", func(s stage) {
 			s.Knobs.Sessions.AnswerBytesMax = 0
 			check.CheckerOf(s).TooMuch(0)
 		}},
 		{"applied after its session had expired", "Session", func(s stage) {
-			c := &client.Command{Operation: Operation{Value: 100}, Session: 3}
+			c := &client.Command{Operation: record.Operation{Value: 100}, Session: 3}
 			check.CheckerOf(s).Opened(c.Value, c.Session)
 			check.CheckerOf(s).Expired(c.Session)
 			check.CheckerOf(s).Replied(100, nil)

@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/sim/cluster"
 	"github.com/balsa-raft/balsa/internal/sim/loop"
 	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -189,7 +190,7 @@ func (p *Process[C, R]) Read(then func(error)) {
 		op := client.ClientsOf(w).Read(-1, p.m, w.Rand.IntN(w.Knobs.Keys), check.Ask{Level: plan.Linearizable})
 		op.Done = func(op *client.Operation) {
 			p.deferred(func() {
-				if op.Outcome != OutcomeApplied {
+				if op.Outcome != record.OutcomeApplied {
 					then(errNotRead)
 					return
 				}

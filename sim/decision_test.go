@@ -7,6 +7,8 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 )
 
 // TestFlags: the flags that reproduce a run can be parsed again.
@@ -29,12 +31,12 @@ func TestFlags(t *testing.T) {
 		}
 	}
 	for _, o := range []Options{{Workload: "x"}, {Only: without}, {Members: 10}, {Duration: -1}} {
-		if _, err := Run(o); err == nil {
+		if _, err := whole.Run(o); err == nil {
 			t.Errorf("%+v is run", o)
 		}
 	}
 	for _, workload := range Workloads {
-		if _, err := Run(Options{Seed: 2, Duration: 5 * 1e9, Workload: workload}); err != nil {
+		if _, err := whole.Run(Options{Seed: 2, Duration: 5 * 1e9, Workload: workload}); err != nil {
 			t.Error(err)
 		}
 	}
@@ -43,13 +45,13 @@ func TestFlags(t *testing.T) {
 // TestWithoutOne: omitting a decision changes nothing but its own consequences.
 func TestWithoutOne(t *testing.T) {
 	long.Sweep(t)
-	run := func(seed uint64, without string) (ds []Decision, r *Report) {
+	run := func(seed uint64, without string) (ds []plan.Decision, r *record.Report) {
 		set, err := ParseDecisions(without)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, _, err = run(Options{Seed: seed, Members: 3, Faults: AllFaults, Without: set},
-			plan.Attempt{Decided: func(d Decision) { ds = append(ds, d) }}, nil)
+		r, _, err = whole.Attempt(Options{Seed: seed, Members: 3, Faults: AllFaults, Without: set},
+			plan.Attempt{Decided: func(d plan.Decision) { ds = append(ds, d) }}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +64,7 @@ func TestWithoutOne(t *testing.T) {
 			t.Errorf("seed %d: omitting a nonexistent decision changes the run: %x, %x",
 				seed, again.Trace, first.Trace)
 		}
-		numbers := make(map[Decision]bool)
+		numbers := make(map[plan.Decision]bool)
 		for _, d := range all {
 			numbers[d] = true
 		}
@@ -90,14 +92,14 @@ func TestWithoutOne(t *testing.T) {
 // TestMessageFaultsHaveNames: omitting one message loss changes only its consequences. So does omitting all losses but
 // one.
 func TestMessageFaultsHaveNames(t *testing.T) {
-	run := func(o Options) (ds []Decision) {
+	run := func(o Options) (ds []plan.Decision) {
 		o.Seed, o.Members, o.Faults, o.Duration, o.Workload = 3, 3, FaultLoss, 10*time.Second, "idle"
-		a := plan.Attempt{Decided: func(d Decision) {
+		a := plan.Attempt{Decided: func(d plan.Decision) {
 			if plan.IsMessageFault(d) {
 				ds = append(ds, d)
 			}
 		}}
-		if _, _, err := run(o, a, nil); err != nil {
+		if _, _, err := whole.Attempt(o, a, nil); err != nil {
 			t.Fatal(err)
 		}
 		return ds

@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/balsatest"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -219,7 +220,7 @@ func TestDiskOfMachine(t *testing.T) {
 	} {
 		m.FindsRot = true
 		pass(t, m, Options{})
-		var all Report
+		var all record.Report
 		for seed := uint64(1); seed <= 6; seed++ {
 			r, err := m.run(t, Options{Seed: seed, Faults: FaultFull | FaultRot | FaultPower})
 			if err != nil {

@@ -1,7 +1,7 @@
 // Package sim is a deterministic simulator: it runs a whole cluster in one goroutine, and one seed determines the run.
 // Use it in your tests, to run your state machine under crashes, partitions and disk faults. This package is stable.
 //
-// The members run the real code of package host: each is opened on an in-memory disk, joins a group, and is stepped one
+// The members run Balsa's real code: each is opened on an in-memory disk, joins a group, and is stepped one
 // component at a time. The simulator replaces everything around them: the clock, the network, the disks, the clients,
 // and the scheduler.
 //
@@ -81,28 +81,6 @@
 //   - A stable leader is elected, every call completes, and all members reach the same state.
 //   - Logs are compacted as configured. A lost chunk delays a snapshot only for as long as it takes to resend it.
 //
-// record.Properties defines each of these properties, under the name that failures use.
-//
-// # Package layout
-//
-// Each of the simulator's packages imports only those above it in this list:
-//
-//	internal/loop      time, sources of randomness, and the hash of all events
-//	plan               what a seed determines, and the names by which parts of it are omitted
-//	record             the output of a run: violations, counts, coverage, trace, story
-//	internal/cluster   members that run package host on simulated clocks, disks and links
-//	internal/check     the global view of all members, and the properties
-//	internal/operator  members are added, removed, replaced and repaired
-//	internal/client    clients, sessions and reads
-//	internal/fault     fault injection: a table of faults
-//	internal/scene     scripted scenarios on a healed cluster: a table of scenes
-//	internal/groups    further groups on the same hosts, with their own clients, operator and checks
-//	internal/archives  continuous backup to a simulated object store, with its own faults and checks
-//	internal/hand      manual actions on a run, between two of its steps
-//	internal/shrink    smaller runs that fail in the same way
-//	internal/whole     a run from start to end
-//	guided             a run that advances step by step
-//	sim                Run, Test and Shrink
-//
-// Start reading at internal/whole. Each package's comment says how to extend it.
+// Properties in internal/sim/record defines each of these, under the name that failures use. The simulator's own code
+// starts at internal/sim/whole.
 package sim

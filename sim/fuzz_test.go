@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -19,7 +20,7 @@ func FuzzSchedule(f *testing.F) {
 	f.Add([]byte{2, 1, 3, 11, 10, 0, 12, 20, 1, 5, 30, 2, 200, 3, 129, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		o := schedule(b)
-		if _, err := Run(o); err != nil {
+		if _, err := whole.Run(o); err != nil {
 			// Do not shrink here: this runs many times while the fuzzer minimizes the input.
 			t.Fatalf("%v\nreplay: go test ./sim -run Seeds -seed=%d%s -v\nor:     balsa sim replay %d%s --small",
 				err, o.Seed, o.Flags("-"), o.Seed, o.Flags("--"))
@@ -40,7 +41,7 @@ func schedule(b []byte) Options {
 		o.Members = []int{0, 1, 3, 5}[b[2]%4]
 		b = b[3:]
 	}
-	var left []Decision
+	var left []plan.Decision
 	for range scheduleMax {
 		switch {
 		case len(b) >= 3 && b[0] < 128:
@@ -50,13 +51,13 @@ func schedule(b []byte) Options {
 				Member: 1 + raft.NodeID(b[2])%plan.AddedMemberMax, At: at,
 			}), b[3:]
 		case len(b) >= 2 && b[0] < 192:
-			left = append(left, Decision{Source: plan.SourceNemesis, Number: 1 + int(b[1])})
+			left = append(left, plan.Decision{Source: plan.SourceNemesis, Number: 1 + int(b[1])})
 			b = b[2:]
 		case len(b) >= 2 && b[0] < 224:
-			left = append(left, Decision{Source: plan.SourceAmbush, Number: 1 + int(b[1])})
+			left = append(left, plan.Decision{Source: plan.SourceAmbush, Number: 1 + int(b[1])})
 			b = b[2:]
 		case len(b) >= 2:
-			left = append(left, Decision{Source: int(b[0]) % 10, Number: 1 + int(b[1])})
+			left = append(left, plan.Decision{Source: int(b[0]) % 10, Number: 1 + int(b[1])})
 			b = b[2:]
 		}
 	}
@@ -72,14 +73,14 @@ func TestSchedule(t *testing.T) {
 	if got := o.Flags("-"); got != want {
 		t.Errorf("the schedule is %s, want %s", got, want)
 	}
-	first, err := Run(o)
+	first, err := whole.Run(o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, _ := Run(schedule(b))
+	again, _ := whole.Run(schedule(b))
 	compareRuns(t, o, first, again)
 	o.Add = nil
-	if other, _ := Run(o); other.Trace == first.Trace {
+	if other, _ := whole.Run(o); other.Trace == first.Trace {
 		t.Error("the faults that are added change nothing")
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/sim/record"
 )
 
 const goldenFile = "testdata/traces.golden"
@@ -44,7 +46,7 @@ func readGolden(t *testing.T) *golden {
 	return g
 }
 
-func (g *golden) add(r *Report) {
+func (g *golden) add(r *record.Report) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.now[r.Seed] = runDigest{r.Trace, r.Steps}

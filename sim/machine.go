@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/sim/plan"
 	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/internal/sim/shrink"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 )
 
 // Machine describes an application's state machine for Test. Command is required, and either New or Disk. The other
@@ -213,13 +214,15 @@ func (m *Machine[C, R]) rerun(t *testing.T, o Options) error {
 
 // shrinkFailure returns a failure as Test reports it, for a smaller run if it finds one.
 func (m *Machine[C, R]) shrinkFailure(t *testing.T, o Options, err error, limit time.Duration) error {
-	first := (*Violation)(nil)
+	first := (*record.Violation)(nil)
 	if !errors.As(err, &first) {
 		return err
 	}
 	if limit > 0 {
 		trial := m.trial(t) // supports only one run at a time
-		try := func(o Options, a plan.Attempt) (*Report, record.Extent, error) { return run(o, a, trial) }
+		try := func(o Options, a plan.Attempt) (*record.Report, record.Extent, error) {
+			return whole.Attempt(o, a, trial)
+		}
 		if s, err := shrink.Search(o, limit, nil, try, 1); err == nil && s.After.Steps < s.Before.Steps {
 			v := m.withSummary(t, s.Options, s.Violation)
 			return &testError{v, fmt.Sprintf("%s\n\nThat is a smaller run that violates the same property. The first "+
@@ -232,7 +235,7 @@ func (m *Machine[C, R]) shrinkFailure(t *testing.T, o Options, err error, limit 
 
 // asFailure returns a failure as Test reports it.
 func asFailure(err error, replay string) error {
-	if v := (*Violation)(nil); errors.As(err, &v) {
+	if v := (*record.Violation)(nil); errors.As(err, &v) {
 		return &testError{v, formatFailure(v, replay)}
 	}
 	return err
@@ -287,7 +290,7 @@ func show(v any) string {
 
 // testError is the error that Test reports: the one-screen summary, the replay command, and then the details.
 type testError struct {
-	violation *Violation
+	violation *record.Violation
 	text      string
 }
 
@@ -297,11 +300,11 @@ func (f *testError) Unwrap() error { return f.violation }
 
 // withSummary repeats a failed run to get its summary, and returns the violation. A nondeterministic state machine may
 // not fail again: then there is no summary.
-func (m *Machine[C, R]) withSummary(t *testing.T, o Options, v *Violation) *Violation {
+func (m *Machine[C, R]) withSummary(t *testing.T, o Options, v *record.Violation) *record.Violation {
 	o.Story = io.Discard
 	for range replaysMax {
 		_, err := m.run(t, o)
-		if again := (*Violation)(nil); errors.As(err, &again) && again.Property == v.Property {
+		if again := (*record.Violation)(nil); errors.As(err, &again) && again.Property == v.Property {
 			return again
 		}
 	}
@@ -309,7 +312,7 @@ func (m *Machine[C, R]) withSummary(t *testing.T, o Options, v *Violation) *Viol
 }
 
 // formatFailure returns the start of Test's report: the summary and the replay command.
-func formatFailure(v *Violation, replay string) string {
+func formatFailure(v *record.Violation, replay string) string {
 	var b strings.Builder
 	if v.Summary == "" {
 		fmt.Fprintf(&b, "%v\n", v)

@@ -19,6 +19,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/balsatest"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -181,7 +182,7 @@ func expectFrom[C, R any](t *testing.T, m Machine[C, R], seed uint64, wants ...s
 		t.Fatal("nothing was found")
 	}
 	t.Logf("within %v: %v", time.Since(start), err)
-	v := (*Violation)(nil)
+	v := (*record.Violation)(nil)
 	if !errors.As(err, &v) {
 		t.Fatalf("not a violation: %v", err)
 	}

@@ -1,44 +1,44 @@
 package sim
 
-import (
-	"io"
+import "github.com/balsa-raft/balsa/internal/sim/plan"
 
-	"github.com/balsa-raft/balsa/internal/sim/plan"
-	"github.com/balsa-raft/balsa/internal/sim/record"
-	"github.com/balsa-raft/balsa/internal/sim/shrink"
-)
-
-// Added is a fault injected in addition to those that the seed chooses. See [plan.Added] for its fields.
-type Added = plan.Added
-
-// Addable returns the names of the faults that can be added. That excludes faults of single messages, and faults that
-// only accompany others.
-func Addable() (names []string) { return plan.Addable() }
-
-// ParseAdded reads faults as String writes them, separated by commas.
-func ParseAdded(text string) (all []Added, err error) { return plan.ParseAdded(text) }
-
-// Decision is one choice of a run: a fault, or a client's turn, in which the client makes one or more calls. A
-// membership change counts as a fault. See [plan.Decision] for its definition.
-type Decision = plan.Decision
-
-// Decisions is a set of decisions, or of whole kinds of them. See [plan.Decisions] for its methods.
-type Decisions = plan.Decisions
-
-// ParseDecisions reads a set as String writes it: names, separated by commas.
+// Options select a run. The seed chooses the fields that are zero.
 //
-//	power             a kind of fault: see FaultNames
-//	loss.append.vote  the loss of some kinds of messages: see MessageNames; also duplicate and delay
-//	loss.but.append   the loss of all other kinds
-//	f7, f7-9          faults by their numbers
-//	a7, a7-9          faults that wait for a rare moment
-//	c2, c2.5, c2.5-8  all turns of client 2, or some
-//	m1/2.append.7-9   what happens to these messages of n1 to n2
-//	calls             extra calls around elections, crashes and partitions
-//	bursts, values    simplifications: see SimpleNames; simple is all of them
-func ParseDecisions(text string) (Decisions, error) { return plan.ParseDecisions(text) }
+// Definition:
+//
+//	type Options struct {
+//		Seed     uint64
+//		Members  int           // initially, up to 9; the seed chooses 1, 3 or 5
+//		Duration time.Duration // of faults and clients, in simulated time; the seed chooses 30 to 90 seconds
+//		Faults   Faults        // the kinds that may happen
+//		Workload string        // one of Workloads
+//		Without  Decisions     // omitted; the seed's other decisions are unchanged
+//		Only     Decisions     // unless empty, the only numbered decisions to keep
+//		Add      []Added       // Faults, Without and Only do not apply to these
+//		Story    io.Writer     // receives a readable log when the run has ended
+//		All      bool          // do not fold or omit repetitive lines of the story
+//		Trace    io.Writer     // receives the run as JSON Lines: see ReadTrace
+//	}
+//
+//	func (Options) Check() error               // an error if the options are invalid
+//	func (Options) Flags(dashes string) string // the flags that reproduce the run, except for its seed
+type Options = plan.Options
 
-// Faults is a set of kinds of faults. See [plan.Faults] for its methods.
+// Workloads are the names of the client workloads: mostly writes, mostly reads, session commands, almost idle, or so
+// sparse that the group quiesces. With "removals", the seed chooses the clients' behavior, and hosts remove the group
+// and rejoin it. With "groups", each host runs many groups, which are created, moved and removed. With "archive", the
+// members back up continuously to an object store. With "placement", leadership follows the members' health. With
+// "replicas", clients also call up to ten learners, and the voters switch between two sites.
+var Workloads = plan.Workloads
+
+// Faults is a set of kinds of faults.
+//
+// Definition:
+//
+//	type Faults uint64
+//
+//	func (Faults) Has(one Faults) bool
+//	func (Faults) String() string
 type Faults = plan.Faults
 
 const (
@@ -123,148 +123,44 @@ const AllFaults = plan.AllFaults
 // ParseFaults reads names of faults, separated by commas or plus signs. The names "all" and "none" are valid, too.
 func ParseFaults(text string) (f Faults, err error) { return plan.ParseFaults(text) }
 
-// FaultNames are the faults' names and meanings, as ParseFaults and ParseDecisions take them.
-func FaultNames() (all []Name) { return plan.FaultNames() }
-
-// Name is a name that ParseFaults or ParseDecisions accepts, and its meaning. See [plan.Name] for its fields.
-type Name = plan.Name
-
-// SimpleNames are the names and meanings of the simplifications of a run that ParseDecisions accepts.
-func SimpleNames() (all []Name) { return plan.SimpleNames() }
-
-// MessageNames are the kinds of messages, as ParseDecisions takes them after loss, duplicate and delay.
-func MessageNames() []string { return plan.MessageNames() }
-
-// Options select a run. The seed chooses the fields that are zero. See [plan.Options] for its fields.
-type Options = plan.Options
-
-// Workloads are the names of the client workloads: mostly writes, mostly reads, session commands, almost idle, or so
-// sparse that the group quiesces. With "removals", the seed chooses the clients' behavior, and hosts remove the group
-// and rejoin it. With "groups", each host runs many groups, which are created, moved and removed. With "archive", the
-// members back up continuously to an object store. With "placement", leadership follows the members' health. With
-// "replicas", clients also call up to ten learners, and the voters switch between two sites.
-var Workloads = plan.Workloads
-
-// Coverage counts the situations that runs have reached. Running time alone says little: a situation that never
-// occurred was not tested. See [record.Coverage] for its fields.
-type Coverage = record.Coverage
-
-// Outcome is how an operation ended for its client. See [record.Outcome] for its definition.
-type Outcome = record.Outcome
-
-const (
-	// OutcomeUnknown says that a write may have taken effect, or may still do so. A History has no reads with this
-	// outcome.
-	OutcomeUnknown = record.OutcomeUnknown
-	// OutcomeApplied says that a write took effect, or that a read returned Value.
-	OutcomeApplied = record.OutcomeApplied
-	// OutcomeRefused says that a write was rejected: it took no effect and never will.
-	OutcomeRefused = record.OutcomeRefused
-)
-
-// Operation is a client's operation on a register: a write of a value that is unique in the run, or a read. See
-// [record.Operation] for its fields.
-type Operation = record.Operation
-
-// Report is the result of a run. See [record.Report] for its fields.
-type Report = record.Report
-
-// Counts counts the events of a run. See [record.Counts] for its fields.
-type Counts = record.Counts
-
-// Violation says which property was violated, and how to reproduce that. See [record.Violation] for its fields.
-type Violation = record.Violation
-
-// ReadCount counts the outcomes of the reads of one consistency level, at members in one condition. See
-// [record.ReadCount] for its fields.
-type ReadCount = record.ReadCount
-
-// Subject is what a failure concerns. It selects the events of the failure's trail. Each list is ordered by relevance.
-// See [record.Subject] for its fields.
-type Subject = record.Subject
-
-// EntryAt is a log position. A term of zero means any term. See [record.EntryAt] for its fields.
-type EntryAt = record.EntryAt
-
-// TraceVersion is the version of the trace format. It increases when a field changes its meaning, but not for new
-// fields or kinds of lines.
-const TraceVersion = record.TraceVersion
-
-// TraceHeader is the first line of a trace. See [record.TraceHeader] for its fields.
-type TraceHeader = record.TraceHeader
-
-// TraceLine is one event. Its kind determines which fields it has. An omitted number is zero. See [record.TraceLine]
-// for its fields.
-type TraceLine = record.TraceLine
-
-// TraceStatus is a member's status. See [record.TraceStatus] for its fields.
-type TraceStatus = record.TraceStatus
-
-// TraceTerm gives the term of the entries from From up to the start of the next TraceTerm. See [record.TraceTerm] for
-// its fields.
-type TraceTerm = record.TraceTerm
-
-// TraceLink is one direction of a link. See [record.TraceLink] for its fields.
-type TraceLink = record.TraceLink
-
-// TraceCall is a client's call. See [record.TraceCall] for its fields.
-type TraceCall = record.TraceCall
-
-// The kinds of lines.
-const (
-	TraceStart  = record.TraceStart // a process starts
-	TraceDeath  = record.TraceDeath // a process exits or crashes
-	TraceEvent  = record.TraceEvent // an event of the Raft core; What is the name of a raft.EventKind
-	TraceState  = record.TraceState // a member's status has changed
-	TraceSend   = record.TraceSend
-	TraceWay    = record.TraceWay    // the message, or a duplicate, is in flight
-	TraceLost   = record.TraceLost   // the message was dropped
-	TraceArrive = record.TraceArrive // a message may arrive more than once
-	TraceSaved  = record.TraceSaved  // a write is durable
-	TraceFault  = record.TraceFault  // one of the run's decisions; Text has its name
-	TraceLinks  = record.TraceLinks  // the set of cut links has changed
-	TraceBegin  = record.TraceBegin  // a client's call starts
-	TraceEnd    = record.TraceEnd    // a client's call ends
-	TraceRest   = record.TraceRest   // a state machine is restored from a snapshot
-	TraceMended = record.TraceMended // all faults are healed
-	TraceFailed = record.TraceFailed // a property is violated; What names it. The last line of such a run
-	TraceDone   = record.TraceDone   // the last line of a run that passed
-)
-
-// ReadTrace reads a trace and calls f with each line. It checks the header first, and stops at the first error. A line
-// may be up to a megabyte long.
-func ReadTrace(from io.Reader, f func(TraceLine) error) (TraceHeader, error) {
-	return record.ReadTrace(from, f)
-}
-
-// Shrunk is a failing run that Shrink has minimized.
+// Decisions is a set of a run's choices, or of whole kinds of them. A choice is a fault, a membership change, or a
+// client's turn, in which the client makes one or more calls.
 //
 // Definition:
 //
-//	type Shrunk struct {
-//		Options    plan.Options      // reproduce the minimized run
-//		Violation  *record.Violation // its failure, of the same property as the original's
-//		Before     Size
-//		After      Size
-//		Runs       int  // the number of runs tried
-//		Unfinished bool // the time limit expired before the search finished
+//	type Decisions struct {
 //	}
-type Shrunk = shrink.Shrunk
+//
+//	func (Decisions) String() string
+type Decisions = plan.Decisions
 
-// Size is the size of a run up to its failure.
+// ParseDecisions reads a set as String writes it: names, separated by commas.
+//
+//	power             a kind of fault
+//	loss.append.vote  the loss of some kinds of messages; also duplicate and delay
+//	loss.but.append   the loss of all other kinds
+//	f7, f7-9          faults by their numbers
+//	a7, a7-9          faults that wait for a rare moment
+//	c2, c2.5, c2.5-8  all turns of client 2, or some
+//	m1/2.append.7-9   what happens to these messages of n1 to n2
+//	calls             extra calls around elections, crashes and partitions
+//	bursts, values    simplifications; simple is all of them
+//
+// "balsa sim --help" lists the names.
+func ParseDecisions(text string) (Decisions, error) { return plan.ParseDecisions(text) }
+
+// Added is a fault injected in addition to those that the seed chooses.
 //
 // Definition:
 //
-//	type Size struct {
-//		Members  int // all servers, including spares
-//		Faults   int // injected faults
-//		Turns    int // client turns
-//		Kinds    int // enabled kinds of faults
-//		Steps    uint64
-//		Busy     uint64        // steps before all faults were healed; 0 if they never were
-//		Time     time.Duration // simulated
-//		Messages int           // dropped, duplicated or delayed messages
+//	type Added struct {
+//		Fault  Faults        // not a fault of single messages, nor one that only accompanies others
+//		Member raft.NodeID   // starts at 1; IDs above the last server's wrap around
+//		At     time.Duration // simulated time; no effect once all faults are healed
 //	}
 //
-//	func (Size) String() string
-type Size = shrink.Size
+//	func (Added) String() string
+type Added = plan.Added
+
+// ParseAdded reads faults as String writes them, such as power.n2@2.5s, separated by commas.
+func ParseAdded(text string) (all []Added, err error) { return plan.ParseAdded(text) }

@@ -9,12 +9,13 @@ import (
 	"github.com/balsa-raft/balsa/internal/sim/plan"
 	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/internal/sim/shrink"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 )
 
 // runPlanted is a runner that treats a disk error as a failure.
-func runPlanted(o Options, a plan.Attempt) (*Report, record.Extent, error) {
+func runPlanted(o Options, a plan.Attempt) (*record.Report, record.Extent, error) {
 	a.Planted = true
-	return run(o, a, nil)
+	return whole.Attempt(o, a, nil)
 }
 
 // TestShrink shrinks a run that fails because of one fault: a disk error counts as a failure here.
@@ -23,7 +24,7 @@ func TestShrink(t *testing.T) {
 	o := Options{
 		Members: 3, Duration: 20 * time.Second, Faults: FaultDiskError | FaultKill | FaultLoss | FaultPause, Seed: 1,
 	}
-	var s *Shrunk
+	var s *shrink.Shrunk
 	for tries := 0; ; o.Seed++ {
 		r, _, err := runPlanted(o, plan.Attempt{})
 		if err == nil || r.Kills < 2 {
@@ -47,7 +48,7 @@ func TestShrink(t *testing.T) {
 	if _, _, again := runPlanted(s.Options, plan.Attempt{}); again == nil || again.Error() != s.Violation.Error() {
 		t.Errorf("%s fails with %v, and then with %v", s.Options.Flags("-"), s.Violation, again)
 	}
-	if _, err := Shrink(o, time.Second, nil); err == nil {
+	if _, err := whole.Shrink(o, time.Second, nil); err == nil {
 		t.Error("Shrink accepts a run that does not fail")
 	}
 	t.Logf("%v; %v; %s", s.Before, s.After, s.Options.Flags("-"))

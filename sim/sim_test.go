@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/sim/plan"
 	"github.com/balsa-raft/balsa/internal/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -62,7 +63,7 @@ func TestSeeds(t *testing.T) {
 		if err := errors.Join(errs[:]...); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := Run(o); err != nil {
+		if _, err := whole.Run(o); err != nil {
 			report(t, o, err)
 		}
 		return
@@ -93,7 +94,7 @@ func TestSeeds(t *testing.T) {
 }
 
 // runSeeds runs seeds in parallel, starting at -first, and passes each report to seen.
-func runSeeds(t *testing.T, workload string, seeds int, seen func(*Report)) *total {
+func runSeeds(t *testing.T, workload string, seeds int, seen func(*record.Report)) *total {
 	all := &total{events: make(map[raft.EventKind]int)}
 	var next atomic.Uint64
 	next.Store(*firstFlag)
@@ -116,9 +117,9 @@ func runSeeds(t *testing.T, workload string, seeds int, seen func(*Report)) *tot
 }
 
 // runSeed runs one seed, and checks its clients' history.
-func runSeed(t *testing.T, o Options) *Report {
+func runSeed(t *testing.T, o Options) *record.Report {
 	t.Helper()
-	r, err := Run(o)
+	r, err := whole.Run(o)
 	if err == nil {
 		return r
 	}
@@ -136,17 +137,17 @@ func report(t *testing.T, o Options, err error) {
 	defer failing.Unlock()
 	t.Errorf("%v; replay: go test ./sim -run Seeds -seed=%d%s -v", err, o.Seed, o.Flags("-"))
 	keep(t, o)
-	if v := (*Violation)(nil); errors.As(err, &v) && v.Stack != "" && *seedFlag != 0 {
+	if v := (*record.Violation)(nil); errors.As(err, &v) && v.Stack != "" && *seedFlag != 0 {
 		t.Logf("%s", v.Stack)
 	}
 	if *shrinkFlag <= 0 || o.Only.String() != "" {
 		return
 	}
-	if s, err := Shrink(o, *shrinkFlag, nil); err == nil {
+	if s, err := whole.Shrink(o, *shrinkFlag, nil); err == nil {
 		t.Logf("smaller, after %d runs: %v\nbefore: %v\nafter:  %v\nreplay: go test ./sim -run Seeds -seed=%d%s -v",
 			s.Runs, s.Violation, s.Before, s.After, s.Options.Seed, s.Options.Flags("-"))
 		s.Options.Story = io.Discard
-		if _, err := Run(s.Options); errors.As(err, &s.Violation) {
+		if _, err := whole.Run(s.Options); errors.As(err, &s.Violation) {
 			t.Logf("\n%s", s.Violation.Summary)
 		}
 	}
@@ -156,14 +157,14 @@ func report(t *testing.T, o Options, err error) {
 type total struct {
 	mu       sync.Mutex
 	runs     int
-	counts   Counts
+	counts   record.Counts
 	events   map[raft.EventKind]int
 	reads    record.ReadCounts
-	coverage Coverage
+	coverage record.Coverage
 	recovery time.Duration // the slowest
 }
 
-func (s *total) add(r *Report) {
+func (s *total) add(r *record.Report) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.runs++
@@ -215,7 +216,7 @@ func (s *total) checkReads(t *testing.T) {
 }
 
 // compareRuns checks that two runs of a seed are identical.
-func compareRuns(t *testing.T, o Options, first, again *Report) {
+func compareRuns(t *testing.T, o Options, first, again *record.Report) {
 	t.Helper()
 	if first.Trace != again.Trace || first.Steps != again.Steps || first.Coverage != again.Coverage {
 		t.Errorf("seed %d: two runs differ: trace %x after %d steps, then %x after %d; replay: "+

@@ -7,6 +7,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/balsatest"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -50,7 +51,7 @@ func TestSoleKeeperMachine(t *testing.T) {
 	} {
 		pass(t, m, Options{})
 	}
-	m, all := soleLogbooks(plantedLogbook{}, 0, 0), Report{}
+	m, all := soleLogbooks(plantedLogbook{}, 0, 0), record.Report{}
 	for seed := uint64(1); all.LostStates == 0 || all.Restores == 0 || all.Compactions == 0; seed++ {
 		r, err := m.run(t, Options{Seed: seed, Faults: FaultRot | FaultPower | FaultKill})
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/cputime"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 )
 
 // BenchmarkRun measures simulated time per second of CPU time, with five members, the usual clients and all faults.
@@ -15,7 +16,7 @@ func BenchmarkRun(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		seed++
-		r, err := Run(Options{Seed: seed, Members: 5, Faults: AllFaults})
+		r, err := whole.Run(Options{Seed: seed, Members: 5, Faults: AllFaults})
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -75,11 +75,11 @@ func TestStory(t *testing.T) {
 			break
 		}
 	}
-	runStory := func(all bool) (string, *Violation) {
+	runStory := func(all bool) (string, *record.Violation) {
 		var b strings.Builder
 		o.Story, o.All = &b, all
 		_, _, err := runPlanted(o, plan.Attempt{})
-		var v *Violation
+		var v *record.Violation
 		errors.As(err, &v)
 		return b.String(), v
 	}

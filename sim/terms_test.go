@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 )
 
 // TestTerms: the trace has the terms of the entries that are in a member's log.
@@ -16,7 +17,7 @@ func TestTerms(t *testing.T) {
 	run := func(o Options) {
 		lines.Reset()
 		o.Trace = &lines
-		if _, err := Run(o); err != nil {
+		if _, err := whole.Run(o); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := ReadTrace(&lines, func(l TraceLine) error {

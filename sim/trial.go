@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/sim/fault"
 	"github.com/balsa-raft/balsa/internal/sim/plan"
 	"github.com/balsa-raft/balsa/internal/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -56,8 +57,8 @@ type appliedEntry[R any] struct {
 }
 
 // run runs one cluster.
-func (m *Machine[C, R]) run(t *testing.T, o Options) (*Report, error) {
-	r, _, err := run(o, plan.Attempt{}, m.trial(t))
+func (m *Machine[C, R]) run(t *testing.T, o Options) (*record.Report, error) {
+	r, _, err := whole.Attempt(o, plan.Attempt{}, m.trial(t))
 	return r, err
 }
 
@@ -66,7 +67,7 @@ func (m *Machine[C, R]) trial(t *testing.T) *trial[C, R] {
 }
 
 // Around implements cluster.Embedder. It gives the state machines the simulator's clock.
-func (t *trial[C, R]) Around(run func() (*Report, error)) (r *Report, err error) {
+func (t *trial[C, R]) Around(run func() (*record.Report, error)) (r *record.Report, err error) {
 	if t.RealTime || t.Disk != nil {
 		return run()
 	}

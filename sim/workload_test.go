@@ -93,7 +93,7 @@ func seedsOr(seeds int) int {
 
 // runWorkload runs seeds of a workload. Of many seeds, some must reach each state.
 func runWorkload(t *testing.T, name string, seeds int, reached ...record.State) {
-	total := runSeeds(t, name, seeds, func(*Report) {})
+	total := runSeeds(t, name, seeds, func(*record.Report) {})
 	for _, s := range reached {
 		if total.runs >= 50 && total.coverage.States[s] == 0 {
 			t.Errorf("in %d seeds, state %d was not reached", total.runs, s)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
 	"github.com/balsa-raft/balsa/sim"
 )
 
@@ -65,10 +66,10 @@ func TestSimHelp(t *testing.T) {
 	for _, command := range []string{"sim", "sim replay"} {
 		got := try(t, "", append(strings.Fields(command), "--help")...)
 		var names []string
-		for _, n := range append(sim.FaultNames(), sim.SimpleNames()...) {
+		for _, n := range append(plan.FaultNames(), plan.SimpleNames()...) {
 			names = append(names, "\n  "+n.Name+" ")
 		}
-		for _, want := range append(names, sim.MessageNames()...) {
+		for _, want := range append(names, plan.MessageNames()...) {
 			if got.code != cli.ExitOK || !strings.Contains(got.out, want) {
 				t.Errorf("%s --help: %q is not in it", command, want)
 			}

@@ -18,6 +18,7 @@ var forEmbedders = map[string][]string{
 		"go.etcd.io/bbolt",
 		"go.etcd.io/bbolt/errors",
 		modulePath + "/hashicorp/internal/persist",
+		transportPath,
 	},
 }
 

@@ -26,7 +26,7 @@
 //  1. In internal/sim/plan/faults.go, at the end of each list: a constant before FaultNone, a row with its name and
 //     meaning in KindsOfFaults, with the source ofItself, and the constant in FaultsOfMembers.
 //  2. In this package: a function inject..., in the file for its subject, and its row in injectors.
-//  3. In sim/api.go: an alias for the constant.
+//  3. In sim/options.go: an alias for the constant.
 //
 // This is a complete fault that drops the next three messages to a member:
 //

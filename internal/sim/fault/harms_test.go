@@ -36,7 +36,7 @@ func TestSteps(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	api, err := os.ReadFile("../../../sim/api.go")
+	api, err := os.ReadFile("../../../sim/options.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +46,7 @@ func TestSteps(t *testing.T) {
 	}
 	for _, c := range constants {
 		if name := string(c[1]); !strings.Contains(string(api), "\t"+name+" = plan."+name+"\n") {
-			t.Errorf("sim/api.go: %s has no alias there", name)
+			t.Errorf("sim/options.go: %s has no alias there", name)
 		}
 	}
 }

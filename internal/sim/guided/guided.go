@@ -26,7 +26,7 @@ type Run struct {
 	over bool
 }
 
-// Begin creates the same run as sim.Run, paused before its first step.
+// Begin creates the same run as whole.Run, paused before its first step.
 func Begin(o plan.Options) (*Run, error) {
 	return start(o, plan.Attempt{}, func(w *cluster.World) { whole.Play(w) })
 }

@@ -9,7 +9,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/sim"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 )
 
 var seedsFlag = flag.Int("seeds", 6, "number of calm clusters to run random actions on")
@@ -17,8 +18,8 @@ var seedsFlag = flag.Int("seeds", 6, "number of calm clusters to run random acti
 // TestGuided: observing a run between its steps does not change it.
 func TestGuided(t *testing.T) {
 	long.Sweep(t)
-	o := sim.Options{Seed: 1}
-	want, err := sim.Run(o)
+	o := plan.Options{Seed: 1}
+	want, err := whole.Run(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,8 +58,8 @@ func TestDeeds(t *testing.T) {
 			done[name]++
 			deeds[g.Steps()] = d
 		}
-		trace := playCalm(t, sim.Options{Seed: seed, Members: members, Trace: &first}, meddle)
-		same := playCalm(t, sim.Options{Seed: seed, Members: members, Trace: &again}, func(g *Run) {
+		trace := playCalm(t, plan.Options{Seed: seed, Members: members, Trace: &first}, meddle)
+		same := playCalm(t, plan.Options{Seed: seed, Members: members, Trace: &again}, func(g *Run) {
 			if d, ok := deeds[g.Steps()]; ok {
 				g.Do(d)
 			}
@@ -79,7 +80,7 @@ func TestDeeds(t *testing.T) {
 func TestDeedsBesideFaults(t *testing.T) {
 	done := 0
 	for seed := uint64(1); seed <= uint64(*seedsFlag)/5; seed++ {
-		g, err := Begin(sim.Options{Seed: seed})
+		g, err := Begin(plan.Options{Seed: seed})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -112,7 +113,7 @@ func drawAction(r *rand.Rand, servers, messages int) string {
 }
 
 // playCalm runs a calm cluster for 10,000 steps, and returns the trace hash.
-func playCalm(t *testing.T, o sim.Options, between func(*Run)) uint64 {
+func playCalm(t *testing.T, o plan.Options, between func(*Run)) uint64 {
 	t.Helper()
 	g, err := BeginCalm(o)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
 	"github.com/balsa-raft/balsa/recording"
-	"github.com/balsa-raft/balsa/sim"
 )
 
 var recordedSeeds = flag.Uint64("recordings", 3, "how many seeds TestRecordings plays")
@@ -22,7 +22,7 @@ func TestRecordings(t *testing.T) {
 	long.Sweep(t)
 	inputs := map[string]int{}
 	for seed := range *recordedSeeds {
-		g, err := Begin(sim.Options{Seed: seed + 1, Workload: []string{"", "", "sleep"}[seed%3]})
+		g, err := Begin(plan.Options{Seed: seed + 1, Workload: []string{"", "", "sleep"}[seed%3]})
 		if err != nil {
 			t.Fatal(err)
 		}

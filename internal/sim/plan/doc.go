@@ -1,7 +1,7 @@
-// Package plan is an advanced package that defines what a seed determines before a simulation starts. Use it only for
-// what package sim does not re-export. It also has the names by which faults and features are disabled.
+// Package plan defines what a seed determines before a simulation starts. It also has the names by which faults and
+// features are disabled.
 //
-// Users of the simulator refer to these types through the aliases in package sim.
+// Users of the simulator refer to Options and its types through the aliases in package sim.
 //
 // Start reading at Options, which the user sets, and at Knobs, which DrawKnobs draws for a seed. Every fault of a run,
 // and every turn of a client, is a Decision with a name, such as f7 or c2.5. A set of them (Decisions) can be omitted

@@ -32,7 +32,7 @@ type Options struct {
 	Story io.Writer
 	// All disables the folding and omission of lines in the story.
 	All bool
-	// Trace receives the run as structured data: see TraceHeader in package sim.
+	// Trace receives the run as structured data: see record.TraceHeader.
 	Trace io.Writer
 }
 

@@ -1,7 +1,7 @@
-// Package record is an advanced package that defines the output of a simulation. Use it only for what package sim does
-// not re-export. It has violations, counters, coverage, a machine-readable trace and a human-readable story.
+// Package record defines the output of a simulation: violations, counters, coverage, a machine-readable trace and a
+// human-readable story.
 //
-// Users of the simulator refer to these types through the aliases in package sim.
+// Users of the simulator refer to the types of the trace through the aliases in package sim.
 //
 // Start reading at Recorder, which records the events of a run. It never draws a random number, and does not affect the
 // run, except that a failure halts it. So a run is the same whether or not its story is printed.

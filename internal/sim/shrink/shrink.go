@@ -51,7 +51,7 @@ func (s Size) String() string {
 // runner runs an attempt.
 type runner func(o plan.Options, a plan.Attempt) (*record.Report, record.Extent, error)
 
-// Search is sim.Shrink with a runner, which it calls from up to workers goroutines.
+// Search is whole.Shrink with a runner, which it calls from up to workers goroutines.
 func Search(o plan.Options, limit time.Duration, progress func(Size), run runner, workers int) (*Shrunk, error) {
 	o.Story, o.Trace = nil, nil
 	s := &shrinker{runner: run, workers: workers, deadline: time.Now().Add(limit), limit: limit,

@@ -1,4 +1,4 @@
-package sim
+package whole
 
 import (
 	"runtime"
@@ -8,13 +8,12 @@ import (
 	"github.com/balsa-raft/balsa/internal/sim/plan"
 	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/internal/sim/shrink"
-	"github.com/balsa-raft/balsa/internal/sim/whole"
 )
 
-// Run simulates one cluster and checks it. If a property is violated, the error is a *Violation, and the report covers
-// the run up to that point.
-func Run(o Options) (*Report, error) {
-	r, _, err := run(o, plan.Attempt{}, nil)
+// Run simulates one cluster and checks it. If a property is violated, the error is a *record.Violation, and the
+// report covers the run up to that point.
+func Run(o plan.Options) (*record.Report, error) {
+	r, _, err := Attempt(o, plan.Attempt{}, nil)
 	return r, err
 }
 
@@ -25,21 +24,21 @@ func Run(o Options) (*Report, error) {
 // (delta debugging: Zeller and Hildebrandt, 2002). The smallest run may have a different seed, because with the same
 // options some seeds fail sooner. If progress is not nil, it is called with the size of each smaller run. Shrink
 // returns an error if o does not fail.
-func Shrink(o Options, limit time.Duration, progress func(Size)) (*Shrunk, error) {
-	try := func(o Options, a plan.Attempt) (*Report, record.Extent, error) { return run(o, a, nil) }
+func Shrink(o plan.Options, limit time.Duration, progress func(shrink.Size)) (*shrink.Shrunk, error) {
+	try := func(o plan.Options, a plan.Attempt) (*record.Report, record.Extent, error) { return Attempt(o, a, nil) }
 	return shrink.Search(o, limit, progress, try, runtime.GOMAXPROCS(0))
 }
 
-// run is Run for one attempt. If e is not nil, the members also run an application's state machines.
-func run(o Options, a plan.Attempt, e cluster.Embedder) (r *Report, extent record.Extent, err error) {
+// Attempt is Run for one attempt. If e is not nil, the members also run an application's state machines.
+func Attempt(o plan.Options, a plan.Attempt, e cluster.Embedder) (r *record.Report, extent record.Extent, err error) {
 	if err := o.Check(); err != nil {
 		return nil, extent, err
 	}
 	if e == nil {
-		return whole.Play(whole.New(o, a, nil))
+		return Play(New(o, a, nil))
 	}
-	r, err = e.Around(func() (r *Report, err error) {
-		r, extent, err = whole.Play(whole.New(o, a, e))
+	r, err = e.Around(func() (r *record.Report, err error) {
+		r, extent, err = Play(New(o, a, e))
 		return r, err
 	})
 	return r, extent, err

@@ -1,6 +1,24 @@
 // Package whole wires the simulator's packages together, and plays a run from start to end.
 //
-// Start reading at run. wiring.go registers each package's hooks.
+// Start reading at run. wiring.go registers each package's hooks. Each package's comment says how to extend it, and it
+// imports only those above it in this list:
+//
+//	loop      time, sources of randomness, and the hash of all events
+//	link      a network path with a distance and a bandwidth
+//	plan      what a seed determines, and the names by which parts of it are omitted
+//	record    the output of a run: violations, counts, coverage, trace, story
+//	cluster   members that run package host on simulated clocks, disks and links
+//	check     the global view of all members, and the properties
+//	operator  members are added, removed, replaced and repaired
+//	client    clients, sessions and reads
+//	fault     fault injection: a table of faults
+//	scene     scripted scenarios on a healed cluster: a table of scenes
+//	groups    further groups on the same hosts, with their own clients, operator and checks
+//	archives  continuous backup to a simulated object store, with its own faults and checks
+//	hand      manual actions on a run, between two of its steps
+//	shrink    smaller runs that fail in the same way
+//	whole     a run from start to end
+//	guided    a run that advances step by step
 package whole
 
 import (

@@ -18,9 +18,13 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/base/cputime"
 	"github.com/balsa-raft/balsa/internal/base/manual"
-	"github.com/balsa-raft/balsa/sim"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/shrink"
+	"github.com/balsa-raft/balsa/internal/sim/whole"
 )
 
 // simOptions are the flags that "balsa sim" and "balsa sim replay" have in common.
@@ -46,13 +50,13 @@ type simRuns struct {
 	dir      string
 
 	// run is package sim's Run, except in tests.
-	run       func(sim.Options) (*sim.Report, error)
-	runShrink func(sim.Options, time.Duration, func(sim.Size)) (*sim.Shrunk, error)
+	run       func(plan.Options) (*record.Report, error)
+	runShrink func(plan.Options, time.Duration, func(shrink.Size)) (*shrink.Shrunk, error)
 }
 
 // Command returns "balsa sim".
 func Command(a *cli.App) *cobra.Command {
-	s := &simRuns{run: sim.Run, runShrink: sim.Shrink}
+	s := &simRuns{run: whole.Run, runShrink: whole.Shrink}
 	cmd := &cobra.Command{
 		Use:   "sim",
 		Short: "Simulate clusters under faults and check invariants",
@@ -94,13 +98,13 @@ The full event log (the story) and a trace are written to files.
 func simNames() string {
 	var b strings.Builder
 	b.WriteString("Faults, for --faults and --without:\n")
-	for _, f := range sim.FaultNames() {
+	for _, f := range plan.FaultNames() {
 		fmt.Fprintf(&b, "  %-13s %s\n", f.Name, f.Meaning)
 	}
 	fmt.Fprintf(&b, "\nMessage faults, for --without: loss.KIND, duplicate.KIND and delay.KIND, or loss.but.KIND for "+
-		"all other kinds. The kinds are %s.\n\n", strings.Join(sim.MessageNames(), ", "))
+		"all other kinds. The kinds are %s.\n\n", strings.Join(plan.MessageNames(), ", "))
 	b.WriteString("Sources of noise, for --without:\n")
-	for _, f := range sim.SimpleNames() {
+	for _, f := range plan.SimpleNames() {
 		fmt.Fprintf(&b, "  %-13s %s\n", f.Name, f.Meaning)
 	}
 	return strings.TrimSuffix(b.String(), "\n")
@@ -114,7 +118,7 @@ func (s *simOptions) addTo(f *pflag.FlagSet) {
 	f.StringVar(&s.faults, "faults", "",
 		"faults to inject, such as power,loss,members, or all or none (default: chosen by the seed)")
 	f.StringVar(&s.workload, "workload", "",
-		"client workload: "+strings.Join(sim.Workloads, ", ")+" (default: chosen by the seed)")
+		"client workload: "+strings.Join(plan.Workloads, ", ")+" (default: chosen by the seed)")
 	f.StringVar(&s.without, "without", "", "remove from the run: faults by name, message faults (loss.append), "+
 		"single faults (f3, f3-9), clients and their turns (a3, c2, c2.5), calls, or sources of noise (bursts, simple)")
 	f.StringVar(&s.only, "only", "", "keep only these single faults and client turns")
@@ -126,18 +130,18 @@ func (s *simOptions) addTo(f *pflag.FlagSet) {
 }
 
 // options returns the options for package sim.
-func (s *simOptions) options(seed uint64) (o sim.Options, err error) {
-	o = sim.Options{Seed: seed, Members: s.members, Duration: s.duration, Workload: s.workload, All: s.all}
-	if o.Faults, err = sim.ParseFaults(s.faults); err != nil {
+func (s *simOptions) options(seed uint64) (o plan.Options, err error) {
+	o = plan.Options{Seed: seed, Members: s.members, Duration: s.duration, Workload: s.workload, All: s.all}
+	if o.Faults, err = plan.ParseFaults(s.faults); err != nil {
 		return o, cli.InputError("--faults: %v", err)
 	}
-	if o.Without, err = sim.ParseDecisions(s.without); err != nil {
+	if o.Without, err = plan.ParseDecisions(s.without); err != nil {
 		return o, cli.InputError("--without: %v", err)
 	}
-	if o.Only, err = sim.ParseDecisions(s.only); err != nil {
+	if o.Only, err = plan.ParseDecisions(s.only); err != nil {
 		return o, cli.InputError("--only: %v", err)
 	}
-	if o.Add, err = sim.ParseAdded(s.add); err != nil {
+	if o.Add, err = plan.ParseAdded(s.add); err != nil {
 		return o, cli.InputError("--add: %v", err)
 	}
 	if err := o.Check(); err != nil {
@@ -157,12 +161,12 @@ type simTotal struct {
 	faults    int
 	steps     uint64
 	recovery  time.Duration // the slowest one
-	coverage  sim.Coverage
-	failed    *sim.Options // options of the first failed run
+	coverage  record.Coverage
+	failed    *plan.Options // options of the first failed run
 	failure   error
 }
 
-func (t *simTotal) add(r *sim.Report) {
+func (t *simTotal) add(r *record.Report) {
 	t.runs++
 	t.simulated += r.Time
 	t.faults += r.Faults
@@ -233,7 +237,7 @@ func (s *simOptions) isUnrestricted() bool {
 }
 
 // work runs seeds sequentially. Runs share no state, so the number of workers does not affect their results.
-func (s *simRuns) work(ctx context.Context, o sim.Options, t *simTotal) {
+func (s *simRuns) work(ctx context.Context, o plan.Options, t *simTotal) {
 	for {
 		t.mu.Lock()
 		o.Seed = t.next
@@ -290,9 +294,9 @@ func showProgress(a *cli.App, t *simTotal) (stop func()) {
 }
 
 // simFailed reports a failure, writes its story, and looks for a smaller run that fails in the same way.
-func simFailed(a *cli.App, s *simRuns, o sim.Options, failure error) error {
+func simFailed(a *cli.App, s *simRuns, o plan.Options, failure error) error {
 	fmt.Fprintf(a.Stdout, "\nFAILED  %v\nreplay  %s sim replay %d%s\n", failure, a.Program, o.Seed, o.Flags("--"))
-	var v *sim.Violation
+	var v *record.Violation
 	if !errors.As(failure, &v) {
 		return failure
 	}
@@ -321,7 +325,7 @@ func simFailed(a *cli.App, s *simRuns, o sim.Options, failure error) error {
 const replayLineMax = 120
 
 // replayArgs returns the arguments that replay a run: its seed and flags or, if those are too long, its trace file.
-func replayArgs(o sim.Options, trace string) string {
+func replayArgs(o plan.Options, trace string) string {
 	if flags := o.Flags("--"); len(flags) <= replayLineMax {
 		return fmt.Sprintf("%d%s", o.Seed, flags)
 	}
@@ -330,12 +334,12 @@ func replayArgs(o sim.Options, trace string) string {
 
 // printSummary shows a failure on one screen.
 func printSummary(a *cli.App, failure error) {
-	if v := (*sim.Violation)(nil); errors.As(failure, &v) && v.Summary != "" {
+	if v := (*record.Violation)(nil); errors.As(failure, &v) && v.Summary != "" {
 		fmt.Fprintf(a.Stdout, "\n%s", v.Summary)
 	}
 }
 
-func printShrunk(a *cli.App, small *sim.Shrunk) {
+func printShrunk(a *cli.App, small *shrink.Shrunk) {
 	fmt.Fprintf(a.Stdout, "\nsmaller after %d runs: %v\nbefore  %v\nafter   %v\n",
 		small.Runs, small.Violation, small.Before, small.After)
 	if small.Unfinished {
@@ -343,16 +347,16 @@ func printShrunk(a *cli.App, small *sim.Shrunk) {
 	}
 }
 
-func showShrinking(a *cli.App) func(sim.Size) {
+func showShrinking(a *cli.App) func(shrink.Size) {
 	if !a.IsTerminal(a.Stderr) {
 		return nil
 	}
-	return func(size sim.Size) { fmt.Fprintf(a.Stderr, "\r\x1b[Ksmaller: %v", size) }
+	return func(size shrink.Size) { fmt.Fprintf(a.Stderr, "\r\x1b[Ksmaller: %v", size) }
 }
 
 // writeStory reruns a seed, writes its story (the event log) and its trace to files, and returns the run's failure. An
 // empty name means no file.
-func (s *simRuns) writeStory(o sim.Options, story, trace string) (failure, err error) {
+func (s *simRuns) writeStory(o plan.Options, story, trace string) (failure, err error) {
 	for _, f := range []struct {
 		name string
 		to   *io.Writer
@@ -447,7 +451,7 @@ func (s *simReplay) readFlags(given *pflag.FlagSet) (seed uint64, err error) {
 	}
 	defer file.Close()
 	enough := errors.New("the header is enough")
-	h, err := sim.ReadTrace(file, func(sim.TraceLine) error { return enough })
+	h, err := record.ReadTrace(file, func(record.TraceLine) error { return enough })
 	if err != nil && err != enough {
 		return 0, cli.InputError("--from %s: %v", s.from, err)
 	}
@@ -472,7 +476,7 @@ func runReplay(a *cli.App, s *simReplay, seed uint64) error {
 		return err
 	}
 	if s.small {
-		small, err := sim.Shrink(o, s.shrink, showShrinking(a))
+		small, err := whole.Shrink(o, s.shrink, showShrinking(a))
 		if err != nil {
 			return err
 		}
@@ -483,16 +487,16 @@ func runReplay(a *cli.App, s *simReplay, seed uint64) error {
 		}()
 	}
 	runs := &simRuns{}
-	var report *sim.Report
+	var report *record.Report
 	shown := s.story == "-"
-	runs.run = func(o sim.Options) (r *sim.Report, err error) {
+	runs.run = func(o plan.Options) (r *record.Report, err error) {
 		switch {
 		case shown:
 			o.Story = a.Stdout
 		case o.Story == nil:
 			o.Story = io.Discard // there is a summary only if there is a story
 		}
-		report, err = sim.Run(o)
+		report, err = whole.Run(o)
 		return report, err
 	}
 	story := s.story

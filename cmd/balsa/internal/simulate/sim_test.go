@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
-	"github.com/balsa-raft/balsa/sim"
+	"github.com/balsa-raft/balsa/internal/sim/plan"
+	"github.com/balsa-raft/balsa/internal/sim/record"
+	"github.com/balsa-raft/balsa/internal/sim/shrink"
 )
 
 // TestSimFails: after a violation the output has the command that replays it, and the story and the trace are written.
@@ -27,23 +29,23 @@ func TestSimFails(t *testing.T) {
 		dir := t.TempDir()
 		s := &simRuns{simOptions: simOptions{members: 3, shrink: time.Second}, seeds: 100, first: 1, parallel: 2,
 			dir: dir}
-		s.run = func(o sim.Options) (*sim.Report, error) {
+		s.run = func(o plan.Options) (*record.Report, error) {
 			if o.Story != nil {
 				o.Story.Write([]byte("once upon a time\n"))
 				o.Trace.Write([]byte("{}\n"))
 			}
 			if o.Seed == 5 {
-				return &sim.Report{}, &sim.Violation{Seed: 5, Property: "Election Safety", Detail: "two",
+				return &record.Report{}, &record.Violation{Seed: 5, Property: "Election Safety", Detail: "two",
 					Summary: "who led\n"}
 			}
-			return &sim.Report{Seed: o.Seed, Time: time.Second}, nil
+			return &record.Report{Seed: o.Seed, Time: time.Second}, nil
 		}
-		s.runShrink = func(o sim.Options, limit time.Duration, progress func(sim.Size)) (*sim.Shrunk, error) {
+		s.runShrink = func(o plan.Options, limit time.Duration, progress func(shrink.Size)) (*shrink.Shrunk, error) {
 			if progress != nil {
-				progress(sim.Size{Members: 2})
+				progress(shrink.Size{Members: 2})
 			}
 			o.Members = 2
-			return &sim.Shrunk{Options: o, Violation: &sim.Violation{Seed: 5, Property: "Election Safety"},
+			return &shrink.Shrunk{Options: o, Violation: &record.Violation{Seed: 5, Property: "Election Safety"},
 				Runs: 17}, nil
 		}
 		err := runSim(context.Background(), a, s)
@@ -69,12 +71,12 @@ func TestSimFails(t *testing.T) {
 
 // TestReplayArgs: the arguments to copy are short, or the name of a file.
 func TestReplayArgs(t *testing.T) {
-	o := sim.Options{Seed: 7, Members: 3}
+	o := plan.Options{Seed: 7, Members: 3}
 	if got := replayArgs(o, "t.jsonl"); got != "7 --members=3" {
 		t.Error(got)
 	}
 	var err error
-	if o.Only, err = sim.ParseDecisions(strings.Join(many("c7.", 80), ",")); err != nil {
+	if o.Only, err = plan.ParseDecisions(strings.Join(many("c7.", 80), ",")); err != nil {
 		t.Fatal(err)
 	}
 	if got := replayArgs(o, "t.jsonl"); got != "--from t.jsonl" {
@@ -97,21 +99,21 @@ func TestSimEnds(t *testing.T) {
 	a.Stdout = &out
 	ctx, cancel := context.WithCancel(context.Background())
 	var runs atomic.Int64
-	s := &simRuns{first: 1, parallel: 1, run: func(sim.Options) (*sim.Report, error) {
+	s := &simRuns{first: 1, parallel: 1, run: func(plan.Options) (*record.Report, error) {
 		if runs.Add(1) == 10 {
 			cancel()
 		}
-		return &sim.Report{}, nil
+		return &record.Report{}, nil
 	}}
 	if err := runSim(ctx, a, s); err != nil || !strings.HasPrefix(out.String(), "10 seeds, ") {
 		t.Errorf("%v, %s", err, out.String())
 	}
 	s.minutes = 0.0005
-	s.run = func(sim.Options) (*sim.Report, error) { time.Sleep(time.Millisecond); return &sim.Report{}, nil }
+	s.run = func(plan.Options) (*record.Report, error) { time.Sleep(time.Millisecond); return &record.Report{}, nil }
 	if err := runSim(context.Background(), a, s); err != nil {
 		t.Error(err)
 	}
-	s.run = func(sim.Options) (*sim.Report, error) { return nil, errors.New("cannot be run") }
+	s.run = func(plan.Options) (*record.Report, error) { return nil, errors.New("cannot be run") }
 	if err := runSim(context.Background(), a, s); err == nil || err.Error() != "cannot be run" {
 		t.Errorf("ends with %v", err)
 	}
