@@ -8,6 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/node/arena"
+	tape "github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/recording"
 )
@@ -74,7 +75,7 @@ func (n *Node[C, R]) Address() string { return n.runtime.Transport.Addr() }
 // The member never blocks on w. If w is too slow, the recording drops steps, and marks the gap. recording.Keep bounds
 // the size of a file.
 func (n *Node[C, R]) Record(ctx context.Context, w io.Writer, o recording.Options) error {
-	t := recording.NewTape(o)
+	t := tape.NewTape(o)
 	n.group.Record(t)
 	return t.Copy(ctx, w)
 }

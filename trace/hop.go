@@ -67,9 +67,3 @@ type Hop struct {
 type Tracer interface {
 	Hop(h Hop)
 }
-
-// Call is a write as its caller saw it.
-type Call struct {
-	Start, End time.Duration
-	Index      raft.Index
-}

@@ -1,9 +1,9 @@
 package host
 
 import (
+	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/internal/storage/wal"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/recording"
 )
 
 // Observer is notified of events inside a host, synchronously, by the part in which they occur. It must not block or

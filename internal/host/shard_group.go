@@ -8,8 +8,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/host/history"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/batchsend"
+	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/recording"
 )
 
 // shardGroup owns a group's Raft core. Only the shard calls its methods, once Join has passed it on.

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/balsa-raft/balsa/recording"
+	"github.com/balsa-raft/balsa/internal/recording"
 )
 
 // startWaiter starts and registers a waiter.

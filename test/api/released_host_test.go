@@ -21,7 +21,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
-	"github.com/balsa-raft/balsa/recording"
+	"github.com/balsa-raft/balsa/internal/recording"
 )
 
 // soleMember is the configuration of a cluster of one member.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/diagnosis/writepath"
 	"github.com/balsa-raft/balsa/trace"
 )
 
@@ -15,10 +16,10 @@ func TestTracer(t *testing.T) {
 		c.stop(i)
 	}
 	start := time.Now()
-	recorders := make([]*trace.Recorder, len(c.nodes))
+	recorders := make([]*writepath.Recorder, len(c.nodes))
 	for i := range c.nodes {
 		config := c.config(i)
-		recorders[i] = trace.NewRecorder(start, 1<<20)
+		recorders[i] = writepath.NewRecorder(start, 1<<20)
 		config.Tracer, config.ElectionTimeout = recorders[i], patientTimeout
 		n, err := balsa.Open(t.Context(), config, c.machines[i])
 		if err != nil {
@@ -27,10 +28,10 @@ func TestTracer(t *testing.T) {
 		c.nodes[i] = n
 	}
 	const writes = 20
-	var calls []trace.Call
+	var calls []writepath.Call
 	leader := c.leader()
 	for range writes {
-		call := trace.Call{Start: time.Since(start)}
+		call := writepath.Call{Start: time.Since(start)}
 		r, err := c.nodes[leader].Propose(t.Context(), 1)
 		if err != nil {
 			t.Fatal(err)
@@ -52,7 +53,7 @@ func TestTracer(t *testing.T) {
 		}
 		hops = append(hops, kept...)
 	}
-	ways := trace.Ways(balsa.NodeID(leader+1), len(c.nodes), hops, calls)
+	ways := writepath.Ways(balsa.NodeID(leader+1), len(c.nodes), hops, calls)
 	if len(ways) != writes {
 		t.Fatalf("the ways of %d writes of %d are known", len(ways), writes)
 	}
@@ -62,7 +63,7 @@ func TestTracer(t *testing.T) {
 			if took < 0 {
 				t.Errorf("entry %d: leg %d took %v", w.Index, l, took)
 			}
-			if w.Waited(trace.Leg(l)) {
+			if w.Waited(writepath.Leg(l)) {
 				sum += took
 			}
 		}

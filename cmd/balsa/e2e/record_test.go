@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
+	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/recording"
 	"github.com/balsa-raft/balsa/sim"
 )
 

@@ -14,8 +14,8 @@ import (
 // harmlessClockUsers use the real clock in a way that cannot change a run.
 var harmlessClockUsers = []string{
 	"(*" + modulePath + "/internal/storage/wal.Log).readClock", // measures latency for Options.Took
-	"(*" + modulePath + "/recording.Core).Record",              // dates a recording
-	"(*" + modulePath + "/recording.Core).record",              // delays a panic, so that its recording is flushed
+	"(*" + modulePath + "/internal/recording.Core).Record",     // dates a recording
+	"(*" + modulePath + "/internal/recording.Core).record",     // delays a panic, so that its recording is flushed
 }
 
 // callGraph finds the functions of this module that reach the real clock or global randomness. It follows every

@@ -31,7 +31,8 @@ var library = []layer{
 	{trees: []string{base}},
 	{trees: []string{"raft"}, only: []string{"internal/base/flow", "internal/base/must"}},
 	{trees: []string{"vfs", "certs", "transport/memnet"}, only: []string{base}},
-	{trees: []string{"trace", "recording", "internal/protocol"}, only: []string{base, "raft"}},
+	{trees: []string{"trace", "internal/recording", "internal/protocol"}, only: []string{base, "raft"}},
+	{trees: []string{"recording"}, only: []string{"internal/recording"}},
 	{trees: []string{"internal/storage"}, only: []string{base, "raft", "internal/protocol", "vfs"}},
 	{trees: []string{"internal/network"}, only: []string{base, "raft", "internal/protocol"}},
 	{trees: []string{"internal/lifecycle"}},
@@ -39,7 +40,7 @@ var library = []layer{
 	{trees: []string{"internal/diagnosis"}},
 	// The host reaches its peers through an interface, which the transport and the simulator implement.
 	{trees: []string{"internal/host"},
-		only: []string{base, "raft", "vfs", "trace", "recording", "internal/protocol", "internal/storage",
+		only: []string{base, "raft", "vfs", "trace", "internal/recording", "internal/protocol", "internal/storage",
 			"internal/network/batchsend", "internal/lifecycle", "internal/archive", "internal/health"},
 		exports: []string{"internal/host", "internal/host/admission", "internal/host/discovery",
 			"internal/host/hosterr", "internal/host/restoremethod"}},

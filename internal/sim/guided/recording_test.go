@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/internal/sim/plan"
-	"github.com/balsa-raft/balsa/recording"
 )
 
 var recordedSeeds = flag.Uint64("recordings", 3, "how many seeds TestRecordings plays")

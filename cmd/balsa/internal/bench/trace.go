@@ -19,6 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/diagnosis/writepath"
 	"github.com/balsa-raft/balsa/trace"
 )
 
@@ -64,7 +65,7 @@ func (nopStateMachine) Restore(io.Reader) error { return nil }
 type traceCluster struct {
 	start     time.Time
 	nodes     []*balsa.Node[[]byte, struct{}]
-	recorders []*trace.Recorder
+	recorders []*writepath.Recorder
 	leader    *balsa.Node[[]byte, struct{}]
 }
 
@@ -106,7 +107,7 @@ func (c *traceCluster) open(ctx context.Context, dir string) error {
 		return err
 	}
 	for _, m := range members {
-		recorder := trace.NewRecorder(c.start, traceHopsMax)
+		recorder := writepath.NewRecorder(c.start, traceHopsMax)
 		n, err := balsa.Open(ctx, balsa.Config{
 			Dir: filepath.Join(dir, fmt.Sprint(m.ID)), ID: m.ID, Members: members, Tracer: recorder,
 			Logger: slog.New(slog.DiscardHandler),
@@ -149,17 +150,17 @@ func (c *traceCluster) close() (err error) {
 }
 
 // load runs closed-loop writers. Ctrl-C ends it early, and the samples until then count.
-func (c *traceCluster) load(ctx context.Context, b *options) ([]trace.Call, error) {
+func (c *traceCluster) load(ctx context.Context, b *options) ([]writepath.Call, error) {
 	callCtx, cancel := context.WithTimeout(context.Background(), b.duration+traceCallTimeout)
 	defer cancel()
-	all := make([][]trace.Call, b.clients)
+	all := make([][]writepath.Call, b.clients)
 	errs := make([]error, b.clients)
 	var clients sync.WaitGroup
 	end := time.Now().Add(b.duration)
 	for i := range b.clients {
 		clients.Go(func() {
 			for ctx.Err() == nil && time.Now().Before(end) && errs[i] == nil {
-				call := trace.Call{Start: time.Since(c.start)}
+				call := writepath.Call{Start: time.Since(c.start)}
 				var r balsa.Result[struct{}]
 				r, errs[i] = c.leader.Propose(callCtx, make([]byte, b.valueSize))
 				call.End, call.Index = time.Since(c.start), r.Index
@@ -170,7 +171,7 @@ func (c *traceCluster) load(ctx context.Context, b *options) ([]trace.Call, erro
 		})
 	}
 	clients.Wait()
-	var calls []trace.Call
+	var calls []writepath.Call
 	for i := range all {
 		calls = append(calls, all[i]...)
 	}
@@ -209,35 +210,35 @@ const (
 )
 
 // traceSteps names the legs, with the numbers that the steps have in ARCHITECTURE.md.
-var traceSteps = [trace.LegCount]struct{ part, name string }{
-	trace.LegTaken:             {partLeader, "1-2 proposed, and taken from the shard's inbox"},
-	trace.LegStepped:           {partLeader, "3-4 stepped: appended by the core"},
-	trace.LegHandedOut:         {partLeader, "5   effects handed out"},
-	trace.LegBegun:             {partDisk, "6   WAL write started"},
-	trace.LegWritten:           {partDisk, "7   written"},
-	trace.LegSynced:            {partDisk, "7   synced"},
-	trace.LegMatched:           {partDisk, "8   own match index advanced"},
-	trace.LegSent:              {partFollower, "6   sent to the peer"},
-	trace.LegReceived:          {partFollower, "    received there"},
-	trace.LegFollowerHandedOut: {partFollower, "    stepped there, effects handed out"},
-	trace.LegFollowerBegun:     {partFollower, "    its WAL write started"},
-	trace.LegFollowerWritten:   {partFollower, "    written"},
-	trace.LegFollowerSynced:    {partFollower, "    synced"},
-	trace.LegAcknowledged:      {partFollower, "8   acknowledgement sent"},
-	trace.LegHeard:             {partFollower, "9   acknowledgement received"},
-	trace.LegCommitted:         {partEnd, "10  committed"},
-	trace.LegApplying:          {partEnd, "11  given to the state machine"},
-	trace.LegApplied:           {partEnd, "11  applied"},
-	trace.LegAnswered:          {partEnd, "12  result returned to the caller"},
+var traceSteps = [writepath.LegCount]struct{ part, name string }{
+	writepath.LegTaken:             {partLeader, "1-2 proposed, and taken from the shard's inbox"},
+	writepath.LegStepped:           {partLeader, "3-4 stepped: appended by the core"},
+	writepath.LegHandedOut:         {partLeader, "5   effects handed out"},
+	writepath.LegBegun:             {partDisk, "6   WAL write started"},
+	writepath.LegWritten:           {partDisk, "7   written"},
+	writepath.LegSynced:            {partDisk, "7   synced"},
+	writepath.LegMatched:           {partDisk, "8   own match index advanced"},
+	writepath.LegSent:              {partFollower, "6   sent to the peer"},
+	writepath.LegReceived:          {partFollower, "    received there"},
+	writepath.LegFollowerHandedOut: {partFollower, "    stepped there, effects handed out"},
+	writepath.LegFollowerBegun:     {partFollower, "    its WAL write started"},
+	writepath.LegFollowerWritten:   {partFollower, "    written"},
+	writepath.LegFollowerSynced:    {partFollower, "    synced"},
+	writepath.LegAcknowledged:      {partFollower, "8   acknowledgement sent"},
+	writepath.LegHeard:             {partFollower, "9   acknowledgement received"},
+	writepath.LegCommitted:         {partEnd, "10  committed"},
+	writepath.LegApplying:          {partEnd, "11  given to the state machine"},
+	writepath.LegApplied:           {partEnd, "11  applied"},
+	writepath.LegAnswered:          {partEnd, "12  result returned to the caller"},
 }
 
-func (c *traceCluster) report(b *options, calls []trace.Call, took time.Duration) *TraceReport {
+func (c *traceCluster) report(b *options, calls []writepath.Call, took time.Duration) *TraceReport {
 	var hops []trace.Hop
 	for _, r := range c.recorders {
 		kept, _ := r.Take() // calls whose hops were dropped are left untraced
 		hops = append(hops, kept...)
 	}
-	s := trace.Summarize(trace.Ways(c.leader.Status().ID, traceMembers, hops, calls))
+	s := writepath.Summarize(writepath.Ways(c.leader.Status().ID, traceMembers, hops, calls))
 	r := &TraceReport{
 		Clients: b.clients, CommandBytes: b.valueSize, Seconds: took.Seconds(), Writes: len(calls), Traced: s.Ways,
 		P50: microseconds(s.P50), P99: microseconds(s.P99), DiskShare: s.DiskShare,

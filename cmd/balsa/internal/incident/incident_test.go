@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
+	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/internal/sim/record"
-	"github.com/balsa-raft/balsa/recording"
 )
 
 func TestOutages(t *testing.T) {
@@ -31,7 +31,7 @@ func TestOutages(t *testing.T) {
 // TestTrace: time never goes back, and each message is sent and then arrives, or the page would show it for ever.
 func TestTrace(t *testing.T) {
 	proctest.RequireRepository(t)
-	b, _ := os.ReadFile("../../../../recording/testdata/v1.rec")
+	b, _ := os.ReadFile("../../../../internal/recording/testdata/v1.rec")
 	p, err := recording.NewReplay(bytes.NewReader(b))
 	if err != nil {
 		t.Fatal(err)

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/recording"
 )
 
 // outageTimeout is how long after the last failed attempt an outage counts as over. Followers send each other nothing,

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/internal/sim/record"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/recording"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/recording"
 )
 
 // IsNews reports whether a step is notable: it has more than routine writes, reads and heartbeats.

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
@@ -18,7 +19,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/streams"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/recording"
 )
 
 // recorderService sends recordings of this member to "balsa record".

@@ -9,11 +9,11 @@ import (
 	"net"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/internal/store/lease"
 	"github.com/balsa-raft/balsa/internal/store/watch"
-	"github.com/balsa-raft/balsa/recording"
 )
 
 // Node is what the services need of a *balsa.Node[kv.Command, kv.Response].

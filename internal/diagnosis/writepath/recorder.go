@@ -1,8 +1,10 @@
-package trace
+package writepath
 
 import (
 	"sync"
 	"time"
+
+	"github.com/balsa-raft/balsa/trace"
 )
 
 // Recorder is a Tracer that stores hops up to a fixed capacity, and drops the rest.
@@ -10,7 +12,7 @@ type Recorder struct {
 	start time.Time
 
 	mu   sync.Mutex
-	hops []Hop
+	hops []trace.Hop
 	max  int
 	lost int // the number of hops dropped because the recorder was full
 }
@@ -20,8 +22,8 @@ func NewRecorder(start time.Time, hopsMax int) *Recorder {
 	return &Recorder{start: start, max: hopsMax}
 }
 
-// Hop implements Tracer.
-func (r *Recorder) Hop(h Hop) {
+// Hop implements trace.Tracer.
+func (r *Recorder) Hop(h trace.Hop) {
 	h.At = time.Since(r.start)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -33,7 +35,7 @@ func (r *Recorder) Hop(h Hop) {
 }
 
 // Take returns the hops stored since the last Take, and the number that were dropped.
-func (r *Recorder) Take() (hops []Hop, lost int) {
+func (r *Recorder) Take() (hops []trace.Hop, lost int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	hops, lost = r.hops, r.lost

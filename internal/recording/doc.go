@@ -1,6 +1,6 @@
 // Package recording records the inputs and outputs of a running member's Raft core, and replays them deterministically.
-// Use it with balsa.Node.Record, to investigate an election or a stall. See docs/internals/recording.md for usage, and
-// docs/internals/formats.md for the file format. This package is stable.
+// The public package of the same name has what applications need. docs/internals/formats.md describes the file format,
+// which names this package's types: renaming the package or a recorded type makes older recordings unreadable.
 //
 //	Core    is a raft.Raft that records each input on its tapes. A host uses it instead of a plain one.
 //	Tape    buffers the records on their way from the core's goroutine to a writer. It never blocks the core.

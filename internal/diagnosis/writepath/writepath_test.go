@@ -1,4 +1,4 @@
-package trace
+package writepath
 
 import (
 	"fmt"
@@ -9,29 +9,33 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/trace"
 )
 
 // sampleHops traces entries 5 to 6 through three members, in microseconds; n1 leads. n2 acknowledges before n1's disk
 // has synced, and n3 after it.
-var sampleHops = []Hop{
-	{At: 2, Step: Taken, Node: 1}, {At: 3, Step: Stepped, Node: 1},
-	{At: 5, Step: HandedOut, Node: 1, First: 5, Last: 6},
-	{At: 9, Step: Begun, Node: 1, First: 5, Last: 6}, {At: 20, Step: Written, Node: 1},
-	{At: 100, Step: Synced, Node: 1, First: 5, Last: 6}, {At: 110, Step: Matched, Node: 1, Last: 6},
-	{At: 8, Step: Sent, Node: 1, Peer: 2, First: 5, Last: 6},
-	{At: 12, Step: Received, Node: 2, Peer: 1, First: 5, Last: 6},
-	{At: 14, Step: Taken, Node: 2}, {At: 15, Step: Stepped, Node: 2},
-	{At: 16, Step: HandedOut, Node: 2, First: 5, Last: 6},
-	{At: 17, Step: Begun, Node: 2, First: 5, Last: 6}, {At: 18, Step: Written, Node: 2},
-	{At: 60, Step: Synced, Node: 2, First: 5, Last: 6}, {At: 65, Step: Matched, Node: 2, Last: 6},
-	{At: 70, Step: Acknowledged, Node: 2, Peer: 1, Last: 6}, {At: 80, Step: Heard, Node: 1, Peer: 2, Last: 6},
-	{At: 8, Step: Sent, Node: 1, Peer: 3, First: 5, Last: 6}, {At: 300, Step: Heard, Node: 1, Peer: 3, Last: 6},
-	{At: 112, Step: Committed, Node: 1, First: 5, Last: 6},
-	{At: 120, Step: Applying, Node: 1, First: 5, Last: 6}, {At: 121, Step: Applied, Node: 1, First: 5, Last: 6},
-	{At: 200, Step: Sent, Node: 1, Peer: 2, First: 6, Last: 7}, // a retransmission
+var sampleHops = []trace.Hop{
+	{At: 2, Step: trace.Taken, Node: 1}, {At: 3, Step: trace.Stepped, Node: 1},
+	{At: 5, Step: trace.HandedOut, Node: 1, First: 5, Last: 6},
+	{At: 9, Step: trace.Begun, Node: 1, First: 5, Last: 6}, {At: 20, Step: trace.Written, Node: 1},
+	{At: 100, Step: trace.Synced, Node: 1, First: 5, Last: 6}, {At: 110, Step: trace.Matched, Node: 1, Last: 6},
+	{At: 8, Step: trace.Sent, Node: 1, Peer: 2, First: 5, Last: 6},
+	{At: 12, Step: trace.Received, Node: 2, Peer: 1, First: 5, Last: 6},
+	{At: 14, Step: trace.Taken, Node: 2}, {At: 15, Step: trace.Stepped, Node: 2},
+	{At: 16, Step: trace.HandedOut, Node: 2, First: 5, Last: 6},
+	{At: 17, Step: trace.Begun, Node: 2, First: 5, Last: 6}, {At: 18, Step: trace.Written, Node: 2},
+	{At: 60, Step: trace.Synced, Node: 2, First: 5, Last: 6}, {At: 65, Step: trace.Matched, Node: 2, Last: 6},
+	{At: 70, Step: trace.Acknowledged, Node: 2, Peer: 1, Last: 6},
+	{At: 80, Step: trace.Heard, Node: 1, Peer: 2, Last: 6},
+	{At: 8, Step: trace.Sent, Node: 1, Peer: 3, First: 5, Last: 6},
+	{At: 300, Step: trace.Heard, Node: 1, Peer: 3, Last: 6},
+	{At: 112, Step: trace.Committed, Node: 1, First: 5, Last: 6},
+	{At: 120, Step: trace.Applying, Node: 1, First: 5, Last: 6},
+	{At: 121, Step: trace.Applied, Node: 1, First: 5, Last: 6},
+	{At: 200, Step: trace.Sent, Node: 1, Peer: 2, First: 6, Last: 7}, // a retransmission
 }
 
-func microseconds(hops []Hop) []Hop {
+func microseconds(hops []trace.Hop) []trace.Hop {
 	hops = slices.Clone(hops)
 	for i := range hops {
 		hops[i].At *= time.Microsecond
@@ -55,13 +59,13 @@ func TestWays(t *testing.T) {
 	late := slices.Clone(sampleHops) // the leader's disk is slower than both followers, so n3 completes the quorum
 	for i := range late {
 		h := &late[i]
-		if h.Node == 1 && (h.Step == Matched || h.Step == Synced || h.Step >= Committed) {
+		if h.Node == 1 && (h.Step == trace.Matched || h.Step == trace.Synced || h.Step >= trace.Committed) {
 			h.At += 400
 		}
-		if h.Peer == 3 && h.Step == Heard {
+		if h.Peer == 3 && h.Step == trace.Heard {
 			h.At = 90
 		}
-		if h.Step == Committed {
+		if h.Step == trace.Committed {
 			h.At = 95
 		}
 	}
@@ -74,7 +78,7 @@ func TestWays(t *testing.T) {
 	call := Call{Start: 0, End: 130 * time.Microsecond, Index: 6}
 	for _, test := range []struct {
 		name string
-		hops []Hop
+		hops []trace.Hop
 		call Call
 		want string
 	}{
@@ -83,7 +87,8 @@ func TestWays(t *testing.T) {
 			"2 1 2 -4 -11 -480 -10 3 4 4 1 1 42 10 20 5 425 1 9 "},
 		{"an entry that is not there", sampleHops, Call{Index: 7}, ""},
 		{"a hop that is not there",
-			slices.DeleteFunc(slices.Clone(sampleHops), func(h Hop) bool { return h.Step == Received }), call, ""},
+			slices.DeleteFunc(slices.Clone(sampleHops), func(h trace.Hop) bool { return h.Step == trace.Received }),
+			call, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			got := ""
@@ -125,7 +130,7 @@ func TestSummarize(t *testing.T) {
 func TestRecorder(t *testing.T) {
 	r := NewRecorder(time.Now().Add(-time.Second), 2) // the clock of Windows may not advance within the test
 	for i := range 3 {
-		r.Hop(Hop{Step: Synced, Node: 1, Last: raft.Index(i + 1)})
+		r.Hop(trace.Hop{Step: trace.Synced, Node: 1, Last: raft.Index(i + 1)})
 	}
 	hops, lost := r.Take()
 	if len(hops) != 2 || lost != 1 || hops[0].At <= 0 || hops[1].At < hops[0].At || hops[1].Last != 2 {
@@ -133,10 +138,5 @@ func TestRecorder(t *testing.T) {
 	}
 	if hops, lost = r.Take(); len(hops) != 0 || lost != 0 {
 		t.Errorf("%v, %d lost", hops, lost)
-	}
-	for s := range stepCount + 2 {
-		if s.String() == "" {
-			t.Errorf("step %d has no name", s)
-		}
 	}
 }

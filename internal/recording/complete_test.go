@@ -41,7 +41,7 @@ func TestEveryInputIsRecorded(t *testing.T) {
 }
 
 func TestEveryMessageIsRecorded(t *testing.T) {
-	files, _ := filepath.Glob("../raft/*.go")
+	files, _ := filepath.Glob("../../raft/*.go")
 	n := 0
 	for _, name := range files {
 		if source, _ := os.ReadFile(name); !strings.HasSuffix(name, "_test.go") {

@@ -1,4 +1,4 @@
-package trace
+package writepath
 
 import (
 	"cmp"
@@ -6,7 +6,14 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/trace"
 )
+
+// Call is a write as its caller saw it.
+type Call struct {
+	Start, End time.Duration
+	Index      raft.Index
+}
 
 // Leg is a segment of the write path, named after the step that ends it.
 type Leg int
@@ -60,7 +67,7 @@ func (w *Way) Waited(l Leg) bool {
 
 // Ways computes the latency breakdown of calls made on the leader. A way's follower is the last one needed for the
 // quorum. Calls with missing hops are omitted.
-func Ways(leader raft.NodeID, voters int, hops []Hop, calls []Call) (ways []Way) {
+func Ways(leader raft.NodeID, voters int, hops []trace.Hop, calls []Call) (ways []Way) {
 	spans := spansOf(hops)
 	for _, call := range calls {
 		if w, ok := spans.way(leader, voters/2+1, call); ok {
@@ -72,7 +79,7 @@ func Ways(leader raft.NodeID, voters int, hops []Hop, calls []Call) (ways []Way)
 
 // location identifies a step on one member, and for one peer.
 type location struct {
-	step       Step
+	step       trace.Step
 	node, peer raft.NodeID
 }
 
@@ -86,9 +93,9 @@ type span struct {
 // retransmission, the first time counts.
 type spans map[location][]span
 
-func spansOf(hops []Hop) spans {
+func spansOf(hops []trace.Hop) spans {
 	hops = slices.Clone(hops)
-	slices.SortStableFunc(hops, func(a, b Hop) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(hops, func(a, b trace.Hop) int { return cmp.Compare(a.At, b.At) })
 	all := spans{}
 	last := map[location]time.Duration{} // the latest time of each step without log indexes
 	for _, h := range hops {
@@ -96,18 +103,18 @@ func spansOf(hops []Hop) spans {
 		case h.Last == 0:
 			last[location{h.Step, h.Node, 0}] = h.At
 			continue
-		case h.Step == HandedOut:
-			all.add(location{Taken, h.Node, 0}, h, last[location{Taken, h.Node, 0}])
-			all.add(location{Stepped, h.Node, 0}, h, last[location{Stepped, h.Node, 0}])
-		case h.Step == Synced:
-			all.add(location{Written, h.Node, 0}, h, last[location{Written, h.Node, 0}])
+		case h.Step == trace.HandedOut:
+			all.add(location{trace.Taken, h.Node, 0}, h, last[location{trace.Taken, h.Node, 0}])
+			all.add(location{trace.Stepped, h.Node, 0}, h, last[location{trace.Stepped, h.Node, 0}])
+		case h.Step == trace.Synced:
+			all.add(location{trace.Written, h.Node, 0}, h, last[location{trace.Written, h.Node, 0}])
 		}
 		all.add(location{h.Step, h.Node, h.Peer}, h, h.At)
 	}
 	return all
 }
 
-func (s spans) add(p location, h Hop, at time.Duration) {
+func (s spans) add(p location, h trace.Hop, at time.Duration) {
 	known := raft.Index(0)
 	if n := len(s[p]); n > 0 {
 		known = s[p][n-1].last
@@ -118,7 +125,7 @@ func (s spans) add(p location, h Hop, at time.Duration) {
 }
 
 // at returns when entry i reached the location.
-func (s spans) at(step Step, node, peer raft.NodeID, i raft.Index) (at time.Duration, ok bool) {
+func (s spans) at(step trace.Step, node, peer raft.NodeID, i raft.Index) (at time.Duration, ok bool) {
 	all := s[location{step, node, peer}]
 	n, _ := slices.BinarySearchFunc(all, i, func(s span, i raft.Index) int { return cmp.Compare(s.last, i) })
 	if n == len(all) || all[n].first > i {
@@ -147,42 +154,42 @@ func (s spans) way(leader raft.NodeID, majority int, call Call) (w Way, ok bool)
 	f, at := follower.node, walk{spans: s, index: call.Index, ok: true}
 
 	at.now = call.Start
-	w.Legs[LegTaken] = at.next(Taken, leader, 0)
-	w.Legs[LegStepped] = at.next(Stepped, leader, 0)
-	w.Legs[LegHandedOut] = at.next(HandedOut, leader, 0)
+	w.Legs[LegTaken] = at.next(trace.Taken, leader, 0)
+	w.Legs[LegStepped] = at.next(trace.Stepped, leader, 0)
+	w.Legs[LegHandedOut] = at.next(trace.HandedOut, leader, 0)
 	fork := at.now
 
-	w.Legs[LegBegun] = at.next(Begun, leader, 0)
-	w.Legs[LegWritten] = at.next(Written, leader, 0)
-	w.Legs[LegSynced] = at.next(Synced, leader, 0)
-	w.Legs[LegMatched] = at.next(Matched, leader, 0)
+	w.Legs[LegBegun] = at.next(trace.Begun, leader, 0)
+	w.Legs[LegWritten] = at.next(trace.Written, leader, 0)
+	w.Legs[LegSynced] = at.next(trace.Synced, leader, 0)
+	w.Legs[LegMatched] = at.next(trace.Matched, leader, 0)
 
 	at.now = fork
-	w.Legs[LegSent] = at.next(Sent, leader, f)
-	w.Legs[LegReceived] = at.next(Received, f, leader)
-	w.Legs[LegFollowerHandedOut] = at.next(HandedOut, f, 0)
-	w.Legs[LegFollowerBegun] = at.next(Begun, f, 0)
-	w.Legs[LegFollowerWritten] = at.next(Written, f, 0)
-	w.Legs[LegFollowerSynced] = at.next(Synced, f, 0)
-	w.Legs[LegAcknowledged] = at.next(Acknowledged, f, leader)
-	w.Legs[LegHeard] = at.next(Heard, leader, f)
+	w.Legs[LegSent] = at.next(trace.Sent, leader, f)
+	w.Legs[LegReceived] = at.next(trace.Received, f, leader)
+	w.Legs[LegFollowerHandedOut] = at.next(trace.HandedOut, f, 0)
+	w.Legs[LegFollowerBegun] = at.next(trace.Begun, f, 0)
+	w.Legs[LegFollowerWritten] = at.next(trace.Written, f, 0)
+	w.Legs[LegFollowerSynced] = at.next(trace.Synced, f, 0)
+	w.Legs[LegAcknowledged] = at.next(trace.Acknowledged, f, leader)
+	w.Legs[LegHeard] = at.next(trace.Heard, leader, f)
 
 	at.now = quorum[majority-1].end
-	w.Legs[LegCommitted] = at.next(Committed, leader, 0)
-	w.Legs[LegApplying] = at.next(Applying, leader, 0)
-	w.Legs[LegApplied] = at.next(Applied, leader, 0)
+	w.Legs[LegCommitted] = at.next(trace.Committed, leader, 0)
+	w.Legs[LegApplying] = at.next(trace.Applying, leader, 0)
+	w.Legs[LegApplied] = at.next(trace.Applied, leader, 0)
 	w.Legs[LegAnswered] = call.End - at.now
 	return w, at.ok
 }
 
 // branches returns the replicas of entry i, in the order in which the leader learned of them.
 func (s spans) branches(leader raft.NodeID, i raft.Index) (all []branch) {
-	if end, ok := s.at(Matched, leader, 0, i); ok {
+	if end, ok := s.at(trace.Matched, leader, 0, i); ok {
 		all = append(all, branch{0, end})
 	}
 	for p := range s {
-		if p.step == Heard && p.node == leader {
-			if end, ok := s.at(Heard, leader, p.peer, i); ok {
+		if p.step == trace.Heard && p.node == leader {
+			if end, ok := s.at(trace.Heard, leader, p.peer, i); ok {
 				all = append(all, branch{p.peer, end})
 			}
 		}
@@ -202,7 +209,7 @@ type walk struct {
 }
 
 // next advances to a step, and returns the time since the previous one.
-func (w *walk) next(step Step, node, peer raft.NodeID) (took time.Duration) {
+func (w *walk) next(step trace.Step, node, peer raft.NodeID) (took time.Duration) {
 	at, ok := w.spans.at(step, node, peer, w.index)
 	w.ok = w.ok && ok
 	took, w.now = at-w.now, at
