@@ -11,6 +11,33 @@
 // docs/internals/paper.md maps the thesis to the code, and explains the few terms that are not from the thesis. The
 // transcripts in testdata show each rule at work, and are the quickest way to learn this package.
 //
+// # Using it alone
+//
+// The example is a whole program: three servers with their own storage and network, and a restart. You supply:
+//
+//   - A loop, which calls [Raft.Tick] at a fixed interval, such as 10 ms, and carries out [Raft.Effects] after its
+//     inputs. The next two sections have its rules.
+//   - Storage. Make each [Save] durable, and then call [Raft.Persisted]. Serve each [Load] with [Raft.Loaded].
+//   - A network. Deliver each [Envelope] to [Raft.Receive], with the sender's ID. Messages are structs with exported
+//     fields, and the encoding is yours.
+//   - A state machine. Apply the entries of type [EntryCommand], skip the others, and call [Raft.Applied] for both.
+//
+// At every start, pass the same Config.Configuration and a larger Config.Epoch to [New], with a [LogState] that
+// summarizes the storage. A server that has lost its storage must not start again under its old ID: it could vote
+// twice in a term, and committed entries could be lost. Remove it, and add a new member.
+//
+// The rest is optional:
+//
+//   - Linearizable reads. Call [Raft.ReadIndex], and serve the read once the index in Effects.Reads is applied.
+//   - Compaction. Make a snapshot durable with its index, term and configuration, and call [Raft.Compact]. Send it to
+//     each peer in Effects.Send, and then call [Raft.SnapshotSent]. The receiver makes it durable, and passes an
+//     [InstallSnapshot] without Data to Receive. If Effects.Restore follows, it restores its state machine and calls
+//     Applied. A Save with Reset then discards its old log.
+//   - Membership changes. Give each storage a random Config.Incarnation, and report those of a server's peers with
+//     [Raft.Introduce]. Start the new server with an empty Config.Configuration, and call [Raft.ChangeMembers].
+//
+// Leases and quiescence are off by default, and a program without them needs none of their inputs.
+//
 // # Inputs and effects
 //
 //	New            creates a server from its persistent state
