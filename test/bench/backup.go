@@ -18,6 +18,8 @@ import (
 	"github.com/balsa-raft/balsa/test/bench/internal/report"
 )
 
+const putClients = 256
+
 // backupBench measures continuous backup to a directory, and restores.
 type backupBench struct {
 	*runner
@@ -68,10 +70,14 @@ func (b *backupBench) puts(ctx context.Context, name, dir string) error {
 	}
 	return cluster.Run(ctx, spec, syscall.SIGKILL, func(c *cluster.Cluster) error {
 		puts := load.Load{Op: c.Client.PutAny(10_000, valueBytes), Clients: putClients}
-		result, err := measureCPU(ctx, c.Members, puts, b.warmUp, b.length)
+		puts.Length = b.warmUp
+		puts.Run(ctx)
+		cpu := c.Members.CPU()
+		result, err := puts.For(ctx, b.length)
 		if err != nil {
 			return err
 		}
+		result.CPUusPerOp = result.PerOp(load.Micros(c.Members.CPU() - cpu))
 		at := report.At("put with an archive", putClients, "clients")
 		b.results.AddAll(at, name, report.FiguresOf(result))
 		if !hasArchive {

@@ -16,6 +16,9 @@ import (
 // checkout is the root of the repository, relative to the bench directory in which this command runs.
 const checkout = "../.."
 
+// etcdProgram is a name that test/conformance/build.sh knows.
+const etcdProgram = "etcd-3.7"
+
 // serverCgo is the value of CGO_ENABLED with which releases are built.
 var serverCgo = "0"
 

@@ -115,5 +115,5 @@ func (b *serverBench) compareLibrary(ctx context.Context, commit, tree string, w
 	if err := buildGo(ctx, source, old.Program); err != nil {
 		return err
 	}
-	return b.libraries(ctx, []library.System{old, {Name: "balsa", Title: workingTree}}, w, byOperation)
+	return b.libraries(ctx, []library.System{old, {Name: "balsa", Title: workingTree}}, w)
 }

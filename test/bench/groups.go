@@ -3,6 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"time"
@@ -45,5 +47,21 @@ func runGroups(ctx context.Context, r *runner, args []string) error {
 		return inRounds(r, specs, func(spec library.ChildSpec, _ int) error {
 			return r.child(ctx, spec, time.Duration(spec.Groups)*10*time.Millisecond+time.Minute)
 		})
+	})
+}
+
+// childCommand is the first argument of a child process.
+const childCommand = "groups-child"
+
+// child runs a child process, and reports its points. setup is its approximate run time apart from the load.
+func (r *runner) child(ctx context.Context, spec library.ChildSpec, setup time.Duration) error {
+	spec.WarmUp, spec.Length = r.warmUp, r.length
+	ctx, cancel := context.WithTimeout(ctx, 4*(setup+spec.WarmUp+spec.Length)+time.Minute) // in case the cluster hangs
+	defer cancel()
+	add := func(p report.Point) { r.results.AddAll(p.Section, p.System, p.Figures) }
+	return r.inDirectory(func(dir string) error {
+		spec.Dir = dir
+		text, _ := json.Marshal(spec) // it has only numbers and strings
+		return errors.Join(readOutput(r.benchProcess(ctx, "", childCommand, string(text)), add), ctx.Err())
 	})
 }

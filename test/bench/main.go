@@ -15,7 +15,6 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/test/bench/internal/cluster"
 	"github.com/balsa-raft/balsa/test/bench/internal/library"
 	"github.com/balsa-raft/balsa/test/bench/internal/slowdisk"
 )
@@ -40,8 +39,6 @@ func (r *runner) dispatch(ctx context.Context) error {
 	args := r.args
 	if len(args) > 0 {
 		switch args[0] {
-		case "scale":
-			return runScale(ctx, r, args[1:])
 		case "groups":
 			return runGroups(ctx, r, args[1:])
 		case "server":
@@ -61,11 +58,9 @@ func (r *runner) dispatch(ctx context.Context) error {
 		case "reference":
 			return runReference(ctx, r, args[1:])
 		case childCommand:
-			return library.RunChild(args[1:], os.Stdin, r.stdout)
+			return library.RunChild(args[1:], r.stdout)
 		case slowdisk.Command:
 			return slowdisk.Serve(args[1:], os.Stdin, r.stdout)
-		case cluster.FloorCommand:
-			return cluster.ServeFloor(ctx, args[1:])
 		}
 	}
 	return runLibrary(ctx, r, args)

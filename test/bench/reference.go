@@ -160,7 +160,7 @@ func (r *referenceRun) measure(ctx context.Context, e reference.Experiment) erro
 		return err
 	}
 	fmt.Fprintf(r.progress, "experiment %s: go run . %s\n", e, e.Arguments())
-	args := append(strings.Fields(e.Arguments()), "-dir", r.dir, "-output", "")
+	args := append(strings.Fields(e.Arguments()), "-dir", r.dir)
 	one := &runner{stdout: r.stdout, progress: r.progress, args: args, program: server.Program}
 	start := time.Now()
 	if err := one.dispatch(ctx); err != nil {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"slices"
 	"syscall"
 	"time"
@@ -19,8 +18,6 @@ type replicasBench struct {
 	serverBench
 	counts, watchers []int
 	putRate, getRate int
-	megabytes        int           // of the store that a replica copies
-	replicaDir       string        // for the replicas of faults
 	rtt              time.Duration // during a switchover
 }
 
@@ -35,7 +32,6 @@ func (p replicasPart) String() string { return p.name }
 
 var replicasParts = []replicasPart{
 	{name: "cpu", measure: (*replicasRun).cpuByCount},
-	{name: "faults", measure: (*replicasRun).faults},
 	{name: "switchover", measure: (*replicasRun).switchovers, hasSlowLinks: true},
 }
 
@@ -45,15 +41,13 @@ func runReplicas(ctx context.Context, r *runner, args []string) error {
 	}}
 	fs := flag.NewFlagSet("replicas", flag.ContinueOnError)
 	program := fs.String("balsa", "", "the `path` of balsa (default: build the working tree)")
-	names := fs.String("parts", "cpu,faults,switchover", "a `list` of cpu, faults and switchover")
+	names := fs.String("parts", "cpu,switchover", "a `list` of cpu and switchover")
 	counts := fs.String("replicas", "3,10", "a `list` of numbers of replicas, which cpu measures after none")
 	watchers := fs.String("watchers", "30,300", "a `list` of numbers of watchers, each of which gets every put")
-	fs.IntVar(&b.putRate, "put-rate", 50, "puts per second; faults sends ten times as many")
+	fs.IntVar(&b.putRate, "put-rate", 50, "puts per second")
 	fs.IntVar(&b.getRate, "get-rate", 500, "linearizable gets per second")
-	fs.IntVar(&b.megabytes, "megabytes", 200, "the size of the store that a replica copies in faults")
-	fs.StringVar(&b.replicaDir, "replica-dir", "", "a `directory` on another disk, for the replicas in faults")
 	fs.DurationVar(&b.rtt, "rtt", 40*time.Millisecond, "the round-trip time between any two members in switchover")
-	const about = "Measure what replicas cost the voters. This needs Linux 5.19 or later."
+	const about = "Measure what replicas cost the voters. This needs Linux."
 	if err := r.parse(fs, about, map[string]string{"seconds": "5", "warm-up": "2"}, args); err != nil {
 		return err
 	}
@@ -62,8 +56,7 @@ func runReplicas(ctx context.Context, r *runner, args []string) error {
 	b.counts, countsErr = numbers("-replicas", *counts)
 	b.watchers, watchersErr = numbers("-watchers", *watchers)
 	err = cmp.Or(err, countsErr, watchersErr, within("-put-rate", b.putRate, 1, 5000),
-		within("-get-rate", b.getRate, 1, 1e6), within("-megabytes", b.megabytes, 1, 1e6),
-		within("-rtt", b.rtt, time.Millisecond, 250*time.Millisecond))
+		within("-get-rate", b.getRate, 1, 1e6), within("-rtt", b.rtt, time.Millisecond, 250*time.Millisecond))
 	if err != nil {
 		return err
 	}
@@ -96,22 +89,18 @@ type replicasRun struct {
 	settings *replicasBench
 }
 
-// addReplica returns once the new replica serves.
-func (r *replicasRun) addReplica(ctx context.Context, j cluster.Joiner) error {
-	j.Name, j.IsReplica = fmt.Sprint("r", len(r.Added)+1), true
-	m, err := r.Add(ctx, j)
-	if err != nil {
-		return err
+// growTo adds replicas until n of them serve.
+func (r *replicasRun) growTo(ctx context.Context, n int) error {
+	for len(r.Added) < n {
+		m, err := r.AddReplica(ctx)
+		if err != nil {
+			return err
+		}
+		if err := m.AwaitServing(ctx); err != nil {
+			return err
+		}
 	}
-	return m.AwaitServing(ctx)
-}
-
-// growTo adds replicas until there are n.
-func (r *replicasRun) growTo(ctx context.Context, n int) (err error) {
-	for err == nil && len(r.Added) < n {
-		err = r.addReplica(ctx, cluster.Joiner{})
-	}
-	return err
+	return nil
 }
 
 // putsAtLeader is an open loop.

@@ -1,13 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/balsa-raft/balsa/test/bench/internal/cluster"
@@ -85,58 +82,6 @@ func (r *replicasRun) cpuByRole() report.Figures {
 		}
 	}
 	return all
-}
-
-// faults measures the latency of puts beside one replica in each state.
-func (r *replicasRun) faults(ctx context.Context) error {
-	const size, slowFsync = 10_000, 500 * time.Millisecond
-	store := cluster.Fill{Puts: uint64(r.settings.megabytes) * 1e6 / size, Size: size, PerTxn: 64}
-	if err := r.Client.Fill(ctx, store); err != nil {
-		return err
-	}
-	dir, err := os.MkdirTemp(cmp.Or(r.settings.replicaDir, r.work), "replicas-*")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	defer func() { r.Added.Stop(syscall.SIGKILL) }() // before their directory is removed
-	join := func() error {                           // in a deployment, a replica has its own CPUs and disk
-		return r.addReplica(ctx, cluster.Joiner{Dir: dir, IsNice: true, SlowDisk: true})
-	}
-	if err := join(); err != nil {
-		return err
-	}
-	first, puts := r.Added[0], r.putsAtLeader(10*r.settings.putRate)
-	// Otherwise the first state would include the flushes and compactions that follow the fill.
-	if _, err := puts.For(ctx, 4*r.warmUp); err != nil {
-		return err
-	}
-	wait := func() error {
-		load.Sleep(ctx, r.length)
-		return nil
-	}
-	for _, state := range []struct {
-		name string
-		last func() error
-	}{
-		{"healthy", wait},
-		{"slow", func() error {
-			first.Disk.SetDelay(slowFsync)
-			return wait()
-		}},
-		{"dead", func() error { return cmp.Or(first.Stop(syscall.SIGKILL), wait()) }},
-		{"copying", join},
-	} {
-		_, warmUpErr := puts.For(ctx, r.warmUp)
-		start := time.Now()
-		result, err := puts.During(ctx, state.last)
-		if err := cmp.Or(warmUpErr, err); err != nil {
-			return fmt.Errorf("beside a %s replica: %w", state.name, err)
-		}
-		r.results.AddAll(report.Section{Title: "puts beside a replica"}, state.name,
-			report.Figures{report.P50: result.P50us, report.P99: result.P99us, "seconds": time.Since(start).Seconds()})
-	}
-	return r.checkLeader(ctx)
 }
 
 // switchovers makes three replicas the voters, and then switches back.

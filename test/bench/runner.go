@@ -27,10 +27,10 @@ type runner struct {
 	args             []string
 	stdout, progress io.Writer
 
-	warmUp, length     time.Duration // of each load
-	rounds             int
-	dir                string
-	output, json, with string // files; none if empty
+	warmUp, length time.Duration // of each load
+	rounds         int
+	dir            string
+	json           string // a file; none if empty
 
 	program string // the checkout's server, once it is built
 	work    string // a temporary directory in dir
@@ -48,9 +48,7 @@ func (r *runner) parse(fs *flag.FlagSet, about string, defaults map[string]strin
 	warmUp := fs.Float64("warm-up", 0.5, "how many `seconds` each load runs before that")
 	fs.IntVar(&r.rounds, "rounds", 3, "how many times each system of a comparison is measured")
 	fs.StringVar(&r.dir, "dir", os.TempDir(), "the `directory` for temporary data; it must be on a disk")
-	fs.StringVar(&r.output, "output", "", "an HTML `file` for the report, with plots; none if empty")
 	fs.StringVar(&r.json, "json", "", "a `file` for the figures of all rounds")
-	fs.StringVar(&r.with, "with", "", "a `file` that -json has written, whose figures -output and -json include")
 	for name, value := range defaults {
 		f := fs.Lookup(name)
 		f.DefValue = value
@@ -73,10 +71,6 @@ func (r *runner) parse(fs *flag.FlagSet, about string, defaults map[string]strin
 
 // run calls measure while r.work exists. It reports the measurements even after a failure.
 func (r *runner) run(measure func() error) error {
-	earlier, err := report.Read(r.with)
-	if err != nil {
-		return err
-	}
 	m, err := report.DescribeMachine(r.dir, library.Modules())
 	if err != nil {
 		return err
@@ -91,15 +85,10 @@ func (r *runner) run(measure func() error) error {
 	if len(r.results.Rows) == 0 {
 		return err
 	}
-	r.results.Runs = []report.Origin{{Command: "go run . " + strings.Join(r.args, " "), Machine: m}}
+	r.results.Command, r.results.Machine = "go run . "+strings.Join(r.args, " "), m
 	r.results.WriteText(r.stdout)
-	earlier.Merge(&r.results)
 	if r.json != "" {
-		err = errors.Join(err, earlier.WriteJSON(r.json))
-	}
-	if r.output != "" {
-		fmt.Fprintf(r.progress, "The report with plots is in %s\n", r.output)
-		err = errors.Join(err, os.WriteFile(r.output, earlier.Page(), 0o644))
+		err = errors.Join(err, r.results.WriteJSON(r.json))
 	}
 	return err
 }
@@ -164,7 +153,7 @@ func readOutput[T any](cmd *exec.Cmd, use func(T)) error {
 	return errors.Join(err, cmd.Wait())
 }
 
-func within[T int | uint64 | time.Duration](name string, value, low, high T) error {
+func within[T int | time.Duration](name string, value, low, high T) error {
 	if value < low || value > high {
 		return fmt.Errorf("%s must be within %v..%v", name, low, high)
 	}

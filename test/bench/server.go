@@ -6,12 +6,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/test/bench/internal/cluster"
-	"github.com/balsa-raft/balsa/test/bench/internal/report"
 )
 
 // serverBench compares servers of the etcd API. Each system is three processes with default settings, which start with
@@ -57,33 +55,21 @@ func (b *serverBench) parse(fs *flag.FlagSet, about string, defaults map[string]
 func runServer(ctx context.Context, r *runner, args []string) error {
 	b := &serverBench{runner: r}
 	fs := flag.NewFlagSet("server", flag.ContinueOnError)
-	systems := fs.String("systems", "etcd,balsa", "a `list` of etcd, balsa, floor, and NAME=PATH for a balsa binary; "+
+	systems := fs.String("systems", "etcd,balsa", "a `list` of etcd, balsa, and NAME=PATH for a balsa binary; "+
 		"a name that ends with -tls uses mTLS; ratios are to the first")
 	etcd := fs.String("etcd", "", "the `path` of etcd (default: build "+etcdProgram+" from Go modules, once)")
-	chart := fs.String("chart", "", "an SVG `file` for the ratios of the second system to the first in the load day")
 	if err := b.parse(fs, "Compare Balsa's server with etcd, with three members each.", nil, args); err != nil {
 		return err
 	}
 	if len(b.loads) == 0 || len(list(*systems)) == 0 {
 		return errors.New("-loads and -systems must not be empty")
 	}
-	hasDay := slices.ContainsFunc(b.loads, func(l serverLoad) bool { return l.name == "day" })
-	if *chart != "" && (!hasDay || len(list(*systems)) < 2) {
-		return report.ErrNoDay
-	}
 	return r.run(func() error {
 		servers, err := b.servers(ctx, list(*systems), *etcd)
 		if err != nil {
 			return err
 		}
-		if err := b.measure(ctx, servers); err != nil || *chart == "" {
-			return err
-		}
-		svg, err := b.results.DayChart()
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(*chart, svg, 0o644)
+		return b.measure(ctx, servers)
 	})
 }
 
@@ -124,12 +110,10 @@ func (b *serverBench) buildKind(ctx context.Context, kind, path, etcd string) (s
 			server.Program, err = buildEtcd(ctx, etcdProgram)
 		}
 		return server, err
-	case kind == "floor":
-		return cluster.Floor(b.size)
 	case kind == "balsa" || path != "":
 		return b.balsaServer(ctx, path)
 	}
-	return server, fmt.Errorf("unknown system %q: use etcd, balsa, floor or NAME=PATH", kind)
+	return server, fmt.Errorf("unknown system %q: use etcd, balsa or NAME=PATH", kind)
 }
 
 func (b *serverBench) mostClients() int { return slices.Max(b.clients) }

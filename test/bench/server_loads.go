@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 const (
 	serverMembers = 3
 	valueBytes    = 256
+	mib           = 1 << 20
 
 	valDiskPerOp    = "written to disk per operation, KB"
 	valDiskPerWrite = "per write, including a clean stop, KB"
@@ -54,7 +54,6 @@ var serverLoads = []serverLoad{
 	{name: "watch-idle", about: "memory of 100,000 idle watchers", scenario: (*loadRun).watchIdle},
 	{name: "watch-history", about: "10 watchers catch up on 500,000 events", scenario: (*loadRun).watchHistory},
 	{name: "watch-latency", about: "delay from a put's response to its event", scenario: (*loadRun).watchLatency},
-	{name: "watch-stalled", about: "put, with 20 watchers that do not read", scenario: (*loadRun).watchStalled},
 	{name: "leases", about: "keepalives for 100,000 leases of 60 s", scenario: (*loadRun).leases},
 }
 
@@ -62,9 +61,6 @@ func getAny(c *cluster.Client, keys uint64, _ int) load.Op { return c.GetAny(key
 
 func (l serverLoad) String() string { return l.name }
 func (l serverLoad) isShared() bool { return l.op != nil }
-
-// needsStore reports whether the floor cannot serve the load.
-func (l serverLoad) needsStore() bool { return !l.isShared() || l.watchers > 0 }
 
 // loadRun is one round of one system: a cluster and its current load.
 type loadRun struct {
@@ -90,12 +86,6 @@ func (b *serverBench) onCluster(ctx context.Context, spec cluster.Spec, round in
 
 // measureLoads starts a cluster, and runs one scenario on it, or some shared loads.
 func (b *serverBench) measureLoads(ctx context.Context, server cluster.Server, round int, loads []serverLoad) error {
-	if server.IsFloor {
-		loads = slices.DeleteFunc(slices.Clone(loads), serverLoad.needsStore)
-	}
-	if len(loads) == 0 {
-		return nil
-	}
 	return b.onCluster(ctx, cluster.Spec{Server: server}, round, func(r *loadRun) error {
 		if loads[0].isShared() {
 			return r.runShared(ctx, loads)
@@ -213,7 +203,7 @@ func (r *loadRun) throughput(ctx context.Context, l closedLoop) error {
 		return err
 	}
 	r.results.AddAll(r.section, r.server.Name, report.FiguresOf(result))
-	if l.isRead || r.server.IsFloor {
+	if l.isRead {
 		return nil
 	}
 	writes := warm.Done + result.Done
@@ -224,7 +214,7 @@ func (r *loadRun) throughput(ctx context.Context, l closedLoop) error {
 
 // startProfiles starts a CPU profile of each member if -profile is set. wait returns when they are written.
 func (r *loadRun) startProfiles(ctx context.Context) (wait func() error) {
-	if r.profile == "" || r.server.IsFloor {
+	if r.profile == "" {
 		return func() error { return nil }
 	}
 	done := make(chan error, 1)

@@ -35,7 +35,7 @@ func TestServer(t *testing.T) {
 		return out.String(), err
 	}
 	t.Run("all loads", func(t *testing.T) {
-		out, err := server(t, "-systems", "balsa="+program+",floor", "-loads", "all")
+		out, err := server(t, "-systems", "balsa="+program, "-loads", "all")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +48,7 @@ func TestServer(t *testing.T) {
 	})
 	t.Run("TLS, users and profiles", func(t *testing.T) {
 		profiles := t.TempDir()
-		if _, err := server(t, "-systems", "balsa="+program+",floor", "-loads", "get,kubernetes,day", "-tls", "-users",
+		if _, err := server(t, "-systems", "balsa="+program, "-loads", "get,kubernetes,day", "-tls", "-users",
 			"-connections", "1", "-profile", profiles); err != nil {
 			t.Fatal(err)
 		}

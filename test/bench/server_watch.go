@@ -163,24 +163,3 @@ func timeResponses(ctx context.Context, w *cluster.WatchStream) <-chan time.Time
 	}()
 	return arrivals
 }
-
-// watchStalled measures the cost to a member of watchers that do not read. They must get all events afterwards.
-func (r *loadRun) watchStalled(ctx context.Context) error {
-	// The store and the buffers grow under the first load, which must not count as the watchers' memory.
-	if _, err := r.fromAllClients(r.putAny()).For(ctx, r.length); err != nil {
-		return err
-	}
-	r.record("resident memory of the member before, MiB", r.Members[0].MiB(cluster.Resident))
-	streams, err := r.watchers(ctx, 20, 1, cluster.AllKeys())
-	if err != nil {
-		return err
-	}
-	result, err := r.fromAllClients(r.putAny()).For(ctx, r.length)
-	if err != nil {
-		return err
-	}
-	r.record("resident memory of the member after, MiB", r.Members[0].MiB(cluster.Resident))
-	r.record("puts per second", result.OpsPerSec)
-	cluster.ReadAll(streams)
-	return cluster.AwaitEvents(result.Done, cluster.EventTimeout, streams...)
-}

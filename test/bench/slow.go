@@ -153,7 +153,7 @@ func (s slowPart) putsAndGets(ctx context.Context, r *loadRun) error {
 		return err
 	}
 	for _, p := range points {
-		r.addPoint(p)
+		r.results.AddAll(p.Section, p.System, p.Figures)
 	}
 	return nil
 }

@@ -32,7 +32,6 @@ func runStall(ctx context.Context, r *runner, args []string) error {
 	fs := flag.NewFlagSet("stall", flag.ContinueOnError)
 	systems := fs.String("systems", "etcd,balsa", "a `list` of etcd, balsa, and NAME=PATH for a balsa binary")
 	etcd := fs.String("etcd", "", "the `path` of etcd (default: build "+etcdProgram+" from Go modules, once)")
-	chart := fs.String("chart", "", "an SVG `file` for the latency over time, as the median of the rounds")
 	fs.IntVar(&b.rate, "rate", 100, "puts per second at each member")
 	fs.DurationVar(&b.margin, "margin", 5*time.Second, "how long to measure before the stall, and after it")
 	const about = "Stall the leader's disk for -seconds, with clients at every member. This needs Linux and strace."
@@ -49,14 +48,10 @@ func runStall(ctx context.Context, r *runner, args []string) error {
 		if err != nil {
 			return err
 		}
-		err = inRounds(r, servers, func(server cluster.Server, round int) error {
+		return inRounds(r, servers, func(server cluster.Server, round int) error {
 			spec := cluster.Spec{Server: server}
 			return b.onCluster(ctx, spec, round, func(r *loadRun) error { return b.measureRound(ctx, r) })
 		})
-		if err != nil || *chart == "" {
-			return err
-		}
-		return os.WriteFile(*chart, r.results.StallChart(report.Stall{Length: b.length, Margin: b.margin}), 0o644)
 	})
 }
 

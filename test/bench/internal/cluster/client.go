@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -142,17 +141,3 @@ func (c *Client) GrantLease(ctx context.Context) error {
 	return err
 }
 
-// CompactEvery compacts until ctx ends, as Kubernetes does every five minutes. Without it the history grows.
-func (c *Client) CompactEvery(ctx context.Context, d time.Duration) error {
-	for ticker := time.NewTicker(d); ; {
-		select {
-		case <-ctx.Done():
-			ticker.Stop()
-			return nil
-		case <-ticker.C:
-			if err := c.Compact(ctx); err != nil && ctx.Err() == nil {
-				return fmt.Errorf("compact: %w", err)
-			}
-		}
-	}
-}

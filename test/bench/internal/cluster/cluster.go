@@ -36,7 +36,6 @@ type Server struct {
 	Args    []string
 	TLS     *Certificates // nil: plain text
 	IsEtcd  bool
-	IsFloor bool // it has no leader and no users
 }
 
 func (s Server) String() string { return s.Name }
@@ -109,8 +108,7 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.connect(ctx); err != nil {
 		return err
 	}
-	isComplete := c.spec.Members == 1 && !c.spec.Users
-	if isComplete || c.spec.IsFloor {
+	if c.spec.Members == 1 && !c.spec.Users {
 		return nil
 	}
 	if err := c.prepare(ctx); err != nil {
@@ -198,31 +196,19 @@ func (c *Cluster) findLeader(ctx context.Context) (int, error) {
 	}
 }
 
-// Joiner describes a member that joins a running cluster of Balsa.
-type Joiner struct {
-	Name      string
-	Dir       string // the parent of its data directory; empty: that of the cluster
-	IsReplica bool
-	IsNice    bool // it gets only the CPU time that the others leave
-	SlowDisk  bool
-}
-
-// Add starts a new member. It does not wait until the member serves.
-func (c *Cluster) Add(ctx context.Context, j Joiner) (*Member, error) {
+// AddReplica starts a new replica. It does not wait until the replica serves.
+func (c *Cluster) AddReplica(ctx context.Context) (*Member, error) {
 	port, err := FreePort(1)
 	if err != nil {
 		return nil, err
 	}
-	m, err := c.newMember(j.Name, filepath.Join(cmp.Or(j.Dir, c.spec.Dir), j.Name), port)
+	name := "r" + strconv.Itoa(len(c.Added)+1)
+	m, err := c.newMember(name, filepath.Join(c.spec.Dir, name), port)
 	if err != nil {
 		return nil, err
 	}
 	first := c.Members[0]
-	m.Server = m.Server.With("--join", first.url(first.Port))
-	if j.IsReplica {
-		m.Server = m.Server.With("--replica")
-	}
-	m.isNice, m.hasSlowDisk = j.IsNice, j.SlowDisk
+	m.Server = m.Server.With("--join", first.url(first.Port), "--replica")
 	c.Added = append(c.Added, m)
 	return m, m.Start(ctx)
 }

@@ -21,10 +21,10 @@ type Member struct {
 	Port      int      // for clients
 	Disk      SlowDisk // in effect with Spec.SlowDisks
 
-	peerPort            int
-	proxy               *proxy        // nil: peers connect directly
-	cgroup              *cgroup.Group // nil: that of this process
-	hasSlowDisk, isNice bool
+	peerPort    int
+	proxy       *proxy        // nil: peers connect directly
+	cgroup      *cgroup.Group // nil: that of this process
+	hasSlowDisk bool
 
 	process   *os.Process
 	isStopped bool          // Stop has reported how the process ended
@@ -58,9 +58,6 @@ func (m *Member) url(port int) string {
 }
 
 func (m *Member) commandLine() (args []string) {
-	if m.isNice {
-		args = []string{"nice", "-n", "19"}
-	}
 	args = append(args, m.Server.Program)
 	if m.Server.Command != "" {
 		args = append(args, m.Server.Command)

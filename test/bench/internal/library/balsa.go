@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/test/bench/internal/cluster"
 )
 
@@ -46,56 +45,25 @@ func (c *counter) Restore(r io.Reader) error {
 	return err
 }
 
-// balsaMachine is a state machine that reports how many commands it has applied.
-type balsaMachine interface {
-	balsa.StateMachine[[]byte, struct{}]
-	appliedCount() uint64
-}
-
-func (c *counter) appliedCount() uint64 { return c.n.Load() }
-
 type balsaCluster struct {
 	nodes    []*balsa.Node[[]byte, struct{}]
-	machines []balsaMachine
+	machines []*counter
 	leader   *balsa.Node[[]byte, struct{}]
 }
 
-// startBalsa starts three members.
+// startBalsa starts three members with the default settings, as an application would.
 func startBalsa(dir string) (*group, error) {
-	return startBalsaWith(dir, nil)
-}
-
-// startBalsaTLS starts three members that use TLS.
-func startBalsaTLS(dir string) (*group, error) {
-	c, err := cluster.NewCertificates(dir)
-	if err != nil {
-		return nil, err
-	}
-	files, err := certs.Load(c.Files)
-	if err != nil {
-		return nil, err
-	}
-	return startBalsaWith(dir, &balsa.TLS{Accept: files.Accept(), Dial: files.Dial("")})
-}
-
-func startBalsaWith(dir string, tls *balsa.TLS) (*group, error) {
-	c, err := openBalsa(dir, 3, func() balsaMachine { return &counter{} }, tls)
-	if err != nil {
-		return nil, err
-	}
-	return c.group(), nil
-}
-
-// openBalsa starts members with the default settings, as an application would. tls may be nil.
-func openBalsa(dir string, n int, newMachine func() balsaMachine, tls *balsa.TLS) (*balsaCluster, error) {
-	members, err := FreeMembers(n)
+	members, err := freeMembers(3)
 	if err != nil {
 		return nil, err
 	}
 	c := &balsaCluster{}
 	for _, m := range members {
-		machine := newMachine()
-		n, err := openBalsaMember(dir, m.ID, members, machine, tls)
+		machine := &counter{}
+		n, err := balsa.Open(context.Background(), balsa.Config{
+			Dir: filepath.Join(dir, fmt.Sprint(m.ID)), ID: m.ID, Members: members,
+			Logger: slog.New(slog.DiscardHandler),
+		}, machine)
 		if err != nil {
 			return nil, errors.Join(err, c.close())
 		}
@@ -105,15 +73,7 @@ func openBalsa(dir string, n int, newMachine func() balsaMachine, tls *balsa.TLS
 	if err != nil {
 		return nil, errors.Join(err, c.close())
 	}
-	return c, nil
-}
-
-func openBalsaMember(dir string, id balsa.NodeID, members []balsa.Member,
-	machine balsaMachine, tls *balsa.TLS) (*balsa.Node[[]byte, struct{}], error) {
-	return balsa.Open(context.Background(), balsa.Config{
-		Dir: filepath.Join(dir, fmt.Sprint(id)), ID: id, Members: members, TLS: tls,
-		Logger: slog.New(slog.DiscardHandler),
-	}, machine)
+	return c.group(), nil
 }
 
 func (c *balsaCluster) group() *group {
@@ -140,8 +100,8 @@ func balsaWrite(n *balsa.Node[[]byte, struct{}]) func(context.Context, []byte) e
 	}
 }
 
-// FreeMembers returns members on ports that are currently free.
-func FreeMembers(n int) (members []balsa.Member, err error) {
+// freeMembers returns members on ports that are currently free.
+func freeMembers(n int) (members []balsa.Member, err error) {
 	first, err := cluster.FreePort(n)
 	for i := range n {
 		address := fmt.Sprintf("127.0.0.1:%d", cluster.MemberPort(first, i))
@@ -163,7 +123,7 @@ func (c *balsaCluster) awaitLeader() (*balsa.Node[[]byte, struct{}], error) {
 
 func (c *balsaCluster) applied() (all []uint64) {
 	for _, m := range c.machines {
-		all = append(all, m.appliedCount())
+		all = append(all, m.n.Load())
 	}
 	return all
 }

@@ -122,7 +122,7 @@ func (c *dragonboatCluster) start(dir string) (leader *dragonboat.NodeHost, err 
 
 // dragonboatMembers returns three members on ports that are currently free.
 func dragonboatMembers() (map[uint64]dragonboat.Target, error) {
-	addresses, err := FreeMembers(3)
+	addresses, err := freeMembers(3)
 	if err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ type balsaHosts struct {
 }
 
 func openBalsaHosts(dir string) (*balsaHosts, error) {
-	members, err := FreeMembers(3)
+	members, err := freeMembers(3)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func idleGroups(spec ChildSpec, emit emitFunc) (err error) {
 	}
 	r := load.Load{Op: serve, Clients: 1, Count: newGroups}.Run(context.Background())
 	all["time until a new group serves, p50, us"], all["time until a new group serves, p99, us"] = r.P50us, r.P99us
-	emit(report.At("idle", spec.Groups, "groups"), BalsaSystem.Title, all)
+	emit(report.At("idle", spec.Groups, "groups"), "Balsa", all)
 	return r.Err()
 }
 
@@ -168,7 +168,8 @@ func activeGroups(spec ChildSpec, start func(dir string, n int) (*group, error),
 		return err
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
-	write := c.writes()
+	made := &commands{payload: CommandBytes}
+	write := c.operation(OpWrite, made.next)
 	warm, r := drive(write, spec.Callers, spec.WarmUp), drive(write, spec.Callers, spec.Length)
 	emit(spec.Section, spec.System, report.FiguresOf(r))
 	return cmp.Or(r.Err(), awaitApplied(c, uint64(warm.Done+r.Done), load.Grace))
@@ -194,7 +195,7 @@ func startBalsaGroups(dir string, n int) (*group, error) {
 			all := make([]uint64, len(b.hosts))
 			for _, machines := range b.machines {
 				for host, m := range machines {
-					all[host] += m.appliedCount()
+					all[host] += m.n.Load()
 				}
 			}
 			return all

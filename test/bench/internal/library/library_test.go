@@ -1,14 +1,12 @@
 package library
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/test/bench/internal/load"
 )
 
@@ -56,39 +54,5 @@ func TestLost(t *testing.T) {
 	err := awaitApplied(c, 10, 20*time.Millisecond)
 	if err == nil || !strings.Contains(err.Error(), "member 2 has applied 9") {
 		t.Errorf("got %v", err)
-	}
-}
-
-// TestLedger: a snapshot restores the commands before it, and is unaffected by later ones.
-func TestLedger(t *testing.T) {
-	l := newLedger(2 * ledgerChunk)
-	put := func(commands ...string) {
-		if err := l.Apply(func(yield func(balsa.Entry[[]byte, struct{}]) bool) {
-			for _, c := range commands {
-				if !yield(balsa.Entry[[]byte, struct{}]{Command: []byte(c)}) {
-					return
-				}
-			}
-		}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	put(strings.Repeat("a", ledgerChunk+1), "b")
-	write, err := l.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	put(strings.Repeat("c", 2*ledgerChunk))
-	var snapshot bytes.Buffer
-	if err := write(&snapshot); err != nil {
-		t.Fatal(err)
-	}
-	again := newLedger(2 * ledgerChunk)
-	if err := again.Restore(&snapshot); err != nil {
-		t.Fatal(err)
-	}
-	if again.appliedCount() != 2 || again.at != ledgerChunk+2 || string(again.chunks[1][:3]) != "ab\x00" ||
-		again.chunks[0][0] != 'a' || l.chunks[0][0] != 'c' {
-		t.Errorf("%d commands, the next at %d, %q", again.appliedCount(), again.at, again.chunks[1][:3])
 	}
 }

@@ -30,12 +30,6 @@ func (c *commands) next() []byte {
 	return b
 }
 
-// The numbers of callers.
-const (
-	UsualCallers = 64
-	ManyCallers  = 512
-)
-
 // drive runs a closed loop, and charges it with the CPU time and the allocations of this process, callers included.
 func drive(op load.Op, callers int, length time.Duration) load.Result {
 	runtime.GC() // earlier garbage must not count

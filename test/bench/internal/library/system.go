@@ -23,12 +23,6 @@ func (s System) String() string {
 	return s.Name
 }
 
-// The systems that other measurements than the comparison of all use.
-var (
-	FloorSystem = System{Name: "floor", Title: "floor", start: startFloor}
-	BalsaSystem = System{Name: "balsa", Title: "Balsa", start: startBalsa}
-)
-
 // Modules returns the modules of the other libraries.
 func Modules() (all []string) {
 	for _, s := range Systems {
@@ -39,8 +33,8 @@ func Modules() (all []string) {
 
 // Systems are all that can be measured.
 var Systems = []System{
-	FloorSystem, BalsaSystem,
-	{Name: "balsa-tls", Title: "Balsa with TLS", start: startBalsaTLS},
+	{Name: "floor", Title: "floor", start: startFloor},
+	{Name: "balsa", Title: "Balsa", start: startBalsa},
 	{Name: "hashicorp", Title: "hashicorp/raft",
 		modules: []string{"github.com/hashicorp/raft", "github.com/hashicorp/raft-wal"}, start: startHashicorp},
 	{Name: "etcd", Title: "etcd/raft", modules: []string{"go.etcd.io/raft/v3", "go.etcd.io/etcd/server/v3"},
@@ -82,10 +76,4 @@ func (c *group) operation(op string, newCommand func() []byte) load.Op {
 		return nil
 	}
 	return func(ctx context.Context, _ load.Call) error { return write(ctx, newCommand()) }
-}
-
-// writes returns the operation that writes commands of the default size at the leader.
-func (c *group) writes() load.Op {
-	made := &commands{payload: CommandBytes}
-	return c.operation(OpWrite, made.next)
 }

@@ -48,11 +48,8 @@ var Experiments = []Experiment{
 	{"watches", "server -loads watch-keys,watch-idle,watch-latency,watch-history,leases -clients 256 -keys 2000 " +
 		"-seconds 1 -warm-up 0.2", usualRounds},
 	{"groups", "groups -idle 2000 -active 1000 -seconds 1 -warm-up 0.5", usualRounds},
-	{"scale", "scale -parts callers,members,memory,soak,follower -writes 300000 -soak 3s -seconds 0.5 -warm-up 0.2",
-		usualRounds},
-	{"store", "scale -parts store -keys 200000 -rows start,memory,written,page -seconds 0.2", usualRounds},
 	{"backup", "backup -megabytes 300 -seconds 1.5 -warm-up 0.5", usualRounds},
-	{"replicas", "replicas -replicas 3,10 -watchers 300 -megabytes 20 -seconds 1 -warm-up 0.3", usualRounds},
+	{"replicas", "replicas -replicas 3,10 -watchers 300 -seconds 1 -warm-up 0.3", usualRounds},
 
 	{"large", "large -systems balsa -megabytes 2000 -interval 1m -seconds 12 -warm-up 5", costlyRounds},
 }

@@ -79,8 +79,8 @@ var headlineTables = []table{
 
 // tables returns all tables of the reference.
 func (r *Results) tables() []table {
-	return slices.Concat(serverTables(), slowTables(), r.dayTables(), watchTables(), faultTables(), storeTables(),
-		backupTables(), replicaTables(), libraryTables(), scaleTables())
+	return slices.Concat(serverTables(), slowTables(), r.dayTables(), watchTables(), faultTables(), largeTables(),
+		backupTables(), replicaTables(), libraryTables())
 }
 
 // serverRows returns a metric of each load of the server.
@@ -252,12 +252,7 @@ func faultTables() []table {
 	}
 }
 
-func storeTables() []table {
-	own := column{system: "server", title: "Balsa"}
-	store := func(title string) source { return source{"store", title + ", 200,000 keys", ""} }
-	page := func(title string) row {
-		return source{"store", title + ", 20,000 keys", "pages of a list"}.row(title, p50)
-	}
+func largeTables() []table {
 	large := func(title string) source { return source{"large", "large: " + title + ", 2,000 MB", ""} }
 	var phases []row
 	for _, phase := range []struct{ title, suffix string }{
@@ -272,15 +267,6 @@ func storeTables() []table {
 		)
 	}
 	return []table{
-		{id: "store", header: "One member with 200,000 keys", own: own, rows: []row{
-			store("start after a clean stop, values of 256 bytes").row("start after a clean stop", seconds),
-			store("start after kill -9, values of 256 bytes").row("start after `kill -9`", seconds),
-			store("memory under load").row("memory at 3,000 puts per second, with gets", mebibytes(report.Resident)),
-			store("overwritten").row("write amplification of overwrites, WAL included",
-				count(report.Amplification, kindWritten)),
-		}},
-		{id: "pages", header: "p50 of 500 of 20,000 keys, with their count", own: own, others: etcdServer,
-			rows: []row{page("first page"), page("next pages")}},
 		{id: "large", header: "2 GB of pods", own: balsaServer, rows: append(phases,
 			large("steady").row("median page of 500 pods", millis("page p50, ms", kindLatency)),
 			large("steady").row("CPU per write, with events and lists", cpuPerOp),
@@ -340,19 +326,9 @@ func replicaCPURows() (rows []row) {
 }
 
 func replicaTables() []table {
-	puts := source{"replicas", "puts beside a replica", ""}
-	var faults []row
-	for _, state := range []struct{ system, label string }{
-		{"dead", "is dead"}, {"slow", "has fsyncs of 500 ms"}, {"copying", "copies a store of 20 MB"},
-	} {
-		faults = append(faults,
-			puts.row(state.label+": p50", p50).of(state.system), puts.row(state.label+": p99", p99).of(state.system))
-	}
 	switchover, pause := source{"replicas", "switchover", ""}, millis("longest pause, ms", kindTime)
 	return []table{
 		{id: "replica-cpu", header: "Share of a core", own: balsaServer, rows: replicaCPURows()},
-		{id: "replica-faults", header: "Puts beside a replica that", own: column{title: "With the fault"},
-			others: []column{{system: "healthy", title: "Healthy"}}, rows: faults},
 		{id: "switchover", header: "Pause of 64 writers", own: balsaServer, rows: []row{
 			switchover.row("switchover", pause).of("there"), switchover.row("switch back", pause).of("back"),
 		}},
@@ -397,34 +373,5 @@ func libraryTables() []table {
 				spread.row("CPU per write", cpuPerOp),
 				source{"groups", "per group, 16 callers", ""}.row("writes per second, 16 callers per group", perSecond),
 			}},
-	}
-}
-
-func scaleTables() []table {
-	var costs, forwarded []row
-	for _, n := range []int{1, 10, 100, 1000} {
-		callers := plural(n, "callers")
-		costs = append(costs, source{"scale", "concurrency, " + callers, ""}.row("CPU per write, "+callers, cpuPerOp))
-	}
-	for _, n := range []int{3, 5, 7} {
-		members := plural(n, "members")
-		costs = append(costs, source{"scale", "cluster size, " + members, ""}.row("CPU per write and member, "+members,
-			metric{"CPU per operation and member, us", kindCPU, " µs", 1}))
-	}
-	for _, n := range []int{30_000, 300_000} {
-		writes := plural(n, "writes")
-		costs = append(costs, source{"scale", "memory of a member, " + writes, ""}.row(
-			"memory of the leader after "+writes, mebibytes(report.Resident)).of("leader"))
-	}
-	soak := source{"scale", "soak", ""}
-	costs = append(costs, soak.row("p50 with 512 callers and snapshots of 32 MiB", p50), soak.row("p99 of those", p99))
-	for _, n := range []int{1, 16, 64} {
-		callers := plural(n, "callers")
-		forwarded = append(forwarded, source{"scale", "write by role, " + callers, ""}.row(callers, perSecond))
-	}
-	return []table{
-		{id: "scale", header: "Library", own: balsaLibrary, rows: costs},
-		{id: "forwarding", header: "Writes per second", own: column{system: "follower", title: "At a follower"},
-			others: []column{{system: "leader", title: "At the leader"}}, rows: forwarded},
 	}
 }

@@ -26,9 +26,6 @@ const (
 	DayIdleWritten = "written to disk without client writes, MB"
 )
 
-// ErrNoDay is returned for a report that DayChart cannot draw.
-var ErrNoDay = errors.New("-chart needs -loads day, and two systems")
-
 var dayPanels = []struct{ title, metric string }{
 	{"CPU", DayCPU}, {"resident memory", DayMemory}, {"bytes written to disk", DayWritten},
 }
@@ -51,7 +48,7 @@ const dayChartStyle = `text { font: 13px system-ui, sans-serif; fill: #1a1a1a } 
 func (t *Report) DayChart() ([]byte, error) {
 	phases, systems := t.DayPhases(), systemsOf(t.Rows)
 	if len(phases) == 0 || len(systems) < 2 {
-		return nil, ErrNoDay
+		return nil, errors.New("the chart needs the load day, and two systems")
 	}
 	var body strings.Builder
 	for i, phase := range phases {

@@ -15,20 +15,15 @@ import (
 
 // Report is the figures of all rounds.
 type Report struct {
-	Runs []Origin
-	Rows []*Row
+	Command string
+	Machine Machine
+	Rows    []*Row
 
 	// Unavailable lists the metrics that the machine could not measure.
 	Unavailable []string `json:",omitempty"`
 }
 
-// Origin records how and where figures were measured.
-type Origin struct {
-	Command string
-	Machine Machine
-}
-
-// Section names a load. Sections that differ only in X are plotted together.
+// Section names a load.
 type Section struct {
 	Title string
 	X     float64 `json:",omitempty"`
@@ -71,9 +66,6 @@ const (
 	Allocs   = "allocations per operation"
 	Seconds  = "time, s"
 	Resident = "resident memory, MiB"
-
-	// Amplification is the bytes written to disk for each byte of a key or value that was put.
-	Amplification = "write amplification"
 )
 
 var usualMetrics = []string{Ops, P50, P99, P999, CPU, Allocs, Seconds, Resident}
@@ -138,14 +130,6 @@ func (t *Report) AddAll(s Section, system string, all Figures) {
 	}
 }
 
-// Merge adds the figures of a later run, which replace those of the same loads.
-func (t *Report) Merge(later *Report) {
-	t.Rows = slices.DeleteFunc(t.Rows, func(old *Row) bool {
-		return slices.ContainsFunc(later.Rows, func(r *Row) bool { return byTitle(r) == byTitle(old) })
-	})
-	t.Runs, t.Rows = append(t.Runs, later.Runs...), append(t.Rows, later.Rows...)
-}
-
 // WriteJSON writes the file of -json.
 func (t *Report) WriteJSON(path string) error {
 	b, err := json.MarshalIndent(t, "", "  ")
@@ -153,23 +137,6 @@ func (t *Report) WriteJSON(path string) error {
 		return err
 	}
 	return os.WriteFile(path, append(b, '\n'), 0o644)
-}
-
-// Read reads a file written by -json. Without a path, the report is empty.
-func Read(path string) (*Report, error) {
-	t := &Report{}
-	if path == "" {
-		return t, nil
-	}
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	err = json.Unmarshal(b, t)
-	if err != nil || len(t.Rows) == 0 {
-		return nil, fmt.Errorf("%s is not a -json report: pass a file that this version of bench has written", path)
-	}
-	return t, nil
 }
 
 // groupBy returns the rows for each key, in the order in which the keys first appear.

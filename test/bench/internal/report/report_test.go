@@ -8,8 +8,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/balsa-raft/balsa/test/bench/internal/report/reporttest"
 )
 
 func TestReportText(t *testing.T) {
@@ -29,25 +27,6 @@ func TestReportText(t *testing.T) {
 		"watch old rate 0.25"
 	if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, want) {
 		t.Errorf("got\n%s", &out)
-	}
-}
-
-// TestReportPage: the plots are right even if a system lacks a section, and if values are zero or far apart.
-func TestReportPage(t *testing.T) {
-	results := Report{Runs: []Origin{{"<a & b>", Machine{CPU: "<a & b>"}}}}
-	for round := range 3 {
-		for i, system := range []string{"a", "<b>"} {
-			for _, n := range []float64{1, 64, 512}[i:] {
-				v := n * float64(round+i+1)
-				results.AddAll(Section{"write", n, "callers"}, system,
-					Figures{Ops: 1000 * v, P50: 100 / v, CPU: 0})
-			}
-		}
-	}
-	page := results.Page()
-	reporttest.CheckPage(t, page, PlotArea)
-	if got := bytes.Count(page, []byte("<circle")); got != 15 {
-		t.Errorf("got %d points, want 5 for each of 3 metrics", got)
 	}
 }
 

@@ -10,11 +10,6 @@ import (
 	"text/tabwriter"
 )
 
-// isTimeSeries reports whether a load's sections are too many for tables, and only show a trend.
-func isTimeSeries(sections [][]*Row) bool {
-	return len(sections) > pointsMax && sections[0][0].Section.Unit == "seconds"
-}
-
 const legend = "Median (lowest..highest) of the rounds. Ratios are to the first system within a round."
 
 // table returns the cells of one section of a load, with a header. Its systems are in the same order in all sections.
@@ -48,12 +43,10 @@ func (t *Report) WriteText(w io.Writer) {
 	columns := tabwriter.NewWriter(w, 10, 0, 2, ' ', tabwriter.AlignRight)
 	defer columns.Flush()
 	for _, ofLoad := range groupBy(t.Rows, byTitle) {
-		sections := groupBy(ofLoad, bySection)
-		if isTimeSeries(sections) {
-			fmt.Fprintf(columns, "\n%s: see the plots of -output\n", ofLoad[0].Section.Title)
-			continue
+		if byTitle(ofLoad[0]) == StallOverTime {
+			continue // only the chart shows these
 		}
-		for _, rows := range sections {
+		for _, rows := range groupBy(ofLoad, bySection) {
 			fmt.Fprintln(columns)
 			for i, line := range table(ofLoad, rows) {
 				label := strings.Repeat("  ", min(i, 1)) + line[0]
