@@ -1,4 +1,4 @@
-package check
+package property
 
 import (
 	"math"
@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/sim/check"
 	"github.com/balsa-raft/balsa/internal/sim/record"
 )
-
-// release/split leaves this file out of a release, because it imports porcupine. Other files must not depend on it.
 
 // registerModel is one register: a write sets it, a read returns it.
 var registerModel = porcupine.Model{
@@ -46,7 +46,7 @@ func TestLinearizable(t *testing.T) {
 	var wrong, right int
 	for range 20_000 {
 		h := randomHistory(r)
-		err := CheckLinearizable(h)
+		err := check.CheckLinearizable(h)
 		want := checkWithPorcupine(h)
 		if (err == nil) != (want == porcupine.Ok) {
 			t.Fatalf("porcupine says %v, the check says %v, of %+v", want, err, h)

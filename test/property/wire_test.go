@@ -1,4 +1,4 @@
-package wire
+package property
 
 import (
 	"bytes"
@@ -9,14 +9,13 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// release/split leaves this file out of a release, because it imports rapid. Other files must not depend on it.
-
 func TestPacketRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		p := Packet{Group: raft.GroupID(number.Draw(t, "group")), Message: message.Draw(t, "message")}
+		p := wire.Packet{Group: raft.GroupID(number.Draw(t, "group")), Message: message.Draw(t, "message")}
 		switch p.Message.(type) {
 		case raft.Beat:
 			p.Group = 0
@@ -24,26 +23,26 @@ func TestPacketRoundTrip(t *testing.T) {
 			p.Group = max(p.Group, 1)
 		}
 		front := []byte("front")
-		b := AppendPacket(front, p)
+		b := wire.AppendPacket(front, p)
 		if !bytes.HasPrefix(b, front) {
 			t.Fatal("did not append")
 		}
 		b = b[len(front):]
-		if limit := PacketSizeMax(p); len(b) > limit {
+		if limit := wire.PacketSizeMax(p); len(b) > limit {
 			t.Fatalf("%d bytes, PacketSizeMax says %d", len(b), limit)
 		}
-		got, err := DecodePacket(b)
+		got, err := wire.DecodePacket(b)
 		if err != nil || !reflect.DeepEqual(got, p) {
 			t.Fatalf("decoded %+v, %v\nwant %+v", got, err, p)
 		}
 		for n := range b {
-			if q, err := DecodePacket(b[:n]); err == nil {
+			if q, err := wire.DecodePacket(b[:n]); err == nil {
 				t.Fatalf("the first %d of %d bytes decode to %+v", n, len(b), q)
-			} else if !errors.Is(err, ErrMalformed) {
+			} else if !errors.Is(err, wire.ErrMalformed) {
 				t.Fatalf("error %v is not ErrMalformed", err)
 			}
 		}
-		if _, err := DecodePacket(append(b, 0)); err == nil {
+		if _, err := wire.DecodePacket(append(b, 0)); err == nil {
 			t.Fatal("a trailing byte was accepted")
 		}
 	})
