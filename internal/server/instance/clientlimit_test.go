@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
 	"github.com/balsa-raft/balsa/internal/server/api/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -94,7 +95,7 @@ func TestClientConnectionsWithTLS(t *testing.T) { simulate(t, testClientConnecti
 
 func testClientConnectionsWithTLS(t *testing.T) {
 	log := &proctest.Buffer{}
-	files, client := testCerts(t)
+	files, client := testcerts.ServerAndClient(t)
 	s := start(t, func(c *Config) {
 		c.ListenClients, c.ClientTLS = []string{"https://127.0.0.1:0"}, files.Accept()
 		c.MaxClientConnections, c.Logger = 1, slog.New(slog.NewTextHandler(log, nil))

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/net/http2"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 )
@@ -101,7 +102,7 @@ func TestOnlyHTTP2(t *testing.T) {
 	simulateEach(t, map[string]variant{
 		"h2c": {}, "h2c after gRPC": {false, true}, "h2": {true, false}, "h2 after gRPC": {true, true},
 	}, func(t *testing.T, v variant) {
-		files, client := testCerts(t)
+		files, client := testcerts.ServerAndClient(t)
 		s := start(t, func(c *Config) {
 			c.ListenClients = []string{"127.0.0.1:0", "https://127.0.0.1:0"}
 			c.ClientTLS, c.ClientCertAuth = files.Accept(), true
@@ -150,7 +151,7 @@ func testHTTP2RequestsAreLimited(t *testing.T) {
 func TestHTTP2WithoutGRPC(t *testing.T) { simulate(t, testHTTP2WithoutGRPC) }
 
 func testHTTP2WithoutGRPC(t *testing.T) {
-	files, client := testCerts(t)
+	files, client := testcerts.ServerAndClient(t)
 	env, _ := newEnv(t)
 	clients, metrics := freeAddress(t), freeAddress(t)
 	config := Config{

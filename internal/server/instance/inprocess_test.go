@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 )
 
 func dialInProcess(t *testing.T, s *Server) *grpc.ClientConn {
@@ -18,7 +20,7 @@ func dialInProcess(t *testing.T, s *Server) *grpc.ClientConn {
 func TestInProcessClient(t *testing.T) { simulate(t, testInProcessClient) }
 
 func testInProcessClient(t *testing.T) {
-	files, _ := testCerts(t)
+	files, _ := testcerts.ServerAndClient(t)
 	for _, listen := range [][]string{nil, {"https://127.0.0.1:0"}} {
 		config := testConfig(t)
 		config.ListenClients, config.AdvertiseClientURLs = listen, nil

@@ -5,52 +5,20 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/balsa-raft/balsa/certs"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 )
 
-// testCerts returns server and client certificates from one CA.
-func testCerts(t *testing.T) (server, client *certs.Files) {
-	t.Helper()
-	ca, err := certs.NewCA("test", time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	write := func(name string, content []byte) string {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return filepath.Join(dir, name)
-	}
-	load := func(name string) *certs.Files {
-		pair, err := ca.Issue(certs.Request{CommonName: name, Hosts: []string{"127.0.0.1"}, Valid: time.Hour})
-		if err != nil {
-			t.Fatal(err)
-		}
-		files, err := certs.Load(certs.Config{
-			Cert: write(name+".crt", pair.Cert), Key: write(name+".key", pair.Key), CA: write("ca.crt", ca.Cert),
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return files
-	}
-	return load("server"), load("client")
-}
-
 // startTLS starts a member that requires client certificates.
 func startTLS(t *testing.T) (s *testServer, client *certs.Files) {
 	t.Helper()
-	files, client := testCerts(t)
+	files, client := testcerts.ServerAndClient(t)
 	return start(t, func(c *Config) {
 		c.ListenClients, c.ClientTLS = []string{"https://127.0.0.1:0"}, files.Accept()
 		c.HostWhitelist = []string{"elsewhere"} // applies only without TLS, as in etcd

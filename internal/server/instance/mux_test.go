@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"google.golang.org/grpc/health/grpc_health_v1"
 )
@@ -124,7 +125,7 @@ func testConnectionsLeaveNothing(t *testing.T) {
 // EOF. If the member closed the connection at once, TCP would reset it.
 func TestRejectedWithUnreadBytes(t *testing.T) {
 	t.Parallel()
-	files, _ := testCerts(t)
+	files, _ := testcerts.ServerAndClient(t)
 	clear := start(t, nil)
 	web, err := listener.Listen(clear.config.Env.Listen, []string{"127.0.0.1:0"}, nil)
 	if err != nil {

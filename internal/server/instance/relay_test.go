@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
 	"github.com/gorilla/websocket"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -29,7 +30,7 @@ func offeringBoth(c *tls.Config) *tls.Config {
 func TestGRPCOfferingBothProtocols(t *testing.T) { simulate(t, testGRPCOfferingBothProtocols) }
 
 func testGRPCOfferingBothProtocols(t *testing.T) {
-	files, client := testCerts(t)
+	files, client := testcerts.ServerAndClient(t)
 	s := start(t, func(c *Config) {
 		c.ListenClients = []string{"127.0.0.1:0", "https://127.0.0.1:0"}
 		c.ClientTLS, c.ClientCertAuth, c.MaxClientStreams = files.Accept(), true, 2

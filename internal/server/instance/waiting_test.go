@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
@@ -69,7 +70,7 @@ func testDiskWaitAddresses(t *testing.T) {
 func TestDiskWaitWithTLS(t *testing.T) { simulate(t, testDiskWaitWithTLS) }
 
 func testDiskWaitWithTLS(t *testing.T) {
-	files, client := testCerts(t)
+	files, client := testcerts.ServerAndClient(t)
 	both := func(address string) []string { return []string{"http://" + address, "https://" + address} }
 	config := Config{
 		Settings: settings.Settings{ListenClients: both(freeAddress(t)), ListenHTTP: both(freeAddress(t))},

@@ -8,6 +8,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 )
 
 // TestNewWatcherAfterRevocation: only the new watcher is rejected, and the old one gets nothing that was revoked.
@@ -47,7 +49,7 @@ func TestNewWatcherAfterRevocation(t *testing.T) {
 func TestStreamsOfCertificateUser(t *testing.T) { simulate(t, testStreamsOfCertificateUser) }
 
 func testStreamsOfCertificateUser(t *testing.T) {
-	files, client := testCerts(t)
+	files, client := testcerts.ServerAndClient(t)
 	s := start(t, func(c *Config) {
 		c.ListenClients = []string{"127.0.0.1:0", "https://127.0.0.1:0"}
 		c.ClientTLS, c.ClientCertAuth = files.Accept(), true

@@ -54,10 +54,23 @@ func (p *PKI) Issue(name string, hosts ...string) {
 // Files loads c with alice's certificate and key.
 func (p *PKI) Files(c certs.Config) *certs.Files {
 	p.T.Helper()
-	c.Cert, c.Key = p.Path("alice.crt"), p.Path("alice.key")
+	return p.load("alice", c)
+}
+
+func (p *PKI) load(name string, c certs.Config) *certs.Files {
+	p.T.Helper()
+	c.Cert, c.Key = p.Path(name+".crt"), p.Path(name+".key")
 	files, err := certs.Load(c)
 	if err != nil {
 		p.T.Fatal(err)
 	}
 	return files
+}
+
+// ServerAndClient returns the certificates of a server and a client from one CA, which both trust.
+func ServerAndClient(t *testing.T) (server, client *certs.Files) {
+	t.Helper()
+	p := NewPKI(t, "server", "client")
+	trust := certs.Config{CA: p.Path("ca.crt")}
+	return p.load("server", trust), p.load("client", trust)
 }

@@ -14,48 +14,18 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/internal/base/ratelog"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
 )
 
-// testCerts returns server and client certificates from one CA.
-func testCerts(t *testing.T) (server, client *certs.Files) {
-	t.Helper()
-	ca, err := certs.NewCA("test", time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	write := func(name string, content []byte) string {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return filepath.Join(dir, name)
-	}
-	load := func(name string) *certs.Files {
-		pair, err := ca.Issue(certs.Request{CommonName: name, Hosts: []string{"127.0.0.1"}, Valid: time.Hour})
-		if err != nil {
-			t.Fatal(err)
-		}
-		files, err := certs.Load(certs.Config{
-			Cert: write(name+".crt", pair.Cert), Key: write(name+".key", pair.Key), CA: write("ca.crt", ca.Cert),
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		return files
-	}
-	return load("server"), load("client")
-}
-
 // TestDoors: the forms of a listen address, and what the member then serves there and advertises.
 func TestDoors(t *testing.T) {
 	long.Test(t)
-	files, client := testCerts(t)
+	files, client := testcerts.ServerAndClient(t)
 	socket := filepath.Join(t.TempDir(), "s")
 	for _, test := range []struct {
 		addresses         []string
@@ -104,7 +74,7 @@ func TestDoors(t *testing.T) {
 
 // TestHTTPWithAndWithoutTLS: probes are served on one port with and without TLS, if both URLs are named.
 func TestHTTPWithAndWithoutTLS(t *testing.T) {
-	files, client := testCerts(t)
+	files, client := testcerts.ServerAndClient(t)
 	address := loopback.Address(t)
 	all, err := Listen(serverenv.Env{}.Listen, []string{"http://" + address, "https://" + address}, files.Accept())
 	if err != nil {
