@@ -26,18 +26,3 @@ type LogPreviewer interface {
 	// command may be uncommitted.
 	Preview(command []byte)
 }
-
-// LeaseStore is the part of Store that keeps renewals from waiting for the store's disk.
-type LeaseStore interface {
-	// Count returns the number of leases, without locking the store.
-	Count() int64
-	// AffectsLeases reports whether an encoded command changes leases, the lessor, alarms or auth.
-	AffectsLeases(command []byte) bool
-	// IsEnding reports whether a lease is from before a new history. It exists only for its keys, until it expires.
-	IsEnding(id int64) bool
-	// LastEndedGrant returns a grant number after which no lease is ending.
-	LastEndedGrant() uint64
-	// CheckWriter returns the result of check, which verifies that a user may write all keys of a lease. It skips the
-	// call if that is already known for this auth revision.
-	CheckWriter(id int64, user string, authRevision uint64, check func() error) error
-}

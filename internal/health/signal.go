@@ -20,7 +20,7 @@ type Store interface {
 type Signal struct {
 	// Store may be nil. It must be set before the host starts.
 	Store Store
-	// IsBuildingResponse is that of capability.Store. It may be nil, and is set like Store.
+	// IsBuildingResponse is that of kv.Store. It may be nil, and is set like Store.
 	IsBuildingResponse func() bool
 	// NoReroute keeps this member from choosing a proxy, and from transferring leadership for health, reach or
 	// distance. It must be set before the host starts.

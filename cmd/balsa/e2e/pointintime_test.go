@@ -15,8 +15,6 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -113,7 +111,7 @@ func TestBackupCommands(t *testing.T) {
 		_, err := balsa.LoadDataDir(balsa.Config{Dir: dir}, store)
 		noError(t, err)
 		id := store.LeasesAfter(0, 1)[0].ID
-		if isEnding := private.Of[capability.Store](store).IsEnding(id); isEnding != want {
+		if isEnding := store.IsEnding(id); isEnding != want {
 			t.Errorf("--bump-revision %s: the lease is ending: %v", bump, isEnding)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -12,7 +13,6 @@ import (
 // bulkFiles is a disk with checkpoints that batches commands, as internal/store/disk does. It keeps only their index.
 type bulkFiles struct {
 	kv.Disk
-	checkpoint.Store
 	committed, checkpointed uint64
 }
 
@@ -24,6 +24,8 @@ func (*bulkFiles) Notes(func(string, []byte) error) error { return nil }
 func (*bulkFiles) Bulk() (bytes int, background bool)     { return 1 << 20, false }
 func (*bulkFiles) AwaitRoom(int) error                    { return nil }
 func (*bulkFiles) Trimmed() int64                         { return 0 }
+func (*bulkFiles) CacheMisses() int64                     { return 0 }
+func (*bulkFiles) Health() health.Store                   { return nil }
 func (*bulkFiles) Sync() error                            { return nil }
 
 func (d *bulkFiles) CommitNow(b *kv.DiskBatch) error {

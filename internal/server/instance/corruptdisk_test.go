@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/store/keyorder"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -45,14 +46,35 @@ type corruptibleDisk struct {
 func (d corruptibleDisk) Read() (kv.DiskReader, error) {
 	r, err := d.Disk.Read()
 	if err == nil && d.corrupt.Load() {
-		r = corruptReader{r}
+		r = &corruptReader{DiskReader: r}
 	}
 	return r, err
 }
 
-type corruptReader struct{ kv.DiskReader }
+type corruptReader struct {
+	kv.DiskReader
+	visited *kv.Stored // by Walk
+}
 
-func (r corruptReader) Changes(from, to int64, value bool, visit func([]byte, *kv.Stored) bool) error {
+func (r *corruptReader) Walk(floor int64, visit func([]byte, *kv.Stored) bool) error {
+	return r.DiskReader.Walk(floor, func(key []byte, v *kv.Stored) bool {
+		r.visited = v
+		return visit(key, v)
+	})
+}
+
+func (r *corruptReader) Locate() (keyorder.Handle, error) {
+	handle, err := r.DiskReader.Locate()
+	r.visited.Value = bytes.ToUpper(r.visited.Value)
+	return handle, err
+}
+
+func (r *corruptReader) Fetch(h keyorder.Handle, length int) ([]byte, error) {
+	value, err := r.DiskReader.Fetch(h, length)
+	return bytes.ToUpper(value), err
+}
+
+func (r *corruptReader) Changes(from, to int64, value bool, visit func([]byte, *kv.Stored) bool) error {
 	return r.DiskReader.Changes(from, to, value, func(key []byte, v *kv.Stored) bool {
 		wrong := *v
 		wrong.Value = bytes.ToUpper(v.Value)

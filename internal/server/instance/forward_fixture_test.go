@@ -58,6 +58,7 @@ func openUnmonitored(t *testing.T, c Config) *testServer {
 	}
 	inner, st := openTestNode(t, r)
 	r.Health = &health.Signal{}
+	r.events = nil
 	n := &faultyNode{Node: inner, close: once(inner.Close)}
 	s := newServer(r, n, st).serve(listener.Set{Clients: clients})
 	t.Cleanup(func() { s.Close() })

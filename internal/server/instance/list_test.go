@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -51,9 +52,11 @@ func (r observedReader) Scan(from, end string, revision int64, value bool, visit
 	})
 }
 
-func (r observedReader) Versions(from string, mod int64, sub int32, value bool, f func([]byte, *kv.Stored) bool) error {
+func (r observedReader) Versions(
+	floor int64, from string, mod int64, sub int32, value bool, f func([]byte, *kv.Stored) bool,
+) error {
 	r.disk.versionScans.Add(1)
-	return r.DiskReader.Versions(from, mod, sub, value, f)
+	return r.DiskReader.Versions(floor, from, mod, sub, value, f)
 }
 
 // listKeys is the number of keys of startForLists. They take 4 MB.
@@ -95,6 +98,9 @@ func TestListReadsOnce(t *testing.T) { simulate(t, testListReadsOnce) }
 
 func testListReadsOnce(t *testing.T) {
 	s, d := startForLists(t)
+	synctest.Wait() // the writes have started scans that build the key filter
+	d.scans.Store(0)
+	d.keys.Store(0)
 	for _, limit := range []int64{1, 20, 500, listKeys} {
 		r := everything()
 		r.Limit = limit

@@ -3,15 +3,12 @@ package instance
 import (
 	"context"
 	"errors"
-	"io"
 	"slices"
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/capability/hostoptions"
 	"github.com/balsa-raft/balsa/internal/capability/private"
-	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
@@ -32,13 +29,9 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.No
 	if err != nil {
 		return nil, nil, err
 	}
-	if d, ok := sm.(diagnosedStore); ok {
-		r.repair.disk, _ = d.disk.(capability.RepairableDisk)
-		r.Health.Store = private.Of[health.Store](d.disk)
-	}
-	r.Health.IsBuildingResponse = private.Of[capability.Store](st).IsBuildingResponse
+	r.Health.IsBuildingResponse = st.IsBuildingResponse
 	st.Observe(r.Metrics.ObserveApply)
-	r.Disk.NextSnapshotBytes = func() int64 { return nextSnapshotBytes(sm) }
+	r.Disk.NextSnapshotBytes = sm.nextSnapshotBytes
 	if r.OpenStore != nil {
 		r.Disk.MergeBytes = func() int64 { return min(st.Size(), resources.MergeBytesMax) }
 		r.Disk.FullSnapshotBytes = st.Size
@@ -54,11 +47,12 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.No
 	n, err := balsa.Open(ctx, config, sm)
 	err = r.explainLostState(n, err)
 	if err != nil {
-		return nil, nil, errors.Join(err, closeStore(sm))
+		return nil, nil, errors.Join(err, sm.Close())
 	}
 	if r.BackupPolicy.MayInherit() {
 		r.BackupPolicy.SetArchive = func(ctx context.Context, a *balsa.Archive) { library.SetArchive(ctx, n, a) }
 	}
+	r.events = n
 	return storedNode{n, sm, r.repair}, st, nil
 }
 
@@ -126,20 +120,11 @@ func (r *run) pendingBytes() int {
 // storedNode is a node whose Close also closes its store.
 type storedNode struct {
 	*balsa.Node[kv.Command, kv.Response]
-	sm     balsa.StateMachine[kv.Command, kv.Response]
+	sm     storeMachine
 	repair *storeRepair
 }
 
-var _ raftnode.EventSource = storedNode{}
-
-func (n storedNode) Close() error { return errors.Join(n.Node.Close(), closeStore(n.sm)) }
-
-func closeStore(sm balsa.StateMachine[kv.Command, kv.Response]) error {
-	if c, ok := sm.(io.Closer); ok {
-		return c.Close()
-	}
-	return nil
-}
+func (n storedNode) Close() error { return errors.Join(n.Node.Close(), n.sm.Close()) }
 
 // closedOnce is a node with an idempotent Close. A member that stops itself closes it, and so does the server.
 type closedOnce struct {

@@ -15,16 +15,16 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/shell"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // storeRepair is shared by a server and its node.
 type storeRepair struct {
-	disk    capability.RepairableDisk // nil for any other store
-	stopped atomic.Pointer[error]     // why the server has closed the node
+	disk    kv.RepairableDisk     // nil if the keys are in memory
+	stopped atomic.Pointer[error] // why the server has closed the node
 }
 
 // foundSinceOpen reports whether the store was found to be corrupt after it was opened.
@@ -84,7 +84,7 @@ func (s *Server) startRepair(ctx context.Context) {
 
 // stopWhenCorrupt stops the member, so that the next Open replaces the store. If this is the only copy of the keys,
 // that Open would fail, so the member keeps running for as long as it can.
-func (s *Server) stopWhenCorrupt(ctx context.Context, disk capability.RepairableDisk) {
+func (s *Server) stopWhenCorrupt(ctx context.Context, disk kv.RepairableDisk) {
 	select {
 	case <-disk.CorruptionFound():
 	case <-ctx.Done():
@@ -137,7 +137,7 @@ const (
 )
 
 // rebuildStore rebuilds a corrupt store from those of the other members, if none of them can send a snapshot.
-func (s *Server) rebuildStore(ctx context.Context, disk capability.RepairableDisk) {
+func (s *Server) rebuildStore(ctx context.Context, disk kv.RepairableDisk) {
 	backoff := s.run.ElectionTimeout
 	for pause := backoff; s.pause(ctx, pause); {
 		_, cause := disk.Corruption()

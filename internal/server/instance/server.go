@@ -33,7 +33,6 @@ const closeGrace = time.Second
 type Server struct {
 	run           *run
 	member        *member.Member
-	events        raftnode.EventSource // nil if a test has replaced the node
 	grpc          *grpc.Server
 	proxy         *grpc.Server // for the calls that other members forward
 	peerTransport *raftnode.PeerTransport
@@ -60,10 +59,9 @@ func newServer(r *run, n raftnode.Node, st raftnode.Store) *Server {
 	if err := rpc.RemoveTempSnapshot(r.Env.Files(), r.MemberDir); err != nil {
 		r.Logger.Warn("failed to remove temporary snapshot file", "error", err)
 	}
-	events, _ := n.(raftnode.EventSource)
 	n = closedOnce{n, once(n.Close)}
 	s := &Server{
-		run: r, peerTransport: raftnode.NewPeerTransport(n), health: health.NewServer(), events: events,
+		run: r, peerTransport: raftnode.NewPeerTransport(n), health: health.NewServer(),
 		ready: make(chan struct{}), done: make(chan struct{}), cutOff: make(chan struct{}),
 		rejections: &listener.Rejections{Logger: r.Logger, Total: r.Metrics.RejectedConns},
 	}
@@ -114,10 +112,10 @@ func (s *Server) serve(ds listener.Set) *Server {
 	s.member.StartLoops(ctx, s.start, s.ready)
 	s.start(func() { s.watchNode(ctx) })
 	s.start(func() { s.member.Forwarder.HedgeWhileDegraded(ctx) })
-	if s.events != nil {
-		s.start(func() { s.member.View.WatchLeader(ctx, s.events) })
-		s.start(func() { s.member.Membership.CancelStuckSwitchovers(ctx, s.events) })
-		s.history.Go(func() { s.member.Reports.RecordHistory(ctx, s.events, s.start, s.ready) })
+	if events := s.run.events; events != nil {
+		s.start(func() { s.member.View.WatchLeader(ctx, events) })
+		s.start(func() { s.member.Membership.CancelStuckSwitchovers(ctx, events) })
+		s.history.Go(func() { s.member.Reports.RecordHistory(ctx, events, s.start, s.ready) })
 	}
 	s.startRepair(ctx)
 	return s

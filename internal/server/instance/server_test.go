@@ -217,6 +217,7 @@ func openRun(t testing.TB, r *run, over func(raftnode.Store) raftnode.Store) *te
 		t.Fatal(err)
 	}
 	inner, st := openTestNode(t, r)
+	r.events = nil
 	n := &faultyNode{Node: inner, close: once(inner.Close)}
 	inside := newServer(r, n, over(st)).serve(listener.Set{Clients: clients})
 	s := &testServer{Server: inside, Member: inside.member, config: configOf(r), node: n}

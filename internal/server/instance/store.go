@@ -12,11 +12,19 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
+// storeMachine is a store with the methods that its node and its server need.
+type storeMachine interface {
+	balsa.StateMachine[kv.Command, kv.Response]
+	io.Closer
+	// nextSnapshotBytes estimates the size of the next snapshot.
+	nextSnapshotBytes() int64
+}
+
 // openStore returns the store, and the state machine that wraps it for the node.
-func (r *run) openStore() (*kv.Store, balsa.StateMachine[kv.Command, kv.Response], error) {
+func (r *run) openStore() (*kv.Store, storeMachine, error) {
 	if r.OpenStore == nil {
 		st := kv.New()
-		return st, memoryStore{st, raftnode.LevelReporter{Store: st}, r.observeLog(st)}, nil
+		return st, memoryStore{st, raftnode.LevelReporter{Store: st}, r.observeLog()}, nil
 	}
 	disk, err := r.OpenStore()
 	if err != nil {
@@ -26,15 +34,15 @@ func (r *run) openStore() (*kv.Store, balsa.StateMachine[kv.Command, kv.Response
 	if err != nil {
 		return nil, nil, errors.Join(err, disk.Close())
 	}
-	if d, ok := disk.(capability.KeyMemoryReporter); ok {
-		r.Disk.KeyMemory = d.KeyMemory
-	}
-	observed := r.observeLog(st.Store)
+	r.Disk.KeyMemory = disk.KeyMemory
+	r.repair.disk = disk
+	r.Health.Store = disk.Health()
+	observed := r.observeLog()
 	return st.Store, diagnosedStore{st, raftnode.LevelReporter{Store: st.Store}, observed, disk}, nil
 }
 
-func (r *run) observeLog(st *kv.Store) logpreview.Observed {
-	return r.Preview.Observe(r.LeaseBacklog.Observe(st))
+func (r *run) observeLog() logpreview.Observed {
+	return r.Preview.Observe(r.LeaseBacklog.Observe())
 }
 
 // memoryStore is a store that keeps its keys in memory.
@@ -45,11 +53,14 @@ type memoryStore struct {
 }
 
 var (
-	_ sizer                            = memoryStore{}
 	_ capability.Revisioned            = memoryStore{}
 	_ capability.ConcurrentSnapshotter = memoryStore{}
 	_ capability.Leveled               = memoryStore{}
 )
+
+func (memoryStore) Close() error { return nil }
+
+func (s memoryStore) nextSnapshotBytes() int64 { return s.Size() }
 
 // diagnosedStore is an on-disk store that can report which file caused it to fall behind the log.
 type diagnosedStore struct {
@@ -60,7 +71,6 @@ type diagnosedStore struct {
 }
 
 var (
-	_ sizer                            = diagnosedStore{}
 	_ capability.Revisioned            = diagnosedStore{}
 	_ capability.ConcurrentSnapshotter = diagnosedStore{}
 	_ capability.Leveled               = diagnosedStore{}
@@ -68,24 +78,19 @@ var (
 	_ capability.Checkpointer          = diagnosedStore{}
 	_ balsa.OnDemandSnapshotter        = diagnosedStore{}
 	_ balsa.RestorerAt                 = diagnosedStore{}
-	_ io.Closer                        = diagnosedStore{}
 )
 
 // Diagnosis is reported by the node if the store has lost its state.
-func (s diagnosedStore) Diagnosis() string {
-	if d, ok := s.disk.(capability.Diagnoser); ok {
-		return d.Diagnosis()
-	}
-	return ""
-}
+func (s diagnosedStore) Diagnosis() string { return s.disk.Diagnosis() }
 
-// Checkpoints lets the node send the store's files to other members. It is not a method of kv.DurableStore: an
-// application that embeds that type may add state of its own to snapshots, which the files do not have.
-func (s diagnosedStore) Checkpoints() checkpoint.Store {
-	if files, ok := s.disk.(checkpoint.Store); ok {
-		return storeFiles{files, s.DurableStore}
+// Checkpoints lets the node send the store's files to other members.
+func (s diagnosedStore) Checkpoints() checkpoint.Store { return storeFiles{s.disk, s.DurableStore} }
+
+func (s diagnosedStore) nextSnapshotBytes() int64 {
+	if _, alone := s.KeepsAlone(); alone {
+		return 0
 	}
-	return nil
+	return s.Size()
 }
 
 // storeFiles is the checkpoint.Store of an on-disk store.
@@ -101,17 +106,4 @@ func (f storeFiles) Checkpoint() (checkpoint.Checkpoint, error) {
 		return nil, err
 	}
 	return f.Store.Checkpoint()
-}
-
-// sizer is a state machine that knows the size of its state.
-type sizer interface{ Size() int64 }
-
-// nextSnapshotBytes estimates the size of the next snapshot.
-func nextSnapshotBytes(sm balsa.StateMachine[kv.Command, kv.Response]) int64 {
-	if m, ok := sm.(balsa.OnDemandSnapshotter); ok {
-		if _, alone := m.KeepsAlone(); alone {
-			return 0
-		}
-	}
-	return sm.(sizer).Size()
 }

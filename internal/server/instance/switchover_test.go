@@ -26,7 +26,7 @@ type site []*testServer
 func twoSites(t *testing.T) (main, standby site) {
 	for _, m := range unusedWANCluster(t, 6) {
 		main = append(main, m.testServer)
-		// faultyNode hides the events from the server.
+		// The server of a faultyNode does not follow its events.
 		go m.Membership.CancelStuckSwitchovers(t.Context(), m.node.Node.(raftnode.EventSource))
 	}
 	main, standby = main[:3], main[3:]

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -15,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
 	"github.com/balsa-raft/balsa/internal/server/observe/serverlog/logtail"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // Config is what one run of a member is given.
@@ -35,9 +35,9 @@ type Config struct {
 	Disk      *resources.Disk
 	RecentLog *logtail.Tail
 
-	Signer    authn.Signer              // for AuthToken
-	Audit     *auditpolicy.Auditor      // nil without an audit log
-	StoreDisk capability.RepairableDisk // nil for a store that detects no corruption
+	Signer    authn.Signer         // for AuthToken
+	Audit     *auditpolicy.Auditor // nil without an audit log
+	StoreDisk kv.RepairableDisk    // nil if the keys are in memory
 
 	// LeaseBacklog is filled by the node. If it is nil, renewals wait for the applier.
 	LeaseBacklog *renewal.Backlog

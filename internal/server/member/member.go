@@ -7,8 +7,6 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/semaphore"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
@@ -106,7 +104,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 	s.WatchMemory.Budget = s.Budget
 	s.Watches.SetBudget(s.WatchMemory)
 	if config.OnDisk {
-		private.Of[capability.Hub[*watch.Stream]](s.Watches).ReadInBackground()
+		s.Watches.ReadInBackground()
 	}
 	s.addReadPath(config)
 	s.addWritePath(config, start)

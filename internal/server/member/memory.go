@@ -1,8 +1,6 @@
 package member
 
 import (
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
 	"github.com/balsa-raft/balsa/internal/store/memory"
 )
@@ -16,7 +14,7 @@ func (s *Member) newBudget() *membudget.Budget {
 		TotalBytes: s.Config.MemoryBytes, GoBytes: s.Config.GoMemoryBytes(),
 		MaxRequestBytes: s.Config.MaxRequestBytes,
 		Received:        s.Metrics.Calls.ReceivedBytes, Sent: s.Metrics.Calls.SentBytes, Logger: s.Config.Logger,
-		Clients: s.Clients, OnDisk: s.Config.OnDisk, LeaseBytes: s.leaseBytes, UserBytes: s.userBytes,
+		Clients: s.Clients, OnDisk: s.Config.OnDisk, LeaseBytes: s.leaseBytes, UserBytes: s.Store.AuthBytes,
 	}
 	if !memory.OwnsProcess.Load() {
 		c.Estimate = s.estimateMemory
@@ -32,22 +30,10 @@ func (s *Member) estimateMemory() int64 {
 		store = min(store, s.Config.StoreCacheBytes, s.Config.GoMemoryBytes()/2)
 	}
 	conns, httpStreams, _ := s.Conns.Usage()
-	return store + s.leaseBytes() + s.userBytes() + conns + httpStreams + s.WatchMemory.Watchers.Held()
+	return store + s.leaseBytes() + s.Store.AuthBytes() + conns + httpStreams + s.WatchMemory.Watchers.Held()
 }
 
-func (s *Member) leaseBytes() int64 {
-	if store := private.Of[capability.Store](s.Store); store != nil {
-		return store.Count() * membudget.LeaseBytes
-	}
-	return 0
-}
-
-func (s *Member) userBytes() int64 {
-	if store := private.Of[capability.Store](s.Store); store != nil {
-		return store.AuthBytes()
-	}
-	return 0
-}
+func (s *Member) leaseBytes() int64 { return s.Store.CountLeases() * membudget.LeaseBytes }
 
 func (s *Member) hasLease(id int64) bool {
 	_, exists := s.Store.Lease(id)

@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -212,7 +210,7 @@ func TestLeasesEndAfterALoss(t *testing.T) {
 		node := must(openMember(t, d, store))
 		must(node.Read(t.Context(), balsa.Linearizable))
 		_, exists := store.Lease(1)
-		if isEnding := private.Of[capability.Store](store).IsEnding(1); !exists || isEnding != c.ends {
+		if isEnding := store.IsEnding(1); !exists || isEnding != c.ends {
 			t.Errorf("%+v: the lease exists: %v, and is ending: %v", c, exists, isEnding)
 		}
 		check(node.Close())

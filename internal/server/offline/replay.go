@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/internal/storage/snapshot"
 	"github.com/balsa-raft/balsa/internal/store/auth"
@@ -119,7 +117,7 @@ func (r *replayer) skip(first, last raft.Index) {
 // allowWrites starts the history of a restored store, which would otherwise reject all writes. The entry that did so
 // may be lost. A disk error is returned by the next command.
 func (r *replayer) allowWrites() {
-	if private.Of[capability.Store](r.Store).History().IsDue() {
+	if r.Store.History().IsDue() {
 		_, _ = r.apply(kv.Command{NewHistory: &kv.NewHistoryRequest{Cluster: math.MaxUint64}})
 	}
 }

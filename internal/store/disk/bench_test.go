@@ -220,6 +220,6 @@ func (s *speed) readAll(old int64) {
 		return r.Changes(0, current, true, func([]byte, *kv.Stored) bool { return true })
 	})
 	s.reads("all versions", 1, func(r kv.DiskReader) error {
-		return r.Versions("", 0, 0, true, func([]byte, *kv.Stored) bool { return true })
+		return r.Versions(0, "", 0, 0, true, func([]byte, *kv.Stored) bool { return true })
 	})
 }

@@ -22,11 +22,10 @@ type bulkLoader struct {
 	lastKey string // the last key of block
 }
 
-// SortDir returns Options.SortDir. If that is set, a kv.Store fills an empty disk with AddSorted and EndSorted.
+// SortDir implements kv.Disk.
 func (s *store) SortDir() string { return s.dataDir.SortDir }
 
-// AddSorted adds the next version, sorted by key and then oldest first. It does not retain the value. Until EndSorted
-// the store must not be read or written otherwise.
+// AddSorted implements kv.Disk.
 func (s *store) AddSorted(c kv.DiskChange) error {
 	if s.bulk == nil {
 		if err := s.acquire(); err != nil { // keeps Pebble open for the batch, until closeBulk
@@ -49,7 +48,7 @@ func (s *store) AddSorted(c kv.DiskChange) error {
 	return l.put(l.key, c.Now.Value)
 }
 
-// EndSorted writes the indexes of the versions. It calls check with each change, in the order of revisions.
+// EndSorted implements kv.Disk.
 func (s *store) EndSorted(check func(revision int64, sub int32) error) error {
 	l := s.bulk
 	if l == nil {

@@ -34,7 +34,7 @@ func (p *modelTest) readAll(fs *memfs.FS) error {
 	defer r.Close()
 	n := 0
 	count := func([]byte, *kv.Stored) bool { n++; return true }
-	if err := errors.Join(r.Versions("", 0, 0, true, count), r.Changes(0, 1<<40, true, count)); err != nil {
+	if err := errors.Join(r.Versions(0, "", 0, 0, true, count), r.Changes(0, 1<<40, true, count)); err != nil {
 		return err
 	}
 	if n != 2*len(p.states[i].all) {

@@ -6,11 +6,11 @@ import (
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/health"
 )
 
-type offersDelays = private.Capability[health.Store]
+// Health implements kv.Disk.
+func (s *store) Health() health.Store { return s.dataDir.delays }
 
 // delays times the file operations of all stores in a data directory, so it outlives a restore.
 type delays struct {

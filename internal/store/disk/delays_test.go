@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -32,7 +31,7 @@ func TestDelays(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			timer := private.Of[health.Store](first)
+			timer := first.Health()
 			d, err := first.Successor()
 			if err != nil || errors.Join(d.Succeed(), first.Close()) != nil {
 				t.Fatal("failed to replace the disk", err)

@@ -15,9 +15,6 @@ import (
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/balsa-raft/balsa/internal/base/abspath"
-
-	"github.com/balsa-raft/balsa/internal/capability/private"
-	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -74,8 +71,6 @@ const (
 
 // store is a kv.Disk.
 type store struct {
-	offersDelays
-
 	dataDir *dataDir
 	number  uint64
 	db      *pebble.DB
@@ -207,7 +202,6 @@ func (f *dataDir) openCurrent() (*store, error) {
 
 func (f *dataDir) openStore(number uint64, exists bool) (*store, error) {
 	s := &store{dataDir: f, number: number, logger: f.Logger, lifecycle: newLifecycle(), pace: newPace()}
-	s.offersDelays = private.Offer[health.Store](s, f.delays)
 	f.add(s)
 	s.refs = 1 // this call
 	err := s.openPebble(exists)
@@ -428,7 +422,7 @@ func (s *store) Sync() error {
 	return s.release()
 }
 
-// Untouched reports whether no file has been modified since before Open. A Sync would modify them.
+// Untouched implements kv.Disk.
 func (s *store) Untouched() bool { return !s.dataDir.stage.Committed() }
 
 // Successor implements kv.Disk.

@@ -1,5 +1,4 @@
-// Package disk is an advanced package that stores the state of a kv.Store on disk, in Pebble. Use it only if you work
-// with that store directly. It implements kv.Disk.
+// Package disk implements kv.Disk: it stores the state of a kv.Store in Pebble.
 //
 // It holds every version of every key, an index of the keys changed in each revision, and the rest of the state, such
 // as the applied index. All of that changes one kv.DiskBatch at a time. So a crash leaves a prefix of whole batches,

@@ -23,7 +23,7 @@ const (
 	readAheadBytes = 48 << 10
 )
 
-// Events implements capability.EventReader.
+// Events implements kv.DiskReader.
 func (r *reader) Events(
 	key, end string, from, to, compacted int64, previous func(key string) bool,
 	visit func(key string, now, before *kv.Stored) bool,

@@ -32,7 +32,7 @@ func (c *missCounter) record(took time.Duration, bytes int) {
 	}
 }
 
-// CacheMisses implements capability.MissCounter.
+// CacheMisses implements kv.Disk.
 func (s *store) CacheMisses() int64 { return s.dataDir.delays.misses.total.Load() }
 
 // missDetector tells a scan whether it misses the page cache. It also counts the misses of concurrent reads.

@@ -313,7 +313,7 @@ func (p *modelTest) checkHistory(d kv.DiskReader) {
 	for at := (modelVersion{}); ; {
 		var part []modelVersion
 		n := 1 + p.r.IntN(20)
-		p.must(d.Versions(at.key, at.ModRevision, at.Sub, true, collect(&part, n)))
+		p.must(d.Versions(0, at.key, at.ModRevision, at.Sub, true, collect(&part, n)))
 		got = append(got, part...)
 		if len(part) < n {
 			break

@@ -164,7 +164,7 @@ func (c *corruptStore) versions(request []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer r.Close()
-	switch err := r.Versions(key, from.mod, from.sub, false, p.visit); {
+	switch err := r.Versions(0, key, from.mod, from.sub, false, p.visit); {
 	case err != nil && p.versions == 0:
 		return nil, err
 	case err == nil && !p.full():

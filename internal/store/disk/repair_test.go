@@ -90,7 +90,7 @@ func dumpVersions(s *store) (all string, err error) {
 	}
 	defer r.Close()
 	var b []byte
-	err = r.Versions("", 0, 0, true, func(key []byte, v *kv.Stored) bool {
+	err = r.Versions(0, "", 0, 0, true, func(key []byte, v *kv.Stored) bool {
 		b = append(appendVersion(b, key, v), v.Value...)
 		return true
 	})

@@ -22,16 +22,9 @@ type versionBuffer struct {
 	complete bool   // it has all requested versions of the key
 }
 
-// Versions implements kv.DiskReader.
+// Versions implements kv.DiskReader. On disk a key's newest version comes first, so its versions are buffered and
+// visited in reverse. If there are too many, a second iterator walks them backwards.
 func (r *reader) Versions(
-	from string, mod int64, sub int32, value bool, visit func(key []byte, v *kv.Stored) bool,
-) error {
-	return r.VersionsSince(0, from, mod, sub, value, visit)
-}
-
-// VersionsSince implements keyorder.Reader. On disk a key's newest version comes first, so its versions are buffered
-// and visited in reverse. If there are too many, a second iterator walks them backwards.
-func (r *reader) VersionsSince(
 	floor int64, from string, mod int64, sub int32, value bool, visit func(key []byte, v *kv.Stored) bool,
 ) error {
 	g := versionBuffer{floor: floor}

@@ -44,7 +44,7 @@ func TestManyVersions(t *testing.T) {
 		{"many", 3*bufferedMax + 2}, {"large", 3*bufferedMax + 3}, {"large", 3*bufferedMax + 5},
 	} {
 		var got, want []modelVersion
-		p.must(d.Versions(at.from, at.mod, 0, true, collect(&got, 1<<30)))
+		p.must(d.Versions(0, at.from, at.mod, 0, true, collect(&got, 1<<30)))
 		for _, v := range p.m.all {
 			if v.key > at.from || v.key == at.from && v.ModRevision >= at.mod {
 				want = append(want, v)

@@ -11,17 +11,15 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-var _ keyorder.Reader[kv.Stored] = (*reader)(nil)
-
 // A sort buffer has 1/sortShare of the size of the block cache, within these bounds.
 const sortShare, sortBytesMin, sortBytesMax = 2, 8 << 20, 512 << 20
 
-// SortBytes implements keyorder.Reader.
+// SortBytes implements kv.DiskReader.
 func (r *reader) SortBytes() int {
 	return int(min(max(r.s.dataDir.CacheBytes/sortShare, sortBytesMin), sortBytesMax))
 }
 
-// Walk implements keyorder.Reader.
+// Walk implements kv.DiskReader.
 func (r *reader) Walk(floor int64, visit func(key []byte, v *kv.Stored) bool) error {
 	for valid := r.it.First(); valid; {
 		key, err := parseVersion(r.it.Key(), &r.v)
@@ -37,7 +35,7 @@ func (r *reader) Walk(floor int64, visit func(key []byte, v *kv.Stored) bool) er
 	return wrap(r.it.Error())
 }
 
-// Locate implements keyorder.Reader.
+// Locate implements kv.DiskReader.
 func (r *reader) Locate() (keyorder.Handle, error) {
 	v := r.it.LazyValue()
 	if !r.openUncached(v) {
@@ -52,7 +50,7 @@ func handleOf(v pebble.LazyValue) keyorder.Handle {
 	return keyorder.Handle{File: uint64(v.Fetcher.BlobFileID), Block: uint32(h.BlockID), Index: uint32(h.ValueID)}
 }
 
-// Fetch implements keyorder.Reader.
+// Fetch implements kv.DiskReader.
 func (r *reader) Fetch(h keyorder.Handle, length int) ([]byte, error) {
 	return r.uncached.fetch(h, length)
 }

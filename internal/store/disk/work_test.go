@@ -111,7 +111,7 @@ func TestScanDoesNotFillTheCache(t *testing.T) {
 			t.Fatal(err)
 		}
 		before, wrong := s.dataDir.cache.Size(), 0
-		err = r.Versions("", 0, 0, true, func(_ []byte, v *kv.Stored) bool {
+		err = r.Versions(0, "", 0, 0, true, func(_ []byte, v *kv.Stored) bool {
 			if bytes.Count(v.Value, []byte{byte(v.ModRevision)}) != valueBytes {
 				wrong++
 			}

@@ -6,7 +6,7 @@ import (
 	"math/bits"
 )
 
-// Version has the fields of kv.Version, so that a pointer to one converts to a pointer to the other.
+// Version is one version of a key. Its Version is 1 at creation, and 0 if the key does not exist.
 type Version struct {
 	Value          []byte
 	CreateRevision int64

@@ -22,8 +22,8 @@ func (s *Store) Auth() *auth.State {
 	return emptyAuth
 }
 
-// AuthBytes implements capability.Store.
-func (ps privateStore) AuthBytes() int64 { return ps.s.Auth().MemoryBytes() }
+// AuthBytes returns the memory of the users and roles. It does not lock the store.
+func (s *Store) AuthBytes() int64 { return s.Auth().MemoryBytes() }
 
 // NotifyAuth registers c for a non-blocking send whenever Auth returns a new state. Call it before the store is passed
 // to a node.

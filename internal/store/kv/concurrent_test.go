@@ -107,7 +107,7 @@ func readAll(t *testing.T, s *Store, keys int64) {
 	}
 	// All reads of a transaction see the same revision.
 	read := Op{Range: &RangeRequest{Key: b("k"), RangeEnd: b("l"), CountOnly: true}}
-	both, err := s.ReadTxn(TxnRequest{Success: []Op{read, read}})
+	both, err := s.ReadTxnContext(t.Context(), TxnRequest{Success: []Op{read, read}})
 	if err != nil || both.Responses[0].Range.Count != both.Responses[1].Range.Count {
 		t.Errorf("two reads of one transaction differ: %+v, %v", both.Responses, err)
 	}

@@ -1,9 +1,6 @@
 package kv
 
-import (
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/store/auth"
-)
+import "github.com/balsa-raft/balsa/internal/store/auth"
 
 // Detach removes all state that ties the store to its cluster: member attributes, alarms and the primary lessor. Keys,
 // leases, users and revisions are kept, but auth tokens become invalid. Call it before anything else uses the store. A
@@ -18,7 +15,7 @@ func (s *Store) Detach() {
 		s.auth = s.auth.WithoutTokenKey()
 	}
 	if old.history != nil { // an exact copy may get the same cluster ID
-		s.history = &capability.History{DueFrom: old.history.DueFrom}
+		s.history = &History{DueFrom: old.history.DueFrom}
 	}
 	// The alarms note exists only in a store that has had an alarm, so delete it.
 	changed := []DiskNote{{Name: noteMembers}, {Name: noteAlarms}}

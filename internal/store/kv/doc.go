@@ -1,5 +1,5 @@
-// Package kv is an advanced package: a multi-version (MVCC) key-value store with etcd's semantics. Use it only to
-// replicate that store without the server. It is implemented as a Balsa state machine.
+// Package kv is the server's state machine: a multi-version (MVCC) key-value store with etcd's semantics, with its
+// leases, users and alarms.
 //
 // # Model
 //
@@ -61,17 +61,18 @@
 // New creates an in-memory store. The replicated log makes it durable: when a member starts, the log is replayed, from
 // its start or on top of a snapshot.
 //
-// Open opens a store whose keys, with all their versions, are on a Disk. Package internal/store/disk implements one.
-// Such a store can be much larger than memory, and resumes from the disk at startup. The two kinds share most code, and
-// are tested against each other. The on-disk code is mainly in ondisk*.go, recent*.go, parts.go and shown.go; many
-// shared files also branch on the kind. At the end of a batch of commands, readers see all of it at once: keys, leases,
-// users, alarms and members. The disk gets the changes together with the applied index: package internal/store/disk in
-// bulk, and any other Disk after each batch. Readers use the disk without the store's lock. A command that changes more
-// than a few MiB is committed in parts, and is still atomic.
+// Open opens a store whose keys, with all their versions, are on a Disk. Package disk implements it. Such a store
+// can be much larger than memory, and resumes from the disk at startup. The two kinds share most code, and are tested
+// against each other.
+//
+// The on-disk code is mainly in ondisk*.go, recent*.go, parts.go and shown.go; many shared files also branch on the
+// kind. At the end of a batch of commands, readers see all of it at once: keys, leases, users, alarms and members. The
+// disk gets the changes in bulk, together with the applied index. Readers use the disk without the store's lock. A
+// command that changes more than a few MiB is committed in parts, and is still atomic.
 //
 // # Responses
 //
-// A response is built only if a caller is waiting for it (balsa.Entry.Awaited). For a request of package server, the
+// A response is built only if a caller is waiting for it (balsa.Entry.Awaited). For a request of a client, the
 // response is charged to the request's memory budget as it is built (meter.go), and Store.Measure predicts how much
 // that will be. A failed charge drops the response, and so do reads far beyond the scan limit (work.go). That never
 // changes what the command writes.

@@ -91,8 +91,7 @@ func (s DurableStore) KeepsAlone() (stateBytes int64, yes bool) { return s.Size(
 // finished. Hashes and Revisions.Each in progress fail at once. Nothing may use the store afterwards.
 func (s DurableStore) Close() error {
 	s.disk.closing.Store(true)
-	d, ok := s.disk.disk.(capability.StagingDisk)
-	if untouched := ok && d.Untouched(); !untouched && s.disk.failed() == nil { // a rejected start changes no file
+	if !s.disk.disk.Untouched() && s.disk.failed() == nil { // a rejected start changes no file
 		_ = s.Sync() // the store records the error
 	}
 	s.disk.release()

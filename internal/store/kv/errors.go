@@ -51,6 +51,6 @@ var (
 	ErrTooManyAlarms = errors.New("kv: too many alarms: the limit is 1000")
 	// ErrHistoryDue: a write to a restored store that has not applied a NewHistoryRequest yet.
 	ErrHistoryDue = errors.New("kv: the restored cluster has not started its new history yet")
-	// ErrNotReadOnly: ReadTxn of a Txn that may write. Propose it instead.
+	// ErrNotReadOnly: ReadTxnContext of a Txn that may write. Propose it instead.
 	ErrNotReadOnly = errors.New("kv: txn is not read-only")
 )

@@ -4,19 +4,34 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-
-	"github.com/balsa-raft/balsa/internal/capability"
 )
 
 // Follower is a cursor that reads new changes as they are applied. Changes that it has not read survive compactions.
 // Only one goroutine at a time may use it.
 type Follower interface {
-	// Next calls visit with the changes since the last call, as Store.Events does, and returns the store's
+	// Next calls visit with the changes since the last call, as Store.EventsIn does, and returns the store's
 	// revision. A nil visit skips the changes, at no cost.
 	//
 	// Next fails with ErrCompacted if the store was restored from a snapshot that does not have all of the changes. It
 	// still returns the revision, and the next call continues from there.
 	Next(previous Previous, visit func(*Event)) (revision int64, err error)
+	// NextLazily is Next, but reads no previous value from the disk. unread is the length of a value that the event
+	// lacks for that reason. If there is one, values can read it, and the caller must close values.
+	NextLazily(previous Previous, visit func(e *Event, unread int)) (revision int64, values PinnedValues, err error)
+}
+
+// PinnedValues reads values that no compaction or restore removes until it is closed.
+type PinnedValues interface {
+	// Read fills in the Value of each version. It is safe for concurrent use.
+	Read(values []UnreadValue) error
+	Close()
+}
+
+// UnreadValue is a version of a key that lacks its value.
+type UnreadValue struct {
+	Key     string
+	Version *Version
+	Length  int
 }
 
 // follower implements Follower. It pins its revision, so that trim does not free unread changes.
@@ -43,11 +58,8 @@ func (f *follower) Next(previous Previous, visit func(*Event)) (int64, error) {
 	})
 }
 
-var _ capability.LazyFollower[Event] = (*follower)(nil)
-
-// NextLazily implements capability.LazyFollower.
-func (f *follower) NextLazily(previous func(key string) bool, visit func(e *Event, unread int)) (
-	revision int64, values capability.PinnedValues, err error) {
+func (f *follower) NextLazily(previous Previous, visit func(e *Event, unread int)) (
+	revision int64, values PinnedValues, err error) {
 	revision, err = f.advance(func(v *view, q eventQuery) {
 		if v.disk == nil {
 			v.events(q, previous, func(e *Event) bool { visit(e, 0); return true })
@@ -93,7 +105,7 @@ func (f *follower) advance(read func(*view, eventQuery)) (int64, error) {
 	return f.at, cmp.Or(err, v.err)
 }
 
-// pinnedValues implements capability.PinnedValues.
+// pinnedValues implements PinnedValues.
 type pinnedValues struct{ view view }
 
 // pinValues pins the versions of a view's disk that are visible from a revision on. That revision is already pinned.
@@ -106,7 +118,7 @@ func pinValues(v *view, revision int64) *pinnedValues {
 func (p *pinnedValues) Close() { p.view.unpin() }
 
 // Read takes no lock of the store. The versions are written, or they would have been in the tail.
-func (p *pinnedValues) Read(values []capability.UnreadValue) error {
+func (p *pinnedValues) Read(values []UnreadValue) error {
 	if !p.view.held || p.view.disk.closing.Load() {
 		return errClosed
 	}

@@ -117,12 +117,7 @@ func appendHashed[K string | []byte](b []byte, key K, v *Stored) []byte {
 	if v.Version.Version == 0 {
 		return keyvalue.Append(append(b, 't'), key, new(keyvalue.Version))
 	}
-	return keyvalue.Append(b, key, (*keyvalue.Version)(&v.Version))
-}
-
-// AppendKeyValue appends the key and this version, encoded as etcd's mvccpb.KeyValue protocol buffer.
-func (v *Version) AppendKeyValue(b []byte, key string) []byte {
-	return keyvalue.Append(b, key, (*keyvalue.Version)(v))
+	return keyvalue.Append(b, key, &v.Version)
 }
 
 // Hash hashes everything on which members must agree: the keys' history, the revisions, the leases, the alarms and the

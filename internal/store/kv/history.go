@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sort"
 	"strings"
+
+	"github.com/balsa-raft/balsa/internal/store/keyvalue"
 )
 
 // Event is one change of a key, as watchers receive it. Its values belong to the store and must not be
@@ -18,14 +20,8 @@ type Event struct {
 	Now, Before Version
 }
 
-// Version is one version of a key. Its Version is 1 at creation, and 0 if the key does not exist.
-type Version struct {
-	Value          []byte
-	CreateRevision int64
-	ModRevision    int64
-	Version        int64
-	Lease          int64
-}
+// Version is one version of a key.
+type Version = keyvalue.Version
 
 // Previous reports whether the caller needs the previous value of a key. For other keys Event.Before may have no value,
 // which saves an on-disk store a read. A nil Previous selects all keys. It has the same restrictions as visit.
@@ -33,31 +29,16 @@ type Previous func(key string) bool
 
 func (p Previous) wants(key string) bool { return p == nil || p(key) }
 
-// Events calls visit with the changes of the revisions [from, to], in the order in which they were made, until visit
-// returns false. Concurrent commands do not affect the result. Future revisions have no changes.
+// EventsIn calls visit with the changes of the keys [key, end) in the revisions [from, to], in the order in which they
+// were made, until visit returns false. An empty end means no upper bound. Concurrent commands do not affect the
+// result. Future revisions have no changes.
 //
-// If from is older than the last compaction, Events fails with ErrCompacted before it calls visit. At the compaction
+// It reads either the keys of the range or the changes of all keys, whichever is less. Some events of other keys may be
+// visited too, so that the caller can stop a long read. They may have only Key and Now.ModRevision.
+//
+// If from is older than the last compaction, EventsIn fails with ErrCompacted before it calls visit. At the compaction
 // revision itself, only the last change of each key remains. The store's lock may be held while visit runs, so visit
 // must be quick, and must not call the store.
-func (s *Store) Events(from, to int64, previous Previous, visit func(*Event) bool) error {
-	return s.EventsIn("", "", from, to, previous, visit)
-}
-
-// EventsOf is Events for a caller that needs only the keys that wanted selects; nil selects all. The events of other
-// keys are visited too, so that the caller can stop, but may have only Key and Now.ModRevision. wanted has the same
-// restrictions as visit.
-func (s *Store) EventsOf(
-	wanted func(key string) bool, from, to int64, previous Previous, visit func(*Event) bool,
-) error {
-	if wanted == nil {
-		return s.Events(from, to, previous, visit)
-	}
-	return s.Events(from, to, func(key string) bool { return wanted(key) && previous.wants(key) }, visit)
-}
-
-// EventsIn is Events for the keys [key, end). An empty end means no upper bound. It reads either the keys of the range
-// or the changes of all keys, whichever is less. Some events of other keys may be visited too, so that the caller can
-// stop a long read. They may have only Key and Now.ModRevision.
 func (s *Store) EventsIn(key, end string, from, to int64, previous Previous, visit func(*Event) bool) error {
 	v := s.begin()
 	defer v.end()

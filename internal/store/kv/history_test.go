@@ -9,8 +9,6 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/store/keyvalue"
 )
 
 // events returns what watchers receive for the revisions: the changes that etcd would have on disk for them.
@@ -32,12 +30,16 @@ func (m *model) events(from, to int64) (events []Event) {
 }
 
 func eventVersionOf(kv KeyValue) Version {
-	return Version{kv.Value, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease}
+	return Version{
+		Value: kv.Value, CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision, Version: kv.Version,
+		Lease: kv.Lease,
+	}
 }
 
 func eventsOf(t *testing.T, s *Store, from, to int64) (events []Event) {
 	t.Helper()
-	if err := s.Events(from, to, nil, func(e *Event) bool { events = append(events, *e); return true }); err != nil {
+	err := s.EventsIn("", "", from, to, nil, func(e *Event) bool { events = append(events, *e); return true })
+	if err != nil {
 		t.Fatal(err)
 	}
 	return events
@@ -60,7 +62,7 @@ func compareEvents(t *testing.T, g *generator, s *Store, m *model) {
 		return e
 	}
 	var got, want []Event
-	err := s.EventsOf(wanted, from, to, nil, func(e *Event) bool { got = append(got, bare(*e)); return true })
+	err := s.EventsIn("", "", from, to, wanted, func(e *Event) bool { got = append(got, bare(*e)); return true })
 	for _, e := range m.events(from, to) {
 		want = append(want, bare(e))
 	}
@@ -71,7 +73,7 @@ func compareEvents(t *testing.T, g *generator, s *Store, m *model) {
 
 func TestEventsRejectWhatIsCompacted(t *testing.T) {
 	s := storeOf(put("a", "1"), put("a", "2"), put("a", "3"), compact(3))
-	if err := s.Events(2, 9, nil, nil); !errors.Is(err, ErrCompacted) {
+	if err := s.EventsIn("", "", 2, 9, nil, nil); !errors.Is(err, ErrCompacted) {
 		t.Errorf("events from 2, compacted at 3: %v", err)
 	}
 	if got := eventsOf(t, s, 3, 9); len(got) != 2 || string(got[0].Now.Value) != "2" || got[0].Before.Version != 0 {
@@ -86,7 +88,7 @@ func TestEventsEndEarly(t *testing.T) {
 		mustApply(s, put("a", "1"))
 	}
 	n := 0
-	err := s.Events(0, 1<<40, nil, func(*Event) bool { n++; return n < 2*scanChunk })
+	err := s.EventsIn("", "", 0, 1<<40, nil, func(*Event) bool { n++; return n < 2*scanChunk })
 	if err != nil || n != 2*scanChunk || len(s.pins.set) > 0 {
 		t.Errorf("%v after %d events, pins %v", err, n, s.pins.set)
 	}
@@ -166,12 +168,11 @@ func follow(t *testing.T, seed int64, s *Store, meanwhile func()) {
 // nextLazily is Follower.Next, but calls meanwhile before it reads the previous values.
 func nextLazily(f Follower, meanwhile func(), visit func(*Event)) (int64, error) {
 	var events []*Event
-	var unread []capability.UnreadValue
-	revision, values, err := f.(*follower).NextLazily(nil, func(e *Event, length int) {
+	var unread []UnreadValue
+	revision, values, err := f.NextLazily(nil, func(e *Event, length int) {
 		e = new(*e)
 		if events = append(events, e); length > 0 {
-			unread = append(unread,
-				capability.UnreadValue{Key: e.Key, Version: (*keyvalue.Version)(&e.Before), Length: length})
+			unread = append(unread, UnreadValue{Key: e.Key, Version: &e.Before, Length: length})
 		}
 	})
 	if meanwhile(); values != nil {

@@ -89,7 +89,7 @@ func TestKeyAddedDuringARenewersCheck(t *testing.T) {
 	s, errDenied := openBulk(t, d, 0), errors.New("denied")
 	mustApply(s.Store, grant(1, 5))
 	mustApply(s.Store, putLeased(1, "a"))
-	checkWriter := func(check func() error) error { return privateStore{s.Store}.CheckWriter(1, "user", 1, check) }
+	checkWriter := func(check func() error) error { return s.CheckWriter(1, "user", 1, check) }
 	expectDenied := func(when string) {
 		if err := checkWriter(func() error { return errDenied }); err != errDenied {
 			t.Errorf("a key was added %s: got %v", when, err)

@@ -40,16 +40,16 @@ func (s *state) usableLease(id int64) *lease {
 	return l
 }
 
-// LastEndedGrant implements capability.LeaseStore.
-func (ps privateStore) LastEndedGrant() uint64 {
-	ps.s.mu.RLock()
-	defer ps.s.mu.RUnlock()
-	return ps.s.visibleLeases().lastEnded()
+// LastEndedGrant returns a grant number after which no lease is ending.
+func (s *Store) LastEndedGrant() uint64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.visibleLeases().lastEnded()
 }
 
-// IsEnding implements capability.LeaseStore.
-func (ps privateStore) IsEnding(id int64) bool {
-	s := ps.s
+// IsEnding reports whether a lease is from before a new history, which may have lost its keys. To clients such a lease
+// does not exist. It stays only for its keys, until it expires.
+func (s *Store) IsEnding(id int64) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	lastEnded := s.visibleLeases().lastEnded()

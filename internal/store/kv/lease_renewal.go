@@ -1,26 +1,11 @@
 package kv
 
-import (
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
-)
+// CountLeases returns the number of leases, without locking the store.
+func (s *Store) CountLeases() int64 { return s.gauges.leases.Load() }
 
-type storeCapability = private.Capability[capability.Store]
-
-var _ private.Provider[capability.Store] = (*Store)(nil)
-
-// privateStore implements capability.Store.
-type privateStore struct{ s *Store }
-
-func (s *Store) offerCapability() {
-	s.storeCapability = private.Offer[capability.Store](s, privateStore{s})
-}
-
-// Count implements capability.LeaseStore.
-func (ps privateStore) Count() int64 { return ps.s.gauges.leases.Load() }
-
-// AffectsLeases implements capability.LeaseStore. A command that this version cannot read may affect anything.
-func (privateStore) AffectsLeases(command []byte) bool {
+// AffectsLeases reports whether an encoded command changes leases, the lessor, alarms or auth. A command that this
+// version cannot read may affect anything.
+func AffectsLeases(command []byte) bool {
 	d := decoder{rest: command}
 	format, kind := d.byte(), d.byte()
 	if kind == kindCaller {
@@ -40,9 +25,10 @@ type leaseRenewer struct {
 	at     int64
 }
 
-// CheckWriter implements capability.LeaseStore.
-func (ps privateStore) CheckWriter(id int64, user string, authRevision uint64, check func() error) error {
-	s, writer := ps.s, leaseWriter{user, authRevision}
+// CheckWriter returns the result of check, which verifies that a user may write all keys of a lease. It skips the call
+// if that is already known for this auth revision, so that a renewal does not wait for the disk.
+func (s *Store) CheckWriter(id int64, user string, authRevision uint64, check func() error) error {
+	writer := leaseWriter{user, authRevision}
 	s.mu.RLock()
 	//mutant:replace s.visible.current s.current kv-renewer-cached-at-an-invisible-revision
 	l, at := s.visibleLease(id), s.visible.current

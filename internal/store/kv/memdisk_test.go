@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/store/keyorder"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -17,6 +18,8 @@ import (
 // memDisk is a minimal in-memory Disk: a list of all versions, in revision order. It gives the guarantees of package
 // internal/store/disk, and can simulate a crash that loses everything unsynced.
 type memDisk struct {
+	Disk // nil: a model has no files, so it has no bulk load, checkpoints or repair
+
 	mu      *sync.Mutex
 	now     *memState
 	durable *memState // what survives a crash
@@ -94,6 +97,16 @@ func (d *memDisk) Commit(b *DiskBatch) error {
 	return nil
 }
 
+func (d *memDisk) CommitNow(b *DiskBatch) error { return d.Commit(b) }
+
+// Bulk makes each Apply commit.
+func (*memDisk) Bulk() (bytes int, background bool) { return 0, false }
+
+func (*memDisk) AwaitRoom(int) error { return nil }
+func (*memDisk) SortDir() string     { return "" }
+func (*memDisk) Untouched() bool     { return false }
+func (*memDisk) CacheMisses() int64  { return 0 }
+
 func (d *memDisk) Undo() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -155,10 +168,13 @@ func (d *memDisk) Close() error { return nil }
 func (d *memDisk) Read() (DiskReader, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return &memReader{d.now}, nil
+	return &memReader{memState: d.now}, nil
 }
 
-type memReader struct{ *memState }
+type memReader struct {
+	*memState
+	locate func() // sets the value of the version that Walk is visiting
+}
 
 func (r *memReader) Close() error { return nil }
 
@@ -233,8 +249,56 @@ func (r *memReader) Count(from, end string, revision int64) (int64, error) {
 	return int64(len(r.existing(from, end, revision))), nil
 }
 
-func (r *memReader) Versions(from string, mod int64, sub int32, value bool, visit func([]byte, *Stored) bool) error {
-	all := slices.DeleteFunc(r.versionsIn(from, ""),
+// since returns the versions of the keys from a key on that were not superseded at or before the floor.
+func (r *memReader) since(floor int64, from string) (found []memVersion) {
+	for _, v := range r.versionsIn(from, "") {
+		if n := len(found); n > 0 && found[n-1].key == v.key && v.ModRevision <= floor {
+			found = found[:n-1]
+		}
+		found = append(found, v)
+	}
+	return found
+}
+
+func (r *memReader) Walk(floor int64, visit func([]byte, *Stored) bool) error {
+	all := r.since(floor, "")
+	slices.Reverse(all)
+	slices.SortStableFunc(all, func(a, b memVersion) int { return cmp.Compare(a.key, b.key) })
+	return r.each(all, false, func(key []byte, s *Stored) bool {
+		value := all[0].Value
+		all = all[1:]
+		r.locate = func() { s.Value = bytes.Clone(value) }
+		return visit(key, s)
+	})
+}
+
+func (r *memReader) Locate() (keyorder.Handle, error) {
+	r.locate()
+	return keyorder.Handle{}, nil
+}
+
+func (*memReader) Fetch(keyorder.Handle, int) ([]byte, error) { panic("Locate returns no handles") }
+
+// SortBytes is so small that all but the shortest histories are read by seeks. The tests on Pebble cover the windows.
+func (*memReader) SortBytes() int { return 1 }
+
+func (r *memReader) Events(
+	key, end string, from, to, compacted int64, previous func(string) bool, visit func(string, *Stored, *Stored) bool,
+) error {
+	q := eventQuery{key: key, end: end}
+	return r.Changes(from, to, true, func(k []byte, now *Stored) bool {
+		changed, before := string(k), Stored{}
+		if q.covers(changed) && now.Version.Version != 1 && now.ModRevision != compacted {
+			before, _, _ = r.Find(changed, now.ModRevision-1, previous(changed))
+		}
+		return visit(changed, now, &before)
+	})
+}
+
+func (r *memReader) Versions(
+	floor int64, from string, mod int64, sub int32, value bool, visit func([]byte, *Stored) bool,
+) error {
+	all := slices.DeleteFunc(r.since(floor, from),
 		func(v memVersion) bool { return v.key == from && v.position().before(position{mod, sub}) })
 	return r.each(all, value, visit)
 }

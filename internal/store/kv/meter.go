@@ -84,11 +84,13 @@ func (v *view) endResponse() {
 	}
 }
 
-// IsBuildingResponse implements capability.Store.
-func (ps privateStore) IsBuildingResponse() bool { return ps.s.isResponding.Load() }
+// IsBuildingResponse reports whether the applier is in an operation that reads for a caller at this member. The other
+// members skip those reads. It does not lock the store.
+func (s *Store) IsBuildingResponse() bool { return s.isResponding.Load() }
 
 // largeCommandKeys is how many keys a command changes or scans before it counts as large: tens of milliseconds.
 const largeCommandKeys = 10_000
 
-// LargeCommandSteps implements capability.Store.
-func (ps privateStore) LargeCommandSteps() int64 { return ps.s.largeCommandSteps.Load() }
+// LargeCommandSteps grows while the applier makes progress in a command that changes or scans very many keys. It does
+// not lock the store.
+func (s *Store) LargeCommandSteps() int64 { return s.largeCommandSteps.Load() }

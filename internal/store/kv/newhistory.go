@@ -3,13 +3,20 @@ package kv
 import (
 	"cmp"
 	"encoding/binary"
-
-	"github.com/balsa-raft/balsa/internal/capability"
 )
 
 // A cluster that is made from old data starts a new history, whose revisions are above all that clients may have seen
 // (ADR 48). A restore cannot choose that revision, because hosts that restore separately must get equal states. So it
 // records that a new history is due, and a member of the new cluster logs the revision.
+
+// History is what a store records of a restore or a recovery. At most one field is set.
+type History struct {
+	Cluster uint64 // the cluster that has started a new history with this store
+	DueFrom int64  // the revision of the old data, until a new history has started
+}
+
+// IsDue reports whether the store waits for a new history.
+func (h History) IsDue() bool { return h.DueFrom != 0 }
 
 // NewHistoryRequest raises the revision, and compacts all earlier ones. It has an effect only once per cluster, so each
 // member may propose it.
@@ -41,7 +48,7 @@ func (v *view) startHistory(r *NewHistoryRequest) error {
 	}
 	v.current = min(max(r.Revision, s.current+1), numberMax)
 	s.compacted = v.current
-	s.history = &capability.History{Cluster: r.Cluster}
+	s.history = &History{Cluster: r.Cluster}
 	return nil
 }
 
@@ -56,39 +63,39 @@ func (s *state) rejectIfHistoryDue(c *Command) error {
 	return nil
 }
 
-// RequireNewHistory implements capability.Store.
-func (ps privateStore) RequireNewHistory(raise int64, endLeases bool) error {
-	s := ps.s
+// RequireNewHistory makes the store reject writes until it has applied a NewHistoryRequest. It also adds raise to the
+// revision, compacts, and may end the leases. Call it before anything else uses the store.
+func (s *Store) RequireNewHistory(raise int64, endLeases bool) error {
 	if endLeases {
 		if err := s.leases.endAll(); err != nil {
 			return err
 		}
 	}
-	s.history = &capability.History{DueFrom: s.current}
+	s.history = &History{DueFrom: s.current}
 	notes := s.encodeNotes(dirtyNotes{grants: true, history: true, auth: s.auth})
 	// Without the compaction, the state would depend on how much of its history the restore has loaded.
 	return cmp.Or(s.commitOffline(notes), s.raise(raise, true))
 }
 
-// History implements capability.Store.
-func (ps privateStore) History() capability.History {
-	if h := ps.s.visibleHistory.Load(); h != nil {
+// History returns what the store records of a restore or a recovery. It does not lock the store.
+func (s *Store) History() History {
+	if h := s.visibleHistory.Load(); h != nil {
 		return *h
 	}
-	return capability.History{}
+	return History{}
 }
 
 // appendHistory appends the payload of the history block, and of the note.
-func appendHistory(b []byte, h *capability.History) []byte {
+func appendHistory(b []byte, h *History) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(b, h.Cluster), uint64(h.DueFrom))
 }
 
-func (d *decoder) history() *capability.History {
+func (d *decoder) history() *History {
 	cluster, dueFrom := d.uvarint(), d.uvarint()
 	if dueFrom > numberMax || cluster != 0 && dueFrom != 0 {
 		d.fail("invalid history: started by cluster %x, and due from revision %d", cluster, dueFrom)
 	}
-	return &capability.History{Cluster: cluster, DueFrom: int64(dueFrom)}
+	return &History{Cluster: cluster, DueFrom: int64(dueFrom)}
 }
 
 // historyBlock reads the history block.

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 )
 
 // restartable is a store on a disk that a test can reopen.
@@ -86,12 +85,12 @@ func historyOf(cluster uint64, revision int64, endLeases bool) Command {
 // TestNewHistory: a restored store uses no revision until the raise, which happens once per cluster.
 func TestNewHistory(t *testing.T) {
 	onEachDisk(t, func(t *testing.T, s *restartable) {
-		expectState := func(revision, compacted int64, h capability.History) {
+		expectState := func(revision, compacted int64, h History) {
 			t.Helper()
 			s.restart()
 			for _, store := range []*Store{s.Store, s.peer()} {
 				r, c := store.Revision()
-				if got := (privateStore{store}).History(); r != revision || c != compacted || got != h {
+				if got := (store).History(); r != revision || c != compacted || got != h {
 					t.Fatalf("revision %d, compacted at %d, %+v; want %d, %d, %+v", r, c, got, revision, compacted, h)
 				}
 				if store.Level() != 4 {
@@ -100,21 +99,21 @@ func TestNewHistory(t *testing.T) {
 			}
 		}
 		s.expect(nil, grantOf(1), leased("a", 1), leased("b", 0))
-		s.check(privateStore{s.Store}.RequireNewHistory(10, false))
+		s.check(s.RequireNewHistory(10, false))
 		s.Detach()
 		s.expect(ErrHistoryDue, leased("c", 0), Command{DeleteRange: &DeleteRangeRequest{Key: []byte("a")}},
 			Command{Txn: &TxnRequest{}}, Command{LeaseRevoke: &LeaseRevokeRequest{ID: 1}})
-		expectState(13, 13, capability.History{DueFrom: 3})
+		expectState(13, 13, History{DueFrom: 3})
 
 		s.expect(nil, historyOf(7, 5000, false), leased("c", 1), historyOf(7, 9000, true), leased("d", 1))
-		expectState(5002, 5000, capability.History{Cluster: 7})
+		expectState(5002, 5000, History{Cluster: 7})
 		all, err := s.Range(RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
 		if err != nil || len(all.KVs) != 4 {
 			t.Fatalf("the keys are %v, %v", all.KVs, err)
 		}
 
 		s.expect(nil, historyOf(8, 100, false)) // a slow clock cannot take the revision back
-		expectState(5003, 5003, capability.History{Cluster: 8})
+		expectState(5003, 5003, History{Cluster: 8})
 		s.expect(ErrInvalidCommand, historyOf(0, 9000, false), historyOf(9, numberMax+1, false))
 	})
 }
@@ -127,7 +126,7 @@ func TestEndLeases(t *testing.T) {
 			t.Helper()
 			s.restart()
 			for _, store := range []*Store{s.Store, s.peer()} {
-				isRenewable := func(id int64) bool { return !privateStore{store}.IsEnding(id) }
+				isRenewable := func(id int64) bool { return !store.IsEnding(id) }
 				if got := slices.DeleteFunc([]int64{1, 2, 3, 4}, isRenewable); !slices.Equal(got, want) {
 					t.Fatalf("the ending leases are %v, want %v", got, want)
 				}
@@ -135,10 +134,10 @@ func TestEndLeases(t *testing.T) {
 		}
 		s.expect(nil, grantOf(1), grantOf(2), leased("a", 2))
 		expectEnding()
-		s.check(privateStore{s.Store}.RequireNewHistory(0, true))
+		s.check(s.RequireNewHistory(0, true))
 		s.expect(nil, historyOf(7, 5000, false), grantOf(3), leased("b", 3))
 		expectEnding(1, 2)
-		if listed := s.LeasesAfter(privateStore{s.Store}.LastEndedGrant(), 10); len(listed) != 1 || listed[0].ID != 3 {
+		if listed := s.LeasesAfter(s.LastEndedGrant(), 10); len(listed) != 1 || listed[0].ID != 3 {
 			t.Errorf("clients see the leases %v", listed)
 		}
 

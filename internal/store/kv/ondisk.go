@@ -4,12 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/store/fair"
 )
 
@@ -50,10 +48,7 @@ type onDisk struct {
 }
 
 func newOnDisk(disk Disk, cacheBytes int64) *onDisk {
-	d := &onDisk{disk: disk, done: make(chan struct{}), partBytes: math.MaxInt}
-	if _, ok := disk.(capability.Undoer); ok {
-		d.partBytes = partBytesMax
-	}
+	d := &onDisk{disk: disk, done: make(chan struct{}), partBytes: partBytesMax}
 	d.backlog.open(disk)
 	d.state = disk.State()
 	d.recent = newRecent(d.state, cacheBytes)

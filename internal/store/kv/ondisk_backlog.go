@@ -4,18 +4,13 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-
-	"github.com/balsa-raft/balsa/internal/capability"
 )
-
-type bulkDisk = capability.BulkDisk[DiskBatch]
 
 // backlog is a write-behind buffer: the commands that are visible to readers but not yet written to the disk. Their
 // changes are in recent. A crash loses the backlog like any unsynced data: whole commands, the newest first.
 type backlog struct {
-	bulk       bulkDisk // nil: each Apply writes the backlog
-	bulkBytes  int      // size at which the backlog is written
-	background bool     // a background goroutine writes it
+	bulkBytes  int  // size at which the backlog is written
+	background bool // a background goroutine writes it
 
 	mu      sync.Mutex
 	state   DiskState // after the last command
@@ -41,9 +36,7 @@ const (
 )
 
 func (b *backlog) open(disk Disk) {
-	if b.bulk, _ = disk.(bulkDisk); b.bulk != nil {
-		b.bulkBytes, b.background = b.bulk.Bulk()
-	}
+	b.bulkBytes, b.background = disk.Bulk()
 	current := disk.State().Current
 	b.from = position{mod: current + 1}
 	b.written.Store(current)
@@ -99,11 +92,7 @@ func (d *onDisk) writeBacklog() error {
 			batch.Changes = append(batch.Changes, block[i].onDisk())
 		}
 	}
-	commit := d.disk.Commit
-	if b.bulk != nil {
-		commit = b.bulk.CommitNow
-	}
-	err := commit(&batch)
+	err := d.disk.CommitNow(&batch)
 	if clear(batch.Changes); len(batch.Changes) <= changesReusedMax {
 		b.changes = batch.Changes[:0]
 	}
@@ -124,13 +113,14 @@ func (d *onDisk) writeBacklog() error {
 // throttle slows Apply down to the speed of the disk. The caller holds the lock, which may be released meanwhile.
 func (s *Store) throttle(bytes int) error {
 	d := s.disk
-	if d.unpaced += bytes; d.backlog.bulk == nil || d.unpaced < d.backlog.bulkBytes {
+	d.unpaced += bytes
+	if d.unpaced < d.backlog.bulkBytes {
 		return nil
 	}
 	bytes, d.unpaced = d.unpaced, 0
 	s.mu.Unlock()
 	defer s.mu.Lock()
-	if err := d.backlog.bulk.AwaitRoom(bytes); err != nil {
+	if err := d.disk.AwaitRoom(bytes); err != nil {
 		return d.fail(fmt.Errorf("kv: write to the store: %w", err))
 	}
 	return nil

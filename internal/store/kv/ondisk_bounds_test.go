@@ -42,6 +42,8 @@ func (d *watchedDisk) Commit(b *DiskBatch) error {
 	return d.Disk.Commit(b)
 }
 
+func (d *watchedDisk) CommitNow(b *DiskBatch) error { return d.Commit(b) }
+
 func (r watchedReader) Find(key string, revision int64, value bool) (Stored, bool, error) {
 	if r.of.onFind != nil {
 		r.of.onFind()
@@ -50,6 +52,17 @@ func (r watchedReader) Find(key string, revision int64, value bool) (Stored, boo
 		r.of.valuesFound++
 	}
 	return r.DiskReader.Find(key, revision, value)
+}
+
+func (r watchedReader) Events(
+	key, end string, from, to, compacted int64, previous func(string) bool, visit func(string, *Stored, *Stored) bool,
+) error {
+	return r.DiskReader.Events(key, end, from, to, compacted, previous, func(key string, now, before *Stored) bool {
+		if len(before.Value) > 0 {
+			r.of.valuesFound++
+		}
+		return visit(key, now, before)
+	})
 }
 
 // watchedStore returns a store with the given number of large values, none of which is cached.
@@ -81,7 +94,8 @@ func TestEventsOfALargeDelete(t *testing.T) {
 	revision, _ := s.Revision()
 	for _, from := range []string{"the tail", "the disk"} {
 		disk.valuesFound = 0
-		err := s.Events(revision, revision, func(key string) bool { return key == "0007" }, func(e *Event) bool {
+		wanted := func(key string) bool { return key == "0007" }
+		err := s.EventsIn("", "", revision, revision, wanted, func(e *Event) bool {
 			if e.Before.Version != 1 || (len(e.Before.Value) == largeBytes) != (e.Key == "0007") {
 				t.Fatalf("from %s: %s was version %d, of %d bytes", from, e.Key, e.Before.Version, len(e.Before.Value))
 			}
@@ -91,7 +105,7 @@ func TestEventsOfALargeDelete(t *testing.T) {
 			t.Errorf("from %s: %d values are read where one is wanted, %v", from, disk.valuesFound, err)
 		}
 		before, first := liveBytes(), 0
-		err = s.Events(revision, revision, nil, func(*Event) bool { first = liveBytes(); return false })
+		err = s.EventsIn("", "", revision, revision, nil, func(*Event) bool { first = liveBytes(); return false })
 		if err != nil || first-before > manyValues*largeBytes/4 {
 			t.Errorf("from %s: the first event takes %d bytes, %v", from, first-before, err)
 		}

@@ -50,7 +50,7 @@ const hashBatchShare = 32
 
 func (w *hashWindow) cost(*survivor) int { return keyorder.EntryBytes + 8 }
 
-func (w *hashWindow) add(r keyOrderReader, s *survivor) error {
+func (w *hashWindow) add(r DiskReader, s *survivor) error {
 	if !s.hashedBy(w.sum) {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (w *hashWindow) addPart(s *survivor) {
 	w.parts = appendDoubling(w.parts, crcPart{crc32.Checksum(w.buf, castagnoli), uint32(len(w.buf))})
 }
 
-func (w *hashWindow) readValues(r keyOrderReader) (err error) {
+func (w *hashWindow) readValues(r DiskReader) (err error) {
 	defer w.resetUnread()
 	keyorder.Sort(w.blocks)
 	s := survivor{Stored: new(Stored)}
@@ -88,7 +88,7 @@ func (w *hashWindow) readValues(r keyOrderReader) (err error) {
 	return nil
 }
 
-func (w *hashWindow) emit(r keyOrderReader) error {
+func (w *hashWindow) emit(r DiskReader) error {
 	if err := w.readValues(r); err != nil {
 		return err
 	}

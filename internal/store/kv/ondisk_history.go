@@ -1,10 +1,6 @@
 package kv
 
-import (
-	"cmp"
-
-	"github.com/balsa-raft/balsa/internal/capability"
-)
+import "cmp"
 
 // changesPerReader is how many changes are read before a reader is closed, rounded up to a whole revision.
 const changesPerReader = 4000
@@ -71,14 +67,14 @@ func (d *onDisk) writtenEvents(v *view, q eventQuery, previous Previous, visit e
 		lookup := versionLookup{disk: d.disk}
 		var e Event
 		n, last := 0, int64(-1)
-		err := readEvents(r, &lookup, q, readNow, func(key string, now, before *Stored) bool {
+		onEvent := func(key string, now, before *Stored) bool {
 			if n >= changesPerReader && now.ModRevision != last {
 				next = now.ModRevision
 				return false
 			}
 			n, last = n+1, now.ModRevision
 			// Report only the last change of each key, as if the others had already been trimmed.
-			obsolete := last == q.compacted && lookup.find(key, last, false).Sub != now.Sub
+			obsolete := last == q.compacted && lookup.find(key, last).Sub != now.Sub
 			if !obsolete && lookup.err == nil {
 				e = storedEvent(key, now, before)
 				unread := 0
@@ -88,7 +84,8 @@ func (d *onDisk) writtenEvents(v *view, q eventQuery, previous Previous, visit e
 				more = visit(&e, unread)
 			}
 			return more && lookup.err == nil
-		})
+		}
+		err := r.Events(q.key, q.end, q.from, q.to, q.compacted, readNow.wants, onEvent)
 		return cmp.Or(lookup.err, err, lookup.reader.close())
 	})
 	return next, more
@@ -105,24 +102,6 @@ func storedEvent(key string, now, before *Stored) Event {
 	return e
 }
 
-type eventReader = capability.EventReader[Stored]
-
-// readEvents is eventReader.Events for any reader.
-func readEvents(
-	r DiskReader, lookup *versionLookup, q eventQuery, previous Previous, visit func(string, *Stored, *Stored) bool,
-) error {
-	if events, ok := r.(eventReader); ok {
-		return events.Events(q.key, q.end, q.from, q.to, q.compacted, previous.wants, visit)
-	}
-	return r.Changes(q.from, q.to, true, func(k []byte, now *Stored) bool {
-		key, before := string(k), Stored{}
-		if q.covers(key) && now.Version.Version != 1 && now.ModRevision != q.compacted {
-			before = lookup.find(key, now.ModRevision-1, previous.wants(key))
-		}
-		return visit(key, now, &before)
-	})
-}
-
 // versionLookup is DiskReader.Find for use during a visit, while the first reader is in use.
 type versionLookup struct {
 	disk   Disk
@@ -130,10 +109,10 @@ type versionLookup struct {
 	err    error // the first error
 }
 
-// find returns the zero Stored if there is no version.
-func (l *versionLookup) find(key string, revision int64, value bool) (found Stored) {
+// find returns a version without its value, or the zero Stored if there is none.
+func (l *versionLookup) find(key string, revision int64) (found Stored) {
 	l.err = cmp.Or(l.err, l.reader.read(l.disk, 0, func(r DiskReader) (err error) {
-		found, _, err = r.Find(key, revision, value)
+		found, _, err = r.Find(key, revision, false)
 		return err
 	}))
 	return found
@@ -180,7 +159,7 @@ func (d *onDisk) weigh(v *view, from, end string, limit int, visit func(Weight))
 		visit(w)
 	}
 	d.read(v, v.current, func(r DiskReader) error {
-		return r.Versions(from, 0, 0, false, func(key []byte, s *Stored) bool {
+		return r.Versions(0, from, 0, 0, false, func(key []byte, s *Stored) bool {
 			if s.ModRevision > v.current {
 				return end == "" || string(key) < end
 			}

@@ -16,9 +16,10 @@ import (
 func NewLoaderOnDisk(disk Disk, cacheBytes, compacted int64) *Loader {
 	l := NewLoader(compacted)
 	l.target = &diskTarget{diskLoader: diskLoader{disk: disk}, cacheBytes: cacheBytes, newest: map[string]version{}}
-	if bulk := bulkOf(disk); bulk != nil {
+	if dir := disk.SortDir(); dir != "" {
 		runBytes := int(min(max(cacheBytes, 4<<10), 1<<30))
-		l.target.bulk, l.target.sorter = bulk, &historySorter{Sorter: extsort.New(bulk.SortDir(), runBytes)}
+		l.target.isSorted = true
+		l.target.sorter = &historySorter{Sorter: extsort.New(dir, runBytes)}
 	}
 	return l
 }
@@ -31,7 +32,7 @@ type diskTarget struct {
 	newest      map[string]version // of recently changed keys, including all since the last commit
 	newestBytes int                // approximate size of newest
 	reader      cachedReader       // reads the committed versions
-	sorter      *historySorter     // for a sortedDisk, instead of newest and reader
+	sorter      *historySorter     // for a bulk load, instead of newest and reader
 }
 
 // latest returns the newest version of a key, without its value.

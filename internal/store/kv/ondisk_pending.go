@@ -259,7 +259,7 @@ func (s *Store) commit() error {
 	//mutant:earlier kv-visible-before-the-backlog
 	s.makeVisible()
 	s.gauges.update(&s.state)
-	if d.backlog.bulkBytes > 0 && d.recent.startRebuild(next.Keys) {
+	if d.recent.startRebuild(next.Keys) {
 		d.inBackground(d.rebuildFilter)
 	}
 	return nil

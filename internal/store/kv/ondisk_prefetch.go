@@ -5,7 +5,6 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/parallel"
-	"github.com/balsa-raft/balsa/internal/capability"
 )
 
 // Commands are applied one at a time, and each looks up its keys. With a disk read of 1 ms for each, a member would
@@ -19,12 +18,8 @@ type commandEntry = balsa.Entry[Command, Response]
 
 // takeMisses reports whether the disk has missed the page cache since the last call.
 func (d *onDisk) takeMisses() bool {
-	counter, ok := d.disk.(capability.MissCounter)
-	if !ok {
-		return false
-	}
 	before := d.misses
-	d.misses = counter.CacheMisses()
+	d.misses = d.disk.CacheMisses()
 	return d.misses != before
 }
 

@@ -7,7 +7,6 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 )
 
@@ -21,7 +20,7 @@ func (s *Store) restoreOnDisk(r io.Reader, i balsa.Index, t balsa.Term) error {
 		return fmt.Errorf("kv: restore snapshot: %w", err)
 	}
 	var restored state
-	loader := &diskLoader{disk: next, bulk: bulkOf(next), index: uint64(i), term: uint64(t)}
+	loader := &diskLoader{disk: next, isSorted: next.SortDir() != "", index: uint64(i), term: uint64(t)}
 	if files, ok := r.(*checkpoint.Received); ok {
 		restored, err = openCheckpoint(next, files.Applied, i, t, old.recent.bytesMax)
 	} else if restored, err = readSnapshot(r, loader); err == nil {
@@ -42,19 +41,12 @@ func (s *Store) restoreOnDisk(r io.Reader, i balsa.Index, t balsa.Term) error {
 	return nil
 }
 
-type checkpointDisk = capability.CheckpointDisk[Disk]
-
 // successorFor returns the disk that r is restored to: an empty one, unless r is a checkpoint.
 func successorFor(old Disk, r io.Reader) (Disk, error) {
-	files, ok := r.(*checkpoint.Received)
-	if !ok {
-		return old.Successor()
+	if files, ok := r.(*checkpoint.Received); ok {
+		return old.SuccessorFrom(files)
 	}
-	if d, ok := old.(checkpointDisk); ok {
-		return d.SuccessorFrom(files)
-	}
-	return nil, errors.New("it consists of another member's files, which this disk cannot use: " +
-		"open it with the Pebble store")
+	return old.Successor()
 }
 
 // openCheckpoint opens the state in a checkpoint whose sender had the given applied index. It replaces the stored index
@@ -74,8 +66,8 @@ func openCheckpoint(disk Disk, applied, i balsa.Index, t balsa.Term, cacheBytes 
 // diskLoader writes the keys of a snapshot to an empty disk.
 type diskLoader struct {
 	disk        Disk
-	bulk        sortedDisk // if set, it gets the versions instead of batch
-	index, term uint64     // the position of the snapshot in the log
+	isSorted    bool   // the versions go to Disk.AddSorted instead of batch
+	index, term uint64 // the position of the snapshot in the log
 	batch       DiskBatch
 	bytes       int
 	changesMax  int // maximum changes per batch; zero means loadChangesMax
@@ -88,8 +80,8 @@ const (
 )
 
 func (l *diskLoader) add(c DiskChange) error {
-	if l.bulk != nil {
-		return l.bulk.AddSorted(c)
+	if l.isSorted {
+		return l.disk.AddSorted(c)
 	}
 	l.batch.Changes, l.bytes = append(l.batch.Changes, c), l.bytes+len(c.Key)+c.Now.Length
 	if len(l.batch.Changes) < cmp.Or(l.changesMax, loadChangesMax) && l.bytes < loadBytesMax {
@@ -109,8 +101,8 @@ func (l *diskLoader) commit() error {
 func (l *diskLoader) finish(s *state) error {
 	first := max(s.compacted, 1)
 	order := changeOrder{first: first, at: position{mod: first}}
-	if l.bulk != nil {
-		return cmp.Or(l.bulk.EndSorted(order.next), order.end(s.current), l.writeMetadata(s))
+	if l.isSorted {
+		return cmp.Or(l.disk.EndSorted(order.next), order.end(s.current), l.writeMetadata(s))
 	}
 	if err := l.writeMetadata(s); err != nil {
 		return err

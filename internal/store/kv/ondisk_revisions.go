@@ -53,7 +53,7 @@ func (s *survivor) batched() bool { return s.handle.File != 0 && s.Length <= bat
 
 func (w *versionWindow) cost(s *survivor) int { return recordCost(s) }
 
-func (w *versionWindow) add(_ keyOrderReader, s *survivor) error {
+func (w *versionWindow) add(_ DiskReader, s *survivor) error {
 	w.records.add(s)
 	if s.batched() && w.lastUse[s.handle.File].before(s.position()) {
 		w.lastUse[s.handle.File] = s.position()
@@ -66,7 +66,7 @@ func (w *versionWindow) reset() {
 	clear(w.lastUse)
 }
 
-func (w *versionWindow) emit(r keyOrderReader) (err error) {
+func (w *versionWindow) emit(r DiskReader) (err error) {
 	entries := w.records.entries
 	keyorder.Sort(entries)
 	var values []byte // the rest of the batch
@@ -114,7 +114,7 @@ func (w *versionWindow) planBatch(entries []keyorder.Entry, bytesMax int) {
 	w.values = w.values[:bytes]
 }
 
-func (w *versionWindow) readBatch(r keyOrderReader) error {
+func (w *versionWindow) readBatch(r DiskReader) error {
 	keyorder.Sort(w.blocks)
 	for _, e := range w.blocks {
 		slot := w.slots[e.Ref]

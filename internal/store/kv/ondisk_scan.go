@@ -23,10 +23,8 @@ const (
 	samplesPerWindow = 1024
 )
 
-// errUseSeeks reports that a history cannot be read in windows. No window has been emitted.
-var errUseSeeks = errors.New("kv: the disk cannot be read in key order")
-
-type keyOrderReader = keyorder.Reader[Stored]
+// errUseSeeks reports that a history needs more than windowsMax windows. No window has been emitted.
+var errUseSeeks = errors.New("kv: the history is too large to be read in key order")
 
 // survivor is a version that survives the last compaction.
 type survivor struct {
@@ -42,8 +40,8 @@ func (s *survivor) position() position { return position{s.ModRevision, s.Sub} }
 type window interface {
 	// cost returns about how many bytes add would retain.
 	cost(s *survivor) int
-	add(r keyOrderReader, s *survivor) error
-	emit(r keyOrderReader) error
+	add(r DiskReader, s *survivor) error
+	emit(r DiskReader) error
 	reset()
 }
 
@@ -75,7 +73,7 @@ func (h *historyScan) err() error { return cmp.Or(h.view.err, h.stopped) }
 // inWindows fills and emits w for each window, oldest first.
 func (h *historyScan) inWindows(w window) error {
 	var bounds []position
-	h.read(func(r keyOrderReader) (err error) {
+	h.read(func(r DiskReader) (err error) {
 		bounds, err = h.firstPass(r, w)
 		return err
 	})
@@ -85,7 +83,7 @@ func (h *historyScan) inWindows(w window) error {
 	}
 	for i := 1; i < len(bounds) && h.err() == nil; i++ {
 		w.reset()
-		h.read(func(r keyOrderReader) error {
+		h.read(func(r DiskReader) error {
 			err := h.pass(r, bounds[i-1], bounds[i], func(s *survivor) error { return w.add(r, s) })
 			if err != nil || h.stopped != nil {
 				return err
@@ -97,20 +95,14 @@ func (h *historyScan) inWindows(w window) error {
 }
 
 // read opens a reader for one window, so that replaced files are not pinned for the whole scan.
-func (h *historyScan) read(read func(keyOrderReader) error) {
-	h.view.disk.read(h.view, h.revision, func(r DiskReader) error {
-		if r, ok := r.(keyOrderReader); ok {
-			return read(r)
-		}
-		h.stopped = errUseSeeks
-		return nil
-	})
+func (h *historyScan) read(read func(DiskReader) error) {
+	h.view.disk.read(h.view, h.revision, read)
 }
 
 var endOfHistory = position{mod: math.MaxInt64}
 
 // firstPass emits the history if it fits one window. Otherwise it returns the bounds of the windows.
-func (h *historyScan) firstPass(r keyOrderReader, w window) (bounds []position, err error) {
+func (h *historyScan) firstPass(r DiskReader, w window) (bounds []position, err error) {
 	sample, free := newPositionSample(r.SortBytes()), int64(r.SortBytes())
 	err = h.pass(r, position{}, endOfHistory, func(s *survivor) error {
 		cost := w.cost(s)
@@ -134,7 +126,7 @@ func (h *historyScan) firstPass(r keyOrderReader, w window) (bounds []position, 
 }
 
 // pass visits the survivors at the positions [from, end), in key order.
-func (h *historyScan) pass(r keyOrderReader, from, end position, visit func(*survivor) error) (err error) {
+func (h *historyScan) pass(r DiskReader, from, end position, visit func(*survivor) error) (err error) {
 	var s survivor
 	var changed []byte // the last key that had a version after the compaction
 	compacted := h.view.compacted

@@ -31,7 +31,6 @@ type scanDisk struct {
 
 type scanReader struct {
 	DiskReader
-	keyOrderReader
 	d    *scanDisk
 	last keyorder.Handle
 }
@@ -41,24 +40,24 @@ func (d *scanDisk) Read() (DiskReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &scanReader{DiskReader: r, keyOrderReader: r.(keyOrderReader), d: d}, nil
+	return &scanReader{DiskReader: r, d: d}, nil
 }
 
 func (r *scanReader) SortBytes() int { return r.d.sortBytes }
 
 func (r *scanReader) Walk(floor int64, visit func([]byte, *Stored) bool) error {
 	r.d.passes++
-	return r.keyOrderReader.Walk(floor, func(key []byte, v *Stored) bool {
+	return r.DiskReader.Walk(floor, func(key []byte, v *Stored) bool {
 		r.d.steps++
 		r.d.onStep()
 		return visit(key, v)
 	})
 }
 
-func (r *scanReader) VersionsSince(
+func (r *scanReader) Versions(
 	floor int64, from string, mod int64, sub int32, value bool, visit func([]byte, *Stored) bool,
 ) error {
-	return r.keyOrderReader.VersionsSince(floor, from, mod, sub, value, func(key []byte, v *Stored) bool {
+	return r.DiskReader.Versions(floor, from, mod, sub, value, func(key []byte, v *Stored) bool {
 		r.d.steps++
 		return visit(key, v)
 	})
@@ -73,7 +72,7 @@ func (r *scanReader) Fetch(h keyorder.Handle, length int) ([]byte, error) {
 	}
 	r.d.fetches++
 	r.last = h
-	return r.keyOrderReader.Fetch(h, length)
+	return r.DiskReader.Fetch(h, length)
 }
 
 func (r *scanReader) Find(key string, revision int64, value bool) (Stored, bool, error) {
@@ -267,11 +266,11 @@ func TestSnapshotSkipsCompactedVersions(t *testing.T) {
 // measuredWindow records the size of the largest window.
 type measuredWindow struct{ bytes, bytesMax int }
 
-func (w *measuredWindow) cost(s *survivor) int      { return recordCost(s) }
-func (w *measuredWindow) emit(keyOrderReader) error { return nil }
-func (w *measuredWindow) reset()                    { w.bytes = 0 }
+func (w *measuredWindow) cost(s *survivor) int  { return recordCost(s) }
+func (w *measuredWindow) emit(DiskReader) error { return nil }
+func (w *measuredWindow) reset()                { w.bytes = 0 }
 
-func (w *measuredWindow) add(_ keyOrderReader, s *survivor) error {
+func (w *measuredWindow) add(_ DiskReader, s *survivor) error {
 	w.bytes += w.cost(s)
 	w.bytesMax = max(w.bytesMax, w.bytes)
 	return nil

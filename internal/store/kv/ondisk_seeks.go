@@ -2,8 +2,8 @@ package kv
 
 import "cmp"
 
-// bySeeks visits the survivors in revision order, with their values if the scan reads any. It needs no sort buffer and
-// works on any Disk, but seeks each version. survivor.newest is set only up to the last compaction.
+// bySeeks visits the survivors in revision order, with their values if the scan reads any. It needs no sort buffer,
+// but seeks each version. survivor.newest is set only up to the last compaction.
 func (h *historyScan) bySeeks(visit func(*survivor)) error {
 	d := h.view.disk
 	for from := int64(0); from <= h.revision && h.err() == nil; {

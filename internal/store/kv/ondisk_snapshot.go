@@ -14,10 +14,7 @@ func (p *snapshot) readVersions(at cursor) (next cursor, more bool) {
 	defer v.s.mu.RUnlock()
 	c := versionCopier{view: v, versions: p.versions[:0], values: p.values[:0]}
 	v.disk.read(v, v.current, func(r DiskReader) error {
-		if r, ok := r.(keyOrderReader); ok {
-			return r.VersionsSince(v.compacted, at.key, at.mod, at.sub, true, c.add)
-		}
-		return r.Versions(at.key, at.mod, at.sub, true, c.add)
+		return r.Versions(v.compacted, at.key, at.mod, at.sub, true, c.add)
 	})
 	if !c.full {
 		c.finishKey()

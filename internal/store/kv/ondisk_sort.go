@@ -4,21 +4,10 @@ import (
 	"cmp"
 	"encoding/binary"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/store/extsort"
 )
 
-type sortedDisk = capability.SortedDisk[DiskChange]
-
-// bulkOf returns nil unless the disk was opened for a bulk load.
-func bulkOf(disk Disk) sortedDisk {
-	if b, ok := disk.(sortedDisk); ok && b.SortDir() != "" {
-		return b
-	}
-	return nil
-}
-
-// historySorter sorts a history by key for a sortedDisk. That saves a disk read for each version's predecessor.
+// historySorter sorts a history by key for a bulk load. That saves a disk read for each version's predecessor.
 type historySorter struct {
 	*extsort.Sorter
 	buf []byte
@@ -67,7 +56,7 @@ func (h *historySorter) load(l *Loader) error {
 	if err != nil {
 		return err
 	}
-	return l.target.bulk.EndSorted(func(int64, int32) error { return nil }) // Loader.Add has checked the order
+	return l.target.disk.EndSorted(func(int64, int32) error { return nil }) // Loader.Add has checked the order
 }
 
 // write writes the held version, unless it is a tombstone older than the compaction.

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/fair"
 	"github.com/balsa-raft/balsa/internal/store/memory"
@@ -57,7 +55,7 @@ func TestReadsStopBeyondTheScanLimit(t *testing.T) {
 		if r.Err != nil || dropped != want || counts.Keys != keys+1 || counts.Ranges > readRescansMax/keys+10 {
 			t.Errorf("%d reads: %v, %v, %+v", reads, r.Err, dropped, counts)
 		}
-		if private.Of[capability.Store](s).LargeCommandSteps() == 0 {
+		if s.LargeCommandSteps() == 0 {
 			t.Errorf("%d reads: they do not count as a large command", reads)
 		}
 	}

@@ -31,21 +31,6 @@ func (s *Store) Page(r RangeRequest, bytesMax int) (RangeResponse, error) {
 	return response, v.err
 }
 
-// Scan calls visit with the keys of a range in key order, until visit returns false, and returns the store's revision.
-// It copies nothing: the key and the version are valid until visit returns. The store's lock may be held meanwhile, so
-// visit must be quick, and must not call the store. Of the request's options, Scan honors Revision and KeysOnly.
-func (s *Store) Scan(r RangeRequest, visit func(key []byte, v *Version) bool) (revision int64, err error) {
-	v, err := s.beginRange(&r)
-	if err != nil {
-		return 0, err
-	}
-	defer v.end()
-	v.scanStored(r.Key, r.RangeEnd, v.revisionOf(&r), !r.KeysOnly, func(key []byte, s *Stored) bool {
-		return visit(key, &s.Version)
-	})
-	return v.current, v.err
-}
-
 // scanStored is scan without copies.
 func (v *view) scanStored(from, rangeEnd []byte, revision int64, values bool, visit func([]byte, *Stored) bool) {
 	if end, ok := endOf(from, rangeEnd); ok && v.disk != nil {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
@@ -53,12 +52,7 @@ func (s *Store) commitPart() error {
 
 // undoUnfinished removes the parts that a crash has left. The caller holds the lock, or is the store's only user.
 func (d *onDisk) undoUnfinished() error {
-	disk, ok := d.disk.(capability.Undoer)
-	if !ok {
-		return d.fail(errors.New("kv: the disk has an incomplete revision and cannot roll it back: open it " +
-			"with the Pebble store"))
-	}
-	err := errors.Join(d.reader.close(), disk.Undo())
+	err := errors.Join(d.reader.close(), d.disk.Undo())
 	if err == nil {
 		err = d.disk.Commit(&DiskBatch{Notes: []DiskNote{{Name: noteUnfinished}}, State: d.disk.State()})
 	}

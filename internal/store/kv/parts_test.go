@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 )
 
@@ -26,7 +25,10 @@ func (d *hookedDisk) Commit(b *DiskBatch) error {
 	return err
 }
 
-func (d *hookedDisk) Undo() error { return d.Disk.(capability.Undoer).Undo() }
+func (d *hookedDisk) CommitNow(b *DiskBatch) error { return d.Commit(b) }
+
+// Bulk makes each Apply commit.
+func (d *hookedDisk) Bulk() (bytes int, background bool) { return 0, false }
 
 func openHooked(t *testing.T, disk testDisk, cacheBytes int64) (DurableStore, *hookedDisk) {
 	t.Helper()
@@ -64,7 +66,7 @@ func observed(t *testing.T, s *Store) string {
 		fmt.Fprintln(&text, kvsString(got.KVs), err)
 	}
 	for _, from := range []int64{max(compacted, 0), current} { // from the disk, and from the tail
-		err := s.Events(from, current+9, nil, func(e *Event) bool { fmt.Fprintln(&text, *e); return true })
+		err := s.EventsIn("", "", from, current+9, nil, func(e *Event) bool { fmt.Fprintln(&text, *e); return true })
 		fmt.Fprintln(&text, err)
 	}
 	fmt.Fprintf(&text, "%s%x", revisionsOf(t, s), snapshotOf(t, s))

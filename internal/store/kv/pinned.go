@@ -2,25 +2,29 @@ package kv
 
 import (
 	"cmp"
+	"context"
 	"sync"
-
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 )
 
 // Pinned reads one revision over several calls, even if the store is compacted or restored meanwhile. Until it is
 // closed, Trim keeps the versions that it sees, and DurableStore.Close waits. One goroutine at a time may read.
 type Pinned struct {
-	Current int64 // the store's revision at the time of Pin
+	Current int64  // the store's revision at the time of Pin
+	Pacing  Pacing // of the next read
 
 	view     view // pinned, and without the lock
 	revision int64
 	closing  sync.Once
-	pacing
 }
 
-// pacing is set by the server.
-type pacing = private.Option[capability.Pacing]
+// Pacing makes the reads of a Pinned wait for scan slots. The zero value never waits.
+type Pacing struct {
+	Call context.Context // has the call's memory.Account
+	// IsLong makes the next read start with a wait. Otherwise its first keys are free.
+	IsLong bool
+	// Sends is as in fair.Scan.
+	Sends bool
+}
 
 // Pin pins a revision, or the latest one if revision is not positive. The caller must call Close. Errors are
 // ErrCompacted and ErrFutureRevision.
@@ -37,7 +41,9 @@ func (s *Store) Pin(revision int64) (*Pinned, error) {
 	return &Pinned{Current: v.current, view: v, revision: revision}, nil
 }
 
-// Scan is Store.Scan at the pinned revision. Without values it still reports their lengths.
+// Scan calls visit with the keys of a range at the pinned revision, in order, until visit returns false. Without values
+// it still reports their lengths. It copies nothing: the key and the version are valid until visit returns. The store's
+// lock may be held meanwhile, so visit must be quick, and must not call the store.
 func (p *Pinned) Scan(key, rangeEnd []byte, values bool, visit func(key []byte, v *Stored) bool) error {
 	v := &p.view
 	v.s.mu.RLock()
@@ -67,10 +73,9 @@ func (p *Pinned) Count(key, rangeEnd []byte) (int64, error) {
 
 // startPacing reports false if the call is canceled.
 func (p *Pinned) startPacing() bool {
-	o := private.OptionOf[capability.Pacing](&p.pacing)
-	p.view.meter = meter{ctx: o.Call}
-	p.view.pacer = pacer{sends: o.Sends}
-	return !o.IsLong || p.view.awaitTurn()
+	p.view.meter = meter{ctx: p.Pacing.Call}
+	p.view.pacer = pacer{sends: p.Pacing.Sends}
+	return !p.Pacing.IsLong || p.view.awaitTurn()
 }
 
 // Close releases the revision. Several goroutines may call it, but no read may be in progress or follow.

@@ -243,7 +243,7 @@ func compareReads(t *testing.T, g *generator, s *Store, m *model) {
 		t.Errorf("range %s\n got %s, %v\nwant %s, %v", show(r), show(got), gotErr, show(want), wantErr)
 	}
 	if txn := g.txnRequest(0); txn.ReadOnly() {
-		got, gotErr := s.ReadTxn(*txn)
+		got, gotErr := s.ReadTxnContext(t.Context(), *txn)
 		var want TxnResponse
 		wantErr := m.checkTxn(txn)
 		if wantErr == nil {

@@ -317,7 +317,7 @@ func comparePointReads(t *testing.T, r *rand.Rand, s, memory *Store) {
 		}
 		var events [2]bytes.Buffer
 		for i, store := range []*Store{s, memory} {
-			err = errors.Join(err, store.Events(request.Revision, request.Revision, nil, func(e *Event) bool {
+			err = errors.Join(err, store.EventsIn("", "", request.Revision, request.Revision, nil, func(e *Event) bool {
 				fmt.Fprintln(&events[i], *e)
 				return true
 			}))
@@ -364,7 +364,7 @@ func TestEventsOfAPartlyDroppedRevision(t *testing.T) {
 	}
 	mustApply(s.Store, txn(TxnRequest{Success: ops}))
 	n := 0
-	if err := s.Events(2, 2, nil, func(*Event) bool { n++; return true }); err != nil || n != keys {
+	if err := s.EventsIn("", "", 2, 2, nil, func(*Event) bool { n++; return true }); err != nil || n != keys {
 		t.Errorf("%d of %d events: %v", n, keys, err)
 	}
 }

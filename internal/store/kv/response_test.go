@@ -1,11 +1,6 @@
 package kv
 
-import (
-	"testing"
-
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
-)
+import "testing"
 
 // TestIsBuildingResponse: it holds during the reads that the other members skip, and for no other operation.
 func TestIsBuildingResponse(t *testing.T) {
@@ -23,7 +18,7 @@ func TestIsBuildingResponse(t *testing.T) {
 		for _, awaited := range []bool{true, false} {
 			s, disk := watchedStore(t, 4)
 			defer s.Close()
-			isBuilding, during := private.Of[capability.Store](s.Store).IsBuildingResponse, false
+			isBuilding, during := s.Store.IsBuildingResponse, false
 			disk.onFind = func() { during = during || isBuilding() }
 			applyMetered(s.Store, txn(TxnRequest{Success: []Op{row.op}}), meter{unawaited: !awaited})
 			if during != (row.want && awaited) || isBuilding() {

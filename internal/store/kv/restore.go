@@ -389,7 +389,7 @@ func (l *loader) version(d *decoder) (v version, last bool) {
 		}
 	}
 	if !tombstone {
-		if v.value = d.bytes(); l.disk == nil || l.disk.bulk == nil { // a bulk load copies it at once
+		if v.value = d.bytes(); l.disk == nil || !l.disk.isSorted { // a bulk load copies it at once
 			v.value = bytes.Clone(v.value)
 		}
 	}

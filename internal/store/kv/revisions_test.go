@@ -245,7 +245,7 @@ func TestRaise(t *testing.T) {
 			if err != nil || !reflect.DeepEqual(after.KVs, before.KVs) {
 				t.Fatalf("seed %d: the keys are %s, %v, want %s", seed, show(after), err, show(before))
 			}
-			if err := s.Events(current-1, current, nil, nil); err != ErrCompacted {
+			if err := s.EventsIn("", "", current-1, current, nil, nil); err != ErrCompacted {
 				t.Errorf("events before the raised revision: %v", err)
 			}
 			r := applyOne(s, Command{Put: &PutRequest{Key: []byte("a")}})

@@ -9,7 +9,6 @@ import (
 	"io"
 	"math"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
@@ -78,7 +77,7 @@ type snapshot struct {
 	leases   leaseTable
 	alarms   alarms
 	auth     *auth.State
-	history  *capability.History
+	history  *History
 	versions []keyedVersion // the slice being written
 	values   []byte         // backs the values of versions, for an on-disk store
 	size     int            // the payload of a keys block ends at about this many bytes

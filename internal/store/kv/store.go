@@ -14,11 +14,9 @@ import (
 )
 
 // Store is the state machine. Balsa applies commands to it. Any goroutine may read from it at any time. Its keys are in
-// memory, or on disk with package disk. The replicated log makes them durable: at startup a member applies the entries
+// memory, or on a Disk. The replicated log makes them durable: at startup a member applies the entries
 // that its store is missing.
 type Store struct {
-	storeCapability
-
 	// mu guards the memory of everything below. Consistency comes from the revisions: see view.
 	mu sync.RWMutex
 
@@ -29,7 +27,7 @@ type Store struct {
 	authChanged chan<- struct{} // see NotifyAuth
 	visibleKeys int             // number of keys at the visible revision
 
-	visibleHistory atomic.Pointer[capability.History]
+	visibleHistory atomic.Pointer[History]
 
 	visibleCurrent, visibleCompacted atomic.Int64 // visible, for Revision
 
@@ -38,7 +36,7 @@ type Store struct {
 	work     int   // commands applied since the lock was last released
 
 	isResponding      atomic.Bool  // see startResponse
-	largeCommandSteps atomic.Int64 // see capability.Store
+	largeCommandSteps atomic.Int64 // see LargeCommandSteps
 
 	digester digester // of the command being applied
 
@@ -66,8 +64,8 @@ type state struct {
 	members   map[uint64]MemberAttributes
 	leases    leases
 	alarms    alarms
-	auth      *auth.State         // nil: there has never been an auth command
-	history   *capability.History // immutable; nil: there has never been a restore or a recovery
+	auth      *auth.State // nil: there has never been an auth command
+	history   *History    // immutable; nil: there has never been a restore or a recovery
 }
 
 // revisions is a store's current revision and its compaction revision.
@@ -118,7 +116,6 @@ func New() *Store {
 
 func newStore(initial state) *Store {
 	s := &Store{state: initial}
-	s.offerCapability()
 	s.makeVisible()
 	s.gauges.update(&s.state)
 	return s

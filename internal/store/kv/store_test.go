@@ -453,7 +453,7 @@ func txnString(r TxnResponse) string {
 
 func TestReadTxn(t *testing.T) {
 	s := storeOf(put("a", "1"), put("a", "2"), put("b", "1"), compact(3))
-	got, err := s.ReadTxn(TxnRequest{
+	got, err := s.ReadTxnContext(t.Context(), TxnRequest{
 		Compare: []Compare{exists("a")}, Success: []Op{getOp("a", 0), getOp("a", 3)}, Failure: []Op{getOp("b", 0)},
 	})
 	if want := "{true 4 a=2@2.3.2#4 a=2@2.3.2#4}"; err != nil || txnString(got) != want {
@@ -471,7 +471,7 @@ func TestReadTxn(t *testing.T) {
 		{TxnRequest{Success: []Op{getOp("", 0)}}, ErrEmptyKey},
 		{TxnRequest{Compare: []Compare{{Key: b("a"), Target: 7}}}, ErrInvalidCompare},
 	} {
-		if _, err := s.ReadTxn(test.txn); err != test.want {
+		if _, err := s.ReadTxnContext(t.Context(), test.txn); err != test.want {
 			t.Errorf("%+v: %v, want %v", test.txn, err, test.want)
 		}
 	}

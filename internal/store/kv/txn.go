@@ -6,15 +6,10 @@ import (
 	"context"
 )
 
-// ReadTxn runs a transaction that is read-only (TxnRequest.ReadOnly). For any other it fails with ErrNotReadOnly.
-// Any goroutine may call it at any time, and all of the transaction sees the store between the same two commands.
-// The values in the response belong to the store and must not be changed. Other errors are those of Range and of
-// Compare.
-func (s *Store) ReadTxn(r TxnRequest) (TxnResponse, error) {
-	return s.ReadTxnContext(context.Background(), r)
-}
-
-// ReadTxnContext is ReadTxn for a server request: see RangeContext. It also checks ctx between operations.
+// ReadTxnContext runs a transaction that is read-only (TxnRequest.ReadOnly). For any other it fails with
+// ErrNotReadOnly. Any goroutine may call it at any time, and all of the transaction sees the store between the same two
+// commands. It charges the response as RangeContext does, and checks ctx between operations. The values in the response
+// belong to the store and must not be changed. Other errors are those of Range and of Compare.
 func (s *Store) ReadTxnContext(ctx context.Context, r TxnRequest) (TxnResponse, error) {
 	if !r.ReadOnly() {
 		return TxnResponse{}, ErrNotReadOnly

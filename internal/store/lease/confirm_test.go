@@ -29,7 +29,7 @@ func (l *Lessor) renewUnconfirmed(clock time.Duration, r Renewal) renewal.Result
 // confirmation joins an unconfirmed result and a concurrent read, at the client's member.
 type confirmation struct {
 	request *Renewal
-	store   Store
+	store   renewal.Store
 	then    func(*Renewal)
 
 	result  *renewal.Result

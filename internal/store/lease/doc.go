@@ -1,6 +1,5 @@
-// Package lease is an implementation detail of package server: the expiry of leases. Applications do not need it. It
-// tracks the remaining TTL of each lease, serves keep-alive requests, and revokes the leases that no client renews. Its
-// API may change in any release.
+// Package lease expires the server's leases. It tracks the remaining TTL of each lease, serves keep-alive requests, and
+// revokes the leases that no client renews.
 //
 // Package kv replicates the leases and their attached keys. The remaining TTL of a lease is not replicated, so a
 // renewal writes nothing. One member, the primary lessor (kv.Keeper), tracks the TTLs. Each member has a [Lessor]. As
@@ -46,7 +45,7 @@
 // A client learns that a lease is gone only after a linearizable read has shown a store without it. This needs no
 // primary.
 //
-// The read may also run on another member, and concurrently with the renewal. Package server uses that to pipeline
+// The read may also run on another member, and concurrently with the renewal. The server uses that to pipeline
 // renewals: it calls ReadEnded at once, and withholds each result until a read of its own has confirmed it. Its Store
 // reports a new primary as soon as that is committed, so that renewals need not wait for the applier (ADR 10).
 //

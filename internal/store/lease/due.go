@@ -60,12 +60,7 @@ func (l *Lessor) trackGrants() {
 
 // tracksMostlyRevoked notices that clients have revoked many leases. No further grant may follow that triggers a sweep.
 func (l *Lessor) tracksMostlyRevoked() bool {
-	counted, ok := l.store.(countedStore)
-	if !ok || len(l.due) <= sweepMin {
-		return false
-	}
-	n, known := counted.CountLeases()
-	return known && int64(len(l.due)) > 2*n+sweepMin
+	return int64(len(l.due)) > 2*l.store.CountLeases()+sweepMin
 }
 
 // track returns the tracked lease for a grant. A lease that was not tracked yet gets its full TTL from now.

@@ -54,16 +54,10 @@ func TestLeasesEndOnTime(t *testing.T) {
 	}
 }
 
-// counted is a countedStore.
-type counted struct{ *kv.Store }
-
-func (c counted) CountLeases() (int64, bool) { return int64(c.Counts().Leases), true }
-
 // TestSweepAfterRevocations: revoked leases are forgotten without a further grant.
 func TestSweepAfterRevocations(t *testing.T) {
 	const leases = 4 * sweepMin
 	a := newHarness(t, 1000, leases)
-	a.Lessor.store = counted{a.store}
 	for id := int64(1); id < leases; id++ {
 		a.do(kv.Command{LeaseRevoke: &kv.LeaseRevokeRequest{ID: id}})
 	}

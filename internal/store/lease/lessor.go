@@ -7,19 +7,14 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// Store is the applied lease state that a Lessor reads. *kv.Store implements it.
+// Store is the lease state that a Lessor reads. renewal.Committed implements it.
 type Store interface {
 	Lease(id int64) (kv.Lease, bool)
 	LeasesAfter(grant uint64, n int) []kv.Lease
+	CountLeases() int64
 	Keeper() kv.Keeper
-}
-
-// committedStore is a Store that also knows the commands that are committed, but not yet applied.
-type committedStore interface{ HasUnappliedGrant() bool }
-
-// countedStore is a Store that may know how many leases it has.
-type countedStore interface {
-	CountLeases() (n int64, known bool)
+	// HasUnappliedGrant reports whether a grant is committed, but may be missing from the leases.
+	HasUnappliedGrant() bool
 }
 
 // Config configures a Lessor. Member and Rand are required.
@@ -192,8 +187,7 @@ func (l *Lessor) propose() {
 
 // hasLeases includes unapplied grants, which a new leader could otherwise not renew while its applier is stalled.
 func (l *Lessor) hasLeases() bool {
-	committed, hasBacklog := l.store.(committedStore)
-	return len(l.store.LeasesAfter(0, 1)) > 0 || hasBacklog && committed.HasUnappliedGrant()
+	return len(l.store.LeasesAfter(0, 1)) > 0 || l.store.HasUnappliedGrant()
 }
 
 func (l *Lessor) newToken() uint64 {

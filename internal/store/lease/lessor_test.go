@@ -9,6 +9,11 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
+// withoutBacklog is a Store that knows only the applied commands.
+type withoutBacklog struct{ *kv.Store }
+
+func (withoutBacklog) HasUnappliedGrant() bool { return false }
+
 // harness runs a single Lessor, whose proposals are applied when the test says so.
 type harness struct {
 	*Lessor
@@ -23,7 +28,7 @@ type harness struct {
 
 func newHarness(t testing.TB, ttl int64, leases int) *harness {
 	a := &harness{t: t, store: kv.New(), term: 1}
-	a.Lessor = New(Config{Member: 1, Rand: rand.New(rand.NewPCG(1, 1))}, a.store)
+	a.Lessor = New(Config{Member: 1, Rand: rand.New(rand.NewPCG(1, 1))}, withoutBacklog{a.store})
 	for id := range leases {
 		a.do(kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: int64(id) + 1, TTL: ttl}})
 	}
@@ -196,7 +201,7 @@ func TestDeposedPrimary(t *testing.T) {
 	a.elapse(3 * time.Second)
 	late := a.inFlight[0].Command // revokes the lease
 	next := &harness{t: t, store: a.store, term: 2}
-	next.Lessor = New(Config{Member: 2, Rand: rand.New(rand.NewPCG(2, 2))}, a.store)
+	next.Lessor = New(Config{Member: 2, Rand: rand.New(rand.NewPCG(2, 2))}, withoutBacklog{a.store})
 	next.elapse(time.Second)
 	next.commit()
 	if err := next.renew(1); err != nil {

@@ -146,7 +146,7 @@ func (s *simulated) Start(p *process) {
 	k.lessor = New(Config{
 		Member: uint64(p.ID()), Rand: rand.New(rand.NewPCG(s.cluster.Rand().Uint64(), 0)),
 		ClockDrift: s.cluster.ClockDrift(),
-	}, p.Machine().(*kv.Store))
+	}, withoutBacklog{p.Machine().(*kv.Store)})
 	p.Answer(func(question []byte, reply func([]byte)) {
 		question, unconfirmed := bytes.CutPrefix(question, []byte(unconfirmedPrefix))
 		r := s.read(question)

@@ -1,24 +1,13 @@
 package watch
 
-import (
-	"errors"
+import "errors"
 
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
-)
+// ReadInBackground makes the hub and its streams read the store in goroutines. Call it before the first stream is
+// created.
+func (h *Hub) ReadInBackground() { h.background = func(f func()) { go f() } }
 
-type hubCapability = private.Capability[capability.Hub[*Stream]]
-
-// privateHub implements capability.Hub.
-type privateHub struct{ h *Hub }
-
-func (p privateHub) Notified() int64 { return p.h.published.Load() }
-
-func (p privateHub) ReadInBackground() { p.h.background = func(f func()) { go f() } }
-
-func (privateHub) IsReading(s *Stream) bool { return s.reading != nil || s.parked.Len() > 0 }
-
-func (privateHub) ChargeTo(s *Stream, b capability.EventBudget) { s.charged = b }
+// IsReading reports whether a watcher waits for a background read, which wakes the stream when it ends.
+func (s *Stream) IsReading() bool { return s.reading != nil || s.parked.Len() > 0 }
 
 // storeRead is a read of the store for an unsynced watcher. A stream has at most one at a time.
 type storeRead struct {

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -46,8 +45,8 @@ func (d *slowDisk) runAll() {
 	}
 }
 
-func (d *slowDisk) NextLazily(previous func(string) bool, visit func(*kv.Event, int)) (
-	int64, capability.PinnedValues, error) {
+func (d *slowDisk) NextLazily(previous kv.Previous, visit func(*kv.Event, int)) (
+	int64, kv.PinnedValues, error) {
 	revision, err := d.Next(nil, func(e *kv.Event) {
 		unread := 0
 		if !previous(e.Key) {
@@ -72,7 +71,7 @@ func (d *slowDisk) Close() {
 	d.pins--
 }
 
-func (d *slowDisk) Read(values []capability.UnreadValue) error {
+func (d *slowDisk) Read(values []kv.UnreadValue) error {
 	if d.fails() {
 		return errors.New("injected")
 	}

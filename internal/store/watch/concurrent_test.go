@@ -6,7 +6,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -22,7 +21,7 @@ func TestConcurrentWatches(t *testing.T) {
 
 const concurrentSeeds = 80
 
-// concurrentWorld is also the hub's History and Budget, which a stream calls between two holds of the hub's lock.
+// concurrentWorld is also the hub's Store and Budget, which a stream calls between two holds of the hub's lock.
 type concurrentWorld struct {
 	*world
 	tailRoom int64 // the capacity that it reports if there is no limit
@@ -73,8 +72,8 @@ type diskPin struct {
 	isClosed bool
 }
 
-func (d pinningDisk) NextLazily(previous func(string) bool, visit func(*kv.Event, int)) (
-	int64, capability.PinnedValues, error) {
+func (d pinningDisk) NextLazily(previous kv.Previous, visit func(*kv.Event, int)) (
+	int64, kv.PinnedValues, error) {
 	unread := 0
 	revision, pin, err := d.slowDisk.NextLazily(previous, func(e *kv.Event, bytes int) {
 		unread += bytes
@@ -87,7 +86,7 @@ func (d pinningDisk) NextLazily(previous func(string) bool, visit func(*kv.Event
 	return revision, &diskPin{pinningDisk: d}, err
 }
 
-func (p *diskPin) Read(values []capability.UnreadValue) error {
+func (p *diskPin) Read(values []kv.UnreadValue) error {
 	if p.isClosed {
 		p.t.Error("a load reads through a pin that is closed")
 	}
@@ -106,10 +105,12 @@ func (w *concurrentWorld) Revision() (current, compacted int64) {
 	return w.store.Revision()
 }
 
-func (w *concurrentWorld) Events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
+func (w *concurrentWorld) EventsIn(
+	key, end string, from, to int64, previous kv.Previous, visit func(*kv.Event) bool,
+) error {
 	w.meanwhile()
 	w.isReading = true
-	err := w.store.Events(from, to, previous, visit)
+	err := allKeys{w.store}.EventsIn(key, end, from, to, previous, visit)
 	w.isReading = false
 	w.meanwhile()
 	return err

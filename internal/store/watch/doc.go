@@ -1,6 +1,5 @@
-// Package watch is an implementation detail of package server: the delivery of watch events. Applications do not need
-// it. It delivers a store's changes to clients, each from a revision of its choice, in order and without gaps. Its API
-// may change in any release.
+// Package watch delivers a store's changes to the server's clients, each from a revision of its choice, in order and
+// without gaps.
 //
 // # Streams are cursors
 //

@@ -22,9 +22,9 @@ type Event struct {
 // otherwise a small one that a client has not read would keep a large one alive.
 func newEvent(e *kv.Event, previous bool) Event {
 	out := Event{Key: e.Key, Revision: e.Now.ModRevision, Deleted: e.Now.Version == 0}
-	out.now, out.nowBytes = new(keyvalue.Version(e.Now)), int32(encodedBytes(e, false))
+	out.now, out.nowBytes = new(e.Now), int32(encodedBytes(e, false))
 	if previous && e.Before.Version != 0 {
-		out.before = new(keyvalue.Version(e.Before))
+		out.before = new(e.Before)
 		out.beforeBytes = int32(keyvalue.FieldBytes(len(e.Key), out.before))
 	}
 	return out
@@ -64,12 +64,12 @@ func (e *Event) bytes(previous bool) int {
 
 // encodedBytes is Event.bytes for the result of newEvent.
 func encodedBytes(e *kv.Event, previous bool) int {
-	n := keyvalue.FieldBytes(len(e.Key), (*keyvalue.Version)(&e.Now))
+	n := keyvalue.FieldBytes(len(e.Key), &e.Now)
 	if e.Now.Version == 0 {
 		n += 2
 	}
 	if previous && e.Before.Version != 0 {
-		n += keyvalue.FieldBytes(len(e.Key), (*keyvalue.Version)(&e.Before))
+		n += keyvalue.FieldBytes(len(e.Key), &e.Before)
 	}
 	return n
 }

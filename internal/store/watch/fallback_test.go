@@ -1,22 +1,13 @@
 package watch
 
-import (
-	"testing"
+import "testing"
 
-	"github.com/balsa-raft/balsa/internal/store/kv"
-)
-
-// TestPreviousValuesWithoutLoads: a load needs both a lazy follower and background reads. Otherwise Advance reads them.
+// TestPreviousValuesWithoutLoads: a load needs background reads. Without them, Advance reads the previous values.
 func TestPreviousValuesWithoutLoads(t *testing.T) {
-	for name, change := range map[string]func(*Hub){
-		"without background reads": func(h *Hub) { h.background = nil },
-		"without a lazy follower":  func(h *Hub) { h.follower = struct{ kv.Follower }{h.follower} },
-	} {
-		s, _, write := onSlowDisk(t, "a")
-		change(s.hub)
-		write("a", "1")
-		expect(t, name, drain(t, s), "0 @3; PUT a=1/0 2-3 v2 was a=0 2-2 v1")
-	}
+	s, _, write := onSlowDisk(t, "a")
+	s.hub.background = nil
+	write("a", "1")
+	expect(t, "without background reads", drain(t, s), "0 @3; PUT a=1/0 2-3 v2 was a=0 2-2 v1")
 }
 
 // TestLargeRevisionWithASmallBudget is measured beyond the budget, or its watcher would wait for memory forever.

@@ -5,17 +5,16 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/internal/base/semaphore"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// History is what a watch needs from a store. *kv.Store implements it.
-type History interface {
+// Store is what a watch needs from a store. *kv.Store implements it.
+type Store interface {
 	// Revision returns the newest revision, and the revision of the last compaction, -1 if there was none.
 	Revision() (current, compacted int64)
-	// Events calls visit with the changes of a range of revisions, or fails with kv.ErrCompacted.
-	Events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error
+	// EventsIn calls visit with the changes of the keys [key, end) in a range of revisions, or fails with
+	// kv.ErrCompacted. It may visit events of other keys too.
+	EventsIn(key, end string, from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error
 	// Follow returns a cursor over new changes.
 	Follow() kv.Follower
 }
@@ -33,10 +32,9 @@ const (
 
 // Hub tracks which streams watch which keys, and notifies them. A store has one hub. It is safe for concurrent use.
 type Hub struct {
-	hubCapability
 	published atomic.Int64 // notified, as of the last complete advance
 
-	history  History
+	history  Store
 	window   window
 	floors   floors
 	budget   Budget              // nil: unlimited
@@ -73,7 +71,7 @@ type freshEvent struct {
 }
 
 // NewHub returns a hub for the store.
-func NewHub(h History) *Hub {
+func NewHub(h Store) *Hub {
 	f := h.Follow()
 	notified, _ := f.Next(nil, nil)
 	hub := &Hub{
@@ -85,7 +83,6 @@ func NewHub(h History) *Hub {
 	for i := range hub.shared.fillLocks {
 		hub.shared.fillLocks[i] = semaphore.New(1)
 	}
-	hub.hubCapability = private.Offer[capability.Hub[*Stream]](hub, privateHub{hub})
 	return hub
 }
 
@@ -95,6 +92,10 @@ func (h *Hub) Advance() {
 	defer h.mu.Unlock()
 	h.advance()
 }
+
+// Notified returns the revision up to which the streams have been woken for their events. It takes no lock, because a
+// hub that has fallen behind holds that while it reads the disk.
+func (h *Hub) Notified() int64 { return h.published.Load() }
 
 func (h *Hub) advance() {
 	before := h.notified
@@ -145,12 +146,11 @@ func (h *Hub) follow() (revision int64, pin *sharedPin, err error) {
 		revision, err = h.follower.Next(nil, nil) // skip the changes: no stream watches them
 		return revision, nil, err
 	}
-	lazy, ok := h.follower.(capability.LazyFollower[kv.Event])
-	if !ok || h.background == nil {
+	if h.background == nil {
 		revision, err = h.follower.Next(h.wantsPrevious, func(e *kv.Event) { h.dispatch(e, 0) })
 		return revision, nil, err
 	}
-	revision, values, err := lazy.NextLazily(h.wantsPrevious, h.dispatch)
+	revision, values, err := h.follower.NextLazily(h.wantsPrevious, h.dispatch)
 	if values != nil {
 		pin = &sharedPin{PinnedValues: values}
 		pin.users.Store(1)

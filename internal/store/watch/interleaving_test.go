@@ -10,19 +10,19 @@ import (
 // pausingHistory calls pause before and after each access to the store.
 type pausingHistory struct {
 	*kv.Store
-	follower kv.Follower
-	pause    func()
+	kv.Follower
+	pause func()
 }
 
 func (h *pausingHistory) Follow() kv.Follower {
-	h.follower = h.Store.Follow()
+	h.Follower = h.Store.Follow()
 	return h
 }
 
 func (h *pausingHistory) Next(previous kv.Previous, visit func(*kv.Event)) (int64, error) {
 	h.pause()
 	defer h.pause()
-	return h.follower.Next(previous, visit)
+	return h.Follower.Next(previous, visit)
 }
 
 func (h *pausingHistory) Revision() (current, compacted int64) {
@@ -31,10 +31,12 @@ func (h *pausingHistory) Revision() (current, compacted int64) {
 	return h.Store.Revision()
 }
 
-func (h *pausingHistory) Events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
+func (h *pausingHistory) EventsIn(
+	key, end string, from, to int64, previous kv.Previous, visit func(*kv.Event) bool,
+) error {
 	h.pause()
 	defer h.pause()
-	return h.Store.Events(from, to, previous, visit)
+	return h.Store.EventsIn(key, end, from, to, previous, visit)
 }
 
 // interleave runs test once for each of its accesses to the store, at which a key is written. Key a has the revisions 2

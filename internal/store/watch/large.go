@@ -1,9 +1,6 @@
 package watch
 
-import (
-	"github.com/balsa-raft/balsa/internal/base/semaphore"
-	"github.com/balsa-raft/balsa/internal/capability"
-)
+import "github.com/balsa-raft/balsa/internal/base/semaphore"
 
 // A stream charges a memory budget for the events that it has read and not sent. If the budget is low, it reads fewer
 // revisions at a time. A revision is sent whole, so the stream waits until at least one fits. A watcher whose own
@@ -12,12 +9,20 @@ import (
 
 // Budget is a memory budget that streams share with other users. It is safe for concurrent use, and never blocks.
 type Budget interface {
-	// Take reserves the bytes if they are available, and reports whether it did. Give releases them.
-	Take(bytes int64) bool
-	Give(bytes int64)
+	EventBudget
 	// Room is the total capacity, including what is taken.
 	Room() int64
 }
+
+// EventBudget is the part of a Budget that a stream charges.
+type EventBudget interface {
+	// Take reserves the bytes if they are available, and reports whether it did. Give releases them.
+	Take(bytes int64) bool
+	Give(bytes int64)
+}
+
+// ChargeTo makes a new stream take the hub's budget through another one, which knows the stream's client.
+func (s *Stream) ChargeTo(b EventBudget) { s.charged = b }
 
 // SetBudget sets the budget that streams charge for their events. Call it before the first stream is created.
 func (h *Hub) SetBudget(b Budget) {
@@ -52,13 +57,13 @@ func memoryOf(key string, encoded int) int { return 2*eventBytes + len(key) + 2*
 // account is the part of the budget that a stream, or a read for an unsynced watcher, holds.
 type account struct {
 	hub      *Hub
-	charged  capability.EventBudget // nil: the hub's budget
-	claimed  int64                  // bytes taken from the hub's budget
-	borrowed int64                  // bytes taken from its reserve
-	retained int                    // the memory of the batches with deferred events
+	charged  EventBudget // nil: the hub's budget
+	claimed  int64       // bytes taken from the hub's budget
+	borrowed int64       // bytes taken from its reserve
+	retained int         // the memory of the batches with deferred events
 }
 
-func (a *account) budget() capability.EventBudget {
+func (a *account) budget() EventBudget {
 	if a.charged != nil {
 		return a.charged
 	}

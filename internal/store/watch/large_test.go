@@ -156,9 +156,11 @@ type countingStore struct {
 	reads int
 }
 
-func (c *countingStore) Events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
+func (c *countingStore) EventsIn(
+	key, end string, from, to int64, previous kv.Previous, visit func(*kv.Event) bool,
+) error {
 	c.reads++
-	return c.Store.Events(from, to, previous, visit)
+	return c.Store.EventsIn(key, end, from, to, previous, visit)
 }
 
 // TestSmallEventsFlowWithoutBudget: a watcher that waits for memory neither holds up small events of its stream, nor
@@ -206,7 +208,7 @@ func TestReadAheadLeavesBudget(t *testing.T) {
 // unreadable is a store whose disk has failed.
 type unreadable struct{ *kv.Store }
 
-func (unreadable) Events(int64, int64, kv.Previous, func(*kv.Event) bool) error {
+func (unreadable) EventsIn(string, string, int64, int64, kv.Previous, func(*kv.Event) bool) error {
 	return io.ErrUnexpectedEOF
 }
 

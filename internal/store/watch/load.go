@@ -5,7 +5,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/parallel"
 	"github.com/balsa-raft/balsa/internal/base/semaphore"
-	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // The hub adds an event to the tail even if its previous value is still on the disk. A load then reads that value once
@@ -31,14 +31,14 @@ const (
 // values may encode those events.
 type valueLoad struct {
 	state   atomic.Int32
-	values  []capability.UnreadValue
+	values  []kv.UnreadValue
 	pin     *sharedPin
 	waiters map[*Stream]struct{} // guarded by the hub's lock
 }
 
 // sharedPin keeps the values of one advance readable until its last user has finished.
 type sharedPin struct {
-	capability.PinnedValues
+	kv.PinnedValues
 	users atomic.Int64
 }
 
@@ -88,7 +88,7 @@ func (h *Hub) queueLoads(events []Event, pin *sharedPin) {
 				e := &events[at]
 				e.load = l
 				l.values = append(l.values,
-					capability.UnreadValue{Key: e.Key, Version: e.before, Length: h.fresh[at].unreadBytes})
+					kv.UnreadValue{Key: e.Key, Version: e.before, Length: h.fresh[at].unreadBytes})
 			}
 			h.enqueue(q, l)
 		}

@@ -9,8 +9,6 @@ import (
 	"testing/synctest"
 
 	"github.com/balsa-raft/balsa/internal/base/semaphore"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -19,11 +17,7 @@ func TestServersHub(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := kv.New()
 		hub := NewHub(store)
-		server := private.Of[capability.Hub[*Stream]](hub)
-		if server == nil {
-			t.Fatal("the hub lacks its capability")
-		}
-		server.ReadInBackground()
+		hub.ReadInBackground()
 		s := hub.NewStream(1 << 20)
 		apply(store, put("a", "1"))
 		create(t, s, Request{Key: []byte("a"), Start: 1})
@@ -31,20 +25,20 @@ func TestServersHub(t *testing.T) {
 			hub.readers.Acquire(nil)
 		}
 		expect(t, "while the disk stalls", drain(t, s))
-		wasReading := server.IsReading(s)
+		wasReading := s.IsReading()
 		hub.readers.Release()
 		<-s.Wake()
 		expect(t, "afterwards", drain(t, s), "0 @2; PUT a=1/0 2-2 v1")
 		apply(store, put("a", "2"), put("other", ""))
 		hub.Advance()
-		if !wasReading || server.IsReading(s) || server.Notified() != 4 {
-			t.Errorf("reading: %v, and then %v; notified: %d", wasReading, server.IsReading(s), server.Notified())
+		if !wasReading || s.IsReading() || hub.Notified() != 4 {
+			t.Errorf("reading: %v, and then %v; notified: %d", wasReading, s.IsReading(), hub.Notified())
 		}
 		expect(t, "from the tail", drain(t, s), "0 @3; PUT a=2/0 2-3 v2")
 	})
 	s, _, write := onSlowDisk(t, "a")
 	write("a", "1")
-	if drain(t, s); !(privateHub{}).IsReading(s) {
+	if drain(t, s); !s.IsReading() {
 		t.Error("a stream that waits for a load is not reading")
 	}
 }
@@ -240,7 +234,7 @@ func TestWindowLimits(t *testing.T) {
 		for range 20 {
 			apply(store, put("a", ""))
 		}
-		hub := NewHub(struct{ History }{store}) // which also visits the keys outside a watcher's range
+		hub := NewHub(allKeys{store})
 		hub.window = test.window
 		s := hub.NewStream(1 << 20)
 		w := s.watchers[create(t, s, Request{Key: []byte(test.key), Start: 2})]
@@ -303,17 +297,26 @@ func TestCancelAbandonsOnlyItsOwnRead(t *testing.T) {
 	}
 }
 
+// allKeys also visits the keys outside a watcher's range, as a store on disk may.
+type allKeys struct{ *kv.Store }
+
+func (s allKeys) EventsIn(_, _ string, from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
+	return s.Store.EventsIn("", "", from, to, previous, visit)
+}
+
 // brokenHistory fails the reads that start at a revision.
 type brokenHistory struct {
-	History
+	Store
 	from int64
 }
 
-func (h *brokenHistory) Events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
+func (h *brokenHistory) EventsIn(
+	key, end string, from, to int64, previous kv.Previous, visit func(*kv.Event) bool,
+) error {
 	if from == h.from {
 		return errors.New("injected")
 	}
-	return h.History.Events(from, to, previous, visit)
+	return h.Store.EventsIn(key, end, from, to, previous, visit)
 }
 
 // TestReadFailsAfterASharedWindow: the watcher must not skip the revisions that the window lacks.
@@ -449,18 +452,20 @@ func TestReadHoldsItsMemory(t *testing.T) {
 
 // askingHistory records for which keys a read wants previous values. A store on disk reads no others.
 type askingHistory struct {
-	History
+	Store
 	wanted []string
 }
 
-func (h *askingHistory) Events(from, to int64, previous kv.Previous, visit func(*kv.Event) bool) error {
+func (h *askingHistory) EventsIn(
+	key, end string, from, to int64, previous kv.Previous, visit func(*kv.Event) bool,
+) error {
 	h.wanted = slices.DeleteFunc([]string{"a", "other"}, func(key string) bool { return !previous(key) })
-	return h.History.Events(from, to, previous, visit)
+	return h.Store.EventsIn(key, end, from, to, previous, visit)
 }
 
 func TestReplayAsksForItsPreviousValues(t *testing.T) {
 	for previous, want := range map[bool][]string{true: {"a"}, false: nil} {
-		history := &askingHistory{History: kv.New()}
+		history := &askingHistory{Store: kv.New()}
 		s := NewHub(history).NewStream(1 << 20)
 		create(t, s, Request{Key: []byte("a"), Start: 1, Previous: previous})
 		drain(t, s)
@@ -471,7 +476,7 @@ func TestReplayAsksForItsPreviousValues(t *testing.T) {
 // TestCancellationNamesTheRevision after the one that never fits, and not after the first that was examined.
 func TestCancellationNamesTheRevision(t *testing.T) {
 	store := kv.New()
-	hub := NewHub(struct{ History }{store})
+	hub := NewHub(allKeys{store})
 	hub.SetBudget(&fakeBudget{all: 1})
 	hub.floors = floors{}
 	apply(store, put("other", ""), put("a", "1"))

@@ -119,16 +119,12 @@ func (s *Stream) removeSynced(w *watcher) {
 	s.needs = 0 // the memory may have been for this watcher
 }
 
-// events calls History.Events for a selection. It may visit other events too.
+// events calls Store.EventsIn for a selection. It may visit other events too.
 func (h *Hub) events(sel *selection, from, to int64, visit func(*kv.Event) bool) error {
 	previous := func(key string) bool { return sel.previous && sel.covers(key) }
-	store, ok := h.history.(*kv.Store) // not an interface, which would bypass a wrapper that embeds it
-	if !ok {
-		return h.history.Events(from, to, previous, visit)
-	}
 	end := sel.end
 	if sel.single {
 		end = sel.key + "\x00"
 	}
-	return store.EventsIn(sel.key, end, from, to, previous, visit)
+	return h.history.EventsIn(sel.key, end, from, to, previous, visit)
 }

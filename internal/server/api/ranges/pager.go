@@ -8,8 +8,6 @@ import (
 	"context"
 	"math"
 
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/store/keyvalue"
@@ -106,7 +104,7 @@ func (p *Pager) Read(out *Response, mayGrow func(bytes int64) bool) (err error) 
 func (p *Pager) readStep(out *Response, mayGrow func(bytes int64) bool) (full bool, err error) {
 	account, enoughBytes, enoughKeys := memory.Of(p.ctx), out.Bytes()+grpcmem.PartBytes, out.Keys+stepKeysMin
 	var notCharged error
-	p.pace(capability.Pacing{IsLong: p.seen > 0, Sends: true}) // a small range must not wait for the large ones
+	p.pace(kv.Pacing{IsLong: p.seen > 0, Sends: true}) // a small range must not wait for the large ones
 	err = p.step(p.pinned, !p.rest.KeysOnly, func(key []byte, v *kv.Stored) bool {
 		p.nextBytes = p.fieldBytes(key, v)
 		if growth := out.KVs.Layout().Growth(p.nextBytes); growth > 0 {
@@ -120,7 +118,7 @@ func (p *Pager) readStep(out *Response, mayGrow func(bytes int64) bool) (full bo
 			notCharged = err
 			return false
 		}
-		*b = keyvalue.AppendField(*b, kvsField, key, (*keyvalue.Version)(&v.Version))
+		*b = keyvalue.AppendField(*b, kvsField, key, &v.Version)
 		out.Keys++
 		return true
 	})
@@ -134,7 +132,7 @@ func (p *Pager) Measure(out *Response, bytesMax int64) (grpcmem.Layout, error) {
 	if ahead.Ended || layout.Bytes > bytesMax {
 		return layout, nil
 	}
-	p.pace(capability.Pacing{})
+	p.pace(kv.Pacing{})
 	err := ahead.step(p.pinned, false, func(key []byte, v *kv.Stored) bool {
 		layout = layout.With(p.fieldBytes(key, v))
 		return layout.Bytes <= bytesMax
@@ -147,15 +145,15 @@ func (p *Pager) Count() (int64, error) {
 	if !p.More {
 		return p.seen, nil
 	}
-	p.pace(capability.Pacing{})
+	p.pace(kv.Pacing{})
 	unread, err := p.pinned.Count(p.rest.Key, p.rest.RangeEnd)
 	return p.seen + unread, err
 }
 
 // pace sets how the next read of the store waits for scan slots.
-func (p *Pager) pace(pacing capability.Pacing) {
+func (p *Pager) pace(pacing kv.Pacing) {
 	pacing.Call = p.ctx
-	*private.OptionOf[capability.Pacing](p.pinned) = pacing
+	p.pinned.Pacing = pacing
 }
 
 // fieldBytes returns the encoded size of a key, even if its value was not read.
@@ -164,7 +162,7 @@ func (p *Pager) fieldBytes(key []byte, v *kv.Stored) int {
 	if p.rest.KeysOnly {
 		value = 0
 	}
-	return keyvalue.FieldBytesFor(len(key), value, (*keyvalue.Version)(&v.Version))
+	return keyvalue.FieldBytesFor(len(key), value, &v.Version)
 }
 
 // step calls take for the next keys that the client wants. The first key that take rejects stays unread.

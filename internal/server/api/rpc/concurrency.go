@@ -16,7 +16,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
 	"github.com/balsa-raft/balsa/internal/server/member"
 	"github.com/balsa-raft/balsa/internal/server/member/access"
-	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
@@ -82,7 +81,7 @@ func (q *queues) enqueue(
 	if err != nil {
 		return nil, err
 	}
-	if entry.Found && renewal.IsEnding(q.store, lease) { // Join has put nothing, so the store has not checked the lease
+	if entry.Found && q.store.IsEnding(lease) { // Join has put nothing, so the store has not checked the lease
 		return nil, rpctypes.ErrGRPCLeaseNotFound
 	}
 	if ctx.Err() != nil && !entry.Found {

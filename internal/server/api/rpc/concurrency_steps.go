@@ -7,8 +7,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/server/api/concurrency"
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
@@ -82,7 +80,7 @@ func (q *queues) firstEvents(ctx context.Context, r *pb.WatchCreateRequest) (*pb
 	stream := q.watches.NewStream(q.config.MaxRequestBytes)
 	defer stream.Close()
 	charged := q.watchMemory.For(memory.Of(ctx).Client())
-	private.Of[capability.Hub[*watch.Stream]](q.watches).ChargeTo(stream, charged)
+	stream.ChargeTo(charged)
 	if _, _, err := stream.Create(watch.Request{Key: r.Key, RangeEnd: r.RangeEnd, Start: r.StartRevision}); err != nil {
 		return nil, err
 	}

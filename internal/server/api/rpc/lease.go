@@ -126,7 +126,7 @@ func (s *LeaseService) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest
 	out := &ranges.Response{}
 	out.Rest.Header = s.view.FillHeader(&pb.ResponseHeader{}, revision)
 	ctx.(*callctx.Unary).Encoded = out
-	for last, more := renewal.LastEndedGrant(s.store), true; more; {
+	for last, more := s.store.LastEndedGrant(), true; more; {
 		batch := s.store.LeasesAfter(last, raftnode.LeasesPerRead)
 		for _, l := range batch {
 			if err := appendLeaseStatus(ctx, &out.KVs, l.ID); err != nil {

@@ -8,8 +8,6 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/internal/store/watch"
@@ -27,7 +25,7 @@ func TestDiskStoreInGoroutines(t *testing.T) {
 	}
 	defer store.Close()
 	hub := watch.NewHub(store.Store)
-	private.Of[capability.Hub[*watch.Stream]](hub).ReadInBackground()
+	hub.ReadInBackground()
 	const keys, last = 200, 1500
 	value := func(revision int64) string { return strings.Repeat(fmt.Sprintf("%5d", revision), 1000) }
 	follow := func() {

@@ -6,7 +6,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/internal/store/watch"
@@ -17,13 +16,13 @@ func TestWriteDuringIdleReport(t *testing.T) {
 	withTable(t, func(f *fixture) {
 		store := kv.New()
 		hub := watch.NewHub(store)
-		l := &localFeed{feed: f.store, events: hub.NewStream(1), hub: fakeHub{notified: func() int64 {
+		l := &localFeed{feed: f.store, events: hub.NewStream(1), notified: func() int64 {
 			store.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 				yield(balsa.Entry[kv.Command, kv.Response]{Command: kv.Command{Put: &kv.PutRequest{Key: []byte("a")}}})
 			})
 			hub.Advance()
 			return 2
-		}}}
+		}}
 		l.events.Create(watch.Request{Key: []byte("a")})
 		l.reportIdle()
 		if f.store.idleRevision != 0 {
@@ -32,25 +31,50 @@ func TestWriteDuringIdleReport(t *testing.T) {
 	})
 }
 
-type fakeHub struct {
-	notified  func() int64
-	isReading bool
+// stalledStore reads its history only once resume is closed.
+type stalledStore struct {
+	*kv.Store
+	resume chan struct{}
 }
 
-func (h fakeHub) Notified() int64                                { return h.notified() }
-func (h fakeHub) ChargeTo(*watch.Stream, capability.EventBudget) {}
-func (h fakeHub) ReadInBackground()                              {}
-func (h fakeHub) IsReading(*watch.Stream) bool                   { return h.isReading }
+func (s stalledStore) EventsIn(
+	key, end string, from, to int64, previous kv.Previous, visit func(*kv.Event) bool,
+) error {
+	<-s.resume
+	return s.Store.EventsIn(key, end, from, to, previous, visit)
+}
 
 // TestNotIdleDuringARead: a proxy would resume after the events that wait for the stalled disk.
 func TestNotIdleDuringARead(t *testing.T) {
 	withTable(t, func(f *fixture) {
-		l := &localFeed{feed: f.store, events: watch.NewHub(kv.New()).NewStream(1)}
-		for _, isReading := range []bool{true, false} {
-			l.hub = fakeHub{func() int64 { return 2 }, isReading}
-			if l.reportIdle(); (f.store.idleRevision == 2) == isReading {
-				f.t.Errorf("reading: %v, and idle at revision %d", isReading, f.store.idleRevision)
+		store := stalledStore{kv.New(), make(chan struct{})}
+		store.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
+			yield(balsa.Entry[kv.Command, kv.Response]{Command: kv.Command{Put: &kv.PutRequest{Key: []byte("a")}}})
+		})
+		hub := watch.NewHub(store)
+		hub.ReadInBackground()
+		hub.Advance()
+		l := &localFeed{feed: f.store, events: hub.NewStream(1 << 20), notified: hub.Notified}
+		l.events.Create(watch.Request{Key: []byte("a"), Start: 1})
+		drain := func() {
+			for more := true; more; {
+				select {
+				case <-l.events.Wake():
+				default:
+				}
+				_, more = l.events.Next()
 			}
+			l.reportIdle()
+		}
+		drain()
+		if f.store.idleRevision != 0 {
+			f.t.Errorf("during the read, the feed is idle at revision %d", f.store.idleRevision)
+		}
+		close(store.resume)
+		<-l.events.Wake()
+		drain()
+		if f.store.idleRevision != 2 {
+			f.t.Errorf("after the read, the feed is idle at revision %d, want 2", f.store.idleRevision)
 		}
 	})
 }

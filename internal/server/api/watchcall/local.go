@@ -7,8 +7,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
@@ -22,12 +20,12 @@ import (
 // localFeed serves a call's watchers from this member's store. Any call of events may wait for the disk.
 type localFeed struct {
 	*call
-	feed    *feed
-	events  *watch.Stream
-	hub     capability.Hub[*watch.Stream]
-	stall   membudget.Stall
-	checked *auth.State // the state for which all watchers were authorized
-	isUsed  bool        // events has had a watcher; until then, a stalled store does not block the handler
+	feed     *feed
+	events   *watch.Stream
+	notified func() int64 // Hub.Notified
+	stall    membudget.Stall
+	checked  *auth.State // the state for which all watchers were authorized
+	isUsed   bool        // events has had a watcher; until then, a stalled store does not block the handler
 }
 
 // serveLocalFeed returns why the call ends.
@@ -35,10 +33,10 @@ func serveLocalFeed(c *call) (err error) {
 	charged := c.table.limits.memory
 	l := &localFeed{
 		call: c, feed: c.table.feeds[fromStore], stall: membudget.Stall{ClientWatchMemory: charged},
-		events: c.watches.NewStream(c.config.MaxRequestBytes + etcdapi.GRPCOverheadBytes),
-		hub:    private.Of[capability.Hub[*watch.Stream]](c.watches),
+		events:   c.watches.NewStream(c.config.MaxRequestBytes + etcdapi.GRPCOverheadBytes),
+		notified: c.watches.Notified,
 	}
-	l.hub.ChargeTo(l.events, charged)
+	l.events.ChargeTo(charged)
 	defer l.events.Close()
 	interval := c.config.WatchProgressInterval
 	// Jitter keeps clients that reconnected together from all getting progress notifications at the same moment.
@@ -89,11 +87,11 @@ func (l *localFeed) step(tick <-chan time.Time) error {
 
 // reportIdle may be called only while the last call of events is a Next without a response.
 func (l *localFeed) reportIdle() {
-	revision := l.hub.Notified() // first: the hub wakes the stream before it advances
+	revision := l.notified() // first: the hub wakes the stream before it advances
 	//mutant:true 3 watch-idle-during-a-read
 	//mutant:true 1 watch-idle-despite-unread-events
 	//mutant:stale len(l.events.Wake()) watch-idle-checked-before-the-revision
-	if len(l.events.Wake()) == 0 && !l.events.Stalled() && !l.hub.IsReading(l.events) {
+	if len(l.events.Wake()) == 0 && !l.events.Stalled() && !l.events.IsReading() {
 		l.feed.idle(revision)
 	}
 }

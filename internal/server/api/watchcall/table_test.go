@@ -164,8 +164,7 @@ func TestStoreRestoredFromSnapshot(t *testing.T) {
 func TestIdleRevision(t *testing.T) {
 	withTable(t, func(f *fixture) {
 		c := f.table.call
-		hub := fakeHub{notified: func() int64 { return 2 }}
-		l := &localFeed{feed: f.store, events: c.watches.NewStream(1), hub: hub}
+		l := &localFeed{feed: f.store, events: c.watches.NewStream(1), notified: func() int64 { return 2 }}
 		l.reportIdle()
 		_, proxy := f.watcherAt(1)
 		l.events.Create(watch.Request{Key: []byte("a")})

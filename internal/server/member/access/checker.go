@@ -25,6 +25,7 @@ type Store interface {
 	Auth() *auth.State
 	VisitLeaseKeys(id int64, visit func(key string) bool)
 	LeasesAfter(grant uint64, limit int) []kv.Lease
+	CheckWriter(id int64, user string, authRevision uint64, check func() error) error
 }
 
 // Config has the settings and the dependencies. member.Config and member.Member document them.

@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 )
@@ -14,12 +12,11 @@ import (
 // renewal would read the keys from a disk that may be stalled.
 func (s *Checker) permitsRenewal(a *auth.State, c *auth.Caller, id int64) error {
 	check := func() error { return s.permitsLease(a, c, id, a.MayWrite) }
-	store := private.Of[capability.Store](s.Store)
 	// The cache does not cover the validity of the caller's token.
-	if store == nil || a.Authenticated(*c) != nil || a.MayAdminister(*c) == nil {
+	if a.Authenticated(*c) != nil || a.MayAdminister(*c) == nil {
 		return check()
 	}
-	return store.CheckWriter(id, c.User, a.Revision(), check)
+	return s.Store.CheckWriter(id, c.User, a.Revision(), check)
 }
 
 // IsKnownToRenew reports whether Authorize would admit the renewal of each lease, without a wait or the disk.
@@ -37,8 +34,8 @@ func (s *Checker) IsKnownToRenew(ctx context.Context, ids []int64) bool {
 	case a.MayAdminister(who.CallerAt(a)) == nil:
 		return true
 	}
-	store, uncached := private.Of[capability.Store](s.Store), func() error { return auth.ErrPermissionDenied }
-	return store != nil && !slices.ContainsFunc(ids, func(id int64) bool {
-		return store.CheckWriter(id, who.Caller.User, a.Revision(), uncached) != nil
+	uncached := func() error { return auth.ErrPermissionDenied }
+	return !slices.ContainsFunc(ids, func(id int64) bool {
+		return s.Store.CheckWriter(id, who.Caller.User, a.Revision(), uncached) != nil
 	})
 }

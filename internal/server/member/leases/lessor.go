@@ -160,7 +160,7 @@ func (l *lessor) renew(r *renewals) ([]renewal.Result, error) {
 	token, now := l.committed.Keeper().Token, l.clock.now()
 	items := make([]*lease.Renewal, len(r.ids))
 	for i, id := range r.ids {
-		items[i] = &lease.Renewal{ID: id, Look: r.look || renewal.IsEnding(l.store, id)}
+		items[i] = &lease.Renewal{ID: id, Look: r.look || l.store.IsEnding(id)}
 	}
 	l.core.Renew(now, items...)
 	l.core.ReadEnded(now, nil)
@@ -179,7 +179,7 @@ func (l *lessor) renew(r *renewals) ([]renewal.Result, error) {
 			l.requestTick() // only a tick makes this member the active lessor, once there is a lease
 		}
 		// The store is read again, because it may have been restored from a snapshot in between.
-		if item.Look != r.look || renewal.IsEnding(l.store, item.ID) {
+		if item.Look != r.look || l.store.IsEnding(item.ID) {
 			results[i] = renewal.Result{Token: token}
 		}
 	}

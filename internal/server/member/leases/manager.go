@@ -10,9 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
-	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/internal/store/lease"
 )
 
 // Node is what the package needs of the Raft node.
@@ -24,10 +22,8 @@ type Node interface {
 
 // Store is what the package needs of the local store.
 type Store interface {
-	Auth() *auth.State
+	renewal.AppliedStore
 	VisitLeaseKeys(id int64, visit func(key string) bool)
-	Refuses(c kv.Command) error
-	lease.Store
 }
 
 // Config has the settings and the dependencies. member.Config and member.Member document them.

@@ -69,7 +69,7 @@ func (m *WatchMemory) For(client *fair.Ledger) ClientWatchMemory {
 	return ClientWatchMemory{m, m.Budget.LedgerOf(client)}
 }
 
-// Take implements capability.EventBudget.
+// Take implements watch.EventBudget.
 func (m ClientWatchMemory) Take(bytes int64) bool {
 	events := m.Events.Add(bytes)
 	capacity := m.Budget.Capacity() - events/2 // see eventsCapacity
@@ -83,7 +83,7 @@ func (m ClientWatchMemory) Take(bytes int64) bool {
 	return true
 }
 
-// Give implements capability.EventBudget.
+// Give implements watch.EventBudget.
 func (m ClientWatchMemory) Give(bytes int64) {
 	m.Budget.Give(m.client, bytes)
 	m.Events.Add(-bytes)

@@ -10,8 +10,6 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/manual"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -26,6 +24,7 @@ type Node interface {
 // Store is what the package needs of the local store.
 type Store interface {
 	Revision() (current, compacted int64)
+	History() kv.History
 }
 
 // Config has the dependencies.
@@ -42,21 +41,17 @@ type Config struct {
 }
 
 // Starter starts a new history if one is due. It is safe for concurrent use. With a nil Starter, none is due.
-type Starter struct {
-	Config
-
-	state capability.Store // nil for a test's store
-}
+type Starter struct{ Config }
 
 // New returns a Starter.
-func New(c Config) *Starter { return &Starter{Config: c, state: private.Of[capability.Store](c.Store)} }
+func New(c Config) *Starter { return &Starter{Config: c} }
 
 // IsDue reports whether the local store still has the old history, so that clients must not see it. It never waits.
 func (s *Starter) IsDue() bool {
-	if s == nil || s.state == nil {
+	if s == nil {
 		return false
 	}
-	history := s.state.History()
+	history := s.Store.History()
 	//mutant:false 2 force-continues-the-old-history
 	return history.IsDue() || s.Forced.Into(s.Cluster) && history.Cluster != s.Cluster
 }
@@ -94,7 +89,7 @@ func (s *Starter) MarkOriginal() {
 func (s *Starter) propose(ctx context.Context) error {
 	floor, _ := s.Store.Revision()
 	source := floor
-	if history := s.state.History(); history.IsDue() {
+	if history := s.Store.History(); history.IsDue() {
 		source = history.DueFrom
 	}
 	first, isSure := revclock.First(time.Now(), source, floor)

@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -45,11 +43,10 @@ func TestStart(t *testing.T) {
 				}
 			}
 			node, files := soleNode{kv.New()}, memfs.New()
-			state := private.Of[capability.Store](node.Store)
 			_, err := node.Propose(t.Context(), kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 1, TTL: 60}})
 			check(err)
 			if test.isRestored {
-				check(state.RequireNewHistory(0, false))
+				check(node.Store.RequireNewHistory(0, false))
 			}
 			check(files.MkdirAll("member"))
 			check(test.forced.Write(files, "member"))
@@ -62,8 +59,8 @@ func TestStart(t *testing.T) {
 			}
 			check(New(config).Start(t.Context()))
 			revision, _ := node.Revision()
-			if revision > revclock.Margin != test.raises || state.IsEnding(1) != test.endsLeases {
-				t.Errorf("revision %d; the lease has ended: %v", revision, state.IsEnding(1))
+			if revision > revclock.Margin != test.raises || node.Store.IsEnding(1) != test.endsLeases {
+				t.Errorf("revision %d; the lease has ended: %v", revision, node.Store.IsEnding(1))
 			}
 			if left, err := datadir.ReadForced(files, "member"); err != nil || left != (datadir.Forced{}) {
 				t.Errorf("the directory still has %+v, %v", left, err)

@@ -12,7 +12,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/internal/store/lease"
 	"github.com/balsa-raft/balsa/internal/store/watch"
 )
 
@@ -45,15 +44,23 @@ type Store interface {
 	Measure(ctx context.Context, op kv.Op, bytesMax int64) (built, encoded int64)
 	// Auth returns the users and their permissions: see kv.Store.Auth.
 	Auth() *auth.State
+	AuthBytes() int64
 	NotifyAuth(chan<- struct{})
 	// Members returns what the members have published, in no particular order.
 	Members() []kv.MemberAttributes
 	// Pin keeps a revision readable over several reads.
 	Pin(revision int64) (*kv.Pinned, error)
-	watch.History
+	watch.Store
 	// Notify makes the store do a non-blocking send on c whenever it may have changed.
 	Notify(c chan<- struct{})
-	lease.Store
+	// These read the leases: see kv.Store.
+	Lease(id int64) (kv.Lease, bool)
+	LeasesAfter(grant uint64, n int) []kv.Lease
+	CountLeases() int64
+	Keeper() kv.Keeper
+	IsEnding(id int64) bool
+	LastEndedGrant() uint64
+	CheckWriter(id int64, user string, authRevision uint64, check func() error) error
 	VisitLeaseKeys(id int64, visit func(key string) bool)
 	CountLeaseKeys(id int64) int64
 	// Level is the feature level that a member must support to read the store.
@@ -80,13 +87,15 @@ type Store interface {
 	// TrimTo is Trim for a physical compaction, and reports whether that is complete.
 	TrimTo(revision int64) (done bool)
 	Counts() kv.Counts
+	LargeCommandSteps() int64
+	// History returns what the store records of a restore or a recovery.
+	History() kv.History
 }
 
 // LeasesPerRead is how many leases are read from the store at once. Commands wait meanwhile.
 const LeasesPerRead = 512
 
-// EventSource is a node that reports its events. Store has a method of the same name, so Node omits it: one test
-// double can then be both.
+// EventSource is a node that reports its events.
 type EventSource interface {
 	Events(ctx context.Context) iter.Seq2[balsa.Event, balsa.Status]
 }

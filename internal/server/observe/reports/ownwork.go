@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/cputime"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/store/memory"
 )
@@ -17,7 +16,7 @@ const ownWorkSamples = 4
 
 // ownWork measures how busy the member keeps itself. It is safe for concurrent use.
 type ownWork struct {
-	store capability.Store // nil for a test double
+	store Store
 
 	mu      sync.Mutex
 	samples []workSample // oldest first
@@ -30,12 +29,9 @@ type workSample struct {
 }
 
 func (w *ownWork) now() workSample {
-	s := workSample{at: time.Now()}
+	s := workSample{at: time.Now(), largeCommandSteps: w.store.LargeCommandSteps()}
 	if memory.OwnsProcess.Load() { // otherwise the CPU time is also that of an application, or of other members
 		s.cpu = cputime.Used()
-	}
-	if w.store != nil {
-		s.largeCommandSteps = w.store.LargeCommandSteps()
 	}
 	return s
 }

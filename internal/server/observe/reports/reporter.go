@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/volatile"
@@ -52,6 +51,7 @@ type Store interface {
 	Size() int64
 	Alarms() []kv.Alarm
 	Counts() kv.Counts
+	LargeCommandSteps() int64
 	Revision() (current, compacted int64)
 }
 
@@ -72,7 +72,7 @@ type Config struct {
 	SharedSettings map[string]string
 	TokenKey       diagnosis.KeyDigest
 	Listeners      []diagnosis.Listener
-	StoreDisk      capability.RepairableDisk
+	StoreDisk      kv.RepairableDisk
 
 	Node       Node
 	Store      Store

@@ -7,8 +7,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/diagnosis/diskprobe"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -41,7 +39,7 @@ type sampler struct {
 func newSampler(dir string, st Store, start func(func())) *sampler {
 	return &sampler{
 		started: diagnosis.Now(), old: oldBytes{store: st, start: start}, probe: diskprobe.Fsync{Dir: dir},
-		work: ownWork{store: private.Of[capability.Store](st)},
+		work: ownWork{store: st},
 	}
 }
 

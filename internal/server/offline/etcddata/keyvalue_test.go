@@ -3,6 +3,7 @@ package etcddata
 import (
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/store/keyvalue"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
@@ -10,7 +11,7 @@ import (
 
 func FuzzParseKeyValue(f *testing.F) {
 	v := kv.Version{Value: []byte("value"), CreateRevision: 2, ModRevision: 300, Version: 4, Lease: -5}
-	f.Add(v.AppendKeyValue(nil, "key"))
+	f.Add(keyvalue.Append(nil, "key", &v))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := parseKeyValue(b)
 		var want mvccpb.KeyValue
@@ -18,7 +19,7 @@ func FuzzParseKeyValue(f *testing.F) {
 			return
 		}
 		encoded, _ := proto.Marshal(&want)
-		if err != nil || string(c.Now.AppendKeyValue(nil, c.Key)) != string(encoded) {
+		if err != nil || string(keyvalue.Append(nil, c.Key, &c.Now)) != string(encoded) {
 			t.Errorf("got %+v, %v; want %v", c, err, &want)
 		}
 	})

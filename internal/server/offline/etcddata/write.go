@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/base/osfile"
+	"github.com/balsa-raft/balsa/internal/store/keyvalue"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -130,7 +131,7 @@ func (w *encoder) putKeys() {
 		if version.Version == 0 {
 			key, version = append(key, 't'), kv.Version{}
 		}
-		value = version.AppendKeyValue(value[:0], c.Key)
+		value = keyvalue.Append(value[:0], c.Key, &version)
 		w.put(key, value)
 		w.versions++
 		return w.err

@@ -9,8 +9,6 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -67,8 +65,7 @@ func TestNewHistoryIsTheDefault(t *testing.T) {
 		check(t, err)
 		_, err = balsa.LoadDataDir(config, store)
 		check(t, err)
-		state := private.Of[capability.Store](store)
-		if got := [2]bool{state.History().IsDue(), state.IsEnding(1)}; got != want {
+		if got := [2]bool{store.History().IsDue(), store.IsEnding(1)}; got != want {
 			t.Errorf("%+v: a new history is due, and the lease has ended: %v, want %v", h, got, want)
 		}
 	}

@@ -178,11 +178,6 @@ func (nopDurableStateMachine) Sync() error { return nil }
 
 // Checkpoints lets the host find the files that the member has received and not restored yet. Without them it would
 // report that the state is lost.
-func (s nopDurableStateMachine) Checkpoints() checkpoint.Store {
-	files, _ := s.disk.(checkpoint.Store)
-	return files
-}
+func (s nopDurableStateMachine) Checkpoints() checkpoint.Store { return s.disk }
 
-func (s nopDurableStateMachine) Diagnosis() string {
-	return s.disk.(capability.Diagnoser).Diagnosis()
-}
+func (s nopDurableStateMachine) Diagnosis() string { return s.disk.Diagnosis() }

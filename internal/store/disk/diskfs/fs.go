@@ -1,6 +1,5 @@
-// Package diskfs is an implementation detail of package disk: an adapter from vfs.FS to Pebble's file system interface.
-// Applications do not need it. With it, the simulator and tests run a store on a simulated disk with crashes, torn
-// writes, corruption, ENOSPC and I/O errors. Its API may change in any release.
+// Package diskfs adapts a vfs.FS to Pebble's file system interface. With it, the simulator and tests run a store on a
+// simulated disk with crashes, torn writes, corruption, ENOSPC and I/O errors.
 //
 // A vfs.FS has no hard links. Pebble needs them only for checkpoints and ingested files, and falls back to copying. Not
 // every vfs.FS can remove directories, so an empty one may remain.

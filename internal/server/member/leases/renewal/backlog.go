@@ -5,7 +5,6 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -27,22 +26,17 @@ type backlogState struct {
 }
 
 // Observed is embedded in a state machine, so that its host fills a Backlog.
-type Observed struct {
-	backlog *Backlog
-	store   capability.LeaseStore
-}
+type Observed struct{ backlog *Backlog }
 
 var _ capability.LogObserved[balsa.ReadConsistency] = Observed{}
 
-// Observe returns the Observed for a state machine that wraps store.
-func (b *Backlog) Observe(store *kv.Store) Observed {
-	return Observed{b, private.Of[capability.Store](store)}
-}
+// Observe returns the Observed that fills b.
+func (b *Backlog) Observe() Observed { return Observed{b} }
 
 // ObserveLog implements capability.LogObserved.
 func (o Observed) ObserveLog(readIndex balsa.ReadConsistency) capability.LogObserver {
 	o.backlog.readLevel, o.backlog.backlogState = readIndex, backlogState{leases: map[int64]*command{}}
-	return &observer{backlog: o.backlog, store: o.store}
+	return &observer{backlog: o.backlog}
 }
 
 // ReadLevel returns the level of a read that confirms the commit index, but does not wait until it is applied.

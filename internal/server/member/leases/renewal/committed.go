@@ -3,8 +3,6 @@ package renewal
 import (
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -13,6 +11,7 @@ import (
 type AppliedStore interface {
 	Store
 	LeasesAfter(grant uint64, n int) []kv.Lease
+	CountLeases() int64
 	Auth() *auth.State
 	Refuses(c kv.Command) error
 }
@@ -51,14 +50,6 @@ func (c Committed) HasUnappliedGrant() bool {
 		}
 	}
 	return false
-}
-
-// CountLeases returns the number of applied leases.
-func (c Committed) CountLeases() (n int64, known bool) {
-	if leases := private.Of[capability.Store](c.AppliedStore); leases != nil {
-		return leases.Count(), true
-	}
-	return 0, false
 }
 
 // TTL returns the granted TTL of a lease, 0 if there is no such lease, or TTLNotYet if that is not known yet.

@@ -2,7 +2,6 @@ package renewal
 
 import (
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -39,7 +38,6 @@ func (c *command) leaseID() (id int64, ok bool) {
 // when they are applied. The shard owns it.
 type observer struct {
 	backlog *Backlog
-	store   capability.LeaseStore
 
 	uncommitted, unapplied []*command // oldest first
 	last                   balsa.Index
@@ -64,7 +62,7 @@ func (o *observer) Append(i balsa.Index, encoded []byte) {
 	o.skipTo(i - 1)
 	//mutant:earlier gap-checked-after-the-append
 	o.last = i
-	if len(encoded) == 0 || !o.store.AffectsLeases(encoded) {
+	if len(encoded) == 0 || !kv.AffectsLeases(encoded) {
 		return
 	}
 	var c kv.Command

@@ -6,8 +6,6 @@ package renewal
 import (
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -15,20 +13,7 @@ import (
 type Store interface {
 	Lease(id int64) (kv.Lease, bool)
 	Keeper() kv.Keeper
-}
-
-// IsEnding reports whether a lease is from before a recovery that may have lost its keys. To clients it does not exist.
-func IsEnding(store Store, id int64) bool {
-	leases := private.Of[capability.Store](store)
-	return leases != nil && leases.IsEnding(id)
-}
-
-// LastEndedGrant returns the grant number after which the leases exist for clients.
-func LastEndedGrant(store Store) uint64 {
-	if leases := private.Of[capability.Store](store); leases != nil {
-		return leases.LastEndedGrant()
-	}
-	return 0
+	IsEnding(id int64) bool
 }
 
 // TTLNotYet is the TTL of a renewal that must be retried.
@@ -50,7 +35,7 @@ func (r Result) IsConfirmedBy(store Store, id int64) bool {
 	token := store.Keeper().Token
 	granted, _ := store.Lease(id)
 	// A holder learns at once that a lease cannot be renewed, although its keys stay until it expires.
-	if r.TTL == 0 && IsEnding(store, id) {
+	if r.TTL == 0 && store.IsEnding(id) {
 		return token == r.Token
 	}
 	//mutant:true 1 revoked-lease-renewed

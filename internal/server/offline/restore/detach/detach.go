@@ -9,8 +9,6 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -53,7 +51,7 @@ func (h History) Require(store *kv.Store) error {
 		return fmt.Errorf("cannot bump revision %d by %d: %w", revision, h.Raise, ErrRaiseTooLarge)
 	}
 	//mutant:replace !h.KeepLeases false restore-keeps-the-leases
-	return private.Of[capability.Store](store).RequireNewHistory(h.Raise, !h.KeepLeases)
+	return store.RequireNewHistory(h.Raise, !h.KeepLeases)
 }
 
 // Store prepares the new history, and forgets the old members.
