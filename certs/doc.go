@@ -20,8 +20,8 @@
 //
 // # Revocation
 //
-// The connections of balsa.TLS and of server.Config.ClientTLS are verified again within about a second after a file has
-// changed. Those whose certificate is now revoked, or has no trusted CA, are closed, and all others stay open. A
+// The connections of balsa.TLS and of the server's client ports are verified again within about a second after a file
+// has changed. Those whose certificate is now revoked, or has no trusted CA, are closed, and all others stay open. A
 // client's connection is also closed when its certificate expires, but a connection between members is not. With any
 // other use, such as tls.NewListener, a change applies only to new connections.
 package certs

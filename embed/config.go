@@ -4,17 +4,14 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
-	"os"
 
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/internal/base/asynclog"
-	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 	"github.com/balsa-raft/balsa/internal/server/api/application"
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/instance"
-	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
+	"github.com/balsa-raft/balsa/internal/server/start/embedded"
 )
 
 // Config configures one member. The zero value is a one-member cluster with etcd's default ports on localhost, and the
@@ -47,19 +44,20 @@ type Config struct {
 	UserHandlers map[string]http.Handler
 }
 
-func (c Config) load() (_ *loader.Server, warnings []string, _ error) {
+// options converts the configuration.
+func (c Config) options() (embedded.Options, error) {
 	flags := map[string]string{}
 	if c.File != "" {
 		flags["config-file"] = c.File
 	}
 	maps.Copy(flags, c.Settings)
 	if c.File != "" && flags["config-file"] != c.File {
-		return nil, nil, loader.Invalid("Config.File and the setting config-file differ: remove one of them")
+		return embedded.Options{}, loader.Invalid("Config.File and the setting config-file differ: remove one of them")
 	}
-	return loader.Load(loader.Input{
-		Flags: flags, Embedded: true, Version: buildinfo.Version(buildinfo.DevVersion),
-		JoinLogin: &dial.Login{User: c.JoinUser, Password: c.JoinPassword},
-	})
+	return embedded.Options{
+		Flags: flags, JoinLogin: &dial.Login{User: c.JoinUser, Password: c.JoinPassword}, Logger: c.Logger,
+		Complete: c.addServices,
+	}, nil
 }
 
 // addServices adds the application's endpoints to the member's settings.
@@ -69,35 +67,4 @@ func (c Config) addServices(s *loader.Server) error {
 		return loader.Invalid("%w", err)
 	}
 	return nil
-}
-
-// openLog sets the member's logger.
-func (c Config) openLog(s *loader.Server) (closeLog func(), err error) {
-	if c.Logger != nil {
-		s.Logger, closeLog = asynclog.Wrap(c.Logger)
-		return closeLog, nil
-	}
-	streams := serverlog.Streams{Stdout: os.Stdout, Stderr: os.Stderr}
-	s.Logger, closeLog, err = serverlog.Open(streams, s.LogOutputs, s.LogLevel, s.LogFormat)
-	return closeLog, err
-}
-
-// convert returns the member's configuration. closeLog must be called once the member has stopped.
-func (c Config) convert() (_ *loader.Server, closeLog func(), _ error) {
-	s, warnings, err := c.load()
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := c.addServices(s); err != nil {
-		return nil, nil, err
-	}
-	closeLog, err = c.openLog(s)
-	if err != nil {
-		return nil, nil, err
-	}
-	if _, err := s.Configure(warnings); err != nil {
-		closeLog()
-		return nil, nil, err
-	}
-	return s, closeLog, nil
 }

@@ -99,22 +99,6 @@ func TestJoinWithAuthentication(t *testing.T) {
 	run(t, c)
 }
 
-func TestWorkingDirectoryMayChange(t *testing.T) {
-	dir := t.TempDir()
-	t.Chdir(dir)
-	noError(t, os.WriteFile("key", []byte(strings.Repeat("secret", 8)), 0o600))
-	const token = "jwt,sign-method=HS256,priv-key="
-	settings := map[string]string{"audit-log": "audit", "backup-url": "./archive", "auth-token": token + "key"}
-	s, _, err := Config{Settings: settings}.load()
-	noError(t, err)
-	key := strings.TrimPrefix(s.AuthToken, token)
-	for _, path := range []string{s.Dir, s.AuditLog, s.Backup.URL, key} {
-		if filepath.Dir(path) != dir {
-			t.Errorf("%s is not in %s", path, dir)
-		}
-	}
-}
-
 func TestMembershipOfASoleMember(t *testing.T) {
 	t.Parallel()
 	m := run(t, single(t, "listen-client-urls=http://127.0.0.1:0"))[0]

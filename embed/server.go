@@ -2,11 +2,10 @@ package embed
 
 import (
 	"context"
-	"errors"
-	"log/slog"
 	"net"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/start/embedded"
 	"github.com/balsa-raft/balsa/internal/server/start/supervisor"
 )
 
@@ -24,31 +23,15 @@ type Server struct {
 //
 // ctx bounds only this call. The member runs until Close.
 func Start(ctx context.Context, config Config) (*Server, error) {
-	s, closeLog, err := config.convert()
+	options, err := config.options()
 	if err != nil {
-		return nil, explain(err)
+		return nil, err
 	}
-	finish := func(err error) error {
-		defer closeLog()
-		err = explain(err)
-		if err != nil { // an application may never read Err
-			logStop(s.Logger, err)
-		}
-		return err
-	}
-	service, err := supervisor.Start(ctx, supervisor.Options{Server: s, BindsAtOnce: true, Finish: finish})
+	service, err := embedded.Start(ctx, options)
 	if err != nil {
 		return nil, err
 	}
 	return &Server{service}, nil
-}
-
-func logStop(log *slog.Logger, err error) {
-	if errors.Is(err, balsa.ErrRemoved) {
-		log.Info("server stopped", "cause", err)
-	} else {
-		log.Error("server failed", "error", err)
-	}
 }
 
 // Ready returns a channel that is closed once the cluster has a leader and this member serves requests. It stays

@@ -3,24 +3,32 @@
 //
 //	client, err := clientv3.NewFromURL(etcdtest.Start(t))
 //
-// It is the server that "balsa server" runs, as a cluster of one member. To test a state machine of your own, see
-// package balsatest.
+// It is the server that "balsa server" runs, with the same disk store, as a cluster of one member. To test a state
+// machine of your own, see package balsatest.
 package etcdtest
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
+	"maps"
+	"strconv"
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/start/embedded"
+	"github.com/balsa-raft/balsa/internal/server/start/supervisor"
 )
 
 // startTimeout is generous, so that tests do not fail on an overloaded host.
 const startTimeout = time.Minute
 
 // Start starts an empty server and returns its client URL, such as http://127.0.0.1:41873. The server accepts writes
-// when Start returns. It serves etcd's gRPC API, the JSON gateway, /health and /metrics, and keeps its data in memory.
+// when Start returns. It serves etcd's gRPC API, the JSON gateway, /health and /metrics. Its data is in a temporary
+// directory, and is not synced to disk.
 //
 // The server stops when the test and its subtests have completed. If the test has failed, the server's log is added to
 // its output. Each call starts an independent server on free ports, so tests can run in parallel.
@@ -28,43 +36,87 @@ const startTimeout = time.Minute
 // If the server cannot start, Start calls t.Fatal, so it must be called from the test's goroutine.
 func Start(t testing.TB) string {
 	t.Helper()
-	log := new(logTail)
-	t.Cleanup(func() {
-		t.Helper()
-		if t.Failed() {
-			t.Logf("etcdtest: server log:\n%s", log)
-		}
-	})
-	// Not t.Context, which is already canceled if Start is called from a cleanup function.
-	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
-	defer cancel()
-	s, err := server.Open(ctx, config(log))
-	if err != nil {
-		t.Fatalf("etcdtest: failed to start the server: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := s.Close(); err != nil {
-			t.Errorf("etcdtest: failed to stop the server: %v", err)
-		}
-	})
-	select {
-	case <-s.Ready():
-	case <-s.Done():
-		t.Fatalf("etcdtest: the server stopped during startup: %v", s.Err())
-	case <-ctx.Done():
-		t.Fatalf("etcdtest: the server is not ready after %v", startTimeout)
-	}
-	return "http://" + s.Addrs()[0].String()
+	return StartWith(t, nil)
 }
 
-func config(log *logTail) server.Config {
-	const name, anyPort = "default", "127.0.0.1:0"
-	peerURLs := []string{"http://" + anyPort}
-	id := server.MemberID(peerURLs, "etcdtest")
-	return server.Config{
-		Name: name, ID: id, InMemory: true, ListenClients: []string{anyPort},
-		Members: []server.Member{{ID: id, Name: name, PeerURLs: peerURLs}}, ClusterID: server.ClusterID([]uint64{id}),
-		BcryptCost: server.BcryptCostMin, // the default costs each login 50 ms or more of CPU
-		Logger:     slog.New(slog.NewTextHandler(log, nil)),
+// StartWith is Start with settings: see Open.
+func StartWith(t testing.TB, settings map[string]string) string {
+	t.Helper()
+	s, err := Open(settings)
+	if err != nil {
+		t.Fatal(err)
 	}
+	t.Cleanup(func() {
+		t.Helper()
+		if err := s.Close(); err != nil {
+			t.Error(err)
+		}
+		if t.Failed() {
+			t.Logf("etcdtest: server log:\n%s", s.Log())
+		}
+	})
+	return s.URL()
+}
+
+// Server is a server that runs until Close. It is safe for concurrent use.
+type Server struct {
+	service *supervisor.Service
+	log     *logTail
+}
+
+// Open is Start for a server that outlives a test, such as one for a whole TestMain. The caller must close it.
+//
+// settings are flags of "balsa server" by name, such as "max-txn-ops": see docs/reference/settings.md. They may be
+// nil. Open rejects "data-dir": to keep the data, use package embed.
+func Open(settings map[string]string) (*Server, error) {
+	if _, isSet := settings["data-dir"]; isSet {
+		return nil, errors.New("etcdtest: the data directory is always temporary: remove the setting data-dir, or " +
+			"use package embed")
+	}
+	s := &Server{log: new(logTail)}
+	if err := s.start(settings); err != nil {
+		return nil, fmt.Errorf("etcdtest: failed to start the server: %w\n%s", err, s.log)
+	}
+	return s, nil
+}
+
+func (s *Server) start(chosen map[string]string) (err error) {
+	flags := map[string]string{
+		"listen-client-urls": "http://127.0.0.1:0",
+		"bcrypt-cost":        strconv.Itoa(settings.BcryptCostMin), // the default costs each login 50 ms or more of CPU
+	}
+	maps.Copy(flags, chosen)
+	if flags["listen-client-urls"] == "" {
+		return errors.New("the setting listen-client-urls is empty: remove it, or set a URL")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
+	defer cancel()
+	logger := slog.New(slog.NewTextHandler(s.log, nil))
+	s.service, err = embedded.StartTemporary(ctx, embedded.Options{Flags: flags, Logger: logger})
+	if err != nil {
+		return err
+	}
+	select {
+	case <-s.service.Ready():
+		return nil
+	case <-s.service.Done():
+		return s.service.Close()
+	case <-ctx.Done():
+		return errors.Join(fmt.Errorf("it is not ready after %v", startTimeout), s.service.Close())
+	}
+}
+
+// URL returns the server's client URL, such as http://127.0.0.1:41873.
+func (s *Server) URL() string { return s.service.ClientURLs()[0] }
+
+// Log returns the last lines of the server's log.
+func (s *Server) Log() string { return s.log.String() }
+
+// Close stops the server, and deletes its data.
+func (s *Server) Close() error {
+	err := s.service.Close()
+	if err != nil && !errors.Is(err, balsa.ErrRemoved) { // a test may remove the member
+		return fmt.Errorf("etcdtest: the server has failed: %w", err)
+	}
+	return nil
 }

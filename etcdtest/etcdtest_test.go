@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"runtime"
 	"runtime/pprof"
 	"slices"
@@ -51,6 +52,43 @@ func TestParallelServersAreIndependent(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSettings(t *testing.T) {
+	client := pb.NewKVClient(connect(t, StartWith(t, map[string]string{"max-request-bytes": "100"})))
+	_, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 200)})
+	if !strings.Contains(fmt.Sprint(err), "request is too large") {
+		t.Errorf("a put above the limit: %v", err)
+	}
+	for name, want := range map[string]string{
+		"max-txn-op": "did you mean max-txn-ops", "data-dir": "always temporary", "listen-client-urls": "is empty",
+	} {
+		s, err := Open(map[string]string{name: ""})
+		if err == nil {
+			s.Close()
+		}
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("with %s: got %v, want %q", name, err, want)
+		}
+	}
+}
+
+func TestKeysAreInTheDiskStore(t *testing.T) {
+	temp := t.TempDir()
+	t.Setenv("TMPDIR", temp)
+	Start(t)
+	if manifests, _ := filepath.Glob(filepath.Join(temp, "*/member/store/*/MANIFEST-*")); len(manifests) == 0 {
+		t.Error("there is no disk store")
+	}
+}
+
+// "balsa server" does not bootstrap if default.etcd may have a restored snapshot. A test's own must not matter.
+func TestWorkingDirectoryIsIgnored(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.Symlink("default.etcd", "default.etcd"); err != nil { // unreadable for root too
+		t.Skip(err)
+	}
+	firstPut(t, connect(t, Start(t)))
 }
 
 // A server leaks no file, goroutine or listener, even if a client still has a watch. It does not use the working

@@ -1,6 +1,7 @@
 package etcdtest_test
 
 import (
+	"log"
 	"net/http"
 	"testing"
 
@@ -21,4 +22,19 @@ func ExampleStart() {
 			t.Errorf("health check: %s", response.Status)
 		}
 	}
+}
+
+// In real code this is the body of TestMain(m *testing.M).
+func ExampleOpen() {
+	var endpoint string // a variable of the package, for all its tests
+	_ = func(m *testing.M) {
+		s, err := etcdtest.Open(map[string]string{"max-txn-ops": "1024"})
+		if err != nil {
+			log.Fatal(err)
+		}
+		defer s.Close()
+		endpoint = s.URL()
+		m.Run()
+	}
+	_ = endpoint
 }

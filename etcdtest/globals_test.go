@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// These tests are not in package server, whose own tests register flags and gRPC's gzip.
+// These tests are not in package instance, whose own tests register flags and gRPC's gzip.
 
 func TestServerRegistersNoHandlersFlagsOrMetrics(t *testing.T) {
 	firstPut(t, connect(t, Start(t)))

@@ -24,7 +24,7 @@ type Restart struct {
 	// Settings are what Report.Settings would be.
 	Settings map[string]string `json:"settings,omitzero"`
 	// InUse and TokenKey are reported in Report.Settings and Report.TokenKeys. InUse are the shared settings that
-	// server.Config does not show, such as the contents of the files that a running member reloads.
+	// a server's Settings do not show, such as the contents of the files that a running member reloads.
 	InUse    map[string]string `json:"-"`
 	TokenKey KeyDigest         `json:"-"`
 	// InitialPeers are the other names in --initial-cluster: see Report.NeverAdded.
@@ -137,7 +137,7 @@ func (c *cluster) restartOmissions() (all []Omission) {
 	for _, m := range c.reporting() {
 		if r := m.seen.Report; r.Restart == nil && len(r.Certificates) > 0 {
 			files := sprintf("the files that a restart of %s would load", m.title)
-			all = append(all, Omission{files, "it does not report them, as in a program that calls server.Open"})
+			all = append(all, Omission{files, "it does not report them, as in \"balsa dev\""})
 		}
 	}
 	return all

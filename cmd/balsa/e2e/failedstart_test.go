@@ -29,11 +29,12 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testserver"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/server"
 )
 
 const leftOver = "snap-0000000000000001-0000000000000001-0000000000000001.tmp"
@@ -152,27 +153,29 @@ func (s *stopped) manifest(t *testing.T) string {
 // tearManifest cuts into the second record: the store has no keys then, and no record says that it had any.
 func (s *stopped) tearManifest(t *testing.T) { noError(t, os.Truncate(s.manifest(t), 50)) }
 
-func (s *stopped) config(log *proctest.Buffer) server.Config {
-	c := server.Config{
-		Name: "a", Dir: s.dir, ID: 1, Join: s.cluster, ListenPeer: s.peer, ListenClients: []string{"127.0.0.1:0"},
-		HeartbeatInterval: 5 * time.Millisecond, ElectionTimeout: 50 * time.Millisecond,
-		AuditLog: filepath.Join(s.dir, "audit.log"), Logger: slog.New(slog.NewTextHandler(log, nil)),
+func (s *stopped) config(log *proctest.Buffer) testserver.Config {
+	c := testserver.Config{
+		Settings: settings.Settings{
+			Name: "a", Dir: s.dir, ListenPeer: s.peer, ListenClients: []string{"127.0.0.1:0"},
+			HeartbeatInterval: 5 * time.Millisecond, ElectionTimeout: 50 * time.Millisecond,
+			AuditLog: filepath.Join(s.dir, "audit.log"),
+		},
+		Identity: settings.Identity{ID: 1, Join: s.cluster},
+		Deps:     settings.Deps{Logger: slog.New(slog.NewTextHandler(log, nil))},
 	}
-	converted, _, deps := settings.FromFields(c)
-	loader.UseDiskStore(converted, &deps, 1<<20, 1<<20)
-	c.OpenStore, c.StoreCacheBytes = deps.OpenStore, converted.StoreCacheBytes
+	loader.UseDiskStore(&c.Settings, &c.Deps, 1<<20, 1<<20)
 	return c
 }
 
 // start returns the error of a start, which must have changed nothing. A start that succeeds must serve all keys, or
 // report corruption.
-func (s *stopped) start(t *testing.T, change func(*server.Config)) error {
+func (s *stopped) start(t *testing.T, change func(*testserver.Config)) error {
 	t.Helper()
 	before, config := s.files(t), s.config(&proctest.Buffer{})
 	if change != nil {
 		change(&config)
 	}
-	srv, err := server.Open(t.Context(), config)
+	srv, err := testserver.Open(t.Context(), config)
 	if err != nil {
 		s.expectFiles(t, before, err)
 		return err
@@ -192,7 +195,7 @@ func (s *stopped) start(t *testing.T, change func(*server.Config)) error {
 	return nil
 }
 
-func (s *stopped) readAll(t *testing.T, srv *server.Server) error {
+func (s *stopped) readAll(t *testing.T, srv *starter.Member) error {
 	conn, err := grpc.NewClient(srv.Addrs()[0].String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	noError(t, err)
 	defer conn.Close()
@@ -274,12 +277,12 @@ func TestStartWithWrongSettings(t *testing.T) {
 	defer taken.Close()
 	s, old := newStopped(t, true), newStopped(t, false)
 	noError(t, os.RemoveAll(filepath.Join(old.dir, loader.StoreDir)))
-	for want, change := range map[string]func(*server.Config){
-		"for peers":          func(c *server.Config) { c.ListenPeer = taken.Addr().String() },
-		"already in use":     func(c *server.Config) { c.ListenClients = []string{taken.Addr().String()} },
-		"belongs to cluster": func(c *server.Config) { c.Join++ },
-		"belongs to member":  func(c *server.Config) { c.ID++ },
-		"audit log":          func(c *server.Config) { c.AuditLog = filepath.Join(c.Dir, "identity", "log") },
+	for want, change := range map[string]func(*testserver.Config){
+		"for peers":          func(c *testserver.Config) { c.ListenPeer = taken.Addr().String() },
+		"already in use":     func(c *testserver.Config) { c.ListenClients = []string{taken.Addr().String()} },
+		"belongs to cluster": func(c *testserver.Config) { c.Join++ },
+		"belongs to member":  func(c *testserver.Config) { c.ID++ },
+		"audit log":          func(c *testserver.Config) { c.AuditLog = filepath.Join(c.Dir, "identity", "log") },
 	} {
 		for _, s := range []*stopped{s, old} {
 			if err := s.start(t, change); err == nil || !strings.Contains(err.Error(), want) {
@@ -287,7 +290,7 @@ func TestStartWithWrongSettings(t *testing.T) {
 			}
 		}
 	}
-	if err := s.start(t, func(c *server.Config) { c.OpenStore = nil }); err == nil {
+	if err := s.start(t, func(c *testserver.Config) { c.OpenStore = nil }); err == nil {
 		t.Error("a store in memory starts without the keys")
 	}
 	// The end of the snapshot is checked first, and its blocks only when they are read.
@@ -314,7 +317,7 @@ func TestSurvivorWithTornManifest(t *testing.T) {
 	s.tearManifest(t)
 	store := &stopped{dir: filepath.Join(s.dir, loader.StoreDir)}
 	before, log := store.files(t), &proctest.Buffer{}
-	srv, err := server.Open(t.Context(), s.config(log))
+	srv, err := testserver.Open(t.Context(), s.config(log))
 	noError(t, err)
 	await(t, "the member to lead", func() bool { return srv.Status().Leader == 1 })
 	noError(t, srv.Close())

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
-	"github.com/balsa-raft/balsa/server"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testserver"
 )
 
 // TestCorruptLastCopy: a single member reports corruption and keeps serving. Its next start changes nothing.
@@ -19,7 +19,7 @@ func TestCorruptLastCopy(t *testing.T) {
 	s, log := newStopped(t, true), &proctest.Buffer{}
 	config := s.config(log)
 	config.ScrubInterval = 20 * time.Millisecond
-	srv, err := server.Open(t.Context(), config)
+	srv, err := testserver.Open(t.Context(), config)
 	noError(t, err)
 	defer srv.Close()
 	await(t, "the keys", func() bool { return s.readAll(t, srv) == nil })

@@ -60,7 +60,7 @@ var aboveLibrary = []layer{
 	{trees: []string{"internal/store/disk"}, modules: []string{pebble, s2},
 		only: []string{base, "vfs", "internal/storage", "internal/health", root, "internal/store"}},
 	{trees: []string{"internal/server"}, modules: serverModules, tests: []string{"server"}},
-	{trees: []string{"server"}, tests: serverModules},
+	{trees: []string{"server"}},
 	{trees: []string{"embed"}, modules: etcdModules},
 	{trees: []string{"etcdtest"}, modules: []string{"testing"}, tests: serverModules},
 	{trees: []string{"cmd"}, modules: commandModules},
@@ -70,6 +70,7 @@ var aboveLibrary = []layer{
 		modules: []string{bbolt}},
 	{trees: []string{"examples/embedded"}, only: []string{"embed"}, modules: etcdModules},
 	{trees: []string{"test"}},
+	{trees: []string{"test/server"}, tests: serverModules},
 }
 
 // unlayered are trees that every layer but raft may import. They may import no third-party module.

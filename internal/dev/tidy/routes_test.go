@@ -12,7 +12,7 @@ import (
 )
 
 // routesTest checks that the current server serves the listed paths that each release served.
-const routesTest = "server/released_routes_test.go"
+const routesTest = "test/server/released_routes_test.go"
 
 // routeDirs are the packages that register HTTP paths.
 var routeDirs = []string{"server", "internal/server/instance", "internal/server/api/httpapi"}
@@ -26,7 +26,7 @@ func TestRoutes(t *testing.T) {
 	found, n := checkRoutes(loadModule(t), string(listed))
 	expectNone(t, found)
 	if n == 0 {
-		t.Error("found no HTTP paths in package server")
+		t.Error("found no HTTP paths in the server")
 	}
 }
 
@@ -37,7 +37,7 @@ func TestRoutesPlanted(t *testing.T) {
 	expectPlanted(t, src, found)
 }
 
-// checkRoutes finds the HTTP paths that package server serves and that are not listed. n is the total number of paths.
+// checkRoutes finds the HTTP paths that the server serves and that are not listed. n is the total number of paths.
 func checkRoutes(src *source, listed string) (found []finding, n int) {
 	for _, f := range filesOf(src, routeDirs...) {
 		ast.Inspect(f.ast, func(node ast.Node) bool {

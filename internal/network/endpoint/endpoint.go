@@ -3,7 +3,7 @@
 // An address is host:port or unix://PATH. A URL adds a scheme that selects TLS: http, https, unix or unixs. Each kind
 // of input has its own parser, because etcd accepts different forms for each:
 //
-//	ParseListen     a listen address in server.Config
+//	ParseListen     a listen address in a server's Settings
 //	CheckURL        a URL in a server flag, such as --listen-client-urls
 //	Normalize       an endpoint that a client dials
 //	PeerURL         a peer URL in an argument

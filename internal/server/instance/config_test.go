@@ -63,7 +63,7 @@ func openTestNode(t testing.TB, r *run) (raftnode.Node, raftnode.Store) {
 // OpenWithStarter is starter.Open. That package imports this one, so the external test package sets it.
 var OpenWithStarter func(context.Context, Params) (*Server, error)
 
-// openPublic starts a member as server.Open does.
+// openPublic starts a member through package starter, as "balsa dev" does.
 func openPublic(t *testing.T, c Config) (*Server, error) {
 	p, err := c.params()
 	if err != nil {

@@ -4,16 +4,20 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 func TestFsyncIsOffOnlyOnRequest(t *testing.T) {
-	if files, _ := DataFiles(&settings.Settings{Dir: "d"}, serverenv.Env{}); files != vfs.OS() {
+	filesOf := func(noFsync bool) vfs.FS {
+		c := testConfig(t)
+		c.Env, c.Dir, c.UnsafeNoFsync = serverenv.Env{}, t.TempDir(), noFsync
+		return newTestRun(t, c).files
+	}
+	if files := filesOf(false); files != vfs.OS() {
 		t.Errorf("the default file system is %T", files)
 	}
-	if files, _ := DataFiles(&settings.Settings{UnsafeNoFsync: true}, serverenv.Env{}); files != nosyncfs.OS() {
+	if files := filesOf(true); files != nosyncfs.OS() {
 		t.Errorf("the file system with UnsafeNoFsync is %T", files)
 	}
 }

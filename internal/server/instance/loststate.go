@@ -27,10 +27,9 @@ func (r *run) explainLostState(n *balsa.Node[kv.Command, kv.Response], err error
 		return err
 	}
 	cause := fmt.Errorf("server: this member has no keys, and has not opened the disk store in %s", unused)
-	advice := remedy.Do(remedy.FixSettings, "Start it with package embed, or let Config.OpenStore open that directory")
+	advice := remedy.Do(remedy.FixSettings, "Start it with --store disk")
 	if standard := fspath.Join(r.MemberDir, datadir.StoreDir); unused != standard {
-		advice = remedy.Do(remedy.FixSettings, "If that is its store, rename it to %s, or let Config.OpenStore open it",
-			standard)
+		advice = remedy.Do(remedy.FixSettings, "If that is its store, rename it to %s", standard)
 	}
 	if err == nil {
 		r.Logger.Warn("fetching the keys from another member", "cause", cause.Error(), "advice", advice.String())

@@ -408,13 +408,11 @@ func TestConfigOfAJoiner(t *testing.T) {
 	}{
 		{func(c *Config) {}, ""},
 		{func(c *Config) { c.Members = []settings.Member{{ID: c.ID}} }, "exclude each other"},
-		{func(c *Config) { c.ID = 0 }, "Config.ID is zero"},
-		{func(c *Config) { c.ListenPeer = "" }, "Config.ListenPeer is empty"},
-		{func(c *Config) { c.MaxRequestBytes = settings.MaxRequestBytesLimit + 1 }, "must be at most 25165824"},
-		{func(c *Config) { c.MaxLearners = -1 }, "must not be negative"},
+		{func(c *Config) { c.ID = 0 }, "Identity.ID is zero"},
+		{func(c *Config) { c.ListenPeer = "" }, "Settings.ListenPeer is empty"},
 		{func(c *Config) { c.Join, c.Members = 0, []settings.Member{{ID: c.ID, PeerURLs: []string{"nowhere"}}} },
 			"the first must be http://HOST:PORT"},
-		{func(c *Config) { c.PeerURLs = []string{"https://a:1"} }, "https://a:1 requires TLS, but Config.PeerTLS"},
+		{func(c *Config) { c.PeerURLs = []string{"https://a:1"} }, "https://a:1 requires TLS, but this member has no"},
 	} {
 		c := testConfig(t)
 		c.Members, c.ClusterID, c.Join = nil, 0, 9

@@ -41,7 +41,8 @@ func checkPeerTLS(p Params) error {
 		return strings.HasPrefix(u, "https:") || strings.HasPrefix(u, "unixs:")
 	})
 	if p.PeerTLS == nil && i >= 0 {
-		return fmt.Errorf("server: peer URL %s requires TLS, but Config.PeerTLS is not set", urls[i])
+		return fmt.Errorf("server: peer URL %s requires TLS, but this member has no peer TLS: set --peer-cert-file, "+
+			"--peer-key-file and --peer-trusted-ca-file, or use http://", urls[i])
 	}
 	return nil
 }

@@ -73,7 +73,7 @@ func (s *Server) startRepair(ctx context.Context) {
 	s.start(func() {
 		select {
 		case <-s.ready: // until then, the store's directory may have to stay unchanged
-			if err := datadir.ClaimStore(s.run.Env.Files(), s.run.MemberDir); err != nil {
+			if err := datadir.ClaimStore(s.run.files, s.run.MemberDir); err != nil {
 				s.run.Logger.Warn("failed to record the owner of the store", "error", err)
 			}
 			disk.Scrub(ctx, s.run.ScrubInterval)

@@ -23,7 +23,7 @@ type Config struct {
 	settings.Identity
 	settings.Deps
 
-	// MemberDir has the member's files. It is Dir or a subdirectory, and empty for a member that has them in memory.
+	// MemberDir has the member's files. It is Dir or a subdirectory.
 	MemberDir string
 	// ClientURLs are AdvertiseClientURLs, or else the URLs of the listeners.
 	ClientURLs []string

@@ -73,7 +73,7 @@ func Listen(listen ListenFunc, addresses []string, secure *tls.Config) (all []Li
 	for _, address := range addresses {
 		p, err := endpoint.ParseListen(address)
 		if err == nil && p.Secure && secure == nil {
-			err = fmt.Errorf("%s needs a certificate, and Config.ClientTLS has none", address)
+			err = fmt.Errorf("%s needs a certificate, and there is none: set --cert-file and --key-file", address)
 		}
 		i, isOpen := at[endpoint.Endpoint{Network: p.Network, Address: p.Address, Secure: !p.Secure}]
 		isOpen = isOpen && !transport.AnyPort(p.Address) // the system chooses a port for each

@@ -149,9 +149,6 @@ func (s *snapshotter) tryLinearizableRead(ctx context.Context) (isConfirmed bool
 
 // RemoveTempSnapshot removes the file that 0.2.0 leaves behind if it crashes during a snapshot.
 func RemoveTempSnapshot(files vfs.FS, dir string) error {
-	if dir == "" { // the member is in memory
-		return nil
-	}
 	if err := files.Remove(filepath.Join(dir, SnapshotFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

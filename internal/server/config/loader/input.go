@@ -19,6 +19,8 @@ type Input struct {
 	Version     string
 	// Embedded means that Flags come from an application's code: see embedded.go.
 	Embedded bool
+	// Temporary means that the data directory is new and disposable, so no data elsewhere can be meant for it.
+	Temporary bool
 	// Offline means that nothing will listen, as in a restore. An https:// peer URL then needs no certificates.
 	Offline bool
 	// AsEtcd means that the binary was invoked as etcd, whose scripts expect a new data directory at NAME.etcd.

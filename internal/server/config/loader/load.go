@@ -77,7 +77,9 @@ func loadWith(in Input, compare func(*loadResult)) *loadResult {
 	if path != "" && len(file) == 0 && len(r.errs) == 0 { // a failed export leaves an empty file
 		r.warnings = append(r.warnings, fmt.Sprintf("--config-file %s sets nothing", path))
 	}
-	r.settings.otherDirs = findOtherDirs(in, r.values, file)
+	if !in.Temporary {
+		r.settings.otherDirs = findOtherDirs(in, r.values, file)
+	}
 	r.settings.emptyValue = r.findEmptyValue(f)
 	r.fail(r.chooseDataDir(in, file))
 	r.apply()

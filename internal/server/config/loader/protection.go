@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
 )
 
 // Protection that was meant is in force, or the server does not start. This file has that rule for the settings that
@@ -78,8 +77,8 @@ func isProtective(name string) bool {
 
 func always(*Server) bool { return true }
 
-func (c *Server) hasClientTLS() bool      { return settings.HasTLS(c.clientURLs()) }
-func (c *Server) listensForPeerTLS() bool { return settings.HasTLS(c.listenPeer) }
+func (c *Server) hasClientTLS() bool      { return anyHasTLS(c.clientURLs()) }
+func (c *Server) listensForPeerTLS() bool { return anyHasTLS(c.listenPeer) }
 func (c *Server) hasTLS() bool            { return c.hasClientTLS() || c.listensForPeerTLS() }
 
 // checkProtection reports each protective setting that would not be in force. The settings must have been applied.
@@ -196,7 +195,7 @@ func clientsUseTLS(r *loadResult) string {
 }
 
 func clientsCannotBypass(r *loadResult) string {
-	if bypass := settings.CertificateBypass(r.settings.listenClient, r.settings.clientHTTP); bypass != "" {
+	if bypass := certificateBypass(r.settings.listenClient, r.settings.clientHTTP); bypass != "" {
 		return r.lacksClientTLS(bypass)
 	}
 	return ""
@@ -232,7 +231,7 @@ func peersUseTLS(r *loadResult) string {
 func peersMayUseTLS(r *loadResult) string {
 	c := r.settings
 	isComplete := c.peer.auto || c.peer.files.Cert != "" && c.peer.files.CA != ""
-	if isComplete && !settings.HasTLS(c.PeerURLs) && c.isBootstrapped() {
+	if isComplete && !anyHasTLS(c.PeerURLs) && c.isBootstrapped() {
 		return ""
 	}
 	return peersUseTLS(r)

@@ -326,6 +326,7 @@ func TestSettingsWrong(t *testing.T) {
 		{args: "--auth-token jwt,sign-method=RS256", want: "needs priv-key=FILE, or pub-key=FILE"},
 		{args: "--auth-token magic", want: `unknown token type: use simple or jwt`},
 		{args: "--auth-token-ttl soon", want: `--auth-token-ttl "soon" is not a duration`},
+		{args: "--max-learners -1", want: `--max-learners "-1" is not a number`},
 		{args: "--bcrypt-cost much", want: `--bcrypt-cost "much" is not a number`},
 		{args: "--cors ui.example", want: `--cors "ui.example" contains "ui.example": use http://HOST, ` +
 			`https://HOST:PORT or *`},

@@ -78,10 +78,9 @@ func (e Env) Absolute(name string) string {
 	return abspath.Of(name)
 }
 
-// MonitorDisk returns the monitor of a data directory's free space. dir is empty for a server that has its data in
-// memory.
+// MonitorDisk returns the monitor of a data directory's free space.
 func (e Env) MonitorDisk(dir string) *resources.Disk {
-	if dir == "" || e.FS != nil {
+	if e.FS != nil {
 		return resources.NoDisk()
 	}
 	memberDir, _ := datadir.Find(vfs.OS(), dir) // the start reports an error, and a wait still measures dir

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,14 +24,14 @@ func (s Settings) withCanonicalCluster() (_ *Settings, err error) {
 	setDefault(&s.Token, DefaultToken)
 	s.PeerURLs, err = canonicalURLs(s.PeerURLs)
 	if err != nil {
-		return &s, condition.Invalidf("Config.PeerURLs: %v", err)
+		return &s, condition.Invalidf("the advertised peer URLs: %v", err)
 	}
 	s.InitialCluster = slices.Clone(s.InitialCluster)
 	for i := range s.InitialCluster {
 		m := &s.InitialCluster[i]
 		m.PeerURLs, err = canonicalURLs(m.PeerURLs)
 		if err != nil {
-			return &s, condition.Invalidf("Config.InitialCluster: %s: %v", m.Name, err)
+			return &s, condition.Invalidf("the initial member %s: %v", m.Name, err)
 		}
 	}
 	if len(s.InitialCluster) == 0 && len(s.PeerURLs) > 0 && !s.Joins() {
@@ -141,7 +142,7 @@ func sameHost(peerURL string) string {
 func (s *Settings) InitialIdentity() (id Identity) {
 	s, _ = s.withCanonicalCluster() // CheckInitialCluster reports the error
 	for _, m := range s.InitialCluster {
-		m.ID = etcdapi.MemberID(m.PeerURLs, s.Token)
+		m.ID = cmp.Or(m.ID, etcdapi.MemberID(m.PeerURLs, s.Token))
 		if m.Name == s.Name {
 			id.ID = m.ID
 		}
@@ -152,7 +153,7 @@ func (s *Settings) InitialIdentity() (id Identity) {
 	for _, m := range id.Members {
 		ids = append(ids, m.ID)
 	}
-	id.ClusterID = etcdapi.ClusterID(ids)
+	id.ClusterID = cmp.Or(s.InitialClusterID, etcdapi.ClusterID(ids))
 	return id
 }
 
@@ -160,7 +161,7 @@ func (s *Settings) InitialIdentity() (id Identity) {
 func (s *Settings) RestoreConfig() (balsa.Config, error) {
 	if s.Joins() {
 		return balsa.Config{}, condition.Invalidf("a joining server gets its data from the cluster, so it cannot " +
-			"also restore a backup: unset Config.Join and Config.Existing")
+			"also restore a backup: remove --join and --initial-cluster-state existing")
 	}
 	if err := s.CheckInitialCluster(); err != nil {
 		return balsa.Config{}, condition.Invalidf("the initial cluster %v", err)

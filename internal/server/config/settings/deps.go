@@ -22,28 +22,29 @@ import (
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// Deps are the live objects that a server uses and does not create. All may be nil. A field without a comment is that
-// of server.Config with the same name.
+// Deps are the live objects that a server uses and does not create. All may be nil.
 type Deps struct {
 	Env      serverenv.Env // the network and the file system
 	Logger   *slog.Logger
 	Progress func(balsa.Progress)
-	// ReportsRelease means that Settings.Version is Balsa's, as the peers' then is. server.Open has an application's.
+	// ReportsRelease means that Settings.Version is Balsa's, as the peers' then is. The supervisor sets it.
 	ReportsRelease bool
 
 	ClientTLS    *tls.Config
 	PeerTLS      *balsa.TLS
-	Certificates map[string]func() []*x509.Certificate
-	JoinTLS      func(host string) *tls.Config // for JoinEndpoints; by default the system's trust store
-	JoinOptions  []grpc.DialOption             // for JoinEndpoints, such as credentials
-	Seek         func(ctx context.Context) []string
+	Certificates map[string]func() []*x509.Certificate // by side, "client" or "peer"; only to report their expiry
+	JoinTLS      func(host string) *tls.Config         // for JoinEndpoints; by default the system's trust store
+	JoinOptions  []grpc.DialOption                     // for JoinEndpoints, such as credentials
+	Seek         func(ctx context.Context) []string    // see balsa.Config.Seek
 
-	OpenStore func() (kv.Disk, error)
+	OpenStore func() (kv.Disk, error) // the server closes the store; if nil, the keys are in memory
 	Archive   *balsa.Archive
 	// BackupFlags are those from which package loader has made Archive. They are zero for any other server.
 	BackupFlags backuppolicy.Flags
 
-	Page        func(calls http.Handler) http.Handler
+	// Page makes the web UI from the handler of /v3/.
+	Page func(calls http.Handler) http.Handler
+
 	Application application.Services // what a program that embeds the server serves on the client ports
 	LoadRestart rehearsal.Loader     // reads the files that a restart would read; only package loader has one
 }

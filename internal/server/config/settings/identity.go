@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 )
 
-// Member is an entry of the initial membership: see server.Member.
+// Member is an entry of the initial membership. Its peers use the first of its URLs.
 type Member struct {
 	ID       uint64
 	Name     string
@@ -17,12 +17,12 @@ type Member struct {
 }
 
 // Identity says which member of which cluster a server is. It is no setting, because most servers learn it when they
-// start, from their data directory or their peers. The fields are those of server.Config.
+// start, from their data directory or their peers.
 type Identity struct {
 	ID        uint64
-	Members   []Member
-	ClusterID uint64
-	Join      uint64
+	Members   []Member // the initial membership
+	ClusterID uint64   // the initial one; clients see that of Cluster
+	Join      uint64   // in place of the last two, the ID that clients see of an existing cluster
 }
 
 // Initial returns the initial member with an ID.
@@ -50,11 +50,11 @@ func (id Identity) Check(s *Settings) error {
 		return id.checkJoin(s)
 	}
 	if _, isInitial := id.Initial(id.ID); !isInitial {
-		return fmt.Errorf("server: Config.Members does not contain this member's id %x", id.ID)
+		return fmt.Errorf("server: Identity.Members does not contain this member's id %x", id.ID)
 	}
 	for _, m := range id.Members {
 		if len(m.PeerURLs) == 0 || etcdapi.PeerAddress(m.PeerURLs[0]) == "" {
-			return fmt.Errorf("server: member %x of Config.Members has peer URLs %q: "+
+			return fmt.Errorf("server: member %x of Identity.Members has peer URLs %q: "+
 				"the first must be http://HOST:PORT", m.ID, m.PeerURLs)
 		}
 	}
@@ -64,12 +64,12 @@ func (id Identity) Check(s *Settings) error {
 func (id Identity) checkJoin(s *Settings) error {
 	switch {
 	case len(id.Members) > 0:
-		return errors.New("server: Config.Members and Config.Join exclude each other: a joining member learns the " +
-			"membership from the cluster")
+		return errors.New("server: Identity.Members and Identity.Join exclude each other: a joining member learns " +
+			"the membership from the cluster")
 	case id.ID == 0:
-		return errors.New("server: Config.ID is zero: a joining member needs the ID under which it was added")
+		return errors.New("server: Identity.ID is zero: a joining member needs the ID under which it was added")
 	case s.ListenPeer == "":
-		return errors.New("server: Config.ListenPeer is empty: " +
+		return errors.New("server: Settings.ListenPeer is empty: " +
 			"a joining member needs an address to listen on for peers")
 	}
 	return nil
@@ -89,7 +89,7 @@ func (s *Settings) RaftMembers(id Identity) (members []balsa.Member) {
 }
 
 // addressOf returns the address of an initial member. Without PeerURLs, port 0 selects a free port, as in
-// balsa.Config.Members. If it meant port 2380, two such servers could not run on one host.
+// balsa.Identity.Members. If it meant port 2380, two such servers could not run on one host.
 func (s *Settings) addressOf(m Member) string {
 	if len(s.PeerURLs) == 0 {
 		return endpoint.AddressOf(m.PeerURLs[0])

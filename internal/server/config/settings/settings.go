@@ -1,5 +1,5 @@
 // Package settings has all that a server is given: its Settings, which are plain values, and its Deps, which are live
-// objects. Package loader fills both from flags, and FromFields from the public server.Config.
+// objects. Package loader fills both from flags.
 //
 // Fill the Settings, then call Validate or ValidateFor once. After that nothing changes them, and all parts
 // of the server read them through one pointer.
@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// Settings are the values that a user chooses. A field without a comment is that of server.Config with the same name.
-// Validation replaces zero values by their defaults. The tag "shared" has the flag of a setting that should be equal on
-// all members: see Shared.
+// Settings are the values that a user chooses. The row of a field in package loader describes it. Validation replaces
+// zero values by their defaults. The tag "shared" has the flag of a setting that should be equal on all members: see
+// Shared.
 type Settings struct {
 	Name, ClusterName string
 	Version           string
@@ -20,15 +20,15 @@ type Settings struct {
 	// Dir is the data directory. The member's own files may be in a subdirectory: see member.Config.MemberDir.
 	Dir           string
 	WALDir        string // --wal-dir
-	InMemory      bool
-	OnDisk        bool // Deps.OpenStore is set
-	UnsafeNoFsync bool `shared:"unsafe-no-fsync"`
+	OnDisk        bool   // Deps.OpenStore is set
+	UnsafeNoFsync bool   `shared:"unsafe-no-fsync"`
 
 	// These say how a server without a given Identity finds its cluster.
-	InitialCluster []Member // names and peer URLs; by default this server alone
-	Token          string   // distinguishes clusters whose members have the same addresses
-	Existing       bool     // this server was added to the cluster that InitialCluster lists
-	JoinEndpoints  []string // client addresses of a cluster that is to add this server
+	InitialCluster   []Member // by default this server alone; an ID of zero is derived
+	InitialClusterID uint64   // zero: derived from the members' IDs
+	Token            string   // distinguishes clusters whose members have the same addresses
+	Existing         bool     // this server was added to the cluster that InitialCluster lists
+	JoinEndpoints    []string // client addresses of a cluster that is to add this server
 	// UnsafeBootstrap means that a bootstrap needs neither all of InitialCluster nor an empty archive.
 	UnsafeBootstrap bool
 
@@ -37,21 +37,23 @@ type Settings struct {
 	LeaderPriority uint8
 	Replica        bool
 	NoAutoReroute  bool
-	Moved          bool
+	Moved          bool // dial the addresses in Identity.Members instead of those that the cluster has recorded
 
-	ListenClients       []string
-	ListenHTTP          []string
-	ListenClientHTTP    []string
+	ListenClients       []string // host:port, or a URL, as in the next two
+	ListenHTTP          []string // only health checks and /metrics
+	ListenClientHTTP    []string // HTTP but not gRPC
 	AdvertiseClientURLs []string // empty: those of the listeners; see member.Config.ClientURLs
 	NoGateway           bool
 	CORS                []string
 	HostWhitelist       []string
 
-	ListenPeer     string
+	ListenPeer     string // host:port or unix://PATH; by default that of the first peer URL
 	ListenPeerAlso []string
 	PeerURLs       []string
-	AdvertisePeer  string
-	PlainPeerURLs  bool
+	AdvertisePeer  string // by default the address of the first peer URL
+	// PlainPeerURLs means that the member listens only on http:// peer URLs, and has Deps.PeerTLS only for peers that
+	// have changed to https://.
+	PlainPeerURLs bool
 
 	HeartbeatInterval time.Duration `shared:"heartbeat-interval"`
 	ElectionTimeout   time.Duration `shared:"election-timeout"`
@@ -65,12 +67,13 @@ type Settings struct {
 	MaxLearners          int `shared:"max-learners"`
 	MaxConcurrentStreams uint32
 	MemoryBytes          int64
-	OutsideBytes         int64
-	StoreCacheBytes      int64
+	OutsideBytes         int64 // the part of MemoryBytes that is used outside the Go heap
+	StoreCacheBytes      int64 // of the cache in front of the disk store
 	QuotaBackendBytes    int64 `shared:"quota-backend-bytes"`
 	// UncappedRequestBytes is --max-request-bytes, also above MaxRequestBytesLimit, for an application's services.
 	UncappedRequestBytes int
 
+	// A negative value disables one of these limits, and likewise ScrubInterval, KeepAliveInterval and the quota.
 	MaxClientConnections, MaxClientStreams, MaxClientWatches, MaxClientRequestRate int
 	MaxClientAnswerBytes                                                           int64
 

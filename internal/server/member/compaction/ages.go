@@ -51,7 +51,7 @@ type agesFile struct {
 
 // resume restores the stored ages, and returns the file for the next ones. The caller closes it.
 func (s *Manager) resume(c *compactor) *agesFile {
-	if c.period == 0 || s.MemberDir == "" {
+	if c.period == 0 {
 		return nil
 	}
 	manifest, err := datadir.ReadManifest(s.FS, s.MemberDir)

@@ -34,7 +34,7 @@ type Config struct {
 	// Forced is what --force-new-cluster has left in Dir. A restore records its request in the store instead.
 	Forced datadir.Forced
 	FS     vfs.FS
-	Dir    string // empty for a member in memory
+	Dir    string
 
 	Node  Node
 	Store Store
@@ -77,7 +77,7 @@ func (s *Starter) Start(ctx context.Context) error {
 
 // MarkOriginal lets a later recovery tell this directory from a copy of it.
 func (s *Starter) MarkOriginal() {
-	if s.Dir == "" || datadir.ProvenanceOf(s.FS, s.Dir) == datadir.IsOriginal {
+	if datadir.ProvenanceOf(s.FS, s.Dir) == datadir.IsOriginal {
 		return
 	}
 	if err := datadir.MarkOriginal(s.FS, s.Dir); err != nil {

@@ -144,9 +144,6 @@ func (r *Ring) owner() datadir.TokenKeysOwner {
 func (r *Ring) load() {
 	r.saved = &keySet{}
 	r.held.Store(r.saved)
-	if r.MemberDir == "" {
-		return
-	}
 	b, err := r.owner().Read(r.FS, r.MemberDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
@@ -163,7 +160,7 @@ func (r *Ring) load() {
 // with a full disk.
 func (r *Ring) save() {
 	held := r.held.Load()
-	if held == r.saved || r.MemberDir == "" {
+	if held == r.saved {
 		return
 	}
 	err := r.owner().Write(r.FS, r.MemberDir, held.encode())

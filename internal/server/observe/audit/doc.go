@@ -1,5 +1,4 @@
-// Package audit is an implementation detail of package server: its audit log. Applications do not need it. It writes
-// one line of JSON per request, in rotated files. Its API may change in any release.
+// Package audit is the server's audit log. It writes one line of JSON per request, in rotated files.
 //
 // Log.Add never blocks on the disk. It appends the line to a buffer, which one goroutine flushes ten times per second.
 // While the disk is full or slow, lines stay in the buffer. Once the buffer is full, further lines are dropped, and a

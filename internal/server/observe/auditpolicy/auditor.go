@@ -34,7 +34,7 @@ const (
 	AuditAdmin = "admin"
 )
 
-// AuditKinds returns the valid values of server.Config.AuditCalls.
+// AuditKinds returns the valid values of --audit-log-calls.
 func AuditKinds() []string { return []string{AuditAll, AuditWrites, AuditRefusals, AuditAdmin} }
 
 // Auditor logs client calls. A nil Auditor logs nothing.

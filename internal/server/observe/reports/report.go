@@ -56,7 +56,7 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 	if err := s.Node.CheckCaughtUp(); err != nil {
 		r.Behind = err.Error()
 	}
-	if n.Leader == 0 && n.LastIndex == 0 && s.MemberDir != "" {
+	if n.Leader == 0 && n.LastIndex == 0 {
 		r.Condition = s.sampler.condition.Get(s.dirCondition)
 	}
 	for _, a := range alarms.Active(s.Store, pb.AlarmType_NONE) {
@@ -163,4 +163,4 @@ func (s *state) store() diagnosis.Store {
 }
 
 // hasRealDir reports whether Dir is a directory of the operating system.
-func (c *Config) hasRealDir() bool { return c.MemberDir != "" && c.Env.FS == nil }
+func (c *Config) hasRealDir() bool { return c.Env.FS == nil }

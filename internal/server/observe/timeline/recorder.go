@@ -17,7 +17,7 @@ type Config struct {
 	ID            uint64
 	Name, Version string
 	FS            vfs.FS // contains Dir
-	Dir           string // the data directory; empty keeps the history in memory
+	Dir           string // the data directory
 	Logger        *slog.Logger
 	Totals        func() Totals // must not block
 }
@@ -55,9 +55,7 @@ const closeTimeout = 2 * time.Second
 func New(config Config) *Recorder {
 	r := &Recorder{config: config, started: time.Now(), wake: make(chan struct{}, 1)}
 	r.last.at, r.last.cpu = r.started, cputime.Used()
-	if config.Dir != "" {
-		r.file = diskFile{config.FS, filepath.Join(config.Dir, fileName)}
-	}
+	r.file = diskFile{config.FS, filepath.Join(config.Dir, fileName)}
 	return r
 }
 
@@ -67,10 +65,6 @@ func (r *Recorder) Run(ctx context.Context, ready <-chan struct{}, stopReason fu
 	stop, written := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(written)
-		if r.file == nil {
-			r.restore(tiers{})
-			return
-		}
 		r.persist(ready, stop)
 	}()
 	(&sampler{Recorder: r}).run(ctx)

@@ -32,7 +32,7 @@ type RestoreOptions struct {
 // must not be used afterwards. Before a member can start from the directory, the data is read back and verified with
 // HashKV. Info describes the new cluster's initial state, before a server has raised its revision.
 //
-// config identifies the member and its cluster: see server.Config.Founder.
+// config identifies the member and its cluster: see settings.Settings.BootstrapConfig.
 func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, error) {
 	history := detach.History{Raise: o.Raise, KeepLeases: o.KeepLeases, IsExactCopy: o.KeepRevisions}
 	summary, err := detach.Store(store, history)

@@ -9,28 +9,33 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testserver"
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/server"
 )
 
-// TestStoreWithAnotherName: an application that opens the store itself may not use the binary's name for it.
+// TestStoreWithAnotherName: with 0.7.0, an application could open the store under another name than the binary's.
 func TestStoreWithAnotherName(t *testing.T) {
 	t.Parallel()
 	packed, err := os.ReadFile("../backup/testdata/3.7.3-folder.tar.gz")
 	check(t, err)
-	c := server.Config{
-		Name: "a", ID: 1, Dir: filepath.Join(t.TempDir(), "data"), ListenClients: []string{"127.0.0.1:0"},
-		Members: []server.Member{{ID: 1, PeerURLs: []string{"http://" + loopback.Address(t)}}},
-		Logger:  slog.New(slog.DiscardHandler),
+	c := testserver.Config{
+		Settings: settings.Settings{
+			Name: "a", Dir: filepath.Join(t.TempDir(), "data"), ListenClients: []string{"127.0.0.1:0"},
+		},
+		Identity: settings.Identity{
+			ID: 1, Members: []settings.Member{{ID: 1, PeerURLs: []string{"http://" + loopback.Address(t)}}},
+		},
+		Deps: settings.Deps{Logger: slog.New(slog.DiscardHandler)},
 	}
-	first, err := FromSnapshot(t.Context(), c.Founder(), Snapshot{Path: released.Unpack(t, packed)},
+	first, err := FromSnapshot(t.Context(), c.BootstrapConfig(c.Identity), Snapshot{Path: released.Unpack(t, packed)},
 		Options{soleCopy: true})
 	check(t, err)
 	expectAdvice := func(store, advice string) {
 		t.Helper()
 		c.OpenStore = func() (kv.Disk, error) { return disk.Open(disk.Options{Dir: store, Logger: c.Logger}) }
-		_, err := server.Open(t.Context(), c)
+		_, err := testserver.Open(t.Context(), c)
 		if err == nil || !strings.Contains(err.Error(), advice) || strings.Contains(err.Error(), "replace") {
 			t.Fatalf("with %s: got %v, want %q", store, err, advice)
 		}

@@ -80,7 +80,7 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 		return s.askForReplacement(ctx, nil), nil
 	case len(s.PeerURLs) == 0:
 		return response{}, invalid("%s is not a data directory yet, and a new member needs an address to advertise to "+
-			"its peers: set Config.PeerURLs", s.Dir)
+			"its peers: set --initial-advertise-peer-urls", s.Dir)
 	case s.Replica && s.IsAloneByDefault():
 		return response{}, invalid("--replica needs a cluster to join: %w with the client URLs of its members, or "+
 			"remove --replica to bootstrap a new cluster", useJoin())

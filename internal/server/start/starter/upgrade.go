@@ -67,7 +67,7 @@ func (s *starter) checkDowngradeFile(files vfs.FS, dir datadir.State) error {
 	name := fspath.Join(dir.Dir, datadir.DowngradeName)
 	if !datadir.IsPresent(files, name) {
 		name = fspath.Join(s.Dir, datadir.DowngradeName)
-		if s.InMemory || !isDowngradeFile(name) {
+		if !isDowngradeFile(name) {
 			return nil
 		}
 	}

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
 )
 
@@ -29,9 +31,10 @@ type Options struct {
 	BoundShutdown func(closed <-chan struct{})
 }
 
-// Service is a supervised member that runs in the background. embed.Server documents its methods.
+// Service is a supervised member that runs in the background. embed.Server and server.Server document its methods.
 type Service struct {
 	member     *tracker
+	addrs      []net.Addr // of the client ports, with BindsAtOnce
 	stop       context.CancelFunc
 	beforeStop func()        // runs once, in Close
 	failed     chan error    // see Err
@@ -88,6 +91,7 @@ func (s *Service) supervise(ctx context.Context, o Options) error {
 		if err := ports.Bind(); err != nil {
 			return err
 		}
+		s.addrs = ports.ClientAddrs()
 	}
 	defer s.member.watching.Wait()
 	return newSupervisor(c, ports, s.member).Run(ctx)
@@ -95,8 +99,16 @@ func (s *Service) supervise(ctx context.Context, o Options) error {
 
 func (s *Service) Ready() <-chan struct{} { return s.member.ready }
 func (s *Service) Err() <-chan error      { return s.failed }
+func (s *Service) Done() <-chan struct{}  { return s.done }
+func (s *Service) Addrs() []net.Addr      { return slices.Clone(s.addrs) }
 func (s *Service) ClientURLs() []string   { return s.member.clientURLs() }
 func (s *Service) Status() balsa.Status   { return s.member.status() }
+
+// Running returns the member's current run, or nil.
+func (s *Service) Running() *instance.Server {
+	running, _ := s.member.current()
+	return running
+}
 
 func (s *Service) Close() error {
 	s.beforeStop()

@@ -1,5 +1,5 @@
-// Package supervisor runs one member for package embed, "balsa server" and "balsa dev". It restarts the member after
-// each failure that a restart can fix, and serves its ports in the meantime.
+// Package supervisor runs one member for package embedded, "balsa server" and "balsa dev". It restarts the member
+// after each failure that a restart can fix, and serves its ports in the meantime.
 package supervisor
 
 import (

@@ -20,19 +20,22 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testserver"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/server"
 )
 
 // stored is a cluster of three whose data directories a release has written. Each directory is named after its member.
 type stored struct {
 	t       *testing.T
 	dir     string
-	members []server.Member
+	members []settings.Member
 	pprof   bool
 	metrics []string
-	servers []*server.Server
+	servers []*starter.Member
 	conns   []*grpc.ClientConn
 }
 
@@ -41,7 +44,7 @@ func newStored(t *testing.T, dir string) *stored {
 	c := &stored{t: t, dir: dir}
 	for i, name := range []string{"a", "b", "c"} {
 		urls := []string{"http://" + loopback.Address(t)}
-		c.members = append(c.members, server.Member{ID: uint64(0xa1 + i), Name: name, PeerURLs: urls})
+		c.members = append(c.members, settings.Member{ID: uint64(0xa1 + i), Name: name, PeerURLs: urls})
 	}
 	c.members[1].PeerURLs = append(c.members[1].PeerURLs, invalidURL(12))
 	t.Cleanup(c.close)
@@ -52,12 +55,15 @@ func newStored(t *testing.T, dir string) *stored {
 func invalidURL(n int) string { return fmt.Sprintf("http://127.0.0.1:%d", 70_000+n) }
 
 // config returns the settings of the member with this name, without its id and its cluster.
-func (c *stored) config(name string) server.Config {
-	return server.Config{
-		Name: name, Dir: filepath.Join(c.dir, name), Logger: slog.New(slog.DiscardHandler),
-		ListenClients: []string{"127.0.0.1:0"}, AdvertiseClientURLs: []string{invalidURL(int(name[0]))},
-		HeartbeatInterval: 50 * time.Millisecond, ElectionTimeout: time.Second,
-		Pprof: c.pprof, ListenHTTP: c.metrics,
+func (c *stored) config(name string) testserver.Config {
+	return testserver.Config{
+		Settings: settings.Settings{
+			Name: name, Dir: filepath.Join(c.dir, name),
+			ListenClients: []string{"127.0.0.1:0"}, AdvertiseClientURLs: []string{invalidURL(int(name[0]))},
+			HeartbeatInterval: 50 * time.Millisecond, ElectionTimeout: time.Second,
+			Pprof: c.pprof, ListenHTTP: c.metrics,
+		},
+		Deps: settings.Deps{Logger: slog.New(slog.DiscardHandler)},
 	}
 }
 
@@ -66,7 +72,7 @@ func (c *stored) clusterID() uint64 {
 	for _, m := range c.members {
 		ids = append(ids, m.ID)
 	}
-	return server.ClusterID(ids)
+	return etcdapi.ClusterID(ids)
 }
 
 // open starts the members, and waits until each is ready.
@@ -80,7 +86,7 @@ func (c *stored) open() {
 	c.awaitReady()
 }
 
-func (c *stored) start(config server.Config) {
+func (c *stored) start(config testserver.Config) {
 	c.t.Helper()
 	if *storeFlag == "disk" {
 		options := disk.Options{Dir: filepath.Join(config.Dir, "store"), CacheBytes: 1 << 20, MemtableBytes: 1 << 20}
@@ -88,7 +94,7 @@ func (c *stored) start(config server.Config) {
 		config.StoreCacheBytes = 16 << 10 // so that most keys are read from the disk
 		config.OpenStore = func() (kv.Disk, error) { return disk.Open(options) }
 	}
-	s, err := server.Open(c.t.Context(), config)
+	s, err := testserver.Open(c.t.Context(), config)
 	if err != nil {
 		c.t.Fatalf("%s: %v", config.Name, err)
 	}
@@ -149,7 +155,7 @@ func (c *stored) content(member int) string {
 	for _, m := range call(c, pb.NewClusterClient(c.conns[member]).MemberList,
 		&pb.MemberListRequest{Linearizable: true}).Members {
 		fmt.Fprintf(&out, "member %x %q learner=%v clients=%v\n", m.ID, m.Name, m.IsLearner, m.ClientURLs)
-		if !slices.ContainsFunc(c.members, func(moved server.Member) bool { return moved.ID == m.ID }) {
+		if !slices.ContainsFunc(c.members, func(moved settings.Member) bool { return moved.ID == m.ID }) {
 			fmt.Fprintf(&out, "  reached at %v\n", m.PeerURLs)
 		}
 	}
