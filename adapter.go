@@ -35,19 +35,6 @@ type machine[C, R any] struct {
 	lastStoreErr atomic.Pointer[error] // why the latest result could not be stored
 }
 
-// adapter is what the host must find in every result of forHost.
-type adapter interface {
-	host.Machine
-	host.RestorerAt
-	host.Versioned
-	capability.Archived
-	capability.JoinCanceler
-	capability.Leveled
-	capability.LogObserved[ReadConsistency]
-}
-
-var _ adapter = (*machine[int, int])(nil)
-
 // newMachine returns the host's adapter for the user's state machine, or the error of CheckStateMachine.
 func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
 	if err := CheckStateMachine(user); err != nil {
@@ -59,18 +46,6 @@ func newMachine[C, R any](user StateMachine[C, R]) (*machine[C, R], error) {
 	return m, nil
 }
 
-// JoinErr interrupts host.Join once the caller's context has ended.
-func (m *machine[C, R]) JoinErr() error { return m.joinErr() }
-
-// ObserveLog implements capability.LogObserved.
-func (m *machine[C, R]) ObserveLog(readIndex ReadConsistency) capability.LogObserver {
-	o, ok := m.user.(capability.LogObserved[ReadConsistency])
-	if !ok {
-		return nil
-	}
-	return o.ObserveLog(readIndex)
-}
-
 // stopErr returns the error with which the group stopped, or nil.
 func (m *machine[C, R]) stopErr() error {
 	if g := m.group.Load(); g != nil {
@@ -79,15 +54,31 @@ func (m *machine[C, R]) stopErr() error {
 	return nil
 }
 
-// forHost returns the host.Machine adapter, with the optional interfaces that the user's state machine implements.
-func (m *machine[C, R]) forHost() host.Machine {
-	d, ok := m.user.(OnDiskStateMachine)
+// Features implements host.Machine, with the optional interfaces that the user's state machine implements.
+func (m *machine[C, R]) Features() host.Features {
+	f := host.Features{
+		RestoreAt: m.RestoreAt, JoinErr: m.joinErr, CommandVersion: m.CommandVersion, FeatureLevels: m.FeatureLevels,
+		Timeline: m.Timeline(), SnapshotForArchive: m.SnapshotForArchive,
+	}
+	if o, ok := m.user.(capability.LogObserved); ok {
+		f.ObserveLog = o.ObserveLog
+	}
+	durable, ok := m.user.(OnDiskStateMachine)
 	if !ok {
-		return m
+		return f
 	}
-	durable := durableMachine[C, R]{machine: m, durable: d}
-	if s, ok := d.(OnDemandSnapshotter); ok {
-		return soleKeeper[C, R]{durableMachine: durable, sole: s}
+	f.Durable = durable
+	f.Results, _ = durable.(ResultStore)
+	sole, ok := durable.(OnDemandSnapshotter)
+	if !ok {
+		return f
 	}
-	return durable
+	f.KeepsAlone = sole.KeepsAlone
+	if d, ok := sole.(capability.Diagnoser); ok {
+		f.Diagnosis = d.Diagnosis
+	}
+	if c, ok := sole.(capability.Checkpointer); ok {
+		f.Checkpoints = c.Checkpoints()
+	}
+	return f
 }

@@ -29,7 +29,7 @@ func (m *machine[C, R]) Snapshot() (func(io.Writer) error, error) {
 // Restore implements host.Machine.
 func (m *machine[C, R]) Restore(r io.Reader) error { return m.user.Restore(r) }
 
-// RestoreAt implements host.RestorerAt.
+// RestoreAt is that of host.Features.
 func (m *machine[C, R]) RestoreAt(r io.Reader, i Index, t Term) error {
 	return restoremethod.Restore(m.user, r, i, t)
 }

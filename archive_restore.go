@@ -127,7 +127,7 @@ func ReplayArchive[C, R any](
 	if err != nil {
 		return ReplayResult{}, err
 	}
-	sink := host.NewArchiveSink(m.forHost(), m.revision(), t.Progress)
+	sink := host.NewArchiveSink(m, m.revision(), t.Progress)
 	target := archive.Target{History: t.History, Index: t.Index, Time: t.Time, Revision: t.Revision}
 	r, err := objects.Replay(ctx, target, sink)
 	if err == nil && backup != nil {

@@ -91,7 +91,7 @@ func (p *process) archiveHold(number raft.GroupID) error {
 	return *check.(*archiveCheck).cause.Load()
 }
 
-// holdBootstrap implements hostoptions.Options.HoldBootstrap. The backups of a group that has a log are its own.
+// holdBootstrap implements host.Config.HoldBootstrap. The backups of a group that has a log are its own.
 func (p *process) holdBootstrap(number raft.GroupID) (yieldsToLog bool, cause error) {
 	if err := p.runtime.BootstrapHold(); err != nil {
 		return false, err

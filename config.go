@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/abspath"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/trace"
@@ -197,10 +198,10 @@ func (c Config) withDefaults() Config {
 		c.ElectionTimeout = max(time.Second, 10*c.HeartbeatInterval)
 	}
 	if c.CommandBytesMax == 0 {
-		c.CommandBytesMax = 8 << 20
+		c.CommandBytesMax = host.DefaultCommandBytesMax
 	}
 	if c.PendingBytesMax == 0 {
-		c.PendingBytesMax = 64 << 20
+		c.PendingBytesMax = host.DefaultPendingBytesMax
 	}
 	if c.Logger == nil {
 		c.Logger = slog.Default()

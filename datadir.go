@@ -179,7 +179,7 @@ func LoadDataDir[C, R any](config Config, user StateMachine[C, R]) (DataDirInfo,
 	if err != nil {
 		return DataDirInfo{}, err
 	}
-	data, err := host.LoadFolder(config.withDefaults().FS, config.Dir, node.SoleGroup, m.forHost(), config.Progress)
+	data, err := host.LoadFolder(config.withDefaults().FS, config.Dir, node.SoleGroup, m, config.Progress)
 	if err != nil {
 		return DataDirInfo{}, noDataDir(config.Dir, err)
 	}

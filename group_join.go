@@ -72,7 +72,7 @@ func StartGroup[C, R any](
 	raftConfig.Configuration = config.configuration()
 	raftConfig.FirstLeader = preferredLeader(raftConfig.Configuration)
 	check := n.holdForArchive(number, config.Archive)
-	if n.group, err = n.runtime.Host.Join(number, raftConfig, n.machine.forHost()); err != nil {
+	if n.group, err = n.runtime.Host.Join(number, raftConfig, n.machine); err != nil {
 		n.dropArchiveCheck(number, check)
 		if !h.isStored(number) {
 			n.runtime.ClearCommandVersion(number)

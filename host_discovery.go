@@ -5,13 +5,12 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/host/discovery"
 	"github.com/balsa-raft/balsa/raft"
 )
 
 func (p *process) tracker() *discovery.Tracker {
-	return private.OptionOf[discovery.Tracker](p.runtime.Host)
+	return p.runtime.Host.Discovery()
 }
 
 // discoverGroups completes the replacement of this host, if it needs one. Then it announces the groups that list this

@@ -102,7 +102,7 @@ func (n *Node[C, R]) start(ctx context.Context, id raft.GroupID) (err error) {
 	if config.Configuration, err = n.runtime.Prepare(ctx, config.Configuration); err != nil {
 		return err
 	}
-	if n.group, err = n.runtime.Host.Join(id, config, n.machine.forHost()); err != nil {
+	if n.group, err = n.runtime.Host.Join(id, config, n.machine); err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil { // the last point at which no file has changed

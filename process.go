@@ -6,8 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/capability/hostoptions"
-	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/volatile"
 	"github.com/balsa-raft/balsa/internal/node"
@@ -41,11 +40,17 @@ func openProcess(ctx context.Context, config Config) (p *process, err error) {
 	nodeConfig, hostConfig := config.node(), config.host()
 	nodeConfig.OnPeer, nodeConfig.Archived = p.onPeer, p.archived
 	hostConfig.FS, hostConfig.Notify, hostConfig.Stray = config.options.Locked, p.onNotice, p.onStray
-	options := private.OptionOf[hostoptions.Options](&hostConfig)
-	*options = config.options.Host
-	options.OnTransfer = p.observeTransfer
+	options := config.options.Host
+	hostConfig.Resume, hostConfig.DefersReplay, hostConfig.Health = options.Resume, options.DefersReplay, options.Health
+	hostConfig.OnTransfer = p.observeTransfer
+	if meter, ok := config.Meter.(capability.TransferObserver); ok {
+		hostConfig.OnTransfer = func(term Term) {
+			p.observeTransfer(term)
+			meter.ObserveTransfer(term)
+		}
+	}
 	if config.checksBootstrap() {
-		options.HoldBootstrap = p.holdBootstrap
+		hostConfig.HoldBootstrap = p.holdBootstrap
 		nodeConfig.Bootstrap = &node.BootstrapConfig{
 			PeerWait: config.previousPeerWait(), ArchiveHold: func() error { return p.archiveHold(node.SoleGroup) },
 		}

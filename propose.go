@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 )
 
 // Result is the outcome of a command that was applied.
@@ -59,6 +60,12 @@ func (n *Node[C, R]) propose(ctx context.Context, p *host.Proposal) (Index, erro
 		return 0, withLeadershipLoss(ctx, errorf("%w: %w", ErrNotCommitted, err))
 	}
 	p.LeaderTerm = n.leaderTerm(ctx)
+	use := proposaltag.Of(ctx)
+	p.Tag = use.Tag
+	if use.Delegate != nil {
+		index, err := n.group.Await(ctx, p, use.Delegate)
+		return index, withLeadershipLoss(ctx, err)
+	}
 	index, err := n.group.Do(ctx, p)
 	return index, withLeadershipLoss(ctx, err)
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/proposaltag"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 )
 
 // TestDelegatedProposal: both members get the result of the tagged command, and of no other.

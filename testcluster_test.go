@@ -106,7 +106,7 @@ func (m *testCluster) open(config Config) *Node[string, string] {
 	if n.runtime, err = node.Open(m.t.Context(), nodeConfig, hostConfig); err != nil {
 		m.t.Fatal(err)
 	}
-	if n.group, err = n.runtime.Host.Join(node.SoleGroup, config.raft(), n.machine.forHost()); err != nil {
+	if n.group, err = n.runtime.Host.Join(node.SoleGroup, config.raft(), n.machine); err != nil {
 		m.t.Fatal(err)
 	}
 	n.group.OnStop(n.onStop)
@@ -141,8 +141,13 @@ type testTransport struct {
 }
 
 // SetPeer and Recheck are no-ops: all members are always reachable.
-func (*testTransport) SetPeer(NodeID, string) {}
-func (*testTransport) Recheck()               {}
+func (*testTransport) SetPeer(NodeID, string)                      {}
+func (*testTransport) Recheck()                                    {}
+func (*testTransport) Flush(raft.NodeID, bool)                     {}
+func (*testTransport) RoundTrip(raft.NodeID) (time.Duration, bool) { return 0, false }
+func (*testTransport) IsBacklogged(raft.NodeID) bool               { return false }
+
+func (b *testTransport) Queue(to raft.NodeID, packet wire.Packet) { b.Send(to, packet) }
 
 func (b *testTransport) Send(to NodeID, p wire.Packet) {
 	sent, err := wire.DecodePacket(wire.AppendPacket(nil, p)) // copy, because p must not be retained

@@ -64,7 +64,7 @@ func (m *machine[C, R]) versionOf(command C) int {
 	return m.versioned.VersionOf(command)
 }
 
-// CommandVersion implements host.Versioned.
+// CommandVersion is that of host.Features.
 func (m *machine[C, R]) CommandVersion() uint32 {
 	if m.versioned == nil {
 		return 1

@@ -3,21 +3,9 @@
 package capability
 
 import (
-	"io"
-
-	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 )
-
-// Archived is a state machine whose group may be archived.
-type Archived interface {
-	// Timeline returns nil if the group is not archived.
-	Timeline() archive.Recorder
-	// SnapshotForArchive is Snapshot for a state that is not written to the local disk. concurrent reports whether
-	// other snapshots can be taken before write returns.
-	SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error)
-}
 
 // ConcurrentSnapshotter is a state machine that can have several snapshots open at once. With any other, a slow upload
 // to the archive blocks log compaction.
@@ -53,12 +41,6 @@ type Leveled interface {
 	FeatureLevels() (known, inUse uint32)
 }
 
-// JoinCanceler is a state machine that passes on the context of the call that joins its group.
-type JoinCanceler interface {
-	// JoinErr returns an error once the group's recovery must stop.
-	JoinErr() error
-}
-
 // LateApplier is a state machine whose Apply waits until Open has returned, so that Open must not wait for the replay.
 // Package hashicorp implements it.
 type LateApplier interface {
@@ -70,12 +52,6 @@ type LateApplier interface {
 type Diagnoser interface {
 	// Diagnosis names the file that is corrupt or missing, or is empty.
 	Diagnosis() string
-}
-
-// StagingFS is a file system that holds its changes in memory until they are committed.
-type StagingFS interface {
-	// Commit applies the staged changes, and passes all later ones through.
-	Commit() error
 }
 
 // GetHandler is a listener for peer streams whose port can also serve HTTP GET requests.

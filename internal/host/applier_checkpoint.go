@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// A SoleKeeper whose state is in immutable files sends those files, a checkpoint, instead of a full snapshot (ADR 22).
+// A state machine with Features.Checkpoints sends immutable files, a checkpoint, instead of a full snapshot (ADR 22).
 //
 // The receiver stores them beside its snapshots, and then writes an ordinary metadata-only snapshot of the same entry.
 // Together they stand in for a full snapshot, also after a crash. The files are removed once the state machine and the
@@ -27,7 +27,7 @@ type checkpointWork struct {
 // checkpoint takes a checkpoint of the last applied entry.
 func (g *applierGroup) checkpoint(w *checkpointWork) {
 	var result sender.Checkpoint
-	_, metadataOnly := g.sole.KeepsAlone()
+	_, metadataOnly := g.features.KeepsAlone()
 	switch {
 	case g.processed < max(g.resumeIndex, w.minIndex) || g.shared.recovery.stateLost.Load():
 	case !metadataOnly: // the receiver would be left with a metadata-only snapshot, and could not be downgraded
@@ -50,17 +50,18 @@ func (g *applierGroup) checkpoint(w *checkpointWork) {
 func (g *applierGroup) takeCheckpoint(m snapshot.Meta) (_ *checkpoint.Source, err error) {
 	applied := g.position
 	if !g.hasPosition {
-		applied.Index, applied.Term, err = g.durable.Applied()
+		applied.Index, applied.Term, err = g.features.Durable.Applied()
 		if err != nil {
 			return nil, err
 		}
 	}
-	files, err := g.checkpoints.Checkpoint()
+	files, err := g.features.Checkpoints.Checkpoint()
 	if err != nil {
 		return nil, err
 	}
 	source, err := checkpoint.NewSource(checkpoint.Header{
-		Format: g.checkpoints.CheckpointFormat(), Cluster: g.host.Identity().ClusterID, Entry: directory.EntryOf(m),
+		Format: g.features.Checkpoints.CheckpointFormat(), Cluster: g.host.Identity().ClusterID,
+		Entry:   directory.EntryOf(m),
 		Applied: applied.Index, AppliedTerm: applied.Term, Sender: g.host.config.ID, Epoch: g.host.config.Epoch,
 		Configuration: m.Configuration, Sessions: g.sessions.Pin().Encode(),
 	}, files)
@@ -83,7 +84,7 @@ func (g *applierGroup) restoreCheckpoint(m snapshot.Meta) error {
 		return err
 	}
 	g.hasPosition = false
-	if err := restoreMachine(g.machine, files, applied.Index, applied.Term); err != nil {
+	if err := g.restoreAt(files, applied.Index, applied.Term); err != nil {
 		return err
 	}
 	g.position, g.hasPosition = applied, true
@@ -92,7 +93,7 @@ func (g *applierGroup) restoreCheckpoint(m snapshot.Meta) error {
 
 // receivedWith returns the checkpoint that belongs to a snapshot, or nil if there is none.
 func (g *applierGroup) receivedWith(m snapshot.Meta) (*checkpoint.Received, error) {
-	if !m.Small || g.checkpoints == nil {
+	if !m.Small || g.features.Checkpoints == nil {
 		return nil, nil
 	}
 	return g.host.checkpoints().Open(directory.EntryOf(m))
@@ -112,7 +113,7 @@ func (g *applierGroup) needsCheckpoint(m snapshot.Meta, files *checkpoint.Receiv
 		if err := g.interrupted(); err != nil {
 			return false, err
 		}
-		if err := files.Verify(g.checkpoints, i); err != nil {
+		if err := files.Verify(g.features.Checkpoints, i); err != nil {
 			var io *fs.PathError
 			if errors.As(err, &io) {
 				return false, err

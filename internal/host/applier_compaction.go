@@ -8,7 +8,7 @@ type compaction struct {
 	status   *snapshotStatus
 	total    int64  // bytes of entries applied since start
 	since    int64  // total at the last snapshot
-	declined int64  // total when a SoleKeeper last declined a metadata-only snapshot
+	declined int64  // total when KeepsAlone last declined a metadata-only snapshot
 	small    int64  // log bytes between two metadata-only snapshots; zero: smallLogBytes
 	marks    []mark // log positions, TailBytes/8 apart, back to the start of the tail
 	quota    int64  // log bytes that the group may keep, for the next snapshot only; zero: the default

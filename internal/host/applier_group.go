@@ -1,10 +1,8 @@
 package host
 
 import (
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/host/session"
-	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/snapshot"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -16,11 +14,8 @@ type applierGroup struct {
 	host   *Host
 	shared *Group
 
-	machine     Machine
-	durable     Durable            // machine, if it stores its state on disk
-	sole        SoleKeeper         // machine, if metadata-only snapshots may suffice for it
-	leveled     capability.Leveled // machine, if it records the version of commands itself
-	checkpoints checkpoint.Store   // machine's checkpoint store, if it has one
+	stateMachine
+	hasLevels bool // the state machine records the version of commands itself
 
 	recovering bool          // Join is reading the log and the snapshot; no part knows the group yet
 	mayBeAhead bool          // the log is being repaired, and may be missing entries that the state machine has applied
@@ -113,8 +108,8 @@ func (g *applierGroup) interrupted() error {
 
 // joinErr returns an error if Join must stop.
 func (g *applierGroup) joinErr() error {
-	if m, ok := g.machine.(capability.JoinCanceler); ok { // package balsa passes on its caller's context
-		if err := m.JoinErr(); err != nil {
+	if g.features.JoinErr != nil {
+		if err := g.features.JoinErr(); err != nil {
 			return err
 		}
 	}

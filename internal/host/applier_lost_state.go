@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host/hosterr"
 	"github.com/balsa-raft/balsa/internal/storage/snapshot"
 	"github.com/balsa-raft/balsa/raft"
@@ -35,8 +34,8 @@ func (g *applierGroup) checkRecoverable(s *raft.LogState) error {
 		members = s.Configurations[n-1].Configuration.Members
 	}
 	lost := ErrStateLost
-	if d, ok := g.machine.(capability.Diagnoser); ok && d.Diagnosis() != "" { // it names a file
-		lost = errorf("%w (%s)", lost, d.Diagnosis())
+	if diagnose := g.features.Diagnosis; diagnose != nil && diagnose() != "" { // it names a file
+		lost = errorf("%w (%s)", lost, diagnose())
 	}
 	if !slices.ContainsFunc(members, func(m raft.Member) bool { return m.ID != g.host.config.ID }) {
 		return errorf("balsa: %s: %w, and %w: put the state machine's files back, or "+

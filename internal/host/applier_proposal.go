@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/host/session"
-	"github.com/balsa-raft/balsa/internal/proposaltag"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/raft"
 )
 

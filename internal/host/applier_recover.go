@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/storage/snapshot"
@@ -25,9 +24,6 @@ import (
 func (g *applierGroup) recover(tombstone directory.Tombstone) (raft.LogState, error) {
 	g.recovering = true
 	defer func() { g.recovering = false }()
-	if c, ok := g.machine.(capability.Checkpointer); ok {
-		g.checkpoints = c.Checkpoints()
-	}
 	state := directory.LogState(g.host.log.Group(g.id))
 	if state.HardState == (raft.HardState{}) { // otherwise the log has superseded the tombstone
 		//mutant:skip vote-lost-on-rejoin
@@ -141,9 +137,7 @@ func adviseOn(err error) error {
 
 // readApplied reads the applied index of a durable state machine. newest is the newest snapshot, or zero.
 func (g *applierGroup) readApplied(s *raft.LogState, newest snapshot.Meta) error {
-	var ok bool
-	g.durable, ok = g.machine.(Durable)
-	if !ok {
+	if g.features.Durable == nil {
 		if newest.Small {
 			return fmt.Errorf("balsa: %s: the newest snapshot, at %d, has only metadata, because the state machine "+
 				"kept the state in its own files; this state machine does not: start the application that wrote it, "+
@@ -152,13 +146,12 @@ func (g *applierGroup) readApplied(s *raft.LogState, newest snapshot.Meta) error
 		}
 		return nil
 	}
-	g.sole, ok = g.machine.(SoleKeeper)
-	if ok {
+	if g.features.KeepsAlone != nil {
 		if err := g.host.openOutgoing(); err != nil {
 			return err
 		}
 	}
-	index, term, err := g.durable.Applied()
+	index, term, err := g.features.Durable.Applied()
 	if err != nil {
 		return errorf("balsa: read the state machine's applied index: %w", err)
 	}
@@ -181,7 +174,7 @@ func (g *applierGroup) readApplied(s *raft.LogState, newest snapshot.Meta) error
 // chooseResumeIndex decides whether the state machine resumes from its own state. from is the snapshot that the log
 // follows, or zero.
 func (g *applierGroup) chooseResumeIndex(s *raft.LogState, from snapshot.Meta) error {
-	if g.durable == nil || g.shared.recovery.stateLost.Load() {
+	if g.features.Durable == nil || g.shared.recovery.stateLost.Load() {
 		return nil
 	}
 	if g.host.snapshots.HasUnread(g.id) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/host/restoremethod"
 	"github.com/balsa-raft/balsa/internal/storage/snapshot"
@@ -75,9 +74,9 @@ func (g *applierGroup) restoreState(state io.Reader, m snapshot.Meta) error {
 	r := &directory.InterruptibleReader{Interrupted: g.interrupted}
 	err := restoremethod.RequireRead(state, func(buffered io.Reader) error {
 		r.From = buffered // below the buffer, an interruption would wait until that is empty
-		return restoreMachine(g.machine, r, m.Index, m.Term)
+		return g.restoreAt(r, m.Index, m.Term)
 	})
-	if g.durable == nil {
+	if g.features.Durable == nil {
 		return cmp.Or(r.Err, err)
 	}
 	returnedNil := err == nil || errors.Is(err, restoremethod.ErrIncomplete)
@@ -99,7 +98,7 @@ func (g *applierGroup) recordRestore(m snapshot.Meta, err error) error {
 	if err != nil || !g.host.snapshots.HasUnread(g.id) {
 		return err
 	}
-	if err := g.durable.Sync(); err != nil { // or a crash could bring the partial state back, without its mark
+	if err := g.features.Durable.Sync(); err != nil { // or a crash could bring the partial state back, without its mark
 		return err
 	}
 	return g.host.snapshots.ClearUnread(g.id)
@@ -107,8 +106,8 @@ func (g *applierGroup) recordRestore(m snapshot.Meta, err error) error {
 
 func (g *applierGroup) markPartial(m snapshot.Meta) error {
 	err := g.host.snapshots.MarkUnread(m)
-	if staged, ok := g.host.config.FS.(capability.StagingFS); ok && err == nil {
-		return staged.Commit() // a start that fails would discard the mark, but not the state machine's changes
+	if commit := g.host.config.CommitStaged; commit != nil && err == nil {
+		return commit() // a start that fails would discard the mark, but not the state machine's changes
 	}
 	return err
 }
@@ -120,7 +119,7 @@ func (g *applierGroup) restoreAgain(m snapshot.Meta) error {
 	}
 	_, err = ReadSessionTable(r)
 	if err == nil {
-		err = restoreWhole(g.machine, r, m.Index, m.Term)
+		err = g.restoreWhole(r, m.Index, m.Term)
 	}
 	return errors.Join(err, r.Close())
 }

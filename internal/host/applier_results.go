@@ -18,7 +18,7 @@ import (
 // without the responses since the newest snapshot. They are recovered from, in this order:
 //
 //  1. the table that the last clean stop has saved;
-//  2. the state machine, if it is a ResultStore;
+//  2. the state machine, if it has a ResultStore;
 //  3. the other members: see applier_lookup.go.
 //
 // No decision of the table depends on a response. So a source that is missing, old or corrupt can cost a response, but
@@ -38,7 +38,7 @@ type resultRecovery struct {
 // has caught up with the state machine.
 func (g *applierGroup) recoverResults(i raft.Index) error {
 	r := &g.results
-	if !r.isDue || i < g.resumeIndex || g.durable == nil {
+	if !r.isDue || i < g.resumeIndex || g.features.Durable == nil {
 		return nil
 	}
 	if len(g.sessions.Lost()) > 0 {
@@ -56,8 +56,8 @@ func (g *applierGroup) recoverResults(i raft.Index) error {
 
 // loadStoredResults recovers lost responses from a ResultStore.
 func (g *applierGroup) loadStoredResults() error {
-	store, ok := g.durable.(ResultStore)
-	if !ok {
+	store := g.features.Results
+	if store == nil {
 		return nil
 	}
 	for _, key := range g.sessions.Lost() {
@@ -92,8 +92,8 @@ func loadResult(store ResultStore, i raft.Index) (*session.Response, error) {
 // deleteStoredResults has a ResultStore delete the results that the newest snapshot has. It is called before the next
 // snapshot is taken, because that one may never become durable.
 func (g *applierGroup) deleteStoredResults() {
-	store, ok := g.durable.(ResultStore)
-	if !ok {
+	store := g.features.Results
+	if store == nil {
 		return
 	}
 	newest, _ := g.host.snapshots.End(g.id)
@@ -116,7 +116,7 @@ func (h *Host) resultsDir() string { return fspath.Join(h.config.Dir, datadir.Re
 // The file stays until the next clean stop replaces it, so that its results also survive the crashes in between.
 func (g *applierGroup) saveResults() error {
 	h := g.host
-	if g.durable == nil || !g.results.isUnsaved {
+	if g.features.Durable == nil || !g.results.isUnsaved {
 		return nil
 	}
 	if h.Err() != nil || h.stopIfDirLost() {

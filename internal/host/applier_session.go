@@ -83,7 +83,7 @@ func (g *applierGroup) completeSettled(err error) {
 func (g *applierGroup) completeDuplicate(p *Proposal, i raft.Index, a *session.Response, err error) {
 	switch {
 	case a == nil || !a.Lost() || p.finished:
-	case g.durable != nil:
+	case g.features.Durable != nil:
 		g.awaitLookup(p, i)
 		return
 	default: // it was lost to a limit, which the other members have too
@@ -127,7 +127,7 @@ func (g *applierGroup) restoreSessions(r io.Reader, i raft.Index) error {
 	if err != nil {
 		return err
 	}
-	if g.durable != nil { // the member that took the snapshot may have lost responses that this one has
+	if g.features.Durable != nil { // the member that took the snapshot may have lost responses that this one has
 		restored.RecoverFrom(&g.sessions)
 	}
 	g.sessions, g.results.isDue = restored, true

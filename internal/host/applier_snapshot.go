@@ -10,7 +10,7 @@ import (
 
 // compact takes a snapshot if one is due. i and t are the index and term of the last applied entry.
 func (g *applierGroup) compact(i raft.Index, t raft.Term) {
-	if g.sole != nil && g.compaction.dueSmall() && g.pinSmall(i, t) {
+	if g.features.KeepsAlone != nil && g.compaction.dueSmall() && g.pinSmall(i, t) {
 		return
 	}
 	if g.compaction.due() {
@@ -84,7 +84,7 @@ func (g *applierGroup) snapshotNow(minIndex raft.Index) {
 		return
 	}
 	i, t := g.processed, g.lastTerm()
-	pinned := g.sole != nil && g.pinSmall(i, t)
+	pinned := g.features.KeepsAlone != nil && g.pinSmall(i, t)
 	if !pinned {
 		g.pin(i, t, false)
 	}
@@ -103,7 +103,7 @@ func (g *applierGroup) takeScheduled() {
 	}
 	newest, _ := g.host.snapshots.End(g.id)
 	s.attempted.Store(uint64(g.processed))
-	if g.sole == nil {
+	if g.features.KeepsAlone == nil {
 		// Without this, a member that receives a large snapshot would find the log compacted again each time.
 		c.quota = s.size.Load()
 	}
@@ -123,7 +123,7 @@ func (g *applierGroup) compactToQuota(quota int64) {
 // pinSmall requests a metadata-only snapshot at the last applied entry, i of term t. It reports false if the state
 // machine wants a full one, or only a full one is possible.
 func (g *applierGroup) pinSmall(i raft.Index, t raft.Term) bool {
-	stateBytes, yes := g.sole.KeepsAlone()
+	stateBytes, yes := g.features.KeepsAlone()
 	if !yes {
 		g.compaction.declined = g.compaction.total
 		return false

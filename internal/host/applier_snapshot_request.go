@@ -4,7 +4,6 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/storage/snapshot"
 )
@@ -29,7 +28,7 @@ func (g *applierGroup) handleRequest(t *Taking) {
 		g.pinCopy(t, m)
 		return
 	}
-	if g.sole != nil && g.pinSmall(i, term) {
+	if g.features.KeepsAlone != nil && g.pinSmall(i, term) {
 		if !g.hasPosition { // nothing was applied since the restore, and there is no other snapshot
 			t.settle(newest, nil, nil)
 			return
@@ -58,7 +57,7 @@ func (g *applierGroup) pinCopy(t *Taking, m snapshot.Meta) {
 
 // pinStream pins the state at m for a caller that writes it on its own goroutine.
 func (g *applierGroup) pinStream(t *Taking, m snapshot.Meta) {
-	write, concurrent, err := g.machine.(capability.Archived).SnapshotForArchive()
+	write, concurrent, err := g.features.SnapshotForArchive()
 	if err != nil {
 		t.settle(m, nil, err)
 		return

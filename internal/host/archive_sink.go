@@ -5,7 +5,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/host/directory"
-	"github.com/balsa-raft/balsa/internal/host/session"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -18,7 +17,7 @@ type ArchiveSink struct {
 
 // NewArchiveSink returns the sink of a state machine. revision and progress may be nil.
 func NewArchiveSink(machine Machine, revision func() int64, progress func(Progress)) *ArchiveSink {
-	return &ArchiveSink{loader{machine: machine, sessions: session.NewTable()}, revision, progress}
+	return &ArchiveSink{newLoader(machine), revision, progress}
 }
 
 // Restore implements archive.Sink.
@@ -26,7 +25,7 @@ func (s *ArchiveSink) Restore(r io.Reader, at archive.Point) error {
 	if err := s.l.restoreSessions(r, at.Index); err != nil {
 		return err
 	}
-	return restoreWhole(s.l.machine, r, at.Index, at.Term)
+	return s.l.restoreWhole(r, at.Index, at.Term)
 }
 
 // Apply implements archive.Sink.

@@ -34,14 +34,14 @@ type benchTransport struct {
 	id raft.NodeID
 }
 
-func (benchTransport) SetPeer(raft.NodeID, string) {}
-func (benchTransport) Recheck()                    {}
 func (p benchTransport) Send(to raft.NodeID, packet wire.Packet) {
 	p.c.network = append(p.c.network, benchMessage{p.id, to, packet})
 }
 
 // noopMachine is a state machine that does nothing.
 type noopMachine struct{}
+
+func (noopMachine) Features() Features { return Features{} }
 
 func (noopMachine) Apply([]Entry) error { return nil }
 func (noopMachine) Snapshot() (func(io.Writer) error, error) {
@@ -67,7 +67,7 @@ func newBenchTrio(b testing.TB) *benchTrio {
 		if err != nil {
 			b.Fatal(err)
 		}
-		h.Connect(benchTransport{c, id})
+		h.Connect(SendFunc(benchTransport{c, id}.Send))
 		c.hosts, c.groups = append(c.hosts, h), append(c.groups, g)
 	}
 	for range 1000 {

@@ -5,10 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability/hostoptions"
-	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/protocol/wire"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/internal/storage/wal"
 	"github.com/balsa-raft/balsa/raft"
@@ -16,15 +15,11 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Transport carries packets to other members. It may lose them.
-type Transport interface {
-	// Send never blocks, and retains nothing of p after it returns.
-	Send(to raft.NodeID, p wire.Packet)
-	// SetPeer sets a member's address. An empty address removes the peer.
-	SetPeer(id raft.NodeID, address string)
-	// Recheck calls Host.Admit again for all connections.
-	Recheck()
-}
+// Defaults of Config.
+const (
+	DefaultCommandBytesMax int = 8 << 20
+	DefaultPendingBytesMax int = 64 << 20
+)
 
 // Config configures a host. The first group of fields is required.
 type Config struct {
@@ -44,8 +39,8 @@ type Config struct {
 	Sleep time.Duration
 	// Addresses override the members' addresses in the configuration; none by default.
 	Addresses       map[raft.NodeID]string
-	CommandBytesMax int // 8 MiB by default
-	PendingBytesMax int // bounds the pending proposals of one group; 64 MiB by default
+	CommandBytesMax int // DefaultCommandBytesMax by default
+	PendingBytesMax int // bounds the pending proposals of one group; DefaultPendingBytesMax by default
 	// SharedBytesMax bounds the pending proposals of all groups together, and likewise the uncommitted entries of all
 	// leaders on this host. By default only the per-group bounds apply.
 	SharedBytesMax int
@@ -79,7 +74,21 @@ type Config struct {
 	// AnyCluster ignores ClusterID. An existing data directory stays in its cluster, and a new one waits for Bind.
 	AnyCluster bool
 
-	serverOptions
+	// Resume says how a member whose data directory may be an older copy starts.
+	Resume resume.Options
+	// DefersReplay makes a restarted member learn the commit index from a leader. A server opens its ports only after
+	// its node has opened, and its reads wait for a leader anyway.
+	DefersReplay bool
+	// Health connects the host's monitor to the server. It may be nil.
+	Health *health.Signal
+	// OnTransfer, if set, is called when a leadership transfer starts a term. It must not block.
+	OnTransfer func(raft.Term)
+	// HoldBootstrap, if set, returns why an initial member without a log must not take part in a group yet, or nil.
+	// yieldsToLog means that a message from a member with a log overrides the cause. It must not block.
+	HoldBootstrap func(raft.GroupID) (yieldsToLog bool, cause error)
+	// CommitStaged is required if FS holds its changes in memory (package stagefs). It applies them, and makes FS pass
+	// all later ones through.
+	CommitStaged func() error
 }
 
 func (c Config) withDefaults() Config {
@@ -87,10 +96,10 @@ func (c Config) withDefaults() Config {
 		c.Tick = 10 * time.Millisecond
 	}
 	if c.CommandBytesMax == 0 {
-		c.CommandBytesMax = 8 << 20
+		c.CommandBytesMax = DefaultCommandBytesMax
 	}
 	if c.PendingBytesMax == 0 {
-		c.PendingBytesMax = 64 << 20
+		c.PendingBytesMax = DefaultPendingBytesMax
 	}
 	if c.ScrubInterval == 0 {
 		c.ScrubInterval = datadir.DefaultScrubInterval
@@ -146,11 +155,4 @@ func (r *sharedRand) Uint64() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.rand.Uint64()
-}
-
-// serverOptions is embedded in Config.
-type serverOptions = private.Option[hostoptions.Options]
-
-func (c *Config) options() *hostoptions.Options {
-	return private.OptionOf[hostoptions.Options](&c.serverOptions)
 }

@@ -6,7 +6,7 @@ import "time"
 type CompactionOptions struct {
 	// LogBytes is the minimum growth of the log between two snapshots; 64 MiB by default. If the last snapshot was
 	// larger, its size counts instead. So a large state is not rewritten for a few commands, and the log never grows
-	// much beyond the state (§5.1.2). Metadata-only snapshots come after 8 MiB at the latest: see SoleKeeper.
+	// much beyond the state (§5.1.2). Metadata-only snapshots come after 8 MiB at the latest (Features.KeepsAlone).
 	LogBytes int64
 	// TailBytes is how much of the log before a snapshot is kept; 16 MiB by default. A member that was away
 	// briefly then needs no snapshot.

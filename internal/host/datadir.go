@@ -5,6 +5,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/storage/wal"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -110,12 +111,15 @@ var (
 )
 
 // ReadFolder inspects the data directory dir, without modifying it.
-func ReadFolder(fsys vfs.FS, dir string) (Folder, error) {
+func ReadFolder(fsys vfs.FS, dir string) (Folder, error) { return ReadFolderAndLog(fsys, dir, nil) }
+
+// ReadFolderAndLog is ReadFolder, and passes the open WAL to visit, because it would take long to read again.
+func ReadFolderAndLog(fsys vfs.FS, dir string, visit func(*wal.Reader)) (Folder, error) {
 	dir, err := datadir.Find(fsys, dir)
 	if err != nil {
 		return Folder{}, err
 	}
-	return directory.ReadFolder(fsys, dir)
+	return directory.ReadFolder(fsys, dir, visit)
 }
 
 // Begin bootstraps an empty directory for a member with an initial state.

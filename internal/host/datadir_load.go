@@ -41,7 +41,8 @@ func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell 
 				if err := g.Incomplete(); err != nil {
 					return err
 				}
-				l := loader{Stored: c, group: g, machine: machine, sessions: session.NewTable(), progress: progress}
+				l := newLoader(machine)
+				l.Stored, l.group, l.progress = c, g, progress
 				return l.run()
 			}
 		}
@@ -53,12 +54,16 @@ func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell 
 // loader loads a state machine from a data directory, as a Group does.
 type loader struct {
 	directory.Stored
+	stateMachine
 	group       GroupData
-	machine     Machine
 	sessions    session.Table
 	progress    func(phase Phase, done, total int64)
 	resumeIndex raft.Index // the state machine's own applied index
 	batch       []Entry    // scratch
+}
+
+func newLoader(m Machine) loader {
+	return loader{stateMachine: newStateMachine(m), sessions: session.NewTable()}
 }
 
 func (l *loader) run() error {
@@ -95,7 +100,7 @@ func (l *loader) restore() error {
 	case l.group.Snapshot.Small:
 		err = l.resume()
 	default:
-		err = restoreWhole(l.machine, state, l.group.Snapshot.Index, l.group.Snapshot.Term)
+		err = l.restoreWhole(state, l.group.Snapshot.Index, l.group.Snapshot.Term)
 	}
 	if err == nil { // the last checksum is at the end, and resume does not read that far
 		_, err = io.Copy(io.Discard, r)
@@ -111,15 +116,15 @@ func (l *loader) restoreSessions(state io.Reader, i raft.Index) error {
 		l.sessions, err = session.Decode(table)
 	}
 	if err == nil {
-		err = checkVersion(l.machine, l.sessions.Version(), i)
+		err = l.checkVersion(l.sessions.Version(), i)
 	}
 	return err
 }
 
 // resume lets a durable state machine continue from its own state.
 func (l *loader) resume() error {
-	durable, ok := l.machine.(Durable)
-	if !ok {
+	durable := l.features.Durable
+	if durable == nil {
 		return ErrStateElsewhere
 	}
 	required, err := directory.ReadApplied(l.Snapshots, l.group.Snapshot)
@@ -137,7 +142,7 @@ func (l *loader) resume() error {
 			return err
 		} else if files != nil {
 			l.resumeIndex = m.Index
-			return restoreMachine(l.machine, files, required.Index, required.Term)
+			return l.restoreAt(files, required.Index, required.Term)
 		}
 	}
 	if p.Index == 0 && required.Index > 0 {
@@ -172,7 +177,7 @@ func (l *loader) apply(es []raft.Entry) error {
 		case session.IsEntry(e.Data):
 			s, verdict, response, err := l.sessions.Process(e)
 			if err == nil {
-				err = checkVersion(l.machine, l.sessions.Version(), e.Index)
+				err = l.checkVersion(l.sessions.Version(), e.Index)
 			}
 			if err != nil {
 				return err

@@ -12,6 +12,8 @@ type sendCounter struct {
 	packets int
 }
 
+func (c *sendCounter) Queue(to raft.NodeID, packet wire.Packet) { c.Send(to, packet) }
+
 func (c *sendCounter) Send(raft.NodeID, wire.Packet) { c.packets++ }
 
 // TestNothingIsSentAfterFailure: the WAL can fail in the middle of another part's step, or while that has inputs.

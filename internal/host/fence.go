@@ -1,7 +1,6 @@
 package host
 
 import (
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
@@ -29,16 +28,8 @@ func CheckFence(fsys vfs.FS, dir string, cluster uint64) error {
 }
 
 // MeetCluster is called when a server of another cluster responds at a peer's address. If that cluster has replaced
-// this one, the host stops, now and at all later starts.
-func (h *Host) MeetCluster(other uint64) { internalFuncs{}.Meet(h, lineage.Record{Cluster: other}) }
-
-// internalFuncs are the functions of Host for Balsa's other packages.
-type internalFuncs struct{}
-
-type offersFuncs = private.Funcs[internalFuncs]
-
-// Meet is Host.MeetCluster for a caller that knows more of the other cluster than its ID.
-func (internalFuncs) Meet(h *Host, other lineage.Record) {
+// this one, the host stops, now and at all later starts. Of other, only Cluster is required.
+func (h *Host) MeetCluster(other lineage.Record) {
 	own, dir := h.Identity().ClusterID, h.config.Dir
 	record := lineage.Record{Cluster: own}
 	// Only a server's recovery lists other members. With an ID and no membership, any host would count as abandoned.

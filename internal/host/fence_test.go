@@ -27,7 +27,7 @@ func TestRivalStopsOnlyASingleGroup(t *testing.T) {
 				m.joinGroup(id)
 			}
 			unlisting := lineage.Record{Cluster: rival, Membership: lineage.Membership{Absent: m.id}}
-			internalFuncs{}.Meet(m.host, unlisting)
+			m.host.MeetCluster(unlisting)
 			if err := m.host.Err(); !errors.Is(err, test.want) {
 				t.Errorf("got %v, want %v", err, test.want)
 			}

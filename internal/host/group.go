@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/host/queue"
 	"github.com/balsa-raft/balsa/internal/host/receiver"
 	"github.com/balsa-raft/balsa/internal/host/sender"
-	"github.com/balsa-raft/balsa/internal/proposaltag"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -79,7 +79,7 @@ type published struct {
 	appliedIndex   atomic.Uint64 // the last entry that the state machine has applied
 	sessionCount   atomic.Int64  // size of the session table
 	commandVersion atomic.Uint32 // from the session table
-	featureLevel   atomic.Uint32 // see capability.Leveled
+	featureLevel   atomic.Uint32 // see Features.FeatureLevels
 
 	statusMu      sync.Mutex
 	status        raft.Status // written by the shard

@@ -3,7 +3,6 @@ package host
 import (
 	"errors"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/host/receiver"
 	"github.com/balsa-raft/balsa/internal/host/repair"
@@ -45,7 +44,7 @@ func (h *Host) Join(id raft.GroupID, config raft.Config, machine Machine) (*Grou
 		return nil, directory.MarkCorrupt(err)
 	}
 	g, resumed := j.group, j.applier.resumed
-	h.tracker().Started(id)
+	h.discovery.Started(id)
 	h.registry.add(j.shard, h.shard)
 	if resumed.Index > 0 {
 		g.noteResumed(resumed) // not earlier: a failure stops the group, and the shard must know the group by then
@@ -72,16 +71,15 @@ func (h *Host) newJoining(id raft.GroupID, config raft.Config, machine Machine) 
 	for g.origin == 0 { // zero marks session entries
 		g.origin = h.config.Rand.Uint64()
 	}
-	if m, ok := machine.(capability.Archived); ok {
-		g.timeline = m.Timeline()
-	}
+	m := newStateMachine(machine)
+	g.timeline = m.features.Timeline
 	shard := &shardGroup{
 		id: id, host: h, shared: g, readers: readers{requests: map[raft.ReadID]readRequest{}},
 		digests: digestCheck{digests: &g.digests}, rejoin: unsafeRejoin{enabled: config.UnsafeRejoin},
 	}
-	shard.logObserver = newLogObserver(machine)
+	shard.logObserver = newLogObserver(m.features.ObserveLog)
 	applier := &applierGroup{
-		id: id, host: h, shared: g, machine: machine, sessions: session.NewTable(),
+		id: id, host: h, shared: g, stateMachine: m, sessions: session.NewTable(),
 		compaction: compaction{options: &h.config.Compaction, status: &g.snapshots},
 	}
 	return &joining{host: h, config: config, group: g, shard: shard, applier: applier}
@@ -109,7 +107,7 @@ func (j *joining) open() error {
 	if err := h.repairs.NoteMembers(g.id); err != nil {
 		return err
 	}
-	g.starting.Store(h.config.options().Resume.AwaitVoters && state.Last > 0)
+	g.starting.Store(h.config.Resume.AwaitVoters && state.Last > 0)
 	// A crash after Remove may have left a history. A repair keeps it, to detect a leader that lacks the lost entries.
 	if state.Last == 0 && !tombstone.Repair {
 		h.history.Forget(g.id)
@@ -143,7 +141,7 @@ func (j *joining) prepareFiles() (tombstone directory.Tombstone, err error) {
 		return tombstone, errorf("%w: %w", ErrFailed, err)
 	}
 	group := repair.Group{ID: id, Initial: j.config.Configuration, Interrupted: j.applier.joinErr}
-	_, group.MetadataOnly = j.applier.machine.(SoleKeeper)
+	group.MetadataOnly = j.applier.features.KeepsAlone != nil
 	//mutant:later 2 tombstone-read-before-the-repair
 	if err := h.repairs.RepairSnapshots(group); err != nil {
 		return tombstone, err
@@ -160,13 +158,13 @@ func (j *joining) prepareFiles() (tombstone directory.Tombstone, err error) {
 
 // startParts gives each part its state, once the state machine is restored.
 func (j *joining) startParts(state raft.LogState) {
-	h, g, a := j.host, j.group, j.applier
+	h, g, a, f := j.host, j.group, j.applier, &j.applier.features
 	g.applier = a
-	g.snapshotter = &snapshotterGroup{host: h, durable: a.durable, hasCheckpoints: a.checkpoints != nil}
-	g.sending = sender.NewGroup(g.id, senderGroupLink{g}, a.sole != nil, a.checkpoints)
-	g.receiving = receiver.NewGroup(g.id, receiverGroupLink{g}, a.checkpoints)
+	g.snapshotter = &snapshotterGroup{host: h, durable: f.Durable, hasCheckpoints: f.Checkpoints != nil}
+	g.sending = sender.NewGroup(g.id, senderGroupLink{g}, f.KeepsAlone != nil, f.Checkpoints)
+	g.receiving = receiver.NewGroup(g.id, receiverGroupLink{g}, f.Checkpoints)
 
-	j.shard.restores.isDurable = a.durable != nil
+	j.shard.restores.isDurable = f.Durable != nil
 	j.shard.report = raft.MachineReport{CommandVersion: a.startVersions()}
 	j.shard.reportMachine()
 	a.processed = state.Applied

@@ -187,8 +187,13 @@ func TestJoinAtOnce(t *testing.T) {
 // nullTransport is the transport of a member without peers.
 type nullTransport struct{}
 
-func (nullTransport) SetPeer(raft.NodeID, string)   {}
-func (nullTransport) Recheck()                      {}
+func (nullTransport) SetPeer(raft.NodeID, string)                 {}
+func (nullTransport) Recheck()                                    {}
+func (nullTransport) Flush(raft.NodeID, bool)                     {}
+func (nullTransport) RoundTrip(raft.NodeID) (time.Duration, bool) { return 0, false }
+func (nullTransport) IsBacklogged(raft.NodeID) bool               { return false }
+func (t nullTransport) Queue(to raft.NodeID, packet wire.Packet)  { t.Send(to, packet) }
+
 func (nullTransport) Send(raft.NodeID, wire.Packet) {}
 
 // TestErrorsNameThePublicID: the upper bits of a group's internal ID are not part of the ID that its application chose.

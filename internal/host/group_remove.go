@@ -20,6 +20,6 @@ func (h *Host) Remove(id raft.GroupID) error {
 		return err
 	}
 	h.removeSavedResults(id)
-	h.tracker().Removed(id)
+	h.discovery.Removed(id)
 	return nil
 }

@@ -12,7 +12,7 @@ func (g *Group) Recovered() raft.Index { return g.catchUp.recovered }
 // recoverCommit raises state.Committed.
 func (j *joining) recoverCommit(state *raft.LogState) {
 	needsSnapshot := j.group.recovery.stateLost.Load()
-	if needsSnapshot || j.host.config.options().DefersReplay {
+	if needsSnapshot || j.host.config.DefersReplay {
 		return
 	}
 	//mutant:skip stored-commit-not-replayed

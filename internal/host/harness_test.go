@@ -89,6 +89,8 @@ type recorder struct {
 	during   func() // called once, in the next call
 }
 
+func (*recorder) Features() Features { return Features{} }
+
 func (r *recorder) Apply(batch []Entry) error {
 	r.calls++
 	if f := r.during; f != nil {
@@ -219,9 +221,14 @@ func (m *member) close() {
 // testTransport is a member's transport.
 type testTransport struct{ m *member }
 
-// SetPeer and Recheck do nothing: all members are connected.
-func (testTransport) SetPeer(raft.NodeID, string) {}
-func (testTransport) Recheck()                    {}
+// These do nothing: all members are connected, and packets are not queued.
+func (testTransport) SetPeer(raft.NodeID, string)                 {}
+func (testTransport) Recheck()                                    {}
+func (testTransport) Flush(raft.NodeID, bool)                     {}
+func (testTransport) RoundTrip(raft.NodeID) (time.Duration, bool) { return 0, false }
+func (testTransport) IsBacklogged(raft.NodeID) bool               { return false }
+
+func (p testTransport) Queue(to raft.NodeID, packet wire.Packet) { p.Send(to, packet) }
 
 func (p testTransport) Send(to raft.NodeID, packet wire.Packet) {
 	c := p.m.c

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/host/directory"
+	"github.com/balsa-raft/balsa/internal/host/discovery"
 	"github.com/balsa-raft/balsa/internal/host/history"
 	"github.com/balsa-raft/balsa/internal/host/receiver"
 	"github.com/balsa-raft/balsa/internal/host/repair"
@@ -24,11 +24,6 @@ import (
 
 // Host is one member: a data directory, a log, and the groups that it takes part in.
 type Host struct {
-	//lint:ignore U1000 other packages reach it through private.FuncsOf
-	offersFuncs
-	stamps
-	tracking
-
 	config         Config
 	logger         *slog.Logger
 	identity       atomic.Pointer[Identity] // replaced by Bind
@@ -48,6 +43,7 @@ type Host struct {
 	joins     joinQueue
 	presented presented
 	history   *history.History
+	discovery discovery.Tracker
 
 	repairs      *repair.Dir
 	repairSource *repair.Source        // only for sender.Run
@@ -85,15 +81,16 @@ type Host struct {
 	err atomic.Pointer[error] // why the host has stopped
 }
 
-// stamps is what stamp.TrackerOf finds in a Host.
-type stamps = private.Capability[stamp.Tracker]
+// Stamps returns the host's side of the detection of reverted data directories.
+func (h *Host) Stamps() stamp.Tracker { return h.history }
 
-var _ private.Provider[stamp.Tracker] = (*Host)(nil)
+// Directories returns the host's record of unusable data directories.
+func (h *Host) Directories() stamp.Directories { return h.history }
 
 // Connect sets the host's transport. Call it once, before Start or the first Step.
 func (h *Host) Connect(t Transport) {
 	h.transport = t
-	h.shard.connect(t)
+	h.shard.connect()
 	t.Recheck()
 	h.registry.run()
 }

@@ -54,6 +54,7 @@ type checkingObserver struct {
 	read            *Read
 }
 
+func (*checkingObserver) Preview([]byte)                  {}
 func (o *checkingObserver) Truncate(from raft.Index)      { o.last = from - 1 }
 func (o *checkingObserver) Append(i raft.Index, _ []byte) { o.last = i }
 
@@ -108,6 +109,8 @@ func (m *member) hookTransport() *hookedTransport {
 
 func (h *hookedTransport) SetPeer(id raft.NodeID, address string) { h.addresses[id] = address }
 func (h *hookedTransport) Recheck()                               { h.recheck() }
+
+func (h *hookedTransport) Queue(to raft.NodeID, packet wire.Packet) { h.Send(to, packet) }
 
 func (h *hookedTransport) Send(to raft.NodeID, p wire.Packet) {
 	h.send(to, p.Message)

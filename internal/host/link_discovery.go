@@ -3,16 +3,13 @@ package host
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/host/discovery"
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// tracking is embedded in Host, where package balsa and the simulator find it.
-type tracking = private.Option[discovery.Tracker]
-
-func (h *Host) tracker() *discovery.Tracker { return private.OptionOf[discovery.Tracker](&h.tracking) }
+// Discovery returns the tracker of groups that this host should join. The node or the simulator drives it.
+func (h *Host) Discovery() *discovery.Tracker { return &h.discovery }
 
 // discoveryLink implements discovery.Local.
 type discoveryLink struct{ h *Host }

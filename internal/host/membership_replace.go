@@ -38,7 +38,7 @@ func (r *Replacement) Err() error { return r.err }
 const allHosts raft.GroupID = math.MaxUint64
 
 // hostsGroup returns allHosts, except in the simulator, whose first group has that role.
-func (h *Host) hostsGroup() raft.GroupID { return h.tracker().Hosts }
+func (h *Host) hostsGroup() raft.GroupID { return h.discovery.Hosts }
 
 // replacedHosts has the incarnations of the hosts that were admitted although some group rejects them. Such a group
 // exchanges no messages with the host. If it rejected the connection, one group without a quorum would keep the host

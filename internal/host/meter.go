@@ -3,7 +3,6 @@ package host
 import (
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
 )
@@ -29,11 +28,8 @@ func (h *Host) tookSince(part trace.Part, peer raft.NodeID, start time.Duration)
 // observeTransfer reports that a leadership transfer starts a term. The doctor would otherwise count a rolling restart
 // as a series of leader failures.
 func (h *Host) observeTransfer(term raft.Term) {
-	if notify := h.config.options().OnTransfer; notify != nil {
+	if notify := h.config.OnTransfer; notify != nil {
 		notify(term)
-	}
-	if meter, ok := h.config.Meter.(capability.TransferObserver); ok {
-		meter.ObserveTransfer(term)
 	}
 }
 

@@ -5,11 +5,9 @@ import (
 	"errors"
 
 	"github.com/balsa-raft/balsa/internal/base/dirpin"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/host/history"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/internal/storage/snapshot"
@@ -46,7 +44,7 @@ func Open(config Config) (_ *Host, err error) {
 	}
 	h := &Host{config: config, logger: config.Logger, lock: lock}
 	h.replacing.Store(state.Replacing)
-	h.tracker().Init(allHosts, discoveryLink{h}, h.logger)
+	h.discovery.Init(allHosts, discoveryLink{h}, h.logger)
 	h.makeParts()
 	random := config.Rand.Uint64()
 	if err := h.openMetadata(random); err != nil {
@@ -176,6 +174,5 @@ func (h *Host) openHistory(startID uint64) (err error) {
 	if err := h.history.RevertError(); err != nil {
 		return errorf("%w: %w", ErrFailed, err)
 	}
-	h.stamps = private.Offer[stamp.Tracker](h, h.history)
 	return h.history.RecordStart(datadir.Start{Position: h.log.RecoveredPosition(), ID: startID})
 }

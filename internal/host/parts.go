@@ -30,7 +30,7 @@ type shardWaker interface {
 type shardDriver interface {
 	// Before the first step.
 	adopt(*shardGroup)
-	connect(Transport)
+	connect()
 
 	// Start calls run, and a simulator the others.
 	run(start time.Time)
@@ -65,7 +65,9 @@ type preparerHandle interface {
 func (h *Host) makeParts() {
 	h.registry = newRegistry()
 	c := &h.config
-	h.repairs = repair.New(repair.Config{FS: c.FS, Dir: c.Dir, ID: c.ID, Logger: c.Logger}, repairLink{h})
+	h.repairs = repair.New(repair.Config{
+		FS: c.FS, Dir: c.Dir, ID: c.ID, Logger: c.Logger, CommitStaged: c.CommitStaged,
+	}, repairLink{h})
 	h.repairSource, h.scrubber = h.repairs.NewSource(), h.repairs.NewScrubber(repairLink{h}, c.ScrubInterval)
 	h.joins.writing = make(chan struct{}, 1)
 	h.shard = newShard(h)

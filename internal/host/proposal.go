@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/balsa-raft/balsa/internal/host/session"
-	"github.com/balsa-raft/balsa/internal/proposaltag"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -37,12 +37,13 @@ type Proposal struct {
 	Owner any
 	// LeaderTerm, if set, rejects the proposal unless this member appends it as the leader of that term.
 	LeaderTerm raft.Term
+	// Tag, if set, replaces the header, so that another member can Await the command.
+	Tag *proposaltag.Tag
 
 	session *sessionProposal // nil unless it is a session entry
 	order   *Order           // nil if it may take effect before or after any other
 
-	tag         *proposaltag.Tag // replaces the header if two members await the command; otherwise nil
-	isDelegated bool             // the other member proposes it, so it is only in Group.tagged
+	isDelegated bool // another member proposes it, so it is only in Group.tagged
 
 	done   chan struct{} // closed on completion; if pooled, it receives a token instead
 	pooled bool          // done is reused: see Do
@@ -110,8 +111,8 @@ func (g *Group) register(p *Proposal, header []byte) (first, alone bool, err err
 	p.id = g.lastID
 	binary.LittleEndian.PutUint64(header, g.origin)
 	binary.LittleEndian.PutUint64(header[8:], p.id)
-	if p.tag != nil {
-		copy(header, p.tag[:])
+	if p.Tag != nil {
+		copy(header, p.Tag[:])
 		g.expectTag(p)
 	}
 	g.waiting[p.id] = p
@@ -151,11 +152,6 @@ func (g *Group) Outcome(p *Proposal) (raft.Index, error) { return p.index, p.err
 // Do proposes, and waits for the outcome. If ctx ends first, Do abandons the proposal. The caller must not use
 // Done.
 func (g *Group) Do(ctx context.Context, p *Proposal) (raft.Index, error) {
-	use := proposaltag.Of(ctx)
-	p.tag = use.Tag
-	if use.Delegate != nil {
-		return g.awaitDelegated(ctx, p, use.Delegate)
-	}
 	p.pooled = true
 	if err := g.Propose(p); err != nil {
 		return 0, err
@@ -211,8 +207,8 @@ func (g *Group) setOutcome(p *Proposal, i raft.Index, err error) bool {
 		return false
 	}
 	p.finished, p.index, p.err = true, i, err
-	if p.tag != nil {
-		delete(g.tagged, *p.tag)
+	if p.Tag != nil {
+		delete(g.tagged, *p.Tag)
 	}
 	if p.isDelegated {
 		return true

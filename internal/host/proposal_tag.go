@@ -3,7 +3,7 @@ package host
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/proposaltag"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -12,12 +12,13 @@ func (g *Group) expectTag(p *Proposal) {
 	if g.tagged == nil {
 		g.tagged = map[proposaltag.Tag]*Proposal{}
 	}
-	g.tagged[*p.tag] = p
+	g.tagged[*p.Tag] = p
 }
 
-// awaitDelegated waits until the command that another member proposes with p's tag is applied here. Only that member
-// can know that the command was lost, so each error is an unknown outcome.
-func (g *Group) awaitDelegated(ctx context.Context, p *Proposal, delegate func()) (raft.Index, error) {
+// Await waits until the command that another member proposes with p.Tag is applied here. It proposes nothing. It calls
+// delegate, which must not block, once this member expects the tag. Only the other member can know that the command was
+// lost, so each error is an unknown outcome.
+func (g *Group) Await(ctx context.Context, p *Proposal, delegate func()) (raft.Index, error) {
 	p.isDelegated, p.done = true, make(chan struct{})
 	g.mu.Lock()
 	g.expectTag(p)

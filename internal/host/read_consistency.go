@@ -23,7 +23,7 @@ const (
 	atLeast
 	atMostOld
 	monotonic
-	readIndexOnly // returns the read index, which may not be applied yet: see capability.LogObserved
+	readIndexOnly // returns the read index, which may not be applied yet: see Features.ObserveLog
 )
 
 // The levels without a parameter. Package balsa documents their guarantees.

@@ -27,7 +27,7 @@ func (h *Host) Receive(from raft.NodeID, batch []wire.Packet) {
 		}
 		g := h.Group(batch[i].Group)
 		if g == nil { // this host has not joined that group
-			h.tracker().Heard(from, batch[i].Group)
+			h.discovery.Heard(from, batch[i].Group)
 			if h.config.Stray != nil {
 				h.config.Stray(from, batch[i].Group)
 			}

@@ -10,7 +10,7 @@ import (
 // resumeIfJudged lifts the mark of a reverted directory, if the Config has a floor for exactly this log. After an error
 // the WAL is closed.
 func (h *Host) resumeIfJudged(state datadir.State, options wal.Options) (err error) {
-	floor := h.config.options().Resume.Floor
+	floor := h.config.Resume.Floor
 	if floor == nil || state.Kind != datadir.Reverted || floor.Own != resume.EndOf(h.log.Group(resume.Group)) {
 		return nil
 	}

@@ -7,12 +7,11 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
-	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
 func (r *recoveryRun) logReportOf(m *member) resume.Report {
-	report, err := resume.ReadReport(bytes.NewReader(m.stampTracker().(stamp.Reporter).LogReport()))
+	report, err := resume.ReadReport(bytes.NewReader(m.host.Stamps().LogReport()))
 	r.must(err)
 	return report
 }
@@ -22,7 +21,7 @@ func TestResume(t *testing.T) {
 	r := newBareQuorum(t)
 	copied, own := r.victim.fs.KillClone(), r.logReportOf(r.victim)
 	r.write("after the copy")
-	seen := r.victim.stampTracker().Latest()
+	seen := r.victim.host.Stamps().Latest()
 	seen.Position += 1 << 30 // the copy is days old
 	second, newest := r.logReportOf(r.member(2)), r.logReportOf(r.leader)
 	own.Reverted, second.Reverted, second.Term = true, true, 5
@@ -32,16 +31,16 @@ func TestResume(t *testing.T) {
 	r.victim.kill()
 	r.victim.fs = copied
 	r.victim.start()
-	r.victim.stampTracker().Verify(1, seen)
+	r.victim.host.Stamps().Verify(1, seen)
 	r.expectStoppedForGood(ErrReplaced)
 
 	config, other := r.victim.config(), j.Floor
 	other.Own.Index++
-	config.options().Resume.Floor = &other
+	config.Resume.Floor = &other
 	if _, err := Open(config); !errors.Is(err, ErrReplaced) {
 		t.Fatalf("with the floor of another log: %v", err)
 	}
-	config.options().Resume.Floor = &j.Floor
+	config.Resume.Floor = &j.Floor
 	var crashes []*memfs.FS
 	disk, random := r.victim.fs, rand.New(rand.NewPCG(1, 1))
 	disk.SetHook(func(op memfs.Op, _ string) error {
@@ -64,5 +63,5 @@ func TestResume(t *testing.T) {
 		expect(t, "votes for a shorter log", r.grantsVote(6, last.Index-1, last.Term), false)
 		expect(t, "votes for the newest log", r.grantsVote(7, last.Index, last.Term), true)
 	}
-	r.must(r.victim.stampTracker().Verify(1, seen))
+	r.must(r.victim.host.Stamps().Verify(1, seen))
 }

@@ -4,11 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/raft"
 )
-
-func (m *member) stampTracker() stamp.Tracker { return stamp.TrackerOf(m.host) }
 
 // expectStoppedForGood checks that the victim has stopped with an error, and does not start after a power cut.
 func (r *recoveryRun) expectStoppedForGood(want error) {
@@ -37,9 +34,9 @@ func TestRevertIsDetectedAfterSecondFailure(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newBareQuorum(t)
-			copied, kept := r.victim.fs.KillClone(), r.victim.stampTracker().Latest()
+			copied, kept := r.victim.fs.KillClone(), r.victim.host.Stamps().Latest()
 			r.write("after the copy")
-			r.leader.stampTracker().Record(3, 1, r.victim.stampTracker().Latest())
+			r.leader.host.Stamps().Record(3, 1, r.victim.host.Stamps().Latest())
 			r.leader.step(PartRest)
 			r.leader.step(PartRest)
 			r.leader.cutPower()
@@ -47,8 +44,8 @@ func TestRevertIsDetectedAfterSecondFailure(t *testing.T) {
 			r.victim.kill()
 			r.victim.fs = copied
 			then(r)
-			r.must(r.victim.stampTracker().Verify(1, kept))
-			if r.victim.stampTracker().Verify(1, r.leader.stampTracker().Recorded(3, 1)) == nil {
+			r.must(r.victim.host.Stamps().Verify(1, kept))
+			if r.victim.host.Stamps().Verify(1, r.leader.host.Stamps().Recorded(3, 1)) == nil {
 				t.Error("the handshake succeeds")
 			}
 			r.expectStoppedForGood(ErrReplaced)
@@ -58,7 +55,7 @@ func TestRevertIsDetectedAfterSecondFailure(t *testing.T) {
 
 func TestSupersededDirectoryDoesNotRestart(t *testing.T) {
 	r := newBareQuorum(t)
-	r.victim.stampTracker().(stamp.Directories).Supersede(1)
+	r.victim.host.Directories().Supersede(1)
 	r.expectStoppedForGood(ErrReplaced)
 }
 
@@ -95,7 +92,7 @@ func TestForkedLeaderIsNotFollowed(t *testing.T) {
 			other := newCluster(r.t, 3).startAll()
 			other.fill(other.elect(1), 0, 1)
 			peer := 2 + 3 - r.victim.host.config.ID // the other follower
-			r.victim.stampTracker().Compare(peer, other.member(1).stampTracker().Fingerprints())
+			r.victim.host.Stamps().Compare(peer, other.member(1).host.Stamps().Fingerprints())
 			r.victim.tick()
 			last := r.victim.group.Status().LastIndex
 			r.victim.receive(peer, raft.AppendEntries{Term: 2, LeaderID: peer, PrevLogIndex: last, PrevLogTerm: 1})
@@ -104,7 +101,7 @@ func TestForkedLeaderIsNotFollowed(t *testing.T) {
 		"in the handshake": func(r *recoveryRun) {
 			other := newCluster(r.t, 3).startAll()
 			other.fill(other.elect(1), 0, 1)
-			r.victim.stampTracker().Compare(1, other.member(1).stampTracker().Fingerprints())
+			r.victim.host.Stamps().Compare(1, other.member(1).host.Stamps().Fingerprints())
 			r.victim.tick()
 			r.appendCommands(1, r.victim.group.Status().LastIndex, 1)
 		},
@@ -130,13 +127,13 @@ func TestForkIsComparedAgain(t *testing.T) {
 		r.victim.host.config.KeepFounders = true
 		other := newCluster(t, 3).startAll()
 		other.fill(other.elect(1), 0, 1)
-		tracker, last := r.victim.stampTracker(), r.victim.group.Status().LastIndex
+		tracker, last := r.victim.host.Stamps(), r.victim.group.Status().LastIndex
 		follows := func() bool {
 			r.victim.receive(2, raft.AppendEntries{Term: 2, LeaderID: 2, PrevLogIndex: last, PrevLogTerm: 1})
 			r.victim.work()
 			return r.victim.group.Status().Leader == 2
 		}
-		tracker.Compare(2, other.member(1).stampTracker().Fingerprints())
+		tracker.Compare(2, other.member(1).host.Stamps().Fingerprints())
 		r.victim.tick()
 		if tracker.NeedsHandshake(2) || follows() || r.victim.group.Err() != nil || !tracker.NeedsHandshake(2) {
 			t.Fatalf("n3 does not wait for a handshake: %v, error %v", r.victim.group.Status(), r.victim.group.Err())
@@ -144,7 +141,7 @@ func TestForkIsComparedAgain(t *testing.T) {
 		if hasRejoined {
 			other = r.cluster
 		}
-		tracker.Compare(2, other.member(1).stampTracker().Fingerprints())
+		tracker.Compare(2, other.member(1).host.Stamps().Fingerprints())
 		if follows() != hasRejoined || tracker.NeedsHandshake(2) {
 			t.Errorf("n2 has rejoined: %v; n3 has %v", hasRejoined, r.victim.group.Status())
 		}
@@ -160,7 +157,7 @@ func TestForkIsFoundInRecoveredLog(t *testing.T) {
 	r.powerCycle()
 	other := newCluster(t, 3).startAll()
 	other.fill(other.elect(1), 0, 1)
-	r.victim.stampTracker().Compare(1, other.member(1).stampTracker().Fingerprints())
+	r.victim.host.Stamps().Compare(1, other.member(1).host.Stamps().Fingerprints())
 	r.advance(3 * r.raft.HeartbeatTicks)
 	r.expectStoppedForGood(ErrLostWrite)
 }
@@ -172,7 +169,7 @@ func TestUnsavedForkIsNotFollowed(t *testing.T) {
 	r.powerCycle()
 	other := newCluster(t, 3).startAll()
 	other.fill(other.elect(1), 0, 1)
-	r.victim.stampTracker().Compare(1, other.member(1).stampTracker().Fingerprints())
+	r.victim.host.Stamps().Compare(1, other.member(1).host.Stamps().Fingerprints())
 	r.appendCommands(1, r.victim.group.Status().LastIndex, 1, "of the other history")
 	r.expectStoppedForGood(ErrLostWrite)
 }

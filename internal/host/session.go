@@ -52,10 +52,9 @@ func (a *Answer) Lose() { (*session.Response)(a).Lose() }
 // Record returns the response to the command at i, in the form in which a ResultStore stores it.
 func (a *Answer) Record(i raft.Index) []byte { return (*session.Response)(a).AppendRecord(nil, i) }
 
-// ResultStore is a Durable state machine that stores Answer.Record atomically with the effect of each session command.
-// The applier calls its methods.
+// ResultStore is where a Durable state machine stores Answer.Record, atomically with the effect of each session
+// command. The applier calls its methods.
 type ResultStore interface {
-	Durable
 	// LoadResult returns the record of entry i, or nil. An error stops the group.
 	LoadResult(i raft.Index) ([]byte, error)
 	// DeleteResults deletes the records up to and including an entry.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/host/queue"
-	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/trace"
 )
@@ -33,7 +32,6 @@ type Shard struct {
 	batch  []input       // scratch
 	active []*shardGroup // groups that may have effects to dispatch
 
-	flusher     batchsend.Sender // the transport's batching interface; nil if it has none
 	unflushed   []unflushed
 	onlyApplied bool // the current step has no tick, and no input but inputApplied
 

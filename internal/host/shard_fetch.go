@@ -48,7 +48,7 @@ func (g *shardGroup) startFetch(s raft.LogState, epoch uint64, applied raft.Inde
 		return err
 	}
 	err = errorf("%w: %w; fetching them from the other members", ErrCorrupt, lost)
-	if g.host.config.options().Resume.Floor != nil && g.host.repairs.Found() == 0 {
+	if g.host.config.Resume.Floor != nil && g.host.repairs.Found() == 0 {
 		err = resume.ErrCatchingUp
 	}
 	g.shared.repairErr.Store(&err)
@@ -182,7 +182,7 @@ const servedMax = 16
 func (g *shardGroup) isResponseInTransit(peer raft.NodeID, m raft.InstallSnapshotReply) bool {
 	s, limit := g.shard, uint64(transitTimeouts*g.raft.ElectionTicks())
 	isSame := func(f servedFetch) bool { return f.peer == peer && f.request == m && s.ticks-f.at < limit }
-	return slices.ContainsFunc(g.served, isSame) && s.flusher != nil && s.flusher.IsBacklogged(peer)
+	return slices.ContainsFunc(g.served, isSame) && s.host.transport.IsBacklogged(peer)
 }
 
 // serveFetch passes a request on to the sender. Called by the shard, because only the core knows its last entry.

@@ -10,7 +10,7 @@ func TestFetchIsServedOnceWhileInTransit(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := c.elect(1)
 	link := &flushes{Transport: m.host.transport, backlogged: true}
-	m.host.shardState().flusher = link
+	m.host.transport = link
 	responses := func(after raft.Index) int {
 		m.receive(2, raft.InstallSnapshotReply{Term: m.term(), LastIncludedIndex: fetchIndex + after, Offset: 7})
 		m.work()

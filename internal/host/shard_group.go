@@ -7,7 +7,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/host/history"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -101,7 +100,7 @@ func (g *shardGroup) fail(err error) {
 	}
 	if errors.Is(err, ErrRemoved) {
 		err = datadir.MarkFailed(err)
-		g.host.tracker().Dropped(g.id)
+		g.host.discovery.Dropped(g.id)
 		g.host.logger.Info("group stopped", "group", uint64(g.id), "cause", err)
 	} else {
 		err = errorf("%w: %w", ErrFailed, directory.MarkCorrupt(err))
@@ -128,8 +127,7 @@ func (g *shardGroup) failCalls(err error) {
 }
 
 // connect gives the transport the peers of the groups that were joined before it existed.
-func (s *Shard) connect(t Transport) {
-	s.flusher = batchsend.Of(t)
+func (s *Shard) connect() {
 	for _, g := range s.groups {
 		g.peers = nil
 		s.followMembers(g, g.shared.configuration.Load().Members)

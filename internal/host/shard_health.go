@@ -29,7 +29,7 @@ const healthTimeoutMin = time.Second
 
 func newHealthCheck(g *shardGroup) *healthCheck {
 	config := &g.host.config
-	c := &healthCheck{signal: cmp.Or(config.options().Health, new(health.Signal))}
+	c := &healthCheck{signal: cmp.Or(config.Health, new(health.Signal))}
 	timeout := max(time.Duration(g.raft.ElectionTicks())*config.Tick, healthTimeoutMin)
 	c.intervalTicks = uint64(max(timeout/health.Intervals/config.Tick, 1))
 	c.Monitor = health.NewMonitor(config.ID, timeout, c.signal, g.shared.sendReport)

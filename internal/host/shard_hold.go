@@ -10,7 +10,7 @@ import "github.com/balsa-raft/balsa/raft"
 func (g *shardGroup) startHold() {
 	s := g.raft.Status()
 	isNew := s.Term == 0 && s.LastIndex == 0 && !g.shared.rejoined
-	g.isHeld = isNew && g.shared.isInitialMember() && g.host.config.options().HoldBootstrap != nil
+	g.isHeld = isNew && g.shared.isInitialMember() && g.host.config.HoldBootstrap != nil
 	g.reviewHold()
 }
 
@@ -19,7 +19,7 @@ func (g *shardGroup) reviewHold() (yieldsToLog bool) {
 	if !g.isHeld {
 		return false
 	}
-	yieldsToLog, cause := g.host.config.options().HoldBootstrap(g.id)
+	yieldsToLog, cause := g.host.config.HoldBootstrap(g.id)
 	switch {
 	case g.host.Replacing(): // read after the cause, which is cleared once a replacement has started
 		g.awaitReplacement()

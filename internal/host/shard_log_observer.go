@@ -1,24 +1,36 @@
 package host
 
 import (
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host/session"
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// logObserver reports the log to a capability.LogObserved state machine. The shard owns it.
+// LogObserver follows a member's log, and so sees commands before they are applied. The shard calls it, so it must not
+// block. It does not see the entries that a snapshot replaces, or those of sessions.
+type LogObserver interface {
+	// Preview is called by Join, with each command of the log that the state machine lacks. The command may be
+	// uncommitted. The other methods do not report these entries.
+	Preview(command []byte)
+	// Truncate reports that the uncommitted entries from an index on are gone.
+	Truncate(from raft.Index)
+	// Append reports an entry, which may not be durable yet. command is empty if the entry has none.
+	Append(i raft.Index, command []byte)
+	// Advance reports a commit index before the state machine applies it, and before a leader's read returns it.
+	Advance(committed, applied raft.Index)
+}
+
+// logObserver reports the log to a LogObserver. The shard owns it.
 type logObserver struct {
-	capability.LogObserver
+	LogObserver
 	status raft.Status // scratch
 }
 
-// newLogObserver returns nil for any other state machine.
-func newLogObserver(machine Machine) *logObserver {
-	m, ok := machine.(capability.LogObserved[Level])
-	if !ok {
+// newLogObserver returns nil for a state machine without a LogObserver.
+func newLogObserver(observe func(Level) LogObserver) *logObserver {
+	if observe == nil {
 		return nil
 	}
-	o := m.ObserveLog(Level{kind: readIndexOnly})
+	o := observe(Level{kind: readIndexOnly})
 	if o == nil {
 		return nil
 	}
@@ -30,16 +42,12 @@ func (j *joining) previewLog(state raft.LogState) {
 	if j.shard.logObserver == nil {
 		return
 	}
-	previewer, ok := j.shard.logObserver.LogObserver.(capability.LogPreviewer)
-	if !ok {
-		return
-	}
 	from := max(state.Applied+1, j.applier.resumeIndex+1, state.First)
 	// An unreadable entry must not fail the start: it may be truncated or repaired before it is needed.
 	_ = j.applier.eachEntry(from, state.Last, func(e *raft.Entry) error {
 		hasCommand := e.Type == raft.EntryCommand && len(e.Data) > HeaderBytes
 		if hasCommand && !session.IsEntry(e.Data) {
-			previewer.Preview(e.Data[HeaderBytes:])
+			j.shard.logObserver.Preview(e.Data[HeaderBytes:])
 		}
 		return j.applier.joinErr()
 	})

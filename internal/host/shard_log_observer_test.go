@@ -10,6 +10,7 @@ import (
 
 type printingObserver struct{ strings.Builder }
 
+func (p *printingObserver) Preview([]byte)                {}
 func (p *printingObserver) Truncate(i raft.Index)         { fmt.Fprintf(p, "truncate %d;", i) }
 func (p *printingObserver) Append(i raft.Index, c []byte) { fmt.Fprintf(p, "%d=%s;", i, c) }
 func (p *printingObserver) Advance(_, _ raft.Index)       {}

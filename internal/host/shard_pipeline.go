@@ -60,9 +60,6 @@ func (g *shardGroup) isReadPipelineFull(now time.Duration) bool {
 // roundTrip returns the round trip to the nearest quorum, or to the leader if that is further. It is zero if the
 // transport does not measure.
 func (g *shardGroup) roundTrip() time.Duration {
-	if g.shard.flusher == nil {
-		return 0
-	}
 	var toLeader time.Duration
 	voters, toVoters := 0, make([]time.Duration, 1, 8) // the first is this member
 	for _, m := range g.raft.Configuration().Members {
@@ -70,7 +67,7 @@ func (g *shardGroup) roundTrip() time.Duration {
 			continue
 		}
 		voters++
-		took, known := g.shard.flusher.RoundTrip(m.ID)
+		took, known := g.host.transport.RoundTrip(m.ID)
 		if known {
 			toVoters = append(toVoters, took)
 		}

@@ -89,7 +89,7 @@ func (h *multiHost) start() {
 		}
 		h.groups = append(h.groups, g)
 	}
-	h.host.Connect(multiTransport{h})
+	h.host.Connect(SendFunc(multiTransport{h}.Send))
 }
 
 // kill kills the process. Its connections break, and the other hosts are notified.
@@ -103,9 +103,6 @@ func (h *multiHost) kill() {
 }
 
 type multiTransport struct{ h *multiHost }
-
-func (multiTransport) SetPeer(raft.NodeID, string) {}
-func (multiTransport) Recheck()                    {}
 
 func (p multiTransport) Send(to raft.NodeID, packet wire.Packet) {
 	p.h.c.network = append(p.h.c.network, multiMessage{p.h.id, to, packet})
@@ -401,9 +398,6 @@ type chanTransport struct {
 	to   map[raft.NodeID]chan multiMessage
 }
 
-func (chanTransport) SetPeer(raft.NodeID, string) {}
-func (chanTransport) Recheck()                    {}
-
 func (c chanTransport) Send(to raft.NodeID, packet wire.Packet) {
 	c.to[to] <- multiMessage{c.from, to, packet}
 }
@@ -419,7 +413,7 @@ func TestQuiescenceOfRunningHosts(t *testing.T) {
 			c.hosts, network[id] = append(c.hosts, h), make(chan multiMessage, 1<<12)
 		}
 		for _, h := range c.hosts {
-			h.host.Connect(chanTransport{h.id, network})
+			h.host.Connect(SendFunc(chanTransport{h.id, network}.Send))
 			h.host.Start()
 			go func() {
 				for l := range network[h.id] {

@@ -67,11 +67,11 @@ func (g *shardGroup) reportedRemovalError() error {
 	if g.raft.Status().LastIndex > 0 {
 		return errorf("%w, according to member %x", ErrRemoved, reporter)
 	}
-	return internalFuncs{}.RemovedWhileEmpty(g.removalReporter)
+	return RemovedWhileEmpty(g.removalReporter)
 }
 
 // RemovedWhileEmpty returns the error of a member without a log that a peer does not list.
-func (internalFuncs) RemovedWhileEmpty(reporter raft.NodeID) error {
+func RemovedWhileEmpty(reporter raft.NodeID) error {
 	return errorf("%w: its log is empty, and member %x reports that it is no longer in the cluster; to make "+
 		"it a member again, empty its data directory, add it, and let it join", ErrRemoved, uint64(reporter))
 }

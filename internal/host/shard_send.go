@@ -27,11 +27,7 @@ func (s *Shard) sendPacket(to raft.NodeID, p wire.Packet) {
 	if s.host.Err() != nil { // the groups stop only after the inputs that were queued before the failure
 		return
 	}
-	if s.flusher == nil {
-		s.host.transport.Send(to, p)
-		return
-	}
-	s.flusher.Queue(to, p)
+	s.host.transport.Queue(to, p)
 	// A peer that waits for a commit is notified immediately. Messages caused by Applied alone go to the other peers.
 	request, ok := p.Message.(raft.AppendEntries)
 	mayWait := s.onlyApplied && ok && len(request.Entries) == 0
@@ -45,7 +41,7 @@ func (s *Shard) sendPacket(to raft.NodeID, p wire.Packet) {
 // flush sends the messages of this step, with one write for each peer.
 func (s *Shard) flush() {
 	for _, u := range s.unflushed {
-		s.flusher.Flush(u.peer, u.mayWait)
+		s.host.transport.Flush(u.peer, u.mayWait)
 	}
 	s.unflushed = s.unflushed[:0]
 }

@@ -4,22 +4,18 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// flushes is a batchsend.Sender that records its calls of Flush.
+// flushes is a Transport that records its calls of Flush.
 type flushes struct {
 	Transport
 	seen       []string
 	backlogged bool
 }
 
-func (f *flushes) RoundTrip(raft.NodeID) (time.Duration, bool) { return 0, false }
-func (f *flushes) IsBacklogged(raft.NodeID) bool               { return f.backlogged }
-func (f *flushes) Queue(to raft.NodeID, p wire.Packet)         { f.Send(to, p) }
+func (f *flushes) IsBacklogged(raft.NodeID) bool { return f.backlogged }
 func (f *flushes) Flush(to raft.NodeID, mayWait bool) {
 	f.seen = append(f.seen, fmt.Sprintf("n%d%s", to, map[bool]string{true: " may wait"}[mayWait]))
 }
@@ -48,7 +44,7 @@ func TestFlush(t *testing.T) {
 		c := newCluster(t, 3).startAll()
 		h := c.elect(1).host
 		f := &flushes{Transport: h.transport}
-		h.shardState().flusher = f
+		h.transport = f
 		test.do(c)
 		c.settle()
 		expect(t, test.name, strings.Join(f.seen, ", "), test.want)

@@ -31,9 +31,12 @@ type filesMachine struct {
 	compressor      checkpoint.Compressor
 }
 
-func (k *filesMachine) Checkpoints() checkpoint.Store { return k }
-func (k *filesMachine) CheckpointFormat() uint64      { return k.format }
-func (k *filesMachine) CheckSpace(int64) error        { return k.spaceErr }
+func (k *filesMachine) Features() Features {
+	return Features{Durable: k, KeepsAlone: k.KeepsAlone, RestoreAt: k.RestoreAt, Checkpoints: k}
+}
+
+func (k *filesMachine) CheckpointFormat() uint64 { return k.format }
+func (k *filesMachine) CheckSpace(int64) error   { return k.spaceErr }
 
 func (k *filesMachine) Compressor() checkpoint.Compressor { return k.compressor }
 

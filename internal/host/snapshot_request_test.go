@@ -214,7 +214,7 @@ func TestCompact(t *testing.T) {
 	}
 }
 
-// TestCompactAfterARestore: a SoleKeeper was restored, and has applied nothing since. There is no new snapshot, and an
+// TestCompactAfterARestore: a soleMachine was restored, and has applied nothing since. There is no new snapshot, and an
 // earlier failure is not reported as this call's.
 func TestCompactAfterARestore(t *testing.T) {
 	c := newSoleCluster(t, 1).startAll()

@@ -12,6 +12,10 @@ import (
 // soleMachine is a diskMachine that uses metadata-only snapshots, unless wantsFull is set.
 type soleMachine struct{ *diskMachine }
 
+func (k soleMachine) Features() Features {
+	return Features{Durable: k, KeepsAlone: k.KeepsAlone, RestoreAt: k.RestoreAt}
+}
+
 func (k soleMachine) KeepsAlone() (stateBytes int64, yes bool) { return k.stateBytes, !k.wantsFull }
 
 func (k soleMachine) RestoreAt(r io.Reader, i raft.Index, _ raft.Term) error {

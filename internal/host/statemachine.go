@@ -4,8 +4,10 @@ import (
 	"errors"
 	"io"
 
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/host/restoremethod"
+	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -22,6 +24,49 @@ type Machine interface {
 	// Restore replaces the state with a snapshot's. An error stops the group. r fails once the group has stopped, as
 	// does the writer of a snapshot. It is an error to leave more of r unread than a short trailer.
 	Restore(r io.Reader) error
+	// Features is called once, before the other methods. A type that embeds a Machine and overrides one of its
+	// features needs its own Features, or the host calls the embedded one.
+	Features() Features
+}
+
+// Features are the optional parts of a Machine. Each may be nil.
+type Features struct {
+	Durable Durable
+	// Results requires Durable.
+	Results ResultStore
+	// KeepsAlone reports whether metadata-only ("small") snapshots suffice from now on, and estimates the size of a
+	// full one. It requires Durable, and is called before each compaction. A small snapshot holds the host's own state,
+	// and the applied index that the state machine had synced. A member that needs a full snapshot gets one that is
+	// taken for it: see package sender.
+	//
+	// The price is the second copy of the state. If the disk loses what was synced, the state comes from another
+	// member: see applier_lost_state.go.
+	KeepsAlone func() (stateBytes int64, yes bool)
+	// Checkpoints has the state in immutable files, which are sent instead of a full snapshot. It requires Durable.
+	Checkpoints checkpoint.Store
+	// Diagnosis names the file that is corrupt or missing if the state is lost, or returns "".
+	Diagnosis func() string
+
+	// RestoreAt is called instead of Restore, for a state machine whose snapshots do not contain their index.
+	RestoreAt func(r io.Reader, i raft.Index, t raft.Term) error
+	// JoinErr returns an error once Join must stop the group's recovery.
+	JoinErr func() error
+	// ObserveLog is called when the group is joined, and may return nil. A read at the given level returns the read
+	// index without waiting until it is applied.
+	ObserveLog func(readIndex Level) LogObserver
+
+	// CommandVersion returns the newest command version that the state machine supports. Without it that is 1.
+	CommandVersion func() uint32
+	// FeatureLevels is for a state machine that records the command version in its own state, and not in the session
+	// table, as the server's store does. It returns the highest level that the state machine supports, and the highest
+	// that it has applied. Both are zero if it has no levels.
+	FeatureLevels func() (known, inUse uint32)
+
+	// Timeline is set if the group is archived. It requires SnapshotForArchive.
+	Timeline archive.Recorder
+	// SnapshotForArchive is Snapshot for a state that is not written to the local disk. concurrent reports whether
+	// other snapshots can be taken before write returns.
+	SnapshotForArchive func() (write func(io.Writer) error, concurrent bool, err error)
 }
 
 // Entry is a committed command.
@@ -52,38 +97,28 @@ type Durable interface {
 	Sync() error
 }
 
-// RestorerAt is a state machine whose snapshots do not contain their index. RestoreAt is called instead of Restore.
-type RestorerAt interface {
-	RestoreAt(r io.Reader, i raft.Index, t raft.Term) error
+// stateMachine is a Machine with its features.
+type stateMachine struct {
+	machine  Machine
+	features Features
 }
 
-// restoreMachine restores a state machine from its state at index i and term t.
-func restoreMachine(m Machine, r io.Reader, i raft.Index, t raft.Term) error {
-	if at, ok := m.(RestorerAt); ok {
-		return at.RestoreAt(r, i, t)
+func newStateMachine(m Machine) stateMachine { return stateMachine{m, m.Features()} }
+
+// restoreAt restores the state machine from its state at index i and term t.
+func (m *stateMachine) restoreAt(r io.Reader, i raft.Index, t raft.Term) error {
+	if m.features.RestoreAt != nil {
+		return m.features.RestoreAt(r, i, t)
 	}
-	return m.Restore(r)
+	return m.machine.Restore(r)
 }
 
-// restoreWhole is restoreMachine for a full snapshot, which the state machine must read to its end.
-func restoreWhole(m Machine, r io.Reader, i raft.Index, t raft.Term) error {
-	return restoremethod.RequireRead(r, func(r io.Reader) error { return restoreMachine(m, r, i, t) })
+// restoreWhole is restoreAt for a full snapshot, which the state machine must read to its end.
+func (m *stateMachine) restoreWhole(r io.Reader, i raft.Index, t raft.Term) error {
+	return restoremethod.RequireRead(r, func(r io.Reader) error { return m.restoreAt(r, i, t) })
 }
 
-// SoleKeeper is a Durable state machine that needs no full snapshots. While it says so, the log is compacted with
-// metadata-only ("small") snapshots: they hold the host's own state, and the applied index that the state machine had
-// synced. A member that needs a full snapshot gets one that is taken for it: see package sender.
-//
-// The price is the second copy of the state. If the disk loses what was synced, the state comes from another member:
-// see applier_lost_state.go.
-type SoleKeeper interface {
-	Durable
-	// KeepsAlone reports whether metadata-only snapshots suffice from now on, and estimates the size of a full one. The
-	// applier calls it before each compaction.
-	KeepsAlone() (stateBytes int64, yes bool)
-}
-
-// ErrStateLost is wrapped by errors about a SoleKeeper that has lost state which it had synced.
+// ErrStateLost is wrapped by errors about a state machine that has lost state which it had synced.
 var ErrStateLost = directory.ErrStateLost
 
 // ErrStateElsewhere is wrapped by the error of LoadFolder if neither the data directory nor the given state machine has

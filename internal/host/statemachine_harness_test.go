@@ -173,6 +173,8 @@ func (k *diskMachine) Restore(from io.Reader) error {
 	return k.reset(s)
 }
 
+func (k *diskMachine) Features() Features { return Features{Durable: k} }
+
 func (k *diskMachine) Applied() (raft.Index, raft.Term, error) { return k.Index, k.Term, k.wantErr }
 
 func (k *diskMachine) Sync() error {

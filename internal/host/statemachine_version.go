@@ -12,12 +12,6 @@ import (
 // A member whose state machine does not support the version stops at that entry, and does not start from such a
 // snapshot. So it never applies a command that it does not understand, and cannot diverge.
 
-// Versioned is a Machine whose commands have changed. All others support version 1.
-type Versioned interface {
-	// CommandVersion is the newest command version that the state machine supports.
-	CommandVersion() uint32
-}
-
 // SetCommandVersion makes p the entry after which commands of a version may follow. The caller must have made sure that
 // every member knows that version.
 func (p *Proposal) SetCommandVersion(v uint32) {
@@ -27,16 +21,16 @@ func (p *Proposal) SetCommandVersion(v uint32) {
 // CommandVersion returns the newest command version that the log has announced, as far as this member has applied it.
 func (g *Group) CommandVersion() uint32 { return max(1, g.commandVersion.Load()) }
 
-func supportedVersion(m Machine) uint32 {
-	if v, ok := m.(Versioned); ok {
-		return v.CommandVersion()
+func (m *stateMachine) supportedVersion() uint32 {
+	if m.features.CommandVersion != nil {
+		return m.features.CommandVersion()
 	}
 	return 1
 }
 
-// checkVersion returns an error unless a state machine supports a command version that the cluster uses from index i.
-func checkVersion(m Machine, version uint32, i raft.Index) error {
-	supported := supportedVersion(m)
+// checkVersion returns an error unless the state machine supports a version that the cluster uses from index i.
+func (m *stateMachine) checkVersion(version uint32, i raft.Index) error {
+	supported := m.supportedVersion()
 	//mutant:true unknown-command-version-applied
 	if version <= supported {
 		return nil

@@ -10,7 +10,9 @@ import (
 // versionedRecorder supports command version 2.
 type versionedRecorder struct{ *recorder }
 
-func (versionedRecorder) CommandVersion() uint32 { return 2 }
+func (versionedRecorder) Features() Features {
+	return Features{CommandVersion: func() uint32 { return 2 }}
+}
 
 // TestUnknownVersion: a member stops before the first command of a version that its state machine does not support. It
 // does not start from a snapshot that may include such commands, and LoadFolder fails too.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
@@ -150,7 +149,7 @@ func (s *survey) actOnOlderCluster() bool {
 		s.Host.Refused(s.newest.Member, wire.WrongIncarnation, "it lists another data directory")
 	case !isListed:
 		s.bootstrap.doubts.Store(true)
-		s.Members.Fail(private.FuncsOf[*host.Host]().RemovedWhileEmpty(s.newest.Member))
+		s.Members.Fail(host.RemovedWhileEmpty(s.newest.Member))
 	case s.wasAddedAgain():
 		s.rejoin()
 	default:

@@ -37,7 +37,7 @@ func (p guarded) Lost(witness raft.NodeID) {
 }
 
 // Directories returns the host's record of unusable data directories.
-func (p *Process) Directories() stamp.Directories { return stamp.TrackerOf(p.Host).(stamp.Directories) }
+func (p *Process) Directories() stamp.Directories { return p.Host.Directories() }
 
 func (p *Process) newGuard() *handshake.Guard {
 	dir, _ := datadir.Inspect(p.stage, p.config.Dir) // the host has already inspected it successfully

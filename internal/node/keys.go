@@ -4,12 +4,9 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa/internal/base/errprefix"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node/keyring"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -23,7 +20,7 @@ func (c Config) withKeyring(m keyring.Member) (Config, *keyring.Keyring) {
 		Settings: *c.PeerKeys, Member: m, Dialer: c.Config, Moved: c.Addresses,
 		IsCertified: c.TLS.IsStrict(),
 	})
-	private.OptionOf[peerquery.Hooks[transport.Meeting]](&c.Config).Keys = keys
+	c.Config.Keys = keys
 	return c, keys
 }
 

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/errprefix"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
@@ -67,6 +66,7 @@ func Open(ctx context.Context, config Config, hostConfig host.Config) (*Process,
 	p.hasRun = datadir.HasRun(files, config.Dir)
 	p.membersChanged, p.reviewDue = make(chan struct{}, 1), make(chan struct{}, 1)
 	hostConfig.FS, hostConfig.Progress = p.stage, newStartLog(config, time.Now).report
+	hostConfig.CommitStaged = p.stage.Commit
 	hostConfig.Notify = func(group raft.GroupID, n host.Notice) {
 		p.signalChange(n)
 		notify(group, n)
@@ -168,9 +168,8 @@ func (p *Process) listen() (err error) {
 	}
 	t.Admit, t.Vet, t.Bind = p.admit, p.vet, p.bindCluster
 	t.MeetCluster = p.meetCluster
-	hooks := private.OptionOf[peerquery.Hooks[transport.Meeting]](&t)
-	hooks.Misdirected, hooks.CheckRelease = p.guard.VetMisdirected, p.checkRelease
-	hooks.OtherCluster = p.noteWitness
+	t.Misdirected, t.CheckRelease = p.guard.VetMisdirected, p.checkRelease
+	t.OtherCluster = p.noteWitness
 	listening := make(chan struct{})
 	t.Find = func(query string) (raft.NodeID, uint64, raft.Index) {
 		// A query may arrive before Listen has returned.

@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node/keyring"
+	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -216,5 +217,6 @@ func RequestReplacement(ctx context.Context, c Config, self host.Identity) error
 type noHandler struct{}
 
 func (noHandler) Receive(raft.NodeID, []wire.Packet)        {}
+func (noHandler) Stamps() stamp.Tracker                     { return nil }
 func (noHandler) Unreachable(raft.NodeID)                   {}
 func (noHandler) Refused(raft.NodeID, wire.Verdict, string) {}

@@ -40,7 +40,7 @@ func TestFailedMemberReportsLostDisk(t *testing.T) {
 	members.Members[1].Incarnation = 7
 	p := &Process{Host: h, config: Config{ManyGroups: true}}
 	config := raft.Config{Configuration: members, HeartbeatTicks: 1, ElectionTicks: 10}
-	if p.Members, err = h.Join(SoleGroup, config, struct{ host.Machine }{}); err != nil {
+	if p.Members, err = h.Join(SoleGroup, config, unusedMachine{}); err != nil {
 		t.Fatal(err)
 	}
 	h.BegunTwice(2)
@@ -51,3 +51,8 @@ func TestFailedMemberReportsLostDisk(t *testing.T) {
 		t.Errorf("another directory: %v", err)
 	}
 }
+
+// unusedMachine is the state machine of a group that applies nothing.
+type unusedMachine struct{ host.Machine }
+
+func (unusedMachine) Features() host.Features { return host.Features{} }

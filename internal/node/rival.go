@@ -1,8 +1,6 @@
 package node
 
 import (
-	"github.com/balsa-raft/balsa/internal/capability/private"
-	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/raft"
@@ -10,12 +8,13 @@ import (
 
 // meetCluster is called when a server of another cluster responds at a peer's address.
 func (p *Process) meetCluster(cluster uint64) {
-	p.Host.MeetCluster(cluster) // first, or a sole voter would acknowledge writes while the queries wait
+	// First, or a sole voter would acknowledge writes while the queries wait.
+	p.Host.MeetCluster(lineage.Record{Cluster: cluster})
 	own := p.Host.Identity()
 	runsBesideRival := p.Host.Err() == nil && lineage.AreRivals(own.ClusterID, cluster)
 	if runsBesideRival && p.isUnlistedIn(cluster) {
 		rival := lineage.Record{Cluster: cluster, Membership: lineage.Membership{Absent: own.Member}}
-		private.FuncsOf[*host.Host]().Meet(p.Host, rival)
+		p.Host.MeetCluster(rival)
 	}
 }
 

@@ -8,40 +8,32 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/storage/wal"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 // ReadLog describes the log of a stopped server.
 func ReadLog(fsys vfs.FS, state datadir.State) (resume.Report, error) {
-	reader := &logReader{FS: fsys, state: state}
-	contents, err := host.ReadFolder(reader, state.Dir)
-	if err := cmp.Or(err, reader.err); err != nil {
+	var r resume.Report
+	var reportErr error
+	contents, err := host.ReadFolderAndLog(fsys, state.Dir, func(log *wal.Reader) {
+		history, _ := datadir.ReadHistory(fsys, state.Dir, state.Identity) // without it, less can be proved
+		r, reportErr = resume.NewReport(state.Identity, log, raft.Configuration{}, history)
+	})
+	if err := cmp.Or(err, reportErr); err != nil {
 		return resume.Report{}, err
 	}
 	if len(contents.Groups) != 1 {
 		return resume.Report{}, fmt.Errorf("%s does not have a server's log", state.Dir)
 	}
-	r, g := reader.report, contents.Groups[0]
+	g := contents.Groups[0]
 	if r.Last != (Position{Term: g.LastTerm(), Index: g.Log.Last}) {
 		return resume.Report{}, fmt.Errorf("%s was installing a snapshot", state.Dir)
 	}
 	r.Configuration = raft.AppendConfiguration(nil, g.Configuration.Configuration)
 	r.Lost = Position{Term: g.Log.Former.LastTerm, Index: g.Log.Former.LastIndex}
 	return r, nil
-}
-
-// logReader implements resume.LogVisitor.
-type logReader struct {
-	vfs.FS
-	state  datadir.State
-	report resume.Report
-	err    error
-}
-
-func (l *logReader) VisitLog(log resume.Log) {
-	history, _ := datadir.ReadHistory(l.FS, l.state.Dir, l.state.Identity) // without it, less can be proved
-	l.report, l.err = resume.NewReport(l.state.Identity, log, raft.Configuration{}, history)
 }
 
 // AddFingerprints reads those of an intact log of a single group. Without them, a plan may have to ask for --survivor.

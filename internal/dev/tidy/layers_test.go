@@ -41,7 +41,7 @@ var library = []layer{
 	// The host reaches its peers through an interface, which the transport and the simulator implement.
 	{trees: []string{"internal/host"},
 		only: []string{base, "raft", "vfs", "trace", "internal/recording", "internal/protocol", "internal/storage",
-			"internal/network/batchsend", "internal/lifecycle", "internal/archive", "internal/health"},
+			"internal/lifecycle", "internal/archive", "internal/health"},
 		exports: []string{"internal/host", "internal/host/admission", "internal/host/discovery",
 			"internal/host/hosterr", "internal/host/restoremethod"}},
 	{trees: []string{"internal/recovery"}},
@@ -74,7 +74,7 @@ var aboveLibrary = []layer{
 }
 
 // unlayered are trees that every layer but raft may import. They may import no third-party module.
-var unlayered = []string{"internal/capability", "internal/proposaltag"}
+var unlayered = []string{"internal/capability"}
 
 const (
 	root = "." // the package that users import; as a tree it has no other package

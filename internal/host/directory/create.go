@@ -245,7 +245,7 @@ func (b *Beginning) newID(stateSum []byte, incarnation uint64) uint64 {
 }
 
 // Adopt prepares an empty directory for a member of a cluster that another system has run so far, and that keeps its
-// ClusterID. With an Index, the member's state machine is a SoleKeeper that already has the state after that entry;
+// ClusterID. With an Index, the member's state machine has KeepsAlone, and already has the state after that entry;
 // State is not called. Without one, the member has no state. It votes, but does not campaign until a leader has sent it
 // the state.
 //
@@ -299,10 +299,10 @@ func (b Beginning) writeMetadata(fsys vfs.FS, dir string, cluster, incarnation u
 }
 
 // FillSnapshot replaces the metadata-only snapshot of a restored member that has never run with a full one, so that a
-// state machine that is not a SoleKeeper can start from it. In any other directory it does nothing.
+// state machine without KeepsAlone can start from it. In any other directory it does nothing.
 func FillSnapshot(fsys vfs.FS, dir string, state func(io.Writer) error) (filled bool, err error) {
 	err = WithDir(fsys, dir, func(o datadir.Manifest) error {
-		f, err := readDir(fsys, dir, o)
+		f, err := readDir(fsys, dir, o, nil)
 		if err != nil || len(f.Groups) != 1 {
 			return err
 		}

@@ -97,7 +97,7 @@ func readSurvivor(fsys vfs.FS, dir string, o datadir.Manifest) (Folder, error) {
 			abort.Show(remedy.AbortRecovery, "Abort the rehearsal first").Err())
 	}
 	// Detect corruption now: afterwards there is no way back to the old cluster.
-	f, err := readDir(fsys, dir, o)
+	f, err := readDir(fsys, dir, o, nil)
 	f.WasForced = o.Forced
 	switch {
 	case err != nil:
@@ -144,7 +144,7 @@ func FinishNewCluster(fsys vfs.FS, dir string, o *datadir.Manifest) error {
 	if err := fsys.SyncDir(dir); err != nil {
 		return errorf("balsa: make %s a new cluster: %w", dir, err)
 	}
-	f, err := readDir(fsys, dir, *o)
+	f, err := readDir(fsys, dir, *o, nil)
 	if err != nil {
 		return err
 	}

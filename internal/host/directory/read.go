@@ -9,7 +9,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/internal/storage/snapshot"
@@ -79,9 +78,10 @@ func (d GroupData) Incomplete() error {
 
 // ReadFolder inspects the data directory dir, without modifying it. The error wraps vfs.ErrLocked if a process uses it,
 // and fs.ErrNotExist if it is not a data directory. Corrupt or missing files cause the same error as at a start.
-func ReadFolder(fsys vfs.FS, dir string) (f Folder, err error) {
+// visit, unless it is nil, gets the open WAL.
+func ReadFolder(fsys vfs.FS, dir string, visit func(*wal.Reader)) (f Folder, err error) {
 	err = WithDir(fsys, dir, func(o datadir.Manifest) error {
-		f, err = readDir(fsys, dir, o)
+		f, err = readDir(fsys, dir, o, visit)
 		return err
 	})
 	return f, err
@@ -145,15 +145,15 @@ func MissingWAL(dir string) error {
 }
 
 // readDir reads a locked data directory.
-func readDir(fsys vfs.FS, dir string, o datadir.Manifest) (Folder, error) {
+func readDir(fsys vfs.FS, dir string, o datadir.Manifest, visit func(*wal.Reader)) (Folder, error) {
 	f := Folder{Identity: Identity(o.Identity), Former: o.Former}
 	c, err := OpenStored(fsys, dir, o, nil)
 	if err != nil {
 		return f, err
 	}
 	defer c.Log.Close()
-	if visitor, ok := fsys.(resume.LogVisitor); ok {
-		visitor.VisitLog(c.Log)
+	if visit != nil {
+		visit(c.Log)
 	}
 	return f, c.ReadGroups(&f)
 }

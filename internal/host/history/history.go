@@ -28,7 +28,7 @@ type Config struct {
 	Dir    string
 	Logger *slog.Logger
 	Host   Host
-	// Report implements stamp.Reporter, given the stamps and the fingerprints.
+	// Report returns the result of LogReport, given the stamps and the fingerprints.
 	Report func(datadir.History) []byte
 }
 
@@ -77,7 +77,6 @@ type History struct {
 
 var (
 	_ stamp.Tracker     = (*History)(nil)
-	_ stamp.Reporter    = (*History)(nil)
 	_ stamp.Directories = (*History)(nil)
 )
 

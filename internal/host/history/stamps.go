@@ -83,7 +83,7 @@ func (y *History) Verify(peer raft.NodeID, s stamp.Stamp) error {
 	return y.RevertError()
 }
 
-// LogReport implements stamp.Reporter.
+// LogReport implements stamp.Tracker.
 func (y *History) LogReport() []byte {
 	if y.reverted.Load() { // it is stopping, and must not count as a member that can vote
 		return nil

@@ -10,7 +10,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/errprefix"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/host/hosterr"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -40,6 +39,8 @@ type Config struct {
 	Dir    string
 	ID     raft.NodeID
 	Logger *slog.Logger
+	// CommitStaged is that of host.Config. It may be nil.
+	CommitStaged func() error
 }
 
 // Dir owns the tombstones, the mirror copies and the old WALs of a data directory. It is safe for concurrent use, but
@@ -124,8 +125,8 @@ func (d *Dir) endRepair(id raft.GroupID) {
 // startRepair commits the changes staged during startup (package stagefs), which would otherwise hold a whole WAL in
 // memory. It is called once it is certain that the repair goes ahead.
 func (d *Dir) startRepair() error {
-	if staged, ok := d.config.FS.(capability.StagingFS); ok {
-		return staged.Commit()
+	if d.config.CommitStaged != nil {
+		return d.config.CommitStaged()
 	}
 	return nil
 }

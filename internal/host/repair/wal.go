@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/host/directory"
 	"github.com/balsa-raft/balsa/internal/host/history"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -125,8 +124,7 @@ func (d *Dir) rebuild(o wal.Options, summary string, seen uint64) error {
 			return err
 		}
 	}
-	*private.OptionOf[uint64](old) = seen
-	if err := d.buildWAL(old, o); err != nil {
+	if err := d.buildWAL(old, o, seen); err != nil {
 		return err
 	}
 	return advance(directory.WhenRebuilt)
@@ -149,7 +147,7 @@ func (d *Dir) clearWAL(to string) error {
 }
 
 // buildWAL writes the tombstones and the new WAL.
-func (d *Dir) buildWAL(old *wal.Salvaged, o wal.Options) error {
+func (d *Dir) buildWAL(old *wal.Salvaged, o wal.Options, seen uint64) error {
 	plans, err := d.planRebuild(old)
 	if err := errors.Join(err, d.clearWAL(""), wal.RemoveSummary(d.config.FS, o.Summary)); err != nil {
 		return err
@@ -165,7 +163,7 @@ func (d *Dir) buildWAL(old *wal.Salvaged, o wal.Options) error {
 			}
 		}
 	}
-	log, err := old.Successor(d.walDir(), o)
+	log, err := old.Successor(d.walDir(), o, seen)
 	if err != nil {
 		return err
 	}

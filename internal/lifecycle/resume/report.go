@@ -45,9 +45,6 @@ type Log interface {
 	lineage.EntryReader
 }
 
-// LogVisitor is a file system to which host.ReadFolder passes the open WAL, which would take long to read again.
-type LogVisitor interface{ VisitLog(Log) }
-
 const (
 	// termsMax bounds the terms that a report reads from the log. Of earlier ones it has only the stored fingerprints.
 	termsMax = 64

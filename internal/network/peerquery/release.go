@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/buildinfo"
-	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -28,17 +27,6 @@ var ErrTooOld = errors.New("too old for a cluster with this release")
 
 // ErrUndecided is the error of Release.Check for a peer that may be too old. It can be told once the peer has a log.
 var ErrUndecided = errors.New("the peer's release is not known yet")
-
-// Hooks are the part of transport.Config that is not public. Each may be nil.
-type Hooks[Meeting any] struct {
-	// Misdirected is called for a rejected hello to another member of this cluster, or of one recovered from it.
-	Misdirected func(Meeting)
-	// OtherCluster is called for a rejected hello to this member's ID from another cluster.
-	OtherCluster func(Meeting)
-	// CheckRelease returns the result of Release.Check for the member that is expected at an address.
-	CheckRelease func(_ context.Context, cluster uint64, member raft.NodeID, address string) error
-	Keys         peerkey.Policy
-}
 
 // Dialer is a transport.Config.
 type Dialer interface {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 )
 
@@ -111,8 +110,8 @@ func (t *Transport) serveQuery(conn net.Conn, h wire.Hello) error {
 			return err
 		}
 	}
-	if reporter, ok := t.tracker.(stamp.Reporter); ok && peerquery.IsLogReport(h.Address) {
-		conn.Write(reporter.LogReport()) // if that fails, the peer asks again
+	if t.tracker != nil && peerquery.IsLogReport(h.Address) {
+		conn.Write(t.tracker.LogReport()) // if that fails, the peer asks again
 		return errQueryServed
 	}
 	a := wire.Answer{Verdict: wire.Told, ClusterID: t.cluster.Load()}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
+	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -18,6 +19,7 @@ func (w window) Receive(_ raft.NodeID, batch []wire.Packet) {
 		<-w.slots
 	}
 }
+func (window) Stamps() stamp.Tracker     { return nil }
 func (w window) Unreachable(raft.NodeID) {}
 
 func (w window) Refused(raft.NodeID, wire.Verdict, string) {}
@@ -100,6 +102,7 @@ func (e *echo) Receive(from raft.NodeID, batch []wire.Packet) {
 		e.to.Send(from, p)
 	}
 }
+func (*echo) Stamps() stamp.Tracker     { return nil }
 func (e *echo) Unreachable(raft.NodeID) {}
 
 func (e *echo) Refused(raft.NodeID, wire.Verdict, string) {}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport/memnet"
@@ -177,6 +178,7 @@ func (b blocked) Receive(from raft.NodeID, batch []wire.Packet) {
 	}
 }
 
+func (blocked) Stamps() stamp.Tracker     { return nil }
 func (b blocked) Unreachable(raft.NodeID) {}
 
 func (b blocked) Refused(raft.NodeID, wire.Verdict, string) {}

@@ -88,6 +88,6 @@ func (p *peer) followMain(cause error) {
 	//mutant:false streams-outlive-a-dead-path
 	if cause == errIdleTimeout {
 		p.lanes[wire.Bulk].disconnect(errMainClosed)
-		p.closeStreams(func(*peerStream) bool { return true })
+		p.closeStreams(func(*Stream) bool { return true })
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport/memnet"
@@ -28,7 +27,7 @@ func distantHosts(t *testing.T, change func(*Config), test func(t *testing.T, n 
 			}
 			change(&c)
 			var err error
-			m.Transport, err = Listen(c, withTracker(tracking{handler: handler{t.Context(), m}}))
+			m.Transport, err = Listen(c, tracking{handler: handler{t.Context(), m}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -41,7 +40,7 @@ func distantHosts(t *testing.T, change func(*Config), test func(t *testing.T, n 
 }
 
 func (m *member) queue(to raft.NodeID, packets ...wire.Packet) {
-	s := batchsend.Of(m.Transport)
+	s := m.Transport
 	for _, p := range packets {
 		s.Queue(to, p)
 	}
@@ -150,7 +149,7 @@ func TestRoundTripLongerThanThePingInterval(t *testing.T) {
 		for _, want := range []time.Duration{3 * time.Second, 4 * time.Second, 40 * time.Millisecond} {
 			n.BothWays("a", "b", memnet.Link{Delay: want / 2})
 			time.Sleep(time.Minute)
-			shortest, _ := batchsend.Of(a.Transport).RoundTrip(2)
+			shortest, _ := a.Transport.RoundTrip(2)
 			if got := time.Duration(reported.Load()); got != want || shortest != want {
 				t.Errorf("reported %v, and %v as the shortest; want %v", got, shortest, want)
 			}

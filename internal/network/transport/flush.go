@@ -4,8 +4,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
-	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -14,25 +12,17 @@ import (
 // waking it costs more than a small write, and it may be scheduled late, because a goroutine in fsync holds on to its
 // CPU. So while the writer is idle, flush writes small batches itself, without blocking.
 
-// batching is what batchsend.Of finds in a Transport.
-type batching = private.Capability[batchsend.Sender]
-
-var _ private.Provider[batchsend.Sender] = (*Transport)(nil)
-
-func (t *Transport) offerBatching() { t.batching = private.Offer[batchsend.Sender](t, batchSender{t}) }
-
-// batchSender implements batchsend.Sender.
-type batchSender struct{ t *Transport }
-
-func (s batchSender) Queue(to raft.NodeID, p wire.Packet) {
-	peer, result := s.t.send(to, p, (*outbox).queue)
+// Queue is Send, but p may stay in the queue until Flush. Behind a backlog of entries, its control.Copy is sent ahead.
+func (t *Transport) Queue(to raft.NodeID, p wire.Packet) {
+	peer, result := t.send(to, p, (*outbox).queue)
 	if result == backlogged {
 		peer.expedite(p)
 	}
 }
 
-func (s batchSender) RoundTrip(to raft.NodeID) (took time.Duration, known bool) {
-	peer := (*s.t.peers.Load())[to]
+// RoundTrip returns the shortest recent round trip to a connected peer.
+func (t *Transport) RoundTrip(to raft.NodeID) (took time.Duration, known bool) {
+	peer := (*t.peers.Load())[to]
 	if peer == nil {
 		return 0, false
 	}
@@ -40,8 +30,9 @@ func (s batchSender) RoundTrip(to raft.NodeID) (took time.Duration, known bool) 
 	return took, took > 0
 }
 
-func (s batchSender) IsBacklogged(to raft.NodeID) bool {
-	peer := (*s.t.peers.Load())[to]
+// IsBacklogged reports whether large packets to the peer are still in transit.
+func (t *Transport) IsBacklogged(to raft.NodeID) bool {
+	peer := (*t.peers.Load())[to]
 	if peer == nil {
 		return false
 	}
@@ -51,8 +42,9 @@ func (s batchSender) IsBacklogged(to raft.NodeID) bool {
 	return o.path.isBacklogged()
 }
 
-func (s batchSender) Flush(to raft.NodeID, mayWait bool) {
-	if peer := (*s.t.peers.Load())[to]; peer != nil {
+// Flush sends what is queued for the peer, and never blocks. With mayWait, that may wait corkTime for the next packets.
+func (t *Transport) Flush(to raft.NodeID, mayWait bool) {
+	if peer := (*t.peers.Load())[to]; peer != nil {
 		peer.lanes[wire.Main].out.flush(mayWait)
 	}
 }

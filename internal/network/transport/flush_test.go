@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
-	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -22,7 +21,7 @@ func TestFlushToAPeerThatDoesNotRead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a, b := secure2(t, secure, secure)
 			a.waitConnected(t, 2)
-			sender, out := batchsend.Of(a.Transport), &(*a.peers.Load())[2].lanes[0].out
+			sender, out := a.Transport, &(*a.peers.Load())[2].lanes[0].out
 			packet, sent := entries(1, directBytesMax/3), 0
 			// The handler of b blocks after a few packets. Once the socket is full, packets stay in the outbox.
 			for held := 0; held < 4*directBytesMax; _, held = out.counts() {
@@ -39,17 +38,6 @@ func TestFlushToAPeerThatDoesNotRead(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// TestEmbeddedTransport: a type that embeds the transport may have its own Send, which a host must not bypass.
-func TestEmbeddedTransport(t *testing.T) {
-	inner := &Transport{}
-	inner.offerBatching()
-	for _, embedding := range []any{struct{ *Transport }{}, struct{ *Transport }{inner}} {
-		if _, inherits := embedding.(batchsend.Sender); inherits || batchsend.Of(embedding) != nil {
-			t.Error("a host would not call its Send")
-		}
 	}
 }
 

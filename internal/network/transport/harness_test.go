@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -57,6 +58,8 @@ func (h handler) Receive(from raft.NodeID, batch []wire.Packet) {
 		}
 	}
 }
+
+func (handler) Stamps() stamp.Tracker { return nil }
 
 func (h handler) Unreachable(peer raft.NodeID) {
 	select {

@@ -32,9 +32,8 @@ var (
 	errEtcd = errors.New("it is an etcd member")
 )
 
-// HandleGet makes the peer port serve GET and HEAD requests. get returns the JSON document at a path, or nil. The
-// server finds this method by a type assertion, which keeps it out of the package's API.
-func (l *listener) HandleGet(get func(path string) []byte) { l.t.get.Store(&get) }
+// HandleGet makes the peer port serve GET and HEAD requests. get returns the JSON document at a path, or nil.
+func (l *Listener) HandleGet(get func(path string) []byte) { l.t.get.Store(&get) }
 
 // isHTTP reports whether a connection that starts with head carries an HTTP request.
 func isHTTP(head []byte) bool {

@@ -19,7 +19,7 @@ func eachHTTPClient(t *testing.T, f func(t *testing.T, m *member, do httpDo)) {
 	}{"plaintext": {}, "TLS": {secure, false}, "TLS with ALPN": {secure, true}} {
 		t.Run(name, func(t *testing.T) {
 			m := start1(t, 1, func(config *Config) { config.TLS, config.HandshakeTimeout = c.tls, waitTimeout })
-			m.Listener().(*listener).HandleGet(func(path string) []byte {
+			m.Listener().HandleGet(func(path string) []byte {
 				return map[string][]byte{"/version": []byte("{}")}[path]
 			})
 			client := &http.Transport{TLSClientConfig: secure.Dial.Clone(), ForceAttemptHTTP2: c.h2}

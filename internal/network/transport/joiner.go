@@ -17,7 +17,7 @@ var errUncertifiedJoiner = errors.New("only a server with a peer certificate can
 func (t *Transport) serveJoiner(conn net.Conn) {
 	l := t.queues.of(0)
 	// Without keys this is a library, whose listeners expect a member. It may also bind certificates to member IDs.
-	if !t.isCertified(conn) || t.config.keys() == nil {
+	if !t.isCertified(conn) || t.config.Keys == nil {
 		t.rejectStream(conn, errUncertifiedJoiner)
 		return
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
@@ -16,11 +15,8 @@ import (
 // package peerkey. A key is checked ahead of Config.Admit, which acts on what the peer claims. Config.Vet also sees
 // other servers, and has Meeting.IsMember.
 
-// keys returns nil unless this is a server's transport.
-func (c *Config) keys() peerkey.Policy { return private.OptionOf[peerquery.Hooks[Meeting]](c).Keys }
-
 func (c *Config) secret() *peerkey.Secret {
-	if keys := c.keys(); keys != nil {
+	if keys := c.Keys; keys != nil {
 		return keys.Secret()
 	}
 	return nil
@@ -41,7 +37,7 @@ func (t *Transport) isCertified(conn net.Conn) bool {
 
 // needsKey reports whether the other side of conn must have a member's key.
 func (t *Transport) needsKey(conn net.Conn) bool {
-	keys := t.config.keys()
+	keys := t.config.Keys
 	return keys != nil && !t.isCertified(conn) && keys.IsRequired()
 }
 
@@ -51,7 +47,7 @@ func (t *Transport) exchange(conn net.Conn, h wire.Hello) (net.Conn, wire.Answer
 	h.WantsKeys = t.needsKey(conn)
 	conn, a, err := t.config.secret().Exchange(conn, h)
 	if key := peerkey.KeyOf(conn); key != "" && !h.WantsKeys { // nobody dials a member that was removed
-		t.config.keys().ObserveDemand(h.To, key)
+		t.config.Keys.ObserveDemand(h.To, key)
 	}
 	return conn, a, err
 }
@@ -61,12 +57,12 @@ func (t *Transport) exchange(conn net.Conn, h wire.Hello) (net.Conn, wire.Answer
 func (t *Transport) challenge(conn net.Conn, h wire.Hello) (net.Conn, wire.Hello, error) {
 	isOpen := h.Question() && !peerquery.ChangesMembers(h.Address)
 	isWanted := h.WantsKeys || !isOpen && t.needsKey(conn)
-	if !isWanted || t.config.keys() == nil {
+	if !isWanted || t.config.Keys == nil {
 		return conn, h, nil
 	}
 	conn, h, err := t.config.secret().Challenge(conn)
 	if err == nil && h.WantsKeys && !h.Question() {
-		t.config.keys().ObserveDemand(h.From, peerkey.KeyOf(conn))
+		t.config.Keys.ObserveDemand(h.From, peerkey.KeyOf(conn))
 	}
 	return conn, h, err
 }
@@ -77,7 +73,7 @@ func (t *Transport) verifyKey(ctx context.Context, conn net.Conn, claim peerkey.
 		return nil
 	}
 	claim.Key = peerkey.KeyOf(conn)
-	return keyRejection(t.config.keys().Verify(ctx, claim))
+	return keyRejection(t.config.Keys.Verify(ctx, claim))
 }
 
 // dialedAt returns the claim of the server that has accepted a connection.
@@ -86,7 +82,7 @@ func dialedAt(address string, member raft.NodeID) peerkey.Claim {
 }
 
 func (t *Transport) verifiesResponses() bool {
-	keys := t.config.keys()
+	keys := t.config.Keys
 	return keys != nil && keys.VerifiesResponses()
 }
 
@@ -95,7 +91,7 @@ func (t *Transport) checkKey(conn net.Conn, member raft.NodeID) error {
 	if !t.needsKey(conn) {
 		return nil
 	}
-	return keyRejection(t.config.keys().Check(member, peerkey.KeyOf(conn)))
+	return keyRejection(t.config.Keys.Check(member, peerkey.KeyOf(conn)))
 }
 
 // keyRejection gives an error the meaning that verdictOf expects. A member that is rejected for its data directory

@@ -11,11 +11,11 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// listener is the accept queue of one group, or the queue that all groups share.
-type listener struct {
+// Listener is the accept queue of one group, or the queue that all groups share.
+type Listener struct {
 	t      *Transport
 	group  raft.GroupID
-	shared *listener       // queues streams for groups that never had a listener; nil in that queue, and for admin
+	shared *Listener       // queues streams for groups that never had a listener; nil in that queue, and for admin
 	slots  chan struct{}   // semaphore: one slot per stream that is not accepted yet
 	ready  chan net.Conn   // never full: each queued stream holds a slot
 	ctx    context.Context // ends when the listener is closed
@@ -27,8 +27,8 @@ type listener struct {
 type acceptQueues struct {
 	mu sync.Mutex
 	// byGroup keeps nil for a group whose listener was closed, so that no other group accepts its streams.
-	byGroup map[raft.GroupID]*listener
-	shared  *listener // nil while open is zero
+	byGroup map[raft.GroupID]*Listener
+	shared  *Listener // nil while open is zero
 	open    int       // listeners that accept from shared
 }
 
@@ -44,12 +44,12 @@ var (
 // Listener returns the listener for streams that peers open with Dial. Streams are rejected while no listener is open.
 // There is one listener at a time: while it is open, every call returns it. Once the listener or the transport is
 // closed, Accept fails with an error that wraps net.ErrClosed.
-func (t *Transport) Listener() net.Listener { return t.GroupListener(context.Background(), 0) }
+func (t *Transport) Listener() *Listener { return t.GroupListener(context.Background(), 0) }
 
 // GroupListener is Listener for the streams that peers open with DialGroup. It is closed when ctx ends.
 // Streams for a group that has never had a listener go to any listener that accepts. The number 1<<48 is reserved for
 // package admin, whose streams never mix with the application's.
-func (t *Transport) GroupListener(ctx context.Context, group raft.GroupID) net.Listener {
+func (t *Transport) GroupListener(ctx context.Context, group raft.GroupID) *Listener {
 	if ctx.Err() != nil {
 		return t.newListener(ctx) // closed, and must not replace the listener of a later caller
 	}
@@ -60,7 +60,7 @@ func (t *Transport) GroupListener(ctx context.Context, group raft.GroupID) net.L
 		return l
 	}
 	if q.byGroup == nil {
-		q.byGroup = map[raft.GroupID]*listener{}
+		q.byGroup = map[raft.GroupID]*Listener{}
 	}
 	if group == peerquery.AdminRoute {
 		l := t.newListener(ctx)
@@ -78,14 +78,14 @@ func (t *Transport) GroupListener(ctx context.Context, group raft.GroupID) net.L
 	return l
 }
 
-func (t *Transport) newListener(ctx context.Context) *listener {
-	l := &listener{t: t, slots: make(chan struct{}, backlogMax), ready: make(chan net.Conn, backlogMax)}
+func (t *Transport) newListener(ctx context.Context) *Listener {
+	l := &Listener{t: t, slots: make(chan struct{}, backlogMax), ready: make(chan net.Conn, backlogMax)}
 	l.ctx, l.cancel = context.WithCancel(ctx)
 	return l
 }
 
 // of returns the queue for the streams of a group, or nil.
-func (q *acceptQueues) of(group raft.GroupID) *listener {
+func (q *acceptQueues) of(group raft.GroupID) *Listener {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if l, known := q.byGroup[group]; known || group == peerquery.AdminRoute {
@@ -95,7 +95,7 @@ func (q *acceptQueues) of(group raft.GroupID) *listener {
 }
 
 // remove unregisters a closed listener, and reports whether it was the last one.
-func (q *acceptQueues) remove(l *listener) (last bool) {
+func (q *acceptQueues) remove(l *Listener) (last bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.byGroup[l.group] == l {
@@ -109,7 +109,7 @@ func (q *acceptQueues) remove(l *listener) (last bool) {
 }
 
 // Accept waits for the next peer stream.
-func (l *listener) Accept() (net.Conn, error) {
+func (l *Listener) Accept() (net.Conn, error) {
 	var shared chan net.Conn
 	if l.shared != nil {
 		shared = l.shared.ready
@@ -130,7 +130,7 @@ func (l *listener) Accept() (net.Conn, error) {
 }
 
 // Close closes the queued streams, unless another listener can accept them. Accepted streams stay open.
-func (l *listener) Close() error {
+func (l *Listener) Close() error {
 	l.cancel()
 	l.once.Do(func() {
 		if l.shared == nil {
@@ -146,12 +146,12 @@ func (l *listener) Close() error {
 }
 
 // Addr returns the address on which this member listens for peers.
-func (l *listener) Addr() net.Addr { return l.t.listeners[0].Addr() }
+func (l *Listener) Addr() net.Addr { return l.t.listeners[0].Addr() }
 
-func (l *listener) isClosed() bool { return l.ctx.Err() != nil || l.t.ctx.Err() != nil }
+func (l *Listener) isClosed() bool { return l.ctx.Err() != nil || l.t.ctx.Err() != nil }
 
 // reserve takes a slot for a stream. l is nil if there is no listener.
-func (l *listener) reserve() error {
+func (l *Listener) reserve() error {
 	if l == nil || l.isClosed() {
 		return errNoListener
 	}
@@ -163,10 +163,10 @@ func (l *listener) reserve() error {
 	}
 }
 
-func (l *listener) release() { <-l.slots }
+func (l *Listener) release() { <-l.slots }
 
 // deliver queues a stream that has reserved a slot.
-func (l *listener) deliver(c net.Conn) {
+func (l *Listener) deliver(c net.Conn) {
 	l.ready <- c
 	if l.isClosed() {
 		l.closeQueued() // Close may have drained the queue before c was added
@@ -174,7 +174,7 @@ func (l *listener) deliver(c net.Conn) {
 }
 
 // closeQueued closes all queued streams.
-func (l *listener) closeQueued() {
+func (l *Listener) closeQueued() {
 	for {
 		select {
 		case c := <-l.ready:

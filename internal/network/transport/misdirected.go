@@ -10,7 +10,7 @@ import (
 // vetMisdirected reports a rejected hello that is for another member of this cluster, or of one that was recovered from
 // it. This server may have bootstrapped at that member's address.
 func (t *Transport) vetMisdirected(conn net.Conn, h wire.Hello) {
-	vet := t.hooks().Misdirected
+	vet := t.config.Misdirected
 	if vet == nil || h.To == t.config.ID || h.Address == "" {
 		return
 	}
@@ -25,7 +25,7 @@ func (t *Transport) vetMisdirected(conn net.Conn, h wire.Hello) {
 // reportOtherCluster reports a rejected hello for this member's ID from another cluster. That may be a restore of this
 // member's cluster, in which it has lost its disk.
 func (t *Transport) reportOtherCluster(conn net.Conn, h wire.Hello) {
-	report := t.hooks().OtherCluster
+	report := t.config.OtherCluster
 	isForThisMember := h.To == t.config.ID && h.ClusterID != t.cluster.Load()
 	if report != nil && isForThisMember && t.verify(conn, h.From) == nil {
 		report(t.meeting(t.ctx, h.From, h.Address, true))

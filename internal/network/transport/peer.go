@@ -31,7 +31,7 @@ type peer struct {
 	incarnation uint64   // as last reported by the peer
 	lastContact time.Time
 
-	peerStreams map[*peerStream]struct{} // the open streams; nil until there is one
+	peerStreams map[*Stream]struct{} // the open streams; nil until there is one
 }
 
 func newPeer(t *Transport, id raft.NodeID, address string, guest bool, receiving *receiveLocks) *peer {
@@ -61,7 +61,7 @@ func (p *peer) stop() {
 	for i := range p.lanes {
 		p.lanes[i].stop()
 	}
-	p.closeStreams(func(*peerStream) bool { return true })
+	p.closeStreams(func(*Stream) bool { return true })
 }
 
 // leave drains the peer's outboxes and then closes its connections. Until then its packets are still delivered.
@@ -125,7 +125,7 @@ func (p *peer) handleHello(h wire.Hello) {
 		p.lanes[i].handleHello(h)
 	}
 	// Streams to a previous process of the peer are dead, which TCP might not report for minutes.
-	p.closeStreams(func(c *peerStream) bool { return c.boot != h.Boot })
+	p.closeStreams(func(c *Stream) bool { return c.boot != h.Boot })
 }
 
 func (p *peer) markActive() { p.activeAt.Store(int64(p.t.uptime())) }

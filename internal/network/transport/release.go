@@ -7,7 +7,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
@@ -16,13 +15,6 @@ import (
 // A peer's release is checked once for each of its processes: after the handshake, and before any packet. A query ahead
 // of the hello would double the time between two dials of a host that is down, and a server that has lost its data
 // directory listens for only one of them (ADR 32).
-
-// hooks is a part of Config.
-type hooks = private.Option[peerquery.Hooks[Meeting]]
-
-func (t *Transport) hooks() *peerquery.Hooks[Meeting] {
-	return private.OptionOf[peerquery.Hooks[Meeting]](&t.config)
-}
 
 // checkedRelease is the result for one process of a peer.
 type checkedRelease struct {
@@ -34,7 +26,7 @@ type checkedRelease struct {
 const dialerCheckTimeout = time.Second
 
 func (t *Transport) askRelease(ctx context.Context, cluster uint64, id raft.NodeID, address string) error {
-	if check := t.hooks().CheckRelease; check != nil {
+	if check := t.config.CheckRelease; check != nil {
 		return check(ctx, cluster, id, address)
 	}
 	return nil
@@ -125,5 +117,5 @@ func (p *peer) disconnectAll(cause error) {
 			l.in.close()
 		}
 	}
-	p.closeStreams(func(*peerStream) bool { return true })
+	p.closeStreams(func(*Stream) bool { return true })
 }

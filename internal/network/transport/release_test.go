@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -18,8 +17,7 @@ import (
 func startChecking(t *testing.T, n *memory, check func() error) (one, two *member) {
 	one = n.start(t, 1, "n1:1", func(c *Config) {
 		c.Peers = map[raft.NodeID]string{2: "n2:1"}
-		private.OptionOf[peerquery.Hooks[Meeting]](c).CheckRelease =
-			func(context.Context, uint64, raft.NodeID, string) error { return check() }
+		c.CheckRelease = func(context.Context, uint64, raft.NodeID, string) error { return check() }
 	})
 	return one, n.start1(t, 2, "n2:1", map[raft.NodeID]string{1: "n1:1"})
 }

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/raft"
@@ -22,6 +21,8 @@ type tracking struct {
 	stale   *atomic.Bool // a handshake is needed; may be nil
 }
 
+func (h tracking) Stamps() stamp.Tracker                  { return h }
+func (tracking) LogReport() []byte                        { return nil }
 func (tracking) Latest() stamp.Stamp                      { return stamp.Stamp{Position: 1, Start: 2} }
 func (tracking) Record(raft.NodeID, uint64, stamp.Stamp)  {}
 func (tracking) Recorded(raft.NodeID, uint64) stamp.Stamp { return stamp.Stamp{} }
@@ -33,16 +34,6 @@ func (h tracking) Compare(raft.NodeID, []lineage.Fingerprint) {
 	if h.stale != nil {
 		h.stale.Store(false)
 	}
-}
-
-// withTracker returns a handler that offers a tracker, as a host does.
-func withTracker(t tracking) Handler {
-	h := &struct {
-		handler
-		private.Capability[stamp.Tracker]
-	}{handler: t.handler}
-	h.Capability = private.Offer[stamp.Tracker](h, t)
-	return h
 }
 
 // connectPair starts two members with these handlers. Each sends the other a packet.
@@ -72,7 +63,7 @@ func connectPair(t *testing.T, one, two func(handler) Handler) []*member {
 func TestHandshakeOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var stale atomic.Bool
-		wrap := func(h handler) Handler { return withTracker(tracking{handler: h, stale: &stale}) }
+		wrap := func(h handler) Handler { return tracking{handler: h, stale: &stale} }
 		members := connectPair(t, wrap, wrap)
 		members[1].next(t)
 		stale.Store(true)
@@ -89,14 +80,14 @@ func TestHandshakeOnRequest(t *testing.T) {
 
 // TestStamps: no packet passes to or from a reverted member, and a member without stamps is sent none.
 func TestStamps(t *testing.T) {
-	current := func(h handler) Handler { return withTracker(tracking{handler: h}) }
+	current := func(h handler) Handler { return tracking{handler: h} }
 	for name, c := range map[string]struct {
 		peer    func(handler) Handler
 		packets int
 	}{
 		"current":  {current, 1},
 		"no host":  {func(h handler) Handler { return h }, 1},
-		"reverted": {func(h handler) Handler { return withTracker(tracking{h, errors.New("reverted"), nil}) }, 0},
+		"reverted": {func(h handler) Handler { return tracking{h, errors.New("reverted"), nil} }, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			members := connectPair(t, current, c.peer)

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
@@ -18,9 +17,9 @@ import (
 // ErrNoConversation is wrapped by Dial's error if the other member's release is too old for this one.
 var ErrNoConversation = errors.New("the peer must be upgraded")
 
-// A peerStream is a connection on which the applications of two members run their own protocol. It is opened and
+// A Stream is a connection on which the applications of two members run their own protocol. It is opened and
 // admitted like a packet connection, and ends with the peer; in between, it belongs to the application.
-type peerStream struct {
+type Stream struct {
 	net.Conn
 	peer        *peer
 	incoming    bool   // opened by the peer
@@ -35,7 +34,7 @@ var errPeerStreamsFull = fmt.Errorf("too many peer streams: this member already 
 	peerStreamsMax)
 
 // Close closes the stream. The application calls it; the transport closes the remaining streams with closeStreams.
-func (c *peerStream) Close() error {
+func (c *Stream) Close() error {
 	c.peer.markActive() // restarts a guest's idle timeout, as closing any other connection does
 	c.peer.mu.Lock()
 	delete(c.peer.peerStreams, c)
@@ -43,13 +42,11 @@ func (c *peerStream) Close() error {
 	return c.Conn.Close()
 }
 
-var _ capability.PeerStream = (*peerStream)(nil)
-
-// PeerID implements capability.PeerStream.
-func (c *peerStream) PeerID() uint64 { return uint64(c.peer.id) }
+// PeerID returns the ID of the peer, which has passed the handshake, but need not be a member.
+func (c *Stream) PeerID() uint64 { return uint64(c.peer.id) }
 
 // register adds c to its peer's streams, so that it is closed when the peer stops.
-func (c *peerStream) register() error {
+func (c *Stream) register() error {
 	p := c.peer
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -66,14 +63,14 @@ func (c *peerStream) register() error {
 		return errPeerStreamsFull
 	}
 	if p.peerStreams == nil {
-		p.peerStreams = map[*peerStream]struct{}{}
+		p.peerStreams = map[*Stream]struct{}{}
 	}
 	p.peerStreams[c] = struct{}{}
 	return nil
 }
 
 // closeStreams closes the streams for which match returns true. The caller holds the mutex.
-func (p *peer) closeStreams(match func(*peerStream) bool) {
+func (p *peer) closeStreams(match func(*Stream) bool) {
 	for c := range p.peerStreams {
 		if match(c) {
 			delete(p.peerStreams, c)
@@ -85,7 +82,7 @@ func (p *peer) closeStreams(match func(*peerStream) bool) {
 // recheckPeerStreams closes the streams that Admit now rejects.
 func (p *peer) recheckPeerStreams() {
 	p.mu.Lock()
-	var all []*peerStream
+	var all []*Stream
 	for c := range p.peerStreams {
 		all = append(all, c)
 	}
@@ -127,7 +124,7 @@ func (t *Transport) DialGroup(ctx context.Context, to raft.NodeID, group raft.Gr
 
 // dialStream tries the peer's addresses in turn, starting with the connected one. It returns the error of the likeliest
 // address, or the peer's own rejection.
-func (p *peer) dialStream(ctx context.Context, group raft.GroupID) (c *peerStream, err error) {
+func (p *peer) dialStream(ctx context.Context, group raft.GroupID) (c *Stream, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(p.ctx, func() { cancel(errMoved) })()
@@ -165,7 +162,7 @@ func (p *peer) dialStream(ctx context.Context, group raft.GroupID) (c *peerStrea
 }
 
 // dialStreamAt opens a stream at one address.
-func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address string) (*peerStream, error) {
+func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address string) (*Stream, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.t.config.HandshakeTimeout)
 	defer cancel()
 	if err := p.t.vet(ctx, p.id, address, false); err != nil {
@@ -196,7 +193,7 @@ func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address str
 // handshakeStream sends the query that every peer stream starts with, and then the hello.
 func (p *peer) handshakeStream(
 	ctx context.Context, conn net.Conn, group raft.GroupID, address string,
-) (*peerStream, error) {
+) (*Stream, error) {
 	t := p.t
 	if err := t.verify(conn, p.id); err != nil {
 		return nil, err
@@ -228,7 +225,7 @@ func (p *peer) handshakeStream(
 	if err := t.verifyKey(ctx, conn, dialedAt(address, p.id)); err != nil {
 		return nil, err
 	}
-	c := &peerStream{Conn: conn, peer: p, incarnation: a.Incarnation, boot: a.Boot}
+	c := &Stream{Conn: conn, peer: p, incarnation: a.Incarnation, boot: a.Boot}
 	if err := c.register(); err != nil {
 		return nil, err
 	}
@@ -284,14 +281,14 @@ func (t *Transport) rejectStream(conn net.Conn, cause error) {
 }
 
 // acceptStream completes the stream's handshake. On failure it closes conn and returns nil.
-func (t *Transport) acceptStream(conn net.Conn, h wire.Hello) *peerStream {
+func (t *Transport) acceptStream(conn net.Conn, h wire.Hello) *Stream {
 	p, err := t.acquireSender(h)
 	if err != nil {
 		conn.Close()
 		return nil
 	}
 	defer t.releaseSender(p.id)
-	c := &peerStream{Conn: conn, peer: p, incoming: true, incarnation: h.Incarnation, boot: h.Boot}
+	c := &Stream{Conn: conn, peer: p, incoming: true, incarnation: h.Incarnation, boot: h.Boot}
 	if err := c.register(); err != nil {
 		t.rejectStream(conn, err)
 		return nil

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/ratelog"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
@@ -23,9 +24,6 @@ import (
 
 // Config identifies this member and its peers. ID and Listen are required.
 type Config struct {
-	//lint:ignore U1000 it is reached through private.OptionOf
-	hooks
-
 	ID        raft.NodeID
 	ClusterID uint64
 	// Bind, if it is set and ClusterID is zero, makes this member adopt the cluster of the first peer that dials it by
@@ -75,6 +73,16 @@ type Config struct {
 	// MeetCluster, if it is set, is called with the cluster ID of a server that has rejected this member at a peer's
 	// address, because it belongs to another cluster. It is called from several goroutines.
 	MeetCluster func(id uint64)
+	// Misdirected, if it is set, is called for a rejected hello to another member of this cluster, or of one that was
+	// recovered from it.
+	Misdirected func(Meeting)
+	// OtherCluster, if it is set, is called for a rejected hello to this member's ID from another cluster.
+	OtherCluster func(Meeting)
+	// CheckRelease, if it is set, returns the result of peerquery.Release.Check for the member that is expected at an
+	// address.
+	CheckRelease func(_ context.Context, cluster uint64, member raft.NodeID, address string) error
+	// Keys is nil unless this is a server's transport.
+	Keys peerkey.Policy
 	// Find, if it is set, serves queries to this member (see Ask). It returns the member that is registered at address,
 	// or zero; the incarnation of its data directory, or zero if it has not reported one; and the log index of the
 	// configuration that this is based on. It is called concurrently.
@@ -123,6 +131,8 @@ type Handler interface {
 	// untrusted input. It is called once per rejection, before Unreachable, so repeatedly while the cause lasts. It
 	// must not block.
 	Refused(peer raft.NodeID, verdict wire.Verdict, reason string)
+	// Stamps is called once, by Listen. It returns nil unless the handler is a host.
+	Stamps() stamp.Tracker
 }
 
 // ErrClosed is returned by calls after Close.
@@ -130,8 +140,6 @@ var ErrClosed = errors.New("transport: closed")
 
 // Transport is one member's connections to its peers. It is safe for concurrent use.
 type Transport struct {
-	batching
-
 	config    Config
 	boot      uint64 // random boot ID, from which peers detect a restart
 	started   time.Time
@@ -295,9 +303,8 @@ func start(c Config, h Handler, n network) (*Transport, error) {
 		leaving:   map[raft.NodeID]*peer{},
 		receiving: map[raft.NodeID]*receiveLocks{},
 	}
-	t.offerBatching()
 	t.cluster.Store(c.ClusterID)
-	t.tracker = stamp.TrackerOf(h)
+	t.tracker = h.Stamps()
 	if t.tracker != nil {
 		t.boot = stampBoot<<32 | t.boot>>32
 	}

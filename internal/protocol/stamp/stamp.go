@@ -1,9 +1,8 @@
 // Package stamp connects the host's detection of reverted data directories (internal/host/history) to the transport and
-// to the simulator, without exported methods on the host.
+// to the simulator.
 package stamp
 
 import (
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -31,21 +30,14 @@ type Tracker interface {
 	Compare(peer raft.NodeID, theirs []lineage.Fingerprint)
 	// NeedsHandshake reports whether a group waits for the next Compare, so the peer's connection should be closed.
 	NeedsHandshake(peer raft.NodeID) bool
+	// LogReport describes this member's log to a reverted peer. It returns an encoded resume.Report, or nil.
+	LogReport() []byte
 }
 
-// Directories is a host's record of unusable data directories. Its Tracker implements it.
+// Directories is a host's record of unusable data directories.
 type Directories interface {
 	// Supersede stops the host, now and at all later starts, because peer lists a newer directory for this member.
 	Supersede(peer raft.NodeID)
 	// HasDiverged reports whether a majority has decided against the state in a peer's directory.
 	HasDiverged(peer raft.NodeID, incarnation uint64) bool
 }
-
-// Reporter describes a member's log to a reverted peer: see package resume. A host's Tracker implements it.
-type Reporter interface {
-	// LogReport returns an encoded resume.Report, or nil.
-	LogReport() []byte
-}
-
-// TrackerOf returns the Tracker of a *host.Host, and nil for any other value.
-func TrackerOf(host any) Tracker { return private.Of[Tracker](host) }

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability/hostoptions"
 	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
@@ -38,7 +37,7 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.No
 	}
 	options := startup.Options{
 		Locked: locked, HasServerPeers: r.ReportsRelease, PeerKeys: r.peerKeySettings(st),
-		Host: hostoptions.Options{Resume: r.resume, Health: r.Health, DefersReplay: true},
+		Host: startup.HostOptions{Resume: r.resume, Health: r.Health, DefersReplay: true},
 	}
 	config := library.WithOptions(r.nodeConfig(st), options)
 	if r.BackupPolicy.MayInherit() {

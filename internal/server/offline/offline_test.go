@@ -462,7 +462,7 @@ func TestSalvageAfterAStart(t *testing.T) {
 	check(os.Truncate(must(filepath.Glob(filepath.Join(dir, "snapshots", "snap-*")))[0], 10))
 	r := rand.New(rand.NewPCG(1, 1))
 	h := must(host.Open(host.Config{FS: nosyncfs.OS(), Dir: dir, ID: 1, ClusterID: 7, Rand: r}))
-	must(h.Join(serverGroup, raft.Config{}, struct{ host.Machine }{}))
+	must(h.Join(serverGroup, raft.Config{}, unusedMachine{}))
 	check(h.Close())
 	d := openCopy(t, dir)
 	s := must(d.Salvage(false))
@@ -518,3 +518,8 @@ func TestSalvageWithLogOfAnotherHistory(t *testing.T) {
 		s.Close()
 	}
 }
+
+// unusedMachine is the state machine of a group that applies nothing.
+type unusedMachine struct{ host.Machine }
+
+func (unusedMachine) Features() host.Features { return host.Features{} }

@@ -175,7 +175,7 @@ func (s *successor) join() (err error) {
 	if s.group, err = s.host.Join(cluster.Group, config, s.register); err != nil {
 		return err
 	}
-	s.host.Connect(noPeers{})
+	s.host.Connect(host.SendFunc(func(raft.NodeID, wire.Packet) {})) // it has no peers
 	o := s.options
 	o.Cluster, o.Member, o.Former = s.host.Identity().ClusterID, s.id, s.host.Former()
 	o.Origin = datadir.ReadOrigin(s.disk, cluster.DataDir, o.Cluster)
@@ -254,10 +254,3 @@ func (s *successors) checkHistories(old []string) error {
 	}
 	return err
 }
-
-// noPeers is the transport of a single member.
-type noPeers struct{}
-
-func (noPeers) Send(raft.NodeID, wire.Packet) {}
-func (noPeers) SetPeer(raft.NodeID, string)   {}
-func (noPeers) Recheck()                      {}

@@ -173,7 +173,7 @@ func (s *server) open(c raft.Configuration) error {
 		return errors.Join(err, h.Close())
 	}
 	s.host = h
-	h.Connect(transport{s})
+	h.Connect(host.SendFunc(s.send))
 	return nil
 }
 
@@ -286,20 +286,10 @@ func (n *restoredCluster) compare() error {
 	return nil
 }
 
-// transport is a server's in-memory host.Transport.
-type transport struct{ from *server }
-
-// Send implements host.Transport.
-func (p transport) Send(to raft.NodeID, packet wire.Packet) {
-	n := p.from.cluster
-	n.inFlight = append(n.inFlight, envelope{p.from.id, to, wire.AppendPacket(nil, packet)})
+func (s *server) send(to raft.NodeID, packet wire.Packet) {
+	n := s.cluster
+	n.inFlight = append(n.inFlight, envelope{s.id, to, wire.AppendPacket(nil, packet)})
 }
-
-// SetPeer implements host.Transport.
-func (transport) SetPeer(raft.NodeID, string) {}
-
-// Recheck implements host.Transport.
-func (transport) Recheck() {}
 
 // restoredMachine is a state machine that holds a backup's state as opaque bytes, and the values written since.
 type restoredMachine struct {
@@ -307,6 +297,9 @@ type restoredMachine struct {
 	state   []byte
 	added   []uint64
 }
+
+// Features implements host.Machine.
+func (*restoredMachine) Features() host.Features { return host.Features{} }
 
 // Apply implements host.Machine.
 func (h *restoredMachine) Apply(batch []host.Entry) error {

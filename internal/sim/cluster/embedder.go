@@ -77,7 +77,7 @@ type Embedded interface {
 type EmbeddedDurable interface {
 	Applied() (raft.Index, raft.Term, error)
 	Sync() error
-	// IsSoleKeeper reports whether the state machine implements KeepsAlone: see host.SoleKeeper.
+	// IsSoleKeeper reports whether the state machine implements KeepsAlone: see host.Features.
 	IsSoleKeeper() bool
 	KeepsAlone() (stateBytes int64, yes bool)
 }

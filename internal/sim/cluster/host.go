@@ -8,10 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability/hostoptions"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/host"
-	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/sim/plan"
 	"github.com/balsa-raft/balsa/internal/sim/record"
@@ -41,7 +38,7 @@ func (m *Member) config() host.Config {
 		Log:    wal.Options{SegmentBytes: k.SegmentBytes, SparesMax: k.SpareSegments},
 		Logger: m.Logger(), Observer: m, ScrubInterval: scrub, AutoTransfer: k.AutoTransfer && k.Sleep == 0,
 	}
-	private.OptionOf[hostoptions.Options](&c).Resume = m.Resumption
+	c.Resume = m.Resumption
 	return c
 }
 
@@ -114,17 +111,8 @@ func (m *Member) Saved(batch []wal.Save) {
 	}
 }
 
-// sender is a member's transport. It implements host.Transport and batchsend.Sender.
-type sender struct {
-	private.Capability[batchsend.Sender]
-	m *Member
-}
-
-func newSender(m *Member) *sender {
-	s := &sender{m: m}
-	s.Capability = private.Offer[batchsend.Sender](s, s)
-	return s
-}
+// sender is a member's host.Transport.
+type sender struct{ m *Member }
 
 func (s sender) Queue(to raft.NodeID, p wire.Packet) { s.Send(to, p) }
 func (sender) Flush(raft.NodeID, bool)               {}

@@ -187,7 +187,7 @@ func (m *Member) open() {
 		return
 	}
 	m.Host, m.Group = h, g
-	h.Connect(newSender(m))
+	h.Connect(sender{m})
 	for _, f := range m.W.Hooks.Opened {
 		f(m)
 	}

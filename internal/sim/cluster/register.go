@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/sim/loop"
 	"github.com/balsa-raft/balsa/internal/sim/record"
@@ -126,8 +125,10 @@ func (r *Register) Snapshot() (func(io.Writer) error, error) {
 	return r.withEmbedded(b)
 }
 
-// Timeline reports to the host whether the group is archived.
-func (r *Register) Timeline() archive.Recorder { return r.M.Timeline }
+// Features implements host.Machine.
+func (r *Register) Features() host.Features {
+	return host.Features{Timeline: r.M.Timeline, SnapshotForArchive: r.SnapshotForArchive}
+}
 
 // SnapshotForArchive allows concurrent snapshots in every other process.
 func (r *Register) SnapshotForArchive() (write func(io.Writer) error, concurrent bool, err error) {
@@ -187,7 +188,7 @@ func (r *Register) IsDurable() bool {
 	return r.Keeps() || r.Embedded != nil && r.Embedded.Durable() != nil
 }
 
-// IsSoleKeeper reports whether the state machine may use small snapshots, as a host.SoleKeeper does.
+// IsSoleKeeper reports whether the state machine may use small snapshots.
 func (r *Register) IsSoleKeeper() bool {
 	if r.Keeps() {
 		return r.M.W.Knobs.Alone.Yes
@@ -195,12 +196,17 @@ func (r *Register) IsSoleKeeper() bool {
 	return r.Embedded != nil && r.Embedded.Durable() != nil && r.Embedded.Durable().IsSoleKeeper()
 }
 
-// soleRegister is a durableRegister that is a host.SoleKeeper.
+// soleRegister is a durableRegister that may use small snapshots.
 type soleRegister struct{ durableRegister }
 
-var _ host.SoleKeeper = soleRegister{}
+// Features implements host.Machine.
+func (r soleRegister) Features() host.Features {
+	f := r.durableRegister.Features()
+	f.KeepsAlone, f.Checkpoints = r.KeepsAlone, r.Checkpoints()
+	return f
+}
 
-// KeepsAlone implements host.SoleKeeper.
+// KeepsAlone is that of host.Features.
 func (r soleRegister) KeepsAlone() (stateBytes int64, yes bool) {
 	if r.Keeps() {
 		alone := r.M.W.Knobs.Alone
@@ -227,7 +233,12 @@ func HadRot(m *Member) bool {
 // the register persists nothing: package check, which knows all commands, rebuilds it.
 type durableRegister struct{ *Register }
 
-var _ host.Durable = durableRegister{}
+// Features implements host.Machine.
+func (r durableRegister) Features() host.Features {
+	f := r.Register.Features()
+	f.Durable, f.Results = r, r
+	return f
+}
 
 // Applied implements host.Durable.
 func (r durableRegister) Applied() (raft.Index, raft.Term, error) {

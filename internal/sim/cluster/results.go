@@ -18,8 +18,6 @@ const ResultsDir = DataDir + "/" + datadir.ResultsDir
 // StoresResults reports whether the durable state machines of a run keep their responses, as one in three does.
 func StoresResults(w *World) bool { return w.Stream(plan.OfResults, 0, 0).IntN(3) == 0 }
 
-var _ host.ResultStore = durableRegister{}
-
 // storeResult stores the response to a session command. A record that outlives its command's effect does no harm,
 // because the host loads only those up to the applied index.
 func (r *Register) storeResult(e *host.Entry) {

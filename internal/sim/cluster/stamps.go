@@ -9,19 +9,19 @@ func (m *Member) latestStamp() stamp.Stamp {
 	if m.Host == nil {
 		return stamp.Stamp{}
 	}
-	return stamp.TrackerOf(m.Host).Latest()
+	return m.Host.Stamps().Latest()
 }
 
 // verifies reports whether m's data directory contains the last batch that peer has recorded for it.
 func (m *Member) verifies(peer *Member) (ok bool) {
-	recorded := stamp.TrackerOf(peer.Host).Recorded(m.ID, m.Identity.Incarnation)
-	stamp.TrackerOf(m.Host).Compare(peer.ID, stamp.TrackerOf(peer.Host).Fingerprints())
-	m.Guard(func() { ok = stamp.TrackerOf(m.Host).Verify(peer.ID, recorded) == nil })
+	recorded := peer.Host.Stamps().Recorded(m.ID, m.Identity.Incarnation)
+	m.Host.Stamps().Compare(peer.ID, peer.Host.Stamps().Fingerprints())
+	m.Guard(func() { ok = m.Host.Stamps().Verify(peer.ID, recorded) == nil })
 	return ok
 }
 
 func (m *Member) needsHandshake(peer *Member) bool {
-	return stamp.TrackerOf(m.Host).NeedsHandshake(peer.ID)
+	return m.Host.Stamps().NeedsHandshake(peer.ID)
 }
 
 // Dial performs the handshake of two running members. A transport does so even if it has nothing to send.
@@ -37,5 +37,5 @@ func (n *Network) Keepalive(from, to *Member) {
 }
 
 func (m *Member) recordStamp(p Packet) {
-	stamp.TrackerOf(m.Host).Record(p.From, p.Incarnation, p.stamp)
+	m.Host.Stamps().Record(p.From, p.Incarnation, p.stamp)
 }

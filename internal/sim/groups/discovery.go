@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/host/discovery"
 	"github.com/balsa-raft/balsa/internal/sim/cluster"
 	"github.com/balsa-raft/balsa/raft"
@@ -13,7 +12,7 @@ import (
 // This file stands in for package balsa, which drives a host's discovery.Tracker and carries its queries.
 
 func trackerOf(m *cluster.Member) *discovery.Tracker {
-	return private.OptionOf[discovery.Tracker](m.Host)
+	return m.Host.Discovery()
 }
 
 // Opened makes the first group the group of all hosts, whose replacements the other groups follow.

@@ -5,7 +5,7 @@
 // package adds what an application does with its groups, and checks each group separately:
 //
 //	group.go      the groups, and a host's replica of one
-//	machine.go    the state machines: in memory, Durable and SoleKeeper
+//	machine.go    the state machines: in memory, Durable, and with KeepsAlone
 //	client.go     writes, pipelines, sessions, versioned commands and reads
 //	operation.go  a table of operations: create, stop, move, remove, lose state, and more
 //	reconcile.go  makes each host run the replicas that it should

@@ -17,7 +17,7 @@ const (
 	inMemory machineKind = iota
 	durable
 	soleKeeper
-	soleKeeperAt // also a host.RestorerAt
+	soleKeeperAt // also has RestoreAt
 )
 
 func (k machineKind) String() string {
@@ -59,18 +59,10 @@ type machine struct {
 
 var errInjected = errors.New("injected failure of the state machine")
 
-// newMachine opens the replica's state machine, and returns it as the host sees it.
+// newMachine opens the replica's state machine.
 func (p *replica) newMachine() host.Machine {
 	m := &machine{replica: p, state: p.disk.current()}
 	p.machine = m
-	switch p.kind {
-	case durable:
-		return durableMachine{m}
-	case soleKeeper:
-		return soleMachine{durableMachine{m}}
-	case soleKeeperAt:
-		return soleMachineAt{soleMachine{durableMachine{m}}}
-	}
 	return m
 }
 
@@ -136,28 +128,27 @@ func (m *machine) restore(r io.Reader, i raft.Index, t raft.Term) error {
 	return nil
 }
 
-// CommandVersion implements host.Versioned.
-func (m *machine) CommandVersion() uint32 { return m.maxVersion }
-
-type durableMachine struct{ *machine }
-
-// Applied implements host.Durable.
-func (m durableMachine) Applied() (raft.Index, raft.Term, error) { return m.index, m.term, nil }
-
-// Sync implements host.Durable.
-func (m durableMachine) Sync() error {
-	m.disk.keep(len(m.disk.unsynced))
-	return nil
+// Features implements host.Machine.
+func (m *machine) Features() host.Features {
+	f := host.Features{CommandVersion: func() uint32 { return m.maxVersion }}
+	switch m.kind {
+	case soleKeeperAt:
+		f.RestoreAt = m.restore
+		fallthrough
+	case soleKeeper:
+		f.KeepsAlone = func() (stateBytes int64, yes bool) { return 0, true }
+		fallthrough
+	case durable:
+		f.Durable = m
+	}
+	return f
 }
 
-type soleMachine struct{ durableMachine }
+// Applied implements host.Durable.
+func (m *machine) Applied() (raft.Index, raft.Term, error) { return m.index, m.term, nil }
 
-// KeepsAlone implements host.SoleKeeper.
-func (soleMachine) KeepsAlone() (stateBytes int64, yes bool) { return 0, true }
-
-type soleMachineAt struct{ soleMachine }
-
-// RestoreAt implements host.RestorerAt.
-func (m soleMachineAt) RestoreAt(r io.Reader, i raft.Index, t raft.Term) error {
-	return m.restore(r, i, t)
+// Sync implements host.Durable.
+func (m *machine) Sync() error {
+	m.disk.keep(len(m.disk.unsynced))
+	return nil
 }

@@ -9,11 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/capability/hostoptions"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/host"
-	"github.com/balsa-raft/balsa/internal/network/batchsend"
 	"github.com/balsa-raft/balsa/internal/network/control"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/sim/loop"
@@ -46,7 +43,6 @@ type setting struct {
 }
 
 type member struct {
-	private.Capability[batchsend.Sender]
 	c          *cluster
 	id         raft.NodeID
 	host       *host.Host
@@ -78,7 +74,6 @@ func newCluster(t *testing.T, s setting) *cluster {
 	for _, id := range ids {
 		m := &member{c: c, id: id, streams: map[raft.NodeID]*streams{}, stateBytes: s.stateBytes}
 		m.cut = map[raft.NodeID]bool{}
-		m.Capability = private.Offer[batchsend.Sender](m, m)
 		for _, to := range ids {
 			stream := Stream{Loop: c.Loop, Bottleneck: &m.uplink, Delay: s.roundTrip / 2}
 			if s.twoSites && id%2 == to%2 {
@@ -147,7 +142,7 @@ func (m *member) start(config raft.Config) {
 		Tick: tick, Log: wal.Options{SegmentBytes: 256 << 10}, Logger: slog.New(slog.DiscardHandler),
 		AutoTransfer: true,
 	}
-	private.OptionOf[hostoptions.Options](&c).Health = &m.signal
+	c.Health = &m.signal
 	if m.stateBytes > 0 {
 		c.Compaction = host.CompactionOptions{LogBytes: 64 << 10, TailBytes: 1}
 	}
@@ -248,6 +243,8 @@ func (m *member) crash() {
 func (m *member) term() raft.Term { return m.group.Status().Term }
 
 // The member is its host's state machine.
+
+func (m *member) Features() host.Features { return host.Features{} }
 
 func (m *member) Apply([]host.Entry) error  { return nil }
 func (m *member) Restore(r io.Reader) error { _, err := io.Copy(io.Discard, r); return err }

@@ -163,11 +163,11 @@ func (s *survivor) lead() error {
 	if id := h.Identity().ClusterID; id != uint64(s.plan.NewCluster) {
 		return fmt.Errorf("its cluster ID is %x", id)
 	}
-	g, err := h.Join(cluster.Group, s.m.W.Knobs.Raft, s.machine())
+	g, err := h.Join(cluster.Group, s.m.W.Knobs.Raft, s)
 	if err != nil {
 		return fmt.Errorf("it does not start: %w", err)
 	}
-	h.Connect(nullTransport{})
+	h.Connect(host.SendFunc(func(raft.NodeID, wire.Packet) {})) // the other members are lost
 	now := 0 * plan.Tick
 	for ; now < cluster.RecoveryMax; now += plan.Tick {
 		cluster.StepUntilIdle(h, now)
@@ -182,13 +182,6 @@ func (s *survivor) lead() error {
 		}
 	}
 	return fmt.Errorf("after %v it is %v", now, g.Status())
-}
-
-func (s *survivor) machine() host.Machine {
-	if s.keeps {
-		return durableSurvivor{s}
-	}
-	return s
 }
 
 // compare returns an error if the log has lost something. Entries that a newer snapshot has replaced are not lost.
@@ -228,18 +221,16 @@ func (s *survivor) Restore(from io.Reader) error {
 	return err
 }
 
-// durableSurvivor is a survivor whose state machine has stored its own state.
-type durableSurvivor struct{ *survivor }
+// Features implements host.Machine.
+func (s *survivor) Features() host.Features {
+	if s.keeps {
+		return host.Features{Durable: s}
+	}
+	return host.Features{}
+}
 
 // Applied implements host.Durable.
-func (s durableSurvivor) Applied() (raft.Index, raft.Term, error) { return s.kept, s.keptTerm, nil }
+func (s *survivor) Applied() (raft.Index, raft.Term, error) { return s.kept, s.keptTerm, nil }
 
 // Sync implements host.Durable.
-func (s durableSurvivor) Sync() error { return nil }
-
-// nullTransport drops all packets: the other members are lost.
-type nullTransport struct{}
-
-func (nullTransport) Send(raft.NodeID, wire.Packet) {}
-func (nullTransport) SetPeer(raft.NodeID, string)   {}
-func (nullTransport) Recheck()                      {}
+func (s *survivor) Sync() error { return nil }

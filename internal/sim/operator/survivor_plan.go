@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/internal/sim/cluster"
@@ -31,14 +32,13 @@ func (s *survivor) makePlan() error {
 
 // oldMember is a running copy of a member of the old cluster, and its transport to the other copies.
 type oldMember struct {
-	nullTransport
 	*survivor
 	host  *host.Host
 	group *host.Group
 	peers map[raft.NodeID]*host.Host
 }
 
-func (o *oldMember) Send(to raft.NodeID, p wire.Packet) {
+func (o *oldMember) send(to raft.NodeID, p wire.Packet) {
 	if h := o.peers[to]; h != nil {
 		h.Receive(o.m.ID, []wire.Packet{p})
 	}
@@ -61,7 +61,7 @@ func (s *survivor) runOldCluster() error {
 			errs = append(errs, s.checkStale(o.fs.KillClone()))
 		}
 		if o.host.Err() == nil {
-			o.host.MeetCluster(uint64(s.plan.NewCluster))
+			o.host.MeetCluster(lineage.Record{Cluster: uint64(s.plan.NewCluster)})
 			cluster.StepUntilIdle(o.host, now)
 			errs = append(errs, o.checkFenced())
 		}
@@ -86,11 +86,11 @@ func (s *survivor) startOldCluster() (old []*oldMember) {
 		if o.host, err = host.Open(o.config()); err != nil {
 			continue
 		}
-		if o.group, err = o.host.Join(cluster.Group, m.W.Knobs.Raft, o.machine()); err != nil {
+		if o.group, err = o.host.Join(cluster.Group, m.W.Knobs.Raft, o.survivor); err != nil {
 			o.host.Close()
 			continue
 		}
-		o.host.Connect(o)
+		o.host.Connect(host.SendFunc(o.send))
 		peers[m.ID], old = o.host, append(old, o)
 	}
 	return old

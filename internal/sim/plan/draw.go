@@ -156,7 +156,7 @@ func (k *Knobs) drawReplicas(o Options, embedder bool) {
 	}
 }
 
-// drawSoleKeeper draws whether durable state machines act as host.SoleKeeper, from its own random stream.
+// drawSoleKeeper draws whether durable state machines have KeepsAlone, from its own random stream.
 func (k *Knobs) drawSoleKeeper(o Options) {
 	r := rand.New(rand.NewPCG(o.Seed, loop.Mix(0, ofSoleKeepers)))
 	if k.Keeps && r.IntN(3) == 0 {

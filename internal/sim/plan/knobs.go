@@ -63,7 +63,7 @@ type Knobs struct {
 	Kinds [MessageKinds]messageFaults
 }
 
-// Alone says when durable state machines act as host.SoleKeeper, and so need no full snapshots.
+// Alone says when durable state machines have KeepsAlone, and so need no full snapshots.
 type Alone struct {
 	Yes        bool
 	From       time.Duration // since the run started

@@ -8,7 +8,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
-	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/internal/sim/check"
 	"github.com/balsa-raft/balsa/internal/sim/client"
@@ -191,7 +190,7 @@ func (v *volumes) reports() (all []resume.Report) {
 
 func (v *volumes) reportOf(m *cluster.Member) (resume.Report, bool) {
 	if m.Up {
-		r, err := resume.ReadReport(bytes.NewReader(stamp.TrackerOf(m.Host).(stamp.Reporter).LogReport()))
+		r, err := resume.ReadReport(bytes.NewReader(m.Host.Stamps().LogReport()))
 		return r, err == nil
 	}
 	if r, waits := v.waiting[m]; waits {

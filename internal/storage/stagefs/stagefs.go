@@ -20,7 +20,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -43,8 +42,6 @@ type FS struct {
 	synced     map[string]bool // the journal has a SyncDir after the last change in this directory
 	baseSynced map[string]bool // SyncDir has run at once
 }
-
-var _ capability.StagingFS = (*FS)(nil)
 
 var errDiscarded = errors.New("the staged changes were discarded")
 

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/storage/badsector"
 	"github.com/balsa-raft/balsa/raft"
@@ -33,7 +32,6 @@ type Salvaged struct {
 	logDir
 	summary summary
 	extents map[raft.GroupID][]extent // ascending and disjoint, once Salvage has returned
-	seenPosition
 }
 
 // extent locates consecutive entries of one term in a valid record.
@@ -333,14 +331,11 @@ func (s *Salvaged) WriteSummary(name string) error {
 // Position returns the position of the last batch that the log is known to have had.
 func (s *Salvaged) Position() uint64 { return s.summary.position }
 
-// seenPosition is a position that the log had before it was reverted to an older copy. Successor exceeds that too.
-type seenPosition = private.Option[uint64]
-
 // positionLeap exceeds the number of frames in a segment, and so the number that can follow the summary's last fsync.
 const positionLeap = 1 << 20
 
-// Successor creates an empty log in dir, which must have no segments. Its Position exceeds all of the salvaged log's.
-func (s *Salvaged) Successor(dir string, o Options) (*Log, error) {
-	seen := *private.OptionOf[uint64](&s.seenPosition)
+// Successor creates an empty log in dir, which must have no segments. Its Position exceeds all of the salvaged log's,
+// and seen: a position that the log had before it was reverted to an older copy, or zero.
+func (s *Salvaged) Successor(dir string, o Options, seen uint64) (*Log, error) {
 	return open(s.fs, dir, o, max(s.summary.position, seen)+positionLeap)
 }

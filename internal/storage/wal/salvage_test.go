@@ -153,7 +153,7 @@ func testSalvageKnowsWhatWasPromised(t *testing.T, o Options) {
 				}
 			}
 		}
-		next, err := s.Successor("data/new", Options{ID: 3, SegmentBytes: segmentBytesMin})
+		next, err := s.Successor("data/new", Options{ID: 3, SegmentBytes: segmentBytesMin}, 0)
 		if noError(t, err); next.Position() <= l.Position() {
 			t.Fatalf("seed %d: position %d after %d", seed, next.Position(), l.Position())
 		}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -17,7 +17,7 @@ import (
 type pair struct {
 	lagging, leader *harness
 	committed       renewal.Committed // of lagging
-	observer        capability.LogObserver
+	observer        host.LogObserver
 	log             []kv.Command
 	applied         int
 }

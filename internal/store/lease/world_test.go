@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -43,7 +43,7 @@ type member struct {
 	applied   int
 	known     int // the commit index that it knows
 	committed renewal.Committed
-	observer  capability.LogObserver
+	observer  host.LogObserver
 	lessor    *Lessor
 	life      int
 	leads     uint64        // the term in which it believes that it leads

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -43,5 +44,6 @@ func Start(t testing.TB, config transport.Config) *Peer {
 type handler struct{ *Peer }
 
 func (h handler) Receive(_ raft.NodeID, batch []wire.Packet) { h.Packets.Add(int64(len(batch))) }
+func (handler) Stamps() stamp.Tracker                        { return nil }
 func (handler) Unreachable(raft.NodeID)                      {}
 func (handler) Refused(raft.NodeID, wire.Verdict, string)    {}

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/balsa-raft/balsa/internal/proposaltag"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
 	"github.com/balsa-raft/balsa/internal/server/api/ranges"

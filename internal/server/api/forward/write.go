@@ -7,7 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa/internal/proposaltag"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/leases"

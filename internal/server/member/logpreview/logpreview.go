@@ -5,6 +5,7 @@ package logpreview
 import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -30,28 +31,26 @@ func (p *Preview) Name(member uint64) string {
 // Observed is embedded in a state machine, so that its host fills a Preview.
 type Observed struct {
 	preview *Preview
-	next    capability.LogObserved[balsa.ReadConsistency]
+	next    capability.LogObserved
 }
 
 // Observe returns the Observed of a state machine. next follows the log after the start.
-func (p *Preview) Observe(next capability.LogObserved[balsa.ReadConsistency]) Observed {
+func (p *Preview) Observe(next capability.LogObserved) Observed {
 	return Observed{p, next}
 }
 
 // ObserveLog implements capability.LogObserved.
-func (o Observed) ObserveLog(readIndex balsa.ReadConsistency) capability.LogObserver {
+func (o Observed) ObserveLog(readIndex balsa.ReadConsistency) host.LogObserver {
 	*o.preview = Preview{names: map[uint64]string{}}
 	return observer{o.next.ObserveLog(readIndex), o.preview}
 }
 
 type observer struct {
-	capability.LogObserver
+	host.LogObserver
 	preview *Preview
 }
 
-var _ capability.LogPreviewer = observer{}
-
-// Preview implements capability.LogPreviewer.
+// Preview implements host.LogObserver.
 func (o observer) Preview(command []byte) {
 	var c kv.Command
 	if c.UnmarshalBinary(command) != nil {

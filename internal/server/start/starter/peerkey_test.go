@@ -24,6 +24,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
@@ -129,6 +130,7 @@ type impostor struct {
 }
 
 func (i *impostor) Receive(_ raft.NodeID, batch []wire.Packet) { i.received.Add(int64(len(batch))) }
+func (*impostor) Stamps() stamp.Tracker                        { return nil }
 func (i *impostor) Unreachable(raft.NodeID)                    {}
 func (i *impostor) Refused(raft.NodeID, wire.Verdict, string)  {}
 

@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
@@ -23,7 +22,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/raft"
-	"github.com/balsa-raft/balsa/vfs"
 )
 
 // forceNewCluster turns the data directory into a new one-member cluster if --force-new-cluster is set, and otherwise
@@ -100,7 +98,7 @@ func checkOneGroup(c *loader.Server, dir *datadir.Locked) error {
 }
 
 // dryRunRecovery recovers the log, the snapshot and the store.
-func dryRunRecovery(c *loader.Server, stage vfs.FS, dir string) error {
+func dryRunRecovery(c *loader.Server, stage *stagefs.FS, dir string) error {
 	var machine host.Machine = nopStateMachine{}
 	if c.OpenStore != nil {
 		disk, err := c.OpenStore()
@@ -119,6 +117,7 @@ func dryRunRecovery(c *loader.Server, stage vfs.FS, dir string) error {
 	}
 	h, err := host.Open(host.Config{
 		FS: stage, Dir: dir, ID: id.Member, ClusterID: id.ClusterID, Rand: rand.New(rand.NewPCG(1, 1)),
+		CommitStaged: stage.Commit,
 	})
 	if err != nil {
 		return err
@@ -149,6 +148,8 @@ func dryRunPreflight(c *loader.Server, ports *waiting.Ports, dir *datadir.Locked
 // checksums. The host has already verified those of a checkpoint.
 type nopStateMachine struct{ host.Machine }
 
+func (nopStateMachine) Features() host.Features { return host.Features{} }
+
 func (nopStateMachine) Restore(r io.Reader) error {
 	if _, ok := r.(*checkpoint.Received); ok {
 		return nil
@@ -163,11 +164,11 @@ type nopDurableStateMachine struct {
 	disk kv.Disk
 }
 
-var (
-	_ host.Durable            = nopDurableStateMachine{}
-	_ capability.Checkpointer = nopDurableStateMachine{}
-	_ capability.Diagnoser    = nopDurableStateMachine{}
-)
+func (s nopDurableStateMachine) Features() host.Features {
+	// Checkpoints has the files that the member has received and not restored yet. Without them the host
+	// would report that the state is lost.
+	return host.Features{Durable: s, Checkpoints: s.disk, Diagnosis: s.disk.Diagnosis}
+}
 
 func (s nopDurableStateMachine) Applied() (raft.Index, raft.Term, error) {
 	state := s.disk.State()
@@ -175,9 +176,3 @@ func (s nopDurableStateMachine) Applied() (raft.Index, raft.Term, error) {
 }
 
 func (nopDurableStateMachine) Sync() error { return nil }
-
-// Checkpoints lets the host find the files that the member has received and not restored yet. Without them it would
-// report that the state is lost.
-func (s nopDurableStateMachine) Checkpoints() checkpoint.Store { return s.disk }
-
-func (s nopDurableStateMachine) Diagnosis() string { return s.disk.Diagnosis() }

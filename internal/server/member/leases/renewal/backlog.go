@@ -5,6 +5,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -28,13 +29,13 @@ type backlogState struct {
 // Observed is embedded in a state machine, so that its host fills a Backlog.
 type Observed struct{ backlog *Backlog }
 
-var _ capability.LogObserved[balsa.ReadConsistency] = Observed{}
+var _ capability.LogObserved = Observed{}
 
 // Observe returns the Observed that fills b.
 func (b *Backlog) Observe() Observed { return Observed{b} }
 
 // ObserveLog implements capability.LogObserved.
-func (o Observed) ObserveLog(readIndex balsa.ReadConsistency) capability.LogObserver {
+func (o Observed) ObserveLog(readIndex balsa.ReadConsistency) host.LogObserver {
 	o.backlog.readLevel, o.backlog.backlogState = readIndex, backlogState{leases: map[int64]*command{}}
 	return &observer{backlog: o.backlog}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -14,7 +14,7 @@ import (
 // replica is a log, a store that lags behind it, and the true state at the commit index.
 type replica struct {
 	Committed
-	observer           capability.LogObserver
+	observer           host.LogObserver
 	store, truth       *kv.Store
 	log                []kv.Command
 	committed, applied int

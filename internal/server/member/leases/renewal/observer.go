@@ -34,7 +34,7 @@ func (c *command) leaseID() (id int64, ok bool) {
 	return 0, false
 }
 
-// observer implements capability.LogObserver. It passes commands to a Backlog when they are committed, and removes them
+// observer implements host.LogObserver. It passes commands to a Backlog when they are committed, and removes them
 // when they are applied. The shard owns it.
 type observer struct {
 	backlog *Backlog
@@ -45,7 +45,10 @@ type observer struct {
 	committed, applied     balsa.Index
 }
 
-// Truncate implements capability.LogObserver.
+// Preview implements host.LogObserver. The entries from before the start count as unknown.
+func (*observer) Preview([]byte) {}
+
+// Truncate implements host.LogObserver.
 func (o *observer) Truncate(from balsa.Index) {
 	//mutant:replace o.committed o.applied reset-forgets-committed-entries
 	o.last = min(o.last, max(from-1, o.committed))
@@ -56,7 +59,7 @@ func (o *observer) Truncate(from balsa.Index) {
 	}
 }
 
-// Append implements capability.LogObserver.
+// Append implements host.LogObserver.
 func (o *observer) Append(i balsa.Index, encoded []byte) {
 	//mutant:skip gap-in-the-observed-log-ignored
 	o.skipTo(i - 1)
@@ -85,7 +88,7 @@ func (o *observer) skipTo(i balsa.Index) {
 	}
 }
 
-// Advance implements capability.LogObserver.
+// Advance implements host.LogObserver.
 func (o *observer) Advance(committed, applied balsa.Index) {
 	if committed == o.committed && applied == o.applied {
 		return
