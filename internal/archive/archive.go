@@ -14,7 +14,6 @@ import (
 type Archive struct {
 	Store   objstore.Store
 	Prefix  string // prefix of all names: empty, or ends with a slash
-	Zstd    Zstd   // nil: gzip
 	Encrypt func(io.Writer) (io.WriteCloser, error)
 	Decrypt func(io.Reader) (io.Reader, error)
 	Settings
@@ -35,6 +34,7 @@ type Zstd interface {
 // Settings are what the server knows about its archive beyond the exported fields of balsa.Archive.
 // They are zero for an application's archive.
 type Settings struct {
+	Zstd  Zstd // nil: gzip
 	URL   string
 	KeyID string // identifies the keys of Encrypt
 	// Recipients are those public keys, separated by commas.
@@ -67,7 +67,6 @@ func New(
 ) *Archive {
 	a := NewScheduled(objstore.Adapt(objects), objstore.GoScheduler{})
 	a.Encrypt, a.Decrypt = encrypt, decrypt
-	a.Zstd, _ = objects.(Zstd)
 	return a
 }
 

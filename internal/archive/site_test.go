@@ -62,7 +62,7 @@ func (w *sites) number() uint64 {
 
 func (w *sites) open(user int) *Archive {
 	client := &fakestore.Client{Bucket: w.store, User: user}
-	return &Archive{Store: client, Zstd: uncompressed{}, Settings: Settings{URL: "memory"}}
+	return &Archive{Store: client, Settings: Settings{Zstd: uncompressed{}, URL: "memory"}}
 }
 
 func (w *sites) check(err error) {

@@ -22,15 +22,10 @@ type (
 	idleCloser interface{ CloseIdleArchiveConnections() }
 )
 
-// unwrapper is an Exported, or a type that embeds one.
-type unwrapper interface{ unwrap() Store }
-
-var _ unwrapper = Exported{}
-
 // Adapt returns the Store behind an Exported, or else completes an application's store.
 func Adapt(objects ObjectStore) Store {
-	if exported, ok := objects.(unwrapper); ok {
-		return exported.unwrap()
+	if exported, ok := objects.(Exported); ok {
+		return exported.store
 	}
 	a := &adapter{objects: objects}
 	a.versions, _ = objects.(versionLister)
@@ -93,14 +88,11 @@ func (a *adapter) CloseIdle() {
 
 func (*adapter) Pace() Pace { return BilledPace() }
 
-// Exported is a Store in the form of an ObjectStore, for the field balsa.Archive.Store. Adapt returns that Store, also
-// for a type that embeds an Exported.
+// Exported is a Store in the form of an ObjectStore, for the field balsa.Archive.Store. Adapt returns that Store.
 type Exported struct{ store Store }
 
 // Export returns a store as an ObjectStore.
 func Export(s Store) Exported { return Exported{s} }
-
-func (e Exported) unwrap() Store { return e.store }
 
 // Put implements ObjectStore.
 func (e Exported) Put(ctx context.Context, name string, data []byte) error {

@@ -47,5 +47,5 @@ func (uncompressed) DecompressZstd(dst, src []byte) ([]byte, error) { return app
 
 // archiveIn returns an archive without faults or latency. It needs no task.
 func archiveIn(b *fakestore.Bucket) *archive.Archive {
-	return &archive.Archive{Store: &fakestore.Client{Bucket: b}, Zstd: uncompressed{}}
+	return &archive.Archive{Store: &fakestore.Client{Bucket: b}, Settings: archive.Settings{Zstd: uncompressed{}}}
 }

@@ -36,14 +36,6 @@ type Options struct {
 	Listed  []string
 }
 
-// store is the balsa.ObjectStore of a URL, with the compression that the library cannot link.
-type store struct {
-	objstore.Exported
-	zstdCodec
-}
-
-var _ archive.Zstd = store{}
-
 // Objects returns the internal form of an archive, for operations that package balsa does not export.
 func Objects(a *balsa.Archive) *archive.Archive {
 	objects := archive.New(a.Store, a.Encrypt, a.Decrypt)
@@ -70,11 +62,10 @@ func Open(url string, o Options) (*balsa.Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := store{Exported: objstore.Export(objects), zstdCodec: newZstdCodec()}
-	opened := &balsa.Archive{Store: s, Encrypt: encrypt, Decrypt: decrypt}
+	opened := &balsa.Archive{Store: objstore.Export(objects), Encrypt: encrypt, Decrypt: decrypt}
 	*private.OptionOf[archive.Settings](opened) = archive.Settings{
 		URL: cmp.Or(l.dir, strings.TrimSpace(url)), KeyID: keyID(keys), Recipients: strings.Join(keys, ","),
-		History: o.History, Listed: o.Listed,
+		History: o.History, Listed: o.Listed, Zstd: newZstdCodec(),
 	}
 	return opened, nil
 }
