@@ -1,8 +1,5 @@
-// Package host is an implementation detail of package balsa: the runtime of a member. Applications do not need it. Its
-// API may change in any release.
-//
-// It is the runtime around the pure core, package raft. A Host is one member, and drives all groups of that member over
-// one WAL and one transport.
+// Package host is the runtime around the pure core, package raft. A Host is one member, and drives all groups of that
+// member over one WAL and one transport.
 //
 //	h, err := host.Open(config)               // locks the data directory and reads the WAL
 //	h.Connect(transport)
@@ -39,14 +36,14 @@
 //	preparer*.go      the preparer; Preparer
 //	reader.go         the reader, and for a peer the sender
 //	sender_fetch.go   the sender
-//	link_*.go         a package under internal, which calls the host through these adapters
+//	link_*.go         a subpackage, which calls the host through these adapters
 //	run.go, step.go   start or step every part
 //	group_join.go     the caller of Join; the group's state in every part, until the shard has it
 //	pool_*.go         any goroutine; the queues of the worker pools
 //	all others        any goroutine; only Host and Group, whose fields are constant, atomic or locked
 //
-// The writer, the sender, the receiver, the repair of files and the detection of reverted directories are packages
-// under internal. The compiler also keeps the other parts apart: see parts.go.
+// The writer, the sender, the receiver, the repair of files and the detection of reverted directories are
+// subpackages. The compiler also keeps the other parts apart: see parts.go.
 //
 // Each part has a goroutine, which calls Step when work arrives or time has passed (run.go). Applier and Snapshotter
 // call the state machines, so they are worker pools with up to one goroutine per group: a blocked state machine stalls

@@ -16,7 +16,7 @@ import (
 //	origin u64 | id u64 | command
 //
 // The origin is a new random number at every start of a member, so that an ID is never mistaken for one of an earlier
-// start. It is never zero: see internal/session/entry.go.
+// start. It is never zero: see session/entry.go.
 const HeaderBytes = 16
 
 // Proposal is a command in flight, and the handle on which its caller waits. Use it once.

@@ -1,5 +1,4 @@
-// Package transport is an advanced package that carries packets between the members of one cluster over TCP. Use it
-// only if you drive package raft yourself: other applications configure the transport through balsa.Config.
+// Package transport carries packets between the members of one cluster over TCP.
 //
 // It guarantees little, because Raft needs little: packets of one class to a peer arrive in order, unless the
 // connection breaks between them; each arrives whole or not at all, and at most once; and the sender is notified when a

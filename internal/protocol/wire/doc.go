@@ -1,6 +1,5 @@
-// Package wire is an implementation detail of package balsa: the binary encodings of a member. Applications do not need
-// it. It encodes entries, in the WAL and in messages; WAL records; packets, which are messages with their group; and
-// the hello, the handshake that opens a peer connection. Its API may change in any release.
+// Package wire has the binary encodings of a member. It encodes entries, in the WAL and in messages; WAL records;
+// packets, which are messages with their group; and the hello, the handshake that opens a peer connection.
 //
 // The encodings must stay compatible with existing files, and with members that are not upgraded yet. Golden vectors in
 // testdata enforce that: existing bytes never change their meaning, so a change needs a new kind, flag or Version.

@@ -1,5 +1,4 @@
-// Package guided is an implementation detail of the playground: it runs simulations step by step, and lets the caller
-// act between two steps. Applications do not need it. Its API may change in any release.
+// Package guided runs simulations step by step for the playground, and lets the caller act between two steps.
 //
 // It does not import package sim, whose support for applications' state machines would make a browser load TLS and
 // package testing, too.

@@ -1,7 +1,5 @@
-// Package snapshot is an implementation detail of package balsa: its snapshot files. Applications do not need it. It
-// stores the snapshots of a host's groups as checksummed files in one directory. It writes and reads them, streams them
-// to other members, receives them in chunks, and removes old ones (thesis ch. 5). Its API may change in any
-// release.
+// Package snapshot stores the snapshots of a host's groups as checksummed files in one directory. It writes and reads
+// them, streams them to other members, receives them in chunks, and removes old ones (thesis ch. 5).
 //
 //	w, err := store.Create(meta)     // on the member that takes the snapshot
 //	defer w.Abort()

@@ -1,6 +1,5 @@
-// Package wal is an implementation detail of package balsa: the write-ahead log (WAL). Applications do not need it. It
-// stores the logs of many groups in one sequence of segment files, so that all groups of a host share one fsync per
-// batch. Its API may change in any release.
+// Package wal is the write-ahead log (WAL). It stores the logs of many groups in one sequence of segment files, so that
+// all groups of a host share one fsync per batch.
 //
 // Append makes a batch of Saves durable before it returns, and Entries reads them back. Open recovers all durable data,
 // and rejects a log in which any of it is corrupt. A Save also carries its group's first index, and Prepare reclaims
