@@ -32,7 +32,7 @@ func fieldPaths(t reflect.Type, path string, paths map[reflect.Type]string) {
 		fieldPaths(t.Elem(), path, paths)
 	case reflect.Struct:
 		for f := range t.Fields() {
-			if !strings.Contains(f.PkgPath, "/host/internal/") {
+			if !strings.Contains(f.PkgPath, "/internal/host/") {
 				fieldPaths(f.Type, path+"."+f.Name, paths)
 			}
 		}
