@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa"
 )
 
 // network is a balsa.Network on one listener that outlives the nodes. A bootstrap or a removal reopens the node, but a
@@ -43,7 +43,7 @@ func (o Options) listen() (*network, error) {
 		return nil, fmt.Errorf("balsa: %w", err)
 	}
 	n.address = n.withPort(cmp.Or(o.Advertise, o.Bind))
-	if err := transport.CheckAdvertise(n.address); err != nil {
+	if err := balsa.CheckAddress(n.address); err != nil {
 		n.listener.Close()
 		return nil, fmt.Errorf("balsa: set Options.Advertise: %w", err)
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/hashicorp/internal/persist"
-	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 type node = balsa.Node[*raft.Log, any]
@@ -81,7 +80,7 @@ func NewRaft(conf *raft.Config, fsm raft.FSM, o Options) (*Raft, error) {
 		return nil, err
 	}
 	config.Network, config.Listen = network, network.addr().String()
-	if o.Advertise != "" || transport.CheckAdvertise(network.address) == nil {
+	if o.Advertise != "" || balsa.CheckAddress(network.address) == nil {
 		config.Advertise = network.address
 	}
 	r := &Raft{

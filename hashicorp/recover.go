@@ -9,7 +9,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
@@ -50,7 +49,7 @@ func checkAlone(call string, conf *raft.Config, o Options, configuration raft.Co
 // on a private network.
 func setAddress(c balsa.Config, m *machine, self balsa.Member) error {
 	stored, err := balsa.InspectDataDir(c)
-	if err != nil || transport.CheckAdvertise(self.Address) != nil || stored.Members[0].Address == self.Address {
+	if err != nil || balsa.CheckAddress(self.Address) != nil || stored.Members[0].Address == self.Address {
 		return err
 	}
 	defer m.dropUpload()

@@ -18,7 +18,6 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/hashicorp"
 	"github.com/balsa-raft/balsa/hashicorp/internal/persist"
-	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
 // checkDirectories rejects unusable targets before the replay, which can take long.
@@ -85,7 +84,7 @@ func (c Config) targets(servers []raft.Server) (targets []balsa.Config, err erro
 	}
 	members := make([]balsa.Member, len(servers))
 	for i, s := range servers {
-		if err := transport.CheckAdvertise(string(s.Address)); err != nil {
+		if err := balsa.CheckAddress(string(s.Address)); err != nil {
 			return nil, fmt.Errorf("peers cannot reach server %q; set its address in Config.Servers: %w", s.ID, err)
 		}
 		members[i] = balsa.Member{

@@ -9,7 +9,9 @@ import (
 )
 
 // forEmbedders are the nested modules that programs import beside Balsa, and what each of them may import besides the
-// standard library and the root's public packages. Other nested modules only measure and compare.
+// standard library and the root's public packages. They are versioned apart from the root, so one that imported its
+// internal packages could stop compiling when a user upgrades the library. Other nested modules only measure and
+// compare.
 var forEmbedders = map[string][]string{
 	"balsaprom": {"github.com/prometheus/client_golang/prometheus"},
 	"hashicorp": {
@@ -18,7 +20,6 @@ var forEmbedders = map[string][]string{
 		"go.etcd.io/bbolt",
 		"go.etcd.io/bbolt/errors",
 		modulePath + "/hashicorp/internal/persist",
-		transportPath,
 	},
 }
 

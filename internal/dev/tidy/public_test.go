@@ -39,10 +39,7 @@ func isImportable(f *file) bool { return isPublic(f) && len(f.ast.Decls) > 0 }
 
 // TestPublicSignatures: a user cannot name an internal type, and go doc shows nothing of it. So an exported name leads
 // to one only through a public alias, whose comment has the definition: see TestGoDoc.
-func TestPublicSignatures(t *testing.T) {
-	isOpenStore := func(f finding) bool { return f.path == "server/config.go" && strings.Contains(f.text, "kv.Disk") }
-	expectNone(t, slices.DeleteFunc(checkSignatures(t, loadModule(t)), isOpenStore))
-}
+func TestPublicSignatures(t *testing.T) { expectNone(t, checkSignatures(t, loadModule(t))) }
 
 func TestPublicSignaturesPlanted(t *testing.T) {
 	src := loadPlanted(t, "signatures")
