@@ -53,14 +53,14 @@ func setIndex[T ~uint64](to *T, n uint64) { *to = T(n) }
 // transfer takes a checkpoint, perhaps in the middle of a trim. The store keeps running, and compacts its files. Then
 // it is replaced by the checkpoint.
 func (p *modelTest) transfer() {
-	c, err := p.d.(*store).Checkpoint()
+	c, err := p.d.Checkpoint()
 	p.must(err)
 	m, more := p.m, p.more
 	for range p.r.IntN(flushesPerCompaction + 2) {
 		p.batch()
 		p.must(p.d.Sync())
 	}
-	next, err := p.d.(*store).SuccessorFrom(receive(p.t, c, 0, p.d, checkpoint.Dir{FS: memfs.New(), Path: "in"}))
+	next, err := p.d.SuccessorFrom(receive(p.t, c, 0, p.d, checkpoint.Dir{FS: memfs.New(), Path: "in"}))
 	p.must(err)
 	p.must(next.Succeed())
 	p.must(p.d.Close())

@@ -59,7 +59,7 @@ func TestUndo(t *testing.T) {
 			for range 5 {
 				p.read(unchanged)
 			}
-			p.must(p.d.(*store).Undo())
+			p.must(p.d.Undo())
 			for range 5 {
 				p.check()
 			}
