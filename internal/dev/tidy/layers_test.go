@@ -31,12 +31,13 @@ var library = []layer{
 	{trees: []string{base}},
 	{trees: []string{"raft"}, only: []string{"internal/base/flow", "internal/base/must"}},
 	{trees: []string{"vfs", "certs", "transport/memnet"}, only: []string{base}},
-	{trees: []string{"trace", "internal/recording", "internal/protocol"}, only: []string{base, "raft"}},
+	{trees: []string{"trace", "internal/health", "internal/protocol", "internal/recording"},
+		only: []string{base, "raft"}},
 	{trees: []string{"recording"}, only: []string{"internal/recording"}},
 	{trees: []string{"internal/storage"}, only: []string{base, "raft", "internal/protocol", "vfs"}},
 	{trees: []string{"internal/network"}, only: []string{base, "raft", "internal/protocol"}},
 	{trees: []string{"internal/lifecycle"}},
-	{trees: []string{"internal/archive", "internal/health"}},
+	{trees: []string{"internal/archive"}},
 	{trees: []string{"internal/diagnosis"}},
 	// The host reaches its peers through an interface, which the transport and the simulator implement.
 	{trees: []string{"internal/host"},
@@ -54,8 +55,10 @@ var library = []layer{
 
 // aboveLibrary is the server, the command and what supports their development.
 var aboveLibrary = []layer{
+	{trees: []string{"internal/deps"}, only: []string{}}, // in a release, importing it requires the server's modules
 	{trees: []string{"internal/page"}, only: []string{base, "internal/sim"}},
-	{trees: []string{"internal/store"}, only: []string{base, "internal/storage", root}, modules: []string{btree},
+	{trees: []string{"internal/store"}, modules: []string{btree},
+		only:  []string{base, "internal/health", "internal/storage", root},
 		tests: append([]string{"internal/store/disk", "internal/server/member/leases/renewal"}, etcdModules...)},
 	{trees: []string{"internal/store/disk"}, modules: []string{pebble, s2},
 		only: []string{base, "vfs", "internal/storage", "internal/health", root, "internal/store"}},
