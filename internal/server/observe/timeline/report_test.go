@@ -85,7 +85,7 @@ func TestCauseOfStall(t *testing.T) {
 
 func TestObserver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := startMember(t, nil)
+		m := startMember(t, &memoryFile{})
 		o := NewObserver(m.Recorder, func(id uint64) string { return fmt.Sprint("n", id) },
 			func(term uint64) bool { return term == 3 })
 		status := balsa.Status{Members: []balsa.Member{{ID: 1}, {ID: 2}}}
@@ -154,7 +154,7 @@ func TestOutageInProgress(t *testing.T) {
 		{"bootstrap", 0, 0, false, "", ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			m := startMember(t, nil)
+			m := startMember(t, &memoryFile{})
 			o := NewObserver(m.Recorder, func(uint64) string { return "" }, func(uint64) bool { return false })
 			for _, e := range []balsa.Event{
 				{Kind: balsa.EventResync, Leader: test.leader, Term: test.term},
