@@ -55,7 +55,6 @@ var library = []layer{
 
 // aboveLibrary is the server, the command and what supports their development.
 var aboveLibrary = []layer{
-	{trees: []string{"internal/deps"}, only: []string{}}, // in a release, importing it requires the server's modules
 	{trees: []string{"internal/page"}, only: []string{base, "internal/sim"}},
 	{trees: []string{"internal/store"}, modules: []string{btree},
 		only:  []string{base, "internal/health", "internal/storage", root},

@@ -19,7 +19,6 @@ var forEmbedders = map[string][]string{
 		"github.com/hashicorp/go-msgpack/v2/codec",
 		"go.etcd.io/bbolt",
 		"go.etcd.io/bbolt/errors",
-		modulePath + "/hashicorp/internal/deps",
 		modulePath + "/hashicorp/internal/persist",
 	},
 }

@@ -1,3 +1,0 @@
-// Package deps is empty. In a release it is a module, whose go.mod has the server's requirements: see ADR 44. Go reads
-// that file only for an application that imports this package, so each public package that links the server does.
-package deps

@@ -1,4 +1,0 @@
-package server
-
-// Without this import, an application would get the latest version of each third-party module, not the tested one.
-import _ "github.com/balsa-raft/balsa/internal/deps"
