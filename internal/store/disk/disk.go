@@ -414,6 +414,9 @@ func (s *store) Sync() error {
 	if err := s.acquire(); err != nil {
 		return err
 	}
+	if s.dataDir.UnsafeNoFsync { // or each test's server would pause for 30 ms in the flush at its stop
+		s.pace.throttle.suspend()
+	}
 	// Needed even without a write: after a failed fsync, only the staged MANIFEST makes what Open has read durable.
 	if s.startWriting() == nil {
 		//mutant:skip disk-sync-does-not-flush
