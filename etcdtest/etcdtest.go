@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/start/embedded"
 	"github.com/balsa-raft/balsa/internal/server/start/supervisor"
@@ -92,7 +94,7 @@ func (s *Server) start(chosen map[string]string) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	logger := slog.New(slog.NewTextHandler(s.log, nil))
-	s.service, err = embedded.StartTemporary(ctx, embedded.Options{Flags: flags, Logger: logger})
+	s.service, err = embedded.StartTemporary(ctx, embedded.Options{Flags: flags, Logger: logger, Complete: setID})
 	if err != nil {
 		return err
 	}
@@ -104,6 +106,16 @@ func (s *Server) start(chosen map[string]string) (err error) {
 	case <-ctx.Done():
 		return errors.Join(fmt.Errorf("it is not ready after %v", startTimeout), s.service.Close())
 	}
+}
+
+// setID gives every server the same member ID, and so the same cluster ID. Otherwise they would depend on the free peer
+// port, and a test's responses would differ between runs.
+func setID(s *loader.Server) error {
+	if len(s.InitialCluster) == 0 && !s.Joins() {
+		id := etcdapi.MemberID([]string{"http://127.0.0.1:0"}, "etcdtest")
+		s.InitialCluster = []settings.Member{{ID: id, Name: s.Name, PeerURLs: s.PeerURLs}}
+	}
+	return nil
 }
 
 // URL returns the server's client URL, such as http://127.0.0.1:41873.
