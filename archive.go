@@ -2,14 +2,10 @@ package balsa
 
 import (
 	"context"
-	"errors"
 	"io"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/archive/objstore"
-	"github.com/balsa-raft/balsa/internal/base/abspath"
-	"github.com/balsa-raft/balsa/internal/capability/private"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // ObjectStore is where an Archive keeps its objects: a directory (DirStore), or a bucket. It must be safe for
@@ -33,7 +29,7 @@ type ObjectStore interface {
 // DirStore returns an ObjectStore in a directory, which the first backup creates. Its parent must exist before the
 // cluster's first start. Any member can be the leader, so all of them need the same directory, such as an NFS mount. A
 // relative path is resolved at once.
-func DirStore(dir string) ObjectStore { return objstore.Export(objstore.NewDir(abspath.Of(dir))) }
+func DirStore(dir string) ObjectStore { return node.DirStore(dir) }
 
 // Archive configures continuous backup: the leader takes full backups on a schedule, and archives the committed log.
 // RestoreArchive restores any moment in it. Only Store is required.
@@ -60,12 +56,7 @@ type Archive struct {
 	// one. Otherwise call Node.ArchiveNow after a change of keys. Indexes, times and the member list are not encrypted.
 	Encrypt func(io.Writer) (io.WriteCloser, error)
 	Decrypt func(io.Reader) (io.Reader, error)
-
-	archiveSettings
 }
-
-// archiveSettings are set only by the server.
-type archiveSettings = private.Option[archive.Settings]
 
 // ArchiveStatus is a member's view of its Archive. That of a follower lags by up to four LogIntervals.
 type ArchiveStatus struct {
@@ -87,43 +78,8 @@ type ArchiveStatus struct {
 	// Reverts counts how often this member has started a new history because an earlier one has entries that the
 	// cluster's log lacks, as after all disks were reverted. It counts since this member started.
 	Reverts uint64
-
-	archiveAdvice
 }
 
-// archiveAdvice is the advice in ArchiveStatus.Error, as data for the server's doctor.
-type archiveAdvice = private.Option[archive.Advice]
-
-func archiveStatusOf(s archive.Status) ArchiveStatus {
-	status := ArchiveStatus{
-		Enabled: s.Enabled, History: s.History, Index: s.Index, Newest: s.Newest, LastFull: s.LastFull,
-		Gaps: s.Gaps, Failures: s.Failures, UploadedBytes: s.UploadedBytes,
-		Error: s.Error, Conflict: s.Conflict, Checking: s.Checking, Reverts: s.Reverts,
-	}
-	*private.OptionOf[archive.Advice](&status.archiveAdvice) = s.Advice
-	return status
-}
-
-// open returns the archive of a Host's group. Group zero selects the archive of a cluster started with Open.
-func (a *Archive) open(group GroupID) (*archive.Archive, error) {
-	switch {
-	case a == nil || a.Store == nil:
-		return nil, errors.New("balsa: Archive.Store is nil: set it, for example to a DirStore")
-	case min(a.FullInterval, a.LogInterval, a.Retention) < 0 || a.LogBytesMax < 0:
-		return nil, errors.New("balsa: the intervals and limits of an Archive cannot be negative")
-	}
-	o := archive.New(a.Store, a.Encrypt, a.Decrypt)
-	o.Settings = *private.OptionOf[archive.Settings](&a.archiveSettings)
-	if group != 0 {
-		o.Prefix = archive.GroupPrefix(uint64(group))
-	}
-	return o, nil
-}
-
-// validate checks the settings. A nil Archive is valid.
-func (a *Archive) validate() (err error) {
-	if a != nil {
-		_, err = a.open(0)
-	}
-	return err
-}
+// ArchiveNow takes a full backup into Config.Archive, and returns when it is complete. Only the leader can: any other
+// member fails with ErrNotLeader. It also fails if a restore would not take this cluster's history by default.
+func (n *Node[C, R]) ArchiveNow(ctx context.Context) error { return n.internal().ArchiveNow(ctx) }

@@ -2,14 +2,11 @@ package balsa
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/raft"
 )
 
 // The errors of reading an Archive wrap one of these, ErrBadBackup for corruption, or the store's error.
@@ -30,7 +27,7 @@ type ArchivePoint struct {
 	Index    Index
 	Term     Term
 	Time     time.Time // by the clock of the member that archived it
-	Revision int64     // of a kv.Store; zero for other state machines
+	Revision int64     // in a server's archive; zero in an application's
 }
 
 // ArchiveRange is a period in which every moment is restorable. Two ranges of one history have a gap between them.
@@ -46,13 +43,12 @@ type ArchiveRange struct {
 	StateBytes int64          // of the last of them, uncompressed
 }
 
-// ArchiveTarget selects the moment to restore: by at most one of Index, Time and Revision, or else the newest.
+// ArchiveTarget selects the moment to restore: by at most one of Index and Time, or else the newest.
 type ArchiveTarget struct {
 	Group    GroupID // of a Host; zero for a cluster that Open has started
 	History  string  // by default the current one
 	Index    Index
 	Time     time.Time
-	Revision int64          // only for a kv.Store
 	Progress func(Progress) // optional
 }
 
@@ -67,51 +63,20 @@ type ReplayResult struct {
 
 // Ranges returns what is restorable, oldest first. group is as in ArchiveTarget. It needs no key.
 func (a *Archive) Ranges(ctx context.Context, group GroupID) ([]ArchiveRange, error) {
-	objects, err := a.open(group)
-	if err != nil {
-		return nil, err
-	}
-	found, err := objects.Ranges(ctx)
-	var ranges []ArchiveRange
-	for _, r := range found {
-		var full []ArchivePoint
-		for _, p := range r.Full {
-			full = append(full, ArchivePoint(p))
-		}
-		ranges = append(ranges, ArchiveRange{
-			r.History, r.Cluster, r.Current, r.Encrypted, ArchivePoint(r.From), ArchivePoint(r.To), full, r.StateBytes,
-		})
-	}
-	return ranges, archiveError(err)
+	ranges, err := a.internal().Ranges(ctx, group)
+	return convertAll(ranges, archiveRangeOf), err
 }
 
 // Verify downloads all objects of a group, checks their checksums, and returns their number. It also fails if
 // segments were deleted. It needs no key. For a trial restore use ReplayArchive.
 func (a *Archive) Verify(ctx context.Context, group GroupID) (objects int, err error) {
-	o, err := a.open(group)
-	if err != nil {
-		return 0, err
-	}
-	objects, err = o.Verify(ctx, nil)
-	return objects, archiveError(err)
+	return a.internal().Verify(ctx, group)
 }
 
 // Promote makes a history of a group the current one, which a restore takes by default. history may be a prefix of its
 // ID. Clusters that write other histories keep running, and report that theirs is not current.
 func (a *Archive) Promote(ctx context.Context, group GroupID, history string) error {
-	o, err := a.open(group)
-	if err != nil {
-		return err
-	}
-	_, err = o.Promote(ctx, history, time.Now())
-	return archiveError(err)
-}
-
-func archiveError(err error) error {
-	if err == nil {
-		return nil
-	}
-	return errorf("balsa: %w", err)
+	return a.internal().Promote(ctx, group, history)
 }
 
 // ReplayArchive loads the state at a target into an empty state machine: a full backup, and the log after it. If backup
@@ -119,31 +84,12 @@ func archiveError(err error) error {
 func ReplayArchive[C, R any](
 	ctx context.Context, a *Archive, t ArchiveTarget, machine StateMachine[C, R], backup io.Writer,
 ) (ReplayResult, error) {
-	objects, err := a.open(t.Group)
+	m, err := adapt(machine)
 	if err != nil {
 		return ReplayResult{}, err
 	}
-	m, err := newMachine(machine)
-	if err != nil {
-		return ReplayResult{}, err
-	}
-	sink := host.NewArchiveSink(m, m.revision(), t.Progress)
-	target := archive.Target{History: t.History, Index: t.Index, Time: t.Time, Revision: t.Revision}
-	r, err := objects.Replay(ctx, target, sink)
-	if err == nil && backup != nil {
-		b := host.Backup{
-			Cluster: r.Cluster, Member: r.Member, Group: max(t.Group, node.SoleGroup),
-			Index: r.Last.Index, Term: r.Last.Term, Time: r.Last.Time, Machine: fmt.Sprintf("%T", machine),
-		}
-		if b.Members, err = raft.DecodeConfiguration(r.Configuration); err == nil {
-			err = pipe(ctx, sink.WriteState, func(state io.Reader) error { return b.Write(backup, state) })
-		}
-	}
-	if err != nil {
-		return ReplayResult{}, archiveError(err)
-	}
-	entries := uint64(r.Last.Index - r.Full.Index)
-	return ReplayResult{r.History, ArchivePoint(r.Last), ArchivePoint(r.Full), entries, r.Compared}, nil
+	replayed, err := node.ReplayArchive(ctx, a.internal(), t.internal(), m, backup)
+	return replayResultOf(replayed), err
 }
 
 // RestoreArchive is Restore from an Archive: it creates the data directory of a member of a new cluster, with the state
@@ -154,62 +100,11 @@ func ReplayArchive[C, R any](
 // If config.Dir belongs to a member already, it fails with ErrDataDirNotEmpty before it contacts the store.
 func RestoreArchive[C, R any](
 	ctx context.Context, config Config, a *Archive, t ArchiveTarget, scratch StateMachine[C, R],
-) (r ReplayResult, err error) {
-	files := config.withDefaults().FS
-	if _, err := host.ReadIdentity(files, config.Dir); err == nil {
-		return r, errorf("balsa: %s is the data directory of a member: %w", config.Dir, ErrDataDirNotEmpty)
-	}
-	if _, err := config.bootstrapParams(InitialState{Write: func(io.Writer) error { return nil }}); err != nil {
-		return r, err
-	}
-	objects, err := a.open(t.Group)
-	if err != nil {
-		return r, err
-	}
-	restorer := archive.Restorer{
-		History: t.History, Addresses: archive.Addresses(config.configuration()), HasTarget: true, OwnBump: true,
-	}
-	chosen, err := objects.Choose(ctx, restorer)
-	if t.History = chosen.History; err != nil {
-		return r, archiveError(err)
-	}
-	err = pipe(ctx, func(w io.Writer) (err error) {
-		r, err = ReplayArchive(ctx, a, t, scratch, w)
-		return err
-	}, func(backup io.Reader) error {
-		_, err := Restore(config, backup)
-		return err
-	})
+) (ReplayResult, error) {
+	m, err := adapt(scratch)
 	if err != nil {
 		return ReplayResult{}, err
 	}
-	id, err := host.ReadIdentity(files, config.Dir)
-	if err != nil {
-		return ReplayResult{}, err
-	}
-	origin := archive.OriginAt(r.History, archive.Point(r.ArchivePoint))
-	return r, archiveError(origin.Write(files, config.Dir, id.ClusterID))
-}
-
-// pipe connects write to read, and returns the error of the one that fails first.
-func pipe(ctx context.Context, write func(io.Writer) error, read func(io.Reader) error) error {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	r, w := io.Pipe()
-	// Do not close with the cause: read could mistake an io.ErrUnexpectedEOF for the end of the stream.
-	defer context.AfterFunc(ctx, func() { r.Close() })()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		if err := write(w); err != nil {
-			fail(err)
-			return
-		}
-		w.Close()
-	}()
-	if err := read(r); err != nil {
-		fail(err)
-	}
-	<-done
-	return context.Cause(ctx)
+	replayed, err := node.RestoreArchive(ctx, config.internal(), a.internal(), t.internal(), m)
+	return replayResultOf(replayed), err
 }

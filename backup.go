@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // Backup is the metadata of a backup: see Node.Backup.
@@ -22,13 +23,6 @@ type Backup struct {
 	Machine string
 	Members []Member // of the cluster at that time
 	Bytes   int64    // of the state and the sessions
-}
-
-func backupOf(b host.Backup) Backup {
-	return Backup{
-		Cluster: b.Cluster, Member: b.Member, Index: b.Index, Term: b.Term, Time: b.Time, Machine: b.Machine,
-		Members: membersOf(b.Members), Bytes: b.Bytes,
-	}
 }
 
 // String returns a human-readable description.
@@ -57,62 +51,86 @@ var ErrBadBackup = host.ErrBadBackup
 // After an error the output is incomplete, and Restore rejects it. If ctx ends, the state machine's writer fails, and
 // Backup returns as soon as the current write to w does.
 func (n *Node[C, R]) Backup(ctx context.Context, w io.Writer, level ReadConsistency) (Backup, error) {
-	started := time.Now()
-	minIndex, err := n.Read(ctx, level)
-	if err != nil {
-		return Backup{}, errorf("balsa: backup failed: %w", err)
-	}
-	t, err := n.group.Copy(minIndex)
-	if err != nil {
-		return Backup{}, errorf("balsa: backup failed: %w", err)
-	}
-	defer t.Close()
-	if err := awaitSnapshot(ctx, t); err != nil {
-		return Backup{}, errorf("balsa: backup failed: %w", err)
-	}
-	b, err := t.Backup(fmt.Sprintf("%T", n.machine.user), started)
-	if err == nil {
-		err = b.Write(w, &cancelableReader{Reader: t, ctx: ctx, stopErr: n.Err})
-	}
-	if err != nil {
-		return Backup{}, errorf("balsa: the backup is incomplete: %w", err)
-	}
-	return backupOf(b), nil
-}
-
-// awaitSnapshot waits until the snapshot is complete, or ctx is done.
-func awaitSnapshot(ctx context.Context, t *host.Taking) error {
-	if err := awaitDone(ctx, t.Done()); err != nil {
-		return err
-	}
-	return t.Err()
-}
-
-// cancelableReader fails once ctx is done or the node has stopped.
-type cancelableReader struct {
-	io.Reader
-	ctx     context.Context
-	stopErr func() error
-}
-
-func (u *cancelableReader) Read(b []byte) (int, error) {
-	if err := u.ctx.Err(); err != nil {
-		return 0, err
-	}
-	if err := u.stopErr(); err != nil {
-		return 0, err
-	}
-	return u.Reader.Read(b)
+	b, err := n.internal().Backup(ctx, w, level)
+	return backupOf(b), err
 }
 
 // ReadBackup verifies a whole backup, and returns its metadata. It fails with ErrBadBackup if Restore would reject it.
 func ReadBackup(r io.Reader) (Backup, error) {
-	b, err := host.ReadBackup(r)
-	if err == nil {
-		_, err = io.Copy(io.Discard, b)
-	}
-	if err != nil {
-		return Backup{}, err
-	}
-	return backupOf(b.Backup), nil
+	b, err := node.ReadBackup(r)
+	return backupOf(b), err
+}
+
+// Restore creates, from a backup, the data directory of a member of a new cluster. Open then starts the member with the
+// same Config.
+//
+//	backup, err := balsa.Restore(config, file)
+//
+// For a cluster of several members, call it on one server, with only that member in config.Members. Start it, and let
+// the others join (Config.Join, Node.ChangeMembers): they receive the state as a snapshot. If the state is too large to
+// send, call it on each server instead, with the same Members, ClusterID and file. Members that were restored from
+// different backups belong to different clusters, and reject each other: see InitDataDir.
+//
+// The new cluster has the old one's sessions. A client can continue with Node.ResumeSession, and a command that is in
+// the backup is not applied again. Sessions that started after the backup are expired. The new log starts far beyond
+// the backup's index, so no index of the old cluster is reused.
+//
+// The directory must be new or empty, or the call fails with ErrDataDirNotEmpty. An empty subdirectory "wal", such as a
+// mount point, does not count. Nor do the operating system's own files, such as lost+found, .DS_Store and Thumbs.db.
+// If the backup is corrupt or truncated, it fails with ErrBadBackup, and no member can start in the directory until
+// Restore has succeeded or the directory is deleted. An OnDiskStateMachine must not have state of its own yet.
+//
+// It reads only Dir, FS, ID, ClusterID and Members of config.
+func Restore(config Config, r io.Reader) (Backup, error) {
+	b, err := node.Restore(config.internal(), r)
+	return backupOf(b), err
+}
+
+// InitialState is the initial state of a new cluster: see InitDataDir.
+type InitialState struct {
+	// Write writes the state in the format that StateMachine.Restore reads. It is a function that StateMachine.Snapshot
+	// has returned, or one that copies such output. It is required, and called exactly once.
+	Write func(io.Writer) error
+	// Check, if set, verifies the state as it is read back from the data directory. If it returns an error,
+	// InitDataDir fails, and the member cannot start with this state.
+	Check func(io.Reader) error
+	// Index is the log index of the state; the log continues after it. Zero means 1. It matters to state machines that
+	// store indexes, and to clients with sessions. For those, set it to the last index that was in use,
+	// DataDirInfo.LastIndex, so that no index is reused.
+	Index Index
+	// Term is the term of that entry, DataDirInfo.LastTerm. Zero means 1. Index and Term matter to an
+	// OnDiskStateMachine that is not a RestorerAt: the applied index in its state must not be ahead of the log.
+	Term Term
+	// Install, if set, is called before Write, while the directory is locked and no member can start in it. An
+	// OnDiskStateMachine can build its files there, at Index and Term, in place of those of an
+	// interrupted call. An OnDemandSnapshotter may report that they are the sole copy: the output of Write then only
+	// determines the cluster ID and is not stored, and Check is not called.
+	Install func() (soleCopy bool, err error)
+}
+
+// ErrDataDirNotEmpty is wrapped by the errors of Restore and InitDataDir. Use another directory, or empty this one.
+var ErrDataDirNotEmpty = host.ErrDataDirNotEmpty
+
+// InitDataDir creates the data directory of a member of a new cluster with an initial state: that of a backup, of a
+// lost cluster, or of another system. Open then starts the member with the same Config.
+//
+//	err := balsa.InitDataDir(config, balsa.InitialState{Write: func(w io.Writer) error {
+//		_, err := io.Copy(w, backup)
+//		return err
+//	}})
+//
+// There are two ways to bootstrap several members. Either call InitDataDir on each server of config.Members, with the
+// same Members, ClusterID and byte-identical InitialState. Or call it for a single member, and let the others join
+// (Config.Join).
+//
+// Members with different initial states, or with none, belong to different clusters: they reject each other, and log
+// why. Members of the source cluster are rejected too. But two clusters with the same state and the same Members, if
+// there are several, are indistinguishable. Give the second one another ClusterID if the first may still be running.
+//
+// The directory must be new or empty. If the call fails or its process is killed, no member can start in the directory:
+// call it again, or delete the directory. An OnDiskStateMachine must not have state of its own yet.
+//
+// It reads only Dir, FS, ID, ClusterID and Members of config.
+func InitDataDir(config Config, s InitialState) error {
+	return node.InitDataDir(config.internal(), node.InitialState(s))
 }

@@ -1,50 +1,9 @@
 package balsa
 
 import (
-	"bytes"
-	"errors"
-	"log/slog"
 	"strconv"
-	"strings"
 	"testing"
-
-	"github.com/balsa-raft/balsa/vfs/memfs"
 )
-
-var _ = unexported{amount: 1} // only reflection reads the field, so staticcheck would report it
-
-type unexported struct {
-	Key    string
-	amount int
-}
-
-// TestOpenRejectsLoss: a new member rejects a type that loses data, and names the field. A member with existing data
-// only logs a warning.
-func TestOpenRejectsLoss(t *testing.T) {
-	var log bytes.Buffer
-	config := Config{Dir: "data", FS: memfs.New(), Logger: slog.New(slog.NewTextHandler(&log, nil))}
-	commands, err := newMachine[unexported, int](nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := commands.checkTypes(config); err == nil || !strings.Contains(err.Error(), "unexported.amount") {
-		t.Errorf("a new member: %v", err)
-	}
-	results, _ := newMachine[int, unexported](nil)
-	if err := results.checkTypes(config); err != nil {
-		t.Errorf("results that no session stores: %v", err)
-	}
-	if err := results.checkResults(config.Logger); err == nil || !strings.Contains(err.Error(), "unexported.amount") {
-		t.Errorf("a session of a new member: %v", err)
-	}
-	config.Join = 7
-	if err := commands.checkTypes(config); err != nil || !strings.Contains(log.String(), "unexported.amount") {
-		t.Errorf("a member that joins: %v; the log: %s", err, &log)
-	}
-	if err := errors.Join(results.checkTypes(config), results.checkResults(config.Logger)); err != nil {
-		t.Errorf("a session of a member that joins: %v", err)
-	}
-}
 
 // hex writes commands in base 16.
 type hex struct{}
@@ -56,14 +15,14 @@ func (hex) Decode(b []byte) (int, error) {
 }
 
 // coded has a custom codec for commands, and none for results.
-type coded struct{ earlyExit }
+type coded struct{ inMemory }
 
 func (*coded) Codecs() (Codec[int], Codec[string]) { return hex{}, nil }
 
 // wrongCoded and wrongVersioned have the methods of optional interfaces, with the wrong command type.
 type (
-	wrongCoded     struct{ earlyExit }
-	wrongVersioned struct{ earlyExit }
+	wrongCoded     struct{ inMemory }
+	wrongVersioned struct{ inMemory }
 )
 
 func (*wrongCoded) Codecs() (Codec[string], Codec[string])   { return nil, nil }
@@ -72,18 +31,18 @@ func (*wrongVersioned) VersionOf(command string) (level int) { return 2 }
 
 // TestCoded: a state machine's own codec is used, and a method that would never be called is an error.
 func TestCoded(t *testing.T) {
-	m, err := newMachine(&coded{})
+	m, err := adapt(&coded{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b, err := m.codec.Append(nil, 255); string(b) != "ff" || err != nil {
+	if b, err := m.Commands.Append(nil, 255); string(b) != "ff" || err != nil {
 		t.Errorf("255 is written as %q, %v", b, err)
 	}
-	if b, err := m.results.Append(nil, "a"); string(b) != "a" || err != nil {
+	if b, err := m.Results.Append(nil, "a"); string(b) != "a" || err != nil {
 		t.Errorf("the result is written as %q, %v", b, err)
 	}
 	for _, user := range []StateMachine[int, string]{&wrongCoded{}, &wrongVersioned{}} {
-		if _, err := newMachine(user); err == nil {
+		if _, err := adapt(user); err == nil {
 			t.Errorf("%T was accepted", user)
 		}
 	}

@@ -1,18 +1,10 @@
 package balsa
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"log/slog"
-	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/abspath"
-	"github.com/balsa-raft/balsa/internal/host"
-	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/trace"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -181,49 +173,6 @@ type Config struct {
 	MaySnapshot func(written int64) error
 	// FS is the file system that contains Dir. The default is the operating system's.
 	FS vfs.FS
-
-	options     startup.Options // set by the server, and by starter
-	setsArchive bool            // set by the server
-	manyGroups  bool            // set by OpenHost
-	flushLog    func()          // set by Open and OpenHost
-}
-
-func (c Config) withDefaults() Config {
-	// Clone, so that the caller's slice is not aliased.
-	c.Members = slices.Clone(c.Members)
-	if c.HeartbeatInterval == 0 {
-		c.HeartbeatInterval = 100 * time.Millisecond
-	}
-	if c.ElectionTimeout == 0 {
-		c.ElectionTimeout = max(time.Second, 10*c.HeartbeatInterval)
-	}
-	if c.CommandBytesMax == 0 {
-		c.CommandBytesMax = host.DefaultCommandBytesMax
-	}
-	if c.PendingBytesMax == 0 {
-		c.PendingBytesMax = host.DefaultPendingBytesMax
-	}
-	if c.Logger == nil {
-		c.Logger = slog.Default()
-	}
-	if c.FS == nil {
-		c.FS = vfs.OS()
-	}
-	if self := slices.IndexFunc(c.Members, func(m Member) bool { return m.ID == c.ID }); self >= 0 {
-		c.Listen = cmp.Or(c.Listen, c.Members[self].Address)
-		if address := c.Members[self].Address; c.Advertise == "" && !transport.AnyPort(address) {
-			c.Advertise = address
-		}
-	}
-	return c
-}
-
-// withAbsoluteDir keeps a later os.Chdir from stopping the member. Another file system has no working directory.
-func (c Config) withAbsoluteDir() Config {
-	if c.FS == nil || c.FS == vfs.OS() {
-		c.Dir = abspath.Of(c.Dir)
-	}
-	return c
 }
 
 // Cluster returns the cluster's ID, as in Status.Cluster. If DataDirOwner returns the same ID for a data directory,
@@ -234,14 +183,4 @@ func (c Config) withAbsoluteDir() Config {
 // and acknowledge writes that the others do not have.
 //
 // It is zero for a server that has Listen, but neither Members nor Join.
-func (c Config) Cluster() uint64 {
-	if c.Join != 0 || len(c.Members) == 0 && c.Listen != "" {
-		return c.Join
-	}
-	b := binary.LittleEndian.AppendUint64(nil, c.ClusterID)
-	for _, id := range c.memberIDs() {
-		b = binary.LittleEndian.AppendUint64(b, uint64(id))
-	}
-	sum := sha256.Sum256(b)
-	return binary.LittleEndian.Uint64(sum[:])
-}
+func (c Config) Cluster() uint64 { return c.internal().Cluster() }

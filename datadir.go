@@ -1,18 +1,11 @@
 package balsa
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"slices"
+	"context"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/host"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -55,98 +48,14 @@ type DataDirInfo struct {
 	Groups map[GroupID]DataDirInfo
 }
 
+// String returns a human-readable description of the directory, and of the effect of ForceNewCluster on it.
+func (f DataDirInfo) String() string { return f.internal().String() }
+
 // InspectDataDir inspects the data directory config.Dir, without modifying it. The error wraps ErrLocked while a
 // process uses the directory, and fs.ErrNotExist if it is not a data directory. It reads only Dir and FS of config.
 func InspectDataDir(config Config) (DataDirInfo, error) {
-	data, err := host.ReadFolder(config.withDefaults().FS, config.Dir)
-	if err != nil {
-		return DataDirInfo{}, noDataDir(config.Dir, err)
-	}
-	return config.dirInfo(data)
-}
-
-// noDataDir wraps fs.ErrNotExist, which means that dir has no identity file, with an explanation.
-func noDataDir(dir string, err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return errorf("balsa: %s is not the data directory of a member: %w", dir, err)
-	}
-	return err
-}
-
-// dirInfo converts the host's description of a data directory. Call it before withDefaults, which sets c.FS.
-func (c Config) dirInfo(data host.Folder) (DataDirInfo, error) {
-	f := DataDirInfo{Dir: c.Dir, Cluster: data.ClusterID, Former: data.Former, Member: data.Member}
-	fsys := c.withDefaults().FS
-	dir, err := datadir.Find(fsys, c.Dir)
-	if err != nil {
-		return f, err
-	}
-	if c.FS == nil {
-		f.Written = lastWritten(dir)
-	}
-	var stored []raft.GroupID
-	for _, g := range data.Groups {
-		if g.ID != node.SoleGroup || g.Log.Last > 0 {
-			stored = append(stored, g.ID)
-		}
-	}
-	kinds, err := node.KindsOf(fsys, dir, stored)
-	own := raft.GroupID(node.SoleGroup)
-	// If the directory has both kinds, treat it as a Host's if it has a group, or it could be mistaken for an empty
-	// one.
-	isGroup := func(id raft.GroupID) bool { return id != node.SoleGroup && id != node.HostsGroup }
-	if slices.Equal(kinds, []string{datadir.HostName}) || slices.ContainsFunc(stored, isGroup) {
-		own, f.Groups = node.HostsGroup, map[GroupID]DataDirInfo{}
-	}
-	for _, g := range data.Groups {
-		if g.ID == own {
-			f.describe(g)
-		}
-	}
-	if f.Groups != nil {
-		f.addGroups(data.Groups)
-	}
-	return f, err
-}
-
-// describe sets the log and snapshot fields from one group.
-func (f *DataDirInfo) describe(g host.GroupData) {
-	f.Members = membersOf(g.Configuration.Configuration)
-	f.LastTerm, f.LastIndex = g.LastTerm(), g.Log.Last
-	f.SnapshotTerm, f.SnapshotIndex = g.Snapshot.Term, g.Snapshot.Index
-	f.StateElsewhere = g.Snapshot.Small
-}
-
-// addGroups fills in Groups for a Host's directory. Each member gets the address, name and data of its host.
-func (f *DataDirInfo) addGroups(groups []host.GroupData) {
-	hosts := map[NodeID]Member{}
-	for _, m := range f.Members {
-		hosts[m.ID] = m
-	}
-	for _, g := range groups {
-		// After a mistaken StartGroup, 0.2.0 leaves that group's vote next to the group that now has the ID.
-		if g.ID == node.HostsGroup || g.ID == node.SoleGroup || g.Log.Last < f.Groups[idOf(g.ID)].LastIndex {
-			continue
-		}
-		group := DataDirInfo{Dir: f.Dir, Cluster: uint64(g.ID), Member: f.Member, Written: f.Written}
-		group.describe(g)
-		for i := range group.Members {
-			m := &group.Members[i]
-			m.Address, m.Name, m.Data = hosts[m.ID].Address, hosts[m.ID].Name, hosts[m.ID].Data
-		}
-		f.Groups[idOf(g.ID)] = group
-	}
-}
-
-// lastWritten returns the latest modification time of the WAL segments.
-func lastWritten(dir string) (newest time.Time) {
-	files, _ := fs.Glob(os.DirFS(dir), datadir.Segments) // dir is not a pattern
-	for _, name := range files {
-		if info, err := os.Stat(filepath.Join(dir, name)); err == nil && info.ModTime().After(newest) {
-			newest = info.ModTime()
-		}
-	}
-	return newest
+	info, err := node.InspectDataDir(config.internal())
+	return dataDirInfoOf(info), err
 }
 
 // PreviousClusterIDs returns the clusters that the data directory dir belonged to before, oldest first: see
@@ -175,18 +84,37 @@ func DataDirOwner(dir string) (cluster uint64, member NodeID, err error) {
 // The last commands may be uncommitted: see DataDirInfo. LoadDataDir fails as InspectDataDir does, and rejects the data
 // directory of a Host. It reads only Dir, FS and Progress of config.
 func LoadDataDir[C, R any](config Config, user StateMachine[C, R]) (DataDirInfo, error) {
-	m, err := newMachine(user)
+	m, err := adapt(user)
 	if err != nil {
 		return DataDirInfo{}, err
 	}
-	data, err := host.LoadFolder(config.withDefaults().FS, config.Dir, node.SoleGroup, m, config.Progress)
-	if err != nil {
-		return DataDirInfo{}, noDataDir(config.Dir, err)
-	}
-	f, err := config.dirInfo(data)
-	if err == nil && f.Groups != nil {
-		return DataDirInfo{}, fmt.Errorf("balsa: %s is the data directory of a host with many groups: "+
-			"open it with OpenHost, and read a group by StartGroup or Node.Backup", config.Dir)
-	}
-	return f, err
+	info, err := node.LoadDataDir(config.internal(), m)
+	return dataDirInfoOf(info), err
+}
+
+// ForceNewCluster is disaster recovery after a permanent loss of quorum. It turns a survivor's data directory into a
+// new cluster with that survivor as its only member. Others then join it with Config.Join.
+//
+// Call it before each Open, with asked set if the operator requests a new cluster, for example by a flag. Such a flag
+// may stay in a unit file while the cluster grows again, so it acts only once: if the previous call was asked too, it
+// only logs a warning. A call that is not asked re-arms it. For the directory of a server with at most two voters, the
+// call acts again where --force-new-cluster does.
+//
+// All entries in the directory are kept, including uncommitted ones. Writes that other members acknowledged after its
+// last entry are lost, so compare the survivors with InspectDataDir first. ForceNewCluster logs the same description
+// before it changes anything.
+//
+// On the data directory of a Host it does this for the list of hosts and for every group, and fails if any of them
+// still has a quorum. Stop all other hosts first.
+//
+// The new cluster has a new ID (Status.Cluster), so members of the old one that come back are rejected, with the
+// reason. Open takes the directory with the same Config as before.
+//
+// The call fails if this member and the reachable ones are a quorum of the old cluster, which then needs no recovery.
+// It fails with ErrCorrupt while the member is repairing its log, and lacks entries that it had.
+//
+// It reads only Dir, FS, Logger, Network, TLS and, unless it is zero, ID of config. done reports whether the directory
+// has become a new cluster.
+func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool, err error) {
+	return node.ForceNewCluster(ctx, config.internal(), asked)
 }

@@ -1,48 +1,8 @@
 package balsa
 
 import (
-	"github.com/balsa-raft/balsa/internal/base/errprefix"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/network/transport"
-	"github.com/balsa-raft/balsa/raft"
-)
-
-// ChangeError is wrapped by the error of Node.ChangeMembers if the change was rejected. Nothing has changed.
-//
-//	if rejected, ok := errors.AsType[*balsa.ChangeError](err); ok && rejected.Reason == balsa.ChangeUnreachable {
-//		log.Print("start these members first: ", rejected.Unreachable)
-//	}
-//
-// Definition:
-//
-//	type ChangeError struct {
-//		ID          uint64       // identifies the request internally
-//		Reason      ChangeReason // ChangeInvalid or a constant after it, whose comment says what to do
-//		Detail      string       // a human-readable explanation
-//		Unreachable []NodeID     // set with ChangeUnreachable
-//	}
-//
-//	func (*ChangeError) Error() string
-type ChangeError = raft.ChangeError
-
-// ChangeReason is why a membership change was rejected.
-//
-// Definition:
-//
-//	type ChangeReason uint8 // see ChangeInvalid and the constants after it
-type ChangeReason = raft.ChangeReason
-
-// The reasons of a ChangeError.
-const (
-	// ChangeInvalid means that the requested configuration is invalid. ChangeError.Detail says why.
-	ChangeInvalid = raft.ChangeInvalid
-	// ChangeStale means that the members have changed since Change.Base. Read them again before you retry.
-	ChangeStale = raft.ChangeStale
-	// ChangeUnreachable means that too many new voters are unreachable or stalled. Start their servers, or use
-	// Change.Force.
-	ChangeUnreachable = raft.ChangeUnreachable
-	// ChangeNotReady means that a member to be promoted has not caught up. Retry later, or without Change.Ready.
-	ChangeNotReady = raft.ChangeNotReady
 )
 
 var (
@@ -71,14 +31,14 @@ var (
 	// exceeds 8 MiB, there were more than 64 MiB of newer results, it does not survive encoding (see Codec), or the
 	// state machine is on disk, is no ResultStore, and has crashed on all members that respond. Do not retry; read the
 	// state.
-	ErrResultUnavailable = host.ErrAnswerLost
+	ErrResultUnavailable = host.ErrResultUnavailable
 	// ErrStateLost is wrapped by the error of Open if an OnDemandSnapshotter has lost state that it had synced, and
 	// there is no other member to send it. Put the state machine's files back, or restore a backup into a new cluster.
 	// While a member waits for another one to send the state, the error of EventLag wraps it.
 	ErrStateLost = host.ErrStateLost
 	// ErrExternalState is wrapped by the error of LoadDataDir if the state is not in the data directory, but in the
 	// state machine's own files.
-	ErrExternalState = host.ErrStateElsewhere
+	ErrExternalState = host.ErrExternalState
 	// ErrClosed is wrapped by the errors of all calls once Close has started.
 	ErrClosed = host.ErrClosed
 	// ErrFailed is wrapped by the errors of all calls once the node has stopped by itself: its disk failed, its WAL is
@@ -103,7 +63,7 @@ var (
 	// its ID with another one. The member has lost what it acknowledged: call Replace, set Config.AutoReplace, or swap
 	// it for a member with a new ID. The same holds for a directory that a peer has proved to be an older copy, which
 	// Open rejects from then on.
-	ErrDataDirLost = host.ErrReplaced
+	ErrDataDirLost = host.ErrDataDirLost
 	// ErrLostWrite is wrapped, with ErrFailed, if this member has committed entries that the leader lacks, because
 	// another member's data directory was reverted. Keep this member's directory: it may have the only copy. Open
 	// rejects it from then on. LoadDataDir reads it, and ForceNewCluster continues from it.
@@ -116,8 +76,5 @@ var (
 	// directory, alone or with other empty members, and then met a member of the existing cluster with the same ID.
 	// Open rejects the directory from then on. Writes that were acknowledged here are not in the existing cluster. Move
 	// the directory aside, replace the member, and start it with Config.Join.
-	ErrDuplicateBootstrap = host.ErrBegunTwice
+	ErrDuplicateBootstrap = host.ErrDuplicateBootstrap
 )
-
-// errorf replaces fmt.Errorf wherever an argument is an error, whose prefix would otherwise repeat.
-func errorf(format string, args ...any) error { return errprefix.Errorf(format, args...) }

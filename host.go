@@ -1,38 +1,18 @@
 package balsa
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"io"
 	"iter"
-	"slices"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/raft"
 )
 
 // Host is a multi-Raft process: a member of many groups, each with its own members, state machine and sessions (see
 // StartGroup). The groups share one data directory and WAL, one address, one connection to each other host, and the
 // limits of the host's Config. A Host is safe for concurrent use.
-type Host struct {
-	// hosts is this host's member of the group of all hosts, whose configuration has their addresses. So a host can
-	// move or be added without a change in any other group.
-	hosts *Node[nothing, nothing]
+type Host node.Host
 
-	opened   time.Time
-	sweeping atomic.Bool // it is replaced, and has started to ask the other hosts for its groups
-
-	mu     sync.Mutex
-	closed bool
-	joined map[raft.GroupID]*replica // by the group's number
-	// numbers maps the ID of each group that is joined, or has data in the directory, to its group number.
-	numbers map[GroupID]raft.GroupID
-	claimed map[GroupID]bool // IDs reserved by a StartGroup or Restore in progress: see claim
-}
+func (h *Host) internal() *node.Host { return (*node.Host)(h) }
 
 // OpenHost starts a multi-Raft host. config is the same as for Open, with hosts as the members: config.ID is this
 // host's ID, and config.Members are the initial hosts. Further hosts are added with Host.ChangeHosts, and start without
@@ -54,28 +34,8 @@ type Host struct {
 // dials it. OpenHost then returns at once, and Host.Groups waits instead. Host.Events announces every group that is
 // found, also later: see EventNotStarted.
 func OpenHost(ctx context.Context, config Config) (*Host, error) {
-	config.manyGroups = true
-	hosts, err := startProcess(ctx, config, node.HostsGroup, nothing{})
-	if err != nil {
-		return nil, err
-	}
-	h := &Host{
-		hosts: hosts, joined: map[raft.GroupID]*replica{}, numbers: map[GroupID]raft.GroupID{},
-		claimed: map[GroupID]bool{}, opened: time.Now(),
-	}
-	for _, number := range hosts.runtime.Host.Stored() {
-		if number != node.HostsGroup {
-			h.numbers[idOf(number)] = number
-		}
-	}
-	stray := h.handleStray
-	hosts.stray.Store(&stray)
-	hosts.feed.self, hosts.feed.tracker = config.ID, hosts.tracker()
-	hosts.runtime.Go(h.discoverGroups)
-	if err := h.awaitReplaced(ctx); err != nil {
-		return nil, errors.Join(err, h.Abort())
-	}
-	return h, nil
+	h, err := node.OpenHost(ctx, config.internal())
+	return (*Host)(h), err
 }
 
 // HostStatus is a host's local view at one moment.
@@ -105,23 +65,7 @@ type HostStatus struct {
 }
 
 // Status returns the host list, and totals over this host's groups. Node.Status describes one group.
-func (h *Host) Status() HostStatus {
-	status := h.hosts.Status()
-	s := HostStatus{
-		ID: status.ID, Cluster: status.Cluster, Hosts: status.Members, HostsVersion: status.MembersVersion,
-		HostsPending: status.MembersPending, LogBytes: status.LogBytes, LogWritten: status.LogWritten,
-		Unsafe: status.Unsafe, Refused: status.Refused, Waiting: status.Waiting, NotStarted: h.notStarted(),
-	}
-	for _, r := range h.replicas() {
-		group := r.group.Status()
-		s.Groups++
-		s.Pending += group.Pending
-		if group.Role == raft.Leader {
-			s.Leads++
-		}
-	}
-	return s
-}
+func (h *Host) Status() HostStatus { return hostStatusOf(h.internal().Status()) }
 
 // ChangeHosts changes the host list as Node.ChangeMembers changes a group's members: it adds hosts, changes their
 // addresses, and removes those that are not in c. Add a host here before you add it to a group. Remove it from all
@@ -129,10 +73,12 @@ func (h *Host) Status() HostStatus {
 //
 // The voters among the hosts vote only on this list. With many hosts, keep a few voters and make the rest learners:
 // that does not affect their roles in other groups.
-func (h *Host) ChangeHosts(ctx context.Context, c Change) error { return h.hosts.ChangeMembers(ctx, c) }
+func (h *Host) ChangeHosts(ctx context.Context, c Change) error {
+	return h.internal().ChangeHosts(ctx, c.internal())
+}
 
 // Connections returns the connections to all other hosts, by ascending ID. All groups share them.
-func (h *Host) Connections() []Connection { return h.hosts.Connections() }
+func (h *Host) Connections() []Connection { return connectionsOf(h.internal().Connections()) }
 
 // Events is Node.Events for all groups that have a Node here; Event.Group identifies the group. Each group's events
 // start with an EventResync, also for a group that is joined later. The loop ends with ctx.
@@ -147,67 +93,19 @@ func (h *Host) Connections() []Connection { return h.hosts.Connections() }
 //		}
 //	}
 func (h *Host) Events(ctx context.Context) iter.Seq2[Event, Status] {
-	return h.hosts.feed.events(ctx, nil)
+	return eventsOf(h.internal().Events(ctx))
 }
 
 // Done returns a channel that is closed when the host has stopped by itself and logged why, or when Close starts: see
 // Node.Done. The failure of a single group stops only that group's Node.
-func (h *Host) Done() <-chan struct{} { return h.hosts.Done() }
+func (h *Host) Done() <-chan struct{} { return h.internal().Done() }
 
 // Err returns why the host stopped, as Node.Err does. It is nil while the host runs.
-func (h *Host) Err() error { return h.hosts.Err() }
+func (h *Host) Err() error { return h.internal().Err() }
 
 // Close closes the Nodes of all groups, and then the host. Acknowledged commands are durable. A second Close waits for
 // the first, and returns the same error.
-func (h *Host) Close() error {
-	h.mu.Lock()
-	h.closed = true
-	h.mu.Unlock()
-	var leaving sync.WaitGroup
-	for _, r := range h.replicas() {
-		leaving.Go(r.drain)
-	}
-	leaving.Wait()
-	return h.hosts.Close()
-}
-
-// replicas returns the replicas of all groups that have a Node here.
-func (h *Host) replicas() []*replica {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	all := make([]*replica, 0, len(h.joined))
-	for _, r := range h.joined {
-		all = append(all, r)
-	}
-	slices.SortFunc(all, func(a, b *replica) int { return cmp.Compare(a.number, b.number) })
-	return all
-}
-
-// nothing is the state machine and the command type of the group of all hosts, which replicates only its configuration.
-type nothing struct{}
-
-func (nothing) Apply(batch iter.Seq[Entry[nothing, nothing]]) error {
-	for range batch {
-		return errors.New("the group of all hosts accepts no commands")
-	}
-	return nil
-}
-
-func (nothing) Snapshot() (func(io.Writer) error, error) {
-	return func(io.Writer) error { return nil }, nil
-}
-
-func (nothing) Restore(io.Reader) error { return nil }
+func (h *Host) Close() error { return h.internal().Close() }
 
 // Abort is Close without leadership transfers: Node.Abort for all groups at once.
-func (h *Host) Abort() error {
-	h.mu.Lock()
-	h.closed = true
-	h.mu.Unlock()
-	err := h.hosts.Abort()
-	for _, r := range h.replicas() {
-		r.shutdown.do(func() {})
-		r.markClosed()
-	}
-	return err
-}
+func (h *Host) Abort() error { return h.internal().Abort() }

@@ -1,6 +1,9 @@
 package balsa
 
-import "github.com/balsa-raft/balsa/raft"
+import (
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/raft"
+)
 
 // NodeID identifies a member. It must not change, and no other server may ever use it in the same cluster. Zero means
 // no member.
@@ -28,3 +31,13 @@ type Index = raft.Index
 //
 //	type Term uint64
 type Term = raft.Term
+
+// GroupID identifies a Raft group of a Host. It ranges from 1 to GroupIDMax, and must never be reused.
+//
+// Definition:
+//
+//	type GroupID uint64
+type GroupID = raft.GroupID
+
+// GroupIDMax is the largest GroupID. The range is large enough for IDs that are hashes of names.
+const GroupIDMax = node.GroupIDMax

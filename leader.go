@@ -2,7 +2,6 @@ package balsa
 
 import (
 	"context"
-	"errors"
 
 	"github.com/balsa-raft/balsa/internal/host"
 )
@@ -28,76 +27,7 @@ var ErrNotLeader = host.ErrNotLeader
 // A leader that is paused or partitioned learns late that it was replaced, so two members can briefly have such a
 // context. To protect another system, pass it the term as a fencing token.
 func (n *Node[C, R]) WaitLeadership(ctx context.Context) (leading context.Context, term Term, err error) {
-	for _, status := range n.Events(ctx) {
-		if status.Leader != status.ID {
-			continue
-		}
-		leading, cancel := n.source.trackLeadership(ctx, status.ID, status.Term)
-		if _, err = n.Read(leading, Linearizable); leading.Err() != nil || n.group.Err() != nil {
-			continue // a later event reports the change
-		}
-		if err != nil {
-			cancel(err)
-			return nil, 0, err
-		}
-		n.usesLead.Store(true)
-		return context.WithValue(leading, leaderKey{n.source}, status.Term), status.Term, nil
-	}
-	if ctx.Err() != nil {
-		return nil, 0, ctx.Err()
-	}
-	return nil, 0, n.Err()
-}
-
-// leaderKey is the context key for the term in which a Node is the leader.
-type leaderKey struct{ *source }
-
-// leadership tracks a context from Node.WaitLeadership until it is canceled.
-type leadership struct {
-	leader NodeID
-	term   Term
-	cancel context.CancelCauseFunc
-}
-
-// trackLeadership returns a context that is canceled as soon as this member is not the leader in term.
-func (s *source) trackLeadership(ctx context.Context, id NodeID, term Term) (context.Context, context.CancelCauseFunc) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	l := &leadership{id, term, cancel}
-	s.leaderships.Store(l, nil)
-	context.AfterFunc(ctx, func() { s.leaderships.Delete(l) })
-	if now := s.status(); now.Leader != id || now.Term != term || now.Stopped != "" { // its event may have passed
-		cancel(ErrNotLeader)
-	}
-	return ctx, cancel
-}
-
-// cancelLeaderships cancels the contexts that e invalidates. It runs synchronously with the event, so that they are
-// canceled by the time TransferLeadership or Close returns.
-func (s *source) cancelLeaderships(e Event) {
-	if e.Kind != EventLeader && e.Kind != EventStopped {
-		return
-	}
-	for key := range s.leaderships.Range {
-		if l := key.(*leadership); l.leader != e.Leader || l.term != e.Term {
-			l.cancel(ErrNotLeader)
-		}
-	}
-}
-
-// leaderTerm returns the term of a context from WaitLeadership, or zero for any other context.
-func (r *replica) leaderTerm(ctx context.Context) (term Term) {
-	if r.usesLead.Load() { // applications that never call WaitLeadership skip the lookup
-		term, _ = ctx.Value(leaderKey{r.source}).(Term)
-	}
-	return term
-}
-
-// withLeadershipLoss adds ErrNotLeader to err if ctx was canceled by a loss of leadership.
-func withLeadershipLoss(ctx context.Context, err error) error {
-	if err != nil && context.Cause(ctx) == ErrNotLeader && !errors.Is(err, ErrNotLeader) {
-		return errorf("%w: %w", err, ErrNotLeader)
-	}
-	return err
+	return n.internal().WaitLeadership(ctx)
 }
 
 // TransferLeadership transfers leadership to the member to, which must be a live voter with an almost complete log. Its
@@ -108,11 +38,5 @@ func withLeadershipLoss(ctx context.Context, err error) error {
 // within two election timeouts, it returns an error, and this member remains the leader. Proposals wait during a
 // transfer.
 func (n *Node[C, R]) TransferLeadership(ctx context.Context, to NodeID) error {
-	t := n.group.Transfer(to)
-	select {
-	case <-t.Done():
-		return t.Err()
-	case <-ctx.Done():
-		return errorf("balsa: the leadership transfer is still in progress: %w", ctx.Err())
-	}
+	return n.internal().TransferLeadership(ctx, to)
 }

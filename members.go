@@ -1,9 +1,9 @@
 package balsa
 
 import (
-	"fmt"
+	"context"
 
-	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -36,61 +36,119 @@ type Member struct {
 	Incarnation uint64
 }
 
-// validateMembers returns an error for the first invalid member. If isChange is set, an address may be empty, which
-// keeps the current one.
-func validateMembers(what string, members []Member, isChange bool) error {
-	ids, addresses := map[NodeID]bool{}, map[string]bool{}
-	if len(members) > raft.MembersMax {
-		return fmt.Errorf("balsa: %s has %d members, the limit is %d", what, len(members), raft.MembersMax)
-	}
-	for _, m := range members {
-		switch {
-		case m.ID == 0 || ids[m.ID]:
-			return fmt.Errorf("balsa: %s: member %x at %q needs an ID and an address that no other member has",
-				what, m.ID, m.Address)
-		case len(m.Address) > raft.AddressBytesMax:
-			return fmt.Errorf("balsa: %s: the address of member %x has %d bytes, the limit is %d",
-				what, m.ID, len(m.Address), raft.AddressBytesMax)
-		case m.Address == "" && isChange:
-		case !isChange && transport.AnyPort(m.Address): // the port is not known yet
-		case m.Address == "" || addresses[m.Address]:
-			return fmt.Errorf("balsa: %s: member %x at %q needs an ID and an address that no other member has",
-				what, m.ID, m.Address)
-		case isChange:
-			if err := transport.CheckAdvertise(m.Address); err != nil {
-				return errorf("balsa: %s: the address of member %x is not reachable by peers: %w", what, m.ID, err)
-			}
-		}
-		ids[m.ID], addresses[m.Address] = true, true
-	}
-	return validateLabels(what, members)
+// AddMember adds m to the cluster, or updates the member with its ID. It returns nil once m is a voter, or a learner if
+// m.Learner is set. A new voter has caught up by then. A zero Address, Name, Data or Priority keeps the current value.
+//
+// It works on every member, is idempotent, and retries across leader changes. Concurrent calls for different members do
+// not affect each other, even if a server never starts. A ChangeMembers in progress keeps its targets: if it is forced,
+// or atomically removes or demotes a member, AddMember waits for it; otherwise it continues as with Change.Apart.
+//
+// An error may wrap a ChangeError, ErrRejected if the server has rejected this member for five election timeouts, or
+// ErrSuperseded if a later call has changed the same member. If ctx ends first, the change may still complete: retry,
+// or call RemoveMember.
+func (n *Node[C, R]) AddMember(ctx context.Context, m Member) error {
+	return n.internal().AddMember(ctx, node.Member(m))
 }
 
-// membersOf returns the members of a configuration as Status shows them.
-func membersOf(c raft.Configuration) (members []Member) {
-	for _, m := range c.Members {
-		members = append(members, Member{
-			ID: m.ID, Address: m.Address, Priority: m.Priority, Name: m.Name, Data: m.Data, Incarnation: m.Incarnation,
-			Learner:   m.Suffrage != raft.Voter,
-			Promoting: m.Suffrage == raft.Learner && m.Target == raft.Voter,
-			Leaving:   m.Target < m.Suffrage || m.Suffrage < m.Old,
-		})
-	}
-	return members
+// RemoveMember removes a member, which may be this one or the leader, and returns nil once that is committed. The
+// member then stops with ErrRemoved. An absent member is not an error. The last voter is rejected with ChangeInvalid,
+// and a removal that would leave no reachable quorum with ChangeUnreachable. In all else it is like AddMember.
+func (n *Node[C, R]) RemoveMember(ctx context.Context, id NodeID) error {
+	return n.internal().RemoveMember(ctx, id)
 }
 
-// votersBefore returns Status.VotersBefore.
-func votersBefore(c raft.Configuration) (voters []NodeID) {
-	switch {
-	case c.Apart || c.AtRest():
-		return nil
-	case !c.Joint():
-		return c.Voters()
-	}
-	for _, m := range c.Members {
-		if m.Old == raft.Voter {
-			voters = append(voters, m.ID)
-		}
-	}
-	return voters
+// Change is the desired membership, for Node.ChangeMembers. Only Members is required.
+type Change struct {
+	// Members is the complete new member list: a member that is not in it is removed. An empty Address, Name or
+	// Data keeps the current one. Incarnation is ignored.
+	Members []Member
+	// Base is the Status.MembersVersion on which this change is based. If the members have changed since, the change is
+	// rejected with ChangeStale. Zero means the version at the start of the call.
+	Base uint64
+	// Force makes the change even if the leader cannot reach a quorum of the new voters. The cluster is then
+	// unavailable until it can.
+	Force bool
+	// Apart changes each member independently, as soon as it is ready. By default the change is atomic, once all new
+	// voters have caught up. That removes a member only when its replacement is ready, but one server that never starts
+	// blocks the whole change.
+	Apart bool
+	// Ready rejects the change with ChangeNotReady unless all new voters are learners that have caught up.
+	Ready bool
+	// Begin makes ChangeMembers return as soon as the change is certain to continue in the background. The new servers
+	// are members by then. Future voters catch up as learners, for as long as that takes.
+	Begin bool
 }
+
+// ChangeMembers changes the membership to c.Members. With joint consensus (thesis ch. 4) one call can add, remove,
+// promote, demote and re-address any number of members. It works on every member. A new server is started with
+// Config.Join. New voters first catch up as learners, until they have applied everything before the change. The last
+// member that has the state is not removed. A removed leader transfers leadership first, and a removed member stops
+// with ErrRemoved.
+//
+// It returns nil once the change is complete. An error may wrap:
+//
+//   - A ChangeError: the change was rejected, and nothing has changed.
+//   - ErrUnknownOutcome: the change may have been made, or may still be.
+//   - ErrSuperseded: a later change replaced this one while it waited for new members.
+//   - ErrRejected, with ErrUnknownOutcome: the server of a new voter has rejected this member for five election
+//     timeouts. The change completes if that server is corrected.
+//
+// If ctx ends first, a change that has started continues.
+//
+// The call is idempotent. If c asks for the current members, or for the target of the change in progress, no new change
+// starts, Status.MembersVersion stays the same, and the call waits for the change in progress, if any. Adding Force or
+// Apart replaces that change, but its caller keeps waiting for the same members.
+func (n *Node[C, R]) ChangeMembers(ctx context.Context, c Change) error {
+	return n.internal().ChangeMembers(ctx, c.internal())
+}
+
+// ChangeError is wrapped by the error of Node.ChangeMembers if the change was rejected. Nothing has changed.
+//
+//	if rejected, ok := errors.AsType[*balsa.ChangeError](err); ok && rejected.Reason == balsa.ChangeUnreachable {
+//		log.Print("start these members first: ", rejected.Unreachable)
+//	}
+//
+// Definition:
+//
+//	type ChangeError struct {
+//		ID          uint64       // identifies the request internally
+//		Reason      ChangeReason // ChangeInvalid or a constant after it, whose comment says what to do
+//		Detail      string       // a human-readable explanation
+//		Unreachable []NodeID     // set with ChangeUnreachable
+//	}
+//
+//	func (*ChangeError) Error() string
+type ChangeError = raft.ChangeError
+
+// ChangeReason is why a membership change was rejected.
+//
+// Definition:
+//
+//	type ChangeReason uint8 // see ChangeInvalid and the constants after it
+type ChangeReason = raft.ChangeReason
+
+// The reasons of a ChangeError.
+const (
+	// ChangeInvalid means that the requested configuration is invalid. ChangeError.Detail says why.
+	ChangeInvalid = raft.ChangeInvalid
+	// ChangeStale means that the members have changed since Change.Base. Read them again before you retry.
+	ChangeStale = raft.ChangeStale
+	// ChangeUnreachable means that too many new voters are unreachable or stalled. Start their servers, or use
+	// Change.Force.
+	ChangeUnreachable = raft.ChangeUnreachable
+	// ChangeNotReady means that a member to be promoted has not caught up. Retry later, or without Change.Ready.
+	ChangeNotReady = raft.ChangeNotReady
+)
+
+// Replace replaces the lost or unusable data directory of a stopped member or host with an empty one. Call it on that
+// server, with the Config for Open or OpenHost, and then open the member with empty state machines. It keeps its ID,
+// catches up as a learner, and becomes a voter again if it was one. A host is replaced in all of its groups.
+// Config.AutoReplace does the same without a call.
+//
+// Replace blocks until a quorum of the other members has committed the replacement, or ctx ends. They wait while the
+// old directory is still in use. The error wraps ErrNoLeader if no peer is configured and none connects.
+//
+// Only then does Replace move everything in config.Dir to its subdirectory corrupt/replaced, including the files of an
+// OnDiskStateMachine. The operating system's own files, such as lost+found, stay. Of what an earlier replacement has
+// left there, Replace deletes only Balsa's files. The others move to corrupt/replaced-N, until you delete them.
+func Replace(ctx context.Context, config Config) error { return node.Replace(ctx, config.internal()) }

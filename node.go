@@ -3,13 +3,8 @@ package balsa
 import (
 	"context"
 	"io"
-	"sync/atomic"
 
-	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/host"
-	"github.com/balsa-raft/balsa/internal/node/arena"
-	tape "github.com/balsa-raft/balsa/internal/recording"
-	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/recording"
 )
 
@@ -33,41 +28,78 @@ import (
 //   - Stop without transferring leadership: [Node.Abort].
 //
 // On a [Host], [StartGroup] starts a Node for each group. A Node is safe for concurrent use.
-type Node[C, R any] struct {
-	//lint:ignore U1000 other packages reach it through private.FuncsOf
-	offersFuncs
-	*process
-	replica
-	machine *machine[C, R]
+type Node[C, R any] node.Node[C, R]
+
+func (n *Node[C, R]) internal() *node.Node[C, R] { return (*node.Node[C, R])(n) }
+
+// Open starts this member. It recovers the WAL in config.Dir or creates one, restores the state machine from the newest
+// snapshot, connects to the peers, and replays the commands that it knows to be committed. It needs no quorum, so it
+// may return before there is a leader.
+//
+// After Close, those are all commands that this member had applied. After a crash, a sole voter has all acknowledged
+// ones, and any other member may lack those of its last two seconds. To see what the cluster has committed meanwhile,
+// call [Node.Read] with [Linearizable]. Apply is called before Open returns, so it must not wait for the Node.
+//
+// If ctx ends first, Open interrupts the recovery, restore or replay, and returns an error that wraps that of ctx. If
+// the replay fails, the error wraps ErrFailed. Once Open has returned, the member runs until Close, regardless of ctx.
+//
+// If Open is interrupted before the replay, or rejects the directory, the state machine or the configuration, it has
+// changed no file in config.Dir, except to create its lock. docs/reference/startup.md has the rules for every kind of
+// directory.
+//
+// The member has exclusive use of config.Dir and its address. For many groups in one process use OpenHost: Open rejects
+// a host's data directory.
+func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R]) (*Node[C, R], error) {
+	m, err := adapt(user)
+	if err != nil {
+		return nil, err
+	}
+	n, err := node.Open(ctx, config.internal(), m)
+	return (*Node[C, R])(n), err
 }
 
-// replica is the part of a Node that does not depend on its command and result types.
-type replica struct {
-	group        *host.Group
-	number       raft.GroupID
-	self         any // the Node that embeds it, for package admin
-	commands     arena.Arena
-	versions     *versionCheck
-	usesLead     atomic.Bool                    // WaitLeadership has returned a context
-	uploader     atomic.Pointer[archive.Runner] // nil without an Archive
-	archiving    archiving
-	source       *source     // publishes this node's events; nil for the group of all hosts
-	owner        *Host       // nil if the process was started with this group: they stop together
-	strayHandled atomic.Bool // Host.handleStray has reported a conflict
+// Done returns a channel that is closed when the node has stopped by itself, or when Close starts. Call Close in both
+// cases: the node still holds its data directory and its address.
+//
+// A node that stops by itself first writes the cause to Config.Logger, so the program may exit at once. It waits two
+// seconds for a logger that is blocked, and at most eight for a slow one.
+func (n *Node[C, R]) Done() <-chan struct{} { return n.internal().Done() }
 
-	// listening is canceled when the Node of a Host's group is closed. Otherwise Accept would block until the Host
-	// closes.
-	listening     context.Context
-	stopListening context.CancelFunc
+// Err returns why the node stopped: ErrClosed, or an error that wraps ErrFailed. It is nil while the node runs, and
+// does not wait for the logger as Done does.
+func (n *Node[C, R]) Err() error { return n.internal().Err() }
 
-	shutdown chanOnce // the first Close transfers leadership and drains before done is closed
-	done     chan struct{}
-	err      atomic.Pointer[error] // why the node stopped; set before done is closed
-}
+// Close shuts the member down gracefully, and waits for its goroutines. Blocked calls return, and the state machine is
+// not called again. Acknowledged commands are durable.
+//
+// A leader first transfers leadership, so that the others need no election timeout and pending proposals get their
+// outcome. That takes a few round trips, or up to three election timeouts if it fails. A second Close waits for the
+// first, and returns the same error. With Config.Archive, the member then archives what it has applied. That takes up
+// to 30 seconds, or 2 if the store is unreachable. A member that has failed skips both steps.
+//
+// Close interrupts a restore, a replay, a long batch and a snapshot: see StateMachine. Proposals that wait for the
+// state machine get half a second, and then fail with ErrUnknownOutcome.
+//
+// If the member was started by StartGroup, its host and the other groups keep running.
+func (n *Node[C, R]) Close() error { return n.internal().Close() }
 
-// Address returns this member's peer listen address, host:port. If it was configured with port 0, the result has the
-// actual port.
-func (n *Node[C, R]) Address() string { return n.runtime.Transport.Addr() }
+// Abort is Close without a leadership transfer, for an application that cannot wait, or a test that kills a member. The
+// peers have to detect the failure. Blocked calls return at once, those of Propose usually with ErrUnknownOutcome.
+// Acknowledged commands are still durable. Like Close, it interrupts a restore, a replay and a snapshot, and waits for
+// the state machine to return. It also cuts short a Close that is in progress.
+func (n *Node[C, R]) Abort() error { return n.internal().Abort() }
+
+// Compact takes a snapshot on this member now, and compacts the log up to it, except for Config.LogTailBytes. It
+// returns the snapshot's index once the snapshot is durable. Call it before maintenance, for example, so that the next
+// start has little to replay.
+//
+// If that snapshot exists already, Compact returns at once. If ctx ends, the snapshot is still written.
+func (n *Node[C, R]) Compact(ctx context.Context) (Index, error) { return n.internal().Compact(ctx) }
+
+// CompactSoon is an asynchronous Compact: it requests a snapshot and a log compaction, and returns at once. It does
+// nothing while a snapshot is being written. Use it to free disk space after the state has shrunk. The old snapshot
+// keeps its space until the new one is complete.
+func (n *Node[C, R]) CompactSoon() { n.internal().CompactSoon() }
 
 // Record writes the inputs and outputs of this member's Raft core to w until ctx ends, w fails or the member stops, and
 // returns which of these happened. "balsa replay" replays the recording: see docs/internals/recording.md.
@@ -75,7 +107,5 @@ func (n *Node[C, R]) Address() string { return n.runtime.Transport.Addr() }
 // The member never blocks on w. If w is too slow, the recording drops steps, and marks the gap. recording.Keep bounds
 // the size of a file.
 func (n *Node[C, R]) Record(ctx context.Context, w io.Writer, o recording.Options) error {
-	t := tape.NewTape(o)
-	n.group.Record(t)
-	return t.Copy(ctx, w)
+	return n.internal().Record(ctx, w, o)
 }

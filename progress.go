@@ -1,8 +1,6 @@
 package balsa
 
-import (
-	"github.com/balsa-raft/balsa/internal/host"
-)
+import "github.com/balsa-raft/balsa/internal/host"
 
 // Progress is a progress report of the recovery at startup: see Config.Progress. Its String is human-readable.
 //

@@ -1,11 +1,9 @@
 package balsa
 
 import (
-	"bytes"
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/host"
-	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // Result is the outcome of a command that was applied.
@@ -20,61 +18,17 @@ type Result[R any] struct {
 //
 // Give ctx a deadline. Without one, Propose blocks for as long as there is no quorum.
 func (n *Node[C, R]) Propose(ctx context.Context, command C) (Result[R], error) {
-	data, err := n.encode(host.HeaderBytes, command)
-	if err == nil {
-		err = n.mayPropose(ctx, n.machine.versionOf(command))
-	}
-	if err != nil {
-		return Result[R]{}, err
-	}
-	w := &waiter[R]{ctx: ctx}
-	w.Owner, w.Data = w, data
-	index, err := n.propose(ctx, &w.Proposal)
-	if err != nil {
-		return Result[R]{}, err
-	}
-	return Result[R]{Value: w.value, Index: index}, nil
+	result, err := n.internal().Propose(ctx, command)
+	return Result[R](result), err
 }
 
-// noHeader is the zeroed space that encode reserves before a command.
-var noHeader [host.SessionHeaderBytes]byte
-
-// encode returns the encoded command after headerBytes zero bytes.
-func (n *Node[C, R]) encode(headerBytes int, command C) ([]byte, error) {
-	data, err := n.commands.Encode(headerBytes, func(b []byte) ([]byte, error) {
-		return n.machine.codec.Append(b, command)
-	})
-	if err != nil {
-		return nil, errorf("%w: %w: %w", ErrNotCommitted, errUnencodable, err)
-	}
-	if len(data) < headerBytes || !bytes.Equal(data[:headerBytes], noHeader[:headerBytes]) {
-		return nil, errorf("%w: %w: Codec.Append must append to the bytes that it is given",
-			ErrNotCommitted, errUnencodable)
-	}
-	return data, nil
-}
-
-// propose submits a proposal and waits for its outcome.
-func (n *Node[C, R]) propose(ctx context.Context, p *host.Proposal) (Index, error) {
-	if err := ctx.Err(); err != nil {
-		return 0, withLeadershipLoss(ctx, errorf("%w: %w", ErrNotCommitted, err))
-	}
-	p.LeaderTerm = n.leaderTerm(ctx)
-	use := proposaltag.Of(ctx)
-	p.Tag = use.Tag
-	if use.Delegate != nil {
-		index, err := n.group.Await(ctx, p, use.Delegate)
-		return index, withLeadershipLoss(ctx, err)
-	}
-	index, err := n.group.Do(ctx, p)
-	return index, withLeadershipLoss(ctx, err)
-}
-
-// waiter is a caller of Propose on this member.
-type waiter[R any] struct {
-	host.Proposal
-	value   R
-	replied bool
-	reply   func(R)         // the callback passed to NewEntry
-	ctx     context.Context // from Node.Propose; nil in a session, whose replies must be equal on all members
-}
+// Retryable reports whether a call that has failed with err should be repeated, with a new context, on any member. If
+// so, that is safe, and may succeed. A service passes the answer on to its client, for example as HTTP status 503.
+//
+// It is for the errors of Node.ProposeOnce, Node.Propose, Node.Read and sessions. It is false for:
+//
+//   - nil, and errors that are not Balsa's or a context's;
+//   - a request that is invalid, too large, of an unsupported version, or older than RequestID.Oldest;
+//   - ErrSessionExpired and ErrResultUnavailable;
+//   - ErrUnknownOutcome from Node.Propose, Session.Propose or a Pipeline, whose retry could be applied twice.
+func Retryable(err error) bool { return node.Retryable(err) }

@@ -10,7 +10,7 @@ import (
 // Read is a read barrier: it waits until this member's state machine is as fresh as level requires. The caller then
 // reads the state machine directly. Read returns an index that the state machine has applied. It works on every member.
 func (n *Node[C, R]) Read(ctx context.Context, level ReadConsistency) (Index, error) {
-	return n.group.DoRead(ctx, level)
+	return n.internal().Read(ctx, level)
 }
 
 // ReadConsistency is the consistency level of a read. The zero value is Linearizable. Values are comparable with ==.
@@ -55,4 +55,4 @@ func MaxStaleness(age time.Duration) ReadConsistency { return host.AtMostOld(age
 // CheckCaughtUp returns nil if this member serves Monotonic reads without waiting. Otherwise the error says what they
 // wait for: a leader (ErrNoLeader), its response, or a number of entries to be applied. CheckCaughtUp does not block
 // and sends nothing: only a read makes the member ask for the commit index.
-func (n *Node[C, R]) CheckCaughtUp() error { return n.group.Behind() }
+func (n *Node[C, R]) CheckCaughtUp() error { return n.internal().CheckCaughtUp() }

@@ -2,12 +2,8 @@ package balsa
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
-	"sync"
 
-	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // Session is a client session (thesis §6.3): its commands are applied exactly once, despite timeouts, member failures
@@ -24,15 +20,9 @@ import (
 // Only one process at a time may use a session. To continue it in another process, or after a restart, pass its State
 // to Node.ResumeSession. For that, a client persists State and the command after it gets the request, and before it
 // proposes. For a client in another process than the members, see Node.ProposeOnce.
-type Session[C, R any] struct {
-	node *Node[C, R]
-	id   Index
+type Session[C, R any] node.Session[C, R]
 
-	mu     sync.Mutex
-	lowest uint64 // the lowest serial whose result is still needed
-	// released[i] is set once the result of serial lowest+i is no longer needed. released[0], if present, is false.
-	released []bool
-}
+func (s *Session[C, R]) internal() *node.Session[C, R] { return (*node.Session[C, R])(s) }
 
 // SessionState is what another process needs to continue a session: see Node.ResumeSession.
 type SessionState struct {
@@ -44,127 +34,59 @@ type SessionState struct {
 
 // NewSession registers a session on all members. It has the latency and the errors of Propose.
 func (n *Node[C, R]) NewSession(ctx context.Context) (*Session[C, R], error) {
-	id, err := n.RegisterSession(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return &Session[C, R]{node: n, id: id, lowest: 1}, nil
+	session, err := n.internal().NewSession(ctx)
+	return (*Session[C, R])(session), err
 }
 
 // ResumeSession continues a session of another process, or from before a restart. Some of its commands may still be
 // open. Call Retry for those whose outcome matters, and Release for the others.
 func (n *Node[C, R]) ResumeSession(s SessionState) (*Session[C, R], error) {
-	if s.ID == 0 || s.Wanted == 0 || s.Next < s.Wanted || s.Next-s.Wanted > openMax {
-		return nil, fmt.Errorf("balsa: invalid session state %+v", s)
-	}
-	return &Session[C, R]{node: n, id: s.ID, lowest: s.Wanted, released: make([]bool, s.Next-s.Wanted)}, nil
+	session, err := n.internal().ResumeSession(node.SessionState(s))
+	return (*Session[C, R])(session), err
 }
 
 // State returns what ResumeSession needs. It is valid until the session's next command starts or completes.
-func (s *Session[C, R]) State() SessionState {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return SessionState{ID: s.id, Wanted: s.lowest, Next: s.lowest + uint64(len(s.released))}
-}
+func (s *Session[C, R]) State() SessionState { return SessionState(s.internal().State()) }
 
 // End deletes the session on all members. Its commands that have no outcome by then never get one. It is safe to retry.
-func (s *Session[C, R]) End(ctx context.Context) error { return s.node.EndSession(ctx, s.id) }
+func (s *Session[C, R]) End(ctx context.Context) error { return s.internal().End(ctx) }
 
 // Propose replicates a command of the session, like Node.Propose. It retries attempts with an unknown outcome until ctx
 // ends. After ErrUnknownOutcome the outcome can no longer be determined: to be able to retry then, use a Request.
 func (s *Session[C, R]) Propose(ctx context.Context, command C) (Result[R], error) {
-	t, err := s.NewRequest(command)
-	if err != nil {
-		return Result[R]{}, err
-	}
-	defer t.Release()
-	return t.propose(ctx)
+	result, err := s.internal().Propose(ctx, command)
+	return Result[R](result), err
 }
-
-// openMax is the maximum distance between the serials of open commands. The replicated session table enforces the same
-// limit.
-const openMax = host.SessionOpenMax
 
 // NewRequest assigns the next serial number to a command, without proposing it. It fails with ErrOverloaded if the
 // oldest open command is 1,024 serials back: complete or release that one first.
 func (s *Session[C, R]) NewRequest(command C) (*Request[C, R], error) {
-	data, err := s.node.encode(host.SessionHeaderBytes, command)
-	if err != nil {
-		return nil, err
-	}
-	version := s.node.machine.versionOf(command)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.released) == openMax {
-		return nil, errorf("%w: %w: command %d of the session is open, and the next would be %d: complete or "+
-			"release it first", ErrNotCommitted, ErrOverloaded, s.lowest, s.lowest+openMax)
-	}
-	s.released = append(s.released, false)
-	return &Request[C, R]{
-		session: s, serial: s.lowest + uint64(len(s.released)) - 1, version: version, data: data,
-	}, nil
+	request, err := s.internal().NewRequest(command)
+	return (*Request[C, R])(request), err
 }
 
 // Retry returns a request for an open command of a resumed session. command must be the one that had this serial: if
 // that was applied, any other is not, and gets its result.
 func (s *Session[C, R]) Retry(serial uint64, command C) (*Request[C, R], error) {
-	s.mu.Lock()
-	isOpen := serial >= s.lowest && serial-s.lowest < uint64(len(s.released)) && !s.released[serial-s.lowest]
-	s.mu.Unlock()
-	if !isOpen {
-		return nil, fmt.Errorf("balsa: command %d of the session is not open", serial)
-	}
-	return s.newRetry(serial, command)
-}
-
-// newRetry returns the request for a command that may have had an earlier attempt.
-func (s *Session[C, R]) newRetry(serial uint64, command C) (*Request[C, R], error) {
-	data, err := s.node.encode(host.SessionHeaderBytes, command)
-	if err != nil {
-		return nil, retryError(err)
-	}
-	version := s.node.machine.versionOf(command)
-	return &Request[C, R]{session: s, serial: serial, version: version, data: data, uncertain: true}, nil
+	request, err := s.internal().Retry(serial, command)
+	return (*Request[C, R])(request), err
 }
 
 // Release declares that the result of a command is no longer wanted. If the command has not been applied by the time
 // the session's next command is, it never will be.
-func (s *Session[C, R]) Release(serial uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if serial < s.lowest || serial-s.lowest >= uint64(len(s.released)) {
-		return
-	}
-	s.released[serial-s.lowest] = true
-	n := 0
-	for n < len(s.released) && s.released[n] {
-		n++
-	}
-	s.lowest += uint64(n)
-	s.released = slices.Delete(s.released, 0, n)
-}
+func (s *Session[C, R]) Release(serial uint64) { s.internal().Release(serial) }
 
 // Request is a command with its serial number in a session, which makes retries idempotent. It is not safe for
 // concurrent use.
-type Request[C, R any] struct {
-	session *Session[C, R]
-	serial  uint64
-	// data has space for the host's header, followed by the command. The first attempt proposes it without a copy.
-	data      []byte
-	version   int // of the command: see VersionedStateMachine
-	tried     bool
-	uncertain bool // an attempt had an unknown outcome, so the command may have been applied
+type Request[C, R any] node.Request[C, R]
 
-	done   bool
-	result Result[R]
-	err    error // ErrResultUnavailable, or nil
-}
+func (t *Request[C, R]) internal() *node.Request[C, R] { return (*node.Request[C, R])(t) }
 
 // Serial returns the command's serial number, for Session.Retry.
-func (t *Request[C, R]) Serial() uint64 { return t.serial }
+func (t *Request[C, R]) Serial() uint64 { return t.internal().Serial() }
 
 // Release abandons the command: see Session.Release. It is not needed once the request has a result.
-func (t *Request[C, R]) Release() { t.session.Release(t.serial) }
+func (t *Request[C, R]) Release() { t.internal().Release() }
 
 // Propose replicates the command, and returns its result. It retries across leader changes and network failures until
 // ctx ends. It can be called again after any error and, after Session.Retry, on another member. The command is applied
@@ -179,64 +101,44 @@ func (t *Request[C, R]) Release() { t.session.Release(t.serial) }
 //
 // It wraps none of them if a retry is rejected as every later one would be, as with ErrTooLarge.
 func (t *Request[C, R]) Propose(ctx context.Context) (Result[R], error) {
-	result, err := t.propose(ctx)
-	return result, markIdempotent(err)
+	result, err := t.internal().Propose(ctx)
+	return Result[R](result), err
 }
 
-func (t *Request[C, R]) propose(ctx context.Context) (Result[R], error) {
-	for !t.done {
-		err := t.try(ctx)
-		t.uncertain = t.uncertain || errors.Is(err, ErrUnknownOutcome)
-		switch {
-		case err == nil:
-		// This member caught up from a snapshot, so the attempt's outcome is unknown. The next attempt finds it out.
-		case errors.Is(err, host.ErrSkipped):
-		case t.uncertain:
-			return Result[R]{}, retryError(err)
-		default:
-			return Result[R]{}, err
-		}
-	}
-	return t.result, t.err
+// RequestID identifies a command of a remote client: see Node.ProposeOnce. The client chooses it, and sends the same
+// one with every attempt.
+type RequestID struct {
+	Session Index  // from Node.RegisterSession
+	Serial  uint64 // 1 for the session's first command, and higher for each new one
+	// Oldest is the lowest serial for which the client still waits, at most 1,023 below Serial. Commands with lower
+	// serials are rejected from now on, and their results are dropped. Zero means Serial, which is right for a client
+	// that sends one command at a time.
+	Oldest uint64
 }
 
-// try proposes the command once. If it returns nil, the request is done.
-func (t *Request[C, R]) try(ctx context.Context) error {
-	n, w := t.session.node, &waiter[R]{}
-	if err := n.mayPropose(ctx, t.version); err != nil {
-		return err
-	}
-	w.Owner, w.Data = w, t.data
-	if t.tried {
-		// The log may still reference the buffer of an earlier attempt.
-		w.Data = slices.Clone(t.data)
-	}
-	t.tried = true
-	w.InSession(host.SessionCommand{Session: t.session.id, Serial: t.serial, Wanted: t.session.wanted()})
-	index, err := n.propose(ctx, &w.Proposal)
-	switch {
-	case errors.Is(err, ErrResultUnavailable):
-		t.err = err
-		if cause := n.machine.lastStoreErr.Load(); cause != nil {
-			t.err = errorf("%w; the latest result that could not be stored: %v", err, *cause)
-		}
-	case err != nil:
-		return err
-	}
-	t.done, t.data, t.result = true, nil, Result[R]{Value: w.value, Index: index}
-	if b, kept, duplicate := w.Answer(); duplicate && kept {
-		// The value may alias its bytes. Without the copy, a caller that changes it changes the session table.
-		if t.result.Value, err = n.machine.results.Decode(append([]byte{}, b...)); err != nil {
-			t.err = errorf("%w: it cannot be decoded: %w", ErrResultUnavailable, err)
-		}
-	}
-	t.Release()
-	return nil
+// RegisterSession registers a session for a remote client, and returns its ID for RequestID.Session. The ID is valid on
+// every member of this Node's group. It is safe to retry: a session whose ID was lost is eventually evicted.
+func (n *Node[C, R]) RegisterSession(ctx context.Context) (Index, error) {
+	return n.internal().RegisterSession(ctx)
 }
 
-// wanted returns the lowest serial whose result is still needed.
-func (s *Session[C, R]) wanted() uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.lowest
+// EndSession deletes a session on all members, and frees its results. Its commands that have no outcome by then never
+// get one. It is safe to retry.
+func (n *Node[C, R]) EndSession(ctx context.Context, id Index) error {
+	return n.internal().EndSession(ctx, id)
+}
+
+// ProposeOnce replicates a remote client's command exactly once, and returns its result. Every call with the same ID
+// returns the result of the first one that was applied, on any member, and also if the calls are concurrent. So a
+// client must never use an ID for a second command.
+//
+//	result, err := node.ProposeOnce(ctx, request.ID, request.Command)
+//	if balsa.Retryable(err) {
+//		// The client sends the same request again, to any member.
+//	}
+//
+// No error wraps ErrNotCommitted, because this member cannot know what became of the client's earlier attempts.
+func (n *Node[C, R]) ProposeOnce(ctx context.Context, id RequestID, command C) (Result[R], error) {
+	result, err := n.internal().ProposeOnce(ctx, node.RequestID(id), command)
+	return Result[R](result), err
 }

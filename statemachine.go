@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // StateMachine applies committed commands of type C, and replies to each with an R. Every member runs its own instance.
@@ -41,34 +42,20 @@ type StateMachine[C, R any] interface {
 	Restore(r io.Reader) error
 }
 
-// Entry is a committed command, as Apply receives it.
-type Entry[C, R any] struct {
-	Index Index // its log index; indexes ascend, with gaps
-	// Term is the term in which the entry was appended. It never decreases. Index and Term together identify an entry
-	// within a cluster.
-	Term Term
-	// Command may be retained, but must not be modified. It may alias the log's bytes, which may still be sent to other
-	// members: all of a []byte, and in other types whatever Codec.Decode did not copy.
-	Command C
+// Entry is a committed command, as Apply receives it. It has these fields:
+//
+//   - Index, of type [Index], is its log index. Indexes ascend, with gaps.
+//   - Term, of type [Term], is the term in which the entry was appended. It never decreases. Index and Term together
+//     identify an entry within a cluster.
+//   - Command, of type C, may be retained, but must not be modified. It may alias the log's bytes, which may still be
+//     sent to other members: all of a []byte, and in other types whatever Codec.Decode did not copy.
+type Entry[C, R any] node.Entry[C, R]
 
-	// waiter is nil if another member proposed the entry.
-	waiter *waiter[R]
-	digest *Digest // receives SetDigest; may be nil
-
-	machine *machine[C, R] // set only for the command of a session
-}
+func (e Entry[C, R]) internal() node.Entry[C, R] { return node.Entry[C, R](e) }
 
 // Reply sets the command's result. Propose returns it on the member that proposed the command. Call it before Apply
 // returns. Without a Reply the result is the zero R.
-func (e Entry[C, R]) Reply(r R) {
-	if e.waiter == nil {
-		return
-	}
-	e.waiter.value, e.waiter.replied = r, true
-	if e.waiter.reply != nil {
-		e.waiter.reply(r)
-	}
-}
+func (e Entry[C, R]) Reply(r R) { e.internal().Reply(r) }
 
 // Awaited reports whether the reply has a receiver. If not, as on other members and during log replay, the state
 // machine may skip work that only the reply needs. It must make the same changes either way.
@@ -76,12 +63,7 @@ func (e Entry[C, R]) Reply(r R) {
 // ctx is the context that was passed to Node.Propose on this member, for its values. For all other entries it is
 // context.Background. The command of a Session is awaited on every member, because each stores the reply. An entry
 // stays awaited after ctx ends: its caller may still receive the reply.
-func (e Entry[C, R]) Awaited() (ctx context.Context, ok bool) {
-	if e.waiter == nil || e.waiter.ctx == nil {
-		return context.Background(), e.waiter != nil
-	}
-	return e.waiter.ctx, true
-}
+func (e Entry[C, R]) Awaited() (ctx context.Context, ok bool) { return e.internal().Awaited() }
 
 // Digest is a hash of what one entry has changed: see Entry.SetDigest. Sum is the hash. Version, from 1, identifies how
 // it is computed.
@@ -100,96 +82,48 @@ type Digest = host.Digest
 // Call it before Apply returns, for every entry that changes the state. The last call counts. The digest
 // must depend only on the commands so far: not on batching, Awaited, restarts or snapshots. Use one Digest.Version for
 // all entries, and raise it in a release that changes any digest. Members with different versions are not compared.
-func (e Entry[C, R]) SetDigest(d Digest) {
-	if e.digest != nil {
-		*e.digest = d
-	}
-}
+func (e Entry[C, R]) SetDigest(d Digest) { e.internal().SetDigest(d) }
 
 // CaptureDigest returns a copy of the entry whose SetDigest stores to d instead. It is for tests, and for a state
 // machine that wraps another one.
 func (e Entry[C, R]) CaptureDigest(d *Digest) Entry[C, R] {
-	e.digest = d
-	return e
+	return Entry[C, R](e.internal().CaptureDigest(d))
 }
 
 // NewEntry returns an entry for unit tests of a state machine: see package balsatest. Entry.Reply calls reply. If reply
 // is nil, the entry is not awaited.
 func NewEntry[C, R any](i Index, t Term, command C, reply func(R)) Entry[C, R] {
-	e := Entry[C, R]{Index: i, Term: t, Command: command}
-	if reply != nil {
-		e.waiter = &waiter[R]{reply: reply}
-	}
-	return e
+	return Entry[C, R](node.NewEntry(i, t, command, reply))
 }
 
-// OnDiskStateMachine is implemented by a StateMachine that keeps its state on disk. Open detects it by its methods. At
-// startup such a state machine is not restored from a snapshot: it resumes from its own state, with the commands after
-// it.
+// VersionedStateMachine is implemented by a state machine whose commands have changed since its first release, with new
+// kinds or new fields that matter. It makes rolling upgrades safe. Open detects it by its methods.
 //
-// That state has an applied index: the Index and Term of the last entry that it reflects. The rules are:
+// Old binaries cannot apply such commands, so none enters the log until every member supports its version. Until then
+// Propose rejects it with ErrUnsupportedVersion, and names the members to upgrade. Commands of version 1 always pass.
+// There is nothing to call or enable.
 //
-//   - State and applied index change atomically, in one transaction or batch. Apply need not fsync: a crash may roll
-//     back the newest entries, which are then applied again. But a state with the wrong applied index would repeat or
-//     skip commands. So disable a database's own fsync only if a crash then loses no more than its newest transactions.
-//     bbolt's file can become corrupt.
-//   - The applied index is part of the state, and so of snapshots: after Restore it is the index of the snapshot.
-//   - An interrupted Restore leaves the old state, the new state, or anything with applied index zero. In the last case
-//     Restore is called again.
-//   - The state machine's files are in a directory of their own. Copy, restore or delete them only together with
-//     Config.Dir. Open rejects a state that is ahead of the log, or from another history. A state that is empty, or
-//     older than the newest snapshot, is restored from that snapshot.
+// Once the log has a command of a new version, a member with an old binary stops before that command, and Node.Err or
+// the error of Open names the version that it needs. It never applies or skips a command that it does not support, and
+// as a learner it is not promoted. Before that first command, any member can be rolled back.
 //
-// Apply receives only entries after the applied index, in ascending order. It should reject all others: if a wrapper
-// hides the methods of OnDiskStateMachine and CheckStateMachine cannot see that, Balsa replays entries that the state
-// already has.
-//
-// An OnDiskStateMachine still takes snapshots. Members that lag far behind need them, and the log is compacted only
-// up to a snapshot.
-type OnDiskStateMachine interface {
-	// Applied returns the applied index and term of the state on disk, or zeros if there is no state yet. Open calls it
-	// before all other methods.
-	Applied() (Index, Term, error)
-	// Sync makes durable what Apply and Restore had done when it was called. Balsa calls it after a Restore, and before
-	// it compacts the log. It runs on its own goroutine, concurrently with Apply, Restore and Snapshot. An error stops
-	// this member, because the state of a disk is unknown after a failed fsync. Node.Close does not call Sync: what was
-	// not synced is replayed at the next start.
-	Sync() error
+// A state machine that does not implement VersionedStateMachine supports version 1.
+type VersionedStateMachine[C any] interface {
+	// CommandVersion returns the newest command version that this binary supports. It is a constant: increment it
+	// whenever commands change.
+	CommandVersion() int
+	// VersionOf returns the version that introduced a command: 1 for the original ones. It must depend only on the
+	// command, and is called concurrently.
+	VersionOf(command C) int
 }
 
-// RestorerAt is implemented by a state machine that needs its applied index, as an OnDiskStateMachine does, and whose
-// snapshots do not contain it. Balsa calls RestoreAt instead of Restore, with the index and term of the new state.
-//
-// An in-memory state machine must declare RestoreAt on its own type, or have both methods from the same embedded type,
-// which is not an interface. Otherwise Open fails, because either method may be the wrong one. Declare RestoreAt then,
-// and call the intended method there.
-//
-// As with Restore, the member stops if RestoreAt returns an error, or leaves state unread.
-type RestorerAt interface {
-	RestoreAt(r io.Reader, i Index, t Term) error
-}
+// ErrUnsupportedVersion is wrapped, with ErrNotCommitted, if not every member has confirmed that it supports the
+// command's version. See VersionedStateMachine.
+var ErrUnsupportedVersion = node.ErrUnsupportedVersion
 
-// OnDemandSnapshotter is an OnDiskStateMachine that needs no full snapshots for log compaction: its own files are the
-// only copy of the state on this member. Open detects it by its methods.
-//
-// Other state machines write their whole state to a snapshot before the log is compacted, which for a large state is
-// slow and doubles the disk usage. While KeepsAlone reports yes, a compaction costs only a Sync and a small file. A
-// full snapshot is taken only when another member needs one, and is deleted once that member has it.
-//
-// The price is the second copy:
-//
-//   - If the state machine's files are lost, or hold less than it had synced, this member applies nothing until another
-//     member has sent it a full snapshot. Status.Lag reports that. A single-member cluster then has only its backups,
-//     and Open fails with ErrStateLost.
-//   - The applied index must be exact: that of the last entry passed to Apply, even if its command changed nothing.
-//   - Reading the state offline, or copying it, takes the state machine's files as well as the data directory.
-//   - Releases of Balsa without OnDemandSnapshotter can no longer open the data directory.
-type OnDemandSnapshotter interface {
-	OnDiskStateMachine
-	// KeepsAlone reports whether the log may be compacted without a full snapshot. Balsa calls it before each
-	// compaction, from the goroutine that calls Apply, so the result may change at run time.
-	//
-	// stateBytes estimates the size of a full snapshot. While the log is smaller than that, the leader retains the
-	// entries that a lagging member needs, because they are cheaper to send than a snapshot.
-	KeepsAlone() (stateBytes int64, yes bool)
+// LateApplier is implemented by a state machine whose Apply waits for something that the program does after Open or
+// StartGroup. Those calls then return without waiting for the replay of the log. Open detects it by its method.
+type LateApplier interface {
+	// AppliesAfterOpen is a marker, and is never called.
+	AppliesAfterOpen()
 }

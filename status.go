@@ -1,14 +1,10 @@
 package balsa
 
 import (
-	"errors"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/condition"
-	"github.com/balsa-raft/balsa/internal/base/errprefix"
-	"github.com/balsa-raft/balsa/internal/host"
-	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
-	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/trace"
 )
 
 // Status is a member's local view of the cluster at one moment.
@@ -68,17 +64,6 @@ type Status struct {
 	Corruptions uint64
 
 	Archive ArchiveStatus // see Config.Archive
-
-	//lint:ignore U1000 package resume reaches it through its methods
-	repairKind
-}
-
-type repairKind = resume.RepairKind
-
-// setRepair describes the pending repair, which may be nil.
-func (s *Status) setRepair(repair error) {
-	s.Repair = errorText(repair)
-	resume.SetRepairKind(s, repair)
 }
 
 // Proposals counts a member's completed proposals since its start, by outcome.
@@ -99,43 +84,7 @@ type PeerStatus struct {
 }
 
 // Status returns this member's view of the cluster.
-func (n *Node[C, R]) Status() Status {
-	s := n.group.Status()
-	log := n.runtime.Host.LogStats()
-	status := Status{
-		ID: s.ID, Cluster: n.cluster(), Leader: s.Leader, Term: s.Term, Role: s.Role.String(),
-		CommitIndex: s.CommitIndex, AppliedIndex: s.AppliedIndex, DurableIndex: s.DurableIndex,
-		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex,
-		LogBytes: log.Bytes, LogWritten: log.Written, SnapshotBytes: s.SnapshotBytes,
-		Members:        n.withHostAddresses(membersOf(s.Configuration.WithLabels(n.config.labels()))),
-		MembersVersion: membersVersion(s.Configuration.Configuration), MembersPending: n.membersPending(s),
-		LeaderChanges: s.LeaderChanges, Pending: s.Pending, Sessions: s.Sessions,
-		Unsafe: n.unsafe(), Refused: n.runtime.Transport.Refused(), Divergence: errorText(s.Divergence),
-		Proposals: Proposals(s.Outcomes), Disk: errorText(s.Disk), Lag: errorText(s.Lag), Stopped: errorText(n.Err()),
-		Corruptions: s.Corruptions, VotersBefore: votersBefore(s.Configuration.Configuration),
-	}
-	status.setRepair(s.Repair)
-	if status.Stopped == "" {
-		status.Waiting = errorText(s.Hold)
-	}
-	if u := n.uploader.Load(); u != nil {
-		status.Archive = archiveStatusOf(u.Status())
-	}
-	for _, p := range s.Peers {
-		status.Peers = append(status.Peers, PeerStatus(p))
-	}
-	return status
-}
-
-// membersPending returns Status.MembersPending.
-func (n *Node[C, R]) membersPending(s host.Status) string {
-	if s.ChangeWaits != "" {
-		if err := n.unconnectedVoter(s.Configuration.Configuration, nil); errors.Is(err, ErrRejected) {
-			return s.ChangeWaits + "; " + errprefix.Trim(err)
-		}
-	}
-	return s.ChangeWaits
-}
+func (n *Node[C, R]) Status() Status { return statusOf(n.internal().Status()) }
 
 // Connection has the state of the connection to a peer, and its counters since this member started. The members form a
 // full mesh, whichever of them is the leader.
@@ -164,50 +113,13 @@ type Connection struct {
 }
 
 // Connections returns the connections to all peers, by ascending ID. Config.Meter receives their round-trip times.
-func (n *Node[C, R]) Connections() []Connection {
-	var all []Connection
-	for _, p := range n.runtime.Transport.Stats().Peers {
-		if p.Guest {
-			// This server has connected, but is not in this member's configuration.
-			continue
-		}
-		c := Connection{ID: p.ID, Connected: p.Connected, TLS: p.TLS, Lost: p.Lost}
-		c.LastContact, c.Down = p.LastContact, n.runtime.IsDown(p.ID)
-		if !p.Connected {
-			c.Err = p.LastErr
-			m, _ := n.runtime.Members.Configuration().Member(p.ID)
-			if c.Err != nil && n.runtime.Directories().HasDiverged(m.ID, m.Incarnation) {
-				c.Err = condition.New(condition.Diverged, errorf("%w; its state has diverged", c.Err), nil)
-			}
-		}
-		for _, lane := range []transport.LaneStats{p.LaneStats, p.Bulk} {
-			c.Waiting += lane.OutboxBytes
-			c.SentBytes += lane.SentBytes
-			c.ReceivedBytes += lane.ReceivedBytes
-			c.SendFailures += lane.Breaks + lane.DroppedFull + lane.DroppedLarge + lane.DroppedBroken
-			c.ReceiveFailures += lane.Malformed
-		}
-		all = append(all, c)
-	}
-	return all
-}
+func (n *Node[C, R]) Connections() []Connection { return connectionsOf(n.internal().Connections()) }
 
-// cluster returns Status.Cluster.
-func (n *Node[C, R]) cluster() uint64 {
-	if n.owner != nil {
-		return uint64(n.number)
-	}
-	return n.runtime.Host.Identity().ClusterID
-}
+// Metrics reports this member's current gauges and counters, with one call of to for each value. It does not block, so
+// it can run on every scrape. Latencies are not included: Config.Meter receives them as they occur.
+//
+// Package balsaprom, a separate module, exports both to Prometheus.
+func (n *Node[C, R]) Metrics(to trace.Sink) { n.internal().Metrics(to) }
 
-// withHostAddresses fills in each member's address, name and data from its host.
-func (n *Node[C, R]) withHostAddresses(members []Member) []Member {
-	if n.owner != nil {
-		hosts := n.runtime.Members.Configuration().WithLabels(n.config.labels())
-		for i := range members {
-			hostMember, _ := hosts.Member(members[i].ID)
-			members[i].Address, members[i].Name, members[i].Data = hostMember.Address, hostMember.Name, hostMember.Data
-		}
-	}
-	return members
-}
+// Metrics describes the metrics that Node.Metrics reports, for systems that register them in advance.
+func Metrics() []trace.Metric { return node.Metrics() }

@@ -19,16 +19,18 @@ import (
 	"net/http"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/network/origin"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
-// Node is a *balsa.Node, a *balsa.Host, or a type that embeds one of them. Other types cannot implement it usefully:
-// Handler panics.
-type Node interface {
-	Connections() []balsa.Connection
-	Done() <-chan struct{}
-}
+// Node is a *balsa.Node, a *balsa.Host, or a type that embeds one of them. No other type can implement it.
+//
+// Definition:
+//
+//	type Handle interface {
+//		// Has unexported methods.
+//	}
+type Node = node.Handle
 
 // Options configure a Handler. With the zero value, every client can read the reports, and none can change anything.
 type Options struct {
@@ -44,23 +46,15 @@ type Options struct {
 	// MemberID is for an application that derives each member's ID from its name. "balsa members add" then takes that
 	// name, instead of a hexadecimal ID, and sets Member.Name.
 	MemberID func(name string) balsa.NodeID
-
-	//lint:ignore U1000 the server reaches it through private.FuncsOf
-	offersFuncs
 }
-
-var library = private.FuncsOf[*balsa.Node[struct{}, struct{}]]()
 
 // Handler returns the handler for a member. From then on, and until the node is closed, the member also responds to the
 // handlers of its peers, over the peer port.
 //
 // The handler of a Host serves the list of hosts, and each group with "balsa --group". The handler of one of its Nodes
 // serves only that group.
-func Handler(node Node, o Options) http.Handler {
-	access, ok := library.Access(node)
-	if !ok {
-		panic("admin: Handler needs a *balsa.Node or a *balsa.Host")
-	}
+func Handler(member Node, o Options) http.Handler {
+	access := node.AccessOf(member)
 	return &handler{member: attach(access), group: access.Group, options: o, browsers: origin.NewPolicy(nil, o.Hosts)}
 }
 

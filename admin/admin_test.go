@@ -178,7 +178,9 @@ func TestChanges(t *testing.T) {
 		c.change(h, "", `"action": "promote", "member": "a"`, http.StatusOK)
 		c.change(h, "", `"action": "remove", "member": "1"`, http.StatusOK)
 		time.Sleep(10 * time.Second)
-		if got := nodes[2].Status().Members; !slices.Equal(idsOf(got), []balsa.NodeID{2, 3, 10}) || got[2].Learner {
+		got := nodes[2].Status().Members
+		hasID := func(m balsa.Member, id balsa.NodeID) bool { return m.ID == id }
+		if !slices.EqualFunc(got, []balsa.NodeID{2, 3, 10}, hasID) || got[2].Learner {
 			c.Errorf("the members are %+v", got)
 		}
 		c.expect(h, "", "")

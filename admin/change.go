@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/host/discovery"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/node/process"
 )
 
 // errAgain means that an attempt has to be repeated with a newer view of the group.
@@ -41,7 +42,7 @@ func (m *member) change(ctx context.Context, q request, g group) *failure {
 func (m *member) attempt(ctx context.Context, q request, g group) *failure {
 	c, s := q.Change, g.Status()
 	id := balsa.NodeID(c.Member)
-	i := slices.IndexFunc(s.Members, func(listed balsa.Member) bool { return listed.ID == id })
+	i := slices.IndexFunc(s.Members, func(listed node.Member) bool { return listed.ID == id })
 	switch {
 	case c.Action == adminapi.Add && i < 0:
 		return m.add(ctx, q, g, s)
@@ -59,7 +60,7 @@ func (m *member) attempt(ctx context.Context, q request, g group) *failure {
 		return nil
 	case c.Action == adminapi.Promote:
 		s.Members[i].Learner = false
-		return submit(ctx, g, s, balsa.Change{Ready: true, Force: c.Force})
+		return submit(ctx, g, s, node.Change{Ready: true, Force: c.Force})
 	case c.Action == adminapi.MoveLeader:
 		return m.moveLeader(ctx, q, g, s)
 	}
@@ -67,9 +68,9 @@ func (m *member) attempt(ctx context.Context, q request, g group) *failure {
 }
 
 // add returns once the server is a member. It does not wait for the server to start.
-func (m *member) add(ctx context.Context, q request, g group, s balsa.Status) *failure {
+func (m *member) add(ctx context.Context, q request, g group, s node.Status) *failure {
 	c := q.Change
-	added := balsa.Member{ID: balsa.NodeID(c.Member), Name: c.Name, Address: c.Address, Learner: c.Learner}
+	added := node.Member{ID: balsa.NodeID(c.Member), Name: c.Name, Address: c.Address, Learner: c.Learner}
 	switch {
 	case q.Group == 0 && c.Address == "":
 		return fail(http.StatusBadRequest, "the new member needs a peer address: pass ID=HOST:PORT")
@@ -79,12 +80,12 @@ func (m *member) add(ctx context.Context, q request, g group, s balsa.Status) *f
 		return fail(http.StatusConflict, "there is no host %x: first add it without --group", added.ID)
 	}
 	s.Members = append(s.Members, added)
-	return submit(ctx, g, s, balsa.Change{Begin: true, Force: c.Force})
+	return submit(ctx, g, s, node.Change{Begin: true, Force: c.Force})
 }
 
 // checkRepeated accepts the addition of a member that exists only if it changes nothing. A mistyped ID would otherwise
 // move or demote a running voter.
-func checkRepeated(c adminapi.Change, listed balsa.Member) *failure {
+func checkRepeated(c adminapi.Change, listed node.Member) *failure {
 	staysLearner := listed.Learner && !listed.Promoting
 	if cmp.Or(c.Address, listed.Address) == listed.Address && c.Learner == staysLearner && !listed.Leaving {
 		return nil
@@ -93,10 +94,10 @@ func checkRepeated(c adminapi.Change, listed balsa.Member) *failure {
 		listed.Address)
 }
 
-func (m *member) remove(ctx context.Context, q request, g group, s balsa.Status, i int) *failure {
+func (m *member) remove(ctx context.Context, q request, g group, s node.Status, i int) *failure {
 	if q.Change.Force {
 		s.Members = slices.Delete(s.Members, i, i+1)
-		return submit(ctx, g, s, balsa.Change{Force: true})
+		return submit(ctx, g, s, node.Change{Force: true})
 	}
 	if m.isHost() && q.Group == 0 {
 		if f := m.checkUnused(ctx, s, s.Members[i].ID); f != nil {
@@ -108,10 +109,10 @@ func (m *member) remove(ctx context.Context, q request, g group, s balsa.Status,
 
 // checkUnused fails unless a host is known to be in no group. The others forget the address of a removed host, so each
 // of its groups would lose a replica.
-func (m *member) checkUnused(ctx context.Context, hosts balsa.Status, id balsa.NodeID) *failure {
+func (m *member) checkUnused(ctx context.Context, hosts node.Status, id balsa.NodeID) *failure {
 	ctx, cancel := context.WithTimeout(ctx, diagnosis.ReportTimeout)
 	defer cancel()
-	listing := discovery.Next(m.access.Host.Groups(), node.HostsGroup, id, 0).Group
+	listing := discovery.Next(m.access.Host.Groups(), process.HostsGroup, id, 0).Group
 	var addresses []string
 	for _, h := range hosts.Members {
 		if h.ID != m.id && h.ID != id && h.Incarnation != 0 { // a host that has never started has no groups
@@ -136,7 +137,7 @@ func (m *member) checkUnused(ctx context.Context, hosts balsa.Status, id balsa.N
 }
 
 // submit changes the members to s.Members, which are an edited status.
-func submit(ctx context.Context, g group, s balsa.Status, c balsa.Change) *failure {
+func submit(ctx context.Context, g group, s node.Status, c node.Change) *failure {
 	if s.VotersBefore != nil { // with Apart, a member that it replaces would leave before its successor is ready
 		return fail(http.StatusConflict, "the application's own membership change is in progress: try again when "+
 			`"balsa members" shows none`)
@@ -150,7 +151,7 @@ func submit(ctx context.Context, g group, s balsa.Status, c balsa.Change) *failu
 }
 
 // moveLeader succeeds only once a read has confirmed the new leader: a transfer also ends if a third member wins.
-func (m *member) moveLeader(ctx context.Context, q request, g group, s balsa.Status) *failure {
+func (m *member) moveLeader(ctx context.Context, q request, g group, s node.Status) *failure {
 	if s.Leader == balsa.NodeID(q.Change.Member) {
 		m.markRequested(s.Term)
 		return nil

@@ -29,16 +29,7 @@ type member struct {
 	volatile diagnosis.Volatile
 }
 
-// group is a balsa.Node, whatever its command and result types.
-type group interface {
-	Status() balsa.Status
-	Connections() []balsa.Connection
-	Err() error
-	Read(context.Context, balsa.ReadConsistency) (balsa.Index, error)
-	ChangeMembers(context.Context, balsa.Change) error
-	RemoveMember(context.Context, balsa.NodeID) error
-	TransferLeadership(context.Context, balsa.NodeID) error
-}
+type group = node.Group
 
 // attach returns the member of a process. The first call creates it.
 func attach(access node.Access) *member {
@@ -59,10 +50,7 @@ func attach(access node.Access) *member {
 func (m *member) isHost() bool { return m.access.Groups != nil }
 
 // group returns nil if the group is not started here.
-func (m *member) group(id balsa.GroupID) group {
-	g, _ := m.access.Node(id).(group)
-	return g
-}
+func (m *member) group(id balsa.GroupID) group { return m.access.Node(id) }
 
 // first returns the group that lists the members and their addresses.
 func (m *member) first() group { return m.group(0) }
@@ -150,7 +138,7 @@ func (m *member) relay(ctx context.Context, q request) response {
 	return m.forward(ctx, balsa.NodeID(best.ID), q)
 }
 
-func idsOf(members []balsa.Member) (ids []balsa.NodeID) {
+func idsOf(members []node.Member) (ids []balsa.NodeID) {
 	for _, m := range members {
 		ids = append(ids, m.ID)
 	}

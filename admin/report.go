@@ -4,64 +4,23 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"runtime"
-	"slices"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 	"github.com/balsa-raft/balsa/internal/base/condition"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/diagnosis/diskprobe"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/node/raftreport"
 )
-
-type offersFuncs = private.Funcs[internalFuncs]
-
-// internalFuncs are for the server, whose reports have the same Raft part.
-type internalFuncs struct{}
-
-// Report returns the Raft part of a report, with the full texts of its errors.
-func (f internalFuncs) Report(s balsa.Status, connections []balsa.Connection) *diagnosis.Report {
-	r := &diagnosis.Report{
-		ID: diagnosis.ID(s.ID), Cluster: diagnosis.ID(s.Cluster), Time: diagnosis.Now(),
-		Platform: runtime.Version() + " " + runtime.GOOS + "/" + runtime.GOARCH,
-		Leader:   diagnosis.ID(s.Leader), Term: uint64(s.Term), First: uint64(s.FirstIndex),
-		Durable: uint64(s.DurableIndex), Commit: uint64(s.CommitIndex), Applied: uint64(s.AppliedIndex),
-		Pending: s.MembersPending, Stopped: s.Stopped, Repair: s.Repair, Divergence: s.Divergence,
-		DiskTrouble: s.Disk, Unsafe: s.Unsafe,
-	}
-	for _, m := range s.Members {
-		r.Members = append(r.Members, f.Member(m))
-	}
-	for _, c := range connections {
-		getsSnapshot := func(p balsa.PeerStatus) bool { return p.ID == c.ID && p.Snapshot }
-		p := diagnosis.Peer{
-			ID: diagnosis.ID(c.ID), Down: c.Down, LastContact: c.LastContact,
-			Snapshot: slices.ContainsFunc(s.Peers, getsSnapshot),
-		}
-		if c.Err != nil {
-			p.Condition, p.Error = diagnosis.KindOf(c.Err), c.Err.Error()
-			p.Rejected = errors.Is(c.Err, balsa.ErrRejected)
-		}
-		r.Peers = append(r.Peers, p)
-	}
-	return r
-}
-
-// Member returns the Raft part of an entry of the membership.
-func (internalFuncs) Member(m balsa.Member) diagnosis.Member {
-	return diagnosis.Member{
-		ID: diagnosis.ID(m.ID), Learner: m.Learner, Promoting: m.Promoting, Incarnation: diagnosis.ID(m.Incarnation),
-	}
-}
 
 var version = buildinfo.Version(buildinfo.DevVersion)
 
 // report describes this member of a group. It needs no leader, and does not wait long for the disk.
 func (m *member) report(ctx context.Context, id balsa.GroupID, g group) *diagnosis.Report {
 	s := g.Status()
-	r := internalFuncs{}.Report(s, g.Connections())
+	r := raftreport.Of(s, g.Connections())
 	r.Version, r.Started, r.LogBytes = version, m.started, s.LogBytes
 	for i, listed := range s.Members {
 		entry := &r.Members[i]
@@ -87,7 +46,7 @@ func (m *member) report(ctx context.Context, id balsa.GroupID, g group) *diagnos
 
 // describeProblems replaces each text that may have an error of the state machine or of the archive's store. Those can
 // quote the application's data, or credentials.
-func describeProblems(r *diagnosis.Report, s balsa.Status, stopped error) {
+func describeProblems(r *diagnosis.Report, s node.Status, stopped error) {
 	withheld := func(text, public string) string {
 		if text == "" {
 			return ""

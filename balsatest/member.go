@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability/private"
-	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -75,7 +73,10 @@ func (m *Member[M, C, R]) Start() {
 	if err != nil {
 		m.cluster.t.Fatalf("balsatest: the state machine of member %d cannot be opened: %v", m.ID, err)
 	}
-	config = private.FuncsOf[*balsa.Node[C, R]]().WithOptions(config, startup.Options{HasNoPreviousPeers: true})
+	// On a new network, no earlier cluster has data. Without this, each test would wait two seconds for its members.
+	if m.node == nil && config.Archive == nil {
+		config.UnsafeBootstrap = true
+	}
 	node, err := balsa.Open(context.Background(), config, machine)
 	if err != nil {
 		closeMachine(machine)

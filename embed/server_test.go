@@ -95,7 +95,7 @@ func TestThreeMembersWithTLSAndBackups(t *testing.T) {
 	a, err := archiveurl.Open(archive, archiveurl.Options{})
 	noError(t, err)
 	proctest.Await(t, "the key in the archive", func() bool {
-		revision, _ := archiveurl.Objects(a).RevisionMax(t.Context())
+		revision, _ := a.Objects().RevisionMax(t.Context())
 		return revision > 1
 	})
 	for i, m := range members {

@@ -154,7 +154,7 @@ func TestHandshakesOfTwoClusters(t *testing.T) {
 	first.Member(2).Die(cluster.Death{})
 	first.Member(2).Restart() // now it has no leader
 	survivor, founder := newGuarded(first.Member(2)), newGuarded(second.Member(1))
-	if err := survivor.dial(founder); !errors.Is(err, host.ErrBegunTwice) || survivor.stops {
+	if err := survivor.dial(founder); !errors.Is(err, host.ErrDuplicateBootstrap) || survivor.stops {
 		t.Errorf("the handshake returns %v, and stops the member: %v", err, survivor.stops)
 	}
 	if r := lineage.Compare(survivor.State().Record, founder.State().Record); !r.Proves(lineage.OtherBootstrap) {

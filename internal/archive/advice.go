@@ -15,7 +15,7 @@ var (
 // ErrExplained matches a store's error that has its own advice. Advice about files would be wrong for it.
 var ErrExplained = errors.New("the store has explained the error")
 
-// Advice says which steps the Error of a Status asks for. It is no list, because balsa.ArchiveStatus is comparable.
+// Advice says which steps the Error of a Status asks for.
 type Advice struct {
 	UnsetHistory bool `json:"unsetHistory,omitzero"`
 	Retrieve     bool `json:"retrieve,omitzero"`

@@ -18,7 +18,8 @@ type Options struct {
 	Origin    datadir.Origin
 	// Quiet is for one of many groups. It does not poll while it is idle, and so does not object to a clone.
 	Quiet bool
-	// IsWrite is as capability.WriteClassifier. If it is nil, the archive does not record which entries are writes.
+	// IsWrite is as node.StateMachine.IsClientWrite. If it is nil, the archive does not record which entries are
+	// writes.
 	IsWrite func(command []byte, sameRevision bool) bool
 	// AskLeader returns the result of the leader's Uploader.Progress, or zero. It may be nil.
 	AskLeader func(context.Context, ProgressQuery) Progress

@@ -26,8 +26,8 @@ const (
 )
 
 var (
-	errNoMemberHasResult = errorf("%w: %w", ErrAnswerLost, hosterr.ErrNoMemberHasResult)
-	errResultUnreachable = errorf("%w: no member that responds has it", ErrAnswerLost)
+	errNoMemberHasResult = errorf("%w: %w", ErrResultUnavailable, hosterr.ErrNoMemberHasResult)
+	errResultUnreachable = errorf("%w: no member that responds has it", ErrResultUnavailable)
 )
 
 // lookup is the search for one response on the other members.

@@ -87,7 +87,7 @@ func (g *applierGroup) completeDuplicate(p *Proposal, i raft.Index, a *session.R
 		g.awaitLookup(p, i)
 		return
 	default: // it was lost to a limit, which the other members have too
-		err = ErrAnswerLost
+		err = ErrResultUnavailable
 	}
 	if a != nil && !p.finished {
 		s := p.session

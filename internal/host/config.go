@@ -51,7 +51,7 @@ type Config struct {
 	// ScrubInterval is how often all files are read and verified: 24 hours by default, and never if it is negative.
 	ScrubInterval time.Duration
 	// AutoReplace keeps a member with an empty log running if a peer knows it with another data directory: Replacing
-	// becomes true, and the caller has the leader call Group.Replace. By default the member stops with ErrReplaced.
+	// becomes true, and the caller has the leader call Group.Replace. By default the member stops with ErrDataDirLost.
 	AutoReplace bool
 	// AutoTransfer measures the health of each group's members, and reports it to the core: see raft.Health. It must
 	// not be combined with Sleep.

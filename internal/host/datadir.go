@@ -104,8 +104,8 @@ type Beginning = directory.Beginning
 type Rand = directory.Rand
 
 var (
-	// ErrFolderInUse is wrapped by the error of Begin for a directory that is not empty.
-	ErrFolderInUse = directory.ErrFolderInUse
+	// ErrDataDirNotEmpty is wrapped by the error of Begin for a directory that is not empty.
+	ErrDataDirNotEmpty = directory.ErrDataDirNotEmpty
 	// ErrNothingToSave is wrapped by the error of ForceNewCluster for a data directory without any entries.
 	ErrNothingToSave = directory.ErrNothingToSave
 )

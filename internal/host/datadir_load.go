@@ -125,7 +125,7 @@ func (l *loader) restoreSessions(state io.Reader, i raft.Index) error {
 func (l *loader) resume() error {
 	durable := l.features.Durable
 	if durable == nil {
-		return ErrStateElsewhere
+		return ErrExternalState
 	}
 	required, err := directory.ReadApplied(l.Snapshots, l.group.Snapshot)
 	if err != nil {
@@ -146,7 +146,7 @@ func (l *loader) resume() error {
 		}
 	}
 	if p.Index == 0 && required.Index > 0 {
-		return ErrStateElsewhere
+		return ErrExternalState
 	}
 	l.resumeIndex = max(p.Index, l.group.Snapshot.Index)
 	if err := p.CanResume(required, l.group.Snapshot); err != nil {

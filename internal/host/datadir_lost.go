@@ -29,7 +29,7 @@ func (h *Host) haltDeleted(cause error) {
 	h.halt("stopped this member: its data directory was deleted",
 		condition.New(condition.Lost, cause, remedy.Join(
 			remedy.Do(remedy.MountVolume, "Mount its volume, "),
-			remedy.Do(remedy.ReplaceMember, "or replace this member")), ErrCorrupt, ErrReplaced))
+			remedy.Do(remedy.ReplaceMember, "or replace this member")), ErrCorrupt, ErrDataDirLost))
 }
 
 // pin extends the lock's protection to the WAL's directory, which may be a mount point of its own.

@@ -47,9 +47,9 @@ var (
 	// limited size, and evicts the least recently used session. The outcome of the session's commands that got no
 	// response stays unknown.
 	ErrSessionExpired = errors.New("balsa: session expired")
-	// ErrAnswerLost means that a session's command was applied exactly once, but its result is not available on this
-	// member.
-	ErrAnswerLost = errors.New("balsa: the command was applied, but its result is lost")
+	// ErrResultUnavailable means that a session's command was applied exactly once, but its result is not available on
+	// this member.
+	ErrResultUnavailable = errors.New("balsa: the command was applied, but its result is lost")
 	// ErrReleased is wrapped, with ErrUnknownOutcome, by errors of commands whose session no longer wants their result.
 	ErrReleased = errors.New("the session has released the command; a client with several commands in flight must " +
 		"send the lowest serial as RequestID.Oldest")
@@ -58,15 +58,15 @@ var (
 	// ErrRemoved is wrapped, with ErrFailed, once this member was removed from the cluster.
 	ErrRemoved = condition.Sentinel(condition.Removed,
 		"balsa: this member was removed from the cluster; its data directory is obsolete")
-	// ErrReplaced reports a lost data directory. It is wrapped, with ErrFailed, if this member was started with an
+	// ErrDataDirLost reports a lost data directory. It is wrapped, with ErrFailed, if this member was started with an
 	// empty data directory while the cluster knows its ID with another one. It is also wrapped after an interrupted
 	// replacement.
-	ErrReplaced = datadir.ErrReplaced
+	ErrDataDirLost = datadir.ErrDataDirLost
 	// ErrCorrupt is wrapped by errors about a corrupt or missing file of the data directory.
 	ErrCorrupt = datadir.ErrCorrupt
-	// ErrBegunTwice reports a duplicate bootstrap. It is wrapped, with ErrFailed, if this member has bootstrapped a
-	// cluster that already existed.
-	ErrBegunTwice = datadir.ErrBegunTwice
+	// ErrDuplicateBootstrap reports a duplicate bootstrap. It is wrapped, with ErrFailed, if this member has
+	// bootstrapped a cluster that already existed.
+	ErrDuplicateBootstrap = datadir.ErrDuplicateBootstrap
 	// ErrFenced is wrapped by the error of a member whose cluster was replaced by a recovery plan (ADR 29).
 	ErrFenced = datadir.ErrFenced
 	// ErrDiverged is wrapped, with ErrFailed, if this member has applied entries differently from a majority.

@@ -56,7 +56,7 @@ type Outcomes struct{ Applied, Refused, Unknown uint64 }
 // count records the outcome of one proposal.
 func (o *Outcomes) count(err error) {
 	switch {
-	case err == nil, errors.Is(err, ErrAnswerLost): // it was applied
+	case err == nil, errors.Is(err, ErrResultUnavailable): // it was applied
 		o.Applied++
 	case errors.Is(err, ErrUnknownOutcome):
 		o.Unknown++

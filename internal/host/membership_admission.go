@@ -101,7 +101,7 @@ func (h *Host) Refused(peer raft.NodeID, verdict wire.Verdict, reason string) {
 	if verdict != wire.WrongIncarnation {
 		return
 	}
-	err := condition.New(condition.Lost, errorf("%w: member %x has rejected it", ErrReplaced, uint64(peer)),
+	err := condition.New(condition.Lost, errorf("%w: member %x has rejected it", ErrDataDirLost, uint64(peer)),
 		remedy.Join(
 			remedy.Do(remedy.MountVolume, "Mount its volume. "),
 			remedy.Do(remedy.EnableAutoReplace,

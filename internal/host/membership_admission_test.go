@@ -118,7 +118,7 @@ func TestRejectedWithALog(t *testing.T) {
 	}
 	m.host.Refused(2, wire.WrongIncarnation, "another incarnation")
 	m.work()
-	if err := m.group.Err(); !errors.Is(err, ErrReplaced) {
+	if err := m.group.Err(); !errors.Is(err, ErrDataDirLost) {
 		t.Errorf("with an empty directory: %v", err)
 	}
 	c.elect(1)

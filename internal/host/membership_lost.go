@@ -48,7 +48,7 @@ func (h *Host) Expect(id raft.GroupID) error {
 
 // Discard makes dir an empty data directory with the identity id, for which Replacing is true. It locks dir, calls
 // await, and changes nothing if that fails. The previous contents move to the subdirectory corrupt/replaced.
-// After a crash the directory is unchanged, complete, or rejected with ErrReplaced.
+// After a crash the directory is unchanged, complete, or rejected with ErrDataDirLost.
 func Discard(fsys vfs.FS, dir string, id Identity, await func() error) error {
 	return datadir.Replace(fsys, dir, datadir.Identity(id), datadir.OfStateMachine, await)
 }

@@ -27,7 +27,7 @@ func Open(config Config) (_ *Host, err error) {
 	}
 	state, err := datadir.Inspect(fsys, dir)
 	defer func() {
-		if errors.Is(err, ErrReplaced) && state.Kind == datadir.Forked { // it must not be replaced
+		if errors.Is(err, ErrDataDirLost) && state.Kind == datadir.Forked { // it must not be replaced
 			err = errorf("%w: %w", ErrFailed, state.Condition())
 		}
 		if err != nil {

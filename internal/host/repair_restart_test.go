@@ -59,7 +59,7 @@ func TestRebuildNeedsItsSummary(t *testing.T) {
 	summary, err := directory.UnfinishedRebuild(r.victim.fs, "data")
 	r.must(err)
 	r.must(r.victim.fs.Flip(summary, 0, 1))
-	if err := r.tryStart(); !errors.Is(err, ErrReplaced) {
+	if err := r.tryStart(); !errors.Is(err, ErrDataDirLost) {
 		t.Errorf("the second start returns %v", err)
 	}
 }
@@ -252,7 +252,7 @@ func TestWALOlderThanOwnSnapshotIsRejected(t *testing.T) {
 	for _, name := range names {
 		r.must(datadir.WriteFile(r.victim.fs, name, strings.NewReader(string(contents(t, old, name)))))
 	}
-	if err := r.victim.startError(); !errors.Is(err, ErrReplaced) {
+	if err := r.victim.startError(); !errors.Is(err, ErrDataDirLost) {
 		t.Errorf("the start returns %v", err)
 	}
 }

@@ -318,7 +318,7 @@ func TestStaleSummaryIsNotUsed(t *testing.T) {
 		r.must(datadir.WriteFile(r.victim.fs, name, bytes.NewReader(contents(t, stale, name))))
 	}
 	r.deleteWAL()
-	if err := r.tryStart(); !errors.Is(err, ErrReplaced) {
+	if err := r.tryStart(); !errors.Is(err, ErrDataDirLost) {
 		t.Errorf("the start returns %v", err)
 	}
 }

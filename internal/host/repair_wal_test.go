@@ -78,7 +78,7 @@ func TestMemberWithoutWALDoesNotStart(t *testing.T) {
 				t.Errorf("%s, without %s*: ReadFolder returns %v", name, prefix, err)
 			}
 			for range 2 { // the first attempt must not leave a new WAL
-				if _, err := Open(m.config()); !errors.Is(err, ErrReplaced) {
+				if _, err := Open(m.config()); !errors.Is(err, ErrDataDirLost) {
 					t.Fatalf("%s, without %s* of %v: Open returns %v", name, prefix, files, err)
 				}
 			}

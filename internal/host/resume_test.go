@@ -32,12 +32,12 @@ func TestResume(t *testing.T) {
 	r.victim.fs = copied
 	r.victim.start()
 	r.victim.host.Stamps().Verify(1, seen)
-	r.expectStoppedForGood(ErrReplaced)
+	r.expectStoppedForGood(ErrDataDirLost)
 
 	config, other := r.victim.config(), j.Floor
 	other.Own.Index++
 	config.Resume.Floor = &other
-	if _, err := Open(config); !errors.Is(err, ErrReplaced) {
+	if _, err := Open(config); !errors.Is(err, ErrDataDirLost) {
 		t.Fatalf("with the floor of another log: %v", err)
 	}
 	config.Resume.Floor = &j.Floor
@@ -54,7 +54,7 @@ func TestResume(t *testing.T) {
 	r.must(err)
 	for i, crashed := range append(crashes, disk.CrashClone(memfs.CrashConfig{})) {
 		r.victim.fs, r.sent = crashed, newRecoveryRun(t, memoryMachines).sent
-		if errors.Is(r.tryStart(), ErrReplaced) && i < len(crashes) {
+		if errors.Is(r.tryStart(), ErrDataDirLost) && i < len(crashes) {
 			continue
 		}
 		r.victim.start()

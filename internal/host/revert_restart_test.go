@@ -48,7 +48,7 @@ func TestRevertIsDetectedAfterSecondFailure(t *testing.T) {
 			if r.victim.host.Stamps().Verify(1, r.leader.host.Stamps().Recorded(3, 1)) == nil {
 				t.Error("the handshake succeeds")
 			}
-			r.expectStoppedForGood(ErrReplaced)
+			r.expectStoppedForGood(ErrDataDirLost)
 		})
 	}
 }
@@ -56,7 +56,7 @@ func TestRevertIsDetectedAfterSecondFailure(t *testing.T) {
 func TestSupersededDirectoryDoesNotRestart(t *testing.T) {
 	r := newBareQuorum(t)
 	r.victim.host.Directories().Supersede(1)
-	r.expectStoppedForGood(ErrReplaced)
+	r.expectStoppedForGood(ErrDataDirLost)
 }
 
 // TestCommittedEntryIsNotOverwritten: a leader that a reverted member has helped to elect is missing the last entry.

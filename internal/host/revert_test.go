@@ -29,7 +29,7 @@ func TestLostWriteIsNeverReplaced(t *testing.T) {
 	datadir.SetMarker(config.FS, "data/"+datadir.Replacement.Clearing, true)
 	_, interrupted := Open(config)
 	for _, err := range []error{running, reopened, interrupted} {
-		if !errors.Is(err, ErrLostWrite) || errors.Is(err, ErrReplaced) {
+		if !errors.Is(err, ErrLostWrite) || errors.Is(err, ErrDataDirLost) {
 			t.Errorf("got %v", err)
 		}
 	}

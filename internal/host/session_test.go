@@ -49,7 +49,7 @@ func (m *member) reply(p *Proposal) string {
 	if !isClosed(p.Done()) {
 		return outcome
 	}
-	if i, err := m.group.Outcome(p); errors.Is(err, ErrAnswerLost) {
+	if i, err := m.group.Outcome(p); errors.Is(err, ErrResultUnavailable) {
 		return fmt.Sprintf("response lost, applied at %d", i)
 	}
 	switch b, stored, duplicate := p.Answer(); {

@@ -58,6 +58,6 @@ func (g *shardGroup) checkDuplicateBootstrap(from raft.NodeID, m raft.Message) b
 	g.fail(errorf("%w: this member bootstrapped the group alone, but member %x leads it from another bootstrap. "+
 		"The writes that were acknowledged here are not in that group. Remove the group here, and join it without "+
 		"its initial members",
-		ErrBegunTwice, uint64(from)))
+		ErrDuplicateBootstrap, uint64(from)))
 	return true
 }

@@ -1,47 +1,128 @@
-// Package node is the runtime behind balsa.Node and balsa.Host, as far as it needs no types of package balsa.
-// A Process connects a host to a transport, responds to queries, detects peers that are down, publishes a new address,
-// and replaces a lost data directory.
 package node
 
 import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"log/slog"
+	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/abspath"
+	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
-	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/trace"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// The first group of a process, whose configuration is the cluster's membership.
-const (
-	SoleGroup  raft.GroupID = 1         // of balsa.Open
-	HostsGroup raft.GroupID = 1<<64 - 1 // of balsa.OpenHost; no other group can have this number
-)
-
-// GroupIDBits is the number of low bits of a group's number that are the application's ID.
-const GroupIDBits = 48
-
-// Config is the part of a balsa.Config that a Process uses, with its defaults filled in.
 type Config struct {
-	transport.Config // without the data directory's identity, and the callbacks that a Process implements
+	Dir               string
+	ID                NodeID
+	ClusterID         uint64
+	Members           []Member
+	UnsafeBootstrap   bool
+	Join              uint64
+	AutoReplace       bool
+	UnsafeRejoin      bool
+	Listen            string
+	ListenAlso        []string
+	Advertise         string
+	Addresses         map[NodeID]string
+	Seek              func(ctx context.Context) []string
+	Network           transport.Network
+	TLS               *TLS
+	HeartbeatInterval time.Duration
+	ElectionTimeout   time.Duration
+	StepDownTimeout   time.Duration
+	AutoTransfer      bool
+	ClockDrift        float64
+	CommandBytesMax   int
+	PendingBytesMax   int
+	SnapshotLogBytes  int64
+	SnapshotEntries   uint64
+	SnapshotInterval  time.Duration
+	CompressSnapshots bool
+	LogTailBytes      int64
+	LogTailEntries    uint64
+	ScrubInterval     time.Duration
+	Archive           *Archive
+	Tracer            trace.Tracer
+	Meter             trace.Meter
+	Logger            *slog.Logger
+	Progress          func(host.Progress)
+	MaySnapshot       func(written int64) error
+	FS                vfs.FS
 
-	FS              vfs.FS
-	Dir             string
-	InitialMembers  []raft.NodeID
-	Addresses       map[raft.NodeID]string
-	ElectionTimeout time.Duration
-	AutoReplace     bool
-	ManyGroups      bool
-	HasServerPeers  bool // see startup.Options
-	IsTraced        bool
-	Progress        func(host.Progress) // may be nil
-	PeerKeys        *peerkey.Settings   // nil for a library
-	// Bootstrap is nil if any majority of the initial members may bootstrap.
-	Bootstrap *BootstrapConfig
-	// OnPeer is called when a peer is down, and with a nil error when it is back.
-	OnPeer func(raft.NodeID, error)
-	// Archived responds to the peers' query of that name.
-	Archived func(raft.GroupID, peerquery.ArchivedQuery) peerquery.Archived
+	// Locked, if set, is the data directory of a server that runs startup.Execute itself. Open then decides nothing.
+	Locked *datadir.Locked
+	// Resume has a Floor only for the action startup.Actions.Resume.
+	Resume resume.Options
+	// These are as in host.Config.
+	DefersReplay bool
+	Health       *health.Signal
+	OnTransfer   func(Term)
+	// HasServerPeers means that the peers are servers whose /version has Balsa's release.
+	HasServerPeers bool
+	// PeerKeys, if not nil, gives the member a peer key.
+	PeerKeys *peerkey.Settings
+	// SetsArchive prepares for Node.SetArchive.
+	SetsArchive bool
+
+	manyGroups bool   // set by OpenHost
+	flushLog   func() // set by Open and OpenHost
+}
+
+func (c Config) withDefaults() Config {
+	// Clone, so that the caller's slice is not aliased.
+	c.Members = slices.Clone(c.Members)
+	if c.HeartbeatInterval == 0 {
+		c.HeartbeatInterval = 100 * time.Millisecond
+	}
+	if c.ElectionTimeout == 0 {
+		c.ElectionTimeout = max(time.Second, 10*c.HeartbeatInterval)
+	}
+	if c.CommandBytesMax == 0 {
+		c.CommandBytesMax = host.DefaultCommandBytesMax
+	}
+	if c.PendingBytesMax == 0 {
+		c.PendingBytesMax = host.DefaultPendingBytesMax
+	}
+	if c.Logger == nil {
+		c.Logger = slog.Default()
+	}
+	if c.FS == nil {
+		c.FS = vfs.OS()
+	}
+	if self := slices.IndexFunc(c.Members, func(m Member) bool { return m.ID == c.ID }); self >= 0 {
+		c.Listen = cmp.Or(c.Listen, c.Members[self].Address)
+		if address := c.Members[self].Address; c.Advertise == "" && !transport.AnyPort(address) {
+			c.Advertise = address
+		}
+	}
+	return c
+}
+
+// withAbsoluteDir keeps a later os.Chdir from stopping the member. Another file system has no working directory.
+func (c Config) withAbsoluteDir() Config {
+	if c.FS == nil || c.FS == vfs.OS() {
+		c.Dir = abspath.Of(c.Dir)
+	}
+	return c
+}
+
+func (c Config) Cluster() uint64 {
+	if c.Join != 0 || len(c.Members) == 0 && c.Listen != "" {
+		return c.Join
+	}
+	b := binary.LittleEndian.AppendUint64(nil, c.ClusterID)
+	for _, id := range c.memberIDs() {
+		b = binary.LittleEndian.AppendUint64(b, uint64(id))
+	}
+	sum := sha256.Sum256(b)
+	return binary.LittleEndian.Uint64(sum[:])
 }

@@ -2,107 +2,64 @@ package node
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
 
 	"github.com/balsa-raft/balsa/internal/host"
-	"github.com/balsa-raft/balsa/internal/protocol/wire"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node/process"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
-// checkDataLost asks the peers, before the member starts, whether an empty directory means lost data. Otherwise a
-// majority of empty members could elect a leader before the survivor has rejected them. A bootstrap that is held needs
-// no such query, but OpenHost does, to return with the groups of a replaced host.
-func (p *Process) checkDataLost(ctx context.Context) error {
-	p.replacer = newReplacer(p.config, p.Host.Identity(), p.keys)
-	if p.IsWaiting() || p.config.Bootstrap != nil && !p.config.ManyGroups {
-		return nil
-	}
-	isNew := !p.Host.Replacing() && len(p.Host.Stored()) == 0
-	if p.config.AutoReplace && isNew && p.replacer.isLost(ctx) {
-		return p.Host.SetReplacing(true)
-	}
-	return nil
+func Replace(ctx context.Context, config Config) error {
+	config = config.withAbsoluteDir().withDefaults()
+	return replace(ctx, config, config.FS, datadir.OfStateMachine)
 }
 
-// ReplaceSelf completes the replacement of a running member, if it needs one. It calls admitted as the last step.
-func (p *Process) ReplaceSelf(admitted func() error) {
-	r := p.replacer
-	defer close(r.done)
-	if !p.awaitAdded() || !p.awaitBootstrap() {
-		return
+// ReplaceLocked is Replace for a server, which has locked the directory. It keeps the operator's files, such as
+// certificates.
+func ReplaceLocked(ctx context.Context, config Config, dir *datadir.Locked) error {
+	config.Dir = dir.Dir
+	return replace(ctx, config.withDefaults(), dir, datadir.OfOperator)
+}
+
+// replace locks the data directory through locking. config has its defaults filled in.
+func replace(ctx context.Context, config Config, locking vfs.FS, others datadir.Owner) error {
+	if err := errors.Join(ctx.Err(), config.validate()); err != nil {
+		return err
 	}
-	r.self.ClusterID = p.Host.Identity().ClusterID // it was zero while this server waited to be added
-	if !p.awaitLost() {
-		return
-	}
-	r.lost.Store(true)
-	err := p.Host.SetReplacing(true)
-	if err == nil {
-		if !p.awaitRecorded() {
-			return
-		}
-		err = admitted()
-	}
-	if p.Ctx.Err() != nil {
-		return
-	}
-	if err == nil {
-		err = p.Host.SetReplacing(false)
-	}
+	dir, err := datadir.Find(config.FS, config.Dir)
 	if err != nil {
-		p.Members.Fail(err)
-		return
+		return errorf("balsa: %w", err)
 	}
-	p.config.Logger.Info("rejoined the cluster with a new data directory", "data-dir", p.config.Dir)
-}
-
-// Replaced is closed when ReplaceSelf returns.
-func (p *Process) Replaced() <-chan struct{} { return p.replacer.done }
-
-// LossState reports whether the log is empty, and whether this member is replacing a lost data directory. If neither
-// holds, it will not learn of a loss any more.
-func (p *Process) LossState() (isEmpty, isReplacing bool) {
-	return readLossState(p.Members.Status, p.Host.Replacing)
-}
-
-func readLossState(status func() host.Status, replacing func() bool) (isEmpty, isReplacing bool) {
-	//mutant:later replacement-read-before-the-log
-	isEmpty = status().LastIndex == 0 // first: Replacing becomes true only while the log is empty
-	isReplacing = replacing()
-	return isEmpty, isReplacing
-}
-
-// awaitLost returns true once this member is known to have lost its data directory, and false once it has a log.
-func (p *Process) awaitLost() bool {
-	for {
-		switch empty, replacing := p.LossState(); {
-		case replacing:
-			return true
-		case !empty || !p.config.AutoReplace:
-			return false
-		case !p.replacer.pause(p.Ctx) || p.Members.Err() != nil:
-			return false
-		case p.Members.Status().LastIndex == 0 && p.replacer.isLost(p.Ctx): // with Config.Join it dials no peer
-			p.Host.Refused(0, wire.WrongIncarnation, "a peer lists another data directory")
+	config.Dir = dir
+	if config.anyCluster() {
+		stored, err := host.ReadIdentity(config.FS, config.Dir)
+		if err != nil {
+			return errorf("balsa: the cluster of %s is unknown: set Config.Join, or open an empty directory with "+
+				"Config.AutoReplace: %w", config.Dir, err)
 		}
+		config.Join = stored.ClusterID
 	}
-}
-
-// awaitRecorded requests the replacement until it is committed and durable in the local log. It returns false if the
-// member stops.
-func (p *Process) awaitRecorded() bool {
-	for r := p.replacer; ; {
-		s := p.Members.Status()
-		self, _ := s.Configuration.Member(p.config.ID)
-		if self.Incarnation == r.self.Incarnation && s.Configuration.Index <= min(s.CommitIndex, s.DurableIndex) {
-			return true
-		}
-		if !r.pause(p.Ctx) || p.Members.Err() != nil {
-			return false
-		}
-		// After Replace the leader is about to dial, and a request to no peer would warn of a lost quorum.
-		if p.Members.Status().Leader == 0 {
-			if peers := r.peers(p.Ctx); len(peers) > 0 {
-				r.request(p.Ctx, peers)
-			}
-		}
+	id := host.Identity{ClusterID: config.Cluster(), Member: config.ID, Incarnation: newRand().Uint64() | 1}
+	wasRenamed, err := datadir.Checked(config.FS, func(files vfs.FS) bool {
+		former, _ := host.ReadFormer(files, config.Dir) // the identity may be missing or corrupt
+		return slices.Contains(former, id.ClusterID)
+	})
+	if wasRenamed {
+		return fmt.Errorf("balsa: the cluster of %s was restored or forced, and has a new ID: to replace this member, "+
+			"set Config.Join instead of Config.Members", config.Dir)
 	}
+	if err != nil && !errors.Is(err, fs.ErrPermission) { // the data directory may be beside another user's
+		return errorf("balsa: %s was not replaced: make it readable, or use an empty directory: %w", config.Dir, err)
+	}
+	err = datadir.Replace(locking, config.Dir, datadir.Identity(id), others,
+		func() error { return process.RequestReplacement(ctx, config.process(), id) })
+	if err == nil {
+		config.Logger.Warn("replaced the data directory; any former contents are in its subdirectory corrupt/replaced",
+			"data-dir", config.Dir)
+	}
+	return err
 }

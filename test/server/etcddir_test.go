@@ -7,11 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testserver"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -28,8 +29,8 @@ func TestEveryOpenRejectsEtcdsDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, errServer := testserver.Open(t.Context(), c)
-	_, errNode := balsa.Open(t.Context(), c.BootstrapConfig(c.Identity), kv.New())
-	_, errHost := balsa.OpenHost(t.Context(), c.BootstrapConfig(c.Identity))
+	_, errNode := node.Open(t.Context(), c.BootstrapConfig(c.Identity), storemachine.InMemory(kv.New()))
+	_, errHost := node.OpenHost(t.Context(), c.BootstrapConfig(c.Identity))
 	for i, err := range []error{errServer, errNode, errHost} {
 		if err == nil || !strings.Contains(err.Error(), "has etcd's data") {
 			t.Errorf("call %d: %v", i, err)

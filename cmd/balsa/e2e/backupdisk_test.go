@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -45,8 +46,8 @@ func smallStore(t *testing.T) *kv.Store {
 }
 
 // alone returns the configuration of a one-member cluster.
-func alone(dir string) balsa.Config {
-	return balsa.Config{Dir: dir, ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:70001"}}}
+func alone(dir string) node.Config {
+	return node.Config{Dir: dir, ID: 1, Members: []node.Member{{ID: 1, Address: "127.0.0.1:70001"}}}
 }
 
 // TestBackupOnDisk: reading and restoring a data directory or an etcd file gives the same result through disk as

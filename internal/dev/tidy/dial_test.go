@@ -36,10 +36,12 @@ var (
 	// ones that are documented to dial TCP.
 	defaultNetwork = []string{
 		transportDir + "/net.go:tcp", transportDir + "/net.go:network", transportDir + "/socket.go:ListenAt",
-		"internal/node/listen.go:bind",
-		transportDir + "/ask.go:Ask", "lookup.go:FindMember", "lookup.go:FindMemberByAddress",
+		"internal/node/process/listen.go:bind",
+		transportDir + "/ask.go:Ask",
+		"network.go:FindMember", "network.go:FindMemberByAddress",
+		"internal/node/lookup.go:FindMember", "internal/node/lookup.go:FindMemberByAddress",
 		"internal/network/endpoint/dial.go:Dial",
-		"internal/node/rediscovery_proxy.go:isOwnIP", // a route lookup, which reaches no peer
+		"internal/node/process/rediscovery_proxy.go:isOwnIP", // a route lookup, which reaches no peer
 	}
 )
 

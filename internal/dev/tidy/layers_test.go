@@ -75,9 +75,6 @@ var aboveLibrary = []layer{
 	{trees: []string{"test/server"}, tests: serverModules},
 }
 
-// unlayered are trees that every layer but raft may import. They may import no third-party module.
-var unlayered = []string{"internal/capability"}
-
 const (
 	root = "." // the package that users import; as a tree it has no other package
 	base = "internal/base"
@@ -121,7 +118,7 @@ func TestLayersPlanted(t *testing.T) {
 
 func checkLayers(src *source) (found []finding) {
 	for _, f := range src.files {
-		if i, _ := layerOf(f.dir); i < 0 && !inAny(f.dir, unlayered) {
+		if i, _ := layerOf(f.dir); i < 0 {
 			found = append(found, src.at(f.ast.Package, "%s is in no layer: move it below one", f.dir))
 			continue
 		}
@@ -139,12 +136,6 @@ func mayImport(f *file, spec *ast.ImportSpec) bool {
 	p := importPath(spec)
 	dir, own := ownDir(spec)
 	isStandard := !strings.Contains(strings.Split(p, "/")[0], ".")
-	if inAny(f.dir, unlayered) {
-		return own || isStandard
-	}
-	if own && inAny(dir, unlayered) {
-		return f.dir != "raft"
-	}
 	i, _ := layerOf(f.dir)
 	switch {
 	case own:

@@ -73,7 +73,8 @@ func checkSignatures(t *testing.T, src *source) (found []finding) {
 			if isInternal(part) {
 				at = o.Pos()
 			}
-			if isInternal(part) && !isAlias(o) {
+			isEntryField := o.Name() == "Entry" && o.Pkg().Path() == modulePath // its comment lists them: see ADR 53
+			if isInternal(part) && !isAlias(o) && !isEntryField {
 				found = append(found, src.at(at, "%s gets %s from an internal type: declare it here", o.Name(),
 					part.Name()))
 				continue

@@ -49,6 +49,11 @@ func loadValues(t *testing.T) values {
 			v.load(p)
 		}
 	}
+	for name, val := range maps.Clone(v.values) { // package node fills in the defaults of balsa.Config
+		if field, ok := strings.CutPrefix(name, "node.Config."); ok {
+			v.values["balsa.Config."+field] = val
+		}
+	}
 	moduleValues = v.values
 	return moduleValues
 }

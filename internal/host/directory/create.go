@@ -51,8 +51,8 @@ type Beginning struct {
 	small bool // State writes only the applied index: see writeMetadata
 }
 
-// ErrFolderInUse is wrapped by the error of Begin for a directory that is not empty.
-var ErrFolderInUse = datadir.ErrNotEmpty
+// ErrDataDirNotEmpty is wrapped by the error of Begin for a directory that is not empty.
+var ErrDataDirNotEmpty = datadir.ErrNotEmpty
 
 // Begin bootstraps dir as the data directory of a member with an initial state. dir must be new, empty, or left by an
 // incomplete Begin. After an error no member can start in it until Begin has succeeded or it is emptied.
@@ -135,7 +135,7 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 		return nil
 	case err == nil:
 		return errorf("balsa: %s is the data directory of member %x of cluster %x, and was not changed: %w",
-			dir, uint64(o.Member), o.ClusterID, ErrFolderInUse)
+			dir, uint64(o.Member), o.ClusterID, ErrDataDirNotEmpty)
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}
@@ -144,7 +144,7 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 		return errorf("balsa: check that %s is empty: %w", dir, err)
 	}
 	if len(names) > 0 {
-		return errorf("balsa: %s contains %q; use an empty directory: %w", dir, names[0], ErrFolderInUse)
+		return errorf("balsa: %s contains %q; use an empty directory: %w", dir, names[0], ErrDataDirNotEmpty)
 	}
 	return nil
 }

@@ -35,7 +35,7 @@ func (y *History) RevertError() error {
 	switch {
 	case len(y.stopped.Reverts) == 0:
 		return nil
-	case len(y.stopped.LostWrites) > 0: // ErrReplaced would cause the directory to be replaced
+	case len(y.stopped.LostWrites) > 0: // ErrDataDirLost would cause the directory to be replaced
 		return y.stopped.LostWrites[0].Err(y.config.Dir)
 	}
 	return y.stopped.Reverts[0].Err(y.config.Dir, y.config.identity().Member)

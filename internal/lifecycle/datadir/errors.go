@@ -12,14 +12,14 @@ import (
 
 // Package host exports these errors.
 var (
-	ErrFailed   = errors.New("balsa: stopped after a failure")
-	ErrCorrupt  = condition.Sentinel(condition.Corrupt, "balsa: corrupt data directory")
-	ErrFenced   = condition.Sentinel(condition.Fenced, "balsa: this member is fenced")
-	ErrReplaced = condition.Sentinel(condition.Lost,
+	ErrFailed      = errors.New("balsa: stopped after a failure")
+	ErrCorrupt     = condition.Sentinel(condition.Corrupt, "balsa: corrupt data directory")
+	ErrFenced      = condition.Sentinel(condition.Fenced, "balsa: this member is fenced")
+	ErrDataDirLost = condition.Sentinel(condition.Lost,
 		"balsa: this member's data directory is empty, and the cluster knows it with another one")
-	ErrBegunTwice = condition.Sentinel(condition.BootstrappedTwice, "balsa: the cluster was bootstrapped twice")
-	ErrDiverged   = condition.Sentinel(condition.Diverged, "balsa: this member's state has diverged from the majority")
-	ErrLostWrite  = condition.Sentinel(condition.LostWrite, "balsa: the cluster has lost committed writes")
+	ErrDuplicateBootstrap = condition.Sentinel(condition.BootstrappedTwice, "balsa: the cluster was bootstrapped twice")
+	ErrDiverged           = condition.Sentinel(condition.Diverged, "balsa: this member's state has diverged from the majority")
+	ErrLostWrite          = condition.Sentinel(condition.LostWrite, "balsa: the cluster has lost committed writes")
 )
 
 // Condition returns what keeps the member from starting, or nil. For a host, Forked and Diverged concern some groups.
@@ -29,7 +29,7 @@ func (s State) Condition() error {
 		return s.LostWrites[0].Err(s.Dir)
 	case Discarding:
 		return condition.New(condition.HalfReplaced, fmt.Errorf("balsa: the replacement of %s was interrupted", s.Dir),
-			remedy.Do(remedy.EnableAutoReplace, "Call balsa.Replace, or set Config.AutoReplace"), ErrReplaced)
+			remedy.Do(remedy.EnableAutoReplace, "Call balsa.Replace, or set Config.AutoReplace"), ErrDataDirLost)
 	case Recovering:
 		return s.interruptedRecovery()
 	case Canceled:
@@ -49,7 +49,7 @@ func (s State) Condition() error {
 			"embed do: start one of them on it", s.Dir)
 	case Unidentified:
 		if errors.Is(s.Err, ErrCorrupt) {
-			return condition.New(condition.Unusable, s.Err, nil, ErrReplaced)
+			return condition.New(condition.Unusable, s.Err, nil, ErrDataDirLost)
 		}
 		return PromisesLost(fmt.Errorf("%s has a WAL or snapshots, but no identity file", s.Dir))
 	case ForeignStore:
@@ -110,7 +110,7 @@ func AdviseOnCorrupt(err error) error {
 // PromisesLost returns the error for a member that has lost its term and vote, which is equivalent to a lost disk.
 func PromisesLost(cause error) error {
 	cause = errorf("%w: %w; this member cannot tell what it has promised, and must not vote", ErrCorrupt, cause)
-	return condition.New(condition.Unusable, cause, replaceOrRestore(), ErrReplaced)
+	return condition.New(condition.Unusable, cause, replaceOrRestore(), ErrDataDirLost)
 }
 
 // Mismatch is the error for a state machine and a log that do not belong together.
@@ -118,7 +118,7 @@ func Mismatch(cause error) error {
 	return condition.New(condition.Unusable, cause, remedy.Join(
 		remedy.Do(remedy.PutBackDirectory,
 			"Put back the state that belongs to this data directory, or delete the state, "),
-		remedy.Do(remedy.ReplaceMember, "or replace this member")), ErrCorrupt, ErrReplaced)
+		remedy.Do(remedy.ReplaceMember, "or replace this member")), ErrCorrupt, ErrDataDirLost)
 }
 
 // FencedError returns the error for a member whose cluster was replaced by successor.
@@ -137,7 +137,7 @@ func FencedError(dir string, cluster, successor uint64) error {
 func BootstrappedTwiceError(dir string, witness raft.NodeID) error {
 	return condition.New(condition.BootstrappedTwice, errorf("%w: this server bootstrapped a second cluster in the "+
 		"empty directory %s, but member %x has the original one: keep that member's data. The writes that were "+
-		"acknowledged here are not in the original cluster", ErrBegunTwice, dir, uint64(witness)),
+		"acknowledged here are not in the original cluster", ErrDuplicateBootstrap, dir, uint64(witness)),
 		remedy.Join(
 			remedy.Do(remedy.EmptyDirectory, "Move this directory aside. "),
 			remedy.Do(remedy.ReplaceMember, "Then replace this member, and let it join with an empty directory. "),
@@ -161,7 +161,7 @@ func (r Revert) Err(dir string, member raft.NodeID) error {
 		remedy.Do(remedy.ReplaceMember,
 			"or, unless the member is running elsewhere, move this one aside and replace member %x. ", uint64(member)),
 		remedy.Do(remedy.PlanRecovery,
-			"If the other members have no quorum, keep all directories and recover from quorum loss")), ErrReplaced)
+			"If the other members have no quorum, keep all directories and recover from quorum loss")), ErrDataDirLost)
 }
 
 // Err describes the lost write.

@@ -86,7 +86,7 @@ func (s *State) detectIncompleteRestore(fsys vfs.FS) error {
 	s.Kind = Unusable
 	cause := errorf("%w: %s has only a part of a restore, without its snapshot, so copy all of it again", ErrCorrupt,
 		s.Dir)
-	s.Err = condition.New(condition.Unusable, cause, replaceOrRestore(), ErrReplaced)
+	s.Err = condition.New(condition.Unusable, cause, replaceOrRestore(), ErrDataDirLost)
 	return nil
 }
 

@@ -6,10 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
-	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
-	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -91,27 +88,6 @@ type Survivor struct {
 	// AwaitsBootstrap means that it knows this server as an initial member that has never run.
 	AwaitsBootstrap bool
 	IsRunning       func(context.Context) bool
-}
-
-// Options are the additional argument with which a server opens its node.
-type Options struct {
-	// Locked is set if the call is an action of Execute. It then decides nothing.
-	Locked *datadir.Locked
-	// Host.Resume has a Floor only for the action Resume.
-	Host HostOptions
-	// HasServerPeers means that the peers are servers whose /version has Balsa's release.
-	HasServerPeers bool
-	// HasNoPreviousPeers means that no earlier cluster can dial the member, as on a test's own network.
-	HasNoPreviousPeers bool
-	// PeerKeys, if not nil, gives the member a peer key.
-	PeerKeys *peerkey.Settings
-}
-
-// HostOptions are the fields of host.Config that only a server sets.
-type HostOptions struct {
-	Resume       resume.Options
-	DefersReplay bool
-	Health       *health.Signal
 }
 
 // failedAs returns the state of a directory whose member has failed to open with err, or "" if the table has none.

@@ -236,7 +236,7 @@ var errAwaitsReplacement = errors.New("this member has lost its data directory, 
 func errOtherBootstrap(self, peer raft.NodeID) error {
 	return condition.New(condition.SecondCluster,
 		errprefix.Errorf("%w: %w: there are two clusters: the logs of members %x and %x are from different bootstraps",
-			transport.ErrRejected, host.ErrBegunTwice, uint64(self), uint64(peer)),
+			transport.ErrRejected, host.ErrDuplicateBootstrap, uint64(self), uint64(peer)),
 		remedy.Join(
 			remedy.Do(remedy.KeepDirectory, "Keep all data directories, "),
 			remedy.Do(remedy.MountAllVolumes, "and check that every member has its volume mounted")))

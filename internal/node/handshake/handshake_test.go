@@ -116,7 +116,7 @@ func (p *pair) expect(t *testing.T, want string) {
 	switch err := p.guard.Vet(transport.Meeting{Peer: 2, Called: p.has("called"), Ask: p.ask}); {
 	case err == nil:
 		got = "connects"
-	case errors.Is(err, host.ErrBegunTwice) && errors.Is(err, transport.ErrRejected):
+	case errors.Is(err, host.ErrDuplicateBootstrap) && errors.Is(err, transport.ErrRejected):
 		got = "rejects"
 	}
 	if got += p.stoppedAs; got != want {

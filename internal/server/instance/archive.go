@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"path/filepath"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
-	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
 	"github.com/balsa-raft/balsa/internal/server/member/backups"
 	"github.com/balsa-raft/balsa/internal/store/auth"
@@ -33,27 +32,10 @@ func (r *run) loadBackupPolicy() (err error) {
 }
 
 // completeArchive adds the server's defaults.
-func (r *run) completeArchive(a balsa.Archive) *balsa.Archive {
+func (r *run) completeArchive(a node.Archive) *node.Archive {
 	a.LogInterval = r.BackupLogInterval()
 	a.LogBytesMax = cmp.Or(a.LogBytesMax, r.Disk.Tightest(0).ArchiveLogBytes())
 	return &a
-}
-
-// ConcurrentSnapshots tells the node that several snapshots may be open at once. Otherwise a slow upload would block
-// log compaction.
-func (memoryStore) ConcurrentSnapshots() {}
-
-// ConcurrentSnapshots is the same marker as memoryStore's.
-func (diagnosedStore) ConcurrentSnapshots() {}
-
-var _, _ capability.WriteClassifier = memoryStore{}, diagnosedStore{}
-
-func (memoryStore) IsClientWrite(command []byte, sameRevision bool) bool {
-	return isClientWrite(command, sameRevision)
-}
-
-func (diagnosedStore) IsClientWrite(command []byte, sameRevision bool) bool {
-	return isClientWrite(command, sameRevision)
 }
 
 // isClientWrite defines what a recovery can lose: a change of keys, leases, users, roles or authentication. A kind of

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -85,7 +85,7 @@ func testAuditedUserAtAMemberThatLags(t *testing.T) {
 	})
 	<-s.Ready()
 	c, root, _ := s.withUsers(t)
-	propose := func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+	propose := func(ctx context.Context, c kv.Command) (node.Result[kv.Response], error) {
 		defer store.late.Store(c.Put == nil && store.late.Load())
 		return s.node.Node.Propose(ctx, c)
 	}

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -228,8 +228,8 @@ func testWatchFromBeforeUsers(t *testing.T) {
 // delayPuts blocks puts before they are proposed.
 func (s *testServer) delayPuts(
 	arrived, resume chan struct{},
-) func(context.Context, kv.Command) (balsa.Result[kv.Response], error) {
-	return func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+) func(context.Context, kv.Command) (node.Result[kv.Response], error) {
+	return func(ctx context.Context, c kv.Command) (node.Result[kv.Response], error) {
 		if c.Put != nil {
 			close(arrived)
 			<-resume

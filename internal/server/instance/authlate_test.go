@@ -11,13 +11,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/status"
+
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc/status"
 )
 
 // rejectsUnauthenticated fails the test if an unauthenticated client can make one of the calls.
@@ -103,7 +104,7 @@ func testAnonymousClientsAtALaggingMember(t *testing.T) {
 		store.late.Store(false)
 		return nil
 	}
-	propose := func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+	propose := func(ctx context.Context, c kv.Command) (node.Result[kv.Response], error) {
 		defer store.late.Store(false)
 		return s.node.Node.Propose(ctx, c)
 	}

@@ -7,7 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/rpc"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -18,8 +18,8 @@ import (
 
 func benchServer(b *testing.B) *testServer {
 	s := start(b, nil)
-	respond := func(context.Context, kv.Command) (balsa.Result[kv.Response], error) {
-		return balsa.Result[kv.Response]{Value: kv.Response{Put: &kv.PutResponse{Revision: 7}}}, nil
+	respond := func(context.Context, kv.Command) (node.Result[kv.Response], error) {
+		return node.Result[kv.Response]{Value: kv.Response{Put: &kv.PutResponse{Revision: 7}}}, nil
 	}
 	s.node.propose.Store(&respond)
 	return s

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -16,7 +16,7 @@ func TestQueuesCheckBeforeProposing(t *testing.T) { simulate(t, testQueuesCheckB
 func testQueuesCheckBeforeProposing(t *testing.T) {
 	s := start(t, nil)
 	c, _, reader := s.withUsers(t)
-	propose := func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+	propose := func(ctx context.Context, c kv.Command) (node.Result[kv.Response], error) {
 		if c.Txn != nil || c.DeleteRange != nil || c.LeaseGrant != nil {
 			t.Errorf("proposed: %+v", c)
 		}

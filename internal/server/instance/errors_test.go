@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -132,9 +133,9 @@ func TestTimeouts(t *testing.T) { simulate(t, testTimeouts) }
 
 func testTimeouts(t *testing.T) {
 	s := start(t, func(c *Config) { c.Timeout = 30 * time.Millisecond })
-	wait := func(ctx context.Context, _ kv.Command) (balsa.Result[kv.Response], error) {
+	wait := func(ctx context.Context, _ kv.Command) (node.Result[kv.Response], error) {
 		<-ctx.Done()
-		return balsa.Result[kv.Response]{}, fmt.Errorf("%w: %w", balsa.ErrUnknownOutcome, ctx.Err())
+		return node.Result[kv.Response]{}, fmt.Errorf("%w: %w", balsa.ErrUnknownOutcome, ctx.Err())
 	}
 	s.node.propose.Store(&wait)
 	for _, ctx := range []func() (context.Context, context.CancelFunc){

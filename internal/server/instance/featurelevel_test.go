@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
@@ -122,7 +122,7 @@ func crashBeforePublish(t *testing.T, configs []Config) []Config {
 	}
 	eventually(t, "initial members to be known", func() bool {
 		return !slices.ContainsFunc(nodes, func(n raftnode.Node) bool {
-			return slices.ContainsFunc(n.Status().Members, func(m balsa.Member) bool { return m.Incarnation == 0 })
+			return slices.ContainsFunc(n.Status().Members, func(m node.Member) bool { return m.Incarnation == 0 })
 		})
 	})
 	return configs
@@ -223,8 +223,8 @@ func TestForcedClusterHasAllFeatures(t *testing.T) { simulate(t, testForcedClust
 
 func testForcedClusterHasAllFeatures(t *testing.T) {
 	c := atLevel1(t, initialMembersOf(t, 3)...)[0]
-	node := balsa.Config{FS: c.Env.FS, Dir: c.Dir, Logger: c.Logger}
-	if _, err := balsa.ForceNewCluster(t.Context(), node, true); err != nil {
+	config := node.Config{FS: c.Env.FS, Dir: c.Dir, Logger: c.Logger}
+	if _, err := node.ForceNewCluster(t.Context(), config, true); err != nil {
 		t.Fatal(err)
 	}
 	openReady(t, c)[0].mustHaveAllFeatures(t)

@@ -10,12 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc/metadata"
-
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -90,8 +91,8 @@ func TestForwardedWriteIsInterrupted(t *testing.T) {
 		time.AfterFunc(test.stall, c.origin.stallWALSyncs(t))
 		c.origin.forwardTo(t, c.proxy)
 		var puts atomic.Int32
-		propose := func(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error) {
-			result, err := c.proxy.node.Node.Propose(ctx, command)
+		propose := func(ctx context.Context, command kv.Command) (node.Result[kv.Response], error) {
+			result, err := c.proxy.node.Node.ProposeTagged(ctx, command, ctx.Value(tagKey{}).(*proposaltag.Tag))
 			if command.Put != nil {
 				puts.Add(1)
 				<-ctx.Done()

@@ -20,6 +20,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
@@ -254,8 +255,8 @@ func TestOnlyMembersForward(t *testing.T) { simulate(t, testOnlyMembersForward) 
 
 func testOnlyMembersForward(t *testing.T) {
 	c := newProxyCluster(t, nil)
-	withoutOrigin := func(s balsa.Status) balsa.Status {
-		s.Members = slices.DeleteFunc(s.Members, func(m balsa.Member) bool { return m.ID == c.origin.Status().ID })
+	withoutOrigin := func(s node.Status) node.Status {
+		s.Members = slices.DeleteFunc(s.Members, func(m node.Member) bool { return m.ID == c.origin.Status().ID })
 		return s
 	}
 	c.proxy.node.status.Store(&withoutOrigin)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // endpointHealth makes the call of "etcdctl endpoint health".
@@ -93,12 +94,12 @@ func TestHealthChecksAgreeOnStatus(t *testing.T) { simulate(t, testHealthChecksA
 
 func testHealthChecksAgreeOnStatus(t *testing.T) {
 	s := start(t, nil)
-	s.node.status.Store(new(func(st balsa.Status) balsa.Status {
+	s.node.status.Store(new(func(st node.Status) node.Status {
 		st.Repair = "a segment is corrupt"
 		return st
 	}))
 	s.expectFault(t, "needs repair")
-	s.node.status.Store(new(func(st balsa.Status) balsa.Status {
+	s.node.status.Store(new(func(st node.Status) node.Status {
 		st.Members = slices.Clone(st.Members)
 		st.Members[0].Learner, st.Members[0].Promoting = true, true
 		return st

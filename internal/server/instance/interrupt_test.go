@@ -29,8 +29,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
@@ -185,7 +185,7 @@ func newInterruptTest(t *testing.T, method string, c interruptCase) *interruptTe
 		x.hook()
 		return nil
 	}))
-	x.s.node.propose.Store(new(func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+	x.s.node.propose.Store(new(func(ctx context.Context, c kv.Command) (node.Result[kv.Response], error) {
 		x.hook()
 		defer x.hook()
 		return x.s.node.Node.Propose(ctx, c)

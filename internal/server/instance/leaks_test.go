@@ -17,8 +17,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -87,8 +87,8 @@ func fullConfigs(t *testing.T, members int, sockets string) []Config {
 		c.ListenClients = []string{"http://127.0.0.1:0", "https://127.0.0.1:0", socket + "c"}
 		c.ListenHTTP, c.ListenClientHTTP = []string{socket + "m"}, []string{socket + "h"}
 		c.ListenPeerAlso = []string{socket + "p"}
-		c.ClientTLS, c.PeerTLS = files.Accept(), &balsa.TLS{Accept: files.Accept(), Dial: files.Dial(testcerts.Name)}
-		c.Archive, c.AuditLog = &balsa.Archive{Store: balsa.DirStore(archive)}, filepath.Join(t.TempDir(), "audit")
+		c.ClientTLS, c.PeerTLS = files.Accept(), &node.TLS{Accept: files.Accept(), Dial: files.Dial(testcerts.Name)}
+		c.Archive, c.AuditLog = &node.Archive{Store: node.DirStore(archive)}, filepath.Join(t.TempDir(), "audit")
 		c.HeartbeatInterval, c.ElectionTimeout, c.Logger = 0, 0, slog.New(slog.DiscardHandler)
 		configs[i] = c
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/transport/memnet"
@@ -161,8 +162,8 @@ func (a *alteredLeases) Lease(id int64) (kv.Lease, bool) {
 func (m wanMember) beforeRead(f func(context.Context) error) { m.node.read.Store(&f) }
 
 func (m wanMember) rejectProposals() {
-	reject := func(context.Context, kv.Command) (balsa.Result[kv.Response], error) {
-		return balsa.Result[kv.Response]{}, errors.New("the test rejects proposals")
+	reject := func(context.Context, kv.Command) (node.Result[kv.Response], error) {
+		return node.Result[kv.Response]{}, errors.New("the test rejects proposals")
 	}
 	m.node.propose.Store(&reject)
 }

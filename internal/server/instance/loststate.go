@@ -8,13 +8,14 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // explainLostState points to a disk store that the server has not opened, if the node lacks its state. The usual
 // advice, to replace the member, would discard the keys. A node that has peers runs anyway, and fetches their state.
-func (r *run) explainLostState(n *balsa.Node[kv.Command, kv.Response], err error) error {
+func (r *run) explainLostState(n *node.Node[kv.Command, kv.Response], err error) error {
 	lost := err
 	if err == nil {
 		lost = n.CheckCaughtUp()

@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -244,7 +245,7 @@ func testChangeErrors(t *testing.T) {
 		{[]error{balsa.ErrFailed}, "Unavailable: etcdserver: server stopped"},
 	} {
 		errs := test.errs
-		f := func(context.Context, balsa.Change) error {
+		f := func(context.Context, node.Change) error {
 			if len(errs) == 0 {
 				return nil
 			}
@@ -272,7 +273,7 @@ func TestChangeDoneAlready(t *testing.T) { simulate(t, testChangeDoneAlready) }
 func testChangeDoneAlready(t *testing.T) {
 	s := start(t, nil)
 	c := caller{t, s.conn}
-	stale := func(ctx context.Context, change balsa.Change) error {
+	stale := func(ctx context.Context, change node.Change) error {
 		if err := s.node.Node.ChangeMembers(ctx, change); err != nil {
 			return err
 		}
@@ -369,8 +370,8 @@ func testPeerURLsOfFirstMembers(t *testing.T) {
 	// Here the address changes without its record. The learner can no longer reach the member at it, which does
 	// not matter.
 	if err := one.node.ChangeMembers(t.Context(),
-		balsa.Change{
-			Members: one.Membership.Roster().With(one.config.ID, func(m *balsa.Member) { m.Address = "moved:1" }),
+		node.Change{
+			Members: one.Membership.Roster().With(one.config.ID, func(m *node.Member) { m.Address = "moved:1" }),
 			Begin:   true}); err != nil {
 		t.Fatal(err)
 	}

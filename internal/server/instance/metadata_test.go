@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -29,7 +30,7 @@ func testForce(t *testing.T) {
 		t.Fatal(err)
 	}
 	var seen []bool
-	f := func(ctx context.Context, c balsa.Change) error {
+	f := func(ctx context.Context, c node.Change) error {
 		seen = append(seen, c.Force)
 		return s.node.Node.ChangeMembers(ctx, c)
 	}
@@ -52,7 +53,7 @@ func TestRejectionIsExplained(t *testing.T) { simulate(t, testRejectionIsExplain
 
 func testRejectionIsExplained(t *testing.T) {
 	s := start(t, nil)
-	f := func(context.Context, balsa.Change) error {
+	f := func(context.Context, node.Change) error {
 		return &balsa.ChangeError{Reason: balsa.ChangeUnreachable,
 			Detail: fmt.Sprintf("without member %x, member 9, which é", s.config.ID)}
 	}

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/concurrencypb"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
@@ -78,8 +79,8 @@ func TestMethods(t *testing.T) {
 	}{
 		"a learner": {
 			enter: func(s *testServer) {
-				f := func(st balsa.Status) balsa.Status {
-					st.Members = []balsa.Member{{ID: st.ID, Learner: true}}
+				f := func(st node.Status) node.Status {
+					st.Members = []node.Member{{ID: st.ID, Learner: true}}
 					return st
 				}
 				s.node.status.Store(&f)

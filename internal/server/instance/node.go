@@ -7,17 +7,13 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
-
-// library has the internal functions of package balsa.
-var library = private.FuncsOf[*balsa.Node[kv.Command, kv.Response]]()
 
 // openNode starts the replicated store.
 func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.Node, raftnode.Store, error) {
@@ -35,28 +31,24 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.No
 		r.Disk.MergeBytes = func() int64 { return min(st.Size(), resources.MergeBytesMax) }
 		r.Disk.FullSnapshotBytes = st.Size
 	}
-	options := startup.Options{
-		Locked: locked, HasServerPeers: r.ReportsRelease, PeerKeys: r.peerKeySettings(st),
-		Host: startup.HostOptions{Resume: r.resume, Health: r.Health, DefersReplay: true},
-	}
-	config := library.WithOptions(r.nodeConfig(st), options)
-	if r.BackupPolicy.MayInherit() {
-		config = library.WithSetArchive(config)
-	}
-	n, err := balsa.Open(ctx, config, sm)
+	config := r.nodeConfig(st)
+	config.Locked, config.HasServerPeers, config.PeerKeys = locked, r.ReportsRelease, r.peerKeySettings(st)
+	config.Resume, config.Health, config.DefersReplay = r.resume, r.Health, true
+	config.SetsArchive = r.BackupPolicy.MayInherit()
+	n, err := node.Open(ctx, config, r.describe(st, sm))
 	err = r.explainLostState(n, err)
 	if err != nil {
 		return nil, nil, errors.Join(err, sm.Close())
 	}
 	if r.BackupPolicy.MayInherit() {
-		r.BackupPolicy.SetArchive = func(ctx context.Context, a *balsa.Archive) { library.SetArchive(ctx, n, a) }
+		r.BackupPolicy.SetArchive = n.SetArchive
 	}
-	r.events = n
+	r.events, r.public = n, (*balsa.Node[kv.Command, kv.Response])(n)
 	return storedNode{n, sm, r.repair}, st, nil
 }
 
 // nodeConfig returns the configuration of the node that replicates st.
-func (r *run) nodeConfig(st raftnode.Store) balsa.Config {
+func (r *run) nodeConfig(st raftnode.Store) node.Config {
 	var moved map[balsa.NodeID]string
 	if r.Moved {
 		moved = map[balsa.NodeID]string{}
@@ -64,7 +56,7 @@ func (r *run) nodeConfig(st raftnode.Store) balsa.Config {
 			moved[m.ID] = m.Address
 		}
 	}
-	return balsa.Config{
+	return node.Config{
 		FS: r.files, Dir: r.filesDir, ID: balsa.NodeID(r.ID), ClusterID: r.ClusterID,
 		Members: r.RaftMembers(r.Identity), Join: r.Join, Addresses: moved, Seek: r.seek(st),
 		Listen: r.ListenPeer, ListenAlso: r.ListenPeerAlso, Advertise: r.AdvertisePeer,
@@ -73,7 +65,7 @@ func (r *run) nodeConfig(st raftnode.Store) balsa.Config {
 		// An encoded command is shorter than its request, except for a few bytes per operation.
 		CommandBytesMax: max(2*r.MaxRequestBytes, 8<<20),
 		PendingBytesMax: r.pendingBytes(),
-		Logger:          r.Logger, Progress: r.progress, Meter: r.Metrics,
+		Logger:          r.Logger, Progress: r.progress, Meter: r.Metrics, OnTransfer: r.Metrics.ObserveTransfer,
 		AutoReplace: r.AutoReplace, AutoTransfer: true, Archive: r.BackupPolicy.Archive(),
 		MaySnapshot: r.Disk.MaySnapshot, ScrubInterval: r.ScrubInterval,
 		UnsafeBootstrap:  true, // package starter has decided
@@ -118,7 +110,7 @@ func (r *run) pendingBytes() int {
 
 // storedNode is a node whose Close also closes its store.
 type storedNode struct {
-	*balsa.Node[kv.Command, kv.Response]
+	*node.Node[kv.Command, kv.Response]
 	sm     storeMachine
 	repair *storeRepair
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/membership"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -63,8 +64,8 @@ func testServersCallEachOther(t *testing.T) {
 	}
 
 	<-two.Ready()
-	if err := one.Membership.ChangeMembers(t.Context(), func(r membership.Roster, _ bool) (balsa.Change, error) {
-		return balsa.Change{Members: r.Without(two.config.ID)}, nil
+	if err := one.Membership.ChangeMembers(t.Context(), func(r membership.Roster, _ bool) (node.Change, error) {
+		return node.Change{Members: r.Without(two.config.ID)}, nil
 	}); err != nil {
 		t.Fatal(err)
 	}

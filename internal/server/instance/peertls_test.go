@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -19,7 +20,7 @@ func TestServersSpeakTLS(t *testing.T) { simulate(t, testServersSpeakTLS) }
 func testServersSpeakTLS(t *testing.T) {
 	for _, orClear := range []bool{false, true} {
 		p := testcerts.New(t, testcerts.NewCA(t))
-		secure := &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name), OrClear: orClear}
+		secure := &node.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name), OrClear: orClear}
 		one := startInitialMember(t, func(c *Config) { c.PeerTLS = secure })
 		joining := one.add(t, false)
 		joining.PeerTLS = secure
@@ -48,7 +49,7 @@ func testServersSpeakTLS(t *testing.T) {
 		if strings.Contains(warnings, "unsafe") != orClear || len(status.Errors) > 0 {
 			t.Errorf("OrClear: %v, errors: %q, warnings: %q", orClear, status.Errors, warnings)
 		}
-		plain := balsa.Config{Network: one.config.Env.Network}
+		plain := node.Config{Network: one.config.Env.Network}
 		if _, err := plain.FindMemberByAddress(t.Context(), one.config.ListenPeer, ""); (err == nil) != orClear {
 			t.Errorf("OrClear: %v, a plaintext lookup: %v", orClear, err)
 		}

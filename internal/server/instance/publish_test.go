@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -33,7 +33,7 @@ func testFollowerRemovesItself(t *testing.T) {
 	})
 	// A member that proposes after its removal waits until the leader rejects that, or for longer.
 	proposed := make(chan kv.Command, 10)
-	f := func(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+	f := func(ctx context.Context, c kv.Command) (node.Result[kv.Response], error) {
 		proposed <- c
 		return follower.node.Node.Propose(ctx, c)
 	}

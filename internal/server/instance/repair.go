@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -41,16 +41,23 @@ func (r *storeRepair) foundSinceOpen() bool {
 }
 
 // Status adds the corruption of the store to that of the node's own files.
-func (n storedNode) Status() balsa.Status {
+func (n storedNode) Status() node.Status {
 	st := n.Node.Status()
 	if n.repair.disk != nil {
 		count, err := n.repair.disk.Corruption()
 		if st.Corruptions += count; err != nil {
 			st.Repair = strings.TrimPrefix(err.Error(), "disk: ")
-			resume.SetRepairKind(&st, err)
+			st.IsCatchingUp = false // or the corruption would not be reported
 		}
 	}
 	return st
+}
+
+// PublicStatus is Status for package embed.
+func (s *Server) PublicStatus() balsa.Status {
+	public, own := s.run.public.Status(), s.Status()
+	public.Repair, public.Corruptions = own.Repair, own.Corruptions
+	return public
 }
 
 // Err wraps balsa.ErrCorrupt if the node was closed for a repair.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -25,7 +25,7 @@ func (s *testServer) joinReplica(t *testing.T) *testServer {
 }
 
 func (s *testServer) listsReplica(id uint64) bool {
-	isIt := func(m balsa.Member) bool { return uint64(m.ID) == id && replica.Is(m) }
+	isIt := func(m node.Member) bool { return uint64(m.ID) == id && replica.Is(m) }
 	return slices.ContainsFunc(s.node.Status().Members, isIt)
 }
 

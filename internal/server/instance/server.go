@@ -15,6 +15,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/asynclog"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/gateway"
 	"github.com/balsa-raft/balsa/internal/server/api/httpapi"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
@@ -183,7 +184,7 @@ func (s *Server) Addrs() []net.Addr {
 func (s *Server) Ready() <-chan struct{} { return s.ready }
 
 // Status returns this member's view of the cluster.
-func (s *Server) Status() balsa.Status { return s.member.Node.Status() }
+func (s *Server) Status() node.Status { return s.member.Node.Status() }
 
 // Others returns the client URLs of the other members, from this member's local state.
 func (s *Server) Others() (urls []string) {

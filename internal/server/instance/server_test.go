@@ -19,6 +19,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
@@ -82,11 +84,11 @@ func (l testLog) Write(b []byte) (int, error) {
 // faultyNode is a node whose calls a test can replace.
 type faultyNode struct {
 	raftnode.Node
-	propose atomic.Pointer[func(context.Context, kv.Command) (balsa.Result[kv.Response], error)]
+	propose atomic.Pointer[func(context.Context, kv.Command) (node.Result[kv.Response], error)]
 	read    atomic.Pointer[func(context.Context) error]
-	change  atomic.Pointer[func(context.Context, balsa.Change) error]
+	change  atomic.Pointer[func(context.Context, node.Change) error]
 	lead    atomic.Pointer[func(balsa.NodeID) error]
-	status  atomic.Pointer[func(balsa.Status) balsa.Status]
+	status  atomic.Pointer[func(node.Status) node.Status]
 	behind  atomic.Pointer[error]
 	delay   atomic.Int64 // of CheckCaughtUp, and so of a report
 	close   func() error
@@ -103,11 +105,20 @@ func (n *faultyNode) CheckCaughtUp() error {
 // A test may call Close before the server does.
 func (n *faultyNode) Close() error { return n.close() }
 
-func (n *faultyNode) Propose(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+func (n *faultyNode) Propose(ctx context.Context, c kv.Command) (node.Result[kv.Response], error) {
+	return n.ProposeTagged(ctx, c, nil)
+}
+
+// tagKey is the context key under which a replaced proposal finds its tag.
+type tagKey struct{}
+
+func (n *faultyNode) ProposeTagged(
+	ctx context.Context, c kv.Command, tag *proposaltag.Tag,
+) (node.Result[kv.Response], error) {
 	if f := n.propose.Load(); f != nil {
-		return (*f)(ctx, c)
+		return (*f)(context.WithValue(ctx, tagKey{}, tag), c)
 	}
-	return n.Node.Propose(ctx, c)
+	return n.Node.ProposeTagged(ctx, c, tag)
 }
 
 func (n *faultyNode) Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error) {
@@ -119,7 +130,7 @@ func (n *faultyNode) Read(ctx context.Context, level balsa.ReadConsistency) (bal
 	return n.Node.Read(ctx, level)
 }
 
-func (n *faultyNode) ChangeMembers(ctx context.Context, c balsa.Change) error {
+func (n *faultyNode) ChangeMembers(ctx context.Context, c node.Change) error {
 	if f := n.change.Load(); f != nil {
 		if err := (*f)(ctx, c); err != nil {
 			return err
@@ -135,7 +146,7 @@ func (n *faultyNode) TransferLeadership(ctx context.Context, to balsa.NodeID) er
 	return n.Node.TransferLeadership(ctx, to)
 }
 
-func (n *faultyNode) Status() balsa.Status {
+func (n *faultyNode) Status() node.Status {
 	s := n.Node.Status()
 	if f := n.status.Load(); f != nil {
 		return (*f)(s)
@@ -145,8 +156,8 @@ func (n *faultyNode) Status() balsa.Status {
 
 // failPropose makes every proposal fail with err.
 func (n *faultyNode) failPropose(err error) {
-	f := func(context.Context, kv.Command) (balsa.Result[kv.Response], error) {
-		return balsa.Result[kv.Response]{}, err
+	f := func(context.Context, kv.Command) (node.Result[kv.Response], error) {
+		return node.Result[kv.Response]{}, err
 	}
 	n.propose.Store(&f)
 }
@@ -159,7 +170,7 @@ func (n *faultyNode) failRead(err error) {
 
 // loseLeader makes the member believe that there is no leader.
 func (n *faultyNode) loseLeader() {
-	f := func(s balsa.Status) balsa.Status {
+	f := func(s node.Status) node.Status {
 		s.Leader = 0
 		return s
 	}
@@ -299,13 +310,13 @@ func TestCloseWhileWaiting(t *testing.T) { simulate(t, testCloseWhileWaiting) }
 func testCloseWhileWaiting(t *testing.T) {
 	s := start(t, nil)
 	waiting := make(chan struct{}, 1)
-	f := func(ctx context.Context, _ kv.Command) (balsa.Result[kv.Response], error) {
+	f := func(ctx context.Context, _ kv.Command) (node.Result[kv.Response], error) {
 		waiting <- struct{}{}
 		select {
 		case <-ctx.Done():
 		case <-s.node.Done():
 		}
-		return balsa.Result[kv.Response]{}, balsa.ErrUnknownOutcome
+		return node.Result[kv.Response]{}, balsa.ErrUnknownOutcome
 	}
 	s.node.propose.Store(&f)
 	ended := make(chan string, 1)

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/rpc"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
@@ -101,7 +101,7 @@ func TestWhatIsSlow(t *testing.T) { simulate(t, testWhatIsSlow) }
 func testWhatIsSlow(t *testing.T) {
 	s := start(t, nil)
 	const term = 1 << 40
-	calm := func(st balsa.Status) balsa.Status {
+	calm := func(st node.Status) node.Status {
 		st.Term, st.Leader = term, st.ID
 		return st
 	}

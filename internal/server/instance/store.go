@@ -4,17 +4,15 @@ import (
 	"errors"
 	"io"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
-	"github.com/balsa-raft/balsa/internal/server/member/logpreview"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // storeMachine is a store with the methods that its node and its server need.
 type storeMachine interface {
-	balsa.StateMachine[kv.Command, kv.Response]
+	machine() storemachine.Machine
 	io.Closer
 	// nextSnapshotBytes estimates the size of the next snapshot.
 	nextSnapshotBytes() int64
@@ -24,7 +22,7 @@ type storeMachine interface {
 func (r *run) openStore() (*kv.Store, storeMachine, error) {
 	if r.OpenStore == nil {
 		st := kv.New()
-		return st, memoryStore{st, raftnode.LevelReporter{Store: st}, r.observeLog()}, nil
+		return st, memoryStore{st}, nil
 	}
 	disk, err := r.OpenStore()
 	if err != nil {
@@ -37,26 +35,25 @@ func (r *run) openStore() (*kv.Store, storeMachine, error) {
 	r.Disk.KeyMemory = disk.KeyMemory
 	r.repair.disk = disk
 	r.Health.Store = disk.Health()
-	observed := r.observeLog()
-	return st.Store, diagnosedStore{st, raftnode.LevelReporter{Store: st.Store}, observed, disk}, nil
+	return st.Store, diagnosedStore{st, disk}, nil
 }
 
-func (r *run) observeLog() logpreview.Observed {
-	return r.Preview.Observe(r.LeaseBacklog.Observe())
+// describe returns the state machine with the features that only a running member needs.
+func (r *run) describe(st *kv.Store, sm storeMachine) storemachine.Machine {
+	m := sm.machine()
+	m.IsClientWrite, m.ConcurrentSnapshots = isClientWrite, true
+	// Without the levels, the node could promote a learner that cannot read the log.
+	m.Features.FeatureLevels = func() (known, inUse uint32) { return kv.LevelMax, uint32(st.Level()) }
+	m.Features.ObserveLog = func(readIndex host.Level) host.LogObserver {
+		return r.Preview.Observe(r.LeaseBacklog.Observe(readIndex))
+	}
+	return m
 }
 
 // memoryStore is a store that keeps its keys in memory.
-type memoryStore struct {
-	*kv.Store
-	raftnode.LevelReporter
-	logpreview.Observed
-}
+type memoryStore struct{ *kv.Store }
 
-var (
-	_ capability.Revisioned            = memoryStore{}
-	_ capability.ConcurrentSnapshotter = memoryStore{}
-	_ capability.Leveled               = memoryStore{}
-)
+func (s memoryStore) machine() storemachine.Machine { return storemachine.InMemory(s) }
 
 func (memoryStore) Close() error { return nil }
 
@@ -65,26 +62,14 @@ func (s memoryStore) nextSnapshotBytes() int64 { return s.Size() }
 // diagnosedStore is an on-disk store that can report which file caused it to fall behind the log.
 type diagnosedStore struct {
 	kv.DurableStore
-	raftnode.LevelReporter
-	logpreview.Observed
 	disk kv.Disk
 }
 
-var (
-	_ capability.Revisioned            = diagnosedStore{}
-	_ capability.ConcurrentSnapshotter = diagnosedStore{}
-	_ capability.Leveled               = diagnosedStore{}
-	_ capability.Diagnoser             = diagnosedStore{}
-	_ capability.Checkpointer          = diagnosedStore{}
-	_ balsa.OnDemandSnapshotter        = diagnosedStore{}
-	_ balsa.RestorerAt                 = diagnosedStore{}
-)
-
-// Diagnosis is reported by the node if the store has lost its state.
-func (s diagnosedStore) Diagnosis() string { return s.disk.Diagnosis() }
-
-// Checkpoints lets the node send the store's files to other members.
-func (s diagnosedStore) Checkpoints() checkpoint.Store { return storeFiles{s.disk, s.DurableStore} }
+func (s diagnosedStore) machine() storemachine.Machine {
+	m := storemachine.OnDisk(s)
+	m.Features.Diagnosis, m.Features.Checkpoints = s.disk.Diagnosis, storeFiles{s.disk, s.DurableStore}
+	return m
+}
 
 func (s diagnosedStore) nextSnapshotBytes() int64 {
 	if _, alone := s.KeepsAlone(); alone {

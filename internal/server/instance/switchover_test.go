@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
@@ -147,7 +147,7 @@ func testSwitchoverUnderLoad(t *testing.T) {
 // startStuckSwitchover stalls a new voter between the checks and the change.
 func startStuckSwitchover(t *testing.T, at *testServer, to site) (result <-chan string, resume func()) {
 	stalled := make(chan func(), 1)
-	at.node.change.Store(new(func(context.Context, balsa.Change) error {
+	at.node.change.Store(new(func(context.Context, node.Change) error {
 		at.node.change.Store(nil)
 		stalled <- to[2].stallWALSyncs(t)
 		return nil

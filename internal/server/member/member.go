@@ -5,8 +5,8 @@ package member
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/semaphore"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
 	"github.com/balsa-raft/balsa/internal/server/api/forward"
@@ -113,7 +113,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 	s.Tokens.CacheBytesMax = s.Budget.Limit() / tokenCacheShare
 	s.Tokens.RemainingAtPeers = s.Access.TokenRemainingAtPeers
 	metrics.Register(s.Metrics, s.Reports.Collector())
-	s.Metrics.TrackMembers(func() []balsa.Member { return s.Node.Status().Members })
+	s.Metrics.TrackMembers(func() []node.Member { return s.Node.Status().Members })
 	return s
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
@@ -27,7 +28,7 @@ type ApplyOptions struct {
 	// Confirm, if set, is called before the first change, unless the new cluster has already fenced this member.
 	Confirm func(member recovery.ID) error
 	// OpenArchive is called on the chosen survivor, if the plan takes the archive's state.
-	OpenArchive func() (*balsa.Archive, error)
+	OpenArchive func() (*node.Archive, error)
 }
 
 // Apply carries out a plan on this directory, and returns its member. After a crash it is called again.
@@ -149,7 +150,7 @@ func (d *Dir) build(ctx context.Context, p *recovery.Plan, member recovery.ID, s
 	if err != nil {
 		return err
 	}
-	atLeast := balsa.ArchiveTarget{History: p.Archive.History, Index: p.Archive.Last.Index}
+	atLeast := node.ArchiveTarget{History: p.Archive.History, Index: p.Archive.Last.Index}
 	atLeast.Progress = func(at balsa.Progress) { d.Progress("reading the archive", at.Done, at.Total) }
 	return survivor.CreateFromArchive(ctx, archive, atLeast, p.Configuration(address), options)
 }

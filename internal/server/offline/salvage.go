@@ -10,11 +10,12 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/recovery"
+	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/storage/snapshot"
 	"github.com/balsa-raft/balsa/internal/storage/wal"
 	"github.com/balsa-raft/balsa/internal/store/disk"
@@ -197,7 +198,7 @@ func (d *Dir) fromCheckpoint() (*Salvaged, error) {
 	if err != nil {
 		return nil, unusable(err)
 	}
-	f, err := balsa.LoadDataDir(balsa.Config{Dir: d.path, FS: readOnly}, s)
+	f, err := node.LoadDataDir(node.Config{Dir: d.path, FS: readOnly}, storemachine.OnDisk(s))
 	if err != nil {
 		s.Close()
 		return nil, unusable(err)

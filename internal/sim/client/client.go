@@ -300,7 +300,7 @@ func (c *Clients) lost(op *Operation) {
 func (c *Clients) EndWrite(op *Operation, i raft.Index, err error) {
 	op.Ended, op.Err = true, err
 	switch {
-	case err == nil || errors.Is(err, host.ErrAnswerLost):
+	case err == nil || errors.Is(err, host.ErrResultUnavailable):
 		op.Outcome, op.Index = record.OutcomeApplied, i
 	case errors.Is(err, host.ErrNotCommitted):
 		op.Outcome = record.OutcomeRefused

@@ -237,7 +237,7 @@ func (cmd *Command) applied(op *Operation) {
 	}
 	response, kept, again := op.Proposal.Answer()
 	switch {
-	case errors.Is(op.Err, host.ErrAnswerLost):
+	case errors.Is(op.Err, host.ErrResultUnavailable):
 		w.Report.AnswersLost++
 		check.CheckerOf(w).ResponseLost(op.M, cmd.Value, cmd.serial, op.Err)
 		return
@@ -318,7 +318,7 @@ func (cmd *Command) proposeDuplicate(m *cluster.Member) {
 				" but a late duplicate is rejected as too far ahead: %v", op, cmd.serial, cmd.Session, op.Err)
 		case errors.Is(op.Err, host.ErrSessionExpired):
 			checker.Expired(cmd.Session)
-		case errors.Is(op.Err, host.ErrAnswerLost):
+		case errors.Is(op.Err, host.ErrResultUnavailable):
 			checker.ResponseLost(m, cmd.Value, cmd.serial, op.Err)
 		case op.Outcome == record.OutcomeApplied:
 			response, kept, _ := op.Proposal.Answer()

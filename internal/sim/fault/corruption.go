@@ -162,7 +162,7 @@ func StartsDamaged(m *cluster.Member, err error) bool {
 	isAlone := func(c raft.Configuration) bool { return len(c.Members) == 1 && c.Members[0].ID == m.ID }
 	lastCopy := errors.Is(err, hosterr.ErrNoOtherMember) &&
 		(isAlone(cfg) || slices.ContainsFunc(check.CheckerOf(m.W).MayBeInForce(), isAlone))
-	lostDisk := errors.Is(err, host.ErrReplaced) && m.Disk.RottenLog && !check.HasSummary(m)
+	lostDisk := errors.Is(err, host.ErrDataDirLost) && m.Disk.RottenLog && !check.HasSummary(m)
 	if !lastCopy && !lostDisk {
 		return false
 	}

@@ -16,9 +16,9 @@ func Stops(m *cluster.Member, err error) bool {
 		return false // it cannot start
 	}
 	switch {
-	case errors.Is(err, host.ErrReplaced) && handleRejoinRejected(m):
+	case errors.Is(err, host.ErrDataDirLost) && handleRejoinRejected(m):
 		return true
-	case errors.Is(err, host.ErrReplaced):
+	case errors.Is(err, host.ErrDataDirLost):
 		if !m.Wiped {
 			m.W.Fail("Identity", "n%d is reported as replaced, but its data directory was not lost: %v", m.ID, err)
 		}
@@ -65,7 +65,7 @@ func startMember(m *cluster.Member) {
 	}
 }
 
-// handleRejoinRejected handles host.ErrReplaced on a server that has rejoined. The error is correct for its old data
+// handleRejoinRejected handles host.ErrDataDirLost on a server that has rejoined. The error is correct for its old data
 // directory. With the new directory it may come from peers that have not learned of it yet, and the operator retries.
 // It reports whether either case applies.
 func handleRejoinRejected(m *cluster.Member) bool {

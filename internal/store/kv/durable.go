@@ -5,7 +5,6 @@ import (
 	"io"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 )
 
 // DurableStore is a Store that keeps its state on disk, and only a part of it in memory. After a restart it resumes
@@ -17,7 +16,6 @@ var (
 	_ balsa.OnDiskStateMachine              = DurableStore{}
 	_ balsa.OnDemandSnapshotter             = DurableStore{}
 	_ balsa.RestorerAt                      = DurableStore{}
-	_ capability.Revisioned                 = DurableStore{}
 	_ io.Closer                             = DurableStore{}
 )
 

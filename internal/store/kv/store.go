@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
@@ -48,8 +47,6 @@ type Store struct {
 	counters counters
 	observer func(c Command, rejection error, took time.Duration) // see Observe
 }
-
-var _ capability.Revisioned = (*Store)(nil)
 
 var _ balsa.StateMachine[Command, Response] = (*Store)(nil)
 

@@ -25,7 +25,7 @@ type pair struct {
 func newPair(t *testing.T) *pair {
 	p := &pair{lagging: &harness{t: t, store: kv.New(), term: 1}, leader: &harness{t: t, store: kv.New(), term: 2}}
 	p.committed = renewal.Committed{AppliedStore: p.lagging.store, Backlog: &renewal.Backlog{}}
-	p.observer = p.committed.Backlog.Observe().ObserveLog(balsa.Linearizable)
+	p.observer = p.committed.Backlog.Observe(balsa.Linearizable)
 	p.lagging.Lessor = New(Config{Member: 1, Rand: rand.New(rand.NewPCG(1, 1))}, p.committed)
 	p.leader.Lessor = New(Config{Member: 2, Rand: rand.New(rand.NewPCG(2, 2))}, withoutBacklog{p.leader.store})
 	p.commit(kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 1, TTL: 2}})

@@ -217,7 +217,7 @@ func (m *member) start() {
 	m.store, m.applied, m.waiting, m.leads = kv.New(), 0, nil, 0
 	m.asked = make(map[*Renewal]func(*Renewal))
 	m.known, m.committed = len(m.w.log), renewal.Committed{AppliedStore: m.store, Backlog: &renewal.Backlog{}}
-	m.observer = m.committed.Backlog.Observe().ObserveLog(balsa.Linearizable)
+	m.observer = m.committed.Backlog.Observe(balsa.Linearizable)
 	var store Store = withoutBacklog{m.store}
 	if m.w.hasBacklogs {
 		store = m.committed

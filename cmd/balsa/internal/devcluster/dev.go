@@ -25,6 +25,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
@@ -369,7 +370,7 @@ func (d *Cluster) level(interactive bool) (slog.Level, error) {
 }
 
 // printBanner prints what is running, and commands to try.
-func printBanner(a *cli.App, d *Cluster, status balsa.Status, page string) {
+func printBanner(a *cli.App, d *Cluster, status node.Status, page string) {
 	dataDir, err := filepath.Abs(d.Dir)
 	if err != nil {
 		dataDir = d.Dir
@@ -413,11 +414,11 @@ func printBanner(a *cli.App, d *Cluster, status balsa.Status, page string) {
 	fmt.Fprintf(w, "Ctrl-C stops the cluster. The data is kept for the next run.\n\n")
 }
 
-func roleMark(status balsa.Status, id balsa.NodeID) string {
+func roleMark(status node.Status, id balsa.NodeID) string {
 	switch {
 	case status.Leader == id:
 		return "   leader"
-	case slices.ContainsFunc(status.Members, func(m balsa.Member) bool { return m.ID == id && replica.Is(m) }):
+	case slices.ContainsFunc(status.Members, func(m node.Member) bool { return m.ID == id && replica.Is(m) }):
 		return "   replica"
 	}
 	return ""

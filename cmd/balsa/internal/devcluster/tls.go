@@ -4,9 +4,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // CertsDir is the directory of the certificates, next to the members' data directories.
@@ -43,7 +43,7 @@ func (d *Cluster) configureTLS(configs []Config) error {
 			return err
 		}
 		configs[i].ClientTLS = forClients.Accept()
-		configs[i].PeerTLS = &balsa.TLS{Accept: forMembers.Accept(), Dial: forMembers.Dial("")}
+		configs[i].PeerTLS = &node.TLS{Accept: forMembers.Accept(), Dial: forMembers.Dial("")}
 		for j, address := range configs[i].ListenClients {
 			configs[i].ListenClients[j] = "https://" + address
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/offline/appdata"
 )
@@ -75,18 +75,18 @@ func checkApplicationDir(ctx context.Context, a *cli.App, path string, data *app
 }
 
 // isApplications reports whether all restorable ranges of an archive are an application's.
-func isApplications(ranges []balsa.ArchiveRange) bool {
-	hasRevisions := func(r balsa.ArchiveRange) bool { return r.From.Revision != 0 || r.To.Revision != 0 }
+func isApplications(ranges []node.ArchiveRange) bool {
+	hasRevisions := func(r node.ArchiveRange) bool { return r.From.Revision != 0 || r.To.Revision != 0 }
 	return len(ranges) > 0 && !slices.ContainsFunc(ranges, hasRevisions)
 }
 
 // groupsInstead returns the groups of a host, if their archives are why err says that the archive is empty. Otherwise
 // it returns err.
-func groupsInstead(ctx context.Context, from *balsa.Archive, err error) ([]balsa.GroupID, error) {
+func groupsInstead(ctx context.Context, from *node.Archive, err error) ([]balsa.GroupID, error) {
 	if !errors.Is(err, balsa.ErrArchiveEmpty) {
 		return nil, err
 	}
-	found, errGroups := archiveurl.Objects(from).Groups(ctx)
+	found, errGroups := from.Objects().Groups(ctx)
 	if errGroups != nil {
 		return nil, fmt.Errorf("%w; the search for the groups of a host has failed: %v", err, errGroups)
 	}
@@ -101,7 +101,7 @@ func groupsInstead(ctx context.Context, from *balsa.Archive, err error) ([]balsa
 }
 
 // rejectApplications is for the result of archive.Choose, in a command that needs a server's archive.
-func rejectApplications(ctx context.Context, from *balsa.Archive, chosen archive.Choice, err error) error {
+func rejectApplications(ctx context.Context, from *node.Archive, chosen archive.Choice, err error) error {
 	groups, err := groupsInstead(ctx, from, err)
 	if err == nil && (len(groups) > 0 || chosen.IsApplications()) {
 		return cli.InputError("%w", archive.ErrApplications)
@@ -112,7 +112,7 @@ func rejectApplications(ctx context.Context, from *balsa.Archive, chosen archive
 const applicationArchive = "The archive is of an application that embeds Balsa."
 
 // verifyGroups is verifyObjects for each group of a host. It continues after a corrupt group.
-func (v *verifier) verifyGroups(ctx context.Context, from *balsa.Archive, target balsa.ArchiveTarget,
+func (v *verifier) verifyGroups(ctx context.Context, from *node.Archive, target node.ArchiveTarget,
 	groups []balsa.GroupID) error {
 	var failures []error
 	for _, group := range groups {

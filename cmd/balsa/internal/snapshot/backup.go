@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 )
@@ -66,7 +67,7 @@ func (f *archiveFlags) points() (names []string) {
 }
 
 // target rejects an empty or zero value, which would silently select the newest point.
-func (f *archiveFlags) target() (t balsa.ArchiveTarget, err error) {
+func (f *archiveFlags) target() (t node.ArchiveTarget, err error) {
 	t.History = f.history
 	names := f.points()
 	if len(names) == 0 {
@@ -97,7 +98,7 @@ func (f *archiveFlags) target() (t balsa.ArchiveTarget, err error) {
 	return t, nil
 }
 
-func (f *archiveFlags) open(a *cli.App, url string) (*balsa.Archive, balsa.ArchiveTarget, error) {
+func (f *archiveFlags) open(a *cli.App, url string) (*node.Archive, node.ArchiveTarget, error) {
 	t, err := f.target()
 	if err != nil {
 		return nil, t, err
@@ -107,7 +108,7 @@ func (f *archiveFlags) open(a *cli.App, url string) (*balsa.Archive, balsa.Archi
 }
 
 // openArchive reports failed requests, because a command keeps retrying them for minutes.
-func openArchive(a *cli.App, url, identity string) (*balsa.Archive, error) {
+func openArchive(a *cli.App, url, identity string) (*node.Archive, error) {
 	if info, err := os.Stat(url); err == nil && !info.IsDir() {
 		return nil, cli.InputError(`%s is a file, not an archive: pass the --backup-url of the servers, or check a `+
 			`snapshot with "snapshot status"`, url)
@@ -154,6 +155,6 @@ func replayProgress(p *byteProgress) func(balsa.Progress) {
 // formatTime has the archive's precision: --time would reject a rounded end of a range.
 func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000000Z") }
 
-func describePoint(r balsa.ReplayResult) string {
+func describePoint(r node.ReplayResult) string {
 	return fmt.Sprintf("revision %d at %s (history %s, index %d)", r.Revision, formatTime(r.Time), r.History, r.Index)
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
-	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 )
 
 func backupNowCommand(a *cli.App) *cobra.Command {
@@ -65,7 +64,7 @@ its history is not current.`,
 			if err != nil {
 				return err
 			}
-			id, err := archiveurl.Objects(opened).Promote(cmd.Context(), args[1], time.Now())
+			id, err := opened.Objects().Promote(cmd.Context(), args[1], time.Now())
 			if errors.Is(err, fs.ErrPermission) {
 				if !errors.Is(err, archive.ErrExplained) {
 					err = fmt.Errorf("%w: run the command with the servers' user or credentials", err)

@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/base/escape"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 func backupListCommand(a *cli.App) *cobra.Command {
@@ -55,7 +56,7 @@ current one, unless --history names another. Listing needs no decryption key.`,
 }
 
 // listHistories returns the histories of a cluster, or of all groups of a host. It fails if there is none.
-func listHistories(ctx context.Context, archive *balsa.Archive) ([]*historyJSON, error) {
+func listHistories(ctx context.Context, archive *node.Archive) ([]*historyJSON, error) {
 	ranges, err := archive.Ranges(ctx, 0)
 	if err != nil || len(ranges) > 0 {
 		return historiesOf(ranges), err
@@ -105,15 +106,15 @@ type pointJSON struct {
 	Index    balsa.Index `json:"index"`
 }
 
-func pointOf(p balsa.ArchivePoint) pointJSON { return pointJSON{p.Revision, p.Time.UTC(), p.Index} }
+func pointOf(p node.ArchivePoint) pointJSON { return pointJSON{p.Revision, p.Time.UTC(), p.Index} }
 
-func historiesOf(ranges []balsa.ArchiveRange) (all []*historyJSON) {
+func historiesOf(ranges []node.ArchiveRange) (all []*historyJSON) {
 	byID := map[string]*historyJSON{}
 	for _, r := range ranges {
 		h := byID[r.History]
 		if h == nil {
 			h = &historyJSON{ID: r.History, Cluster: r.Cluster, Current: r.Current}
-			h.IsApplications = isApplications([]balsa.ArchiveRange{r})
+			h.IsApplications = isApplications([]node.ArchiveRange{r})
 			byID[h.ID], all = h, append(all, h)
 		}
 		out := rangeJSON{From: pointOf(r.From), To: pointOf(r.To), StateBytes: r.StateBytes, Encrypted: r.Encrypted}

@@ -15,7 +15,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 )
@@ -92,7 +91,7 @@ func restoreArchive(a *cli.App, cmd *cobra.Command, url string, r *restoreFlags,
 	if !r.drill {
 		restorer.Addresses = restore.Addresses(m.config)
 	}
-	chosen, err := archiveurl.Objects(from).Choose(cmd.Context(), restorer)
+	chosen, err := from.Objects().Choose(cmd.Context(), restorer)
 	if err := rejectApplications(cmd.Context(), from, chosen, err); err != nil {
 		return err
 	}

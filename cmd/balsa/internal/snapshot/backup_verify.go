@@ -19,7 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
-	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 )
 
@@ -110,9 +110,9 @@ func (v *verifier) run(ctx context.Context, url string) error {
 
 // verifyObjects checks the age and the checksums of a group's archive, and returns its ranges.
 func (v *verifier) verifyObjects(
-	ctx context.Context, from *balsa.Archive, group balsa.GroupID, target balsa.ArchiveTarget,
-) ([]balsa.ArchiveRange, error) {
-	objects, progress := archiveurl.Objects(from), newByteProgress(v.a, "")
+	ctx context.Context, from *node.Archive, group balsa.GroupID, target node.ArchiveTarget,
+) ([]node.ArchiveRange, error) {
+	objects, progress := from.Objects(), newByteProgress(v.a, "")
 	if group != 0 {
 		objects.Prefix = archive.GroupPrefix(uint64(group))
 	}
@@ -139,7 +139,7 @@ func (v *verifier) verifyObjects(
 }
 
 // runTrial restores a point into a temporary directory.
-func (v *verifier) runTrial(ctx context.Context, archive *balsa.Archive, target balsa.ArchiveTarget) error {
+func (v *verifier) runTrial(ctx context.Context, archive *node.Archive, target node.ArchiveTarget) error {
 	temp := &tempDir{}
 	if err := temp.make(); err != nil {
 		return fmt.Errorf("%v: set TMPDIR to a writable directory", err)
@@ -158,7 +158,7 @@ func (v *verifier) runTrial(ctx context.Context, archive *balsa.Archive, target 
 const lagMax = 15 * time.Second
 
 // checkLag fails if the newest point is too old, or does not catch up with the cluster.
-func (v *verifier) checkLag(ctx context.Context, objects *archive.Archive, t balsa.ArchiveTarget) error {
+func (v *verifier) checkLag(ctx context.Context, objects *archive.Archive, t node.ArchiveTarget) error {
 	var want int64
 	//mutant:false verify-ignores-lag
 	if v.live && len(v.flags.points()) == 0 {
@@ -199,7 +199,7 @@ func (v *verifier) checkLag(ctx context.Context, objects *archive.Archive, t bal
 }
 
 // warnOfGaps reports the gaps that uploaders have recorded, and those of 0.3.0, which records none.
-func warnOfGaps(w io.Writer, ranges []balsa.ArchiveRange) {
+func warnOfGaps(w io.Writer, ranges []node.ArchiveRange) {
 	for _, h := range historiesOf(ranges) {
 		for i, next := range h.Ranges[1:] {
 			unit, from, to := span(h.Ranges[i].To, next.From)
@@ -210,7 +210,7 @@ func warnOfGaps(w io.Writer, ranges []balsa.ArchiveRange) {
 	}
 }
 
-func (v *verifier) try(ctx context.Context, dir string, archive *balsa.Archive, target balsa.ArchiveTarget) error {
+func (v *verifier) try(ctx context.Context, dir string, archive *node.Archive, target node.ArchiveTarget) error {
 	progress := newByteProgress(v.a, "")
 	target.Progress = replayProgress(progress)
 	trial, err := restore.Try(ctx, dir, archive, target)

@@ -7,6 +7,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 func TestReplayProgress(t *testing.T) {
@@ -20,9 +21,9 @@ func TestReplayProgress(t *testing.T) {
 
 func TestWarnOfGaps(t *testing.T) {
 	var out strings.Builder
-	warnOfGaps(&out, []balsa.ArchiveRange{
-		{History: "a", To: balsa.ArchivePoint{Revision: 3}},
-		{History: "a", From: balsa.ArchivePoint{Revision: 9}},
+	warnOfGaps(&out, []node.ArchiveRange{
+		{History: "a", To: node.ArchivePoint{Revision: 3}},
+		{History: "a", From: node.ArchivePoint{Revision: 9}},
 		{History: "b"},
 	})
 	if got := out.String(); strings.Count(got, "Warning") != 1 || !strings.Contains(got, "revisions 3 and 9") {

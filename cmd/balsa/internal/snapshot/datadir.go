@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/spf13/cobra"
 )
@@ -56,7 +57,7 @@ type dataDirMember struct {
 }
 
 func showDataDir(a *cli.App, dir string, asJSON bool) error {
-	f, err := balsa.InspectDataDir(balsa.Config{Dir: dir})
+	f, err := node.InspectDataDir(node.Config{Dir: dir})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return cli.InputError("%s is not the data directory of a server: pass the server's --data-dir", dir)
@@ -75,7 +76,7 @@ func showDataDir(a *cli.App, dir string, asJSON bool) error {
 	return (&client.Printer{W: a.Stdout}).JSON(newDataDirJSON(f))
 }
 
-func newDataDirJSON(f balsa.DataDirInfo) DataDirJSON {
+func newDataDirJSON(f node.DataDirInfo) DataDirJSON {
 	out := DataDirJSON{
 		Dir: f.Dir, Cluster: f.Cluster, FormerClusters: f.Former, Member: uint64(f.Member), Members: []dataDirMember{},
 		LastTerm: uint64(f.LastTerm), LastIndex: uint64(f.LastIndex), SnapshotTerm: uint64(f.SnapshotTerm),

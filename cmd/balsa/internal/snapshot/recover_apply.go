@@ -10,11 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 )
@@ -68,7 +68,7 @@ func (r *applier) apply(ctx context.Context, dir string) error {
 	usesArchive := false
 	options := offline.ApplyOptions{
 		Confirm: func(self recovery.ID) error { return r.confirm(ctx, self) },
-		OpenArchive: func() (*balsa.Archive, error) {
+		OpenArchive: func() (*node.Archive, error) {
 			usesArchive = true
 			return openArchive(r.App, r.archiveURL(), cmp.Or(r.identity, r.Getenv("BALSA_BACKUP_IDENTITY_FILE")))
 		},

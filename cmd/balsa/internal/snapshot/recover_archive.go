@@ -226,7 +226,7 @@ func compareArchive(ctx context.Context, a *cli.App, url string, survivor recove
 	if err != nil {
 		return archive.Comparison{}, err
 	}
-	return archiveurl.Objects(from).Compare(ctx, archive.Survivor{
+	return from.Objects().Compare(ctx, archive.Survivor{
 		Cluster: uint64(survivor.Cluster), Incarnations: survivor.Incarnations(), Origin: survivor.Origin(),
 		Fingerprints: survivor.Fingerprints,
 	})
@@ -244,7 +244,7 @@ func isUploading(ctx context.Context, a *cli.App, url string) bool {
 		return false
 	}
 	looks := 0
-	isRunning, _ := archiveurl.Objects(from).IsUploading(ctx, func() bool {
+	isRunning, _ := from.Objects().IsUploading(ctx, func() bool {
 		looks++
 		return looks <= uploadLooks && wakeup.Sleep(ctx, uploadLookPause)
 	})

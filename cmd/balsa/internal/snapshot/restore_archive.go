@@ -21,7 +21,7 @@ func archivedRevision(ctx context.Context, a *cli.App, warnings io.Writer, url s
 	defer cancel()
 	archive, err := archiveurl.Open(url, archiveurl.Options{Dial: a.Env.SimulatedDial()})
 	if err == nil {
-		revision, err = archiveurl.Objects(archive).RevisionMax(ctx)
+		revision, err = archive.Objects().RevisionMax(ctx)
 	}
 	if err != nil {
 		cli.Warnf(warnings, "cannot read the archive, which may have higher revisions and newer writes: "+
@@ -37,7 +37,7 @@ func warnOfArchivedWrites(ctx context.Context, a *cli.App, request RestoreReques
 	var current archive.Choice
 	from, err := archiveurl.Open(url, archiveurl.Options{Dial: a.Env.SimulatedDial()})
 	if err == nil {
-		current, err = archiveurl.Objects(from).Choose(ctx, archive.Restorer{OwnBump: true})
+		current, err = from.Objects().Choose(ctx, archive.Restorer{OwnBump: true})
 	}
 	if err != nil {
 		cli.Warnf(request.Warnings, "cannot tell whether the archive has writes that %s lacks: %v",

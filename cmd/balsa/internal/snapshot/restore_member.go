@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
@@ -22,7 +23,7 @@ import (
 
 // newMember is the member whose data directory a restore creates, from a snapshot or from an archive.
 type newMember struct {
-	config   balsa.Config
+	config   node.Config
 	options  restore.Options
 	warnings io.Writer
 
@@ -89,7 +90,7 @@ func loadSettings(a *cli.App, request RestoreRequest) (*loader.Server, error) {
 }
 
 // initialMemberConfig returns the configuration with which the server would bootstrap a new cluster.
-func initialMemberConfig(settings *loader.Server, warnings io.Writer) (balsa.Config, error) {
+func initialMemberConfig(settings *loader.Server, warnings io.Writer) (node.Config, error) {
 	start := settings.Settings
 	if start.Existing { // kubeadm and kubespray leave it in the settings of a running member
 		start.Existing = false
@@ -97,13 +98,13 @@ func initialMemberConfig(settings *loader.Server, warnings io.Writer) (balsa.Con
 			"cluster, so --initial-cluster must list all of its members, and be the same for each")
 	}
 	if len(start.JoinEndpoints) > 0 {
-		return balsa.Config{}, cli.InputError("a server with --join gets its data from the cluster, not from a " +
+		return node.Config{}, cli.InputError("a server with --join gets its data from the cluster, not from a " +
 			"backup: to bootstrap a new cluster from this backup, remove --join, and list all members in " +
 			"--initial-cluster")
 	}
 	config, err := start.RestoreConfig()
 	if err != nil {
-		return balsa.Config{}, cli.WithExitCode(err)
+		return node.Config{}, cli.WithExitCode(err)
 	}
 	return config, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 func newNotifier(t *testing.T, watchdogMicros string) (*Notifier, *clitest.NotifyListener) {
@@ -29,11 +30,11 @@ type hanging struct {
 
 func (h *hanging) Ready() <-chan struct{} { return h.ready }
 func (h *hanging) Err() error             { return nil }
-func (h *hanging) Status() balsa.Status {
+func (h *hanging) Status() node.Status {
 	if h.hangs.Load() {
 		select {}
 	}
-	return balsa.Status{}
+	return node.Status{}
 }
 
 // TestWatchdogStopsWhenMemberHangs: a hung member sends no more pings, so systemd restarts it.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // Waiting reports why the member is not running, and feeds the watchdog, until Follow or Stopping is called. A waiting
@@ -34,7 +34,7 @@ type waiting struct{ notifier *Notifier }
 
 func (waiting) Ready() <-chan struct{} { return nil }
 func (waiting) Err() error             { return nil }
-func (waiting) Status() balsa.Status   { return balsa.Status{} }
+func (waiting) Status() node.Status    { return node.Status{} }
 
 func (w waiting) String() string {
 	w.notifier.mu.Lock()

@@ -7,11 +7,12 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
+	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -45,10 +46,10 @@ func (u *undo) loadArchive(ctx context.Context, b *backupState, openDisk backup.
 	if err != nil {
 		return nil, err
 	}
-	target := balsa.ArchiveTarget{History: u.history, Revision: u.revision, Time: u.at}
-	replayed, err := balsa.ReplayArchive(ctx, archive, target, store, nil)
+	target := node.ArchiveTarget{History: u.history, Revision: u.revision, Time: u.at}
+	replayed, err := node.ReplayArchive(ctx, archive, target, storemachine.OnDisk(store), nil)
 	if err == nil {
-		b.origin, err = archiveurl.Objects(archive).WriterOf(ctx, replayed.History)
+		b.origin, err = archive.Objects().WriterOf(ctx, replayed.History)
 	}
 	if err != nil {
 		return nil, errors.Join(snapshot.ExplainArchive(u.app, err), store.Close())

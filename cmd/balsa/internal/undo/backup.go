@@ -5,9 +5,9 @@ import (
 	"context"
 	"os"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
@@ -81,7 +81,7 @@ func (u *undo) loadSnapshot(b *backupState, openDisk backup.OpenDisk) (*kv.Store
 func originOf(path string, info backup.Info) lineage.Record {
 	switch info.Kind {
 	case backup.BalsaFolder:
-		dir, _ := balsa.InspectDataDir(balsa.Config{Dir: path})
+		dir, _ := node.InspectDataDir(node.Config{Dir: path})
 		var incarnations []uint64
 		for _, m := range dir.Members {
 			incarnations = append(incarnations, m.Incarnation)

@@ -5,6 +5,8 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -14,22 +16,22 @@ import (
 type Lagging struct {
 	raftnode.Node
 	raftnode.Store
-	Before, Now Cluster        // its state before and after it catches up
-	Changes     []balsa.Change // the requested changes
-	Reject      func() error   // if set, rejects the next change
+	Before, Now Cluster       // its state before and after it catches up
+	Changes     []node.Change // the requested changes
+	Reject      func() error  // if set, rejects the next change
 	Proposed    []kv.Command
 	CaughtUp    bool
 }
 
 // Cluster is the members, and the attributes that they have published.
 type Cluster struct {
-	Members   []balsa.Member
+	Members   []node.Member
 	Published []kv.MemberAttributes
 }
 
 // Three returns members 1 to 3. A lagging member does not know the third one yet.
-func Three(third balsa.Member) (before, now Cluster) {
-	now.Members = []balsa.Member{{ID: 1, Address: "one:1"}, {ID: 2, Address: "two:1"}, third}
+func Three(third node.Member) (before, now Cluster) {
+	now.Members = []node.Member{{ID: 1, Address: "one:1"}, {ID: 2, Address: "two:1"}, third}
 	now.Published = []kv.MemberAttributes{{ID: 1, Name: "one"}, {ID: 2, Name: "two"}, {ID: 3, Name: "three"}}
 	return Cluster{now.Members[:2], now.Published[:2]}, now
 }
@@ -46,20 +48,26 @@ func (l *Lagging) Read(_ context.Context, level balsa.ReadConsistency) (balsa.In
 	return 1, nil
 }
 
-func (l *Lagging) Status() balsa.Status {
-	return balsa.Status{ID: 1, Leader: 2, Members: l.cluster().Members}
+func (l *Lagging) Status() node.Status {
+	return node.Status{ID: 1, Leader: 2, Members: l.cluster().Members}
 }
 func (l *Lagging) Members() []kv.MemberAttributes { return l.cluster().Published }
 func (l *Lagging) Level() int                     { return kv.LevelMax }
 func (l *Lagging) Done() <-chan struct{}          { return nil }
 
-func (l *Lagging) Propose(_ context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+func (l *Lagging) Propose(_ context.Context, c kv.Command) (node.Result[kv.Response], error) {
 	l.Proposed = append(l.Proposed, c)
-	return balsa.Result[kv.Response]{}, nil
+	return node.Result[kv.Response]{}, nil
+}
+
+func (l *Lagging) ProposeTagged(
+	ctx context.Context, c kv.Command, _ *proposaltag.Tag,
+) (node.Result[kv.Response], error) {
+	return l.Propose(ctx, c)
 }
 
 // ChangeMembers applies the change at once, unless Reject is set.
-func (l *Lagging) ChangeMembers(_ context.Context, c balsa.Change) error {
+func (l *Lagging) ChangeMembers(_ context.Context, c node.Change) error {
 	l.Changes = append(l.Changes, c)
 	if reject := l.Reject; reject != nil {
 		l.Reject = nil

@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/errprefix"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
@@ -121,11 +122,11 @@ func (s *endpoints) checkVoter(ctx context.Context) error {
 	for ; ; time.Sleep(view.AgeMax) {
 		st := s.node.Status()
 		// Any other change in progress is a joint configuration, in which the old voters still need their own quorum.
-		waits := slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.Promoting || m.Leaving })
+		waits := slices.ContainsFunc(st.Members, func(m node.Member) bool { return m.Promoting || m.Leaving })
 		switch s.view.Observe(st); {
 		case s.view.IsReplica(), view.IsSwitching(st) && !s.view.IsPlainLearner():
 			return nil
-		case slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.ID == st.ID && m.Learner }):
+		case slices.ContainsFunc(st.Members, func(m node.Member) bool { return m.ID == st.ID && m.Learner }):
 			return errors.New("not supported for learner")
 		case st.MembersPending == "" || waits:
 			return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // partitioned is a node that is partitioned from the quorum: it can read only what it has applied.
@@ -22,7 +23,7 @@ func (n partitioned) Read(ctx context.Context, level balsa.ReadConsistency) (bal
 func TestNotReadyWithoutAMajority(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
-	l.Before, l.Now = nodetest.Three(balsa.Member{ID: 3})
+	l.Before, l.Now = nodetest.Three(node.Member{ID: 3})
 	s := newEndpoints(l.member(), nil)
 	if err := s.checkRead(t.Context()); err != nil {
 		t.Errorf("with a majority: %v", err)

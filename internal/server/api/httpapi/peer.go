@@ -3,7 +3,6 @@ package httpapi
 import (
 	"encoding/json"
 
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/server/member"
 )
 
@@ -21,11 +20,7 @@ type peerMember struct {
 // /members omits etcd's header X-Etcd-Cluster-ID. With it, an etcd that is set to join this cluster would start, and
 // wait forever instead of failing.
 func ServePeerPort(m *member.Member) {
-	port, ok := m.Node.Listener().(capability.GetHandler)
-	if !ok {
-		return
-	}
-	port.HandleGet(func(path string) []byte {
+	m.Node.Listener().HandleGet(func(path string) []byte {
 		var document any
 		switch path {
 		case "/version":

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
 	"github.com/balsa-raft/balsa/internal/server/member"
@@ -119,7 +120,7 @@ func (h *histories) fetch(ctx context.Context, id balsa.NodeID, grid timeline.Gr
 		return h.history.Local(grid), ""
 	}
 	// A paused member would delay each call by the whole timeout.
-	if slices.ContainsFunc(h.node.Connections(), func(c balsa.Connection) bool { return c.ID == id && c.Down }) {
+	if slices.ContainsFunc(h.node.Connections(), func(c node.Connection) bool { return c.ID == id && c.Down }) {
 		return l, "it is unreachable"
 	}
 	conn, err := h.peers.Conn(id)

@@ -6,9 +6,9 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
@@ -54,7 +54,7 @@ func TestReadsAtAServerThatLags(t *testing.T) {
 		},
 	} {
 		l := &lagging{}
-		l.Before, l.Now = nodetest.Three(balsa.Member{ID: 3, Address: "three:1"})
+		l.Before, l.Now = nodetest.Three(node.Member{ID: 3, Address: "three:1"})
 		if n, err := read(l.member()); n != 3 || err != nil {
 			t.Errorf("%s: %d of 3, %v", what, n, err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/semaphore"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
@@ -107,7 +108,7 @@ func (s *MaintenanceService) moveLeader(ctx context.Context, to balsa.NodeID) er
 	switch {
 	case st.Leader != st.ID:
 		return rpctypes.ErrGRPCNotLeader
-	case !slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.ID == to && !m.Learner && !m.Leaving }):
+	case !slices.ContainsFunc(st.Members, func(m node.Member) bool { return m.ID == to && !m.Learner && !m.Leaving }):
 		return rpctypes.ErrGRPCBadLeaderTransferee
 	case to == st.ID:
 		return nil

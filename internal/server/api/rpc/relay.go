@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 )
 
@@ -25,7 +25,7 @@ func (s *Interceptor) relayToMember(call *unaryCall, hexID string) (any, error) 
 		return nil, err
 	}
 	members := s.node.Status().Members
-	i := slices.IndexFunc(members, func(m balsa.Member) bool { return m.ID.Hex() == hexID })
+	i := slices.IndexFunc(members, func(m node.Member) bool { return m.ID.Hex() == hexID })
 	if i < 0 {
 		return nil, rpctypes.ErrGRPCMemberNotFound
 	}

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
@@ -53,7 +53,7 @@ func (s *statusBuilder) fromProxy(ctx context.Context, ofProxy *pb.StatusRespons
 func (s *statusBuilder) build(ctx context.Context, revision int64, alarms []string) *pb.StatusResponse {
 	st := s.node.Status()
 	size := max(1, s.store.Size()) // etcdctl divides by it
-	isThisLearner := func(m balsa.Member) bool { return m.ID == st.ID && view.IsLearner(m) }
+	isThisLearner := func(m node.Member) bool { return m.ID == st.ID && view.IsLearner(m) }
 	response := &pb.StatusResponse{
 		Header:  s.view.FillHeader(&pb.ResponseHeader{}, revision),
 		Version: etcdapi.EtcdVersion, StorageVersion: etcdapi.ClusterVersion,
@@ -75,14 +75,14 @@ func (s *statusBuilder) build(ctx context.Context, revision int64, alarms []stri
 }
 
 // incarnations returns the value of dial.MetadataIncarnations.
-func incarnations(st balsa.Status) (all []string) {
+func incarnations(st node.Status) (all []string) {
 	for _, incarnation := range incarnationsOf(st) {
 		all = append(all, etcdapi.HexID(incarnation))
 	}
 	return all
 }
 
-func incarnationsOf(st balsa.Status) (all []uint64) {
+func incarnationsOf(st node.Status) (all []uint64) {
 	for _, m := range st.Members {
 		if m.Incarnation != 0 {
 			all = append(all, m.Incarnation)
@@ -92,7 +92,7 @@ func incarnationsOf(st balsa.Status) (all []uint64) {
 }
 
 // warnings are not faults. Low disk space becomes one when it raises the NOSPACE alarm.
-func (s *statusBuilder) warnings(st balsa.Status) (all []string) {
+func (s *statusBuilder) warnings(st node.Status) (all []string) {
 	if r := s.config.Disk.Status(); r.IsInsufficient() {
 		all = append(all, "balsa: "+r.String())
 	}

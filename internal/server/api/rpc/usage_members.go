@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
 	"github.com/balsa-raft/balsa/internal/server/member"
@@ -99,7 +99,7 @@ func (s *states) fetchAll(ctx context.Context) *usagepb.MembersAnswer {
 }
 
 // stateOf returns a member's state, or why it is unavailable.
-func (s *states) stateOf(ctx context.Context, m balsa.Member) *usagepb.MemberState {
+func (s *states) stateOf(ctx context.Context, m node.Member) *usagepb.MemberState {
 	if uint64(m.ID) == s.config.ID {
 		return s.reports.LocalState()
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
@@ -31,8 +32,8 @@ type fixture struct {
 
 func withTable(t *testing.T, test func(f *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		node := &nodetest.Lagging{}
-		node.Before, node.Now = nodetest.Three(balsa.Member{ID: 3})
+		raftNode := &nodetest.Lagging{}
+		raftNode.Before, raftNode.Now = nodetest.Three(node.Member{ID: 3})
 		config := member.Config{
 			Settings: &settings.Settings{MemoryBytes: 1 << 30},
 			Deps:     settings.Deps{Logger: slog.New(slog.DiscardHandler)},
@@ -41,7 +42,7 @@ func withTable(t *testing.T, test func(f *fixture)) {
 		config.MaxClientConnections, config.MaxClientStreams, config.MaxClientWatches = -1, -1, -1
 		config.MaxClientRequestRate, config.MaxClientAnswerBytes = -1, -1
 		f := &fixture{t: t}
-		c := &call{Service: NewService(member.New(config, node, kv.New(), nil, nil)), stream: f}
+		c := &call{Service: NewService(member.New(config, raftNode, kv.New(), nil, nil)), stream: f}
 		c.ctx, c.cancel = context.WithCancelCause(t.Context())
 		c.table = newTable(c, c.watching(c.ctx))
 		f.table, f.store = c.table, c.table.feeds[fromStore]

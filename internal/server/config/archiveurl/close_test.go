@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive/fakestore"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/fakes3"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -37,10 +37,10 @@ func TestCloseEndsConnections(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n, err := balsa.Open(t.Context(), balsa.Config{
-			ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:2380"}}, Archive: a,
+		n, err := node.Open(t.Context(), node.Config{
+			ID: 1, Members: []node.Member{{ID: 1, Address: "127.0.0.1:2380"}}, Archive: a,
 			Dir: "data", FS: memfs.New(), Network: network, Logger: slog.New(slog.DiscardHandler),
-		}, kv.New())
+		}, node.NewStateMachine(kv.New()))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -90,7 +90,7 @@ func withMock(t *testing.T, url string, s script, test func(*testing.T, *mock)) 
 		transport := objstore.Adapt(a.Store).(*s3Store).client.http.Transport.(*http.Transport)
 		transport.Proxy = nil
 		transport.TLSClientConfig.RootCAs, transport.TLSClientConfig.ServerName = roots, "example.com"
-		m.direct, m.retrying = a.Store, objstore.Export(Objects(a).Store)
+		m.direct, m.retrying = a.Store, objstore.Export(a.Objects().Store)
 		test(t, m)
 	})
 }

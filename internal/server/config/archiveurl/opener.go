@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
 )
 
@@ -25,11 +25,11 @@ type Opener struct {
 }
 
 // Open implements backuppolicy.Archives.
-func (o *Opener) Open(url, recipients string, mayCreate bool) (*balsa.Archive, error) {
+func (o *Opener) Open(url, recipients string, mayCreate bool) (*node.Archive, error) {
 	options := o.Options
 	options.MustExist = !mayCreate
 	options.Recipients = strings.FieldsFunc(recipients, func(r rune) bool { return r == ',' })
-	a, err := (*balsa.Archive)(nil), o.Err
+	a, err := (*node.Archive)(nil), o.Err
 	if err == nil {
 		a, err = Open(url, options)
 	}

@@ -27,7 +27,7 @@ func TestRealStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkStore(t, Objects(a).Store)
+	checkStore(t, a.Objects().Store)
 }
 
 // TestStores runs the checks of a real store on each implementation.

@@ -11,11 +11,10 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 )
 
@@ -36,16 +35,9 @@ type Options struct {
 	Listed  []string
 }
 
-// Objects returns the internal form of an archive, for operations that package balsa does not export.
-func Objects(a *balsa.Archive) *archive.Archive {
-	objects := archive.New(a.Store, a.Encrypt, a.Decrypt)
-	objects.Settings = *private.OptionOf[archive.Settings](a)
-	return objects
-}
-
 // Open returns the archive at file:///path, a plain path, or s3://bucket/prefix?option=value. It reads keys and
 // credentials, but does not access the archive. Its errors contain no secrets.
-func Open(url string, o Options) (*balsa.Archive, error) {
+func Open(url string, o Options) (*node.Archive, error) {
 	l, err := parse(url)
 	if err != nil {
 		return nil, err
@@ -62,8 +54,8 @@ func Open(url string, o Options) (*balsa.Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	opened := &balsa.Archive{Store: objstore.Export(objects), Encrypt: encrypt, Decrypt: decrypt}
-	*private.OptionOf[archive.Settings](opened) = archive.Settings{
+	opened := &node.Archive{Store: objstore.Export(objects), Encrypt: encrypt, Decrypt: decrypt}
+	opened.Settings = archive.Settings{
 		URL: cmp.Or(l.dir, strings.TrimSpace(url)), KeyID: keyID(keys), Recipients: strings.Join(keys, ","),
 		History: o.History, Listed: o.Listed, Zstd: newZstdCodec(),
 	}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // None is the URL that ends backups, and the recipients that end encryption.
@@ -36,7 +36,7 @@ type Flags struct {
 // Archives opens the archives that URLs name.
 type Archives interface {
 	// Open does not access the archive. Without mayCreate, uploads to a directory that does not exist fail.
-	Open(url, recipients string, mayCreate bool) (*balsa.Archive, error)
+	Open(url, recipients string, mayCreate bool) (*node.Archive, error)
 	// IsMissing reports whether a URL is a directory that this host is not known to have.
 	IsMissing(ctx context.Context, url string) bool
 	// IsSameBucket reports whether two URLs differ at most in how they reach a bucket.

@@ -170,7 +170,7 @@ func (c *Server) ConfigureBackup() error {
 	if err != nil {
 		return Invalid("invalid backup settings: %w", err)
 	}
-	if b.AutoRestore && a.Encrypt != nil && !archiveurl.Objects(a).DecryptsOwn() {
+	if b.AutoRestore && a.Encrypt != nil && !a.Objects().DecryptsOwn() {
 		return Invalid("--backup-auto-restore could not decrypt this cluster's backups: set " +
 			"--backup-identity-file to the private key of one of --backup-recipients")
 	}

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 )
@@ -110,7 +110,7 @@ func (c *Server) checkNoPeerListener() error {
 		return nil
 	}
 	hasPeers := len(c.InitialCluster) > 1 || c.JoinEndpoints != nil || c.Existing && !c.HasDataDir()
-	if dir, err := balsa.InspectDataDir(balsa.Config{Dir: c.Dir}); err == nil && len(dir.Members) > 0 {
+	if dir, err := node.InspectDataDir(node.Config{Dir: c.Dir}); err == nil && len(dir.Members) > 0 {
 		hasPeers = len(dir.Members) > 1 && !c.ForceNew // the supervisor checks that the flag has removed them
 	}
 	if hasPeers {

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 )
 
@@ -87,7 +87,7 @@ func (c *Server) isSoleMember() bool {
 	if len(c.InitialCluster) > 1 || c.Existing || c.JoinEndpoints != nil {
 		return false
 	}
-	dir, err := balsa.InspectDataDir(balsa.Config{Dir: c.Dir})
+	dir, err := node.InspectDataDir(node.Config{Dir: c.Dir})
 	return err == nil && len(dir.Members) == 1
 }
 

@@ -3,9 +3,9 @@ package loader
 import (
 	"path/filepath"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -84,7 +84,7 @@ func (c *Server) ExplainStore(err error) error {
 	if c.OnDisk {
 		return err
 	}
-	dataDir, readErr := balsa.InspectDataDir(balsa.Config{Dir: c.Dir})
+	dataDir, readErr := node.InspectDataDir(node.Config{Dir: c.Dir})
 	if readErr != nil || !dataDir.StateElsewhere {
 		return err
 	}

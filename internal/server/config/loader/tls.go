@@ -13,11 +13,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -315,7 +315,7 @@ func (c *Server) ConfigureTLS() error {
 		if err != nil {
 			return err
 		}
-		c.PeerTLS = &balsa.TLS{
+		c.PeerTLS = &node.TLS{
 			Accept: files.Accept(), Dial: files.Dial(c.peerServerName),
 			OrClear: slices.ContainsFunc(c.listenPeer, isPlaintext), Unverified: c.peer.files.TrustAnybody,
 		}

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 )
 
@@ -158,13 +158,13 @@ func (s *Settings) InitialIdentity() (id Identity) {
 }
 
 // RestoreConfig returns the configuration with which a restore makes this server an initial member of a new cluster.
-func (s *Settings) RestoreConfig() (balsa.Config, error) {
+func (s *Settings) RestoreConfig() (node.Config, error) {
 	if s.Joins() {
-		return balsa.Config{}, condition.Invalidf("a joining server gets its data from the cluster, so it cannot " +
+		return node.Config{}, condition.Invalidf("a joining server gets its data from the cluster, so it cannot " +
 			"also restore a backup: remove --join and --initial-cluster-state existing")
 	}
 	if err := s.CheckInitialCluster(); err != nil {
-		return balsa.Config{}, condition.Invalidf("the initial cluster %v", err)
+		return node.Config{}, condition.Invalidf("the initial cluster %v", err)
 	}
 	return s.BootstrapConfig(s.InitialIdentity()), nil
 }

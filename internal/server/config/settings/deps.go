@@ -13,8 +13,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/application"
 	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
 	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
@@ -31,14 +31,14 @@ type Deps struct {
 	ReportsRelease bool
 
 	ClientTLS    *tls.Config
-	PeerTLS      *balsa.TLS
+	PeerTLS      *node.TLS
 	Certificates map[string]func() []*x509.Certificate // by side, "client" or "peer"; only to report their expiry
 	JoinTLS      func(host string) *tls.Config         // for JoinEndpoints; by default the system's trust store
 	JoinOptions  []grpc.DialOption                     // for JoinEndpoints, such as credentials
 	Seek         func(ctx context.Context) []string    // see balsa.Config.Seek
 
 	OpenStore func() (kv.Disk, error) // the server closes the store; if nil, the keys are in memory
-	Archive   *balsa.Archive
+	Archive   *node.Archive
 	// BackupFlags are those from which package loader has made Archive. They are zero for any other server.
 	BackupFlags backuppolicy.Flags
 
@@ -83,5 +83,5 @@ func (d Deps) BackupSettings() archive.Settings {
 	if d.Archive == nil {
 		return archive.Settings{}
 	}
-	return *private.OptionOf[archive.Settings](d.Archive)
+	return d.Archive.Settings
 }

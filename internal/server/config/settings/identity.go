@@ -6,6 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 )
 
@@ -37,9 +38,9 @@ func (id Identity) Initial(memberID uint64) (_ Member, isInitial bool) {
 
 // Cluster returns the cluster ID that clients see, and that balsa.DataDirOwner reads from a data directory.
 func (id Identity) Cluster() uint64 {
-	first := balsa.Config{ClusterID: id.ClusterID, Join: id.Join}
+	first := node.Config{ClusterID: id.ClusterID, Join: id.Join}
 	for _, m := range id.Members {
-		first.Members = append(first.Members, balsa.Member{ID: balsa.NodeID(m.ID)})
+		first.Members = append(first.Members, node.Member{ID: balsa.NodeID(m.ID)})
 	}
 	return first.Cluster()
 }
@@ -76,14 +77,14 @@ func (id Identity) checkJoin(s *Settings) error {
 }
 
 // BootstrapConfig returns the configuration with which the Raft node of an initial member bootstraps the cluster.
-func (s *Settings) BootstrapConfig(id Identity) balsa.Config {
-	return balsa.Config{Dir: s.Dir, ID: balsa.NodeID(id.ID), ClusterID: id.ClusterID, Members: s.RaftMembers(id)}
+func (s *Settings) BootstrapConfig(id Identity) node.Config {
+	return node.Config{Dir: s.Dir, ID: balsa.NodeID(id.ID), ClusterID: id.ClusterID, Members: s.RaftMembers(id)}
 }
 
 // RaftMembers converts the initial members to those of the Raft node.
-func (s *Settings) RaftMembers(id Identity) (members []balsa.Member) {
+func (s *Settings) RaftMembers(id Identity) (members []node.Member) {
 	for _, m := range id.Members {
-		members = append(members, balsa.Member{ID: balsa.NodeID(m.ID), Address: s.addressOf(m)})
+		members = append(members, node.Member{ID: balsa.NodeID(m.ID), Address: s.addressOf(m)})
 	}
 	return members
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 )
 
@@ -14,7 +14,7 @@ func TestRetentionIsCompared(t *testing.T) {
 	for retention, want := range map[time.Duration]string{
 		0: "168h0m0s", 90 * 24 * time.Hour: "2160h0m0s", math.MaxInt64: "unlimited",
 	} {
-		deps := Deps{Archive: &balsa.Archive{Retention: retention}}
+		deps := Deps{Archive: &node.Archive{Retention: retention}}
 		if got := new(Settings).Shared(deps, authn.Signer{})["backup-retention"]; got != want {
 			t.Errorf("a retention of %v is reported as %q, want %q", retention, got, want)
 		}

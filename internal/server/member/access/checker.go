@@ -4,7 +4,7 @@ package access
 import (
 	"sync/atomic"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/logpreview"
@@ -17,7 +17,7 @@ import (
 // Node is what the package needs of the Raft node.
 type Node interface {
 	CheckCaughtUp() error
-	Status() balsa.Status
+	Status() node.Status
 }
 
 // Store is what the package needs of the local store.

@@ -14,9 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
@@ -27,7 +26,7 @@ var processStart = time.Now()
 
 // Age counts from the start of the process if no restorable moment is known, so that an alert also fires for an
 // archive that has never worked.
-func Age(a balsa.ArchiveStatus) time.Duration {
+func Age(a node.ArchiveStatus) time.Duration {
 	if a.Newest.IsZero() {
 		return time.Since(processStart)
 	}
@@ -39,7 +38,7 @@ const backupErrorBytesMax = 500
 
 // SetHeader adds the state of the archive to the response header. A failure is not among the errors of Status,
 // because etcd's tools consider a member with errors unhealthy.
-func SetHeader(ctx context.Context, a balsa.ArchiveStatus) {
+func SetHeader(ctx context.Context, a node.ArchiveStatus) {
 	if !a.Enabled {
 		return
 	}
@@ -95,7 +94,7 @@ func (s *Manager) backUpNow(ctx context.Context) (*diagnosis.Backup, error) {
 }
 
 // Report describes the archive for the diagnosis.
-func (s *Manager) Report(a balsa.ArchiveStatus) *diagnosis.Backup {
+func (s *Manager) Report(a node.ArchiveStatus) *diagnosis.Backup {
 	settings := s.settings()
 	b := &diagnosis.Backup{
 		URL: settings.URL, History: a.History, Newest: a.Newest, LastFull: a.LastFull,
@@ -103,11 +102,11 @@ func (s *Manager) Report(a balsa.ArchiveStatus) *diagnosis.Backup {
 		LogInterval: s.watchdog.logInterval, Overdue: s.overdue.Load(),
 	}
 	if a.Error != "" {
-		b.Advice = private.OptionOf[archive.Advice](&a)
+		b.Advice = &a.Advice
 	}
 	for _, m := range s.Store.Members() {
 		isUnlisted := settings.Listed != nil && m.Name != "" && !slices.Contains(settings.Listed, m.Name)
-		needsListing := func(o balsa.Member) bool { return uint64(o.ID) == m.ID && !replica.Is(o) }
+		needsListing := func(o node.Member) bool { return uint64(o.ID) == m.ID && !replica.Is(o) }
 		if isUnlisted && slices.ContainsFunc(s.Node.Status().Members, needsListing) {
 			b.Unlisted = append(b.Unlisted, m.Name)
 		}

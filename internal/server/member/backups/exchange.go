@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
 	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
@@ -87,14 +88,14 @@ func (s *Manager) Run(ctx context.Context) {
 }
 
 // exchange calls the connected peers that may lack this member's policy. Each response causes another round.
-func (s *Manager) exchange(ctx context.Context, st balsa.Status) {
+func (s *Manager) exchange(ctx context.Context, st node.Status) {
 	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	own := announcement{Member: diagnosis.ID(st.ID), Policy: s.Policy.current()}
 	connections, delivered := s.Node.Connections(), make([]*delivery, len(st.Members))
 	var asked sync.WaitGroup
 	for i, m := range st.Members {
-		at := slices.IndexFunc(connections, func(c balsa.Connection) bool { return c.ID == m.ID && c.Connected })
+		at := slices.IndexFunc(connections, func(c node.Connection) bool { return c.ID == m.ID && c.Connected })
 		if at < 0 {
 			continue
 		}
@@ -180,14 +181,14 @@ func (p *peerPolicies) record(id balsa.NodeID, a announcement) {
 // peerView is what is known of the other members' policies.
 type peerView struct {
 	all, voters []backuppolicy.Policy
-	silent      []balsa.Member // the voters that have announced nothing
-	uploader    balsa.NodeID   // a voter that has an archive of its own, if any
-	encrypts    bool           // see announcement
-	votes       bool           // this member does
+	silent      []node.Member // the voters that have announced nothing
+	uploader    balsa.NodeID  // a voter that has an archive of its own, if any
+	encrypts    bool          // see announcement
+	votes       bool          // this member does
 }
 
 // view also forgets removed members. One that this member does not list yet is asked once it does.
-func (p *peerPolicies) view(st balsa.Status) (v peerView) {
+func (p *peerPolicies) view(st node.Status) (v peerView) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	heard := map[balsa.NodeID]announcement{}
@@ -214,16 +215,16 @@ func (p *peerPolicies) view(st balsa.Status) (v peerView) {
 }
 
 // follow applies what the peers have announced.
-func (s *Manager) follow(ctx context.Context, st balsa.Status, uptime time.Duration) {
+func (s *Manager) follow(ctx context.Context, st node.Status, uptime time.Duration) {
 	p, v := s.Policy, s.peers.view(st)
-	isListed := slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return m.ID == st.ID })
+	isListed := slices.ContainsFunc(st.Members, func(m node.Member) bool { return m.ID == st.ID })
 	if !isListed {
 		return
 	}
 	own := p.current().Inherit(ctx, v.voters, p.config.Flags.Archives)
 	p.own.Store(&own)
 	p.save(false)
-	hasStarted := func(m balsa.Member) bool {
+	hasStarted := func(m node.Member) bool {
 		return m.Incarnation != 0 || raftnode.IsPublished(s.Store.Members(), m.ID)
 	}
 	p.setSchedule(own, v.all, !slices.ContainsFunc(v.silent, hasStarted))
@@ -240,7 +241,7 @@ func (s *Manager) follow(ctx context.Context, st balsa.Status, uptime time.Durat
 
 // transferIfFailing gives up the leadership if this member cannot use the archive that it has inherited. A host that
 // lacks the flag may also lack the mount or the credentials.
-func (s *Manager) transferIfFailing(ctx context.Context, st balsa.Status, to balsa.NodeID) {
+func (s *Manager) transferIfFailing(ctx context.Context, st node.Status, to balsa.NodeID) {
 	t := s.Policy.target
 	isFailing := st.Leader == st.ID && st.Archive.Error != "" && !st.Archive.Conflict
 	isInherited := t.url != "" && (!t.mayCreate || t.lacksKeys)

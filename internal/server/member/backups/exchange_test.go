@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -24,14 +24,14 @@ func TestPruningWaitsForAllVoters(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := New(Config{Policy: p, Store: emptyStore{}})
-	members := []balsa.Member{
+	members := []node.Member{
 		{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 2}, {ID: 3, Incarnation: 3},
 		{ID: 4}, // it has never started
 		{ID: 5, Incarnation: 5, Learner: true},
 	}
 	expect := func(want time.Duration) {
 		t.Helper()
-		s.follow(t.Context(), balsa.Status{ID: 1, Members: members}, time.Hour)
+		s.follow(t.Context(), node.Status{ID: 1, Members: members}, time.Hour)
 		if got := p.schedule.Load().Retention; got != want {
 			t.Errorf("the retention is %v, want %v", got, want)
 		}

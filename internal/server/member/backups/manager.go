@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -16,8 +17,8 @@ import (
 
 // Node is what the package needs of the Raft node.
 type Node interface {
-	Status() balsa.Status
-	Connections() []balsa.Connection
+	Status() node.Status
+	Connections() []node.Connection
 	ArchiveNow(ctx context.Context) error
 	TransferLeadership(ctx context.Context, to balsa.NodeID) error
 	Done() <-chan struct{}
@@ -82,7 +83,7 @@ func (s *Manager) Inherited() (names []string) {
 // settings describes the archive that the member uses now.
 func (s *Manager) settings() archive.Settings {
 	if a := s.Policy.Archive(); a != nil {
-		return *settingsOf(a)
+		return a.Settings
 	}
 	return archive.Settings{}
 }

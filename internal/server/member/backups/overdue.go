@@ -3,7 +3,7 @@ package backups
 import (
 	"time"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 type watchdog struct {
 	logInterval time.Duration
 
-	last balsa.ArchiveStatus
+	last node.ArchiveStatus
 	at   time.Time
 	// waited is how long this member has led without progress. It outlasts a term, or frequent elections would hide an
 	// archive that hangs.
@@ -29,7 +29,7 @@ type watchdog struct {
 }
 
 // observe takes a sample, and reports whether the backup is overdue.
-func (w *watchdog) observe(a balsa.ArchiveStatus, leads bool, now time.Time) (overdue bool) {
+func (w *watchdog) observe(a node.ArchiveStatus, leads bool, now time.Time) (overdue bool) {
 	age, grace := now.Sub(a.Newest), uploadGrace
 	isLate := age-w.logInterval > uploadGrace
 	progresses := a.Index != w.last.Index && (!leads || !isLate)
@@ -48,6 +48,6 @@ func (w *watchdog) observe(a balsa.ArchiveStatus, leads bool, now time.Time) (ov
 }
 
 // Observe must be called every second, by one goroutine. Otherwise an overdue backup is reported late.
-func (s *Manager) Observe(st balsa.Status) {
+func (s *Manager) Observe(st node.Status) {
 	s.overdue.Store(st.Archive.Enabled && s.watchdog.observe(st.Archive, st.Leader == st.ID, time.Now()))
 }

@@ -5,10 +5,11 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 func TestOverdue(t *testing.T) {
-	type status = balsa.ArchiveStatus
+	type status = node.ArchiveStatus
 	const never = -1
 	at := func(second int) time.Time { return time.Unix(1e9+int64(second), 0) }
 	upTo := func(second int) status {

@@ -9,11 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/base/condition"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -21,9 +20,9 @@ import (
 // PolicyConfig is what a Policy needs before the node exists.
 type PolicyConfig struct {
 	Flags   backuppolicy.Flags
-	Archive *balsa.Archive // that of the flags; may be nil
+	Archive *node.Archive // that of the flags; may be nil
 	// Complete returns a copy of an archive with the server's defaults.
-	Complete func(balsa.Archive) *balsa.Archive
+	Complete func(node.Archive) *node.Archive
 	Replica  bool
 
 	FS     vfs.FS
@@ -37,11 +36,11 @@ type PolicyConfig struct {
 type Policy struct {
 	config PolicyConfig
 	// SetArchive replaces the node's archive. It is set once the node exists.
-	SetArchive func(context.Context, *balsa.Archive)
+	SetArchive func(context.Context, *node.Archive)
 
 	own      atomic.Pointer[backuppolicy.Policy]
 	schedule atomic.Pointer[archive.Schedule]
-	archive  atomic.Pointer[balsa.Archive]
+	archive  atomic.Pointer[node.Archive]
 	settled  chan struct{} // see archive.Settings.Ready
 	settle   func()
 
@@ -90,7 +89,7 @@ func LoadPolicy(c PolicyConfig) (*Policy, error) {
 }
 
 // Archive returns the archive that the member uses now, or nil. p may be nil.
-func (p *Policy) Archive() *balsa.Archive {
+func (p *Policy) Archive() *node.Archive {
 	if p == nil {
 		return nil
 	}
@@ -147,17 +146,17 @@ func (p *Policy) open(t target) {
 		a = nil
 	case t.lacksKeys:
 		err = errors.New("another member encrypts the archive, and this one has no key: set --backup-recipients")
-	case a == nil || t.recipients != settingsOf(a).Recipients:
+	case a == nil || t.recipients != a.Settings.Recipients:
 		a, err = c.Flags.Archives.Open(t.url, t.recipients, t.mayCreate)
 	}
 	if err != nil { // the status, the doctor and the alerts report it like any other failure of an archive
-		a = &balsa.Archive{Store: unusableStore{err}}
-		settingsOf(a).URL = t.url
+		a = &node.Archive{Store: unusableStore{err}}
+		a.Settings.URL = t.url
 	}
 	if a != nil {
 		a = c.Complete(*a)
-		settingsOf(a).Ready = p.settled
-		settingsOf(a).Schedule = func() archive.Schedule { return *p.schedule.Load() }
+		a.Settings.Ready = p.settled
+		a.Settings.Schedule = func() archive.Schedule { return *p.schedule.Load() }
 	}
 	p.archive.Store(a)
 	if a != nil && p.current().URL.IsInherited() {
@@ -165,8 +164,6 @@ func (p *Policy) open(t target) {
 			"from", string(p.current().URL.Source))
 	}
 }
-
-func settingsOf(a *balsa.Archive) *archive.Settings { return private.OptionOf[archive.Settings](a) }
 
 // save writes the record if it has changed. A member that has never had a backup setting gets no file.
 func (p *Policy) save(isFirst bool) {

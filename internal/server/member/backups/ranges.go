@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 const (
@@ -58,7 +58,7 @@ func (r *rangeStart) isKnownFor(full fullBackup) bool {
 }
 
 // refresh starts a listing if one is wanted. A shutdown cancels it but does not wait, because a mount may hang.
-func (a *archiveRanges) refresh(ctx context.Context, configured *balsa.Archive) {
+func (a *archiveRanges) refresh(ctx context.Context, configured *node.Archive) {
 	full := a.wanted.Load()
 	if configured == nil || full == nil || a.listing.Swap(true) {
 		return
@@ -67,7 +67,7 @@ func (a *archiveRanges) refresh(ctx context.Context, configured *balsa.Archive) 
 		ctx, cancel := context.WithTimeout(ctx, startTimeout)
 		defer cancel()
 		headers := archive.New(configured.Store, nil, nil)
-		headers.Settings = *settingsOf(configured)
+		headers.Settings = configured.Settings
 		start := a.find(ctx, headers, *full)
 		a.last.Store(&rangeStart{start, *full, time.Now()})
 		a.wanted.Store(nil)

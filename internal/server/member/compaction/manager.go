@@ -5,7 +5,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -14,7 +14,7 @@ import (
 
 // Node is what the package needs of the Raft node.
 type Node interface {
-	Propose(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error)
+	Propose(ctx context.Context, command kv.Command) (node.Result[kv.Response], error)
 }
 
 // Store is what the package needs of the local store.

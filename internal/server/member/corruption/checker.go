@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/semaphore"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
@@ -18,7 +19,7 @@ import (
 type Node interface {
 	Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error)
 	CheckCaughtUp() error
-	Status() balsa.Status
+	Status() node.Status
 }
 
 // Store is what the package needs of the local store.

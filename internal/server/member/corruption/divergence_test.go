@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
@@ -15,7 +16,7 @@ import (
 
 type divergedNode struct{ raftnode.Node }
 
-func (divergedNode) Status() balsa.Status { return balsa.Status{Divergence: "entry 5"} }
+func (divergedNode) Status() node.Status { return node.Status{Divergence: "entry 5"} }
 
 func (divergedNode) Read(context.Context, balsa.ReadConsistency) (balsa.Index, error) { return 0, nil }
 

@@ -2,15 +2,15 @@
 package faults
 
 import (
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 )
 
 // Node is what the package needs of the Raft node.
 type Node interface {
 	CheckCaughtUp() error
-	Status() balsa.Status
+	Status() node.Status
 	Err() error
 }
 

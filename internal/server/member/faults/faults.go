@@ -8,8 +8,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 )
 
@@ -32,7 +32,7 @@ var (
 )
 
 // Detect never waits for the store or a peer. st is the node's status.
-func (s *Detector) Detect(st balsa.Status) Faults {
+func (s *Detector) Detect(st node.Status) Faults {
 	f, v := Faults{CatchingUp: s.Node.CheckCaughtUp()}, s.Health.View()
 	if st.Leader == 0 {
 		f.NoLeader = rpctypes.ErrNoLeader
@@ -46,7 +46,7 @@ func (s *Detector) Detect(st balsa.Status) Faults {
 	if v.Self.IsStalled() || v.Self.HasStoppedApplying() {
 		f.Stalled = fmt.Errorf("balsa: this member is stalled (%s)", v.Self.Stalled)
 	}
-	isSelfPromoting := func(m balsa.Member) bool { return m.ID == st.ID && m.Promoting }
+	isSelfPromoting := func(m node.Member) bool { return m.ID == st.ID && m.Promoting }
 	if slices.ContainsFunc(st.Members, isSelfPromoting) && !view.IsSwitching(st) {
 		f.Promoting = errPromoting
 	}

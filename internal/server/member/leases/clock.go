@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // leaseClock is the lessor's clock. It stops while this member has entries and applies none. A renewal may be waiting
@@ -32,7 +33,7 @@ func (c *leaseClock) now() time.Duration {
 	return c.elapsed
 }
 
-func (c *leaseClock) observe(s balsa.Status) {
+func (c *leaseClock) observe(s node.Status) {
 	if s.AppliedIndex != c.applied || s.AppliedIndex >= s.LastIndex {
 		c.applied, c.progressAt = s.AppliedIndex, time.Now()
 	}

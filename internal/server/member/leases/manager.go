@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
@@ -15,9 +16,9 @@ import (
 
 // Node is what the package needs of the Raft node.
 type Node interface {
-	Propose(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error)
+	Propose(ctx context.Context, command kv.Command) (node.Result[kv.Response], error)
 	Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error)
-	Status() balsa.Status
+	Status() node.Status
 }
 
 // Store is what the package needs of the local store.

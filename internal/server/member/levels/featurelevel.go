@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
@@ -180,13 +181,13 @@ func (s *Gate) checkLocked(ctx, waiting context.Context, command kv.Command) err
 type survey []support
 
 // covers reports whether the members are still those that were surveyed.
-func (s survey) covers(members []balsa.Member) bool {
-	return slices.EqualFunc(s, members, func(asked support, m balsa.Member) bool { return asked.Member == m })
+func (s survey) covers(members []node.Member) bool {
+	return slices.EqualFunc(s, members, func(asked support, m node.Member) bool { return asked.Member == m })
 }
 
 // support is a member's response to a survey.
 type support struct {
-	balsa.Member
+	node.Member
 	level int   // the highest level that it supports
 	err   error // why it did not respond
 }
@@ -242,7 +243,7 @@ func (s *Gate) checkSurvey(members survey, level int) error {
 }
 
 // hasStarted is false for a member that was added and has most likely never run.
-func (s *Gate) hasStarted(m balsa.Member) bool {
+func (s *Gate) hasStarted(m node.Member) bool {
 	return m.Incarnation != 0 || raftnode.IsPublished(s.Store.Members(), m.ID)
 }
 

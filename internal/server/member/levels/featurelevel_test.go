@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
@@ -26,14 +27,14 @@ import (
 
 // TestSurveyAdmitsLevel: which surveys admit a level, in a new cluster and in one whose members have published.
 func TestSurveyAdmitsLevel(t *testing.T) {
-	started := balsa.Member{ID: 2, Incarnation: 1}
+	started := node.Member{ID: 2, Incarnation: 1}
 	yes := support{Member: started, level: kv.LevelMax}
 	old := support{Member: started, level: kv.LevelMax - 1}
 	held := support{Member: started, level: 1}
 	down := support{Member: started, err: context.DeadlineExceeded}
-	unstarted := support{Member: balsa.Member{ID: 3}, err: context.DeadlineExceeded}
-	onlyPublished := support{Member: balsa.Member{ID: 4}, err: context.DeadlineExceeded}
-	learner := support{Member: balsa.Member{ID: 5, Learner: true}, level: kv.LevelMax}
+	unstarted := support{Member: node.Member{ID: 3}, err: context.DeadlineExceeded}
+	onlyPublished := support{Member: node.Member{ID: 4}, err: context.DeadlineExceeded}
+	learner := support{Member: node.Member{ID: 5, Learner: true}, level: kv.LevelMax}
 	const ok, no, later = codes.OK, codes.FailedPrecondition, codes.Unavailable
 	for name, test := range map[string]struct {
 		members         survey
@@ -72,8 +73,8 @@ type oldPeer struct {
 func (o *oldPeer) Read(context.Context, balsa.ReadConsistency) (balsa.Index, error) { return 1, nil }
 func (o *oldPeer) Level() int                                                       { return 1 }
 func (o *oldPeer) Members() []kv.MemberAttributes                                   { return o.published }
-func (o *oldPeer) Status() balsa.Status {
-	return balsa.Status{ID: 1, Members: []balsa.Member{{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 1}}}
+func (o *oldPeer) Status() node.Status {
+	return node.Status{ID: 1, Members: []node.Member{{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 1}}}
 }
 
 func (o *oldPeer) Dial(ctx context.Context, _ balsa.NodeID) (net.Conn, error) {

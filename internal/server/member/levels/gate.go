@@ -8,15 +8,16 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // Node is what the package needs of the Raft node.
 type Node interface {
-	Propose(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error)
+	Propose(ctx context.Context, command kv.Command) (node.Result[kv.Response], error)
 	Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error)
-	Status() balsa.Status
+	Status() node.Status
 	Done() <-chan struct{}
 	Dial(ctx context.Context, to balsa.NodeID) (net.Conn, error)
 }

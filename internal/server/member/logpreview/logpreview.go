@@ -3,8 +3,6 @@
 package logpreview
 
 import (
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -28,21 +26,10 @@ func (p *Preview) Name(member uint64) string {
 	return p.names[member]
 }
 
-// Observed is embedded in a state machine, so that its host fills a Preview.
-type Observed struct {
-	preview *Preview
-	next    capability.LogObserved
-}
-
-// Observe returns the Observed of a state machine. next follows the log after the start.
-func (p *Preview) Observe(next capability.LogObserved) Observed {
-	return Observed{p, next}
-}
-
-// ObserveLog implements capability.LogObserved.
-func (o Observed) ObserveLog(readIndex balsa.ReadConsistency) host.LogObserver {
-	*o.preview = Preview{names: map[uint64]string{}}
-	return observer{o.next.ObserveLog(readIndex), o.preview}
+// Observe returns the observer with which a host fills the Preview. next follows the log after the start.
+func (p *Preview) Observe(next host.LogObserver) host.LogObserver {
+	*p = Preview{names: map[uint64]string{}}
+	return observer{next, p}
 }
 
 type observer struct {

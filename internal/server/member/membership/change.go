@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
@@ -34,34 +35,34 @@ func (s *Manager) Add(ctx context.Context, r *pb.MemberAddRequest) (*pb.Member, 
 	slices.Sort(urls) // as etcd does here, and nowhere else
 	id := etcdapi.NewMemberID(urls, time.Now())
 	isReplica := r.IsLearner && isSet(ctx, replica.Metadata)
-	err = s.ChangeMembers(ctx, func(now Roster, retry bool) (balsa.Change, error) {
+	err = s.ChangeMembers(ctx, func(now Roster, retry bool) (node.Change, error) {
 		voter := !r.IsLearner
 		switch {
 		case retry && now.Find(id) != nil:
-			return balsa.Change{}, nil
+			return node.Change{}, nil
 		case now.Find(id) != nil:
-			return balsa.Change{}, rpctypes.ErrGRPCMemberExist
+			return node.Change{}, rpctypes.ErrGRPCMemberExist
 		case old != 0 && now.Find(old) == nil:
-			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+			return node.Change{}, rpctypes.ErrGRPCMemberNotFound
 		case s.ListenPeer == endpoint.Nowhere:
-			return balsa.Change{}, etcdapi.ErrNoPeerPort()
+			return node.Change{}, etcdapi.ErrNoPeerPort()
 		case now.undialable(old) != nil:
-			return balsa.Change{}, etcdapi.ErrUndialable(now.undialable(old))
+			return node.Change{}, etcdapi.ErrUndialable(now.undialable(old))
 		case now.anyHasURL(urls, old):
-			return balsa.Change{}, rpctypes.ErrGRPCPeerURLExist
+			return node.Change{}, rpctypes.ErrGRPCPeerURLExist
 		case old != 0 && !now.Find(old).IsLearner && !now.mayRemove(old), old == 0 && voter && !now.mayAdd():
 			if err := s.notEnoughStarted(ctx, now); err != nil {
-				return balsa.Change{}, err
+				return node.Change{}, err
 			}
 		case !voter && !isReplica && !replica.Is(now.member(old)) && now.PlainLearners() >= s.MaxLearners:
-			return balsa.Change{}, rpctypes.ErrGRPCTooManyLearners
+			return node.Change{}, rpctypes.ErrGRPCTooManyLearners
 		}
-		joining := balsa.Member{ID: balsa.NodeID(id), Address: address, Learner: r.IsLearner}
+		joining := node.Member{ID: balsa.NodeID(id), Address: address, Learner: r.IsLearner}
 		joining.Priority = now.member(old).Priority
 		if r.IsLearner {
 			joining.Data = now.member(old).Data // a replica replaces a replica
 		}
-		return balsa.Change{Members: append(now.Without(old), joining)}, nil
+		return node.Change{Members: append(now.Without(old), joining)}, nil
 	})
 	if err == nil && old != 0 {
 		err = s.awaitRemoved(ctx, old)
@@ -76,19 +77,19 @@ func (s *Manager) Add(ctx context.Context, r *pb.MemberAddRequest) (*pb.Member, 
 }
 
 func (s *Manager) Remove(ctx context.Context, id uint64) error {
-	err := s.ChangeMembers(ctx, func(now Roster, retry bool) (balsa.Change, error) {
+	err := s.ChangeMembers(ctx, func(now Roster, retry bool) (node.Change, error) {
 		m := now.Find(id)
 		switch {
 		case m == nil && retry && !slices.Contains(now.leaving, id):
-			return balsa.Change{}, nil
+			return node.Change{}, nil
 		case m == nil && !retry:
-			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+			return node.Change{}, rpctypes.ErrGRPCMemberNotFound
 		case m != nil && !m.IsLearner && !now.mayRemove(id):
 			if err := s.notEnoughStarted(ctx, now); err != nil {
-				return balsa.Change{}, err
+				return node.Change{}, err
 			}
 		}
-		return balsa.Change{Members: now.Without(id)}, nil
+		return node.Change{Members: now.Without(id)}, nil
 	})
 	if err != nil {
 		return err
@@ -99,7 +100,7 @@ func (s *Manager) Remove(ctx context.Context, id uint64) error {
 // awaitRemoved waits until the server is no longer a member, and then deletes what it has published. If it is this
 // server, the leader deletes that: see forgetRemoved.
 func (s *Manager) awaitRemoved(ctx context.Context, id uint64) error {
-	err := s.awaitMember(ctx, id, func(m balsa.Member) bool { return m.ID == 0 })
+	err := s.awaitMember(ctx, id, func(m node.Member) bool { return m.ID == 0 })
 	if id == s.ID && errors.Is(s.Node.Err(), balsa.ErrRemoved) {
 		return nil // it may stop before awaitMember sees the removal
 	}
@@ -116,21 +117,21 @@ func (s *Manager) awaitRemoved(ctx context.Context, id uint64) error {
 
 func (s *Manager) Promote(ctx context.Context, id uint64) error {
 	wasReplica := replica.Is(s.Roster().member(id))
-	err := s.ChangeMembers(ctx, func(now Roster, retry bool) (balsa.Change, error) {
+	err := s.ChangeMembers(ctx, func(now Roster, retry bool) (node.Change, error) {
 		m := now.Find(id)
 		switch {
 		case m == nil:
-			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+			return node.Change{}, rpctypes.ErrGRPCMemberNotFound
 		case !m.IsLearner && retry:
-			return balsa.Change{}, nil
+			return node.Change{}, nil
 		case !m.IsLearner:
-			return balsa.Change{}, rpctypes.ErrGRPCMemberNotLearner
+			return node.Change{}, rpctypes.ErrGRPCMemberNotLearner
 		case !now.mayPromote():
 			if err := s.notEnoughStarted(ctx, now); err != nil {
-				return balsa.Change{}, err
+				return node.Change{}, err
 			}
 		}
-		return balsa.Change{Members: now.With(id, func(m *balsa.Member) { m.Learner = false }), Ready: true}, nil
+		return node.Change{Members: now.With(id, func(m *node.Member) { m.Learner = false }), Ready: true}, nil
 	})
 	if err != nil {
 		return err
@@ -139,7 +140,7 @@ func (s *Manager) Promote(ctx context.Context, id uint64) error {
 		s.Logger.Warn("promoting a replica to a voter", "member-id", balsa.NodeID(id).Hex(), "advice",
 			`if a tool has taken it for a learner, run "balsa members voters" with the members that are to vote`)
 	}
-	return s.awaitMember(ctx, id, func(m balsa.Member) bool { return !m.Learner })
+	return s.awaitMember(ctx, id, func(m node.Member) bool { return !m.Learner })
 }
 
 func (s *Manager) Update(ctx context.Context, r *pb.MemberUpdateRequest) error {
@@ -155,15 +156,15 @@ func (s *Manager) Update(ctx context.Context, r *pb.MemberUpdateRequest) error {
 		return err
 	}
 	address := etcdapi.PeerAddress(urls[0])
-	err = s.ChangeMembers(ctx, func(now Roster, _ bool) (balsa.Change, error) {
+	err = s.ChangeMembers(ctx, func(now Roster, _ bool) (node.Change, error) {
 		switch {
 		case now.Find(r.ID) == nil:
-			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+			return node.Change{}, rpctypes.ErrGRPCMemberNotFound
 		case now.anyHasURL(urls, r.ID):
-			return balsa.Change{}, rpctypes.ErrGRPCPeerURLExist
+			return node.Change{}, rpctypes.ErrGRPCPeerURLExist
 		}
-		var change balsa.Change
-		want := now.With(r.ID, func(m *balsa.Member) { m.Address = address })
+		var change node.Change
+		want := now.With(r.ID, func(m *node.Member) { m.Address = address })
 		if !slices.Equal(want, now.want) {
 			change.Members = want
 		}

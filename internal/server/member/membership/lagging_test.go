@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
@@ -40,12 +41,12 @@ func newManager(c Config, n raftnode.Node, st raftnode.Store) *Manager {
 func TestChangeAtAServerThatLags(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
-	l.Before, l.Now = nodetest.Three(balsa.Member{ID: 3, Address: "three:1"})
+	l.Before, l.Now = nodetest.Three(node.Member{ID: 3, Address: "three:1"})
 	if err := l.member().Remove(t.Context(), 3); err != nil || len(l.Now.Members) != 2 {
 		t.Errorf("removed: %v, members %v", err, l.Now.Members)
 	}
 	l = &lagging{}
-	l.Before, l.Now = nodetest.Three(balsa.Member{ID: 3, Address: "three:1", Learner: true})
+	l.Before, l.Now = nodetest.Three(node.Member{ID: 3, Address: "three:1", Learner: true})
 	if err := l.member().Promote(t.Context(), 3); err != nil || l.Now.Members[2].Learner {
 		t.Errorf("promoted: %v, members %v", err, l.Now.Members)
 	}
@@ -58,7 +59,7 @@ func TestPublishedByAServerThatLags(t *testing.T) {
 	l := &lagging{}
 	s := l.member()
 	self := kv.MemberAttributes{ID: 1, Name: "one", ClientURLs: s.AdvertiseClientURLs}
-	members := []balsa.Member{{ID: 1, Address: "one:1"}}
+	members := []node.Member{{ID: 1, Address: "one:1"}}
 	l.Before = nodetest.Cluster{Members: members, Published: []kv.MemberAttributes{self}}
 	l.Now = nodetest.Cluster{Members: members,
 		Published: []kv.MemberAttributes{{ID: 1, Name: "another", ClientURLs: self.ClientURLs}}}
@@ -76,7 +77,7 @@ func TestPublishedByAServerThatLags(t *testing.T) {
 func TestRemovedWhileOthersRemoveIt(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
-	l.Before, l.Now = nodetest.Three(balsa.Member{ID: 3, Address: "three:1"})
+	l.Before, l.Now = nodetest.Three(node.Member{ID: 3, Address: "three:1"})
 	l.Reject = func() error {
 		l.Now.Members = slices.Clone(l.Now.Members)
 		l.Now.Members[2].Leaving = true
@@ -95,14 +96,14 @@ func TestRemovedWhileOthersRemoveIt(t *testing.T) {
 func TestChangeDuringARemoval(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
-	_, l.Now = nodetest.Three(balsa.Member{ID: 3, Address: "three:1", Leaving: true})
+	_, l.Now = nodetest.Three(node.Member{ID: 3, Address: "three:1", Leaving: true})
 	l.Before = l.Now
 	if err := l.member().Update(t.Context(),
 		&pb.MemberUpdateRequest{ID: 2, PeerURLs: []string{"http://two:2"}}); err != nil {
 		t.Fatal(err)
 	}
 	if len(l.Changes) != 1 || slices.ContainsFunc(l.Changes[0].Members,
-		func(m balsa.Member) bool { return m.ID == 3 }) {
+		func(m node.Member) bool { return m.ID == 3 }) {
 		t.Errorf("requested changes: %+v; want one without member 3", l.Changes)
 	}
 }
@@ -112,7 +113,7 @@ func TestChangeDuringARemoval(t *testing.T) {
 func TestPromotedOnlyWhenReady(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
-	_, l.Now = nodetest.Three(balsa.Member{ID: 3, Address: "three:1", Learner: true})
+	_, l.Now = nodetest.Three(node.Member{ID: 3, Address: "three:1", Learner: true})
 	l.Before = l.Now
 	l.Reject = func() error { return &balsa.ChangeError{Reason: balsa.ChangeNotReady} }
 	if err := l.member().Promote(t.Context(), 3); !errors.Is(err, rpctypes.ErrGRPCLearnerNotReady) {
@@ -136,7 +137,7 @@ func (o *afterFirstRead) fire() {
 	}
 }
 
-func (o *afterFirstRead) Status() balsa.Status {
+func (o *afterFirstRead) Status() node.Status {
 	defer o.fire()
 	return o.lagging.Status()
 }
@@ -151,7 +152,7 @@ func (o *afterFirstRead) Members() []kv.MemberAttributes {
 func TestForgetWhileAMemberComes(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
-	l.Before, l.Now = nodetest.Three(balsa.Member{ID: 3, Address: "three:1"})
+	l.Before, l.Now = nodetest.Three(node.Member{ID: 3, Address: "three:1"})
 	l.Before.Published = append(slices.Clone(l.Before.Published), kv.MemberAttributes{ID: 4, Name: "gone"})
 	s := l.member()
 	look := &afterFirstRead{lagging: l, then: func() { l.CaughtUp = true }}

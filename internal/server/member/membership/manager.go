@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory"
@@ -14,11 +15,11 @@ import (
 
 // Node is what the package needs of the Raft node.
 type Node interface {
-	Propose(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error)
+	Propose(ctx context.Context, command kv.Command) (node.Result[kv.Response], error)
 	Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error)
-	ChangeMembers(ctx context.Context, change balsa.Change) error
-	Status() balsa.Status
-	Connections() []balsa.Connection
+	ChangeMembers(ctx context.Context, change node.Change) error
+	Status() node.Status
+	Connections() []node.Connection
 	Done() <-chan struct{}
 	Err() error
 }
@@ -35,7 +36,7 @@ type Config struct {
 	Logger          *slog.Logger
 	ClientURLs      []string
 	InitialPeerURLs map[uint64][]string
-	PeerTLS         *balsa.TLS
+	PeerTLS         *node.TLS
 
 	Node    Node
 	Store   Store

@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
@@ -24,10 +25,10 @@ import (
 // from the start, as in etcd: a client that has added a voter does not expect a learner, and would not promote it. A
 // member that is being removed is not in the roster. One that is being demoted is a voter until that is complete.
 type Roster struct {
-	Members []*pb.Member   // sorted by ID
-	want    []balsa.Member // the same members in the form of Change.Members, as a no-op change
+	Members []*pb.Member  // sorted by ID
+	want    []node.Member // the same members in the form of Change.Members, as a no-op change
 	leaving []uint64
-	status  balsa.Status
+	status  node.Status
 }
 
 // Roster returns the members that this member knows.
@@ -62,7 +63,7 @@ func (s *Manager) Roster() Roster {
 
 // PeerURLsOf returns all of a member's peer URLs. The recorded or initial URLs are used only if they contain the
 // address that Raft knows, because the address and the URLs do not change atomically.
-func (s *Manager) PeerURLsOf(m balsa.Member, recorded []string) []string {
+func (s *Manager) PeerURLsOf(m node.Member, recorded []string) []string {
 	atAddress := func(u string) bool { return etcdapi.PeerAddress(u) == m.Address }
 	for _, urls := range [][]string{recorded, s.InitialPeerURLs[uint64(m.ID)]} {
 		if slices.ContainsFunc(urls, atAddress) {
@@ -94,11 +95,11 @@ func (r Roster) Find(id uint64) *pb.Member {
 }
 
 // member returns the zero Member for an unknown ID.
-func (r Roster) member(id uint64) balsa.Member {
-	if i := slices.IndexFunc(r.want, func(m balsa.Member) bool { return uint64(m.ID) == id }); i >= 0 {
+func (r Roster) member(id uint64) node.Member {
+	if i := slices.IndexFunc(r.want, func(m node.Member) bool { return uint64(m.ID) == id }); i >= 0 {
 		return r.want[i]
 	}
-	return balsa.Member{}
+	return node.Member{}
 }
 
 // anyHasURL reports whether a member other than id has one of the peer URLs.
@@ -160,7 +161,7 @@ func (s *Manager) notEnoughStarted(ctx context.Context, now Roster) error {
 		return nil
 	}
 	why := "there would be no voter"
-	if waiting := now.formatIDs(func(m balsa.Member) bool { return now.Find(uint64(m.ID)).Name == "" }); waiting != "" {
+	if waiting := now.formatIDs(func(m node.Member) bool { return now.Find(uint64(m.ID)).Name == "" }); waiting != "" {
 		why = "too few of the voters would have started; not started yet: " + waiting
 	}
 	etcdapi.SetReason(ctx, s.Store, why)
@@ -168,12 +169,12 @@ func (s *Manager) notEnoughStarted(ctx context.Context, now Roster) error {
 }
 
 // Without returns the members without id, for Change.Members.
-func (r Roster) Without(id uint64) []balsa.Member {
-	return slices.DeleteFunc(slices.Clone(r.want), func(m balsa.Member) bool { return uint64(m.ID) == id })
+func (r Roster) Without(id uint64) []node.Member {
+	return slices.DeleteFunc(slices.Clone(r.want), func(m node.Member) bool { return uint64(m.ID) == id })
 }
 
 // With returns the members with id changed by set, for Change.Members.
-func (r Roster) With(id uint64, set func(*balsa.Member)) []balsa.Member {
+func (r Roster) With(id uint64, set func(*node.Member)) []node.Member {
 	want := slices.Clone(r.want)
 	for i := range want {
 		if uint64(want[i].ID) == id {
@@ -188,10 +189,10 @@ func (r Roster) With(id uint64, set func(*balsa.Member)) []balsa.Member {
 //
 // If another change has or may have intervened, decide is called again with retry set. Its goal may have been reached
 // by then. ChangeMembers returns errors for the client.
-func (s *Manager) ChangeMembers(ctx context.Context, decide func(r Roster, retry bool) (balsa.Change, error)) error {
-	return s.startChange(ctx, func(now Roster, retry bool) (balsa.Change, error) {
+func (s *Manager) ChangeMembers(ctx context.Context, decide func(r Roster, retry bool) (node.Change, error)) error {
+	return s.startChange(ctx, func(now Roster, retry bool) (node.Change, error) {
 		if view.IsSwitching(now.status) { // Apart would split it
-			return balsa.Change{}, errSwitching
+			return node.Change{}, errSwitching
 		}
 		change, err := decide(now, retry)
 		// Every call changes one member, and must not wait for the server of another change, which may never
@@ -202,7 +203,7 @@ func (s *Manager) ChangeMembers(ctx context.Context, decide func(r Roster, retry
 }
 
 // startChange is ChangeMembers for any kind of change. It waits while decide returns errSwitching.
-func (s *Manager) startChange(ctx context.Context, decide func(r Roster, retry bool) (balsa.Change, error)) error {
+func (s *Manager) startChange(ctx context.Context, decide func(r Roster, retry bool) (node.Change, error)) error {
 	waiting, cancel := callctx.Deadline(ctx, s.Timeout)
 	defer cancel()
 	for retry := false; ; {
@@ -238,11 +239,11 @@ const memberPollInterval = 2 * time.Millisecond
 
 // awaitMember waits until done returns true for a member in the local membership. If there is no such member, done gets
 // the zero Member.
-func (s *Manager) awaitMember(ctx context.Context, id uint64, done func(balsa.Member) bool) error {
+func (s *Manager) awaitMember(ctx context.Context, id uint64, done func(node.Member) bool) error {
 	waiting, cancel := callctx.Deadline(ctx, s.Timeout)
 	defer cancel()
 	for {
-		var m balsa.Member
+		var m node.Member
 		for _, known := range s.Node.Status().Members {
 			if uint64(known.ID) == id {
 				m = known

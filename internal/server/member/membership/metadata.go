@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
@@ -96,7 +96,7 @@ func (s *Manager) RelayHeader(ctx context.Context, ofProxy metadata.MD) {
 }
 
 // formatIDs lists the matching members in the format of the library's messages: see etcdapi.WithMemberNames.
-func (r Roster) formatIDs(match func(m balsa.Member) bool) string {
+func (r Roster) formatIDs(match func(m node.Member) bool) string {
 	var all []string
 	for _, m := range r.want {
 		if match(m) {

@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // pinWait bounds AwaitPeerKeys. A cluster with a member of 0.7.0 gets no pins.
@@ -22,7 +22,7 @@ const pinWait = time.Second
 func (s *Manager) AwaitPeerKeys(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, pinWait)
 	defer cancel()
-	lacksPin := func(m balsa.Member) bool { return m.Incarnation != 0 && peerkey.PinOf(m.Name).Key == "" }
+	lacksPin := func(m node.Member) bool { return m.Incarnation != 0 && peerkey.PinOf(m.Name).Key == "" }
 	for slices.ContainsFunc(s.Node.Status().Members, lacksPin) {
 		if !wakeup.Sleep(ctx, memberPollInterval) {
 			return
@@ -40,20 +40,20 @@ func (s *Manager) updatePeerKey(ctx context.Context, r *pb.MemberUpdateRequest, 
 	case len(r.PeerURLs) > 0:
 		return status.Error(codes.InvalidArgument, "balsa: update the peer key and the peer URLs in separate calls")
 	}
-	isPinned := func(m balsa.Member) bool { return uint64(m.ID) == r.ID && peerkey.PinOf(m.Name).Key == key }
-	isConnected := func(c balsa.Connection) bool { return uint64(c.ID) == r.ID && c.Connected }
-	err := s.ChangeMembers(ctx, func(now Roster, _ bool) (balsa.Change, error) {
+	isPinned := func(m node.Member) bool { return uint64(m.ID) == r.ID && peerkey.PinOf(m.Name).Key == key }
+	isConnected := func(c node.Connection) bool { return uint64(c.ID) == r.ID && c.Connected }
+	err := s.ChangeMembers(ctx, func(now Roster, _ bool) (node.Change, error) {
 		switch {
 		case now.Find(r.ID) == nil:
-			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+			return node.Change{}, rpctypes.ErrGRPCMemberNotFound
 		case slices.ContainsFunc(now.status.Members, isPinned):
-			return balsa.Change{}, nil
+			return node.Change{}, nil
 		//mutant:false running-member-loses-its-key
 		case r.ID == s.ID || slices.ContainsFunc(s.Node.Connections(), isConnected):
-			return balsa.Change{}, status.Errorf(codes.FailedPrecondition,
+			return node.Change{}, status.Errorf(codes.FailedPrecondition,
 				"balsa: member %x is running with its data directory: stop it before you replace that", r.ID)
 		}
-		return balsa.Change{Members: now.With(r.ID, func(m *balsa.Member) { m.Name = string(key) })}, nil
+		return node.Change{Members: now.With(r.ID, func(m *node.Member) { m.Name = string(key) })}, nil
 	})
 	if err != nil {
 		return err

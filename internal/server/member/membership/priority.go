@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
 )
 
@@ -25,14 +25,14 @@ func (s *Manager) updatePriority(ctx context.Context, r *pb.MemberUpdateRequest,
 }
 
 func (s *Manager) setPriority(ctx context.Context, id uint64, wanted uint8) error {
-	return s.ChangeMembers(ctx, func(now Roster, _ bool) (balsa.Change, error) {
+	return s.ChangeMembers(ctx, func(now Roster, _ bool) (node.Change, error) {
 		switch {
 		case now.Find(id) == nil:
-			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+			return node.Change{}, rpctypes.ErrGRPCMemberNotFound
 		case now.member(id).Priority == wanted:
-			return balsa.Change{}, nil
+			return node.Change{}, nil
 		}
-		return balsa.Change{Members: now.With(id, func(m *balsa.Member) { m.Priority = wanted })}, nil
+		return node.Change{Members: now.With(id, func(m *node.Member) { m.Priority = wanted })}, nil
 	})
 }
 

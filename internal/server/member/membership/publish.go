@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
@@ -216,7 +217,7 @@ func (s *Manager) deleteRemoved(ctx context.Context) error {
 	known := s.Store.Members() // before the status: otherwise it could have a member that was added after the status
 	members := s.Node.Status().Members
 	for _, a := range known {
-		if slices.ContainsFunc(members, func(m balsa.Member) bool { return uint64(m.ID) == a.ID }) {
+		if slices.ContainsFunc(members, func(m node.Member) bool { return uint64(m.ID) == a.ID }) {
 			continue
 		}
 		if _, err := s.Node.Propose(ctx, kv.Command{Forget: &kv.ForgetMember{ID: a.ID}}); err != nil {

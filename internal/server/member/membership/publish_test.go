@@ -14,8 +14,10 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -24,7 +26,7 @@ func TestPublishedAnew(t *testing.T) {
 	t.Parallel()
 	l := &lagging{}
 	s := l.member()
-	l.Now = nodetest.Cluster{Members: []balsa.Member{{ID: 1, Address: "one:1"}},
+	l.Now = nodetest.Cluster{Members: []node.Member{{ID: 1, Address: "one:1"}},
 		Published: []kv.MemberAttributes{{ID: 1, Name: "one", ClientURLs: []string{"http://before:2379"}}}}
 	l.Before = l.Now
 	if !s.publish(t.Context()) || len(l.Proposed) != 1 || l.Proposed[0].Publish == nil {
@@ -39,10 +41,10 @@ type flakyNode struct {
 	calls       atomic.Int32
 }
 
-func (n *flakyNode) Propose(ctx context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+func (n *flakyNode) Propose(ctx context.Context, c kv.Command) (node.Result[kv.Response], error) {
 	n.calls.Add(1)
 	if n.rejectsLeft.Add(-1) >= 0 {
-		return balsa.Result[kv.Response]{}, balsa.ErrUnknownOutcome
+		return node.Result[kv.Response]{}, balsa.ErrUnknownOutcome
 	}
 	return n.Node.Propose(ctx, c)
 }
@@ -81,10 +83,10 @@ func TestPublishRetries(t *testing.T) {
 		Logger: slog.New(slog.DiscardHandler),
 	}
 	st := kv.New()
-	inner, err := balsa.Open[kv.Command, kv.Response](t.Context(), balsa.Config{
-		Dir: t.TempDir(), ID: 1, Members: []balsa.Member{{ID: 1, Address: "localhost:2380"}}, Listen: "127.0.0.1:0",
+	inner, err := node.Open(t.Context(), node.Config{
+		Dir: t.TempDir(), ID: 1, Members: []node.Member{{ID: 1, Address: "localhost:2380"}}, Listen: "127.0.0.1:0",
 		HeartbeatInterval: 10 * time.Millisecond, ElectionTimeout: 50 * time.Millisecond, Logger: config.Logger,
-	}, st)
+	}, storemachine.InMemory(st))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +140,7 @@ func (*silentPeer) Dial(context.Context, balsa.NodeID) (net.Conn, error) {
 // published itself, the cluster would no longer be new, and would wait for all members.
 func TestNewClusterPublishesNothingWithoutItsLevel(t *testing.T) {
 	n := &silentPeer{}
-	n.Now.Members = []balsa.Member{{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 1}}
+	n.Now.Members = []node.Member{{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 1}}
 	m := newManager(Config{Settings: &settings.Settings{}}, n, n)
 	if err := m.PublishOnce(t.Context(), m.attributes()); status.Code(err) != codes.Unavailable {
 		t.Errorf("publish: %v", err)

@@ -5,12 +5,12 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 )
 
-func isPlainLearner(m balsa.Member) bool { return view.IsLearner(m) && !replica.Is(m) }
+func isPlainLearner(m node.Member) bool { return view.IsLearner(m) && !replica.Is(m) }
 
 // PlainLearners counts the members that Config.MaxLearners limits.
 func (r Roster) PlainLearners() (n int) {
@@ -25,14 +25,14 @@ func (r Roster) PlainLearners() (n int) {
 // labelReplica makes a plain learner a replica. It is a change of its own, because the first label needs a response
 // from every member, and a server must be able to join while one is down.
 func (s *Manager) labelReplica(ctx context.Context, id uint64) error {
-	return s.ChangeMembers(ctx, func(now Roster, _ bool) (balsa.Change, error) {
+	return s.ChangeMembers(ctx, func(now Roster, _ bool) (node.Change, error) {
 		switch {
 		case now.Find(id) == nil:
-			return balsa.Change{}, rpctypes.ErrGRPCMemberNotFound
+			return node.Change{}, rpctypes.ErrGRPCMemberNotFound
 		case !isPlainLearner(now.member(id)):
-			return balsa.Change{}, nil
+			return node.Change{}, nil
 		}
-		return balsa.Change{Members: now.With(id, func(m *balsa.Member) { m.Data = replica.Label })}, nil
+		return node.Change{Members: now.With(id, func(m *node.Member) { m.Data = replica.Label })}, nil
 	})
 }
 

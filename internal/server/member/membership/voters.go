@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
@@ -68,7 +69,7 @@ func parseVoters(list string) (voters []balsa.NodeID, _ error) {
 
 func (s *Manager) planSwitchover(
 	ctx context.Context, now Roster, voters []balsa.NodeID, survey func() diagnosis.Survey,
-) (none balsa.Change, _ error) {
+) (none node.Change, _ error) {
 	switch {
 	case slices.ContainsFunc(voters, func(id balsa.NodeID) bool { return now.Find(uint64(id)) == nil }):
 		return none, rpctypes.ErrGRPCMemberNotFound
@@ -90,8 +91,8 @@ func rejectVoters(reason string) error {
 }
 
 // switchTo returns the atomic change after which only voters vote. It never has Force, which could cost the quorum.
-func switchTo(st balsa.Status, voters []balsa.NodeID) balsa.Change {
-	change := balsa.Change{Base: st.MembersVersion, Begin: true, Ready: true}
+func switchTo(st node.Status, voters []balsa.NodeID) node.Change {
+	change := node.Change{Base: st.MembersVersion, Begin: true, Ready: true}
 	for _, m := range st.Members {
 		votes := slices.Contains(voters, m.ID)
 		if !m.Learner && !votes && !view.IsSwitching(st) { // a cancellation leaves a plain learner as it was
@@ -104,7 +105,7 @@ func switchTo(st balsa.Status, voters []balsa.NodeID) balsa.Change {
 }
 
 // votersOf returns the voters; in a joint configuration, the new ones.
-func votersOf(st balsa.Status) (voters []balsa.NodeID) {
+func votersOf(st node.Status) (voters []balsa.NodeID) {
 	for _, m := range st.Members {
 		if !m.Learner {
 			voters = append(voters, m.ID)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
@@ -38,7 +39,7 @@ func (s *Manager) CancelStuckSwitchovers(ctx context.Context, node raftnode.Even
 }
 
 // superviseStep returns when the switchover has left the step that first shows.
-func (s *Manager) superviseStep(ctx context.Context, first balsa.Status) {
+func (s *Manager) superviseStep(ctx context.Context, first node.Status) {
 	leads := first.Leader == first.ID
 	for ticks := 1; wakeup.Sleep(ctx, s.switchTick()) && s.isAtStep(first); ticks++ {
 		switch {
@@ -55,11 +56,11 @@ func (s *Manager) superviseStep(ctx context.Context, first balsa.Status) {
 	}
 }
 
-func isJoint(switching balsa.Status) bool {
+func isJoint(switching node.Status) bool {
 	return !slices.Equal(switching.VotersBefore, votersOf(switching))
 }
 
-func (s *Manager) isAtStep(first balsa.Status) bool {
+func (s *Manager) isAtStep(first node.Status) bool {
 	st := s.Node.Status()
 	return view.IsSwitching(st) && st.Stopped == "" && st.MembersVersion == first.MembersVersion &&
 		st.Leader == first.Leader && isJoint(st) == isJoint(first)
@@ -72,7 +73,7 @@ func (s *Manager) isUpToDate(ctx context.Context) bool {
 	return err == nil
 }
 
-func (s *Manager) cancelSwitchover(ctx context.Context, st balsa.Status) {
+func (s *Manager) cancelSwitchover(ctx context.Context, st node.Status) {
 	ctx, cancel := context.WithTimeout(ctx, s.ElectionTimeout)
 	defer cancel()
 	waits := etcdapi.WithMemberNames(s.Store, s.Node.Status().MembersPending)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // changeReserve is the part of a client's deadline that no survey uses, so that the change or the rejection is in time.
@@ -29,7 +30,7 @@ func (s *Manager) startSwitchover(ctx context.Context, voters []balsa.NodeID, su
 	}
 	current := func() diagnosis.Survey { return survey(ctx, diagnosis.ReportTimeout) }
 	for timeout := diagnosis.ReportTimeout; ; {
-		err := s.startChange(ctx, func(now Roster, _ bool) (balsa.Change, error) {
+		err := s.startChange(ctx, func(now Roster, _ bool) (node.Change, error) {
 			return s.planSwitchover(ctx, now, voters, current)
 		})
 		late, isLate := errors.AsType[lateError](err)

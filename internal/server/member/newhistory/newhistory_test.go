@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -16,7 +17,7 @@ import (
 // soleNode applies each proposal at once.
 type soleNode struct{ *kv.Store }
 
-func (n soleNode) Propose(_ context.Context, c kv.Command) (result balsa.Result[kv.Response], err error) {
+func (n soleNode) Propose(_ context.Context, c kv.Command) (result node.Result[kv.Response], err error) {
 	entry := balsa.NewEntry(0, 0, c, func(r kv.Response) { result.Value = r })
 	err = n.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{entry}))
 	return result, err

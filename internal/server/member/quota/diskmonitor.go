@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
 )
 
@@ -133,8 +134,8 @@ func (k *monitor) transferLeadership(ctx context.Context) {
 	k.disk.transferAfter = time.Now().Add(transferRetryInterval)
 }
 
-func isVoter(members []balsa.Member, id balsa.NodeID) bool {
-	return slices.ContainsFunc(members, func(m balsa.Member) bool { return m.ID == id && !m.Learner && !m.Leaving })
+func isVoter(members []node.Member, id balsa.NodeID) bool {
+	return slices.ContainsFunc(members, func(m node.Member) bool { return m.ID == id && !m.Learner && !m.Leaving })
 }
 
 // stopIfDiskFull stops this member if its disk is full and the others have a quorum without it. No member lets its data

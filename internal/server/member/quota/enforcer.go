@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
@@ -20,9 +21,9 @@ import (
 type Node interface {
 	Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error)
 	TransferLeadership(ctx context.Context, to balsa.NodeID) error
-	Status() balsa.Status
+	Status() node.Status
 	CompactSoon()
-	Connections() []balsa.Connection
+	Connections() []node.Connection
 	Err() error
 	Close() error
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -177,8 +178,8 @@ func (k *monitor) disarmOthers(ctx context.Context) {
 	unreachable := map[uint64]time.Time{}
 	if st.Leader == st.ID {
 		for _, id := range k.Store.QuotaAlarms() {
-			isMember := slices.ContainsFunc(st.Members, func(m balsa.Member) bool { return uint64(m.ID) == id })
-			isActive := func(p balsa.PeerStatus) bool { return uint64(p.ID) == id && p.Active }
+			isMember := slices.ContainsFunc(st.Members, func(m node.Member) bool { return uint64(m.ID) == id })
+			isActive := func(p node.PeerStatus) bool { return uint64(p.ID) == id && p.Active }
 			isHeard := id == k.ID || slices.ContainsFunc(st.Peers, isActive)
 			since, known := k.unreachable[id]
 			switch {

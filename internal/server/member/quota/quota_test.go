@@ -18,6 +18,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
@@ -32,19 +33,19 @@ import (
 type localNode struct {
 	raftnode.Node
 	st     *kv.Store
-	status atomic.Pointer[balsa.Status]
+	status atomic.Pointer[node.Status]
 	fails  error
 
-	connected     atomic.Pointer[[]balsa.Connection]
+	connected     atomic.Pointer[[]node.Connection]
 	transferredTo atomic.Uint64 // the target of the leadership transfer
 	compacted     atomic.Int64  // calls of CompactSoon
 	closed        atomic.Bool
 }
 
 func (n *localNode) Read(context.Context, balsa.ReadConsistency) (balsa.Index, error) { return 1, nil }
-func (n *localNode) Status() balsa.Status                                             { return *n.status.Load() }
+func (n *localNode) Status() node.Status                                              { return *n.status.Load() }
 func (n *localNode) CompactSoon()                                                     { n.compacted.Add(1) }
-func (n *localNode) Connections() []balsa.Connection                                  { return *n.connected.Load() }
+func (n *localNode) Connections() []node.Connection                                   { return *n.connected.Load() }
 
 func (n *localNode) TransferLeadership(_ context.Context, to balsa.NodeID) error {
 	n.transferredTo.Store(uint64(to))
@@ -68,9 +69,9 @@ func (n *localNode) Err() error {
 
 // connect sets which members the node is connected with.
 func (n *localNode) connect(to ...balsa.NodeID) {
-	var all []balsa.Connection
+	var all []node.Connection
 	for _, id := range to {
-		all = append(all, balsa.Connection{ID: id, Connected: true})
+		all = append(all, node.Connection{ID: id, Connected: true})
 	}
 	n.connected.Store(&all)
 }
@@ -83,17 +84,17 @@ func (n *localNode) log(written uint64, snapshot int64) {
 }
 
 func (n *localNode) set(leader balsa.NodeID, isLearner bool) {
-	n.status.Store(&balsa.Status{
-		ID: 1, Leader: leader, FirstIndex: 1, Members: []balsa.Member{{ID: 1, Learner: isLearner}, {ID: 2}, {ID: 3}},
-		Peers: []balsa.PeerStatus{{ID: 2, Active: true}, {ID: 3}},
+	n.status.Store(&node.Status{
+		ID: 1, Leader: leader, FirstIndex: 1, Members: []node.Member{{ID: 1, Learner: isLearner}, {ID: 2}, {ID: 3}},
+		Peers: []node.PeerStatus{{ID: 2, Active: true}, {ID: 3}},
 	})
 }
 
-func (n *localNode) Propose(_ context.Context, c kv.Command) (balsa.Result[kv.Response], error) {
+func (n *localNode) Propose(_ context.Context, c kv.Command) (node.Result[kv.Response], error) {
 	if n.fails != nil {
-		return balsa.Result[kv.Response]{}, n.fails
+		return node.Result[kv.Response]{}, n.fails
 	}
-	return balsa.Result[kv.Response]{}, n.st.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{{Command: c}}))
+	return node.Result[kv.Response]{}, n.st.Apply(slices.Values([]balsa.Entry[kv.Command, kv.Response]{{Command: c}}))
 }
 
 // quotaTest is member 1 of several, and the leader, with a quota of 100,000 bytes. It uses the synctest bubble's clock.

@@ -17,7 +17,8 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
+	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
@@ -123,8 +124,8 @@ var _ joinerStream = (*tls.Conn)(nil)
 
 // isFromMember keeps out the servers that the transport admits only because they may have been added just now.
 func (d demux) isFromMember(conn net.Conn) bool {
-	stream, ok := conn.(capability.PeerStream)
-	return ok && slices.ContainsFunc(d.node.Status().Members, func(m balsa.Member) bool {
+	stream, ok := conn.(*transport.Stream)
+	return ok && slices.ContainsFunc(d.node.Status().Members, func(m node.Member) bool {
 		return uint64(m.ID) == stream.PeerID()
 	})
 }

@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -23,16 +22,6 @@ func IsPublished(members []kv.MemberAttributes, id balsa.NodeID) bool {
 	return slices.ContainsFunc(members, func(a kv.MemberAttributes) bool {
 		return a.ID == uint64(id) && HasPublished(a)
 	})
-}
-
-// LevelReporter gives the node the feature levels, so that it promotes no learner that cannot read the log.
-type LevelReporter struct{ Store *kv.Store }
-
-var _ capability.Leveled = LevelReporter{}
-
-// FeatureLevels returns the highest level that this member supports, and the one that the store has recorded.
-func (r LevelReporter) FeatureLevels() (known, inUse uint32) {
-	return kv.LevelMax, uint32(r.Store.Level())
 }
 
 // LevelOf queries a member for the highest feature level that it supports. It uses a new connection. The shared one may

@@ -9,30 +9,35 @@ import (
 	"net"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/internal/recording"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/internal/store/watch"
 )
 
-// Node is what the services need of a *balsa.Node[kv.Command, kv.Response].
+// Node is what the services need of a *node.Node[kv.Command, kv.Response].
 type Node interface {
-	Propose(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error)
+	Propose(ctx context.Context, command kv.Command) (node.Result[kv.Response], error)
+	ProposeTagged(ctx context.Context, command kv.Command, tag *proposaltag.Tag) (node.Result[kv.Response], error)
+	Await(ctx context.Context, tag *proposaltag.Tag, delegate func()) (node.Result[kv.Response], error)
 	Read(ctx context.Context, level balsa.ReadConsistency) (balsa.Index, error)
 	CheckCaughtUp() error
-	ChangeMembers(ctx context.Context, change balsa.Change) error
+	ChangeMembers(ctx context.Context, change node.Change) error
 	TransferLeadership(ctx context.Context, to balsa.NodeID) error
-	Status() balsa.Status
+	Status() node.Status
 	CompactSoon()
 	ArchiveNow(ctx context.Context) error
 	Record(ctx context.Context, w io.Writer, o recording.Options) error
-	Connections() []balsa.Connection
+	Connections() []node.Connection
 	Done() <-chan struct{}
 	Err() error
 	Close() error
 	// Dial and Listener are for calls between members: see PeerTransport.
 	Dial(ctx context.Context, to balsa.NodeID) (net.Conn, error)
-	Listener() net.Listener
+	Listener() *transport.Listener
 }
 
 // Store is what the services need of a *kv.Store: reads of what this member has applied.
@@ -97,5 +102,5 @@ const LeasesPerRead = 512
 
 // EventSource is a node that reports its events.
 type EventSource interface {
-	Events(ctx context.Context) iter.Seq2[balsa.Event, balsa.Status]
+	Events(ctx context.Context) iter.Seq2[node.Event, node.Status]
 }

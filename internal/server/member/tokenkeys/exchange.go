@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 )
 
@@ -29,7 +30,7 @@ const (
 // membersView is the input of a round.
 type membersView struct {
 	held  keySet
-	peers []balsa.Member
+	peers []node.Member
 }
 
 func (v *membersView) equal(o *membersView) bool {
@@ -86,7 +87,7 @@ func (r *Ring) round(ctx context.Context, isRequested bool) {
 		return
 	}
 	st := r.Node.Status()
-	isSelf := func(m balsa.Member) bool { return m.ID == st.ID }
+	isSelf := func(m node.Member) bool { return m.ID == st.ID }
 	view := membersView{r.held.Load().in(a), slices.DeleteFunc(slices.Clone(st.Members), isSelf)}
 	if isRequested || !view.equal(&r.confirmed) {
 		r.exchange(ctx, view)

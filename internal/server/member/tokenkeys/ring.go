@@ -17,9 +17,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/vfs"
@@ -27,7 +27,7 @@ import (
 
 // Node is what the package needs of the Raft node.
 type Node interface {
-	Status() balsa.Status
+	Status() node.Status
 }
 
 // Store is what the package needs of the local store.
@@ -93,7 +93,7 @@ func (r *Ring) usesReplicatedKey(a *auth.State) bool {
 	if r.isUpgraded.Load() || !r.SimpleTokens || len(a.TokenKey()) == 0 {
 		return false
 	}
-	hasPin := func(m balsa.Member) bool { return peerkey.PinOf(m.Name).Key != "" }
+	hasPin := func(m node.Member) bool { return peerkey.PinOf(m.Name).Key != "" }
 	isUpgraded := slices.ContainsFunc(r.Node.Status().Members, hasPin)
 	r.isUpgraded.Store(isUpgraded)
 	return !isUpgraded

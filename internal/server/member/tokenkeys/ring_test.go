@@ -17,6 +17,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/store/auth"
@@ -32,7 +33,7 @@ type cluster struct {
 
 	mu      sync.Mutex
 	users   *auth.State
-	members []balsa.Member
+	members []node.Member
 	running map[balsa.NodeID]*member // nil for a member of 0.7.0
 }
 
@@ -47,7 +48,7 @@ type member struct {
 func newCluster(t *testing.T, id uint64, size int) *cluster {
 	c := &cluster{t: t, id: id, users: auth.New(), running: map[balsa.NodeID]*member{}}
 	for i := range size {
-		c.members = append(c.members, balsa.Member{ID: balsa.NodeID(i + 1)})
+		c.members = append(c.members, node.Member{ID: balsa.NodeID(i + 1)})
 	}
 	c.pin(somePin)
 	c.change(auth.Change{Op: auth.UserAdd, User: auth.Root},
@@ -89,10 +90,10 @@ func (c *cluster) Auth() *auth.State {
 
 func (c *cluster) AwaitReadable(context.Context, bool) error { return nil }
 
-func (m *member) Status() balsa.Status {
+func (m *member) Status() node.Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return balsa.Status{ID: m.id, Cluster: m.cluster.id, Members: m.members}
+	return node.Status{ID: m.id, Cluster: m.cluster.id, Members: m.members}
 }
 
 func (c *cluster) Conn(to balsa.NodeID) (grpc.ClientConnInterface, error) {

@@ -8,7 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 )
@@ -60,17 +60,17 @@ func (v *View) Refresh() {
 func (v *View) Update() { v.Observe(v.node.Status()) }
 
 // Observe is Update for a caller that has a fresh status.
-func (v *View) Observe(s balsa.Status) {
+func (v *View) Observe(s node.Status) {
 	// Updates may race. The term that clients see must not decrease.
 	term := v.Term.Load()
 	for uint64(s.Term) > term && !v.Term.CompareAndSwap(term, uint64(s.Term)) {
 		term = v.Term.Load()
 	}
 	// The role comes first, or a demoted voter would reject a request in between.
-	if slices.ContainsFunc(s.Members, func(m balsa.Member) bool { return m.ID == s.ID && m.Data == replica.Label }) {
+	if slices.ContainsFunc(s.Members, func(m node.Member) bool { return m.ID == s.ID && m.Data == replica.Label }) {
 		v.hasReplicaRole.Store(true)
 	}
-	v.isLearner.Store(slices.ContainsFunc(s.Members, func(m balsa.Member) bool { return m.ID == s.ID && IsLearner(m) }))
+	v.isLearner.Store(slices.ContainsFunc(s.Members, func(m node.Member) bool { return m.ID == s.ID && IsLearner(m) }))
 	v.Leader.Store(uint64(s.Leader))
 	v.isQuorumWithLeader.Store(isQuorumWithLeader(s))
 	v.observeLeader(s.Leader, s.Term)
@@ -78,7 +78,7 @@ func (v *View) Observe(s balsa.Status) {
 }
 
 // isQuorumWithLeader reports whether this member and the leader are a quorum, so that its reads take one round trip.
-func isQuorumWithLeader(s balsa.Status) bool {
+func isQuorumWithLeader(s node.Status) bool {
 	voters, isVoter := 0, false
 	for _, m := range s.Members {
 		if !m.Learner {
@@ -121,11 +121,11 @@ func (v *View) IsLeader() bool {
 }
 
 // IsLearner reports whether clients see m as a learner. Raft also calls a voter a learner while it is being removed.
-func IsLearner(m balsa.Member) bool { return m.Learner && !m.Promoting && !m.Leaving }
+func IsLearner(m node.Member) bool { return m.Learner && !m.Promoting && !m.Leaving }
 
 // IsSwitching reports whether a switchover is in progress. That is a server's only atomic change, and it removes no
 // member, so Leaving then means a demotion.
-func IsSwitching(st balsa.Status) bool { return st.VotersBefore != nil }
+func IsSwitching(st node.Status) bool { return st.VotersBefore != nil }
 
 // IsQuorumWithLeader is a hint that this member's reads take one round trip.
 func (v *View) IsQuorumWithLeader() bool { return v.isQuorumWithLeader.Load() }

@@ -6,6 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 )
 
@@ -15,8 +16,8 @@ type terms struct {
 	next []balsa.Term
 }
 
-func (n *terms) Status() balsa.Status {
-	s := balsa.Status{ID: 1, Term: n.next[0]} // without a leader the view queries it each time
+func (n *terms) Status() node.Status {
+	s := node.Status{ID: 1, Term: n.next[0]} // without a leader the view queries it each time
 	if len(n.next) > 1 {
 		n.next = n.next[1:]
 	}
@@ -37,7 +38,7 @@ func TestTermDoesNotFall(t *testing.T) {
 // TestRemovedVoterIsNoLearner: in the joint configuration that removes it, Raft reports a voter as a learner.
 func TestRemovedVoterIsNoLearner(t *testing.T) {
 	t.Parallel()
-	for m, want := range map[balsa.Member]bool{
+	for m, want := range map[node.Member]bool{
 		{ID: 1}: false, {ID: 1, Learner: true}: true, {ID: 1, Learner: true, Promoting: true}: false,
 		{ID: 1, Learner: true, Leaving: true}: false,
 	} {
@@ -49,9 +50,9 @@ func TestRemovedVoterIsNoLearner(t *testing.T) {
 
 type soleMember struct {
 	raftnode.Node
-	self balsa.Member
+	self node.Member
 }
 
-func (n soleMember) Status() balsa.Status {
-	return balsa.Status{ID: n.self.ID, Members: []balsa.Member{n.self}}
+func (n soleMember) Status() node.Status {
+	return node.Status{ID: n.self.ID, Members: []node.Member{n.self}}
 }

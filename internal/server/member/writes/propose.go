@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
@@ -120,7 +121,7 @@ func (s *Proposer) TxnLimits() kv.Limits { return kv.Limits{TxnOpsMax: s.MaxTxnO
 // proposeInTurn proposes a command of a request with the given size, once it fits into the window.
 func (s *Proposer) proposeInTurn(
 	ctx context.Context, c kv.Command, size int, tag *proposaltag.Tag,
-) (result balsa.Result[kv.Response], err error) {
+) (result node.Result[kv.Response], err error) {
 	account := memory.Of(ctx)
 	cost := costOf(account, &c, int64(size))
 	admitted, err := s.window.enter(ctx, account, int64(size), cost.bytes)
@@ -148,12 +149,8 @@ func (s *Proposer) proposeInTurn(
 // call that authentication is on, the command is rejected as anonymous, and is proposed again with the user.
 func (s *Proposer) proposeForCaller(
 	ctx context.Context, c kv.Command, tag *proposaltag.Tag,
-) (balsa.Result[kv.Response], error) {
-	first := ctx
-	if tag != nil {
-		first = proposaltag.With(ctx, proposaltag.Use{Tag: tag})
-	}
-	result, err := s.Node.Propose(first, c)
+) (node.Result[kv.Response], error) {
+	result, err := s.Node.ProposeTagged(ctx, c, tag)
 	if c.Caller != nil || err != nil || result.Value.Err != auth.ErrUserEmpty {
 		return result, err
 	}
@@ -173,9 +170,8 @@ func (s *Proposer) proposeForCaller(
 func (s *Proposer) AwaitShared(ctx context.Context, tag *proposaltag.Tag, send func()) *kv.Response {
 	send = sync.OnceFunc(send)
 	defer send() // the node may fail before it delegates
-	ctx = proposaltag.With(ctx, proposaltag.Use{Tag: tag, Delegate: send})
-	result, err := s.Node.Propose(ctx, kv.Command{Txn: &kv.TxnRequest{}}) // the command is not used
-	isProposedAgain := result.Value.Err == auth.ErrUserEmpty              // see proposeForCaller
+	result, err := s.Node.Await(ctx, tag, send)
+	isProposedAgain := result.Value.Err == auth.ErrUserEmpty // see proposeForCaller
 	if err != nil || ctx.Err() != nil || isProposedAgain || etcdapi.IsDropped(result.Value.Err) {
 		return nil
 	}

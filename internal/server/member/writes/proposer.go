@@ -4,7 +4,8 @@ package writes
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/access"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
@@ -20,7 +21,9 @@ import (
 
 // Node is what the package needs of the Raft node.
 type Node interface {
-	Propose(ctx context.Context, command kv.Command) (balsa.Result[kv.Response], error)
+	Propose(ctx context.Context, command kv.Command) (node.Result[kv.Response], error)
+	ProposeTagged(ctx context.Context, command kv.Command, tag *proposaltag.Tag) (node.Result[kv.Response], error)
+	Await(ctx context.Context, tag *proposaltag.Tag, delegate func()) (node.Result[kv.Response], error)
 }
 
 // Store is what the package needs of the local store.

@@ -19,8 +19,8 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
 	"github.com/balsa-raft/balsa/internal/server/member/roundtrip"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -48,8 +48,8 @@ type Metrics struct {
 
 	Calls *callMetrics
 
-	perPeers []*perPeer                            // all of them: see prunePeers
-	members  atomic.Pointer[func() []balsa.Member] // see TrackMembers
+	perPeers []*perPeer                           // all of them: see prunePeers
+	members  atomic.Pointer[func() []node.Member] // see TrackMembers
 
 	// Reported by the node: see Took.
 	write, sync, commit       prometheus.Histogram
@@ -81,8 +81,6 @@ type Metrics struct {
 	Forwarded          prometheus.Counter
 	RouteChanges       prometheus.Counter
 }
-
-var _ capability.TransferObserver = (*Metrics)(nil)
 
 // These are histogram buckets, named after their lowest bound.
 var (

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 )
 
@@ -45,10 +46,10 @@ func (p *perPeer) observe(peer balsa.NodeID, v float64) {
 	o.(prometheus.Observer).Observe(v)
 }
 
-func (p *perPeer) retain(members []balsa.Member) {
+func (p *perPeer) retain(members []node.Member) {
 	p.cache.Range(func(peer, _ any) bool {
 		id := peer.(balsa.NodeID)
-		isMember := slices.ContainsFunc(members, func(m balsa.Member) bool { return m.ID == id })
+		isMember := slices.ContainsFunc(members, func(m node.Member) bool { return m.ID == id })
 		if !isMember {
 			p.cache.Delete(id)
 			p.vec.DeleteLabelValues(etcdapi.HexID(uint64(id)))
@@ -58,7 +59,7 @@ func (p *perPeer) retain(members []balsa.Member) {
 }
 
 // TrackMembers sets the source of the cluster's members. From then on, the metrics omit peers that are not among them.
-func (m *Metrics) TrackMembers(current func() []balsa.Member) { m.members.Store(&current) }
+func (m *Metrics) TrackMembers(current func() []node.Member) { m.members.Store(&current) }
 
 // prunePeers deletes the series of removed members, which would accumulate over the life of a cluster.
 func (m *Metrics) prunePeers() {

@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/backups"
@@ -41,9 +41,9 @@ type sink func(v float64, labels ...string)
 // state is the input of all metrics. It is fetched once per scrape, without waiting for a disk or a leader.
 type state struct {
 	*Reporter
-	node                balsa.Status
+	node                node.Status
 	health              *health.View
-	connections         []balsa.Connection
+	connections         []node.Connection
 	counts              kv.Counts
 	watches             watch.Stats
 	size                float64
@@ -64,14 +64,14 @@ func (s *Reporter) state() *state {
 // omitRemoved drops the removed members that the node keeps for some seconds, to notify them. Alerts would count them
 // as down.
 func (s *state) omitRemoved() {
-	s.connections = slices.DeleteFunc(s.connections, func(c balsa.Connection) bool { return s.isRemoved(c.ID) })
+	s.connections = slices.DeleteFunc(s.connections, func(c node.Connection) bool { return s.isRemoved(c.ID) })
 	peers := slices.Clone(s.node.Peers)
-	s.node.Peers = slices.DeleteFunc(peers, func(p balsa.PeerStatus) bool { return s.isRemoved(p.ID) })
+	s.node.Peers = slices.DeleteFunc(peers, func(p node.PeerStatus) bool { return s.isRemoved(p.ID) })
 }
 
 // isRemoved is false while this member knows no members, as before its first snapshot.
 func (s *state) isRemoved(id balsa.NodeID) bool {
-	isListed := slices.ContainsFunc(s.node.Members, func(m balsa.Member) bool { return m.ID == id })
+	isListed := slices.ContainsFunc(s.node.Members, func(m node.Member) bool { return m.ID == id })
 	return !isListed && len(s.node.Members) > 0
 }
 
@@ -120,7 +120,7 @@ func readEach(kind prometheus.ValueType, name, help string, each func(*state, si
 
 // readConnections returns a metric with one value for each peer connection.
 func readConnections(
-	kind prometheus.ValueType, name, help, label string, value func(balsa.Connection) float64,
+	kind prometheus.ValueType, name, help, label string, value func(node.Connection) float64,
 ) gaugeSpec {
 	return readEach(kind, name, help, func(s *state, emit sink) {
 		for _, c := range s.connections {
@@ -130,7 +130,7 @@ func readConnections(
 }
 
 // readPeers returns a metric that the leader has for each follower.
-func readPeers(name, help string, value func(*state, balsa.PeerStatus) float64) gaugeSpec {
+func readPeers(name, help string, value func(*state, node.PeerStatus) float64) gaugeSpec {
 	return readEach(prometheus.GaugeValue, name, help, func(s *state, emit sink) {
 		for _, p := range s.node.Peers {
 			emit(value(s, p), etcdapi.HexID(uint64(p.ID)))
@@ -259,18 +259,18 @@ var collected = []gaugeSpec{
 		}, "Local", "Remote"),
 	readConnections(prometheus.CounterValue, "etcd_network_peer_sent_bytes_total",
 		"The total number of bytes sent to peers.", "To",
-		func(c balsa.Connection) float64 { return float64(c.SentBytes) }),
+		func(c node.Connection) float64 { return float64(c.SentBytes) }),
 	readConnections(prometheus.CounterValue, "etcd_network_peer_received_bytes_total",
 		"The total number of bytes received from peers.", "From",
-		func(c balsa.Connection) float64 { return float64(c.ReceivedBytes) }),
+		func(c node.Connection) float64 { return float64(c.ReceivedBytes) }),
 	readConnections(prometheus.CounterValue, "etcd_network_peer_sent_failures_total",
 		"The total number of send failures from peers.", "To",
-		func(c balsa.Connection) float64 { return float64(c.SendFailures) }),
+		func(c node.Connection) float64 { return float64(c.SendFailures) }),
 	readConnections(prometheus.CounterValue, "etcd_network_peer_received_failures_total",
 		"The total number of receive failures from peers.", "From",
-		func(c balsa.Connection) float64 { return float64(c.ReceiveFailures) }),
+		func(c node.Connection) float64 { return float64(c.ReceiveFailures) }),
 	readPeers("etcd_network_snapshot_send_inflights_total", "Total number of inflight snapshot sends",
-		func(_ *state, p balsa.PeerStatus) float64 { return metrics.BoolValue(p.Snapshot) }),
+		func(_ *state, p node.PeerStatus) float64 { return metrics.BoolValue(p.Snapshot) }),
 
 	readEach(prometheus.GaugeValue, "os_fd_used", "The number of used file descriptors.",
 		func(_ *state, emit sink) {
@@ -302,7 +302,7 @@ var collected = []gaugeSpec{
 		func(m *health.Member, c health.Component) float64 { return m.Delays[c].Seconds() }),
 	gauge("balsa_corrupt", "1 while this member has corruption that is not repaired, 0 otherwise.",
 		func(s *state) float64 {
-			return metrics.BoolValue(s.node.Repair != "" && !resume.IsCatchingUp(s.node))
+			return metrics.BoolValue(s.node.Repair != "" && !s.node.IsCatchingUp)
 		}),
 	counter("balsa_corruptions_total", "The number of times that this member has found corruption since it started.",
 		func(s *state) float64 { return float64(s.node.Corruptions) }),
@@ -391,7 +391,7 @@ var collected = []gaugeSpec{
 		func(s *state) float64 { return metrics.BoolValue(s.Unsafe(s.node) != "") }),
 	readPeers("balsa_peer_entries_behind",
 		"Number of entries in this leader's log that a follower has not yet persisted.",
-		func(s *state, p balsa.PeerStatus) float64 {
+		func(s *state, p node.PeerStatus) float64 {
 			return float64(max(s.node.LastIndex, p.MatchIndex) - p.MatchIndex)
 		}),
 	gauge("balsa_is_replica", "1 if this member is a replica, 0 otherwise.",
@@ -406,7 +406,7 @@ var collected = []gaugeSpec{
 		func(l diagnosis.Lag) float64 { return l.Seconds }),
 	readConnections(prometheus.GaugeValue, "balsa_peer_waiting_bytes",
 		"Bytes queued for sending to a peer.", "To",
-		func(c balsa.Connection) float64 { return float64(c.Waiting) }),
+		func(c node.Connection) float64 { return float64(c.Waiting) }),
 }
 
 // collector is the prometheus.Collector of these metrics.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 const (
@@ -30,7 +31,7 @@ type commitSample struct {
 	index balsa.Index
 }
 
-func (c *commitTimes) add(st balsa.Status) {
+func (c *commitTimes) add(st node.Status) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if st.Leader == st.ID && st.Term != c.ledTerm {
@@ -71,14 +72,14 @@ func (c *commitTimes) settled() uint64 {
 }
 
 // unapplied returns the entries that this member knows to be committed, and has not applied.
-func (c *commitTimes) unapplied(st balsa.Status) diagnosis.Lag {
+func (c *commitTimes) unapplied(st node.Status) diagnosis.Lag {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.between(st.AppliedIndex, st.CommitIndex)
 }
 
 // unstored returns the committed entries that a peer has not acknowledged to this leader.
-func (c *commitTimes) unstored(st balsa.Status, p balsa.PeerStatus) (lag diagnosis.Lag, known bool) {
+func (c *commitTimes) unstored(st node.Status, p node.PeerStatus) (lag diagnosis.Lag, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if st.Term != c.ledTerm || st.CommitIndex < c.elected.index { // a new leader's commit index may be outdated

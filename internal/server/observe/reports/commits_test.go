@@ -7,10 +7,11 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // commitEachSecond samples before each second.
-func commitEachSecond(c *commitTimes, st *balsa.Status, entries balsa.Index, seconds int) {
+func commitEachSecond(c *commitTimes, st *node.Status, entries balsa.Index, seconds int) {
 	for range seconds {
 		st.CommitIndex += entries
 		st.LastIndex = st.CommitIndex
@@ -21,10 +22,10 @@ func commitEachSecond(c *commitTimes, st *balsa.Status, entries balsa.Index, sec
 
 func TestCommitTimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, st := &commitTimes{}, balsa.Status{ID: 1, Leader: 2, Term: 1, AppliedIndex: 30}
+		c, st := &commitTimes{}, node.Status{ID: 1, Leader: 2, Term: 1, AppliedIndex: 30}
 		commitEachSecond(c, &st, 10, 2)
 		st.Leader, st.Term = 1, 2
-		if lag, known := c.unstored(st, balsa.PeerStatus{}); known {
+		if lag, known := c.unstored(st, node.PeerStatus{}); known {
 			t.Errorf("right after the election: %+v", lag)
 		}
 		commitEachSecond(c, &st, 10, 1)
@@ -37,7 +38,7 @@ func TestCommitTimes(t *testing.T) {
 			59: {Entries: 1, Seconds: 1},
 			61: {},
 		} {
-			if got, _ := c.unstored(st, balsa.PeerStatus{MatchIndex: match}); got != want {
+			if got, _ := c.unstored(st, node.PeerStatus{MatchIndex: match}); got != want {
 				t.Errorf("at entry %d: got %+v, want %+v", match, got, want)
 			}
 		}
@@ -49,7 +50,7 @@ func TestCommitTimes(t *testing.T) {
 
 func TestCommitTimesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, st := &commitTimes{}, balsa.Status{ID: 1}
+		c, st := &commitTimes{}, node.Status{ID: 1}
 		commitEachSecond(c, &st, 1, 86400)
 		if len(c.samples) >= commitSamplesMax {
 			t.Errorf("%d samples", len(c.samples))

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // connectedPeers returns the addresses of the peers with an open connection, which must have TLS if this member does.
@@ -15,7 +15,7 @@ func (s *Reporter) connectedPeers() map[diagnosis.ID]string {
 	addresses, connections := map[diagnosis.ID]string{}, s.Node.Connections()
 	hasTLS := s.Certificates["peer"] != nil
 	for _, m := range s.Node.Status().Members {
-		isOpen := func(c balsa.Connection) bool { return c.ID == m.ID && c.Connected && c.TLS == hasTLS && !c.Down }
+		isOpen := func(c node.Connection) bool { return c.ID == m.ID && c.Connected && c.TLS == hasTLS && !c.Down }
 		if slices.ContainsFunc(connections, isOpen) {
 			addresses[diagnosis.ID(m.ID)] = m.Address
 		}

@@ -7,19 +7,20 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 )
 
 // isReplica leaves out a voter that is being demoted: the quorum of the old voters still depends on it.
-func isReplica(m balsa.Member) bool { return replica.Is(m) && !m.Leaving }
+func isReplica(m node.Member) bool { return replica.Is(m) && !m.Leaving }
 
 func (s *state) listsReplica(id balsa.NodeID) bool {
-	return slices.ContainsFunc(s.node.Members, func(m balsa.Member) bool { return m.ID == id && isReplica(m) })
+	return slices.ContainsFunc(s.node.Members, func(m node.Member) bool { return m.ID == id && isReplica(m) })
 }
 
 // replicaLags yields what each replica has not stored, if this member is the leader.
-func (s *state) replicaLags(yield func(balsa.PeerStatus, diagnosis.Lag) bool) {
+func (s *state) replicaLags(yield func(node.PeerStatus, diagnosis.Lag) bool) {
 	for _, p := range s.node.Peers {
 		if !s.listsReplica(p.ID) {
 			continue

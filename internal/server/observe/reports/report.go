@@ -8,23 +8,18 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/admin"
 	"github.com/balsa-raft/balsa/internal/base/asynclog"
 	"github.com/balsa-raft/balsa/internal/base/condition"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/node/raftreport"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
 	"github.com/balsa-raft/balsa/internal/server/observe/timeline"
 )
-
-// raftPart builds what a server's report has in common with an application's.
-var raftPart = private.FuncsOf[admin.Options]()
 
 // reportWait bounds the sum of a report's waits for the disk.
 const reportWait = 900 * time.Millisecond
@@ -37,7 +32,7 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 	go func() { restart <- s.rehearsal.Result(ctx) }() // in sequence, it would use up the time of the test fsync
 	st := s.state()
 	n := st.node
-	r := raftPart.Report(n, st.connections)
+	r := raftreport.Of(n, st.connections)
 	r.Name, r.ClusterName, r.Version = s.Name, s.ClusterName, s.Version
 	r.Started, r.Settled = s.sampler.started, s.sampler.commits.settled()
 	r.Members, r.Pending = s.ReportedMembers(n), etcdapi.WithMemberNames(s.Store, n.MembersPending)
@@ -50,7 +45,7 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 	if s.Membership.Replica {
 		r.StartedAs = diagnosis.RoleReplica
 	}
-	if resume.IsCatchingUp(n) {
+	if n.IsCatchingUp {
 		r.Repair, r.Resuming = "", true
 	}
 	if err := s.Node.CheckCaughtUp(); err != nil {
@@ -95,8 +90,8 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 
 // hasAlwaysBeenAlone reports whether this member has bootstrapped a cluster of one, and has had no peer since. A
 // cluster that was forced, restored, migrated or bootstrapped with more members has another ID.
-func (s *Reporter) hasAlwaysBeenAlone(n balsa.Status) bool {
-	alone := balsa.Config{ClusterID: etcdapi.ClusterID([]uint64{uint64(n.ID)}), Members: []balsa.Member{{ID: n.ID}}}
+func (s *Reporter) hasAlwaysBeenAlone(n node.Status) bool {
+	alone := node.Config{ClusterID: etcdapi.ClusterID([]uint64{uint64(n.ID)}), Members: []node.Member{{ID: n.ID}}}
 	if len(n.Members) != 1 || n.Cluster != alone.Cluster() {
 		return false
 	}
@@ -117,8 +112,8 @@ func (s *Reporter) dirCondition() condition.Kind {
 }
 
 // peerKeys mirrors the rule of package keyring, for a member that has caught up.
-func (s *Reporter) peerKeys(n balsa.Status) diagnosis.PeerKeys {
-	hasPin := func(m balsa.Member) bool { return peerkey.PinOf(m.Name).Key != "" }
+func (s *Reporter) peerKeys(n node.Status) diagnosis.PeerKeys {
+	hasPin := func(m node.Member) bool { return peerkey.PinOf(m.Name).Key != "" }
 	switch {
 	case s.IsPeerKeyDue == nil || !s.IsPeerKeyDue():
 		return ""
@@ -130,10 +125,10 @@ func (s *Reporter) peerKeys(n balsa.Status) diagnosis.PeerKeys {
 
 // ReportedMembers returns the membership. It falls back to the initial names for members whose published names are not
 // applied here yet.
-func (s *Reporter) ReportedMembers(n balsa.Status) (all []diagnosis.Member) {
+func (s *Reporter) ReportedMembers(n node.Status) (all []diagnosis.Member) {
 	published := s.Store.Members()
 	for _, m := range n.Members {
-		entry := raftPart.Member(m)
+		entry := raftreport.Member(m)
 		entry.Name, entry.PeerURLs = s.InitialNames[uint64(m.ID)], s.Membership.PeerURLsOf(m, nil)
 		entry.Replica = isReplica(m)
 		for _, a := range published {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/lifecycle/volatile"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
@@ -38,8 +38,8 @@ import (
 // Node is what the package needs of the Raft node.
 type Node interface {
 	CheckCaughtUp() error
-	Status() balsa.Status
-	Connections() []balsa.Connection
+	Status() node.Status
+	Connections() []node.Connection
 }
 
 // Store is what the package needs of the local store.

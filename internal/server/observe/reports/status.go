@@ -6,8 +6,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/emptypb"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
 )
@@ -47,7 +47,7 @@ func (s *Reporter) LocalState() *usagepb.MemberState {
 
 // Unsafe returns Status.Unsafe, unless the peer URLs already show that peer traffic is plaintext, or peer keys make
 // up for --peer-auto-tls.
-func (s *Reporter) Unsafe(n balsa.Status) string {
+func (s *Reporter) Unsafe(n node.Status) string {
 	hasKeys := s.peerKeys(n) == diagnosis.PeerKeysRequired
 	isChangingToTLS := s.Membership.PeerTLS != nil && s.Membership.PeerTLS.OrClear
 	if s.PlainPeerURLs || hasKeys && !isChangingToTLS {
@@ -57,7 +57,7 @@ func (s *Reporter) Unsafe(n balsa.Status) string {
 }
 
 // problems lists what is wrong with this member.
-func (s *Reporter) problems(n balsa.Status) (all []string) {
+func (s *Reporter) problems(n node.Status) (all []string) {
 	for _, text := range []string{n.Stopped, n.Repair, n.Disk, n.Lag, s.Unsafe(n)} {
 		if text != "" {
 			all = append(all, text)

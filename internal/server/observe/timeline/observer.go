@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/oserr"
-	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
 )
 
@@ -39,10 +39,10 @@ type Observer struct {
 	lossRecorded bool
 	isNew        bool      // it has seen no election, so it waits for a bootstrap or a join, which is no outage
 	diskTrouble  time.Time // since when; zero while there is none
-	members      []balsa.Member
+	members      []node.Member
 	repairing    bool
 	corruptions  uint64
-	archive      balsa.ArchiveStatus
+	archive      node.ArchiveStatus
 	alarms       []Alarm
 	polled       bool
 }
@@ -54,7 +54,7 @@ func NewObserver(r *Recorder, name func(member uint64) string, transferred func(
 }
 
 // Observe handles an event from balsa.Node.Events.
-func (o *Observer) Observe(e balsa.Event, status balsa.Status) {
+func (o *Observer) Observe(e node.Event, status node.Status) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch e.Kind {
@@ -76,7 +76,7 @@ func (o *Observer) Observe(e balsa.Event, status balsa.Status) {
 }
 
 // Poll records changes in the state for which a node has no events.
-func (o *Observer) Poll(status balsa.Status, alarms []Alarm) {
+func (o *Observer) Poll(status node.Status, alarms []Alarm) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.recordLeaderLoss(time.Now())
@@ -96,7 +96,7 @@ func (o *Observer) record(e Event) {
 	o.recorder.Record(e)
 }
 
-func (o *Observer) observeLeader(e balsa.Event) {
+func (o *Observer) observeLeader(e node.Event) {
 	if e.Leader == 0 {
 		if o.leaderless.IsZero() {
 			o.leaderless, o.isNew = e.At, e.Term == 0
@@ -135,7 +135,7 @@ func (o *Observer) recordLeaderLoss(now time.Time) {
 	}
 }
 
-func (o *Observer) observeDisk(e balsa.Event) {
+func (o *Observer) observeDisk(e node.Event) {
 	if e.Err == nil {
 		if !o.diskTrouble.IsZero() {
 			o.record(Event{At: e.At, Kind: DiskRecovered, Duration: e.At.Sub(o.diskTrouble)})
@@ -151,14 +151,14 @@ func (o *Observer) observeDisk(e balsa.Event) {
 	o.diskTrouble = e.At
 }
 
-func (o *Observer) observeMembers(status balsa.Status) {
+func (o *Observer) observeMembers(status node.Status) {
 	before, now := o.members, status.Members
 	o.members = now
 	// A member that joins or restarts replays old changes, which must not be recorded again.
 	if len(before) == 0 || o.leader == 0 {
 		return
 	}
-	change := func(kind Kind, m balsa.Member) { o.record(Event{Kind: kind, Member: uint64(m.ID), Text: m.Address}) }
+	change := func(kind Kind, m node.Member) { o.record(Event{Kind: kind, Member: uint64(m.ID), Text: m.Address}) }
 	for _, m := range now {
 		switch i := indexOf(before, m.ID); {
 		case i < 0:
@@ -174,13 +174,13 @@ func (o *Observer) observeMembers(status balsa.Status) {
 	}
 }
 
-func indexOf(members []balsa.Member, id balsa.NodeID) int {
-	return slices.IndexFunc(members, func(m balsa.Member) bool { return m.ID == id })
+func indexOf(members []node.Member, id balsa.NodeID) int {
+	return slices.IndexFunc(members, func(m node.Member) bool { return m.ID == id })
 }
 
 // observeRepair also checks the counter, because a repair can complete before its event is delivered.
-func (o *Observer) observeRepair(status balsa.Status) {
-	repairing := status.Repair != "" && !resume.IsCatchingUp(status)
+func (o *Observer) observeRepair(status node.Status) {
+	repairing := status.Repair != "" && !status.IsCatchingUp
 	if !o.repairing && (repairing || status.Corruptions > o.corruptions) {
 		o.record(Event{Kind: Corruption})
 		o.repairing = true
@@ -191,7 +191,7 @@ func (o *Observer) observeRepair(status balsa.Status) {
 	o.repairing, o.corruptions = repairing, max(o.corruptions, status.Corruptions)
 }
 
-func (o *Observer) observeArchive(now balsa.ArchiveStatus) {
+func (o *Observer) observeArchive(now node.ArchiveStatus) {
 	before := o.archive
 	o.archive = now
 	// A member also learns of backups from before its start.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 func seriesOf(t *testing.T, r *Report, metric string) []*float64 {
@@ -88,8 +89,8 @@ func TestObserver(t *testing.T) {
 		m := startMember(t, &memoryFile{})
 		o := NewObserver(m.Recorder, func(id uint64) string { return fmt.Sprint("n", id) },
 			func(term uint64) bool { return term == 3 })
-		status := balsa.Status{Members: []balsa.Member{{ID: 1}, {ID: 2}}}
-		observe := func(e balsa.Event) {
+		status := node.Status{Members: []node.Member{{ID: 1}, {ID: 2}}}
+		observe := func(e node.Event) {
 			time.Sleep(2 * time.Second)
 			e.At = time.Now()
 			o.Observe(e, status)
@@ -98,20 +99,20 @@ func TestObserver(t *testing.T) {
 			time.Sleep(PollInterval)
 			o.Poll(status, alarms)
 		}
-		observe(balsa.Event{Kind: balsa.EventLeader, Leader: 1, Term: 1})
+		observe(node.Event{Kind: balsa.EventLeader, Leader: 1, Term: 1})
 		poll(Alarm{2, "CORRUPT"}) // from before this start
-		observe(balsa.Event{Kind: balsa.EventLeader, Term: 1})
-		observe(balsa.Event{Kind: balsa.EventLeader, Leader: 2, Term: 2})
-		observe(balsa.Event{Kind: balsa.EventLeader, Leader: 1, Term: 3})
-		observe(balsa.Event{Kind: balsa.EventPeer, Peer: 2, Err: errors.New("secret")})
-		status.Members = []balsa.Member{{ID: 1}, {ID: 3, Address: "host:1", Learner: true}}
-		observe(balsa.Event{Kind: balsa.EventMembers})
-		status.Members = []balsa.Member{{ID: 1}, {ID: 3}}
-		observe(balsa.Event{Kind: balsa.EventMembers})
+		observe(node.Event{Kind: balsa.EventLeader, Term: 1})
+		observe(node.Event{Kind: balsa.EventLeader, Leader: 2, Term: 2})
+		observe(node.Event{Kind: balsa.EventLeader, Leader: 1, Term: 3})
+		observe(node.Event{Kind: balsa.EventPeer, Peer: 2, Err: errors.New("secret")})
+		status.Members = []node.Member{{ID: 1}, {ID: 3, Address: "host:1", Learner: true}}
+		observe(node.Event{Kind: balsa.EventMembers})
+		status.Members = []node.Member{{ID: 1}, {ID: 3}}
+		observe(node.Event{Kind: balsa.EventMembers})
 		poll(Alarm{1, "NOSPACE"})
 		status.Corruptions++
 		poll(Alarm{1, "NOSPACE"})
-		status.Archive = balsa.ArchiveStatus{LastFull: time.Now(), UploadedBytes: 1}
+		status.Archive = node.ArchiveStatus{LastFull: time.Now(), UploadedBytes: 1}
 		poll(Alarm{1, "NOSPACE"})
 		status.Archive.Error = "secret"
 		poll(Alarm{1, "NOSPACE"})
@@ -156,14 +157,14 @@ func TestOutageInProgress(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			m := startMember(t, &memoryFile{})
 			o := NewObserver(m.Recorder, func(uint64) string { return "" }, func(uint64) bool { return false })
-			for _, e := range []balsa.Event{
+			for _, e := range []node.Event{
 				{Kind: balsa.EventResync, Leader: test.leader, Term: test.term},
 				{Kind: balsa.EventPeer, Peer: 2, Err: io.EOF}, {Kind: balsa.EventPeer, Peer: 3, Err: io.EOF},
 				{Kind: balsa.EventLeader, Term: test.term},
 			} {
 				time.Sleep(10 * time.Millisecond)
 				e.At = time.Now()
-				o.Observe(e, balsa.Status{})
+				o.Observe(e, node.Status{})
 			}
 			for range 10 {
 				if test.clients {
@@ -172,7 +173,7 @@ func TestOutageInProgress(t *testing.T) {
 					m.mu.Unlock()
 				}
 				time.Sleep(PollInterval)
-				o.Poll(balsa.Status{}, nil)
+				o.Poll(node.Status{}, nil)
 			}
 			g := Request{}.Grid(time.Now())
 			r := Merge([]Source{

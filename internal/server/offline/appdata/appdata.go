@@ -10,7 +10,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // Kind is the type of an application's data.
@@ -26,7 +26,7 @@ const (
 type Error struct {
 	Kind Kind
 	// Backup describes a BackupFile, whose checksums are valid.
-	Backup balsa.Backup
+	Backup node.Backup
 	// IsHost means that a DataDir is of balsa.OpenHost.
 	IsHost bool
 }
@@ -74,7 +74,7 @@ func CheckFile(path string) error {
 	if !bytes.Equal(start, []byte(backupMagic)) {
 		return nil
 	}
-	backup, err := balsa.ReadBackup(file)
+	backup, err := node.ReadBackup(file)
 	if failed, ok := errors.AsType[*os.PathError](err); ok { // the file may be intact
 		return failed
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/appdata"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
@@ -69,13 +70,13 @@ var errPlaceholder = errors.New("it is Balsa's placeholder for etcd's db, and ha
 	"whole directory member/")
 
 // loadDataDir reads a data directory into a store that starts with the contents of source.
-func loadDataDir(path, source string, o Options) (*kv.Store, balsa.DataDirInfo, error) {
+func loadDataDir(path, source string, o Options) (*kv.Store, node.DataDirInfo, error) {
 	store, machine, err := o.OpenDisk.store(source, dirBytes(filepath.Join(path, datadir.SnapshotsDir)))
 	if err != nil {
-		return nil, balsa.DataDirInfo{}, err
+		return nil, node.DataDirInfo{}, err
 	}
-	config := balsa.Config{Dir: path, Progress: func(p balsa.Progress) { o.progress(p.Done, p.Total) }}
-	dir, err := balsa.LoadDataDir(config, machine)
+	config := node.Config{Dir: path, Progress: func(p balsa.Progress) { o.progress(p.Done, p.Total) }}
+	dir, err := node.LoadDataDir(config, machine)
 	if err != nil {
 		closeStore(store)
 	}

@@ -1,7 +1,7 @@
 package backup
 
 import (
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -25,21 +25,21 @@ func (open OpenDisk) disk(source string, bytes int64) (kv.Disk, error) {
 }
 
 // store opens a store for keys of about the given total size. If source is set, the store starts with its contents.
-func (open OpenDisk) store(source string, bytes int64) (*kv.Store, balsa.StateMachine[kv.Command, kv.Response], error) {
+func (open OpenDisk) store(source string, bytes int64) (*kv.Store, storemachine.Machine, error) {
 	disk, err := open.disk(source, bytes)
 	switch {
 	case err != nil:
-		return nil, nil, err
+		return nil, storemachine.Machine{}, err
 	case disk == nil:
 		s := kv.New()
-		return s, s, nil
+		return s, storemachine.InMemory(s), nil
 	}
 	s, err := kv.Open(disk, diskCacheBytes)
 	if err != nil {
 		disk.Close()
-		return nil, nil, err
+		return nil, storemachine.Machine{}, err
 	}
-	return s.Store, s, nil // package balsa recognizes an on-disk state machine by its methods
+	return s.Store, storemachine.OnDisk(s), nil
 }
 
 // loader returns a loader for a history of about the given size. The caller must call abort if loading fails.

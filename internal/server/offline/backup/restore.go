@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -33,7 +33,7 @@ type RestoreOptions struct {
 // HashKV. Info describes the new cluster's initial state, before a server has raised its revision.
 //
 // config identifies the member and its cluster: see settings.Settings.BootstrapConfig.
-func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, error) {
+func Restore(config node.Config, store *kv.Store, o RestoreOptions) (Info, error) {
 	history := detach.History{Raise: o.Raise, KeepLeases: o.KeepLeases, IsExactCopy: o.KeepRevisions}
 	summary, err := detach.Store(store, history)
 	if err != nil {
@@ -48,7 +48,7 @@ func Restore(config balsa.Config, store *kv.Store, o RestoreOptions) (Info, erro
 		return Info{}, err
 	}
 	p := progress{report: o.Progress}
-	err = balsa.InitDataDir(config, balsa.InitialState{
+	err = node.InitDataDir(config, node.InitialState{
 		Write: func(w io.Writer) error { return write(io.MultiWriter(w, &p)) },
 		Check: func(r io.Reader) error {
 			p.total, p.done = p.done, 0

@@ -12,13 +12,15 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
+	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
-func solo(dir string) balsa.Config {
-	return balsa.Config{Dir: dir, ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:70001"}}}
+func solo(dir string) node.Config {
+	return node.Config{Dir: dir, ID: 1, Members: []node.Member{{ID: 1, Address: "127.0.0.1:70001"}}}
 }
 
 // restored restores a store into a data directory and reads it back.
@@ -103,7 +105,7 @@ func TestRestoreVerifies(t *testing.T) {
 		t.Error("Restore succeeded although nothing was written")
 	}
 	fs.SetHook(nil)
-	if _, err := balsa.Open(t.Context(), config, kv.New()); err == nil ||
+	if _, err := node.Open(t.Context(), config, storemachine.InMemory(kv.New())); err == nil ||
 		!strings.Contains(err.Error(), "partially restored") {
 		t.Errorf("a member starts from the directory: %v", err)
 	}
@@ -183,7 +185,7 @@ func TestReadRejects(t *testing.T) {
 	}
 	config := solo(filepath.Join(dir, "data"))
 	config.Listen, config.Members[0].Address = "127.0.0.1:0", "127.0.0.1:70001"
-	n, err := balsa.Open(t.Context(), config, kv.New())
+	n, err := node.Open(t.Context(), config, storemachine.InMemory(kv.New()))
 	if err != nil {
 		t.Fatal(err)
 	}

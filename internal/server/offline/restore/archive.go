@@ -6,16 +6,18 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
+	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // FromArchive creates the data directory config.Dir from a point in an archive. If it cannot reach that point, it
 // leaves nothing behind, and returns the error of balsa.ReplayArchive. See also ErrUsersUndecided.
 func FromArchive(
-	ctx context.Context, config balsa.Config, a *balsa.Archive, t balsa.ArchiveTarget, o Options,
+	ctx context.Context, config node.Config, a *node.Archive, t node.ArchiveTarget, o Options,
 ) (Result, error) {
-	var from balsa.ReplayResult
+	var from node.ReplayResult
 	var newestUsersErr error
 	result, err := run(ctx, config, o, func(w *workspace) (store kv.DurableStore, err error) {
 		store, from, err = w.replay(a, t)
@@ -35,19 +37,19 @@ func FromArchive(
 }
 
 // Addresses returns the peer addresses of a new cluster's members, for archive.Restorer.
-func Addresses(config balsa.Config) (all []string) {
+func Addresses(config node.Config) (all []string) {
 	for _, m := range config.Members {
 		all = append(all, m.Address)
 	}
 	return all
 }
 
-func (w *workspace) replay(a *balsa.Archive, t balsa.ArchiveTarget) (kv.DurableStore, balsa.ReplayResult, error) {
+func (w *workspace) replay(a *node.Archive, t node.ArchiveTarget) (kv.DurableStore, node.ReplayResult, error) {
 	store, err := w.open()
 	if err != nil {
-		return store, balsa.ReplayResult{}, err
+		return store, node.ReplayResult{}, err
 	}
-	from, err := balsa.ReplayArchive(w.ctx, a, t, store, nil)
+	from, err := node.ReplayArchive(w.ctx, a, t, storemachine.OnDisk(store), nil)
 	if err != nil {
 		return kv.DurableStore{}, from, errors.Join(err, store.Close())
 	}
@@ -57,12 +59,12 @@ func (w *workspace) replay(a *balsa.Archive, t balsa.ArchiveTarget) (kv.DurableS
 // Trial is a point of an archive in a temporary store, with its original revisions. The caller closes the store.
 type Trial struct {
 	Store kv.DurableStore
-	From  balsa.ReplayResult
+	From  node.ReplayResult
 	detach.Content
 }
 
 // Try restores a point of an archive into the empty directory dir.
-func Try(ctx context.Context, dir string, a *balsa.Archive, t balsa.ArchiveTarget) (*Trial, error) {
+func Try(ctx context.Context, dir string, a *node.Archive, t node.ArchiveTarget) (*Trial, error) {
 	store, from, err := (&workspace{ctx: ctx, dir: dir}).replay(a, t)
 	if err != nil {
 		return nil, err

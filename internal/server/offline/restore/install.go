@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -29,7 +30,7 @@ func CheckNoManual(dir string) error {
 }
 
 // run creates the data directory config.Dir. If the source is rejected, it leaves the directory as it was.
-func run(ctx context.Context, config balsa.Config, o Options, load source) (Result, error) {
+func run(ctx context.Context, config node.Config, o Options, load source) (Result, error) {
 	if o.Staged {
 		return build(ctx, config, o, load)
 	}

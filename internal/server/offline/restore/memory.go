@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -17,7 +18,7 @@ func ForMemory(ctx context.Context, fsys vfs.FS, dir string) error {
 	if _, err := os.Stat(w.path(storeDir)); err != nil {
 		return nil
 	}
-	if f, err := balsa.InspectDataDir(balsa.Config{FS: fsys, Dir: dir}); err != nil || !f.StateElsewhere {
+	if f, err := node.InspectDataDir(node.Config{FS: fsys, Dir: dir}); err != nil || !f.StateElsewhere {
 		return nil // the start repairs or reports an error
 	}
 	filled, err := host.FillSnapshot(fsys, dir, func(to io.Writer) error {

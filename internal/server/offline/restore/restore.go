@@ -20,6 +20,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
@@ -59,8 +60,8 @@ type Options struct {
 type Result struct {
 	Cluster uint64
 	detach.Content
-	Raised int64              // what was added to the revision, before the new cluster adds more
-	From   balsa.ReplayResult // set by FromArchive
+	Raised int64             // what was added to the revision, before the new cluster adds more
+	From   node.ReplayResult // set by FromArchive
 	// NewestUsersErr is why FromArchive has taken the last readable users for the newest ones.
 	NewestUsersErr error
 }
@@ -93,15 +94,15 @@ func Bump(revision, above int64) int64 {
 }
 
 // build creates a complete data directory in config.Dir, which is temporary.
-func build(ctx context.Context, config balsa.Config, o Options, load source) (Result, error) {
+func build(ctx context.Context, config node.Config, o Options, load source) (Result, error) {
 	j := &job{Options: o, workspace: workspace{ctx: ctx, dir: config.Dir}}
-	return j.run(load, func(s balsa.InitialState) error { return balsa.InitDataDir(config, s) })
+	return j.run(load, func(s node.InitialState) error { return node.InitDataDir(config, s) })
 }
 
 // run loads the state, and has initDir create the rest of the data directory.
-func (j *job) run(load source, initDir func(balsa.InitialState) error) (Result, error) {
+func (j *job) run(load source, initDir func(node.InitialState) error) (Result, error) {
 	var rejected error
-	err := initDir(balsa.InitialState{Write: j.readBack, Install: func() (bool, error) {
+	err := initDir(node.InitialState{Write: j.readBack, Install: func() (bool, error) {
 		rejected = j.fill(load)
 		return j.soleCopy, rejected
 	}})

@@ -12,10 +12,12 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
+	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -28,10 +30,10 @@ func check(t *testing.T, errs ...error) {
 }
 
 // member is one of two, so that the cluster ID is not random.
-func member(t *testing.T, id balsa.NodeID) balsa.Config {
-	return balsa.Config{
+func member(t *testing.T, id balsa.NodeID) node.Config {
+	return node.Config{
 		Dir: filepath.Join(t.TempDir(), "new", "data"), ID: id,
-		Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:1"}, {ID: 2, Address: "127.0.0.1:2"}},
+		Members: []node.Member{{ID: 1, Address: "127.0.0.1:1"}, {ID: 2, Address: "127.0.0.1:2"}},
 	}
 }
 
@@ -63,7 +65,7 @@ func TestNewHistoryIsTheDefault(t *testing.T) {
 		config, store := member(t, 1), kv.New()
 		_, err := run(t.Context(), config, Options{History: h}, applying(grant))
 		check(t, err)
-		_, err = balsa.LoadDataDir(config, store)
+		_, err = node.LoadDataDir(config, storemachine.InMemory(store))
 		check(t, err)
 		if got := [2]bool{store.History().IsDue(), store.IsEnding(1)}; got != want {
 			t.Errorf("%+v: a new history is due, and the lease has ended: %v, want %v", h, got, want)
@@ -97,7 +99,7 @@ func TestSameStateAsInMemory(t *testing.T) {
 			second := member(t, 2)
 			got, err := FromSnapshot(t.Context(), second, Snapshot{Path: path}, o)
 			check(t, err)
-			f, err := balsa.InspectDataDir(second)
+			f, err := node.InspectDataDir(second)
 			if err != nil || got.Cluster != want || seen[want] || f.StateElsewhere != (o.soleCopy && !o.Memory) {
 				t.Errorf("%+v: got %+v, %v, %v; want cluster %x", o, got, f, err, want)
 			}

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
 	"github.com/balsa-raft/balsa/internal/store/disk"
@@ -31,7 +31,7 @@ type Snapshot struct {
 
 // FromSnapshot creates the data directory config.Dir. If it rejects the snapshot, it leaves nothing behind.
 // A *SourceError or a *TargetError says which of the two has caused a failure.
-func FromSnapshot(ctx context.Context, config balsa.Config, s Snapshot, o Options) (Result, error) {
+func FromSnapshot(ctx context.Context, config node.Config, s Snapshot, o Options) (Result, error) {
 	s.skipHistory = !o.IsExactCopy
 	return run(ctx, config, o, s.load)
 }

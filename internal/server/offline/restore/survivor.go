@@ -6,10 +6,10 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/node/process"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
@@ -52,7 +52,7 @@ func (s Survivor) Create(ctx context.Context, state *kv.Store, members raft.Conf
 // CreateFromArchive is Create with the newest state in a history, which must reach the target's index. The old cluster
 // may have uploaded more since the plan was made.
 func (s Survivor) CreateFromArchive(
-	ctx context.Context, a *balsa.Archive, atLeast balsa.ArchiveTarget, members raft.Configuration, o Options,
+	ctx context.Context, a *node.Archive, atLeast node.ArchiveTarget, members raft.Configuration, o Options,
 ) error {
 	ranges, err := a.Ranges(ctx, 0)
 	if err != nil {
@@ -74,10 +74,10 @@ func (s Survivor) CreateFromArchive(
 func (s Survivor) create(ctx context.Context, members raft.Configuration, o Options, load source) error {
 	w := workspace{ctx: ctx, dir: s.Dir, origin: s.Origin, cluster: s.Cluster, previousIDs: s.Former}
 	j := &job{Options: o, workspace: w}
-	_, err := j.run(load, func(initial balsa.InitialState) error {
+	_, err := j.run(load, func(initial node.InitialState) error {
 		// balsa.InitDataDir cannot list a learner that awaits its promotion.
 		_, err := host.Begin(vfs.OS(), s.Dir, host.Beginning{
-			Group: node.SoleGroup, ID: s.ID, ClusterID: balsa.Config{Members: []balsa.Member{{ID: s.ID}}}.Cluster(),
+			Group: process.SoleGroup, ID: s.ID, ClusterID: node.Config{Members: []node.Member{{ID: s.ID}}}.Cluster(),
 			Members: members, State: initial.Write, Install: initial.Install,
 			Rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		})

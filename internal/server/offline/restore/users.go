@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
-	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -38,9 +38,9 @@ var (
 // usersCheck compares a restored point with the newest state of its archive.
 type usersCheck struct {
 	*workspace
-	archive *balsa.Archive
-	target  balsa.ArchiveTarget
-	from    balsa.ReplayResult
+	archive *node.Archive
+	target  node.ArchiveTarget
+	from    node.ReplayResult
 	store   kv.DurableStore
 
 	stoppedBy error // see Result.NewestUsersErr
@@ -67,7 +67,7 @@ func (c *usersCheck) run(choice UsersFrom) error {
 // newest returns the users at the end of the current history if that requires a login, and otherwise those at the end
 // of the restored history.
 func (c *usersCheck) newest() (*auth.State, error) {
-	objects := archiveurl.Objects(c.archive)
+	objects := c.archive.Objects()
 	current, err := objects.Choose(c.ctx, archive.Restorer{OwnBump: true, HasTarget: true})
 	if err != nil && !errors.Is(err, archive.ErrAmbiguous) && !isLost(err) { // otherwise no history is current
 		return nil, err
@@ -100,8 +100,8 @@ func (c *usersCheck) replayUsers(history string) (_ *auth.State, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, store.Close(), osfile.RemoveAll(c.path(scratchDir))) }()
-	target := balsa.ArchiveTarget{History: history, Progress: c.target.Progress}
-	if _, err = balsa.ReplayArchive(c.ctx, c.archive, target, store, nil); !isLost(err) {
+	target := node.ArchiveTarget{History: history, Progress: c.target.Progress}
+	if _, err = node.ReplayArchive(c.ctx, c.archive, target, storemachine.OnDisk(store), nil); !isLost(err) {
 		return store.Auth(), err
 	}
 	// A restore to an earlier point is the remedy for a corrupt end of the log, so that must not prevent it.

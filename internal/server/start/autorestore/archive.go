@@ -9,11 +9,12 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 )
 
 // CheckEmpty fails unless the archive at a URL has never had a backup. It is for a server that does not restore.
-func CheckEmpty(ctx context.Context, a *balsa.Archive, url string) error {
+func CheckEmpty(ctx context.Context, a *node.Archive, url string) error {
 	newest, err := headersOf(a).Choose(ctx, archive.Restorer{})
 	name := archiveurl.Redact(url)
 	switch {
@@ -31,8 +32,8 @@ func CheckEmpty(ctx context.Context, a *balsa.Archive, url string) error {
 }
 
 // headersOf returns an archive that reads only what is not encrypted, so that no choice depends on the keys.
-func headersOf(a *balsa.Archive) *archive.Archive {
-	headers := archiveurl.Objects(a)
+func headersOf(a *node.Archive) *archive.Archive {
+	headers := a.Objects()
 	headers.Encrypt, headers.Decrypt = nil, nil
 	return headers
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
@@ -107,8 +108,8 @@ func TestUnlistedMembers(t *testing.T) {
 }
 
 func restoreEmpty(dir string) error {
-	return balsa.InitDataDir(balsa.Config{Dir: dir, ID: 1, Members: []balsa.Member{{ID: 1, Address: "127.0.0.1:1"}}},
-		balsa.InitialState{Write: func(io.Writer) error { return nil }})
+	return node.InitDataDir(node.Config{Dir: dir, ID: 1, Members: []node.Member{{ID: 1, Address: "127.0.0.1:1"}}},
+		node.InitialState{Write: func(io.Writer) error { return nil }})
 }
 
 func check(t *testing.T, err error) {

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 type peerState int
@@ -83,11 +83,11 @@ func (r *restorer) serve(conn net.Conn) {
 
 // queryAll queries the other listed members, and those that have dialed this one.
 func (r *restorer) queryAll(ctx context.Context) []peer {
-	others := slices.DeleteFunc(slices.Clone(r.self.Members), func(m balsa.Member) bool {
+	others := slices.DeleteFunc(slices.Clone(r.self.Members), func(m node.Member) bool {
 		return m.ID == r.self.ID
 	})
 	for _, caller := range r.waiter.Callers() {
-		others = append(others, balsa.Member{Address: caller.Address})
+		others = append(others, node.Member{Address: caller.Address})
 	}
 	peers := make([]peer, len(others))
 	var queries sync.WaitGroup

@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -89,7 +90,7 @@ func (r *restorer) restore(ctx context.Context, dir string, from archive.Choice)
 	r.waiter.Wait(condition.Restoring, "restoring from the backup archive")
 	config := r.self
 	config.Dir = dir
-	target := balsa.ArchiveTarget{History: from.History, Progress: r.Progress}
+	target := node.ArchiveTarget{History: from.History, Progress: r.Progress}
 	_, err := restore.FromArchive(ctx, config, r.Archive, target, restore.Options{
 		Memory: !r.OnDisk, Above: from.RevisionMax, Named: r.History != "", Staged: true,
 		Check: func(store *kv.Store) error { return r.checkUnlisted(ctx, from.History, store.Members()) },

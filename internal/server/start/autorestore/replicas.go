@@ -10,7 +10,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -57,7 +56,7 @@ func (r *restorer) checkUnlisted(ctx context.Context, history string, archived [
 // lastConfiguration reads the log again, because the state has the members' names, but not their roles and addresses.
 func (r *restorer) lastConfiguration(ctx context.Context, history string) (raft.Configuration, error) {
 	var sink configurationSink
-	replayed, err := archiveurl.Objects(r.Archive).Replay(ctx, archive.Target{History: history}, &sink)
+	replayed, err := r.Archive.Objects().Replay(ctx, archive.Target{History: history}, &sink)
 	if err != nil {
 		return raft.Configuration{}, err
 	}

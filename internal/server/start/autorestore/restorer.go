@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
@@ -39,7 +40,7 @@ const startEmpty = "start without --backup-auto-restore, and once with --unsafe-
 type restorer struct {
 	Config
 	log          *slog.Logger
-	self         balsa.Config      // this member's configuration in the restored cluster
+	self         node.Config       // this member's configuration in the restored cluster
 	members      []settings.Member // including this one
 	dirs         memberdir.Dirs
 	staging      staging

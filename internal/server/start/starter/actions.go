@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/bounded"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
@@ -19,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
@@ -209,7 +209,7 @@ func (s *starter) configureRestart(dir datadir.State) {
 	}
 }
 
-func (s *starter) warnIfAlone(st balsa.Status) {
+func (s *starter) warnIfAlone(st node.Status) {
 	if st.LastIndex == 0 && st.Term == 0 { // a migrated member has a term
 		s.Logger.Warn("the data directory is still empty, and this member is waiting for its initial cluster to "+
 			"bootstrap. If the initial members were given other addresses, that will never happen", "data-dir",

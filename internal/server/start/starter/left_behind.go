@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
@@ -36,8 +36,8 @@ func (m *Member) warnWhileLeftBehind(ctx context.Context) {
 }
 
 // findOtherCluster returns nil unless this is a learner without a leader, and a voter's address has such a cluster.
-func (m *Member) findOtherCluster(ctx context.Context, st balsa.Status) *peerReply {
-	isOwnLearner := func(o balsa.Member) bool { return o.ID == st.ID && o.Learner }
+func (m *Member) findOtherCluster(ctx context.Context, st node.Status) *peerReply {
+	isOwnLearner := func(o node.Member) bool { return o.ID == st.ID && o.Learner }
 	if st.Leader != 0 || !slices.ContainsFunc(st.Members, isOwnLearner) {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/instance"
 )
 
@@ -80,7 +81,7 @@ func (m *Member) awaitRemoval(ctx context.Context) bool {
 			return false
 		}
 		st := m.Status()
-		isSelf := func(o balsa.Member) bool { return o.ID == st.ID }
+		isSelf := func(o node.Member) bool { return o.ID == st.ID }
 		if silent++; st.Leader != 0 || slices.ContainsFunc(st.Members, isSelf) {
 			silent = 0
 		}
@@ -91,7 +92,7 @@ func (m *Member) awaitRemoval(ctx context.Context) bool {
 }
 
 // majoritySaysRemoved reports whether a majority of the known members report that this server is not a member.
-func (m *Member) majoritySaysRemoved(ctx context.Context, st balsa.Status) bool {
+func (m *Member) majoritySaysRemoved(ctx context.Context, st node.Status) bool {
 	peers := m.start.others()
 	if len(st.Members) > 0 {
 		peers = nil

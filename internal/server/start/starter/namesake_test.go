@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
@@ -120,7 +121,7 @@ func (p *platform) expectVoters(m *Member, n int) {
 	committed := p.members["b"].Status().CommitIndex
 	time.Sleep(5 * time.Second)
 	s := m.Status()
-	hasLearner := slices.ContainsFunc(s.Members, func(o balsa.Member) bool { return o.Learner })
+	hasLearner := slices.ContainsFunc(s.Members, func(o node.Member) bool { return o.Learner })
 	if m.Err() != nil || s.Leader == 0 || s.CommitIndex < committed || len(s.Members) != n || hasLearner {
 		p.Fatalf("error %v, status %+v", m.Err(), s)
 	}

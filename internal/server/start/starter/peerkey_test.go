@@ -23,6 +23,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
@@ -135,7 +136,7 @@ func (i *impostor) Unreachable(raft.NodeID)                    {}
 func (i *impostor) Refused(raft.NodeID, wire.Verdict, string)  {}
 
 // impersonate starts an impostor with all that the peer port reveals.
-func (s *secured) impersonate(host string, cluster uint64, self balsa.Member, peers ...string) *impostor {
+func (s *secured) impersonate(host string, cluster uint64, self node.Member, peers ...string) *impostor {
 	c := transport.Config{
 		ID: self.ID, ClusterID: cluster, Incarnation: self.Incarnation, Listen: host + ":2380",
 		Network: s.network.Host(host), Logger: slog.New(slog.DiscardHandler), Peers: map[raft.NodeID]string{},
@@ -157,9 +158,9 @@ func (s *secured) impersonate(host string, cluster uint64, self balsa.Member, pe
 	return i
 }
 
-func (s *secured) listing(name string) (cluster uint64, m balsa.Member) {
+func (s *secured) listing(name string) (cluster uint64, m node.Member) {
 	st := s.members[name].Status()
-	return st.Cluster, st.Members[slices.IndexFunc(st.Members, func(m balsa.Member) bool { return m.ID == st.ID })]
+	return st.Cluster, st.Members[slices.IndexFunc(st.Members, func(m node.Member) bool { return m.ID == st.ID })]
 }
 
 // expectShutOut has the impostor depose the leader, and fails if that works or the impostor gets any packet.
@@ -188,7 +189,7 @@ func TestImpostorOfAStoppedMember(t *testing.T) {
 		cluster, c := s.listing("c")
 		s.members["c"].Close()
 		s.expectShutOut(s.impersonate("c", cluster, c, "a", "b"), "a", "b")
-		s.expectShutOut(s.impersonate("x", cluster, balsa.Member{ID: 77, Incarnation: 1}, "a", "b"), "a", "b")
+		s.expectShutOut(s.impersonate("x", cluster, node.Member{ID: 77, Incarnation: 1}, "a", "b"), "a", "b")
 		s.start("c")
 		s.expectServing("a", "b", "c")
 	})
@@ -401,7 +402,7 @@ func TestEmptyMemberAwaitsTheCluster(t *testing.T) {
 		defer m.Close()
 		s.members["d"] = m
 		cluster, _ := s.listing("a")
-		s.expectShutOut(s.impersonate("x", cluster, balsa.Member{ID: 77, Incarnation: 1}, "d"), "d")
+		s.expectShutOut(s.impersonate("x", cluster, node.Member{ID: 77, Incarnation: 1}, "d"), "d")
 	})
 }
 

@@ -11,11 +11,10 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
-	"github.com/balsa-raft/balsa/internal/capability/private"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
-	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 const (
@@ -27,9 +26,6 @@ const (
 )
 
 const waitsForReplacement = "waiting for a quorum to replace this member's data directory"
-
-// library has the internal functions of package balsa.
-var library = private.FuncsOf[*balsa.Node[kv.Command, kv.Response]]()
 
 // replace makes one attempt to have the cluster replace the data directory.
 func (s *starter) replace(ctx context.Context, step startup.Step) error {
@@ -52,7 +48,7 @@ func (s *starter) replace(ctx context.Context, step startup.Step) error {
 		defer cancel()
 		awaitObsolete(attempt, step)
 	})
-	switch err := library.Replace(attempt, s.replaceConfig(step.Locked), step.Locked); {
+	switch err := node.ReplaceLocked(attempt, s.replaceConfig(step.Locked), step.Locked); {
 	case errors.Is(err, balsa.ErrNoLeader): // it has no peers
 		return cmp.Or(cause, s.last.cause, err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
@@ -72,8 +68,8 @@ func awaitObsolete(ctx context.Context, step startup.Step) {
 	}
 }
 
-func (s *starter) replaceConfig(dir *datadir.Locked) balsa.Config {
-	config := balsa.Config{
+func (s *starter) replaceConfig(dir *datadir.Locked) node.Config {
+	config := node.Config{
 		Dir: s.Dir, ID: balsa.NodeID(s.ID), Join: s.Join, TLS: s.PeerTLS, Logger: s.Logger,
 		Listen: s.ListenPeer, ListenAlso: s.ListenPeerAlso, Network: s.Env.Network,
 		HeartbeatInterval: s.HeartbeatInterval, ElectionTimeout: s.ElectionTimeout,
@@ -91,5 +87,6 @@ func (s *starter) replaceConfig(dir *datadir.Locked) balsa.Config {
 		}
 		return err
 	}
-	return library.WithOptions(config, startup.Options{PeerKeys: keys.WithoutStore()})
+	config.PeerKeys = keys.WithoutStore()
+	return config
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 )
 
@@ -18,7 +18,7 @@ func (p *platform) openReplica(c Config, n int) *Member {
 	p.must(err)
 	time.Sleep(5 * time.Second)
 	s := m.Status()
-	isSelf := func(o balsa.Member) bool { return o.ID == s.ID && replica.Is(o) && !o.Promoting }
+	isSelf := func(o node.Member) bool { return o.ID == s.ID && replica.Is(o) && !o.Promoting }
 	if len(s.Members) != n || !slices.ContainsFunc(s.Members, isSelf) {
 		p.Fatalf("member %x has the members %+v", s.ID, s.Members)
 	}

@@ -7,10 +7,11 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
 )
 
 // TestUnix: members bootstrap and join a cluster over Unix sockets, despite stale socket files from killed servers.
@@ -28,7 +29,7 @@ func TestUnix(t *testing.T) {
 				c.ListenPeer, c.PeerURLs = "unix://"+file, []string{scheme + "://" + file}
 				if scheme == "unixs" {
 					p := testcerts.New(t, ca, name)
-					c.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial("")}
+					c.PeerTLS = &node.TLS{Accept: p.Accept(), Dial: p.Dial("")}
 				}
 				all, members = append(all, c), append(members, settings.Member{Name: name, PeerURLs: c.PeerURLs})
 			}

@@ -6,12 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
 )
 
 // TestMembersWithTLS: a server looks up its membership at members that use TLS. An initial member that has lost its
@@ -21,7 +22,7 @@ func TestMembersWithTLS(t *testing.T) {
 	t.Parallel()
 	p := testcerts.New(t, testcerts.NewCA(t))
 	secure := func(c Config) Config {
-		c.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name)}
+		c.PeerTLS = &node.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name)}
 		c.PeerURLs = []string{strings.Replace(c.PeerURLs[0], "http:", "https:", 1)}
 		return c
 	}
@@ -54,7 +55,7 @@ func TestServerChangesToTLS(t *testing.T) {
 	awaitReady(t, before)
 	before.Close()
 	p := testcerts.New(t, testcerts.NewCA(t))
-	c.PeerTLS = &balsa.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name), OrClear: true}
+	c.PeerTLS = &node.TLS{Accept: p.Accept(), Dial: p.Dial(testcerts.Name), OrClear: true}
 	c.PeerURLs = []string{strings.Replace(c.PeerURLs[0], "http:", "https:", 1)}
 	after := start(t, c)
 	awaitReady(t, after)

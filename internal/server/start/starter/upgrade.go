@@ -4,11 +4,11 @@ import (
 	"context"
 	"os"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
@@ -56,9 +56,8 @@ func (s *starter) checkPeersAt(
 	if s.ListenPeer == endpoint.Nowhere { // an application reads a copy, whose cluster may be running
 		return nil
 	}
-	config := balsa.Config{FS: files, Network: s.Env.Network, TLS: s.PeerTLS}
-	config = library.WithOptions(config, startup.Options{HasServerPeers: s.ReportsRelease})
-	return library.CheckPeers(ctx, config, dir, cluster, addresses)
+	config := node.Config{FS: files, Network: s.Env.Network, TLS: s.PeerTLS, HasServerPeers: s.ReportsRelease}
+	return node.CheckPeers(ctx, config, dir, cluster, addresses)
 }
 
 // checkDowngradeFile implements startup.Actions.Check. Up to 0.7.0 the file holds a cluster at feature level 1. A start

@@ -8,10 +8,10 @@ import (
 	"io/fs"
 	"math/rand/v2"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/instance"
@@ -36,12 +36,12 @@ func forceNewCluster(ctx context.Context, c *loader.Server, ports *waiting.Ports
 		}
 		return err
 	}
-	dataDir := balsa.Config{FS: dir, Dir: dir.Dir, TLS: c.PeerTLS, Logger: c.Logger, Network: c.Env.Network}
+	dataDir := node.Config{FS: dir, Dir: dir.Dir, TLS: c.PeerTLS, Logger: c.Logger, Network: c.Env.Network}
 	isIsolated := c.ForceNew && c.ListenPeer == endpoint.Nowhere
 	if isIsolated { // an application reads a copy, whose cluster may be running
 		dataDir.Network = endpoint.NoNetwork{}
 	}
-	_, err := balsa.ForceNewCluster(ctx, dataDir, c.ForceNew)
+	_, err := node.ForceNewCluster(ctx, dataDir, c.ForceNew)
 	if err == nil && isIsolated {
 		return checkSoleMember(dataDir)
 	}
@@ -56,8 +56,8 @@ func forceNewCluster(ctx context.Context, c *loader.Server, ports *waiting.Ports
 }
 
 // checkSoleMember keeps a copy from running as the original member, if --force-new-cluster was ignored.
-func checkSoleMember(dataDir balsa.Config) error {
-	info, err := balsa.InspectDataDir(dataDir)
+func checkSoleMember(dataDir node.Config) error {
+	info, err := node.InspectDataDir(dataDir)
 	if err == nil && len(info.Members) > 1 {
 		return loader.Invalid("--listen-peer-urls is empty, but this cluster has other members, and " +
 			"--force-new-cluster is ignored because the last start had it too: restart the original member " +
@@ -90,7 +90,7 @@ func dryRun(ctx context.Context, c *loader.Server, ports *waiting.Ports, dir *da
 
 // checkOneGroup rejects the directory of balsa.OpenHost.
 func checkOneGroup(c *loader.Server, dir *datadir.Locked) error {
-	if f, err := balsa.InspectDataDir(balsa.Config{FS: dir, Dir: dir.Dir}); err == nil && f.Groups != nil {
+	if f, err := node.InspectDataDir(node.Config{FS: dir, Dir: dir.Dir}); err == nil && f.Groups != nil {
 		return fmt.Errorf("%s is the data directory of a host with many groups, not of a server: choose another with "+
 			"--data-dir", c.Dir)
 	}

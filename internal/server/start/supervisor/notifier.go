@@ -1,6 +1,6 @@
 package supervisor
 
-import "github.com/balsa-raft/balsa"
+import "github.com/balsa-raft/balsa/internal/node"
 
 // Notifier receives the state changes of a supervised member, for example to report them to a service manager.
 type Notifier interface {
@@ -18,7 +18,7 @@ type Notifier interface {
 type Monitored interface {
 	Ready() <-chan struct{}
 	Err() error
-	Status() balsa.Status
+	Status() node.Status
 }
 
 // Discard is a Notifier that reports nothing.

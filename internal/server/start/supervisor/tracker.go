@@ -98,7 +98,7 @@ func (t *tracker) status() balsa.Status {
 	if running == nil {
 		return identity
 	}
-	return running.Status()
+	return running.PublicStatus()
 }
 
 func (t *tracker) clientURLs() []string {

@@ -10,12 +10,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/tlserr"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -37,7 +37,7 @@ const (
 type Waiter struct {
 	ctx     context.Context
 	ports   *Ports
-	peerTLS *balsa.TLS
+	peerTLS *node.TLS
 
 	sockets []net.Listener // of the peer port
 	serving sync.WaitGroup

@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/capability"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -26,18 +25,10 @@ type backlogState struct {
 	keeps  []*command         // oldest first
 }
 
-// Observed is embedded in a state machine, so that its host fills a Backlog.
-type Observed struct{ backlog *Backlog }
-
-var _ capability.LogObserved = Observed{}
-
-// Observe returns the Observed that fills b.
-func (b *Backlog) Observe() Observed { return Observed{b} }
-
-// ObserveLog implements capability.LogObserved.
-func (o Observed) ObserveLog(readIndex balsa.ReadConsistency) host.LogObserver {
-	o.backlog.readLevel, o.backlog.backlogState = readIndex, backlogState{leases: map[int64]*command{}}
-	return &observer{backlog: o.backlog}
+// Observe returns the observer with which a host fills the Backlog. readIndex is as in host.Features.ObserveLog.
+func (b *Backlog) Observe(readIndex balsa.ReadConsistency) host.LogObserver {
+	b.readLevel, b.backlogState = readIndex, backlogState{leases: map[int64]*command{}}
+	return &observer{backlog: b}
 }
 
 // ReadLevel returns the level of a read that confirms the commit index, but does not wait until it is applied.

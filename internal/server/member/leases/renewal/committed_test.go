@@ -23,7 +23,7 @@ type replica struct {
 func newReplica() *replica {
 	r := &replica{store: kv.New(), truth: kv.New()}
 	r.Committed = Committed{r.store, &Backlog{}}
-	r.observer = r.Backlog.Observe().ObserveLog(balsa.Linearizable)
+	r.observer = r.Backlog.Observe(balsa.Linearizable)
 	return r
 }
 

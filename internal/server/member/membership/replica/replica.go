@@ -7,8 +7,8 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // Label is the balsa.Member.Data of a server that is a replica whenever it does not vote.
@@ -29,4 +29,4 @@ func RequestedVoters(ctx context.Context) (list string, ok bool) {
 }
 
 // Is reports whether m is a replica now. A labeled voter whose data directory is being replaced is not.
-func Is(m balsa.Member) bool { return m.Learner && !m.Promoting && m.Data == Label }
+func Is(m node.Member) bool { return m.Learner && !m.Promoting && m.Data == Label }

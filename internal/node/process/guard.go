@@ -1,0 +1,112 @@
+package process
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/node/handshake"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/stamp"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// guarded implements handshake.Member.
+type guarded struct{ *Process }
+
+func (p guarded) State() handshake.State {
+	s := handshake.StateOf(p.Host, p.Members)
+	s.WasLost = p.replacer.lost.Load()
+	return s
+}
+
+func (p guarded) IsRejectedBy(id raft.NodeID) bool {
+	return slices.ContainsFunc(p.Transport.Stats().Peers, func(peer transport.PeerStats) bool {
+		return peer.ID == id && errors.Is(peer.LastErr, transport.ErrRejected)
+	})
+}
+
+func (p guarded) BegunTwice(witness raft.NodeID) { p.Host.BegunTwice(witness) }
+func (p guarded) Supersede(witness raft.NodeID)  { p.Directories().Supersede(witness) }
+
+func (p guarded) Lost(witness raft.NodeID) {
+	p.Host.Refused(witness, wire.WrongIncarnation, "it lists another data directory")
+}
+
+// Directories returns the host's record of unusable data directories.
+func (p *Process) Directories() stamp.Directories { return p.Host.Directories() }
+
+func (p *Process) newGuard() *handshake.Guard {
+	dir, _ := datadir.Inspect(p.stage, p.config.Dir) // the host has already inspected it successfully
+	return handshake.NewGuard(guarded{p}, lineage.Record{
+		Previous: p.Host.Former(), Migration: dir.Record().Migration, Alone: p.beganAlone,
+		Membership: lineage.MembershipOf(p.Members.Configuration()),
+	})
+}
+
+// vet implements transport.Config.Vet.
+func (p *Process) vet(m transport.Meeting) error {
+	p.replacer.recordInbound(m)
+	if p.BootstrapHold() == nil {
+		return p.guard.Vet(m)
+	}
+	if _, isInitial := p.Members.Configuration().Member(m.Peer); !isInitial {
+		p.noteWitness(m)
+	}
+	if p.beganAlone && p.BootstrapHold() != nil { // the guard would stop it for good, although it has not bootstrapped
+		return nil
+	}
+	return p.guard.Vet(m)
+}
+
+// signalChange wakes reviewBootstrap, awaitVoter and the keyring.
+func (p *Process) signalChange(n host.Notice) {
+	if p.keys != nil && (n.Kind == host.NoticeMembers || n.Kind == host.NoticeLeader) {
+		p.keys.Changed()
+	}
+	switch n.Kind {
+	case host.NoticeMembers:
+		signal(p.membersChanged)
+		signal(p.reviewDue)
+	case host.NoticeLeader:
+		signal(p.reviewDue)
+	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// reviewBootstrap passes each change of the leader or the members to the guard.
+func (p *Process) reviewBootstrap() {
+	for {
+		select {
+		case <-p.reviewDue:
+			p.guard.Review()
+		case <-p.Ctx.Done():
+			return
+		}
+	}
+}
+
+// awaitVoter ends the checks of a member that has bootstrapped alone, once the cluster has another voter.
+func (p *Process) awaitVoter() {
+	isOther := func(m raft.Member) bool { return m.ID != p.config.ID && m.Suffrage == raft.Voter }
+	for !slices.ContainsFunc(p.Members.Configuration().Members, isOther) {
+		select {
+		case <-p.membersChanged:
+		case <-p.Ctx.Done():
+			return
+		}
+	}
+	p.guard.NotAlone()
+	if err := p.Host.NotAlone(); err != nil {
+		p.config.Logger.Warn("failed to remove the obsolete bootstrap marker file", "error", err)
+	}
+}
