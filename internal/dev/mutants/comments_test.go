@@ -20,8 +20,7 @@ var (
 		`^before |\w (before|after) [^.]*\. Otherwise`)
 	orderDirective = regexp.MustCompile(directivePrefix + `(later|earlier|stale) `)
 	// notMember matches the tools, tests and examples, which hold no member's data.
-	notMember = regexp.MustCompile(`^(balsatest|bench|cmd|conformance|examples|page|release|sim|test|` +
-		`internal/(dev|diagnosis))/`)
+	notMember = regexp.MustCompile(`^(balsatest|cmd|examples|release|sim|test|internal/(dev|diagnosis|page|sim))/`)
 )
 
 // untestedOrders returns the comments that say that an order matters, inside functions without a mutant of an order.
