@@ -35,7 +35,7 @@
 // # Other packages
 //
 // An application needs only this one. It may use balsatest and sim to test its state machine, certs to load TLS files,
-// and trace to export metrics; transport/memnet and vfs/memfs are an in-memory network and disk. The modules balsaprom
-// and hashicorp have a Prometheus collector and an adapter for hashicorp/raft. All other packages serve the server or
-// this one, as their comments say.
+// trace to export metrics, and admin for the command-line tool; transport/memnet and vfs/memfs are an in-memory network
+// and disk. The modules balsaprom and hashicorp have a Prometheus collector and an adapter for hashicorp/raft. Package
+// raft is the algorithm alone, and embed and etcdtest run the etcd-compatible server.
 package balsa

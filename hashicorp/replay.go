@@ -1,11 +1,17 @@
 package hashicorp
 
-import "reflect"
+import (
+	"reflect"
+
+	"github.com/balsa-raft/balsa"
+)
 
 // leaderlessTimeouts is the number of HeartbeatTimeouts after which a restarted server replays its log without a
 // leader. It exceeds the first election: an FSM that proposes while it replays expects that, as in hashicorp/raft, one
 // server leads by then.
 const leaderlessTimeouts = 4
+
+var _ balsa.LateApplier = (*machine)(nil)
 
 // AppliesAfterOpen keeps balsa.Open from waiting for the replay of the log. That would deadlock, because Apply waits
 // until NewRaft has returned: see machine.started.
