@@ -18,41 +18,41 @@ type EventKind = node.EventKind
 const (
 	// EventResync reports the current state, not a change. It is the first event of each loop, and comes again if the
 	// loop was so slow that Event.Missed events were dropped.
-	EventResync = node.EventResync
+	EventResync EventKind = node.EventResync
 	// EventLeader reports that Event.Leader is the leader in Event.Term, as far as this member knows. Zero means no
 	// leader.
-	EventLeader = node.EventLeader
+	EventLeader EventKind = node.EventLeader
 	// EventMembers reports that the entry at Event.Index has changed Status.Members. A configuration is in force as
 	// soon as it is in the log. One membership change can take several such steps.
-	EventMembers = node.EventMembers
+	EventMembers EventKind = node.EventMembers
 	// EventDisk reports in Event.Err that this member's disk is full or stalled. The member keeps running as long as it
 	// can. Err is nil once the disk has recovered, which for a full disk shows at the next write.
-	EventDisk = node.EventDisk
+	EventDisk EventKind = node.EventDisk
 	// EventLag reports that this member applies commands more than an ElectionTimeout after their commit. Event.Err is
 	// nil once it has caught up. A member without a leader cannot know whether it lags. If its state machine has lost
 	// its state, Event.Err wraps ErrStateLost.
-	EventLag = node.EventLag
+	EventLag EventKind = node.EventLag
 	// EventSnapshotTaken reports that this member has written a snapshot at Event.Index. If Event.Err is set, the
 	// snapshot failed, and the log grows until a later one succeeds.
-	EventSnapshotTaken = node.EventSnapshotTaken
+	EventSnapshotTaken EventKind = node.EventSnapshotTaken
 	// EventSnapshotReceived reports that this member has installed the leader's snapshot at Event.Index, because the
 	// entries that it needed were compacted.
-	EventSnapshotReceived = node.EventSnapshotReceived
+	EventSnapshotReceived EventKind = node.EventSnapshotReceived
 	// EventStopped reports that this member has stopped, and is a Node's last event. Event.Err is what Node.Err
 	// returns: it wraps ErrClosed, or ErrFailed and usually a cause such as ErrRemoved.
-	EventStopped = node.EventStopped
+	EventStopped EventKind = node.EventStopped
 	// EventRepair reports that this member has found corruption in Config.Dir, and is repairing it. Event.Err wraps
 	// ErrCorrupt, and is nil once the repair is complete.
-	EventRepair = node.EventRepair
+	EventRepair EventKind = node.EventRepair
 	// EventPeer reports that the member Event.Peer is down or, if Event.Err is nil, back. See Connection.Down.
-	EventPeer = node.EventPeer
+	EventPeer EventKind = node.EventPeer
 	// EventNotStarted reports that Event.Group lists this host as a member, and is not started here: the host has lost
 	// its disk, or the group was created or changed without it. Call StartGroup with only the ID. Only Host.Events
 	// sends it, with a Status that has only ID and Cluster. It is repeated about once a minute.
 	//
 	// It is not sent for a group that the application has closed since OpenHost. After a removal, by the group or with
 	// Host.Remove, it is sent if the group adds this host again.
-	EventNotStarted = node.EventNotStarted
+	EventNotStarted EventKind = node.EventNotStarted
 )
 
 // Event is a change that a member has observed: see Node.Events.

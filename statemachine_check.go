@@ -75,6 +75,13 @@ func optionalInterfaces[C, R any]() []nearmiss.Interface {
 			},
 		}},
 	}, {
+		Name: "LateApplier", Type: reflect.TypeFor[LateApplier](),
+		Methods: []nearmiss.Method{{
+			Signature: "AppliesAfterOpen()",
+			Find:      func(t reflect.Type) (reflect.Method, bool) { return t.MethodByName("AppliesAfterOpen") },
+			Resembles: anySignature,
+		}},
+	}, {
 		Name: fmt.Sprintf("VersionedStateMachine[%v]", command), Type: reflect.TypeFor[VersionedStateMachine[C]](),
 		MustForward: true,
 		Methods: []nearmiss.Method{{

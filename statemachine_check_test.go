@@ -17,6 +17,7 @@ import (
 // Each of these types has one method, so that the cases can combine them.
 type (
 	rightApplied    struct{}
+	lateWithResult  struct{}
 	plainApplied    struct{}
 	shortApplied    struct{}
 	countApplied    struct{}
@@ -54,6 +55,7 @@ func (rightVersionOf) VersionOf(int) int                         { return 1 }
 func (keyVersionOf) VersionOf(key string) int                    { return 1 }
 func (oneCodec) Codecs() Codec[int]                              { return nil }
 func (codecNames) Codecs() []string                              { return nil }
+func (lateWithResult) AppliesAfterOpen() bool                    { return true }
 func (rightLoadResult) LoadResult(Index) ([]byte, error)         { return nil, nil }
 func (keyLoadResult) LoadResult(id string) ([]byte, error)       { return nil, nil }
 
@@ -173,6 +175,10 @@ var machineCases = []struct {
 		inMemory
 		rightVersionOf
 	}{}, "it lacks CommandVersion() int"},
+	{struct {
+		inMemory
+		lateWithResult
+	}{}, "instead of AppliesAfterOpen()"},
 	{struct {
 		inMemory
 		oneCodec

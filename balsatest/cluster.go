@@ -31,7 +31,8 @@ type Cluster[M balsa.StateMachine[C, R], C, R any] struct {
 // The cluster is an ordinary one, so the test may run inside or outside a testing/synctest bubble. Inside one, timeouts
 // take no real time.
 //
-// Each change is called with a member's Config each time the member starts, and may modify it.
+// Each change is called with a member's Config each time the member starts, and may modify it. At a member's
+// first start it has UnsafeBootstrap set: clear that to test the rules of a bootstrap.
 func NewCluster[M balsa.StateMachine[C, R], C, R any](
 	t testing.TB, n int, create func() M, change ...func(*balsa.Config),
 ) *Cluster[M, C, R] {

@@ -73,10 +73,6 @@ func (m *Member[M, C, R]) Start() {
 	if err != nil {
 		m.cluster.t.Fatalf("balsatest: the state machine of member %d cannot be opened: %v", m.ID, err)
 	}
-	// On a new network, no earlier cluster has data. Without this, each test would wait two seconds for its members.
-	if m.node == nil && config.Archive == nil {
-		config.UnsafeBootstrap = true
-	}
 	node, err := balsa.Open(context.Background(), config, machine)
 	if err != nil {
 		closeMachine(machine)
@@ -105,6 +101,7 @@ func (m *Member[M, C, R]) config() balsa.Config {
 	for _, other := range m.cluster.members {
 		c.Members = append(c.Members, balsa.Member{ID: other.ID, Address: other.name() + ":7001"})
 	}
+	c.UnsafeBootstrap = m.node == nil // no earlier cluster is on a new network, so do not wait two seconds for one
 	for _, change := range m.cluster.change {
 		change(&c)
 	}

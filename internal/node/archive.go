@@ -28,6 +28,12 @@ type Archive struct {
 
 type ArchiveStatus = archive.Status
 
+// Defaults of Archive.
+const (
+	DefaultFullInterval = 6 * time.Hour
+	DefaultRetention    = 7 * 24 * time.Hour
+)
+
 // open returns the archive of a Host's group. Group zero selects the archive of a cluster started with Open.
 func (a *Archive) open(group GroupID) (*archive.Archive, error) {
 	switch {

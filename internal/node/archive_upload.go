@@ -52,8 +52,9 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 		Cluster: cluster, Member: n.config.ID, Former: n.runtime.Host.Former(),
 		Origin: datadir.ReadOrigin(n.config.FS, n.config.Dir, cluster), Quiet: group != 0,
 		Advertise:    n.config.Advertise,
-		FullInterval: cmp.Or(a.FullInterval, 6*time.Hour), LogInterval: cmp.Or(a.LogInterval, 2*time.Second),
-		Retention: cmp.Or(a.Retention, 7*24*time.Hour), PartBytes: 8 << 20, Rand: newRand().Uint64,
+		FullInterval: cmp.Or(a.FullInterval, DefaultFullInterval),
+		LogInterval:  cmp.Or(a.LogInterval, 2*time.Second),
+		Retention:    cmp.Or(a.Retention, DefaultRetention), PartBytes: 8 << 20, Rand: newRand().Uint64,
 		Logger: n.config.Logger, IsWrite: n.machine.isClientWrite, AskLeader: n.askArchived,
 		ScrubInterval: cmp.Or(n.config.ScrubInterval, datadir.DefaultScrubInterval),
 	}

@@ -77,14 +77,20 @@ type Config struct {
 	flushLog   func() // set by Open and OpenHost
 }
 
+// Defaults of Config, which are also etcd's.
+const (
+	DefaultHeartbeatInterval = 100 * time.Millisecond
+	DefaultElectionTimeout   = time.Second
+)
+
 func (c Config) withDefaults() Config {
 	// Clone, so that the caller's slice is not aliased.
 	c.Members = slices.Clone(c.Members)
 	if c.HeartbeatInterval == 0 {
-		c.HeartbeatInterval = 100 * time.Millisecond
+		c.HeartbeatInterval = DefaultHeartbeatInterval
 	}
 	if c.ElectionTimeout == 0 {
-		c.ElectionTimeout = max(time.Second, 10*c.HeartbeatInterval)
+		c.ElectionTimeout = max(DefaultElectionTimeout, 10*c.HeartbeatInterval)
 	}
 	if c.CommandBytesMax == 0 {
 		c.CommandBytesMax = host.DefaultCommandBytesMax

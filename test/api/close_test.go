@@ -23,7 +23,7 @@ import (
 func goroutines() (stacks []string) {
 	buf := make([]byte, 1<<20)
 	for _, stack := range strings.Split(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
-		if strings.Contains(stack, "balsa/host.") || strings.Contains(stack, "balsa/transport.") {
+		if strings.Contains(stack, "balsa/internal/host") || strings.Contains(stack, "balsa/internal/network/") {
 			stacks = append(stacks, stack)
 		}
 	}
@@ -61,6 +61,9 @@ func TestCloseTwice(t *testing.T) {
 	n, err := openOne(t, dir, &adder{})
 	if err != nil {
 		t.Fatal(err)
+	}
+	if len(goroutines()) == 0 {
+		t.Error("goroutines finds none of a running node, so it would find no leak: correct its packages")
 	}
 	var all sync.WaitGroup
 	for range 4 {

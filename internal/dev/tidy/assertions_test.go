@@ -38,8 +38,8 @@ func checkTypeAssertions(src *source) (found []finding) {
 			}
 			for _, target := range targets {
 				if _, ok := ast.Unparen(target).(*ast.InterfaceType); ok {
-					found = append(found, src.at(target.Pos(), "assertion to an anonymous interface: name it, here "+
-						"or in internal/capability, and give each implementation a compile-time assertion"))
+					found = append(found, src.at(target.Pos(), "assertion to an anonymous interface: make the method "+
+						"required. If users implement it, name the interface, and assert each implementation at compile time"))
 				}
 			}
 		}

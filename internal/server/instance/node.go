@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
@@ -63,7 +64,7 @@ func (r *run) nodeConfig(st raftnode.Store) node.Config {
 		Network: r.Env.Network, TLS: r.PeerTLS,
 		HeartbeatInterval: r.HeartbeatInterval, ElectionTimeout: r.ElectionTimeout,
 		// An encoded command is shorter than its request, except for a few bytes per operation.
-		CommandBytesMax: max(2*r.MaxRequestBytes, 8<<20),
+		CommandBytesMax: max(2*r.MaxRequestBytes, host.DefaultCommandBytesMax),
 		PendingBytesMax: r.pendingBytes(),
 		Logger:          r.Logger, Progress: r.progress, Meter: r.Metrics, OnTransfer: r.Metrics.ObserveTransfer,
 		AutoReplace: r.AutoReplace, AutoTransfer: true, Archive: r.BackupPolicy.Archive(),
@@ -105,7 +106,7 @@ func (r *run) seek(st raftnode.Store) func(context.Context) []string {
 
 // pendingBytes bounds uncommitted proposals. They outlive canceled calls, so no call's memory account covers them.
 func (r *run) pendingBytes() int {
-	return int(min(max(resources.GoLimit(r.GoMemoryBytes())/8, 16<<20), 64<<20))
+	return int(min(max(resources.GoLimit(r.GoMemoryBytes())/8, 16<<20), int64(host.DefaultPendingBytesMax)))
 }
 
 // storedNode is a node whose Close also closes its store.

@@ -17,8 +17,8 @@ const None = "none"
 
 // The values that apply if no member has ever set another.
 const (
-	DefaultInterval  = 6 * time.Hour
-	DefaultRetention = 7 * 24 * time.Hour
+	DefaultInterval  = node.DefaultFullInterval
+	DefaultRetention = node.DefaultRetention
 )
 
 // Unlimited is a retention that deletes nothing.

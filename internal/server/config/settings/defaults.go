@@ -7,6 +7,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
@@ -18,8 +19,8 @@ import (
 const (
 	DefaultToken = "etcd-cluster"
 
-	DefaultHeartbeatInterval = 100 * time.Millisecond
-	DefaultElectionTimeout   = time.Second
+	DefaultHeartbeatInterval = node.DefaultHeartbeatInterval
+	DefaultElectionTimeout   = node.DefaultElectionTimeout
 	DefaultClockDrift        = 0.001
 
 	DefaultMaxTxnOps                   = 128

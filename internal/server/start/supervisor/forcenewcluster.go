@@ -115,10 +115,13 @@ func dryRunRecovery(c *loader.Server, stage *stagefs.FS, dir string) error {
 	if err != nil {
 		return err
 	}
-	h, err := host.Open(host.Config{
+	hostConfig := host.Config{
 		FS: stage, Dir: dir, ID: id.Member, ClusterID: id.ClusterID, Rand: rand.New(rand.NewPCG(1, 1)),
-		CommitStaged: stage.Commit,
-	})
+	}
+	if !c.ForceNew { // otherwise a repair would commit the staged force, which no check of the quorum has preceded
+		hostConfig.CommitStaged = stage.Commit
+	}
+	h, err := host.Open(hostConfig)
 	if err != nil {
 		return err
 	}
