@@ -228,8 +228,7 @@ func TestAuditThatCannotBe(t *testing.T) {
 	t.Parallel()
 	for text, change := range map[string]func(*Config){
 		"cannot open the audit log": func(c *Config) { c.AuditLog = c.Dir },
-		`AuditCalls has "reads"`:    func(c *Config) { c.AuditLog, c.AuditCalls = "log", []string{"reads"} },
-		"AuditLogBytes is 5":        func(c *Config) { c.AuditLog, c.AuditLogBytes = "log", 5 },
+		"5 bytes is too small":      func(c *Config) { c.AuditLog, c.AuditLogBytes = "log", 5 },
 	} {
 		c := testConfig(t)
 		change(&c)

@@ -80,6 +80,8 @@ func TestProtectionIsInForce(t *testing.T) {
 		{args: "--listen-peer-urls=https://a:1 --peer-auto-tls --peer-client-cert-auth", want: "replace that flag"},
 		{args: "--backup-url=/b --backup-identity-file=key", want: "set --backup-recipients"},
 		{args: "--audit-log-calls=all", want: "set --audit-log"},
+		{args: "--audit-log=a --audit-log-calls=reads", want: `contains "reads"`},
+		{args: "--audit-log=a --audit-log-bytes=5", want: "is too small"},
 		{args: "--auth-token=jwt,sign-method=HS256,priv-key=a.key,tll=1m", want: "option 3 is unknown"},
 		{args: "--auth-token=simple,ttl=1m", want: "--auth-token-ttl"},
 
