@@ -51,7 +51,7 @@ type MethodMetrics struct {
 	*rpcinfo.Method
 	started, received, sent prometheus.Counter
 	handled                 [codeCount]prometheus.Counter
-	handling                prometheus.Observer // nil unless extensive metrics are enabled
+	handling                *lazyObserver       // nil unless extensive metrics are enabled
 	requests                [2]*lazyObserver    // by success; nil for what etcd does not time
 	reads                   [2]*lazyObserver    // the same, for transactions that only read
 	duration                prometheus.Observer // see callMetrics.durations; mostly nil
@@ -119,7 +119,7 @@ func newCallMetrics(m *Metrics, extensive bool) *callMetrics {
 	return c
 }
 
-// Register registers all methods of the gRPC server before the first call, so that every series is in /metrics from the
+// Register registers all methods of the gRPC server before the first call, so that every counter is in /metrics from the
 // start. If a series appeared only with the first error, Prometheus would see no increase.
 func (c *callMetrics) Register(g *grpc.Server) {
 	for service, info := range g.GetServiceInfo() {
@@ -162,7 +162,7 @@ func (c *callMetrics) method(full, kind string) *MethodMetrics {
 		m.handled[code] = c.handled.WithLabelValues(append(labels, codes.Code(code).String())...)
 	}
 	if c.handling != nil {
-		m.handling = c.handling.WithLabelValues(labels...)
+		m.handling = newLazyObserver(c.handling, labels...)
 	}
 	if m.Label != "" && !m.isStream {
 		m.requests = c.requestsOf(m.Label)
