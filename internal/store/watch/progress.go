@@ -86,12 +86,18 @@ func (s *Stream) notifyIdle(revision int64) {
 }
 
 func (s *Stream) notifyAll(revision int64) {
-	for _, w := range s.watchers {
-		if w.start > revision {
-			return
-		}
-	}
-	if len(s.watchers) > 0 {
+	if len(s.watchers) > 0 && !s.hasWatcherAfter(revision) {
 		s.notices = append(s.notices, notice{Response: Response{ID: AllWatchers, Revision: revision}})
 	}
+}
+
+// hasWatcherAfter reports whether a watcher starts after a revision.
+func (s *Stream) hasWatcherAfter(revision int64) bool {
+	if s.startMax > revision { // otherwise each progress request would visit all watchers
+		s.startMax = 0
+		for _, w := range s.watchers {
+			s.startMax = max(s.startMax, w.start)
+		}
+	}
+	return s.startMax > revision
 }

@@ -86,6 +86,7 @@ type Stream struct {
 
 	watchers map[int64]*watcher
 	nextID   int64
+	startMax int64 // no watcher starts later
 
 	synced       ranges[*watcher]
 	needs        int       // the memory that their next revision requires, if it did not fit
@@ -175,7 +176,7 @@ func (s *Stream) Create(r Request) (id, revision int64, err error) {
 	case s.watchers[w.id] != nil:
 		return 0, revision, ErrDuplicateID
 	}
-	s.watchers[w.id] = w
+	s.watchers[w.id], s.startMax = w, max(s.startMax, w.start)
 	s.hub.mu.Lock()
 	defer s.hub.mu.Unlock()
 	//mutant:later 2 watch-starts-at-a-stale-revision

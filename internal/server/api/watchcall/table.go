@@ -21,6 +21,7 @@ type table struct {
 	feeds    [feedKinds]*feed
 	watchers map[int64]*watcher // by the client's ID
 	nextID   int64
+	startMax int64    // no watcher starts later
 	creating *watcher // its request has no response yet
 	limits   clientWatches
 	progress []int64 // the lowest revision that answers each progress request
@@ -127,10 +128,8 @@ func (t *table) askProgress() {
 	defer t.mu.Unlock()
 	//mutant:replace t.call.reads.ServedRevision() t.sent watch-progress-behind-a-relayed-read
 	revision := t.call.reads.ServedRevision()
-	for _, w := range t.watchers {
-		if w.request.Start > revision && t.feeds[fromProxy] == nil { // the proxy may have reached it
-			return
-		}
+	if t.feeds[fromProxy] == nil && t.hasWatcherAfter(revision) { // a proxy may have reached it
+		return
 	}
 	if len(t.watchers) > 0 {
 		t.progress = append(t.progress[:min(len(t.progress), progressRequestsMax-1)], revision)
@@ -139,6 +138,17 @@ func (t *table) askProgress() {
 }
 
 // The caller of each method below holds mu.
+
+// hasWatcherAfter reports whether a watcher starts after a revision.
+func (t *table) hasWatcherAfter(revision int64) bool {
+	if t.startMax > revision { // otherwise each progress request would visit all watchers
+		t.startMax = 0
+		for _, w := range t.watchers {
+			t.startMax = max(t.startMax, w.request.Start)
+		}
+	}
+	return t.startMax > revision
+}
 
 // primary returns the feed that responds to requests. A stalled store would start a new watcher in the past.
 func (t *table) primary() *feed {
@@ -170,7 +180,7 @@ func (t *table) admit(w *watcher, revision int64) {
 	} else {
 		revision = max(revision, t.call.reads.ServedRevision()) // the proxy has not waited to catch up
 	}
-	t.watchers[w.id] = w
+	t.watchers[w.id], t.startMax = w, max(t.startMax, w.request.Start)
 	for _, f := range t.feeds {
 		if f != nil && w.at[f.kind].id == 0 {
 			f.request(w)

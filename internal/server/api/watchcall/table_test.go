@@ -146,6 +146,28 @@ func TestProgressIsExact(t *testing.T) {
 	})
 }
 
+// TestNoProgressBeforeAWatchersStart: the client would resume that watcher too early. Its cancellation ends the wait.
+func TestNoProgressBeforeAWatchersStart(t *testing.T) {
+	withTable(t, func(f *fixture) {
+		for _, start := range []int64{50, 0} {
+			go f.table.create(&pb.WatchCreateRequest{Key: []byte("a"), StartRevision: start})
+			synctest.Wait()
+			w, _ := f.store.nextWork()
+			f.store.created(w.create.WatchId, 1)
+			synctest.Wait()
+		}
+		f.table.askProgress()
+		if len(f.table.progress) != 0 {
+			t.Error("a progress request is pending beside a watcher of the future")
+		}
+		f.table.cancel(0)
+		f.table.askProgress()
+		if len(f.table.progress) != 1 {
+			t.Error("a canceled watcher suppresses progress")
+		}
+	})
+}
+
 // TestStoreRestoredFromSnapshot: its compaction cancels a watcher only if the proxy has not covered the gap.
 func TestStoreRestoredFromSnapshot(t *testing.T) {
 	withTable(t, func(f *fixture) {
