@@ -3,7 +3,7 @@ module github.com/balsa-raft/balsa/hashicorp
 go 1.26.0
 
 require (
-	github.com/balsa-raft/balsa v0.0.0-20270106072456-fb28602b0b0c
+	github.com/balsa-raft/balsa v0.0.0-20270108144311-e803e1e74839
 	github.com/hashicorp/raft v1.7.3
 )
 
