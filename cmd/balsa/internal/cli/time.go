@@ -3,11 +3,12 @@ package cli
 import (
 	"cmp"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 )
 
 // TimeFormats describes what ParseTime accepts, for help texts.
@@ -15,15 +16,15 @@ const TimeFormats = `"2026-01-02T15:04:05Z", "2026-01-02 15:04" (local time), Un
 
 var (
 	// At least 9 digits, so that a year, a date such as 20260102 or a small revision is not read as a time in 1970.
-	unixTime   = regexp.MustCompile(`^@?(\d{9,10})(?:\.(\d{1,9}))?$`)
-	unixMillis = regexp.MustCompile(`^@?(\d{10})(\d{3})$`)
-	timeOfDay  = regexp.MustCompile(`^\d\d?:\d\d`)
+	unixTime   = lazyregexp.New(`^@?(\d{9,10})(?:\.(\d{1,9}))?$`)
+	unixMillis = lazyregexp.New(`^@?(\d{10})(\d{3})$`)
+	timeOfDay  = lazyregexp.New(`^\d\d?:\d\d`)
 	// Other tools read a capital M as months.
-	capitalM = regexp.MustCompile(`\d ?M(?:[^A-Za-z]|$)`)
+	capitalM = lazyregexp.New(`\d ?M(?:[^A-Za-z]|$)`)
 	// Go prints a zone name after the offset. Without an offset, a name such as CST is ambiguous.
-	dateTime = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)(?:[T ](\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)?)? ?` +
+	dateTime = lazyregexp.New(`^(\d{4}-\d\d-\d\d)(?:[T ](\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)?)? ?` +
 		`(?:(Z|UTC|GMT)|([+-]\d\d):?(\d\d)?(?: [A-Z]{3,5})?)?$`)
-	ageTerm = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?([A-Z]+) ?`)
+	ageTerm = lazyregexp.New(`^(\d+(?:\.\d+)?) ?([A-Z]+) ?`)
 )
 
 var ageUnits = map[string]time.Duration{
@@ -45,10 +46,10 @@ var dateLayouts = []string{
 // print the result with its zone. The error is an InputError.
 func ParseTime(text string, now time.Time) (time.Time, error) {
 	s := strings.ToUpper(strings.Join(strings.Fields(text), " "))
-	if timeOfDay.MatchString(s) {
+	if timeOfDay().MatchString(s) {
 		s = now.Format(time.DateOnly) + " " + s
 	}
-	if m := unixTime.FindStringSubmatch(unixMillis.ReplaceAllString(s, "$1.$2")); m != nil {
+	if m := unixTime().FindStringSubmatch(unixMillis().ReplaceAllString(s, "$1.$2")); m != nil {
 		seconds, _ := strconv.ParseInt(m[1], 10, 64) // the expression matches only digits
 		nanos, _ := strconv.ParseInt((m[2] + "000000000")[:9], 10, 64)
 		return time.Unix(seconds, nanos).In(now.Location()), nil
@@ -61,7 +62,7 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
-	if age, ok := parseAge(s); ok && capitalM.MatchString(text) {
+	if age, ok := parseAge(s); ok && capitalM().MatchString(text) {
 		return time.Time{}, InputError(`%q may mean minutes or months: use "m" for minutes, or days such as "30d"`,
 			text)
 	} else if ok {
@@ -73,7 +74,7 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 // inZone interprets the wall-clock time in zone, unless s has its own zone. It rejects a time that daylight saving time
 // skips or repeats.
 func inZone(wall time.Time, s string, zone *time.Location) (time.Time, error) {
-	if m := dateTime.FindStringSubmatch(s); m[4] != "" || m[5] != "" {
+	if m := dateTime().FindStringSubmatch(s); m[4] != "" || m[5] != "" {
 		return wall, nil
 	}
 	var found []time.Time
@@ -96,7 +97,7 @@ func inZone(wall time.Time, s string, zone *time.Location) (time.Time, error) {
 
 // parseDateTime treats a time without a zone as UTC.
 func parseDateTime(s string) (time.Time, bool) {
-	m := dateTime.FindStringSubmatch(s)
+	m := dateTime().FindStringSubmatch(s)
 	if m == nil || strings.HasSuffix(s, " AGO") { // AGO would match as a zone name
 		return time.Time{}, false
 	}
@@ -121,7 +122,7 @@ func parseAge(s string) (time.Duration, bool) {
 	}
 	var age float64
 	for rest != "" {
-		m := ageTerm.FindStringSubmatch(rest)
+		m := ageTerm().FindStringSubmatch(rest)
 		if m == nil || ageUnits[m[2]] == 0 {
 			return 0, false
 		}

@@ -1,9 +1,10 @@
 package cli
 
 import (
-	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 )
 
 // WrapHelp wraps help text to the terminal's width. A paragraph is rewrapped only if one of its lines is too long.
@@ -26,7 +27,7 @@ func WrapHelp(text string) string {
 			out = append(out, line)
 		case line[0] == ' ':
 			end()
-			out = append(out, wrap(line, strings.Repeat(" ", len(rowHead.FindString(line))))...)
+			out = append(out, wrap(line, strings.Repeat(" ", len(rowHead().FindString(line))))...)
 		default:
 			paragraph = append(paragraph, line)
 		}
@@ -36,7 +37,7 @@ func WrapHelp(text string) string {
 }
 
 // rowHead matches the part of a row before its last column.
-var rowHead = regexp.MustCompile(`^ +(\S.*\S  +|\S  +)?`)
+var rowHead = lazyregexp.New(`^ +(\S.*\S  +|\S  +)?`)
 
 // wrap breaks text at spaces into lines that fit. All but the first start with indent.
 func wrap(text, indent string) (lines []string) {

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/escape"
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
@@ -156,7 +156,7 @@ func LookupEnv(a *cli.App, name string) (variable, value string) {
 }
 
 // missingHost matches an endpoint such as ":2379".
-var missingHost = regexp.MustCompile(`^(https?://)?:`)
+var missingHost = lazyregexp.New(`^(https?://)?:`)
 
 func (c *Client) check() error {
 	switch {
@@ -179,7 +179,7 @@ func (c *Client) check() error {
 	}
 	for _, e := range c.Endpoints {
 		if e = strings.TrimSpace(e); c.asEtcdctl {
-			e = missingHost.ReplaceAllString(e, "${1}localhost:")
+			e = missingHost().ReplaceAllString(e, "${1}localhost:")
 		}
 		address, err := endpoint.Normalize(e, c.TLS.enabled())
 		if err != nil {

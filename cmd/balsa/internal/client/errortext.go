@@ -3,22 +3,22 @@ package client
 import (
 	"bytes"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 )
 
 // tooLargeForGRPC matches gRPC's error, which has the message's size and the limit.
-var tooLargeForGRPC = regexp.MustCompile(`message larger than max \((\d+) vs\. (\d+)\)`)
+var tooLargeForGRPC = lazyregexp.New(`message larger than max \((\d+) vs\. (\d+)\)`)
 
 // exceededGRPCLimit returns the size of a message that gRPC has rejected, and gRPC's limit.
 func exceededGRPCLimit(err error) (size, limit int, ok bool) {
-	found := tooLargeForGRPC.FindStringSubmatch(status.Convert(err).Message())
+	found := tooLargeForGRPC().FindStringSubmatch(status.Convert(err).Message())
 	if found == nil {
 		return 0, 0, false
 	}

@@ -1,11 +1,11 @@
 package client
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 	"github.com/spf13/pflag"
@@ -36,7 +36,7 @@ func (c *Client) checkProtection(a *cli.App, fs *pflag.FlagSet) error {
 	return nil
 }
 
-var clientVariable = regexp.MustCompile(`(?i)^(BALSA|ETCDCTL)_([\w-]+)=.`)
+var clientVariable = lazyregexp.New(`(?i)^(BALSA|ETCDCTL)_([\w-]+)=.`)
 
 // caNames has "cafile" because ETCDCTL_CA_FILE was the variable of etcdctl before 3.4.
 var caNames = []string{"cacert", "cafile", "cacertfile"}
@@ -44,7 +44,7 @@ var caNames = []string{"cacert", "cafile", "cacertfile"}
 // misspelledCA returns a variable that seems to be meant for --cacert, and the right one.
 func misspelledCA(environ []string) (variable, meant string) {
 	for _, pair := range slices.Sorted(slices.Values(environ)) {
-		m := clientVariable.FindStringSubmatch(pair)
+		m := clientVariable().FindStringSubmatch(pair)
 		if m == nil {
 			continue
 		}

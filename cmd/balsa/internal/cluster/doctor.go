@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
@@ -164,7 +164,7 @@ func printDiagnosis(p *client.Printer, d diagnosis.Diagnosis) {
 	}
 }
 
-var stepNumber = regexp.MustCompile(`^\d+\. `)
+var stepNumber = lazyregexp.New(`^\d+\. `)
 
 // printAdvice wraps prose and steps, but not commands, which could then not be copied.
 func printAdvice(p *client.Printer, f diagnosis.Finding) {
@@ -173,7 +173,7 @@ func printAdvice(p *client.Printer, f diagnosis.Finding) {
 			p.Linef("       %s", command)
 			continue
 		}
-		number := stepNumber.FindString(line)
+		number := stepNumber().FindString(line)
 		p.Paragraph("   "+number, line[len(number):])
 	}
 	isInAdvice := func(command string) bool { return strings.Contains(f.Advice, "\n"+shell.Indent+command) }

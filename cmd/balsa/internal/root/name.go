@@ -2,20 +2,20 @@ package root
 
 import (
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/spf13/cobra"
 )
 
 // etcdName matches the file names of etcd's binaries: etcd, etcd.exe, etcd3, etcdctl-3.7, etcdutl-v3.5.21-linux-amd64.
-var etcdName = regexp.MustCompile(`^(etcd|etcdctl|etcdutl)([-_.]?v?[0-9].*|\.exe)?$`)
+var etcdName = lazyregexp.New(`^(etcd|etcdctl|etcdutl)([-_.]?v?[0-9].*|\.exe)?$`)
 
 // standsInFor returns which of etcd's binaries the program is named after, or "".
 func standsInFor(program string) string {
-	if found := etcdName.FindStringSubmatch(strings.ToLower(filepath.Base(program))); found != nil {
+	if found := etcdName().FindStringSubmatch(strings.ToLower(filepath.Base(program))); found != nil {
 		return found[1]
 	}
 	return ""

@@ -3,9 +3,9 @@ package serverflags
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 )
 
@@ -15,9 +15,9 @@ import (
 const blanks = " \t"
 
 var (
-	variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+	variableName = lazyregexp.New(`^[A-Za-z_]\w*$`)
 	// A line with these characters would set a variable in a shell, or was meant to.
-	mentionsSetting = regexp.MustCompile(`(ETCD|BALSA)_[A-Z]|` + daemonArgs)
+	mentionsSetting = lazyregexp.New(`(ETCD|BALSA)_[A-Z]|` + daemonArgs)
 	lineBreaks      = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 
 	errOpenQuote = errors.New("a quote is not closed: close it")
@@ -47,9 +47,9 @@ func readAssignment(text string, variables map[string]string) (rest string, err 
 	case strings.HasPrefix(name, "#"), strings.HasPrefix(name, ";"):
 	case invalid != nil: // or a setting would be skipped as another program's line
 		err = fmt.Errorf("it %w", invalid)
-	case hasValue && variableName.MatchString(name):
+	case hasValue && variableName().MatchString(name):
 		variables[name], rest, err = cutValue(text[len(key)+1:])
-	case mentionsSetting.MatchString(name):
+	case mentionsSetting().MatchString(name):
 		err = errors.New(`systemd ignores this line: remove it, or write NAME=VALUE. If a shell reads the file, ` +
 			`load it into this command's environment, and pass "--" instead`)
 	}

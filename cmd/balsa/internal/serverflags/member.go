@@ -5,11 +5,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 )
@@ -17,7 +17,7 @@ import (
 // daemonArgs is the variable that Debian's etcd.service puts on the command line.
 const daemonArgs = "DAEMON_ARGS"
 
-var assignsSetting = regexp.MustCompile(`(?m)(^|\r)[ \t]*(export +)?((ETCD|BALSA)_\w+|` + daemonArgs + `)[ \t]*=`)
+var assignsSetting = lazyregexp.New(`(?m)(^|\r)[ \t]*(export +)?((ETCD|BALSA)_\w+|` + daemonArgs + `)[ \t]*=`)
 
 // MemberInput returns the settings with which a service starts a member, given its flags. Their --config-file may also
 // name the service's environment file.
@@ -52,10 +52,10 @@ func readEnvironmentFile(path string) (text string, ok bool) {
 		return "", false
 	}
 	// As Debian installs the file, it has only comments.
-	return string(b), assignsSetting.Match(b) || isDebianFile(path) && !yamlKey.Match(b)
+	return string(b), assignsSetting().Match(b) || isDebianFile(path) && !yamlKey().Match(b)
 }
 
-var yamlKey = regexp.MustCompile(`(?m)^[ {"]*[a-z-]+"?:`)
+var yamlKey = lazyregexp.New(`(?m)^[ {"]*[a-z-]+"?:`)
 
 func isDebianFile(path string) bool {
 	absolute, _ := filepath.Abs(path)

@@ -4,10 +4,11 @@ import (
 	"errors"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/coreos/go-systemd/v22/journal"
+
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 )
 
 // journalWriter writes each log line as an entry of the journal.
@@ -28,7 +29,7 @@ func OpenJournal() (io.Writer, error) {
 }
 
 // lineLevel finds the level in a log line of either format.
-var lineLevel = regexp.MustCompile(`^.{0,60}?\blevel"?[:=]"?(debug|warn|error|fatal|info)`)
+var lineLevel = lazyregexp.New(`^.{0,60}?\blevel"?[:=]"?(debug|warn|error|fatal|info)`)
 
 var priorities = map[string]journal.Priority{
 	"debug": journal.PriDebug, "info": journal.PriInfo, "warn": journal.PriWarning, "error": journal.PriErr,
@@ -36,7 +37,7 @@ var priorities = map[string]journal.Priority{
 }
 
 func linePriority(line []byte) journal.Priority {
-	match := lineLevel.FindSubmatch(line)
+	match := lineLevel().FindSubmatch(line)
 	if match == nil {
 		return journal.PriInfo
 	}

@@ -106,7 +106,7 @@ func (o *options) parse(fs *pflag.FlagSet, args []string) (err error) {
 	switch {
 	case len(o.keys.key) == 0:
 		return cli.InputError("KEY is empty: add --prefix to select all keys")
-	case fs.Changed("namespace") && !namespaceName.MatchString(o.namespace):
+	case fs.Changed("namespace") && !namespaceName().MatchString(o.namespace):
 		return cli.InputError("--namespace %q is not the name of a Kubernetes namespace", o.namespace)
 	case len(args) == 2 && args[1] <= args[0]:
 		return cli.InputError("the range is empty: RANGE_END must sort after KEY")

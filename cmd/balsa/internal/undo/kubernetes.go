@@ -7,11 +7,11 @@ import (
 	"encoding/json"
 	"math"
 	"os"
-	"regexp"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/store/extsort"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -19,7 +19,7 @@ import (
 // registry is the default --etcd-prefix of kube-apiserver.
 const registry = "/registry/"
 
-var namespaceName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+var namespaceName = lazyregexp.New(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
 func (o *options) isKubernetes() bool {
 	return o.namespace != "" || strings.HasPrefix(string(o.keys.key)+"/", registry)

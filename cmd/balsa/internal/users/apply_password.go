@@ -3,20 +3,20 @@ package users
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-var trailingBlankLines = regexp.MustCompile(`[\r\n][\s\p{Zs}]*$`)
+var trailingBlankLines = lazyregexp.New(`[\r\n][\s\p{Zs}]*$`)
 
 // passwordIn returns the password in the text of a password file. Spaces on its own line are part of it.
-func passwordIn(text string) string { return trailingBlankLines.ReplaceAllString(text, "") }
+func passwordIn(text string) string { return trailingBlankLines().ReplaceAllString(text, "") }
 
 // setPassword creates the user if it does not exist. text is that of its password file, or empty.
 func (x applier) setPassword(ctx context.Context, name, text string, exists bool) error {

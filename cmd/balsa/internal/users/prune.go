@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 )
 
 // openEnd is a key or a list item without a value at the very end of a file, which may have been cut off there.
@@ -20,7 +22,7 @@ type openEnd struct {
 }
 
 // commentedValue matches a list item, a flow collection or a key in a comment, but not prose such as "# TODO: add ann".
-var commentedValue = regexp.MustCompile(
+var commentedValue = lazyregexp.New(
 	`(?m)(^|[ \t])(#[# \t]*(-[ \t]+\S|[\[{]|password-file:|[^\s:]+:[ \t]*([\[{#]|\r?$))|-[ \t]+#[ \t]*\S)`)
 
 func findOpenEnd(text []byte, lastDocument *yaml.Node) (end openEnd) {
@@ -39,7 +41,7 @@ func findOpenEnd(text []byte, lastDocument *yaml.Node) (end openEnd) {
 	number := 0
 	for line := range bytes.Lines(text) {
 		number++
-		end.isEdited = end.isEdited || number >= first && commentedValue.Match(line)
+		end.isEdited = end.isEdited || number >= first && commentedValue().Match(line)
 	}
 	return end
 }
@@ -96,12 +98,12 @@ func (p policy) checkSpelling(stale, listed []string) error {
 }
 
 var (
-	invisible  = regexp.MustCompile(`\p{Cf}`)
+	invisible  = lazyregexp.New(`\p{Cf}`)
 	typography = strings.NewReplacer("\u00a0", " ", "’", "'")
 )
 
 // retyped returns a name without the changes that an editor or a web page makes.
 func retyped(name string) string {
-	name = strings.Trim(strings.TrimSpace(invisible.ReplaceAllString(name, "")), "“”‘’")
+	name = strings.Trim(strings.TrimSpace(invisible().ReplaceAllString(name, "")), "“”‘’")
 	return typography.Replace(name)
 }

@@ -2,11 +2,11 @@ package loader
 
 import (
 	"errors"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 )
@@ -27,13 +27,13 @@ func (r *loadResult) checkMeaning(s Setting, g sourcedValue) error {
 
 var (
 	// Other tools read a capital M as months. After hours or days it can only be minutes.
-	capitalM = regexp.MustCompile(`^\+?[0-9. ]+M`)
+	capitalM = lazyregexp.New(`^\+?[0-9. ]+M`)
 	// Backup tools such as restic also read a small m as months. Numbers such as 30 and 90 are usual for minutes.
-	smallM = regexp.MustCompile(`^(1?[0-9]|2[0-4]|36|48|72|84) ?m$`)
+	smallM = lazyregexp.New(`^(1?[0-9]|2[0-4]|36|48|72|84) ?m$`)
 	// In many locales, 1.095 is a thousand and ninety-five.
-	thousands = regexp.MustCompile(`^[1-9][0-9]{0,2}\.[0-9]{3} ?[A-Za-z]+$`)
+	thousands = lazyregexp.New(`^[1-9][0-9]{0,2}\.[0-9]{3} ?[A-Za-z]+$`)
 	// decidesDeletion matches the settings that say how much data is kept.
-	decidesDeletion = regexp.MustCompile(`^(auto-compaction-.*|backup-retention|audit-log-bytes)$`)
+	decidesDeletion = lazyregexp.New(`^(auto-compaction-.*|backup-retention|audit-log-bytes)$`)
 )
 
 func (r *loadResult) checkUnit(name, value string) error {
@@ -41,17 +41,17 @@ func (r *loadResult) checkUnit(name, value string) error {
 	mayBeMonths := strings.HasSuffix(name, "-retention") || name == "backup-interval" || name == "scrub-interval"
 	isImplausible := name == "backup-retention" && b.retention < b.interval && b.interval >= 10*time.Minute
 	switch {
-	case mayBeMonths && capitalM.MatchString(value), isImplausible && smallM.MatchString(value):
+	case mayBeMonths && capitalM().MatchString(value), isImplausible && smallM().MatchString(value):
 		return errors.New("may mean minutes or months: for example, write three minutes as 3m0s, and three months " +
 			"as 2160h")
-	case decidesDeletion.MatchString(name) && thousands.MatchString(value):
+	case decidesDeletion().MatchString(name) && thousands().MatchString(value):
 		return errors.New("may have a decimal point or a thousands separator: use a whole number")
 	}
 	return nil
 }
 
 // trailingComment also matches what systemd makes of a comment after a closing quote.
-var trailingComment = regexp.MustCompile(`\s#|#\s`)
+var trailingComment = lazyregexp.New(`\s#|#\s`)
 
 // checkText rejects the quotes, spaces or comment that are left in a parsed value, as by "docker --env-file". Removing
 // them instead would give a member that has run with that value another data directory.
@@ -59,7 +59,7 @@ func checkText(s Setting, g sourcedValue) error {
 	if s.Name == "initial-cluster-token" && g.origin > fromFile { // any text works, if all members have the same
 		return nil
 	}
-	if g.origin == fromEnvironment && trailingComment.MatchString(g.value) {
+	if g.origin == fromEnvironment && trailingComment().MatchString(g.value) {
 		return errors.New("has a comment that would be part of it: move the comment to its own line")
 	}
 	values := []string{g.value}
@@ -124,7 +124,7 @@ func (r *loadResult) checkVariables(environ []string) {
 }
 
 // keepsData matches the settings whose default would silently delete data, or leave it without a backup or encryption.
-var keepsData = regexp.MustCompile(`^(backup|auto-compaction|audit-log)`)
+var keepsData = lazyregexp.New(`^(backup|auto-compaction|audit-log)`)
 
 // checkMisspelling rejects an unknown name that resembles a setting that keeps data. A name that may also be another
 // program's is only a lostLimit.
@@ -132,8 +132,8 @@ func checkMisspelling(name, where string, from origin) ([]lostLimit, error) {
 	meant := suggest.Nearest(name, settingNames(), 2)
 	switch {
 	// Backup scripts and Kubernetes distributions use this prefix too, as in ETCD_SNAPSHOT_RETENTION.
-	case from == fromEnvironment && strings.HasPrefix(where, "ETCD_") && !decidesDeletion.MatchString(meant):
-	case keepsData.MatchString(meant):
+	case from == fromEnvironment && strings.HasPrefix(where, "ETCD_") && !decidesDeletion().MatchString(meant):
+	case keepsData().MatchString(meant):
 		return nil, misspelled(where, meant)
 	case strings.Contains(name, "retention") && !strings.Contains(name, "compact"), name == "backup":
 		return []lostLimit{{"backup-retention", where + " is not a known setting"}}, nil

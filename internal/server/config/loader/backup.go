@@ -5,11 +5,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
 )
@@ -61,13 +61,13 @@ var continuousBackup = group{"Continuous backup", []Setting{
 
 var (
 	kindDays    = kind{"duration", "duration (also in days, such as 7d)", parseDays}
-	leadingDays = regexp.MustCompile(`^([0-9.]+) ?d(?:ays?)?`)
+	leadingDays = lazyregexp.New(`^([0-9.]+) ?d(?:ays?)?`)
 )
 
 // parseDays rejects 0, which could be meant as "never" or "forever" but would select the default.
 func parseDays(v string) (string, error) {
 	v = strings.ToLower(unquoted(v))
-	if m := leadingDays.FindStringSubmatch(v); m != nil {
+	if m := leadingDays().FindStringSubmatch(v); m != nil {
 		if days, err := strconv.ParseFloat(m[1], 64); err == nil {
 			v = strconv.FormatFloat(24*days, 'f', -1, 64) + "h" + v[len(m[0]):]
 		}

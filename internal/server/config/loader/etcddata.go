@@ -3,9 +3,9 @@ package loader
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/start/migration"
@@ -114,7 +114,7 @@ func (c *Server) unusedData() (warnings []string) {
 }
 
 // etcdSegment matches the files of etcd's WAL.
-var etcdSegment = regexp.MustCompile(`^[0-9a-f]{16}-[0-9a-f]{16}\.wal$`)
+var etcdSegment = lazyregexp.New(`^[0-9a-f]{16}-[0-9a-f]{16}\.wal$`)
 
 func hasEtcdDB(fsys vfs.FS, dataDir string) (bool, error) {
 	return datadir.Checked(fsys, func(fsys vfs.FS) bool { return datadir.HasEtcdDB(fsys, dataDir) })
@@ -122,5 +122,5 @@ func hasEtcdDB(fsys vfs.FS, dataDir string) (bool, error) {
 
 func hasEtcdWAL(fsys vfs.FS, dir string) (bool, error) {
 	names, err := datadir.List(fsys, dir)
-	return slices.ContainsFunc(names, etcdSegment.MatchString), err
+	return slices.ContainsFunc(names, etcdSegment().MatchString), err
 }

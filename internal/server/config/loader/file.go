@@ -5,10 +5,10 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 	"github.com/balsa-raft/balsa/internal/server/config/textfile"
 	"github.com/balsa-raft/balsa/internal/server/config/yamlfile"
@@ -58,12 +58,12 @@ func readConfigFile(path string) (*configFile, error) {
 }
 
 // anchorName matches what the parser quotes of a value that starts with *, which may be a secret.
-var anchorName = regexp.MustCompile(`anchor '.*'`)
+var anchorName = lazyregexp.New(`anchor '.*'`)
 
 func (f *configFile) parse(b []byte) error {
 	documents, err := yamlfile.Documents(b)
 	if err != nil {
-		return Invalid("--config-file %s: %s", f.path, anchorName.ReplaceAllString(err.Error(), "anchor"))
+		return Invalid("--config-file %s: %s", f.path, anchorName().ReplaceAllString(err.Error(), "anchor"))
 	}
 	if len(bytes.TrimSpace(b)) == 0 { // as after a failed export
 		for _, name := range slices.Sorted(maps.Keys(defaultDeletes)) {
@@ -112,10 +112,10 @@ const (
 
 // notInKey matches what no setting has in its name. Such a key is not unknown, but mistyped: it lacks the space after
 // its colon, or is indented with no-break spaces. Ignoring it would drop a setting.
-var notInKey = regexp.MustCompile(`[^!-~]|[:=]`)
+var notInKey = lazyregexp.New(`[^!-~]|[:=]`)
 
 // gluedValue matches the value in such a key, which may be a secret.
-var gluedValue = regexp.MustCompile(`(?s)([a-zA-Z0-9]([:=]|[^!-~])).+`)
+var gluedValue = lazyregexp.New(`(?s)([a-zA-Z0-9]([:=]|[^!-~])).+`)
 
 // read collects the settings of the file, or of one section.
 func (f *configFile) read(settings *yaml.Node, section string, depth int) error {
@@ -136,9 +136,9 @@ func (f *configFile) read(settings *yaml.Node, section string, depth int) error 
 		var err error
 		switch {
 		case key.Tag == "!!merge":
-		case notInKey.MatchString(key.Value):
+		case notInKey().MatchString(key.Value):
 			err = Invalid(`%s line %d: %+q is not the name of a setting: write "name: value", with plain spaces`,
-				f.path, key.Line, gluedValue.ReplaceAllString(key.Value, "$1..."))
+				f.path, key.Line, gluedValue().ReplaceAllString(key.Value, "$1..."))
 		case isSection && section != "" && name != section && !isEmpty(node):
 			err = Invalid("%s line %d: %s is inside %s: remove its indentation", f.path, key.Line, key.Value, section)
 		case section == clientSection && strings.HasPrefix(name, "peer-") && isProtective(name) && !isEmpty(node):
@@ -215,7 +215,7 @@ func (f *configFile) set(section, name, key string, line int, node *yaml.Node) e
 }
 
 // findsData matches the settings without which a member would start empty.
-var findsData = regexp.MustCompile(`^(data-dir|initial-cluster|join)$`)
+var findsData = lazyregexp.New(`^(data-dir|initial-cluster|join)$`)
 
 // unknown handles a key that is not a setting. etcd ignores it, so checkUnknownNames decides, once all values are
 // known. These are errors in any case: a typo with which the member would start empty, a misspelled section, another
@@ -225,7 +225,7 @@ func (f *configFile) unknown(section, name string, g sourcedValue, node *yaml.No
 	switch {
 	case name == "clienttlsinfo" || name == "peertlsinfo" || name == "hostwhitelist":
 		return Invalid("%s is not supported: use the names of the flags as keys, such as client-crl-file", g.where)
-	case findsData.MatchString(typo) || strings.HasSuffix(typo, "-security"):
+	case findsData().MatchString(typo) || strings.HasSuffix(typo, "-security"):
 		return misspelled(g.where, typo)
 	case section == clientSection || section == peerSection:
 		f.unknowns = append(f.unknowns, unknownName{name: name, sourcedValue: g, isInTLSSection: true})
@@ -250,7 +250,7 @@ func (f *configFile) unknownSection(name string, g sourcedValue, node *yaml.Node
 	}
 	return Invalid("%s is not a known section, so %s in line %d would not be in force: put TLS settings into %s or "+
 		"%s, and all others at the top level, under the names of their flags", g.where,
-		gluedValue.ReplaceAllString(key.Value, "$1..."), key.Line, clientSection, peerSection)
+		gluedValue().ReplaceAllString(key.Value, "$1..."), key.Line, clientSection, peerSection)
 }
 
 // findProtection returns the first key below node that seems to be meant as protection, or nil. path has the names of

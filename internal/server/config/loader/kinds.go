@@ -4,12 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 )
 
 // kind is the syntax of a setting's value. Flags, the environment and the file share parse, so a value that is valid in
@@ -101,7 +102,7 @@ func ParseNumber(v string) (string, error) {
 
 // size matches a number with or without a unit. A decimal point without a unit, such as 1.500, is ambiguous and does
 // not match.
-var size = regexp.MustCompile(`^([0-9]+|[0-9]+\.[0-9]+ ?[A-Za-z]+|[0-9]+ ?[A-Za-z]+)$`)
+var size = lazyregexp.New(`^([0-9]+|[0-9]+\.[0-9]+ ?[A-Za-z]+|[0-9]+ ?[A-Za-z]+)$`)
 
 func parseBytes(v string) (string, error) {
 	v, _ = ParseNumber(v)
@@ -110,7 +111,7 @@ func parseBytes(v string) (string, error) {
 		return v, nil
 	}
 	n, err := humanize.ParseBytes(number)
-	if err != nil || isNegative || !size.MatchString(number) {
+	if err != nil || isNegative || !size().MatchString(number) {
 		return "", errors.New("is not a size: use a number of bytes, or a unit such as 8GB or 2GiB")
 	}
 	return strconv.FormatUint(n, 10), nil

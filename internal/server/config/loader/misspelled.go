@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 )
 
@@ -55,18 +56,18 @@ var distinctiveWords = []struct {
 }
 
 // securityWords show that protection was meant, though not which.
-var securityWords = regexp.MustCompile(`\b(cas?|m?tls|ssl|cors|jwt|auth|authentication|cacerts?|certs?)\b|` +
+var securityWords = lazyregexp.New(`\b(cas?|m?tls|ssl|cors|jwt|auth|authentication|cacerts?|certs?)\b|` +
 	`certificate|cert-?file|key-?file|secur|encrypt|recipient|audit|allowed|(white|allow)-?list|trusted|revo[ck]`)
 
 // loginWords show that clients were meant to log in. BALSA_PASSWORD_FILE is left to a wrapper that sets BALSA_PASSWORD.
-var loginWords = regexp.MustCompile(`passw(or)?d$|(root|admin)-?pass|\b(rbac|acls?|login)\b|anonymous|allow-?none`)
+var loginWords = lazyregexp.New(`passw(or)?d$|(root|admin)-?pass|\b(rbac|acls?|login)\b|anonymous|allow-?none`)
 
 // permissiveWords are in the names that protect when they are off.
-var permissiveWords = regexp.MustCompile(`anonymous|allow-?none`)
+var permissiveWords = lazyregexp.New(`anonymous|allow-?none`)
 
-var separators = regexp.MustCompile(`[^a-z0-9]`)
+var separators = lazyregexp.New(`[^a-z0-9]`)
 
-func withoutSeparators(name string) string { return separators.ReplaceAllString(name, "") }
+func withoutSeparators(name string) string { return separators().ReplaceAllString(name, "") }
 
 // MeantProtection returns the protective setting that an unknown name stands for, or "".
 func MeantProtection(name string) string {
@@ -96,7 +97,7 @@ func MeantProtection(name string) string {
 
 // ownCertificate matches the settings that clients of etcd have too, as ETCD_CERTFILE. Without them a TLS listener
 // fails anyway.
-var ownCertificate = regexp.MustCompile(`(cert|key)-file$`)
+var ownCertificate = lazyregexp.New(`(cert|key)-file$`)
 
 // checkUnknown returns an error if ignoring the name would drop protection. values are the settings in use.
 func (u unknownName) checkUnknown(values map[string]sourcedValue) error {
@@ -106,7 +107,7 @@ func (u unknownName) checkUnknown(values map[string]sourcedValue) error {
 	}
 	s := All[slices.IndexFunc(All, func(s Setting) bool { return s.Name == meant })]
 	isRedundant := s.isDefault(u.value) || unquoted(u.value) == unquoted(values[meant].value)
-	if isRedundant || u.mayBeForeign && ownCertificate.MatchString(meant) {
+	if isRedundant || u.mayBeForeign && ownCertificate().MatchString(meant) {
 		return nil
 	}
 	if u.origin == fromEnvironment {
@@ -118,15 +119,15 @@ func (u unknownName) checkUnknown(values map[string]sourcedValue) error {
 // checkWords is checkUnknown for a name that resembles no setting.
 func (u unknownName) checkWords() error {
 	asBool, _ := ParseBool(u.value)
-	isOff := u.value == "" || asBool == strconv.FormatBool(permissiveWords.MatchString(u.name))
+	isOff := u.value == "" || asBool == strconv.FormatBool(permissiveWords().MatchString(u.name))
 	switch {
 	case u.isInTLSSection:
 		return Invalid(`%s is not a known TLS setting: use a name from "balsa server --help", or remove it`, u.where)
 	case isOff || u.mayBeForeign:
-	case loginWords.MatchString(u.name):
+	case loginWords().MatchString(u.name):
 		return Invalid(`%s is not a known setting, and no setting makes clients log in: remove it, and use `+
 			`"balsa user add" and "balsa auth enable"`, u.where)
-	case securityWords.MatchString(u.name):
+	case securityWords().MatchString(u.name):
 		return Invalid(`%s is not a known setting, and seems to be meant as protection: use a name from `+
 			`"balsa server --help", or remove it`, u.where)
 	}

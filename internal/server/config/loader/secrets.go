@@ -1,10 +1,10 @@
 package loader
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 )
 
@@ -17,7 +17,7 @@ func IsSecret(name string) bool {
 }
 
 // userAndPassword matches KEY:SECRET@bucket, which would be a relative path.
-var userAndPassword = regexp.MustCompile(`^[^/]*:[^/\\].*@`)
+var userAndPassword = lazyregexp.New(`^[^/]*:[^/\\].*@`)
 
 // misplacedSecret returns the end of an error for a value that has a secret where none belongs, or "". It must be asked
 // before the value is parsed, because the errors of parsers and of the file system quote their input.
@@ -26,7 +26,7 @@ func misplacedSecret(s Setting, value string) string {
 	switch {
 	case archiveurl.HasPrivateKey(value), strings.Contains(value, "PRIVATE KEY-----"):
 		return "contains a private key: put the key in a file, and pass the file's name or the public key"
-	case s.Name == "backup-url" && userAndPassword.MatchString(unquoted(value)):
+	case s.Name == "backup-url" && userAndPassword().MatchString(unquoted(value)):
 		return "contains credentials: use s3://bucket/prefix, and set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
 	case !isURLs || !slices.ContainsFunc(strings.Split(value, ","), hasCredentials):
 		return ""
@@ -37,10 +37,10 @@ func misplacedSecret(s Setting, value string) string {
 	return "has a URL with more than a host and a port: use http://HOST:PORT, without a user, a password or a query"
 }
 
-var socketURL = regexp.MustCompile(`(?i)^[\s"']*([^=:]*=)?unixs?:`)
+var socketURL = lazyregexp.New(`(?i)^[\s"']*([^=:]*=)?unixs?:`)
 
 func hasCredentials(url string) bool {
-	return strings.ContainsAny(url, "@?") && !socketURL.MatchString(url)
+	return strings.ContainsAny(url, "@?") && !socketURL().MatchString(url)
 }
 
 // mayQuote reports whether an error about a setting may show its value. An invalid auth-token may be the token or the

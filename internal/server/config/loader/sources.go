@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 )
 
@@ -74,7 +74,7 @@ func (r *loadResult) resolve(in Input, file map[string]sourcedValue, isGuarded b
 
 // foreignVariable matches the ETCD_ variables that are not meant as settings. Kubernetes sets dozens of them for a
 // Service whose name starts with etcd. Bitnami's image writes those with ETCD_CFG_ into a configuration file.
-var foreignVariable = regexp.MustCompile(
+var foreignVariable = lazyregexp.New(
 	`_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_[0-9]+_.+)?)$|^ETCD_(VERSION|UNSUPPORTED_ARCH|CFG_.+)$`)
 
 var variablePrefixes = []string{"ETCD_", "BALSA_"} // the later one wins
@@ -138,7 +138,7 @@ func unknownVariables(in Input) (all []unknownName) {
 		name, isOwn := nameOfVariable(variable), strings.HasPrefix(variable, "BALSA_")
 		var isUnknown bool
 		switch {
-		case value == "", foreignVariable.MatchString(variable):
+		case value == "", foreignVariable().MatchString(variable):
 		case isOwn:
 			isUnknown = !IsFlag(name) && !slices.Contains(in.ClientFlags, name)
 		case strings.HasPrefix(variable, "ETCD_"):

@@ -2,9 +2,9 @@ package loader
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 )
 
@@ -51,8 +51,8 @@ func (in Input) checkConfigFile() error {
 }
 
 var (
-	configWords  = regexp.MustCompile(`\b(conf|config|configuration|cfg|settings|ya?ml)\b`)
-	configEnding = regexp.MustCompile(`\.(ya?ml|json)$`)
+	configWords  = lazyregexp.New(`\b(conf|config|configuration|cfg|settings|ya?ml)\b`)
+	configEnding = lazyregexp.New(`\.(ya?ml|json)$`)
 )
 
 // namesConfigFile reports whether a variable seems to be meant as config-file. Bitnami's image always sets
@@ -63,14 +63,14 @@ func (u unknownName) namesConfigFile() bool {
 		return true
 	case u.mayBeForeign:
 		return slices.Contains([]string{"config", "config-path", "configuration-file"}, u.name) &&
-			configEnding.MatchString(u.value)
+			configEnding().MatchString(u.value)
 	}
-	return configWords.MatchString(u.name)
+	return configWords().MatchString(u.name)
 }
 
 // includesFile reports whether a key of the file names another file, as the files of other programs can. etcd ignores
 // config, which may therefore have any value.
 func includesFile(key, value string) bool {
 	return slices.Contains([]string{"config-file", "include", "includes", "import", "imports"}, key) ||
-		key == "config" && configEnding.MatchString(value)
+		key == "config" && configEnding().MatchString(value)
 }
