@@ -26,6 +26,23 @@ const (
 	gcTuneEvery                     = 200 * time.Millisecond
 )
 
+// gcPercentAtStart moves the first collection from a heap of 4 MiB to one of 16 MiB.
+const gcPercentAtStart = 400
+
+// restoreGC runs once, or it could overwrite the tuner's choice.
+var restoreGC = sync.OnceFunc(func() { debug.SetGCPercent(gcPercentDefault) })
+
+// PostponeFirstGC lets a short command end without a garbage collection, unless GOGC is set. Package initialization
+// alone nearly triggers one. Later collections are as by default.
+func PostponeFirstGC() {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	debug.SetGCPercent(gcPercentAtStart)
+	garbage := new(*byte) // without a pointer, it could share its allocation with a live object
+	runtime.AddCleanup(garbage, func(struct{}) { restoreGC() }, struct{}{})
+}
+
 // stopHeapProfile disables heap profiling, whose samples take megabytes. Without the Once, two servers in a process
 // would race.
 var stopHeapProfile = sync.OnceFunc(func() { runtime.MemProfileRate = 0 })
@@ -71,6 +88,7 @@ func tuneGC(ctx context.Context, storeBytes int64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
+	restoreGC()
 	defer debug.SetGCPercent(gcPercentDefault)
 	t := gcTuner{storeBytes: float64(storeBytes)}
 	for set, last := gcPercentDefault, time.Now(); wakeup.Wait(ctx, gcTuneEvery); {
