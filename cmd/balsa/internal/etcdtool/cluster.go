@@ -59,9 +59,9 @@ func checkVersion(in *invocation) error {
 }
 
 func downgradeCommand(action pb.DowngradeRequest_DowngradeAction, usage, short string) func(*cli.App) *cobra.Command {
-	verb := strings.ToLower(action.String())
-	use := verb + " " + usage
 	return func(a *cli.App) *cobra.Command {
+		verb := strings.ToLower(action.String()) // at package initialization, this would parse etcd's descriptors
+		use := verb + " " + usage
 		return clientCommand(a, use, short, func(ctx context.Context, c *client.Client, args []string) error {
 			request := &pb.DowngradeRequest{Action: action}
 			if len(args) > 0 {

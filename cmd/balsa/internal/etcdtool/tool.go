@@ -33,15 +33,15 @@ const (
 type Tool struct {
 	Name string
 	App  *cli.App
-	// Balsa returns a new tree of balsa's commands.
-	Balsa func(*cli.App) *cobra.Command
+	// Balsa returns a new tree with those of balsa's commands that a command line needs. For an empty line it has all.
+	Balsa func(a *cli.App, args []string) *cobra.Command
 	// RunAsBalsa runs a command line that the tool has rejected. If balsa rejects it too, it only logs why.
 	RunAsBalsa func(context.Context, *cli.App, []string) (code int, isAccepted bool)
 }
 
 // Handles reports whether a command line is for the tool. One with a command or flag that only balsa has is not.
 func (t Tool) Handles(args []string) bool {
-	own, ownArgs, _ := t.Balsa(t.App).Find(args) // whichever tree runs reports the errors
+	own, ownArgs, _ := t.Balsa(t.App, args).Find(args) // whichever tree runs reports the errors
 	defer matchPrefixes()()
 	cmd, cmdArgs, _ := t.command().Find(args)
 	if depth(own) != depth(cmd) {
@@ -137,7 +137,7 @@ func (t Tool) command() *cobra.Command {
 	if t.Name == cli.Etcdutl {
 		addEtcdutl(a, root)
 	} else {
-		addEtcdctl(a, root, t.Balsa(a))
+		addEtcdctl(a, root, t.Balsa(a, nil))
 	}
 	return root
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/spf13/cobra"
@@ -31,14 +32,14 @@ func arguments(argv []string) []string {
 	return argv[1:]
 }
 
-// commandLine returns the arguments for cobra. Server flags without a command mean "balsa server": tools such as
-// envtest take the path of an etcd binary, and pass it only flags.
-func commandLine(root *cobra.Command, args []string) []string {
-	server, _, _ := root.Find([]string{"server"})
-	serversOwn := func(name string) bool { return root.Flags().Lookup(name) == nil }
-	if slices.ContainsFunc(serverflags.OnlyFlags(server, args), serversOwn) {
+// commandLine returns the tree and the arguments for cobra. Server flags without a command mean "balsa server": tools
+// such as envtest take the path of an etcd binary, and pass it only flags.
+func commandLine(a *cli.App, args []string) (*cobra.Command, []string) {
+	serversOwn := func(name string) bool { return newRoot(a).Flags().Lookup(name) == nil }
+	if slices.ContainsFunc(serverflags.OnlyFlags(args), serversOwn) {
 		args = append([]string{"server"}, args...)
 	}
+	root := treeFor(a, args)
 	cmd, _, _ := root.Find(args) // cobra reports an error when it runs the command
-	return serverflags.Normalize(cmd, args)
+	return root, serverflags.Normalize(cmd, args)
 }

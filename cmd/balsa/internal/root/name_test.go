@@ -43,7 +43,8 @@ func TestCommandLine(t *testing.T) {
 		"-v":                                    "-v",
 		"":                                      "",
 	} {
-		if got := strings.Join(commandLine(Command(clitest.NewApp(nil)), strings.Fields(line)), " "); got != want {
+		_, args := commandLine(clitest.NewApp(nil), strings.Fields(line))
+		if got := strings.Join(args, " "); got != want {
 			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}
@@ -81,7 +82,7 @@ func TestToolsKeepBalsasCommands(t *testing.T) {
 	} {
 		for _, line := range lines {
 			words := strings.Fields(line)
-			tool := etcdtool.Tool{Name: words[0], App: clitest.NewApp(nil), Balsa: Command}
+			tool := etcdtool.Tool{Name: words[0], App: clitest.NewApp(nil), Balsa: treeFor}
 			if got := tool.Handles(words[1:]); got != isTools {
 				t.Errorf("%s: handled by the tool: %v, want %v", line, got, isTools)
 			}

@@ -11,23 +11,11 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/bench"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/devcluster"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/etcdtool"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/keys"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/logging"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/migrate"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/recorder"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serve"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/simulate"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/undo"
-	"github.com/balsa-raft/balsa/cmd/balsa/internal/users"
 	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
@@ -55,8 +43,8 @@ func runIfValid(ctx context.Context, a *cli.App, args []string) (code int, isVal
 }
 
 func execute(ctx context.Context, a *cli.App, args []string) error {
-	root := Command(a)
-	root.SetArgs(commandLine(root, args))
+	root, line := commandLine(a, args)
+	root.SetArgs(line)
 	return cli.WithArguments(root.ExecuteContext(ctx), args)
 }
 
@@ -81,8 +69,8 @@ func report(a *cli.App, err error) int {
 	return cli.ExitFailure
 }
 
-// Command returns the root of the command tree.
-func Command(a *cli.App) *cobra.Command {
+// newRoot returns the root command, without subcommands.
+func newRoot(a *cli.App) *cobra.Command {
 	var version bool
 	root := &cobra.Command{
 		Use:   "balsa",
@@ -108,25 +96,9 @@ The manual: ` + manual.URL("docs/README.md"),
 	root.SetFlagErrorFunc(cli.FlagError)
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ", " | flagHelp "))
 	client.AddParentFlags(a, root)
-	group := func(title string, commands ...*cobra.Command) {
+	for _, title := range groups {
 		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
-		for _, cmd := range commands {
-			cmd.GroupID = title
-		}
-		root.AddCommand(commands...)
 	}
-	group("Run servers", devcluster.Command(a), serve.Command(a), serverflags.Command(a), migrate.Command(a))
-	group("Read and write keys", keys.PutCommand(a), keys.GetCommand(a), keys.DelCommand(a), keys.TxnCommand(a),
-		keys.WatchCommand(a), keys.LeaseCommand(a), keys.LockCommand(a), keys.ElectCommand(a))
-	group("Operate a cluster", cluster.StatusCommand(a), cluster.DoctorCommand(a), cluster.TopCommand(a),
-		cluster.MembersCommand(a), cluster.MoveLeaderCommand(a), cluster.EndpointCommand(a), cluster.AlarmCommand(a),
-		keys.CompactCommand(a), cluster.DefragCommand(a), snapshot.FolderCommand(a))
-	group("Recover from failures", undo.Command(a), snapshot.BackupCommand(a), snapshot.Command(a),
-		snapshot.RecoverCommand(a), snapshot.DataCommand(a))
-	group("Secure a cluster", pki.Command(a), users.AuthCommand(a), users.UserCommand(a), users.RoleCommand(a))
-	group("Test and debug", bench.Command(a), simulate.Command(a), recorder.RecordCommand(a),
-		recorder.ReplayCommand(a))
-	root.AddCommand(serve.VersionCommand(a))
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		cmd.Long = cli.WrapHelp(cmd.Long)
@@ -137,6 +109,7 @@ The manual: ` + manual.URL("docs/README.md"),
 
 // Main runs the program with the arguments of the process, and returns the exit code.
 func Main(version string) int {
+	serve.PostponeFirstGC()
 	// Silence gRPC's own log. Commands report connection errors themselves, or fail over silently. A server returns
 	// request errors to the client: if it logged them, any client could fill the disk.
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
@@ -158,5 +131,5 @@ func Main(version string) int {
 }
 
 func newTool(name string, a *cli.App) etcdtool.Tool {
-	return etcdtool.Tool{Name: name, App: a, Balsa: Command, RunAsBalsa: runIfValid}
+	return etcdtool.Tool{Name: name, App: a, Balsa: treeFor, RunAsBalsa: runIfValid}
 }

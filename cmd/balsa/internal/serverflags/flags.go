@@ -114,12 +114,20 @@ func Normalize(cmd *cobra.Command, args []string) []string {
 }
 
 // OnlyFlags returns the settings that args sets, or nil if args contains anything but flags and their values.
-func OnlyFlags(server *cobra.Command, args []string) []string {
-	_, names, hasWords := scan(server.Flags(), args)
+func OnlyFlags(args []string) []string {
+	if !slices.ContainsFunc(args, namesSetting) { // or every command would build the server's flags
+		return nil
+	}
+	_, names, hasWords := scan(NewServerCommand().Flags(), args)
 	if hasWords {
 		return nil
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return !loader.IsSetting(name) })
+}
+
+func namesSetting(arg string) bool {
+	name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+	return strings.HasPrefix(arg, "-") && loader.IsSetting(name)
 }
 
 // scan splits a command line as Go's flag package does. It returns the arguments in pflag's syntax, the names of the

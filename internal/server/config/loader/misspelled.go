@@ -42,17 +42,17 @@ var otherNames = map[string]string{
 
 // distinctiveWords identify a setting whatever else the name has. Of each pair the first is the client's.
 var distinctiveWords = []struct {
-	word     *regexp.Regexp
+	word     func() *regexp.Regexp
 	settings [2]string
 }{
-	{regexp.MustCompile(`crl`), [2]string{"client-crl-file", "peer-crl-file"}},
-	{regexp.MustCompile(`trust(ed)?-?ca`), [2]string{"trusted-ca-file", "peer-trusted-ca-file"}},
-	{regexp.MustCompile(`cert(ificate)?s?-?auth(n|entication)?\b|(verify|require)-?client|` +
+	{lazyregexp.New(`crl`), [2]string{"client-crl-file", "peer-crl-file"}},
+	{lazyregexp.New(`trust(ed)?-?ca`), [2]string{"trusted-ca-file", "peer-trusted-ca-file"}},
+	{lazyregexp.New(`cert(ificate)?s?-?auth(n|entication)?\b|(verify|require)-?client|` +
 		`(client|peer)-?(certs?-?)?(auth(n|entication)?|verify|verification|required?)(-enabled?)?$`),
 		[2]string{"client-cert-auth", "peer-client-cert-auth"}},
-	{regexp.MustCompile(`allowed-?cn`), [2]string{"client-cert-allowed-cn", "peer-cert-allowed-cn"}},
-	{regexp.MustCompile(`c[iy]pher`), [2]string{"cipher-suites", "cipher-suites"}},
-	{regexp.MustCompile(`^(backups?-?)?(age-)?recipient`), [2]string{"backup-recipients", "backup-recipients"}},
+	{lazyregexp.New(`allowed-?cn`), [2]string{"client-cert-allowed-cn", "peer-cert-allowed-cn"}},
+	{lazyregexp.New(`c[iy]pher`), [2]string{"cipher-suites", "cipher-suites"}},
+	{lazyregexp.New(`^(backups?-?)?(age-)?recipient`), [2]string{"backup-recipients", "backup-recipients"}},
 }
 
 // securityWords show that protection was meant, though not which.
@@ -85,7 +85,7 @@ func MeantProtection(name string) string {
 	}
 	for _, d := range distinctiveWords {
 		switch {
-		case !d.word.MatchString(name):
+		case !d.word().MatchString(name):
 		case strings.Contains(name, "peer"):
 			return d.settings[1]
 		default:
