@@ -19,6 +19,8 @@ var ErrInterrupted = errors.New("interrupted: nothing was done")
 type InterruptibleReader struct {
 	Ctx context.Context
 	R   io.Reader
+
+	buffer []byte // an abandoned read must not write into the caller's slice later
 }
 
 func (in *InterruptibleReader) Read(b []byte) (int, error) {
@@ -31,7 +33,11 @@ func (in *InterruptibleReader) Read(b []byte) (int, error) {
 	}
 	read := make(chan result, 1)
 	const pipeBytes = 64 << 10
-	buffer := make([]byte, min(len(b), pipeBytes)) // an abandoned read must not write into the caller's b later
+	size := min(len(b), pipeBytes)
+	if len(in.buffer) < size {
+		in.buffer = make([]byte, size)
+	}
+	buffer := in.buffer[:size]
 	go func() {
 		n, err := in.R.Read(buffer)
 		read <- result{n, err}
@@ -50,7 +56,8 @@ const InputBytesMax = 32 << 20
 
 // ReadValue returns all of standard input.
 func (a *App) ReadValue(ctx context.Context) ([]byte, error) {
-	value, err := bounded.ReadAll(&InterruptibleReader{ctx, a.Stdin}, "the value on standard input", 0, InputBytesMax)
+	in := &InterruptibleReader{Ctx: ctx, R: a.Stdin}
+	value, err := bounded.ReadAll(in, "the value on standard input", 0, InputBytesMax)
 	if errors.Is(err, bounded.ErrTooLarge) {
 		return nil, InputError("%w, and nothing was written: check the input, or divide it among several keys", err)
 	}
@@ -71,7 +78,7 @@ func ReadLine(from io.Reader) (string, error) {
 
 // TextInput returns standard input as UTF-8, for passwords and commands. Values must not go through it.
 func (a *App) TextInput(ctx context.Context) io.Reader {
-	in := &InterruptibleReader{ctx, a.Stdin}
+	in := &InterruptibleReader{Ctx: ctx, R: a.Stdin}
 	if a.StdinIsTerminal() { // the decoder would wait for more after an empty first line
 		return in
 	}

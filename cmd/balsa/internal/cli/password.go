@@ -25,7 +25,7 @@ func (a *App) AskPassword(ctx context.Context, prompt string) (string, error) {
 		defer term.Restore(int(f.Fd()), state) // a read that Ctrl-C interrupted never returns to restore it
 		from = &noEchoReader{f}
 	}
-	return ReadLine(&InterruptibleReader{ctx, from})
+	return ReadLine(&InterruptibleReader{Ctx: ctx, R: from})
 }
 
 // noEchoReader reads one line from a terminal with echo off.

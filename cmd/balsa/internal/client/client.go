@@ -52,6 +52,8 @@ type Client struct {
 	env       serverenv.Env // has the network
 	asEtcdctl bool
 	limits    grpc.DialOption // of message sizes, as etcdctl
+
+	kept map[string]*grpc.ClientConn // by endpoint; nil unless the Client is from KeepingConnections
 }
 
 const startHint = `is it running? "balsa dev" starts a local cluster, --endpoints selects another`
@@ -238,7 +240,7 @@ func (c *Client) tryEach(ctx context.Context, repeatable bool,
 		return errors.New("no endpoint is known for this request")
 	}
 	for _, endpoint := range c.Endpoints {
-		conn, err := c.Dial(ctx, endpoint)
+		conn, err := c.connect(ctx, endpoint, repeatable)
 		if err != nil && errors.Is(ctx.Err(), context.Canceled) {
 			return cli.ErrInterrupted
 		}
@@ -248,7 +250,11 @@ func (c *Client) tryEach(ctx context.Context, repeatable bool,
 		}
 		reached = true
 		err = do(ctx, conn)
-		conn.Close()
+		if err == nil && repeatable && c.kept != nil {
+			c.kept[endpoint] = conn
+		} else {
+			conn.Close()
+		}
 		if err == nil || errors.As(err, new(*cli.ToolError)) {
 			return err
 		}
@@ -261,6 +267,27 @@ func (c *Client) tryEach(ctx context.Context, repeatable bool,
 		return errors.Join(failures...)
 	}
 	return &cli.ExitError{Code: cli.ExitConnect, Err: &UnreachableError{failures, c.HintFor(failures)}}
+}
+
+// KeepingConnections returns a copy of c whose repeatable calls share connections. It is not safe for concurrent use.
+func (c *Client) KeepingConnections() (_ *Client, closeConnections func()) {
+	keeping := *c
+	keeping.kept = map[string]*grpc.ClientConn{}
+	return &keeping, func() {
+		for _, conn := range keeping.kept {
+			conn.Close()
+		}
+	}
+}
+
+// connect returns a connection for one call. A request that is not repeatable always gets a new one: if a kept one had
+// broken meanwhile, the request's outcome would be unknown, and it could not go to the next endpoint.
+func (c *Client) connect(ctx context.Context, endpoint string, repeatable bool) (*grpc.ClientConn, error) {
+	if conn := c.kept[endpoint]; conn != nil && repeatable {
+		delete(c.kept, endpoint)
+		return conn, nil
+	}
+	return c.Dial(ctx, endpoint)
 }
 
 // HintFor returns advice for unreachable endpoints.

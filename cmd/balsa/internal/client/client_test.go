@@ -111,3 +111,38 @@ func TestOnlyVerifiedTLSGetsTheLogin(t *testing.T) {
 		t.Error("without verification, --endpoints does not decide")
 	}
 }
+
+func TestOnlyRepeatableCallsShareAConnection(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := grpc.NewServer()
+	go s.Serve(l)
+	defer s.Stop()
+	address := l.Addr().String()
+	c := &Client{Endpoints: []string{address}, Format: "simple", dialTimeout: time.Minute, Timeout: time.Minute}
+	c.TLS.plaintext = true
+	if err := c.check(); err != nil {
+		t.Fatal(err)
+	}
+	c, closeConnections := c.KeepingConnections()
+	defer closeConnections()
+	call := func(repeatable bool, result error) (used *grpc.ClientConn) {
+		_ = c.Call(t.Context(), repeatable, func(_ context.Context, conn *grpc.ClientConn) error {
+			used = conn
+			return result
+		})
+		return used
+	}
+	first := call(true, nil)
+	if call(false, nil) == first {
+		t.Error("a request that is not repeatable has used a kept connection")
+	}
+	if call(true, rpctypes.ErrGRPCStopped) != first {
+		t.Error("the connection was not kept")
+	}
+	if call(true, nil) == first {
+		t.Error("the connection was kept after a failure")
+	}
+}

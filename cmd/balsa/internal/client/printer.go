@@ -1,9 +1,11 @@
 package client
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -32,6 +34,17 @@ type Printer struct {
 	encode func(any) ([]byte, error) // see cli.App.Encode
 }
 
+// bufferBytes is the usual capacity of a pipe.
+const bufferBytes = 64 << 10
+
+// Buffered returns a copy of p that holds its output until flush. Without it, each line costs a system call.
+func (p *Printer) Buffered() (_ *Printer, flush func()) {
+	w := bufio.NewWriterSize(p.W, bufferBytes)
+	buffered := *p
+	buffered.W = w
+	return &buffered, func() { _ = w.Flush() } // as with unbuffered lines, a failed write does not fail the command
+}
+
 func (p *Printer) JSON(v any) error {
 	if p.encode != nil {
 		b, err := p.encode(v)
@@ -47,7 +60,7 @@ func (p *Printer) JSON(v any) error {
 	if err != nil {
 		return fmt.Errorf("cannot encode the response as JSON: %w", err)
 	}
-	_, err = fmt.Fprintf(p.W, "%s\n", b)
+	_, err = p.W.Write(append(b, '\n'))
 	return err
 }
 
@@ -76,9 +89,12 @@ func PrevOf(kv *mvccpb.KeyValue) []*mvccpb.KeyValue {
 }
 
 func (p *Printer) Get(r *pb.RangeResponse) error {
-	switch {
-	case p.Format == "json":
+	if p.Format == "json" {
 		return p.JSON(r)
+	}
+	p, flush := p.Buffered()
+	defer flush()
+	switch {
 	case p.Format == "fields":
 		p.getFields(r)
 	case p.CountOnly && p.Format == "table":
@@ -94,9 +110,12 @@ func (p *Printer) Get(r *pb.RangeResponse) error {
 }
 
 func (p *Printer) Del(r *pb.DeleteRangeResponse) error {
-	switch p.Format {
-	case "json":
+	if p.Format == "json" {
 		return p.JSON(r)
+	}
+	p, flush := p.Buffered()
+	defer flush()
+	switch p.Format {
 	case "fields":
 		p.delFields(r)
 		return nil
@@ -144,25 +163,34 @@ func (p *Printer) Txn(r *pb.TxnResponse) error {
 // KeyValues writes each key and each value on a line of its own. The bytes are written as they are, unless --hex
 // is given.
 func (p *Printer) KeyValues(kvs []*mvccpb.KeyValue) {
+	w := bufio.NewWriter(p.W)
+	defer w.Flush()
 	for _, kv := range kvs {
 		if !p.ValueOnly {
-			fmt.Fprintf(p.W, "%s\n", p.bytes(kv.Key))
+			p.bytesLine(w, kv.Key)
 		}
 		if !p.KeysOnly || p.AsTool {
-			fmt.Fprintf(p.W, "%s\n", p.bytes(kv.Value))
+			p.bytesLine(w, kv.Value)
 		}
 	}
 }
 
-func (p *Printer) bytes(b []byte) []byte {
-	if !p.Hex {
-		return b
+func (p *Printer) bytesLine(w *bufio.Writer, b []byte) {
+	if p.Hex {
+		b = appendHexEscapes(w.AvailableBuffer(), b)
 	}
-	var all []byte
+	w.Write(b)
+	w.WriteByte('\n')
+}
+
+// appendHexEscapes appends each byte of b as \x and two digits.
+func appendHexEscapes(to, b []byte) []byte {
+	const digits = "0123456789abcdef"
+	to = slices.Grow(to, len(`\x00`)*len(b))
 	for _, c := range b {
-		all = fmt.Appendf(all, `\x%02x`, c)
+		to = append(to, '\\', 'x', digits[c>>4], digits[c&0xf])
 	}
-	return all
+	return to
 }
 
 func (p *Printer) keyValueTable(kvs []*mvccpb.KeyValue) {

@@ -1,9 +1,12 @@
 package client
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -33,5 +36,21 @@ func TestPrinterEscapes(t *testing.T) {
 func TestServerErrorIsOneLine(t *testing.T) {
 	if got := CallError(status.Error(codes.Unknown, "x\nFORGED"), true).Error(); got != `x\nFORGED` {
 		t.Errorf("got %q", got)
+	}
+}
+
+func TestHexHasEveryByte(t *testing.T) {
+	kv, want := &mvccpb.KeyValue{Key: []byte("k")}, `\x6b`+"\n"
+	for i := range bufferBytes / 3 { // its text exceeds the buffer
+		kv.Value = append(kv.Value, byte(i))
+	}
+	var out, value strings.Builder
+	for _, c := range kv.Value {
+		fmt.Fprintf(&value, `\x%02x`, c)
+	}
+	want += value.String() + "\n"
+	err := (&Printer{W: &out, Hex: true}).Get(&pb.RangeResponse{Kvs: []*mvccpb.KeyValue{kv, kv}})
+	if err != nil || out.String() != want+want {
+		t.Errorf("got %.80q, %v", &out, err)
 	}
 }

@@ -52,9 +52,12 @@ func printUser(p *client.Printer, name string, r *pb.AuthUserGetResponse) error 
 }
 
 func printRole(p *client.Printer, name string, r *pb.AuthRoleGetResponse) error {
-	switch p.Format {
-	case "json":
+	if p.Format == "json" {
 		return p.JSON(r)
+	}
+	p, flush := p.Buffered()
+	defer flush()
+	switch p.Format {
 	case "fields":
 		p.HeaderFields(r.Header)
 		for _, perm := range r.Perm {

@@ -87,6 +87,8 @@ func userGetCommand(a *cli.App) *cobra.Command {
 	cmd := newCommand(a, "user", "get NAME", "Show the roles of a user", func(
 		ctx context.Context, c *client.Client, args []string,
 	) error {
+		c, closeConnections := c.KeepingConnections() // --detail makes a request for each role
+		defer closeConnections()
 		r, err := query(ctx, c, pb.AuthClient.UserGet, &pb.AuthUserGetRequest{Name: args[0]})
 		if err != nil {
 			return err
