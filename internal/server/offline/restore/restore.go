@@ -7,6 +7,8 @@
 //  2. The store is reopened and compared with what was loaded. All of it is read back as a snapshot, which verifies
 //     every block's checksum. The snapshot's bytes depend only on the state, and determine the cluster ID.
 //  3. The store is synced, the origin is recorded, and datadir.Install moves the files into place.
+//
+// A small snapshot file needs no disk store. It is loaded into memory, and written as the same snapshot.
 package restore
 
 import (
@@ -70,7 +72,8 @@ type Result struct {
 // little time, and a server can then start with either --store.
 const portableBytesMax = 32 << 20
 
-// A source loads a state into a store that it opens with w. After an error it leaves nothing open.
+// A source loads a state into a store that it opens with w. After an error it leaves nothing open. It may return a
+// small state in memory instead, so its result must be closed with closeStore.
 type source func(w *workspace) (kv.DurableStore, error)
 
 // job is a restore in progress.
@@ -78,7 +81,7 @@ type job struct {
 	Options
 	workspace
 	result   Result
-	store    kv.DurableStore // reopened by fill, and closed by readBack
+	store    kv.DurableStore // set by fill, and closed by readBack
 	soleCopy bool
 }
 
@@ -131,13 +134,19 @@ func (j *job) identify() (err error) {
 	return errors.Join(err, j.origin.Write(vfs.OS(), j.dir, r.Cluster))
 }
 
-// fill builds the store, and reopens it.
+// fill builds the store, and reopens it if it is on disk.
 func (j *job) fill(load source) error {
 	store, err := load(&j.workspace)
 	if err != nil {
 		return err
 	}
 	want, err := j.detach(store)
+	if _, isOnDisk := store.OnDisk(); !isOnDisk {
+		if err == nil {
+			j.store, j.result.Content = store, want.Content
+		}
+		return err
+	}
 	err = errors.Join(err, store.Close(), osfile.RemoveAll(j.path(scratchDir)))
 	if err != nil {
 		return err
@@ -181,7 +190,7 @@ func (j *job) readBack(w io.Writer) error {
 	r := j.snapshot(j.store.Store, j.Verifying)
 	_, err := io.CopyBuffer(w, r, make([]byte, pipeBytes))
 	r.Close()
-	err = errors.Join(err, j.store.Close())
+	err = errors.Join(err, closeStore(j.store))
 	if err != nil || !j.soleCopy {
 		return errors.Join(err, j.clear())
 	}

@@ -2,8 +2,10 @@ package restore
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -105,6 +107,37 @@ func TestSameStateAsInMemory(t *testing.T) {
 			}
 		}
 		seen[want] = true
+	}
+}
+
+// A small file is restored in memory. Its members must form one cluster with those that were restored on disk.
+func TestSmallFileGivesTheSameState(t *testing.T) {
+	t.Parallel()
+	packed, err := os.Open("../backup/testdata/3.7.3-snapshot.gz")
+	check(t, err)
+	defer packed.Close()
+	r, err := gzip.NewReader(packed)
+	check(t, err)
+	saved, err := io.ReadAll(r)
+	file := Snapshot{Path: filepath.Join(t.TempDir(), "saved.db")}
+	check(t, err, os.WriteFile(file.Path, saved, 0o600))
+	for _, h := range []detach.History{{}, {IsExactCopy: true}, {Raise: 5, KeepLeases: true}} {
+		wasOnDisk := false
+		o := Options{History: h, Check: func(s *kv.Store) error {
+			_, wasOnDisk = s.OnDisk()
+			return nil
+		}}
+		got, err := FromSnapshot(t.Context(), member(t, 1), file, o)
+		check(t, err)
+		if wasOnDisk {
+			t.Errorf("%+v: a disk store was built", h)
+		}
+		o.soleCopy = true
+		want, err := FromSnapshot(t.Context(), member(t, 2), file, o)
+		check(t, err)
+		if got.Cluster != want.Cluster || got.Content != want.Content {
+			t.Errorf("%+v: got %+v, want %+v", h, got, want)
+		}
 	}
 }
 

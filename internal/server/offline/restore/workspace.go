@@ -97,6 +97,14 @@ func (w *workspace) reopen() (kv.DurableStore, error) {
 	return openStore(d)
 }
 
+// closeStore also accepts a store in memory: see source.
+func closeStore(store kv.DurableStore) error {
+	if _, isOnDisk := store.OnDisk(); !isOnDisk {
+		return nil
+	}
+	return store.Close()
+}
+
 func openStore(d kv.Disk) (kv.DurableStore, error) {
 	store, err := kv.Open(d, keyCacheBytes)
 	if err != nil {
