@@ -54,7 +54,7 @@ func (u *etcdutl) whenStopped(ctx context.Context, do func() error) error {
 }
 
 // inspect reads a source, and calls show with its store.
-func (u *etcdutl) inspect(cmd *cobra.Command, path string,
+func (u *etcdutl) inspect(cmd *cobra.Command, path string, o backup.Options,
 	show func(*client.Printer, *kv.Store, backup.Info) error) error {
 	p := &client.Printer{W: u.app.Stdout, Format: text(cmd.Flags(), "write-out"), AsTool: true}
 	path = snapshot.SourceOf(path)
@@ -68,7 +68,8 @@ func (u *etcdutl) inspect(cmd *cobra.Command, path string,
 	var info backup.Info
 	load := func(open backup.OpenDisk) (store *kv.Store, err error) {
 		err = u.whenStopped(cmd.Context(), func() (err error) {
-			store, info, err = backup.Read(path, backup.Options{OpenDisk: open})
+			o.OpenDisk = open
+			store, info, err = backup.Read(path, o)
 			return err
 		})
 		if err != nil && isNoDatabase(path) {
@@ -129,7 +130,8 @@ func (u *etcdutl) statusCommand() *cobra.Command {
 			if len(args) != 1 {
 				return badArgs("snapshot status requires exactly one argument")
 			}
-			return u.inspect(cmd, args[0], func(p *client.Printer, _ *kv.Store, info backup.Info) error {
+			o := backup.Options{SkipValues: true}
+			return u.inspect(cmd, args[0], o, func(p *client.Printer, _ *kv.Store, info backup.Info) error {
 				return printStatus(p, args[0], info)
 			})
 		},
@@ -161,7 +163,7 @@ func (u *etcdutl) hashKVCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "hashkv FILE", Short: "Print a hash of the key-value history", Args: cobra.ExactArgs(1)}
 	revision := cmd.Flags().Int64("rev", 0, "last revision to hash (default: the latest)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return u.inspect(cmd, args[0], func(p *client.Printer, store *kv.Store, _ backup.Info) error {
+		return u.inspect(cmd, args[0], backup.Options{}, func(p *client.Printer, store *kv.Store, _ backup.Info) error {
 			r, err := store.HashKV(*revision)
 			switch {
 			case errors.Is(err, kv.ErrCompacted):

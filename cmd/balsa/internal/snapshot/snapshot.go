@@ -85,7 +85,10 @@ func showSnapshot(a *cli.App, path, format string, s *tempDir) error {
 		return cli.InputError("--write-out %q: choose text, simple, json, fields or table", format)
 	}
 	progress := newByteProgress(a, "reading "+path)
-	store, info, err := backup.Read(path, backup.Options{OpenDisk: s.openDisk, Progress: progress.update})
+	store, info, err := backup.Read(path, backup.Options{
+		OpenDisk: s.openDisk, Progress: progress.update, FileHash: true,
+		SkipValues: format != "text" && format != "json", // only these show the HashKV of a file
+	})
 	progress.Clear()
 	if err != nil {
 		return err
@@ -99,9 +102,7 @@ func showSnapshot(a *cli.App, path, format string, s *tempDir) error {
 		Users: len(users.Users), AuthEnabled: users.Enabled, Unconfirmed: info.Unconfirmed,
 	}
 	if info.Kind == backup.EtcdFile {
-		if st.Hash, st.TotalSize, err = backup.FileHash(path); err != nil {
-			return err
-		}
+		st.Hash, st.TotalSize = info.FileHash, info.DBBytes
 	}
 	return printSnapshot(&client.Printer{W: a.Stdout, Format: format}, path, st, info)
 }

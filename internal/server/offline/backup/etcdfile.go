@@ -28,6 +28,7 @@ func readEtcdFile(path string, o Options) (*kv.Store, Info, error) {
 			cancel()
 		}
 	}()
+	o.SkipHash = o.SkipHash || o.SkipValues
 	store, err := loadEtcdFile(ctx, path, &info, o)
 	return o.finishRead(store, info, cmp.Or(<-checked, err)) // a wrong checksum explains any other error
 }
@@ -39,10 +40,22 @@ func loadEtcdFile(ctx context.Context, path string, info *Info, o Options) (*kv.
 	}
 	defer db.Close()
 	info.describeFile(db)
+	db.SkipValues = o.SkipValues
 	if o.SkipHistory && info.Verified { // without a checksum, only a gap in the history reveals a lost page
 		db.Compacted = db.Revision
 	}
-	return loadEtcd(ctx, db, o)
+	if !o.FileHash {
+		return loadEtcd(ctx, db, o)
+	}
+	hashed := make(chan error, 1)
+	go func() {
+		var err error
+		info.FileHash, err = db.Hash()
+		hashed <- err
+	}()
+	info.DBBytes = db.Bytes
+	store, err := loadEtcd(ctx, db, o)
+	return store, cmp.Or(err, <-hashed)
 }
 
 // loadEtcd reads the leases, the users and the keys.

@@ -35,6 +35,10 @@ type Info struct {
 	// Unconfirmed is set if the file says that no quorum has confirmed its state, so that it may lack acknowledged
 	// writes. Only a file with a Cluster says so.
 	Unconfirmed bool
+	// FileHash and DBBytes are the hash and the size that `etcdutl snapshot status` shows: see Options.FileHash. That
+	// hash covers the whole file, with the member list, so it differs between members. To compare data, use Hash.
+	FileHash uint32
+	DBBytes  int64
 }
 
 // describeFile fills in what an etcd file says about itself.

@@ -24,6 +24,11 @@ type Options struct {
 	SkipHash bool
 	// SkipHistory allows Read to compact the history, which it then need not load.
 	SkipHistory bool
+	// SkipValues loads every value of an etcd file as empty, which takes less time and memory, and implies SkipHash.
+	// Read makes the same checks. It ignores this option for a directory.
+	SkipValues bool
+	// FileHash fills in Info.FileHash and Info.DBBytes, which takes another scan of an etcd file.
+	FileHash bool
 	// Progress, if set, is called periodically with the number of source bytes read.
 	Progress func(done, total int64)
 }

@@ -114,6 +114,22 @@ func TestSamples(t *testing.T) {
 	}
 }
 
+// TestSkipValuesMakesTheSameChecks uses a file without a checksum, which would reveal every change.
+func TestSkipValuesMakesTheSameChecks(t *testing.T) {
+	saved := snapshotOf(t, "3.7.3")
+	bare := saved[:len(saved)-32]
+	for at := 0; at < len(bare); at += 61 {
+		b := append([]byte(nil), bare...)
+		b[at] ^= 0x55
+		path := save(t, b)
+		_, want, wantErr := backup.Read(path, backup.Options{FileHash: true, SkipHash: true})
+		_, got, err := backup.Read(path, backup.Options{FileHash: true, SkipValues: true})
+		if got != want || (err == nil) != (wantErr == nil) || err == nil && got.FileHash == 0 {
+			t.Fatalf("byte %d: got %+v, %v; want %+v, %v", at, got, err, want, wantErr)
+		}
+	}
+}
+
 // TestCorrupt: a saved file with a single changed byte is rejected. Any other corruption is an error too, and never a
 // panic.
 func TestCorrupt(t *testing.T) {

@@ -33,6 +33,8 @@ const (
 	depthMax = 64
 	// keyBytesMax is bbolt's limit for a key. Of a longer key, only that much is compared.
 	keyBytesMax = 32 << 10
+	// loadBytesMax is how much of a page with overflow pages is read at once. Beyond it, each key takes a read.
+	loadBytesMax = 32 << 10
 	// A file with a page size outside this range is corrupt.
 	pageBytesMin, pageBytesMax = 512, 16 << 20
 )
@@ -100,9 +102,9 @@ func (c *checker) checkPage(id uint64, depth int, t *tree) error {
 	case depth >= depthMax:
 		return page.corrupt("is nested too deeply")
 	case c.buffers[depth] == nil:
-		c.buffers[depth] = make([]byte, c.pageBytes)
+		c.buffers[depth] = make([]byte, max(c.pageBytes, loadBytesMax))
 	}
-	page.start = c.buffers[depth]
+	page.start = c.buffers[depth][:c.pageBytes]
 	if _, err := c.file.ReadAt(page.start, page.offset); err != nil {
 		return err
 	}
@@ -121,6 +123,12 @@ func (c *checker) checkPage(id uint64, depth int, t *tree) error {
 		c.used[i/8] |= bit
 	}
 	page.size = int64(count) * c.pageBytes
+	if hasSeveralKeys := native.Uint16(page.start[10:]) > 1; hasSeveralKeys && count > 1 {
+		page.start = page.start[:min(page.size, int64(cap(page.start)))]
+		if _, err := c.file.ReadAt(page.start[c.pageBytes:], page.offset+c.pageBytes); err != nil {
+			return err
+		}
+	}
 	return c.checkElements(page, depth, t, true)
 }
 

@@ -26,6 +26,8 @@ type DB struct {
 	StorageVersion  string
 	LastKeyRevision int64
 	Source          Source // zero unless a Balsa server has sent the file
+	// SkipValues makes Load add every value as empty.
+	SkipValues bool
 	alarms
 	bolt   *bbolt.DB
 	mapped int64 // bytes that are certainly mapped: in a corrupt file, Bytes can be more
@@ -257,6 +259,9 @@ func (db *DB) load(ctx context.Context, l *kv.Loader, tx *bbolt.Tx, progress fun
 		}
 		if c.Sub = sub; tombstone {
 			c.Now = kv.Version{ModRevision: revision}
+		}
+		if db.SkipValues && c.Now.Version != 0 { // a delete with a value is invalid, and must not look valid
+			c.Now.Value = nil
 		}
 		return l.Add(&c)
 	})
