@@ -16,8 +16,13 @@ func adapt[C, R any](user StateMachine[C, R]) (node.StateMachine[C, R], error) {
 	if err := CheckStateMachine(user); err != nil {
 		return m, err
 	}
-	m.Commands, m.Results = CodecsFor(user)
-	m.Versioned, _ = user.(VersionedStateMachine[C])
+	// Go 1.26 does not convert the generic interfaces of a multi-value result. In "m.Commands, m.Results =
+	// CodecsFor(user)" they would keep their method tables, and package codec would no longer recognize its own codecs.
+	commands, results := CodecsFor(user)
+	m.Commands, m.Results = commands, results
+	if versioned, ok := user.(VersionedStateMachine[C]); ok {
+		m.Versioned = versioned
+	}
 	_, m.AppliesAfterOpen = user.(LateApplier)
 	m.Features.Durable, _ = user.(OnDiskStateMachine)
 	m.Features.Results, _ = user.(ResultStore)
