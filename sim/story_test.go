@@ -20,7 +20,7 @@ import (
 // property is named by a checker.
 func TestProperties(t *testing.T) {
 	named := map[string]bool{record.Undecided: true, record.PlantedProperty: true}
-	err := filepath.WalkDir(".", func(name string, _ fs.DirEntry, err error) error {
+	collect := func(name string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 			return err
 		}
@@ -46,8 +46,8 @@ func TestProperties(t *testing.T) {
 			return true
 		})
 		return nil
-	})
-	if err != nil {
+	}
+	if err := errors.Join(filepath.WalkDir(".", collect), filepath.WalkDir("../internal/sim", collect)); err != nil {
 		t.Fatal(err)
 	}
 	if len(named) < 30 {

@@ -119,8 +119,8 @@ func newCallMetrics(m *Metrics, extensive bool) *callMetrics {
 	return c
 }
 
-// Register registers all methods of the gRPC server before the first call, so that every counter is in /metrics from the
-// start. If a series appeared only with the first error, Prometheus would see no increase.
+// Register registers all methods of the gRPC server before the first call, so that every counter is in /metrics from
+// the start. If a series appeared only with the first error, Prometheus would see no increase.
 func (c *callMetrics) Register(g *grpc.Server) {
 	for service, info := range g.GetServiceInfo() {
 		for _, method := range info.Methods {

@@ -140,4 +140,3 @@ func (c *Client) GrantLease(ctx context.Context) error {
 	_, err := pb.NewLeaseClient(c.Conns[0]).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 3600})
 	return err
 }
-
