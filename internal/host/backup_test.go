@@ -208,7 +208,8 @@ func TestBadBackups(t *testing.T) {
 		t.Errorf("into a directory with data: %v", err)
 	}
 	m.close()
-	if _, _, err = Restore(m.fs, "data", m.bootstrapData(), bytes.NewReader(good)); !errors.Is(err, ErrDataDirNotEmpty) {
+	_, _, err = Restore(m.fs, "data", m.bootstrapData(), bytes.NewReader(good))
+	if !errors.Is(err, ErrDataDirNotEmpty) {
 		t.Errorf("into a directory with data: %v", err)
 	}
 	if after := disk(t, m.fs); before != after {

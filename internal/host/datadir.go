@@ -161,14 +161,3 @@ func ForgetNewCluster(fsys vfs.FS, dir string) error {
 	}
 	return directory.ForgetNewCluster(fsys, dir)
 }
-
-// ReadStopped reports why the member of a data directory has stopped permanently: because some member's directory was
-// reverted, or because its own state has diverged. Both are false if the marker is missing or unreadable.
-func ReadStopped(fsys vfs.FS, dir string, id Identity) (revert, diverged bool) {
-	dir, err := datadir.Find(fsys, dir)
-	if err != nil {
-		return false, false
-	}
-	s, _ := datadir.ReadStopped(fsys, dir, datadir.Identity(id))
-	return len(s.Reverts)+len(s.LostWrites) > 0, len(s.Divergences) > 0
-}

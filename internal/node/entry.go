@@ -4,14 +4,15 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/raft"
 )
 
 // Entry and balsa.Entry have the same underlying type, so a state machine takes either without a copy of its batch.
 type Entry[C, R any] entryFields[C, R]
 
 type entryFields[C, R any] = struct {
-	Index   Index
-	Term    Term
+	Index   raft.Index
+	Term    raft.Term
 	Command C
 
 	// waiter is nil if another member proposed the entry.

@@ -39,7 +39,8 @@ func checkTypeAssertions(src *source) (found []finding) {
 			for _, target := range targets {
 				if _, ok := ast.Unparen(target).(*ast.InterfaceType); ok {
 					found = append(found, src.at(target.Pos(), "assertion to an anonymous interface: make the method "+
-						"required. If users implement it, name the interface, and assert each implementation at compile time"))
+						"required. If users implement it, name the interface, and assert each "+
+						"implementation at compile time"))
 				}
 			}
 		}

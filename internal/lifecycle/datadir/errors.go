@@ -18,8 +18,9 @@ var (
 	ErrDataDirLost = condition.Sentinel(condition.Lost,
 		"balsa: this member's data directory is empty, and the cluster knows it with another one")
 	ErrDuplicateBootstrap = condition.Sentinel(condition.BootstrappedTwice, "balsa: the cluster was bootstrapped twice")
-	ErrDiverged           = condition.Sentinel(condition.Diverged, "balsa: this member's state has diverged from the majority")
-	ErrLostWrite          = condition.Sentinel(condition.LostWrite, "balsa: the cluster has lost committed writes")
+	ErrDiverged           = condition.Sentinel(condition.Diverged,
+		"balsa: this member's state has diverged from the majority")
+	ErrLostWrite = condition.Sentinel(condition.LostWrite, "balsa: the cluster has lost committed writes")
 )
 
 // Condition returns what keeps the member from starting, or nil. For a host, Forked and Diverged concern some groups.
