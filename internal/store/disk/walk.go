@@ -55,6 +55,18 @@ func (r *reader) Fetch(h keyorder.Handle, length int) ([]byte, error) {
 	return r.uncached.fetch(h, length)
 }
 
+// NewFetcher implements kv.DiskReader.
+func (r *reader) NewFetcher() kv.ValueFetcher { return valueFetcher{r.uncached.sibling()} }
+
+// valueFetcher implements kv.ValueFetcher.
+type valueFetcher struct{ u *uncachedValues }
+
+func (f valueFetcher) Fetch(h keyorder.Handle, length int) ([]byte, error) {
+	return f.u.fetch(h, length)
+}
+
+func (f valueFetcher) Close() error { return wrap(f.u.close()) }
+
 func (u *uncachedValues) fetch(h keyorder.Handle, length int) ([]byte, error) {
 	if !u.mayKeep(length) {
 		return u.copyValue(h, length)

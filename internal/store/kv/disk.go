@@ -180,6 +180,14 @@ type DiskReader interface {
 	// Fetch reads a value, which is valid until the next call. It bypasses the block cache, so a block is decompressed
 	// again unless its values are fetched consecutively.
 	Fetch(h keyorder.Handle, length int) ([]byte, error)
+	// NewFetcher lets another goroutine fetch values while this reader is in use. Locate must have returned a handle.
+	NewFetcher() ValueFetcher
 	// SortBytes is the size of the buffer in which the caller may sort.
 	SortBytes() int
+}
+
+// ValueFetcher is the Fetch of a DiskReader, with its own buffers. It must be closed before the reader.
+type ValueFetcher interface {
+	Fetch(h keyorder.Handle, length int) ([]byte, error)
+	Close() error
 }

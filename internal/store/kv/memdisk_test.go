@@ -279,6 +279,8 @@ func (r *memReader) Locate() (keyorder.Handle, error) {
 
 func (*memReader) Fetch(keyorder.Handle, int) ([]byte, error) { panic("Locate returns no handles") }
 
+func (*memReader) NewFetcher() ValueFetcher { panic("Locate returns no handles") }
+
 // SortBytes is so small that all but the shortest histories are read by seeks. The tests on Pebble cover the windows.
 func (*memReader) SortBytes() int { return 1 }
 

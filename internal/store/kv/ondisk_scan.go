@@ -7,6 +7,7 @@ import (
 	"errors"
 	"math"
 	"math/rand/v2"
+	"sync"
 
 	"github.com/balsa-raft/balsa/internal/store/keyorder"
 )
@@ -53,6 +54,8 @@ type historyScan struct {
 	values   bool
 	// stopped is why the scan has ended early. Unlike an error of the reader, it does not stop the store.
 	stopped error
+	// fetching counts the goroutines that use a ValueFetcher of the open reader.
+	fetching sync.WaitGroup
 }
 
 // running reports whether the scan should continue. It can take minutes, which Close must not wait for.
@@ -96,7 +99,10 @@ func (h *historyScan) inWindows(w window) error {
 
 // read opens a reader for one window, so that replaced files are not pinned for the whole scan.
 func (h *historyScan) read(read func(DiskReader) error) {
-	h.view.disk.read(h.view, h.revision, read)
+	h.view.disk.read(h.view, h.revision, func(r DiskReader) error {
+		defer h.fetching.Wait() // or the files could be deleted while they are read
+		return read(r)
+	})
 }
 
 var endOfHistory = position{mod: math.MaxInt64}

@@ -8,6 +8,8 @@ import (
 	"hash/crc32"
 	"math/rand"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
@@ -27,12 +29,22 @@ type scanDisk struct {
 	sortBytes int
 	onStep    func()
 	fetchErr  error
+
+	fetching        sync.Mutex // guards fetches and blocks
+	readers, closed int
+	fetchers        atomic.Int64 // that are open
 }
 
 type scanReader struct {
 	DiskReader
-	d    *scanDisk
-	last keyorder.Handle
+	d   *scanDisk
+	own scanFetcher
+}
+
+type scanFetcher struct {
+	disk   *scanDisk
+	values ValueFetcher
+	last   keyorder.Handle
 }
 
 func (d *scanDisk) Read() (DiskReader, error) {
@@ -40,7 +52,16 @@ func (d *scanDisk) Read() (DiskReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &scanReader{DiskReader: r, d: d}, nil
+	d.readers++
+	return &scanReader{DiskReader: r, d: d, own: scanFetcher{disk: d, values: r}}, nil
+}
+
+func (r *scanReader) Close() error {
+	r.d.closed++
+	if r.d.fetchers.Load() > 0 {
+		return errors.New("a reader is closed before its fetchers")
+	}
+	return r.DiskReader.Close()
 }
 
 func (r *scanReader) SortBytes() int { return r.d.sortBytes }
@@ -64,15 +85,31 @@ func (r *scanReader) Versions(
 }
 
 func (r *scanReader) Fetch(h keyorder.Handle, length int) ([]byte, error) {
-	if r.d.fetchErr != nil {
-		return nil, r.d.fetchErr
+	return r.own.Fetch(h, length)
+}
+
+func (r *scanReader) NewFetcher() ValueFetcher {
+	r.d.fetchers.Add(1)
+	return &scanFetcher{disk: r.d, values: r.DiskReader.NewFetcher()}
+}
+
+func (f *scanFetcher) Fetch(h keyorder.Handle, length int) ([]byte, error) {
+	if f.disk.fetchErr != nil {
+		return nil, f.disk.fetchErr
 	}
-	if h.File != r.last.File || h.Block != r.last.Block {
-		r.d.blocks++
+	f.disk.fetching.Lock()
+	if h.File != f.last.File || h.Block != f.last.Block {
+		f.disk.blocks++
 	}
-	r.d.fetches++
-	r.last = h
-	return r.DiskReader.Fetch(h, length)
+	f.disk.fetches++
+	f.disk.fetching.Unlock()
+	f.last = h
+	return f.values.Fetch(h, length)
+}
+
+func (f *scanFetcher) Close() error {
+	defer f.disk.fetchers.Add(-1)
+	return f.values.Close()
 }
 
 func (r *scanReader) Find(key string, revision int64, value bool) (Stored, bool, error) {
@@ -346,5 +383,21 @@ func TestScanReportsReadErrors(t *testing.T) {
 		if !errors.Is(eachErr, s.disk.fetchErr) || !errors.Is(hashErr, s.disk.fetchErr) {
 			t.Errorf("Each returns %v, and HashKV %v", eachErr, hashErr)
 		}
+	}
+}
+
+// TestHashReadsInBackground hashes in one window and in several. The first of several is discarded while its values are
+// being read.
+func TestHashReadsInBackground(t *testing.T) {
+	s := newScanTest(t, 1, 0)
+	s.fill(600, 5000)
+	s.must(s.store.Sync())
+	s.store.disk.backlog.background = true
+	for _, s.disk.sortBytes = range []int{4 << 10, 8 << 10, 8 << 20} {
+		s.compareHash(0)
+	}
+	s.disk.fetchErr = errors.New("injected")
+	if _, err := s.store.HashKV(0); !errors.Is(err, s.disk.fetchErr) {
+		t.Errorf("HashKV returns %v", err)
 	}
 }
