@@ -21,6 +21,7 @@ func (s *Store) Measure(ctx context.Context, op Op, bytesMax int64) (built, enco
 	m := dryRun{ctx: ctx, s: s, bytesMax: bytesMax}
 	m.op(&op)
 	if m.view.s != nil {
+		m.view.closeReader()
 		m.view.end()
 	}
 	return m.built, m.encoded
@@ -36,6 +37,7 @@ type dryRun struct {
 	view     view // opened by the first read, so that a plain write takes no lock
 	bytesMax int64
 	responseSize
+	sizes *sizeHistogram // reused by each scan, because it has more than 1 KB
 
 	// Later reads of a transaction return the values that it has put.
 	puts  []*PutRequest
@@ -82,6 +84,7 @@ func (m *dryRun) rangeKeys(r *RangeRequest) {
 	if v.s == nil {
 		*v = m.s.begin()
 		v.meter.ctx = m.ctx
+		v.shareReader()
 	} else {
 		v.pause()
 	}
@@ -110,7 +113,12 @@ func (m *dryRun) add(r *RangeRequest, held, returned keySizes) {
 
 // scan returns the sizes of the keys that a range collects, and of those that the transaction has put into it.
 func (m *dryRun) scan(r RangeRequest) *sizeHistogram {
-	sizes, held, left := &sizeHistogram{}, r.kvsToHold(), r.kvsToCollect()
+	if m.sizes == nil {
+		m.sizes = new(sizeHistogram)
+	}
+	sizes := m.sizes
+	*sizes = sizeHistogram{}
+	held, left := r.kvsToHold(), r.kvsToCollect()
 	add := func(key, value int) bool {
 		if !r.readsValues() {
 			value = 0

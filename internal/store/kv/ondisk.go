@@ -128,6 +128,26 @@ func (d *onDisk) read(v *view, revision int64, read func(DiskReader) error) {
 	}
 }
 
+// shareReader makes the view's disk reads use one reader: opening one costs more than a short scan. The caller must
+// call closeReader before the view ends.
+func (v *view) shareReader() {
+	if v.disk != nil && v.reader == nil {
+		v.reader = new(cachedReader)
+	}
+}
+
+// closeReader closes the shared reader, if one is open. The next read opens another.
+func (v *view) closeReader() {
+	if v.reader == nil || v.reader.r == nil {
+		return
+	}
+	v.unlocked(func() {
+		if err := v.reader.close(); err != nil {
+			v.err = v.disk.failRead(err)
+		}
+	})
+}
+
 func readFrom(disk Disk, read func(DiskReader) error) error {
 	r, err := disk.Read()
 	if err != nil {
@@ -259,6 +279,9 @@ func (d *onDisk) scanWritten(v *view, from, end string, revision int64, values b
 				return visit(key, found)
 			})
 		})
+		if more {
+			v.closeReader()
+		}
 		if more && isPaced && !v.awaitTurn() {
 			return
 		}

@@ -30,11 +30,9 @@ func (d *onDisk) events(v *view, q eventQuery, previous Previous, visit eventVis
 
 func (d *onDisk) tailEvents(v *view, q eventQuery, blocks [][]keyChange, previous Previous, visit eventVisitor) {
 	var e Event
-	v.reader = new(cachedReader) // opening a reader takes half as long as finding a previous value with it
+	v.shareReader()
 	defer func() {
-		if err := v.reader.close(); err != nil {
-			v.err = d.failRead(err)
-		}
+		v.closeReader()
 		v.reader = nil
 	}()
 	for n, block := range blocks {

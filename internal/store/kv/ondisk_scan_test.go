@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
+	"github.com/balsa-raft/balsa/internal/store/fair"
 	"github.com/balsa-raft/balsa/internal/store/keyorder"
 )
 
@@ -399,5 +400,32 @@ func TestHashReadsInBackground(t *testing.T) {
 	s.disk.fetchErr = errors.New("injected")
 	if _, err := s.store.HashKV(0); !errors.Is(err, s.disk.fetchErr) {
 		t.Errorf("HashKV returns %v", err)
+	}
+}
+
+// TestReadTxnSharesReader: short ranges use one reader, and long ones do not keep it.
+func TestReadTxnSharesReader(t *testing.T) {
+	const keys = fair.FreeKeys / 4
+	s := newScanTest(t, 1, 0)
+	s.fill(keys, 10)
+	readers := func(ranges, keysEach int) int {
+		var r TxnRequest
+		for range ranges {
+			r.Success = append(r.Success, Op{Range: &RangeRequest{Key: scanKey(0), RangeEnd: scanKey(keysEach)}})
+		}
+		s.disk.readers, s.disk.closed = 0, 0
+		s.store.Measure(t.Context(), Op{Txn: &r}, 1<<30)
+		_, err := s.store.ReadTxnContext(t.Context(), r)
+		s.must(err)
+		if s.disk.closed != s.disk.readers {
+			t.Errorf("%d of %d readers are closed", s.disk.closed, s.disk.readers)
+		}
+		return s.disk.readers
+	}
+	if got := readers(20, 1); got != 2 {
+		t.Errorf("short ranges have opened %d readers, want one for Measure and one for the read", got)
+	}
+	if got := readers(5, keys); got != 4 {
+		t.Errorf("ranges that take two turns have opened %d readers, want one for each turn", got)
 	}
 }

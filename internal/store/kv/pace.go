@@ -47,6 +47,7 @@ func (v *view) pace() bool {
 // awaitTurn waits for a slot without the lock. No disk reader may be open: it could hold a buffer that the slot's
 // holder waits for.
 func (v *view) awaitTurn() bool {
+	v.closeReader()
 	ctx := v.meter.ctx
 	account := memory.Of(ctx)
 	account.CountScanned(v.pacer.uncounted)
@@ -69,6 +70,7 @@ func (v *view) sortInTurns(r *RangeRequest, kvs []KeyValue) {
 	ctx, turn := v.meter.ctx, v.pacer.turn
 	comparisons := 0
 	compare := r.order()
+	v.closeReader() // see awaitTurn
 	v.unlocked(func() {
 		slices.SortFunc(kvs, func(a, b KeyValue) int {
 			comparisons++

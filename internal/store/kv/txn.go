@@ -20,7 +20,9 @@ func (s *Store) ReadTxnContext(ctx context.Context, r TxnRequest) (TxnResponse, 
 	v := s.begin()
 	defer v.end()
 	v.meter.ctx = ctx
+	v.shareReader()
 	response, err := v.txn(&r)
+	v.closeReader()
 	if err = cmp.Or(v.err, v.meter.err, err); err != nil {
 		return TxnResponse{}, err
 	}

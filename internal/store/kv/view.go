@@ -26,7 +26,7 @@ type view struct {
 	reads      readWork
 	keysWanted int64 // if not zero, the scan in progress stops after that many keys
 
-	reader *cachedReader // if not nil, it serves all disk reads; its owner closes it
+	reader *cachedReader // if not nil, it serves all disk reads: see shareReader
 }
 
 // scanChunk is how many keys a scan visits before it releases the lock: about 50 us.
