@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"context"
 	"maps"
 	"sync/atomic"
 
@@ -217,13 +218,29 @@ func (s *Store) CountLeaseKeys(id int64) (n int64) {
 }
 
 // LeaseKeys returns the keys that are attached to a lease, in order. It returns none if there is no such lease.
-func (s *Store) LeaseKeys(id int64) (found [][]byte) {
+func (s *Store) LeaseKeys(id int64) [][]byte {
+	found, _ := s.LeaseKeysContext(context.Background(), id) // only a charge can fail
+	return found
+}
+
+// leaseKeyBytes is the overhead of a key in the result of LeaseKeys: its header in a growing slice.
+const leaseKeyBytes = 48
+
+// LeaseKeysContext is LeaseKeys for a server request. It charges the keys as RangeContext does.
+func (s *Store) LeaseKeysContext(ctx context.Context, id int64) (found [][]byte, err error) {
 	var arena keyArena
+	m := meter{ctx: ctx}
 	s.VisitLeaseKeys(id, func(key string) bool {
-		found = append(found, arena.copy(key))
+		if !m.hold(int64(leaseKeyBytes + len(key))) {
+			return false
+		}
+		found = appendDoubling(found, arena.copy(key))
 		return true
 	})
-	return found
+	if m.err != nil {
+		return nil, m.err
+	}
+	return found, nil
 }
 
 // VisitLeaseKeys calls visit with the keys that LeaseKeys returns, until visit returns false. It keeps none of them in

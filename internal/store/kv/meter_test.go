@@ -149,3 +149,21 @@ func runOp(ctx context.Context, s *Store, op Op) (err error) {
 	}
 	return err
 }
+
+func TestLeaseKeysAreCharged(t *testing.T) {
+	const keys, bytes = 1000, 1000 * (leaseKeyBytes + 5)
+	s := New()
+	mustApply(s, Command{LeaseGrant: &LeaseGrantRequest{ID: 1, TTL: 60}})
+	for i := range keys {
+		mustApply(s, Command{Put: &PutRequest{Key: scanKey(i), Lease: 1}})
+	}
+	ctx, charged := accountOf(t, bytes)
+	if found, err := s.LeaseKeysContext(ctx, 1); len(found) != keys || charged() < bytes-chargeStep {
+		t.Errorf("%d keys, %v, charged %d of %d bytes", len(found), err, charged(), bytes)
+	}
+	ctx, _ = accountOf(t, bytes/2)
+	found, err := s.LeaseKeysContext(ctx, 1)
+	if _, short := errors.AsType[*memory.Error](err); !short || found != nil {
+		t.Errorf("with half the memory: %d keys, %v", len(found), err)
+	}
+}

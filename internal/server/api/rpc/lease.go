@@ -105,7 +105,7 @@ func (s *LeaseService) LeaseTimeToLive(
 			err = s.reads.AwaitReadable(ctx, false)
 		}
 		if err == nil {
-			response, err = s.leases.WithKeys(memory.Of(ctx), response)
+			response, err = s.leases.WithKeys(ctx, response)
 		}
 	}
 	if err == nil {

@@ -24,7 +24,7 @@ type Node interface {
 // Store is what the package needs of the local store.
 type Store interface {
 	renewal.AppliedStore
-	VisitLeaseKeys(id int64, visit func(key string) bool)
+	LeaseKeysContext(ctx context.Context, id int64) ([][]byte, error)
 }
 
 // Config has the settings and the dependencies. member.Config and member.Member document them.

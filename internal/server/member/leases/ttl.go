@@ -15,7 +15,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/view"
 	"github.com/balsa-raft/balsa/internal/store/lease"
-	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // Remaining is the result of a query for a lease's TTL.
@@ -42,19 +41,11 @@ func (s *Manager) TimeToLive(ctx context.Context, id int64) (Remaining, error) {
 	}
 }
 
-// leaseKeyBytes is the per-key memory overhead in a TimeToLive response.
-const leaseKeyBytes = 48
-
-// WithKeys adds the keys of a lease to a response, and charges for them.
+// WithKeys adds the keys of a lease to a response, and charges the call for them.
 func (s *Manager) WithKeys(
-	a *memory.Account, r *pb.LeaseTimeToLiveResponse,
+	ctx context.Context, r *pb.LeaseTimeToLiveResponse,
 ) (_ *pb.LeaseTimeToLiveResponse, err error) {
-	s.Store.VisitLeaseKeys(r.ID, func(key string) bool {
-		if err = a.Take(int64(leaseKeyBytes + len(key))); err == nil {
-			r.Keys = append(r.Keys, []byte(key))
-		}
-		return err == nil
-	})
+	r.Keys, err = s.Store.LeaseKeysContext(ctx, r.ID)
 	if err != nil {
 		return nil, err
 	}

@@ -67,6 +67,7 @@ type Store interface {
 	LastEndedGrant() uint64
 	CheckWriter(id int64, user string, authRevision uint64, check func() error) error
 	VisitLeaseKeys(id int64, visit func(key string) bool)
+	LeaseKeysContext(ctx context.Context, id int64) ([][]byte, error)
 	CountLeaseKeys(id int64) int64
 	// Level is the feature level that a member must support to read the store.
 	Level() int
