@@ -34,6 +34,7 @@ type changeRead struct {
 	name      string // the key, for Events
 	v, before kv.Stored
 
+	deletes         bool // the event says that v is a tombstone, so v needs no seek
 	wantValue       bool // v is needed with its value
 	wantBefore      bool // before must be looked up, because the event does not suffice
 	wantBeforeValue bool // before is needed with its value
@@ -209,6 +210,9 @@ func (r *reader) readAhead(c *changeRead, p *changeChunk) error {
 // readChange reads the versions of a change. The value that it reads last aliases the iterator; the other is copied
 // into p.
 func (r *reader) readChange(c *changeRead, seek func([]byte) bool, p *changeChunk) error {
+	if c.deletes {
+		return r.readDelete(c, seek)
+	}
 	if err := r.readVersion(c.key, c.position, c.wantValue, seek); err != nil {
 		return err
 	}
@@ -216,7 +220,23 @@ func (r *reader) readChange(c *changeRead, seek func([]byte) bool, p *changeChun
 		return nil
 	}
 	c.v.Value = p.copy(c.v.Value)
-	for r.it.Next() { // a key's older versions follow it
+	return r.readBefore(c, r.it.Next()) // a key's older versions follow it
+}
+
+// readDelete is readChange for a tombstone, which its event describes in full.
+func (r *reader) readDelete(c *changeRead, seek func([]byte) bool) error {
+	c.v = kv.Stored{Version: kv.Version{ModRevision: c.mod}, Sub: c.sub}
+	if !c.wantBefore {
+		return nil
+	}
+	// Pebble turns a seek into a few steps only if it follows another seek. After a Next, it would search every level.
+	r.buf = appendAt(r.buf[:0], c.key, c.mod-1)
+	return r.readBefore(c, seek(r.buf))
+}
+
+// readBefore reads the key's last version before the revision of a change, from the iterator's position on.
+func (r *reader) readBefore(c *changeRead, valid bool) error {
+	for ; valid; valid = r.it.Next() {
 		found, err := r.read(r.it, false)
 		if err != nil || !bytes.Equal(found, c.key) {
 			return err

@@ -137,7 +137,8 @@ func (f *changeFinder) stepEvents(p *changeChunk) (err error) {
 	f.at = position{m.mod, m.sub + 1}
 	if (span{from: f.key, end: f.end}).contains(c.key) {
 		f.credit -= skippedPerChange
-		p.add(m, c.key).before = c.before
+		added := p.add(m, c.key)
+		added.before, added.deletes = c.before, c.deletes
 		return nil
 	}
 	f.credit++

@@ -73,6 +73,39 @@ func TestEventsReadOnlyWantedValues(t *testing.T) {
 	}
 }
 
+// TestDeleteEventsSkipTheirTombstones: a delete takes one seek if its previous value is wanted, and none otherwise.
+func TestDeleteEventsSkipTheirTombstones(t *testing.T) {
+	const keys, valueBytes, revision = 100, 200, 2 + 2*100
+	s := openWritten(t, valueBytes, keys, true)
+	batch := kv.DiskBatch{State: kv.DiskState{Current: revision}}
+	r, err := s.newReader()
+	noError(t, err)
+	noError(t, r.Scan("", "", revision, false, func(key []byte, v *kv.Stored) bool {
+		tombstone := kv.Stored{Version: kv.Version{ModRevision: revision}, Sub: int32(len(batch.Changes))}
+		batch.Changes = append(batch.Changes, kv.DiskChange{Key: string(key), Before: *v, Now: tombstone})
+		return true
+	}))
+	noError(t, errors.Join(r.Close(), s.Commit(&batch), s.Sync()))
+	r, err = s.newReader()
+	noError(t, err)
+	defer r.Close()
+	wanted, visited := func(key string) bool { return key < "0010" }, 0
+	noError(t, r.Events("", "", revision, revision, -1, wanted, func(key string, now, before *kv.Stored) bool {
+		want := batch.Changes[visited]
+		visited++
+		if now.ModRevision != revision || now.Sub != want.Now.Sub || now.Version.Version != 0 ||
+			before.ModRevision != want.Before.ModRevision || wanted(key) != (len(before.Value) == valueBytes) {
+			t.Errorf("%s has the versions %+v and %+v", key, now, before)
+		}
+		return true
+	}))
+	stats := r.it.Stats()
+	seeks, steps := stats.ForwardSeekCount[pebble.InterfaceCall], stats.ForwardStepCount[pebble.InterfaceCall]
+	if visited != keys || seeks != 10 || steps != 0 {
+		t.Errorf("%d events take %d seeks and %d steps", visited, seeks, steps)
+	}
+}
+
 // TestChangesSeekInKeyOrder: reading the whole history loads few table blocks, although its values are large.
 func TestChangesSeekInKeyOrder(t *testing.T) {
 	const keys, valueBytes = 4000, 2000
