@@ -30,6 +30,17 @@ func (s *Store) Measure(ctx context.Context, op Op, bytesMax int64) (built, enco
 // encodedKeyBytes is the maximum protocol buffer overhead of a key or an operation.
 const encodedKeyBytes = 64
 
+// EncodedBytes returns an upper bound on the encoded size of the response to a read-only transaction, as Measure does.
+func (r *TxnResponse) EncodedBytes() (n int64) {
+	for _, op := range r.Responses {
+		n += encodedKeyBytes
+		for i := range op.Range.KVs {
+			n += int64(encodedKeyBytes + len(op.Range.KVs[i].Key) + len(op.Range.KVs[i].Value))
+		}
+	}
+	return n
+}
+
 // dryRun computes the size of a response without building it.
 type dryRun struct {
 	ctx      context.Context

@@ -8,8 +8,9 @@ import (
 
 // meter charges the memory of one response to the budget of the waiting request. The zero value has no limit.
 type meter struct {
-	ctx       context.Context // carries the budget; nil: there is none
-	unawaited bool            // no caller waits for the response
+	ctx           context.Context // carries the budget; nil: there is none
+	unawaited     bool            // no caller waits for the response
+	smallBytesMax int64           // if not zero, the view belongs to ReadSmallTxn
 
 	held    int64 // current size of the response
 	charged int64 // peak of held. Nothing is refunded before the request finishes, so a reservation stays intact
@@ -31,6 +32,9 @@ func (m *meter) building() bool { return !m.unawaited && m.err == nil }
 
 // fits charges the budget for n more bytes without adding them to the response, and reports whether that succeeded.
 func (m *meter) fits(n int64) bool {
+	if m.smallBytesMax > 0 && m.held+n > m.smallBytesMax && m.building() {
+		m.err = ErrNotSmall
+	}
 	if due := m.held + n - m.charged; due > chargeStep && m.ctx != nil && m.building() {
 		m.err = memory.Of(m.ctx).Take(due)
 		m.charged += due

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/store/fair"
 	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
@@ -165,5 +166,37 @@ func TestLeaseKeysAreCharged(t *testing.T) {
 	found, err := s.LeaseKeysContext(ctx, 1)
 	if _, short := errors.AsType[*memory.Error](err); !short || found != nil {
 		t.Errorf("with half the memory: %d keys, %v", len(found), err)
+	}
+}
+
+// TestReadSmallTxn: it stops at its size and at the end of the free scan, and then counts no operation.
+func TestReadSmallTxn(t *testing.T) {
+	const keys = fair.FreeKeys + 1
+	s := newScanTest(t, 1, 0)
+	s.fill(keys, 10)
+	for _, store := range []*Store{s.store.Store, s.memory} {
+		for name, c := range map[string]struct {
+			keys     int
+			bytesMax int64
+			want     error
+		}{"small": {10, 1 << 20, nil}, "large": {100, 8 << 10, ErrNotSmall}, "long": {keys, 1 << 20, ErrNotSmall}} {
+			get := Op{Range: &RangeRequest{Key: scanKey(0), RangeEnd: scanKey(c.keys)}}
+			r := TxnRequest{Success: []Op{get, get}}
+			ctx, charged := accountOf(t, 1<<30)
+			before := store.Counts()
+			got, err := store.ReadSmallTxn(ctx, r, c.bytesMax)
+			if err != c.want || charged() > c.bytesMax {
+				t.Errorf("%s: %v, and %d bytes are charged", name, err, charged())
+			}
+			if err == nil {
+				before.Ranges, before.Txns = before.Ranges+2, before.Txns+1
+				if _, want := store.Measure(ctx, Op{Txn: &r}, 1<<30); got.EncodedBytes() != want {
+					t.Errorf("%s: %d encoded bytes, want %d", name, got.EncodedBytes(), want)
+				}
+			}
+			if after := store.Counts(); after != before {
+				t.Errorf("%s: the counts are %+v, want %+v", name, after, before)
+			}
+		}
 	}
 }

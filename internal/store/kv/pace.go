@@ -47,6 +47,10 @@ func (v *view) pace() bool {
 // awaitTurn waits for a slot without the lock. No disk reader may be open: it could hold a buffer that the slot's
 // holder waits for.
 func (v *view) awaitTurn() bool {
+	if v.meter.smallBytesMax > 0 {
+		v.meter.err = cmp.Or(v.meter.err, ErrNotSmall)
+		return false
+	}
 	v.closeReader()
 	ctx := v.meter.ctx
 	account := memory.Of(ctx)

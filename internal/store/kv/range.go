@@ -23,6 +23,7 @@ func (s *Store) RangeContext(ctx context.Context, r RangeRequest) (RangeResponse
 	}
 	defer v.end()
 	v.meter.ctx = ctx
+	s.counters.ranges.Add(1)
 	response := v.rangeKeys(&r)
 	if err := cmp.Or(v.err, v.meter.err); err != nil {
 		return RangeResponse{}, err
@@ -71,7 +72,6 @@ func (v *view) checkRevision(r *RangeRequest) error {
 // rangeKeys serves a request that has passed Check and checkRevision.
 func (v *view) rangeKeys(r *RangeRequest) RangeResponse {
 	v.ops++
-	v.s.counters.ranges.Add(1)
 	if len(r.RangeEnd) == 0 {
 		return v.rangeKey(r)
 	}

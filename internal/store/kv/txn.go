@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 )
 
 // ReadTxnContext runs a transaction that is read-only (TxnRequest.ReadOnly). For any other it fails with
@@ -11,6 +12,19 @@ import (
 // commands. It charges the response as RangeContext does, and checks ctx between operations. The values in the response
 // belong to the store and must not be changed. Other errors are those of Range and of Compare.
 func (s *Store) ReadTxnContext(ctx context.Context, r TxnRequest) (TxnResponse, error) {
+	return s.readTxn(&r, meter{ctx: ctx})
+}
+
+// ErrNotSmall is returned by ReadSmallTxn.
+var ErrNotSmall = errors.New("kv: the transaction is not small: call ReadTxnContext")
+
+// ReadSmallTxn is ReadTxnContext for a caller that has not reserved the response, because Measure would take as long as
+// the read. It fails with ErrNotSmall before it charges more than bytesMax, or waits for a scan slot.
+func (s *Store) ReadSmallTxn(ctx context.Context, r TxnRequest, bytesMax int64) (TxnResponse, error) {
+	return s.readTxn(&r, meter{ctx: ctx, smallBytesMax: bytesMax})
+}
+
+func (s *Store) readTxn(r *TxnRequest, m meter) (TxnResponse, error) {
 	if !r.ReadOnly() {
 		return TxnResponse{}, ErrNotReadOnly
 	}
@@ -19,9 +33,9 @@ func (s *Store) ReadTxnContext(ctx context.Context, r TxnRequest) (TxnResponse, 
 	}
 	v := s.begin()
 	defer v.end()
-	v.meter.ctx = ctx
+	v.meter = m
 	v.shareReader()
-	response, err := v.txn(&r)
+	response, err := v.txn(r)
 	v.closeReader()
 	if err = cmp.Or(v.err, v.meter.err, err); err != nil {
 		return TxnResponse{}, err
@@ -42,8 +56,11 @@ func (v *view) txn(r *TxnRequest) (*TxnResponse, error) {
 		return nil, err
 	}
 	response, _ := v.applyOps(r, path)
-	if v.ops > 1 {
-		v.s.counters.txns.Add(1)
+	if v.meter.err != ErrNotSmall { // or the next attempt would be counted again
+		v.s.counters.ranges.Add(v.ranges)
+		if v.ops > 1 {
+			v.s.counters.txns.Add(1)
+		}
 	}
 	response.Revision = v.current
 	return response, nil

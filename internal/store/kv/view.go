@@ -17,10 +17,11 @@ type view struct {
 	revisions         // the newest revision that it sees, and the last compaction
 	applying  bool    // it belongs to the command being applied, so the lock it holds is exclusive
 	pinned    bool
-	held      bool  // it holds a reference to the disk
-	ops       int   // number of operations run
-	err       error // a disk error, which invalidates everything that was read
-	meter     meter // of the response
+	held      bool   // it holds a reference to the disk
+	ops       int    // number of operations run
+	ranges    uint64 // those of a transaction that have read a range
+	err       error  // a disk error, which invalidates everything that was read
+	meter     meter  // of the response
 	pacer     pacer
 
 	reads      readWork

@@ -22,6 +22,7 @@ func (v *view) work() int64 { return v.pacer.uncounted + v.pacer.extra }
 
 // rangeInTxn is rangeKeys for an operation of a transaction.
 func (v *view) rangeInTxn(r *RangeRequest) RangeResponse {
+	v.ranges++
 	if !v.applying {
 		return v.rangeKeys(r)
 	}

@@ -133,6 +133,9 @@ func (s *KVService) runTxn(ctx context.Context, r *pb.TxnRequest) (*kv.TxnRespon
 	if err := s.reads.AwaitReadable(ctx, serializable(r)); err != nil {
 		return nil, err
 	}
+	if got, err := s.readSmallTxn(ctx, request); err != kv.ErrNotSmall {
+		return got, err
+	}
 	done, err := s.responses.Reserve(ctx, kv.Op{Txn: request})
 	if err != nil {
 		return nil, err

@@ -20,6 +20,9 @@ const unreservedShare = 8
 // fewKeys is the limit up to which a range that cannot be paged is first read without a reservation.
 const fewKeys = 4
 
+// smallTxnBytes is the memory up to which a read-only transaction is read without a dry run.
+const smallTxnBytes = 256 << 10
+
 // rangeInOrder serves a list: a range of several keys in key order. The keys are in c.Encoded instead of the response.
 func (s *KVService) rangeInOrder(c *callctx.Unary, r kv.RangeRequest) (*pb.RangeResponse, error) {
 	pages, err := ranges.NewPager(c, s.store, r)
@@ -95,4 +98,27 @@ func (s *KVService) rangeUnreserved(ctx context.Context, r kv.RangeRequest) (kv.
 		account.Give(max(0, account.Used()-before))
 	}
 	return got, err
+}
+
+// readSmallTxn reads a transaction without a dry run. After kv.ErrNotSmall the caller reserves, and reads again.
+func (s *KVService) readSmallTxn(ctx context.Context, r *kv.TxnRequest) (*kv.TxnResponse, error) {
+	if s.budget.Held()+smallTxnBytes > s.budget.Capacity()/unreservedShare {
+		return nil, kv.ErrNotSmall
+	}
+	account := memory.Of(ctx)
+	before := account.Used()
+	got, err := s.store.ReadSmallTxn(ctx, *r, smallTxnBytes)
+	if err == kv.ErrNotSmall || etcdapi.IsShortOfMemory(err) {
+		account.Give(max(0, account.Used()-before)) // or the next attempt would need the memory of both
+		return nil, kv.ErrNotSmall
+	}
+	if err != nil {
+		return nil, etcdapi.ClientError(err)
+	}
+	done, err := s.responses.ReserveBytes(ctx, 0, got.EncodedBytes()) // a large response counts for its client's share
+	if err != nil {
+		return nil, err
+	}
+	done()
+	return &got, nil
 }

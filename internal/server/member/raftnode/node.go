@@ -46,6 +46,7 @@ type Store interface {
 	// RangeContext and ReadTxnContext charge the response to the call's account, and Measure says how much that is.
 	RangeContext(ctx context.Context, r kv.RangeRequest) (kv.RangeResponse, error)
 	ReadTxnContext(ctx context.Context, r kv.TxnRequest) (kv.TxnResponse, error)
+	ReadSmallTxn(ctx context.Context, r kv.TxnRequest, bytesMax int64) (kv.TxnResponse, error)
 	Measure(ctx context.Context, op kv.Op, bytesMax int64) (built, encoded int64)
 	// Auth returns the users and their permissions: see kv.Store.Auth.
 	Auth() *auth.State
