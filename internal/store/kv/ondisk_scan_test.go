@@ -60,7 +60,7 @@ func (d *scanDisk) Read() (DiskReader, error) {
 func (r *scanReader) Close() error {
 	r.d.closed++
 	if r.d.fetchers.Load() > 0 {
-		return errors.New("a reader is closed before its fetchers")
+		return errors.Join(errors.New("a reader is closed before its fetchers"), r.DiskReader.Close())
 	}
 	return r.DiskReader.Close()
 }
