@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"runtime"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync"
@@ -21,8 +22,9 @@ import (
 
 // goroutines returns the stacks of the goroutines that this module has started.
 func goroutines() (stacks []string) {
-	buf := make([]byte, 1<<20)
-	for _, stack := range strings.Split(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
+	var all strings.Builder
+	pprof.Lookup("goroutine").WriteTo(&all, 2) // a fixed buffer could cut off the newest goroutines
+	for stack := range strings.SplitSeq(all.String(), "\n\n") {
 		if strings.Contains(stack, "balsa/internal/host") || strings.Contains(stack, "balsa/internal/network/") {
 			stacks = append(stacks, stack)
 		}
@@ -60,6 +62,9 @@ func TestCloseTwice(t *testing.T) {
 	dir := t.TempDir()
 	n, err := openOne(t, dir, &adder{})
 	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Propose(t.Context(), 1); err != nil { // a goroutine that has not run yet shows no package
 		t.Fatal(err)
 	}
 	if len(goroutines()) == 0 {

@@ -77,7 +77,7 @@ func (l *Lagging) ChangeMembers(_ context.Context, c node.Change) error {
 	return nil
 }
 
-// RangeContext and ReadTxnContext count the members.
+// RangeContext, ReadTxnContext and ReadSmallTxn count the members.
 func (l *Lagging) RangeContext(context.Context, kv.RangeRequest) (kv.RangeResponse, error) {
 	return kv.RangeResponse{Count: int64(len(l.cluster().Members))}, nil
 }
@@ -85,6 +85,10 @@ func (l *Lagging) RangeContext(context.Context, kv.RangeRequest) (kv.RangeRespon
 func (l *Lagging) ReadTxnContext(ctx context.Context, _ kv.TxnRequest) (kv.TxnResponse, error) {
 	r, err := l.RangeContext(ctx, kv.RangeRequest{})
 	return kv.TxnResponse{Responses: []kv.OpResponse{{Range: &r}}}, err
+}
+
+func (l *Lagging) ReadSmallTxn(ctx context.Context, r kv.TxnRequest, _ int64) (kv.TxnResponse, error) {
+	return l.ReadTxnContext(ctx, r)
 }
 
 func (*Lagging) Measure(context.Context, kv.Op, int64) (built, encoded int64) { return 0, 0 }
