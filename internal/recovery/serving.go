@@ -3,14 +3,13 @@ package recovery
 import (
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
 // Peer is a server that runs at the address of an old member, and how it identifies itself.
 type Peer struct {
-	peerquery.Lookup
+	lineage.Lookup
 	HasLeader bool // only known of a member of the old cluster
 }
 
@@ -34,7 +33,7 @@ func (p *Plan) ServingCluster(peers []Peer) ID {
 
 // IsStartedRecovery reports whether a server belongs to a cluster that this plan or another one has recovered from the
 // old cluster. A survivor that runs 0.6.0 also responds while it waits for that cluster, but has no configuration.
-func (p *Plan) IsStartedRecovery(server peerquery.Lookup) bool {
+func (p *Plan) IsStartedRecovery(server lineage.Lookup) bool {
 	return lineage.IsRecoveredFrom(server.Cluster, uint64(p.Chosen().Cluster)) && server.Version > 0
 }
 

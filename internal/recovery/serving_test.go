@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -21,7 +20,7 @@ func TestServingCluster(t *testing.T) {
 	p := takeoverPlan(t, takeover)
 	old, rival := p.Chosen().Cluster, p.NewCluster+1
 	peer := func(cluster ID, member raft.NodeID, hasLeader bool) Peer {
-		identity := peerquery.Lookup{Cluster: uint64(cluster), Member: member, Incarnation: uint64(member), Version: 1}
+		identity := lineage.Lookup{Cluster: uint64(cluster), Member: member, Incarnation: uint64(member), Version: 1}
 		return Peer{identity, hasLeader}
 	}
 	wiped := func(p Peer) Peer {

@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
-	"regexp"
+	"slices"
 )
 
 // IsStream reports whether a name leads to a pipe, to a character device, or to an open file descriptor, as /dev/stdout
@@ -33,14 +34,20 @@ func CheckReplaceable(name string) error {
 // linksMax is the number of symbolic links that Linux follows. A longer chain leads nowhere.
 const linksMax = 40
 
-var descriptorDir = regexp.MustCompile(`^/(dev|proc/\d+(/task/\d+)?)/fd$`)
+// isDescriptorDir uses no regular expression, whose package the playground's binary has no room for.
+func isDescriptorDir(dir string) bool {
+	return slices.ContainsFunc([]string{"/dev/fd", "/proc/*/fd", "/proc/*/task/*/fd"}, func(pattern string) bool {
+		matches, _ := path.Match(pattern, dir) // the patterns are valid
+		return matches
+	})
+}
 
 // isDescriptor follows the links itself. os.Stat takes /dev/stdout for a regular file if it is redirected to one.
 func isDescriptor(name string) bool {
 	for range linksMax {
 		dir, _ := filepath.Split(name)
 		dir, err := filepath.EvalSymlinks(dir + ".")
-		if err == nil && descriptorDir.MatchString(dir) {
+		if err == nil && isDescriptorDir(dir) {
 			return true
 		}
 		name, err = os.Readlink(name)

@@ -68,7 +68,7 @@ func Serve(r Responder, form string) (member raft.NodeID, incarnation uint64, la
 	number, _ := strconv.ParseUint(argument, 16, 64)
 	switch {
 	case form == selfForm || form == labelsForm:
-		return self.fields()
+		return fieldsOf(self)
 	case form == doubtForm:
 		return memberIf(r.DoubtsBootstrap(), self.Member), 0, self.Version
 	case form == releaseForm:
@@ -78,9 +78,9 @@ func Serve(r Responder, form string) (member raft.NodeID, incarnation uint64, la
 	case strings.HasPrefix(form, keyForm):
 		return servePin(r, form)
 	case prefix == memberForm:
-		return r.FindID(raft.NodeID(number)).fields()
+		return fieldsOf(r.FindID(raft.NodeID(number)))
 	case prefix == connectedForm:
-		return r.FindConnected(argument).fields()
+		return fieldsOf(r.FindConnected(argument))
 	case prefix == versionForm:
 		if version, isStarted := r.CommandVersion(raft.GroupID(number)); isStarted {
 			return self.Member, self.Incarnation, raft.Index(version)
@@ -102,10 +102,10 @@ func Serve(r Responder, form string) (member raft.NodeID, incarnation uint64, la
 	if group, q, is := parseArchived(form); is {
 		return serveArchived(r.Archived(group, q))
 	}
-	return r.FindAddress(form).fields()
+	return fieldsOf(r.FindAddress(form))
 }
 
-func (l Lookup) fields() (raft.NodeID, uint64, raft.Index) { return l.Member, l.Incarnation, l.Version }
+func fieldsOf(l Lookup) (raft.NodeID, uint64, raft.Index) { return l.Member, l.Incarnation, l.Version }
 
 func memberIf(isFound bool, member raft.NodeID) raft.NodeID {
 	if !isFound {

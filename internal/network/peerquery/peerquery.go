@@ -71,12 +71,7 @@ type Responder interface {
 }
 
 // Lookup is a member, according to the peer's configuration.
-type Lookup struct {
-	Cluster     uint64
-	Member      raft.NodeID // zero if there is none
-	Incarnation uint64      // zero if it is not recorded
-	Version     raft.Index  // the index of the configuration; zero for the initial one
-}
+type Lookup = lineage.Lookup
 
 // Replace asks the leader to give a member a new incarnation. With incarnation zero it changes nothing.
 type Replace struct {

@@ -64,7 +64,7 @@ func current(form string) (wire.Answer, error) {
 // first knows no form, and takes every query for an address.
 func first(form string) (wire.Answer, error) {
 	a := wire.Answer{ClusterID: cluster}
-	a.Member, a.Incarnation, a.At = member{}.FindAddress(form).fields()
+	a.Member, a.Incarnation, a.At = fieldsOf(member{}.FindAddress(form))
 	return a, nil
 }
 

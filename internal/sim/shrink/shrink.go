@@ -3,11 +3,12 @@ package shrink
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode"
 
 	"github.com/balsa-raft/balsa/internal/sim/plan"
 	"github.com/balsa-raft/balsa/internal/sim/record"
@@ -392,7 +393,7 @@ func (s *shrinker) confirm() bool {
 	return true
 }
 
-var digits = regexp.MustCompile(`[0-9]+`)
+func withoutDigits(s string) string { return strings.Join(strings.FieldsFunc(s, unicode.IsDigit), "") }
 
 // isAlike reports whether a run of another seed fails similarly, judging by the first words of the message. Liveness
 // can fail for many unrelated reasons.
@@ -401,7 +402,7 @@ func (s *shrinker) isAlike(t result) bool {
 		return true
 	}
 	first := func(v *record.Violation) string {
-		text := digits.ReplaceAllString(v.Detail, "")
+		text := withoutDigits(v.Detail)
 		return text[:min(len(text), 45)]
 	}
 	return first(t.violation) == first(s.violation)
