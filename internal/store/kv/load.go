@@ -55,6 +55,7 @@ func (l *Loader) grant(id, ttl int64) {
 func (l *Loader) Add(c *Change) error {
 	v := version{
 		create: c.Now.CreateRevision, mod: c.Now.ModRevision, sub: c.Sub, number: c.Now.Version, lease: c.Now.Lease,
+		value: c.Now.Value,
 	}
 	if err := l.check(c.Key, &v); err != nil {
 		return loadError(c.Key, &v, err)
@@ -64,7 +65,7 @@ func (l *Loader) Add(c *Change) error {
 	}
 	l.last, l.current = v.position(), v.mod
 	if l.target != nil && l.target.sorter != nil {
-		return l.target.sorter.add(c.Key, &v, c.Now.Value)
+		return l.target.sorter.add(c.Key, &v)
 	}
 	before, err := l.latest(c.Key)
 	if err == nil {
@@ -73,7 +74,7 @@ func (l *Loader) Add(c *Change) error {
 	if err != nil {
 		return loadError(c.Key, &v, err)
 	}
-	v.value = bytes.Clone(c.Now.Value)
+	v.value = bytes.Clone(v.value)
 	if l.target != nil {
 		return l.target.put(l, c.Key, &before, &v)
 	}
@@ -123,6 +124,8 @@ func (l *Loader) check(key string, v *version) error {
 		return ErrEmptyKey
 	case v.mod < 2 || v.mod > numberMax || v.sub < 0:
 		return errors.New("invalid change")
+	case v.tombstone() && (v.create != 0 || v.lease != 0 || len(v.value) > 0):
+		return errors.New("a delete must have only a revision")
 	case !l.last.before(v.position()):
 		return fmt.Errorf("it comes after change %d of revision %d", l.last.sub, l.last.mod)
 	case v.mod > l.compacted && v.position() != l.last.next() &&
@@ -142,8 +145,6 @@ func checkNext(before, v *version, gaps bool) error {
 		create = v.mod
 	}
 	switch {
-	case v.tombstone() && (v.create != 0 || v.lease != 0 || len(v.value) > 0):
-		return errors.New("a delete must have only a revision")
 	case !v.tombstone() && !possible:
 		return fmt.Errorf("version %d cannot be created at revision %d", v.number, v.create)
 	case gaps:

@@ -18,12 +18,12 @@ type historySorter struct {
 	written version // the last version of key that was kept
 }
 
-func (h *historySorter) add(key string, v *version, value []byte) error {
+func (h *historySorter) add(key string, v *version) error {
 	h.buf = append(h.buf[:0], key...)
 	for _, n := range [...]int64{v.mod, int64(v.sub), v.create, v.number, v.lease} {
 		h.buf = binary.AppendVarint(h.buf, n)
 	}
-	h.buf = append(h.buf, value...)
+	h.buf = append(h.buf, v.value...)
 	return h.Add(h.buf[:len(key)], h.buf[len(key):])
 }
 

@@ -172,6 +172,8 @@ func TestLoaderRejects(t *testing.T) {
 		"deleted what is not there":       {-1, []Change{deleted("a", 2, 0)}},
 		"deleted twice": {-1,
 			[]Change{put("a", 2, 0, 2, 1), deleted("a", 3, 0), deleted("a", 4, 0)}},
+		"a delete with a value": {-1,
+			[]Change{put("a", 2, 0, 2, 1), {Key: "a", Now: Version{ModRevision: 3, Value: []byte("v")}}}},
 		"a version is missing":                  {-1, []Change{put("a", 2, 0, 2, 1), put("a", 3, 0, 2, 3)}},
 		"created at another":                    {-1, []Change{put("a", 2, 0, 2, 1), put("a", 3, 0, 3, 2)}},
 		"created later":                         {9, []Change{put("a", 5, 0, 6, 2)}},
