@@ -35,9 +35,9 @@ func survivor(c *cluster) *member {
 	return c.member(3)
 }
 
-func (m *member) force(id uint64) (contents Folder, done bool) {
+func (m *member) force(id uint64) (contents DataDir, done bool) {
 	m.c.t.Helper()
-	done, err := ForceNewCluster(m.fs, "data", id, func(f Folder) error {
+	done, err := ForceNewCluster(m.fs, "data", id, func(f DataDir) error {
 		contents = f
 		return nil
 	})
@@ -218,7 +218,7 @@ func TestNewClusterRejects(t *testing.T) {
 		m := survivor(c)
 		test.change(m)
 		before := m.fs.String()
-		_, err := ForceNewCluster(m.fs, "data", newID, func(Folder) error {
+		_, err := ForceNewCluster(m.fs, "data", newID, func(DataDir) error {
 			t.Errorf("%s: it is about to be done", test.want)
 			return nil
 		})
@@ -236,7 +236,7 @@ func TestNewClusterIsChecked(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := survivor(c)
 	no := errors.New("the others are well")
-	done, err := ForceNewCluster(m.fs, "data", newID, func(Folder) error { return no })
+	done, err := ForceNewCluster(m.fs, "data", newID, func(DataDir) error { return no })
 	if done || !errors.Is(err, no) {
 		t.Errorf("got %v, %v", done, err)
 	}
@@ -274,7 +274,7 @@ func TestNewClusterFailsAnywhere(t *testing.T) {
 		m.fs = before.KillClone()
 		fault := &memfs.Fault{N: n, Err: syscall.EIO}
 		m.fs.SetHook(fault.Hook)
-		done, err := ForceNewCluster(m.fs, "data", newID, func(Folder) error { return nil })
+		done, err := ForceNewCluster(m.fs, "data", newID, func(DataDir) error { return nil })
 		m.fs.SetHook(nil)
 		if fired = fault.Fired(); fired && err == nil || !fired && !done {
 			t.Fatalf("operation %d fails: %v, and ForceNewCluster returns %v, %v", n, fired, done, err)
@@ -306,7 +306,7 @@ func TestNewClusterCrashesAnywhere(t *testing.T) {
 	c := newCluster(t, 3).startAll()
 	m := survivor(c)
 	before := m.fs
-	force := func() { ForceNewCluster(m.fs, "data", newID, func(Folder) error { return nil }) }
+	force := func() { ForceNewCluster(m.fs, "data", newID, func(DataDir) error { return nil }) }
 	open := func() {
 		if h, err := Open(m.config()); err == nil {
 			h.Close()

@@ -278,9 +278,9 @@ func TestBootstrapFailsAnywhere(t *testing.T) {
 	}
 }
 
-// TestLoadFolder: a state machine gets the commands that the directory's member has applied, each once, and the
+// TestLoadDataDir: a state machine gets the commands that the directory's member has applied, each once, and the
 // directory is unchanged.
-func TestLoadFolder(t *testing.T) {
+func TestLoadDataDir(t *testing.T) {
 	c := compacting(t, 1)
 	m := c.elect(1)
 	session := m.register(SessionLimits{})
@@ -296,7 +296,7 @@ func TestLoadFolder(t *testing.T) {
 	m.kill()
 	before := m.fs.String()
 	got, phases := &recorder{}, map[Phase]bool{}
-	f, err := LoadFolder(m.fs, "data", testGroup, got, func(p Progress) { phases[p.Phase] = p.Done == p.Total })
+	f, err := LoadDataDir(m.fs, "data", testGroup, got, func(p Progress) { phases[p.Phase] = p.Done == p.Total })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -310,10 +310,10 @@ func TestLoadFolder(t *testing.T) {
 	expect(t, "the directory", m.fs.String(), before)
 
 	got = &recorder{fail: syscall.EIO}
-	if _, err := LoadFolder(m.fs, "data", testGroup, got, nil); !errors.Is(err, syscall.EIO) {
-		t.Errorf("the state machine fails, and LoadFolder returns %v", err)
+	if _, err := LoadDataDir(m.fs, "data", testGroup, got, nil); !errors.Is(err, syscall.EIO) {
+		t.Errorf("the state machine fails, and LoadDataDir returns %v", err)
 	}
-	if _, err := LoadFolder(memfs.New(), "data", testGroup, got, nil); err == nil {
+	if _, err := LoadDataDir(memfs.New(), "data", testGroup, got, nil); err == nil {
 		t.Error("a missing directory was loaded")
 	}
 }

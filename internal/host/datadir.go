@@ -36,17 +36,17 @@ func (h *Host) Founders(given raft.Configuration) (raft.Configuration, error) {
 	return datadir.Founders(h.config.FS, h.config.Dir, given)
 }
 
-// Folder describes the contents of a data directory.
+// DataDir describes the contents of a data directory.
 //
 // Definition:
 //
-//	type Folder struct {
+//	type DataDir struct {
 //		Identity
 //		Former []uint64    // its previous cluster IDs, oldest first
 //		Groups []GroupData // ascending by ID
 //		WasForced bool
 //	}
-type Folder = directory.Folder
+type DataDir = directory.DataDir
 
 // GroupData describes one group in a data directory.
 //
@@ -110,16 +110,16 @@ var (
 	ErrNothingToSave = directory.ErrNothingToSave
 )
 
-// ReadFolder inspects the data directory dir, without modifying it.
-func ReadFolder(fsys vfs.FS, dir string) (Folder, error) { return ReadFolderAndLog(fsys, dir, nil) }
+// ReadDataDir inspects the data directory dir, without modifying it.
+func ReadDataDir(fsys vfs.FS, dir string) (DataDir, error) { return ReadDataDirAndLog(fsys, dir, nil) }
 
-// ReadFolderAndLog is ReadFolder, and passes the open WAL to visit, because it would take long to read again.
-func ReadFolderAndLog(fsys vfs.FS, dir string, visit func(*wal.Reader)) (Folder, error) {
+// ReadDataDirAndLog is ReadDataDir, and passes the open WAL to visit, because it would take long to read again.
+func ReadDataDirAndLog(fsys vfs.FS, dir string, visit func(*wal.Reader)) (DataDir, error) {
 	dir, err := datadir.Find(fsys, dir)
 	if err != nil {
-		return Folder{}, err
+		return DataDir{}, err
 	}
-	return directory.ReadFolder(fsys, dir, visit)
+	return directory.ReadDataDir(fsys, dir, visit)
 }
 
 // Begin bootstraps an empty directory for a member with an initial state.
@@ -145,7 +145,7 @@ func Succeed(fsys vfs.FS, dir string, former []uint64, cluster uint64) error {
 }
 
 // ForceNewCluster turns the data directory dir into a single-member cluster with the given ID, if check passes.
-func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folder) error) (done bool, err error) {
+func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(DataDir) error) (done bool, err error) {
 	dir, err = datadir.Find(fsys, dir)
 	if err != nil {
 		return false, err

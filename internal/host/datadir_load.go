@@ -11,15 +11,17 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// LoadFolder loads a group from the data directory dir into an empty state machine: the newest snapshot and all entries
-// after it, as if they were committed. It does not modify the directory, and fails as ReadFolder does. It reports its
-// progress to the callback tell, unless that is nil.
+// LoadDataDir loads a group from the data directory dir into an empty state machine: the newest snapshot and all
+// entries after it, as if they were committed. It does not modify the directory, and fails as ReadDataDir does. It
+// passes its progress to report, unless that is nil.
 //
 // If the newest snapshot has only metadata, the state machine must have the state itself: a copy of the member's.
-func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell func(Progress)) (f Folder, err error) {
+func LoadDataDir(
+	fsys vfs.FS, dir string, id raft.GroupID, machine Machine, report func(Progress),
+) (f DataDir, err error) {
 	progress := func(phase Phase, done, total int64) {
-		if tell != nil {
-			tell(Progress{phase, done, total})
+		if report != nil {
+			report(Progress{phase, done, total})
 		}
 	}
 	dir, err = datadir.Find(fsys, dir)
@@ -27,7 +29,7 @@ func LoadFolder(fsys vfs.FS, dir string, id raft.GroupID, machine Machine, tell 
 		return f, err
 	}
 	err = directory.WithDir(fsys, dir, func(o datadir.Manifest) error {
-		f = Folder{Identity: Identity(o.Identity), Former: o.Former}
+		f = DataDir{Identity: Identity(o.Identity), Former: o.Former}
 		c, err := directory.OpenStored(fsys, dir, o, func(done, total int64) { progress(ReadingLog, done, total) })
 		if err != nil {
 			return err

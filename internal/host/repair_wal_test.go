@@ -74,8 +74,8 @@ func TestMemberWithoutWALDoesNotStart(t *testing.T) {
 			if err := errors.Join(err, lose(m)); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := ReadFolder(m.fs, "data"); !errors.Is(err, ErrCorrupt) {
-				t.Errorf("%s, without %s*: ReadFolder returns %v", name, prefix, err)
+			if _, err := ReadDataDir(m.fs, "data"); !errors.Is(err, ErrCorrupt) {
+				t.Errorf("%s, without %s*: ReadDataDir returns %v", name, prefix, err)
 			}
 			for range 2 { // the first attempt must not leave a new WAL
 				if _, err := Open(m.config()); !errors.Is(err, ErrDataDirLost) {

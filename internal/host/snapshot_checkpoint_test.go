@@ -434,15 +434,15 @@ func TestCheckpointRestoresLostState(t *testing.T) {
 	lost.expectRestores(0)
 }
 
-// TestLoadFolderWithCheckpoint: the directory of a member that stopped before its restore has the whole state.
-func TestLoadFolderWithCheckpoint(t *testing.T) {
+// TestLoadDataDirWithCheckpoint: the directory of a member that stopped before its restore has the whole state.
+func TestLoadDataDirWithCheckpoint(t *testing.T) {
 	c, _, away := lagBehind(t)
 	away.start()
 	away.stalled[PartApplier] = true
 	c.stepUntil(func() bool { return away.first() > 20 }, nil)
 	away.kill()
 	k := &filesMachine{soleMachine: soleMachine{&diskMachine{disk: away.fs}}}
-	if _, err := LoadFolder(away.fs, "data", testGroup, k, nil); err != nil || len(k.commands) != checkpointCommands {
+	if _, err := LoadDataDir(away.fs, "data", testGroup, k, nil); err != nil || len(k.commands) != checkpointCommands {
 		t.Errorf("loaded %d commands: %v", len(k.commands), err)
 	}
 }

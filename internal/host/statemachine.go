@@ -121,7 +121,7 @@ func (m *stateMachine) restoreWhole(r io.Reader, i raft.Index, t raft.Term) erro
 // ErrStateLost is wrapped by errors about a state machine that has lost state which it had synced.
 var ErrStateLost = directory.ErrStateLost
 
-// ErrExternalState is wrapped by the error of LoadFolder if neither the data directory nor the given state machine has
+// ErrExternalState is wrapped by the error of LoadDataDir if neither the data directory nor the given state machine has
 // the state.
 var ErrExternalState = errors.New("the state is not in the data directory: the state machine keeps it in files of " +
 	"its own")

@@ -15,7 +15,7 @@ func (versionedRecorder) Features() Features {
 }
 
 // TestUnknownVersion: a member stops before the first command of a version that its state machine does not support. It
-// does not start from a snapshot that may include such commands, and LoadFolder fails too.
+// does not start from a snapshot that may include such commands, and LoadDataDir fails too.
 func TestUnknownVersion(t *testing.T) {
 	c := newCluster(t, 3)
 	c.versioned = func(id raft.NodeID) bool { return id != 3 }
@@ -50,10 +50,10 @@ func TestUnknownVersion(t *testing.T) {
 		t.Errorf("the new binary starts with its snapshot at version %d, %v", v, err)
 	}
 	m.close()
-	if _, err := LoadFolder(m.fs, "data", testGroup, &recorder{}, nil); err == nil {
+	if _, err := LoadDataDir(m.fs, "data", testGroup, &recorder{}, nil); err == nil {
 		t.Error("the old binary reads the new one's directory")
 	}
-	if _, err := LoadFolder(m.fs, "data", testGroup, versionedRecorder{&recorder{}}, nil); err != nil {
+	if _, err := LoadDataDir(m.fs, "data", testGroup, versionedRecorder{&recorder{}}, nil); err != nil {
 		t.Errorf("the new binary does not read its own directory: %v", err)
 	}
 }

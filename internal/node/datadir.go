@@ -31,7 +31,7 @@ type DataDirInfo struct {
 }
 
 func InspectDataDir(config Config) (DataDirInfo, error) {
-	data, err := host.ReadFolder(config.withDefaults().FS, config.Dir)
+	data, err := host.ReadDataDir(config.withDefaults().FS, config.Dir)
 	if err != nil {
 		return DataDirInfo{}, noDataDir(config.Dir, err)
 	}
@@ -47,7 +47,7 @@ func noDataDir(dir string, err error) error {
 }
 
 // dirInfo converts the host's description of a data directory. Call it before withDefaults, which sets c.FS.
-func (c Config) dirInfo(data host.Folder) (DataDirInfo, error) {
+func (c Config) dirInfo(data host.DataDir) (DataDirInfo, error) {
 	f := DataDirInfo{Dir: c.Dir, Cluster: data.ClusterID, Former: data.Former, Member: data.Member}
 	fsys := c.withDefaults().FS
 	dir, err := datadir.Find(fsys, c.Dir)
@@ -124,7 +124,7 @@ func lastWritten(dir string) (newest time.Time) {
 
 func LoadDataDir[C, R any](config Config, user StateMachine[C, R]) (DataDirInfo, error) {
 	m := newMachine(user)
-	data, err := host.LoadFolder(config.withDefaults().FS, config.Dir, process.SoleGroup, m, config.Progress)
+	data, err := host.LoadDataDir(config.withDefaults().FS, config.Dir, process.SoleGroup, m, config.Progress)
 	if err != nil {
 		return DataDirInfo{}, noDataDir(config.Dir, err)
 	}

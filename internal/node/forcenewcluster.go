@@ -35,7 +35,7 @@ func ForceNewCluster(ctx context.Context, config Config, asked bool) (done bool,
 		return false, fmt.Errorf("balsa: %s belongs to member %x, not to %x", dir, uint64(id.Member), uint64(config.ID))
 	}
 	files := cancelfs.New(ctx, fsys)
-	done, err = host.ForceNewCluster(files, dir, newRand().Uint64()|1, func(data host.Folder) error {
+	done, err = host.ForceNewCluster(files, dir, newRand().Uint64()|1, func(data host.DataDir) error {
 		if err := files.Detach(); err != nil { // once the directory is modified, the call must not be canceled
 			return err
 		}

@@ -49,7 +49,7 @@ func (p *Plan) Apply(fsys vfs.FS, dir string) error {
 		if err := host.ForgetNewCluster(fsys, dir); err != nil { // or an earlier request would suppress this one
 			return err
 		}
-		_, err = host.ForceNewCluster(fsys, dir, uint64(p.NewCluster), func(host.Folder) error { return nil })
+		_, err = host.ForceNewCluster(fsys, dir, uint64(p.NewCluster), func(host.DataDir) error { return nil })
 		if err != nil {
 			return err
 		}

@@ -17,7 +17,7 @@ import (
 func ReadLog(fsys vfs.FS, state datadir.State) (resume.Report, error) {
 	var r resume.Report
 	var reportErr error
-	contents, err := host.ReadFolderAndLog(fsys, state.Dir, func(log *wal.Reader) {
+	contents, err := host.ReadDataDirAndLog(fsys, state.Dir, func(log *wal.Reader) {
 		history, _ := datadir.ReadHistory(fsys, state.Dir, state.Identity) // without it, less can be proved
 		r, reportErr = resume.NewReport(state.Identity, log, raft.Configuration{}, history)
 	})

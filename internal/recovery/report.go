@@ -120,7 +120,7 @@ type Store struct {
 
 // Inspect reports on a data directory, without its state machine.
 func Inspect(fsys vfs.FS, dir string) (Report, error) {
-	f, err := host.ReadFolder(fsys, dir)
+	f, err := host.ReadDataDir(fsys, dir)
 	if err != nil {
 		return Report{}, err
 	}
@@ -134,7 +134,7 @@ func Inspect(fsys vfs.FS, dir string) (Report, error) {
 		}
 		r.Groups = append(r.Groups, g)
 	}
-	s, _ := datadir.Inspect(fsys, dir) // ReadFolder has done so too
+	s, _ := datadir.Inspect(fsys, dir) // ReadDataDir has done so too
 	neverHadState := r.IsEmpty() && !s.Replacing && !r.Corrupt
 	r.Migrated = s.HasEtcdFiles && neverHadState
 	return r, nil

@@ -205,8 +205,8 @@ func (c *cluster) folder(i int) balsa.DataDirInfo {
 	return f
 }
 
-// TestReadFolder: an operator can compare the survivors before choosing one of them.
-func TestReadFolder(t *testing.T) {
+// TestReadDataDir: an operator can compare the survivors before choosing one of them.
+func TestReadDataDir(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	start := time.Now()

@@ -58,7 +58,7 @@ func TestYoungGroupsLosePower(t *testing.T) {
 			m.add(t, 1, i%3+1)
 		}
 		f.hosts[0].Abort()
-		if folder, err := host.ReadFolder(g.disks[1], "data"); err != nil || len(folder.Groups) != groups+1 {
+		if folder, err := host.ReadDataDir(g.disks[1], "data"); err != nil || len(folder.Groups) != groups+1 {
 			t.Errorf("the directory has %d groups: %v", len(folder.Groups), err)
 		}
 	})

@@ -35,7 +35,7 @@ var ErrNothingToSave = errors.New("its log is empty")
 //
 // A flag may be left in place. So if the last start requested a new cluster too, it acts only where that cannot split
 // the cluster, and only if check passes. Otherwise nothing changes and done is false. See ForgetNewCluster.
-func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folder) error) (done bool, err error) {
+func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(DataDir) error) (done bool, err error) {
 	//mutant:later 3 force-locks-a-foreign-directory
 	if _, err := datadir.ReadManifest(fsys, dir); err != nil { // before locking, which would create a file
 		return false, err
@@ -89,11 +89,11 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(Folde
 }
 
 // readSurvivor reads a directory, and fails if it cannot become a new cluster.
-func readSurvivor(fsys vfs.FS, dir string, o datadir.Manifest) (Folder, error) {
+func readSurvivor(fsys vfs.FS, dir string, o datadir.Manifest) (DataDir, error) {
 	//mutant:false forced-rehearsal-becomes-a-cluster
 	if lineage.IsRehearsal(o.ClusterID) { // with another ID, it would accept writes and upload them
 		abort := remedy.Args{File: datadir.AppliedPlanPath(dir), Dir: dir}
-		return Folder{}, errorf("balsa: %s is rehearsing a takeover, and was not changed. %w", dir,
+		return DataDir{}, errorf("balsa: %s is rehearsing a takeover, and was not changed. %w", dir,
 			abort.Show(remedy.AbortRecovery, "Abort the rehearsal first").Err())
 	}
 	// Detect corruption now: afterwards there is no way back to the old cluster.

@@ -35,7 +35,7 @@ func standingIn(fsys vfs.FS, dir string) (standing, error) {
 }
 
 // hasEveryWrite reports whether the old cluster cannot have committed anything that the log lacks.
-func (f Folder) hasEveryWrite(s standing) bool {
+func (f DataDir) hasEveryWrite(s standing) bool {
 	//mutant:true 1 fenced-member-has-every-write
 	//mutant:true 3 forgotten-flag-splits-three-members
 	return s.isIntact && s.provenance == datadir.IsOriginal && f.isInEveryQuorum()
@@ -43,7 +43,7 @@ func (f Folder) hasEveryWrite(s standing) bool {
 
 // mayForceAgain reports whether a repeated request is both safe and of use. A sole voter has a quorum. It gains only if
 // it loses a learner that is not a replica, or if its directory is a copy, which needs a new history.
-func (f Folder) mayForceAgain(s standing) bool {
+func (f DataDir) mayForceAgain(s standing) bool {
 	isOther := func(m raft.Member) bool { return m.ID != f.Member }
 	isPartner := func(m raft.Member) bool {
 		isReplica := m.Target != raft.Voter && m.Suffrage != raft.Voter && m.Data == health.ReplicaLabel
@@ -62,7 +62,7 @@ func (f Folder) mayForceAgain(s standing) bool {
 
 // isInEveryQuorum reports whether the other members can neither commit nor elect without this one, as with two voters.
 // Either half of a joint configuration could: the old one if the change is not committed, and the new one after it.
-func (f Folder) isInEveryQuorum() bool {
+func (f DataDir) isInEveryQuorum() bool {
 	for _, g := range f.Groups {
 		c := g.Configuration
 		self, _ := c.Member(f.Member)
@@ -82,7 +82,7 @@ func (f Folder) isInEveryQuorum() bool {
 }
 
 // recordForced tells a server to start a new history, and whether the old leases can stay.
-func (f Folder) recordForced(fsys vfs.FS, dir string) error {
+func (f DataDir) recordForced(fsys vfs.FS, dir string) error {
 	s, err := standingIn(fsys, dir) // again, because the caller's check may have recorded a doubt
 	if err != nil {
 		return err

@@ -45,7 +45,7 @@ func fenced(t *testing.T, dir string) string {
 // forceInto reports whether it has forced the directory, and what that has recorded.
 func forceInto(t *testing.T, dir string, cluster uint64, check error) (bool, datadir.Forced) {
 	t.Helper()
-	done, err := ForceNewCluster(vfs.OS(), dir, cluster, func(Folder) error { return check })
+	done, err := ForceNewCluster(vfs.OS(), dir, cluster, func(DataDir) error { return check })
 	noError(t, err)
 	forced, err := datadir.ReadForced(vfs.OS(), dir)
 	noError(t, err)
@@ -124,7 +124,7 @@ func TestIsInEveryQuorum(t *testing.T) {
 			}
 			g.Configuration.Members = append(g.Configuration.Members, m)
 		}
-		f := Folder{Identity: Identity{Member: 1}, Groups: []GroupData{g}}
+		f := DataDir{Identity: Identity{Member: 1}, Groups: []GroupData{g}}
 		if got := f.isInEveryQuorum(); got != test.want {
 			t.Errorf("%s: got %v", name, got)
 		}

@@ -28,7 +28,7 @@ func restoreInto(disk *memfs.FS) error {
 }
 
 func force(disk *memfs.FS) error {
-	_, err := ForceNewCluster(disk, "data", 9, func(Folder) error { return nil })
+	_, err := ForceNewCluster(disk, "data", 9, func(DataDir) error { return nil })
 	return err
 }
 
@@ -57,7 +57,7 @@ func TestPowerFailureDuringRestore(t *testing.T) {
 		if m, err := datadir.ReadManifest(disk, "data"); err != nil || m.Restoring {
 			noError(t, restoreInto(disk))
 		}
-		f, err := ReadFolder(disk, "data", nil)
+		f, err := ReadDataDir(disk, "data", nil)
 		noError(t, err)
 		initial, err := datadir.Founders(disk, "data", raft.Configuration{})
 		if err != nil || len(f.Groups) != 1 || len(initial.Members) != 3 {
@@ -76,7 +76,7 @@ func TestPowerFailureDuringForce(t *testing.T) {
 		m, err := datadir.ReadManifest(disk, "data")
 		noError(t, err)
 		noError(t, FinishNewCluster(disk, "data", &m))
-		f, err := ReadFolder(disk, "data", nil)
+		f, err := ReadDataDir(disk, "data", nil)
 		noError(t, err)
 		isNew, members := m.ClusterID == 9, f.Groups[0].Configuration.Members
 		origin := datadir.ReadOrigin(disk, "data", m.ClusterID)

@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-func (f Folder) hasEntries() bool {
+func (f DataDir) hasEntries() bool {
 	for _, g := range f.Groups {
 		if g.Log.Last > 0 {
 			return true
@@ -46,8 +46,8 @@ func (d GroupData) singleMemberSave(id Identity) wal.Save {
 	}
 }
 
-// Folder describes the contents of a data directory.
-type Folder struct {
+// DataDir describes the contents of a data directory.
+type DataDir struct {
 	Identity
 	Former []uint64    // its previous cluster IDs, oldest first
 	Groups []GroupData // ascending by ID
@@ -76,10 +76,10 @@ func (d GroupData) Incomplete() error {
 		`plan"`, datadir.ErrCorrupt, datadir.PublicID(d.ID), d.Log.Last)
 }
 
-// ReadFolder inspects the data directory dir, without modifying it. The error wraps vfs.ErrLocked if a process uses it,
-// and fs.ErrNotExist if it is not a data directory. Corrupt or missing files cause the same error as at a start.
+// ReadDataDir inspects the data directory dir, without modifying it. The error wraps vfs.ErrLocked if a process uses
+// it, and fs.ErrNotExist if it is not a data directory. Corrupt or missing files cause the same error as at a start.
 // visit, unless it is nil, gets the open WAL.
-func ReadFolder(fsys vfs.FS, dir string, visit func(*wal.Reader)) (f Folder, err error) {
+func ReadDataDir(fsys vfs.FS, dir string, visit func(*wal.Reader)) (f DataDir, err error) {
 	err = WithDir(fsys, dir, func(o datadir.Manifest) error {
 		f, err = readDir(fsys, dir, o, visit)
 		return err
@@ -145,8 +145,8 @@ func MissingWAL(dir string) error {
 }
 
 // readDir reads a locked data directory.
-func readDir(fsys vfs.FS, dir string, o datadir.Manifest, visit func(*wal.Reader)) (Folder, error) {
-	f := Folder{Identity: Identity(o.Identity), Former: o.Former}
+func readDir(fsys vfs.FS, dir string, o datadir.Manifest, visit func(*wal.Reader)) (DataDir, error) {
+	f := DataDir{Identity: Identity(o.Identity), Former: o.Former}
 	c, err := OpenStored(fsys, dir, o, nil)
 	if err != nil {
 		return f, err
@@ -159,7 +159,7 @@ func readDir(fsys vfs.FS, dir string, o datadir.Manifest, visit func(*wal.Reader
 }
 
 // ReadGroups adds the groups to f.
-func (c Stored) ReadGroups(f *Folder) error {
+func (c Stored) ReadGroups(f *DataDir) error {
 	log, snapshots := c.Log, c.Snapshots
 	ids, err := StoredGroups(log, snapshots)
 	if err != nil {
@@ -205,7 +205,7 @@ func (c Stored) ReadGroups(f *Folder) error {
 
 // addHostsGroup gives the group of all hosts of balsa.OpenHost its initial members, if other groups have started before
 // it. ForceNewCluster would otherwise leave the lost hosts in it, and no host could ever be added.
-func (c Stored) addHostsGroup(f *Folder) error {
+func (c Stored) addHostsGroup(f *DataDir) error {
 	const hosts, marked raft.GroupID = math.MaxUint64, 1 << 48
 	if !slices.ContainsFunc(f.Groups, func(d GroupData) bool { return d.ID >= marked }) {
 		return nil

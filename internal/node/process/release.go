@@ -68,7 +68,7 @@ func storedMembers(ctx context.Context, c Config, dir datadir.State) (members []
 	if dir.Member == 0 {
 		return nil
 	}
-	contents, _ := host.ReadFolder(cancelfs.New(ctx, c.FS), dir.Dir) // the start reports the error
+	contents, _ := host.ReadDataDir(cancelfs.New(ctx, c.FS), dir.Dir) // the start reports the error
 	for _, g := range contents.Groups {
 		members = append(members, g.Configuration.Members...)
 	}

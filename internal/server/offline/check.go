@@ -211,7 +211,7 @@ func (d *Dir) snapshotNames() (all []snapshot.Meta) {
 
 // consistency finds what checksums cannot: missing and truncated files, and an incomplete repair.
 func (c *checker) consistency() {
-	f, err := host.ReadFolder(readOnly, c.path)
+	f, err := host.ReadDataDir(readOnly, c.path)
 	if c.problem(c.path, err); err != nil {
 		return
 	}

@@ -80,7 +80,7 @@ func (d *Dir) readLog() (*serverLog, error) {
 			}
 		}
 	}
-	f, _ := host.ReadFolder(readOnly, d.path)
+	f, _ := host.ReadDataDir(readOnly, d.path)
 	for _, g := range f.Groups {
 		l.repairing = l.repairing || !g.Log.IsOutgrown()
 		if g.Log.Former.LastIndex == raft.UnknownIndex {

@@ -18,7 +18,7 @@ func TestRehearsalKeepsItsID(t *testing.T) {
 	must(d.Apply(t.Context(), must(recovery.NewPlan([]recovery.Report{must(d.Report())}, o)), ApplyOptions{}))
 	check(must(openMember(t, d, kv.New())).Close())
 
-	_, errForce := host.ForceNewCluster(writable, d.path, 9, func(host.Folder) error { return nil })
+	_, errForce := host.ForceNewCluster(writable, d.path, 9, func(host.DataDir) error { return nil })
 	_, errPlan := recovery.NewPlan([]recovery.Report{must(d.Report())}, recovery.Options{Force: true})
 	for _, err := range []error{errForce, errPlan} {
 		if err == nil || !strings.Contains(err.Error(), "recover abort") {
@@ -36,7 +36,7 @@ func TestDrillStaysADrill(t *testing.T) {
 	d := openCopy(t, dir)
 	force := func(id uint64) {
 		check(host.ForgetNewCluster(writable, d.path))
-		must(host.ForceNewCluster(writable, d.path, id, func(host.Folder) error { return nil }))
+		must(host.ForceNewCluster(writable, d.path, id, func(host.DataDir) error { return nil }))
 	}
 	recoverIt := func() {
 		plan := must(recovery.NewPlan([]recovery.Report{must(d.Report())}, recovery.Options{Force: true, Nonce: 5}))

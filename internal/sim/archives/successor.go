@@ -55,7 +55,7 @@ func (r *run) playSuccessors() error {
 	forced := r.rand.IntN(3) > 0 && !cluster.KeepAlone(r.w) && !leader.Disk.MayReport
 	if forced {
 		disk = leader.Disk.FS.KillClone()
-		_, err := host.ForceNewCluster(disk, cluster.DataDir, r.rand.Uint64(), func(host.Folder) error { return nil })
+		_, err := host.ForceNewCluster(disk, cluster.DataDir, r.rand.Uint64(), func(host.DataDir) error { return nil })
 		if err != nil {
 			return err
 		}

@@ -177,7 +177,7 @@ func verifyFiles(m *cluster.Member, fs *memfs.FS) error {
 	if !HasSummary(m) {
 		return errors.New("the summary of its WAL is corrupt or missing")
 	}
-	dir, err := host.ReadFolder(fs, cluster.DataDir)
+	dir, err := host.ReadDataDir(fs, cluster.DataDir)
 	if err != nil {
 		return err
 	}

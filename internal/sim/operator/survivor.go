@@ -24,7 +24,7 @@ type survivor struct {
 	fs     *memfs.FS
 	rand   *rand.Rand
 	oldLog cluster.Image // its log when the others were lost
-	data   host.Folder   // the description of its data directory at that time
+	data   host.DataDir  // the description of its data directory at that time
 
 	plan *recovery.Plan
 
@@ -66,7 +66,7 @@ func LoseMajority(w *cluster.World) {
 
 // recoverCluster forces a new cluster, and compares its final log with the member's original one.
 func (s *survivor) recoverCluster() (err error) {
-	if s.data, err = host.ReadFolder(s.fs, cluster.DataDir); err != nil {
+	if s.data, err = host.ReadDataDir(s.fs, cluster.DataDir); err != nil {
 		return fmt.Errorf("its data directory cannot be read: %w", err)
 	}
 	if err := s.readKeptIndex(); err != nil {

@@ -80,7 +80,7 @@ func (s *survivor) startOldCluster() (old []*oldMember) {
 		}
 		o := &oldMember{survivor: &survivor{m: m, rand: s.rand, fs: disk.KillClone()}, peers: peers}
 		var err error
-		if o.data, err = host.ReadFolder(o.fs, cluster.DataDir); err != nil || m.Wiped || o.readKeptIndex() != nil {
+		if o.data, err = host.ReadDataDir(o.fs, cluster.DataDir); err != nil || m.Wiped || o.readKeptIndex() != nil {
 			continue
 		}
 		if o.host, err = host.Open(o.config()); err != nil {
@@ -97,7 +97,7 @@ func (s *survivor) startOldCluster() (old []*oldMember) {
 }
 
 func (s *survivor) checkStale(disk *memfs.FS) error {
-	current, err := host.ReadFolder(disk, cluster.DataDir)
+	current, err := host.ReadDataDir(disk, cluster.DataDir)
 	if err != nil || current.Groups[0].Log.Last == s.data.Groups[0].Log.Last {
 		return err
 	}

@@ -72,7 +72,7 @@ func dryRun(ctx context.Context, c *loader.Server, ports *waiting.Ports, dir *da
 	stage := stagefs.New(cancelfs.New(ctx, dir))
 	defer stage.Discard()
 	if c.ForceNew {
-		_, err = host.ForceNewCluster(stage, dir.Dir, rand.Uint64()|1, func(host.Folder) error { return nil })
+		_, err = host.ForceNewCluster(stage, dir.Dir, rand.Uint64()|1, func(host.DataDir) error { return nil })
 	} else {
 		err = host.ForgetNewCluster(stage, dir.Dir)
 	}
