@@ -19,18 +19,19 @@ func FromArchive(
 ) (Result, error) {
 	var from node.ReplayResult
 	var newestUsersErr error
-	result, err := run(ctx, config, o, func(w *workspace) (store kv.DurableStore, err error) {
+	result, err := run(ctx, config, o, func(w *workspace) (_ *kv.Store, err error) {
+		var store kv.DurableStore
 		store, from, err = w.replay(a, t)
 		w.origin = archive.OriginAt(from.History, archive.Point(from.ArchivePoint))
 		if err != nil || o.WithoutUsers {
-			return store, err
+			return store.Store, err
 		}
 		users := usersCheck{workspace: w, archive: a, target: t, from: from, store: store}
 		if err := users.run(o.UsersFrom); err != nil {
-			return kv.DurableStore{}, errors.Join(err, store.Close())
+			return nil, errors.Join(err, store.Close())
 		}
 		newestUsersErr = users.stoppedBy
-		return store, nil
+		return store.Store, nil
 	})
 	result.From, result.NewestUsersErr = from, newestUsersErr
 	return result, err

@@ -73,15 +73,15 @@ type Result struct {
 const portableBytesMax = 32 << 20
 
 // A source loads a state into a store that it opens with w. After an error it leaves nothing open. It may return a
-// small state in memory instead, so its result must be closed with closeStore.
-type source func(w *workspace) (kv.DurableStore, error)
+// small state in memory instead.
+type source func(w *workspace) (*kv.Store, error)
 
 // job is a restore in progress.
 type job struct {
 	Options
 	workspace
 	result   Result
-	store    kv.DurableStore // set by fill, and closed by readBack
+	store    *kv.Store // set by fill, and closed by readBack
 	soleCopy bool
 }
 
@@ -141,32 +141,33 @@ func (j *job) fill(load source) error {
 		return err
 	}
 	want, err := j.detach(store)
-	if _, isOnDisk := store.OnDisk(); !isOnDisk {
+	loaded, isOnDisk := store.OnDisk()
+	if !isOnDisk {
 		if err == nil {
 			j.store, j.result.Content = store, want.Content
 		}
 		return err
 	}
-	err = errors.Join(err, store.Close(), osfile.RemoveAll(j.path(scratchDir)))
+	err = errors.Join(err, loaded.Close(), osfile.RemoveAll(j.path(scratchDir)))
 	if err != nil {
 		return err
 	}
-	store, err = j.reopen()
+	reopened, err := j.reopen()
 	if err != nil {
 		return err
 	}
-	if err := want.Compare(store.Store); err != nil {
-		return errors.Join(err, store.Close())
+	if err := want.Compare(reopened.Store); err != nil {
+		return errors.Join(err, reopened.Close())
 	}
-	j.store, j.result.Content = store, want.Content
-	j.soleCopy = !j.Memory && (j.Options.soleCopy || store.Size() > portableBytesMax)
+	j.store, j.result.Content = reopened.Store, want.Content
+	j.soleCopy = !j.Memory && (j.Options.soleCopy || reopened.Size() > portableBytesMax)
 	return nil
 }
 
 // detach turns the source's state into that of a new cluster.
-func (j *job) detach(store kv.DurableStore) (detach.Summary, error) {
+func (j *job) detach(store *kv.Store) (detach.Summary, error) {
 	if j.Check != nil {
-		if err := j.Check(store.Store); err != nil {
+		if err := j.Check(store); err != nil {
 			return detach.Summary{}, err
 		}
 	}
@@ -179,15 +180,15 @@ func (j *job) detach(store kv.DurableStore) (detach.Summary, error) {
 		j.Raise = cmp.Or(j.Raise, Bump(revision, j.Above))
 		j.result.Raised = j.Raise
 	}
-	return detach.Store(store.Store, j.History)
+	return detach.Store(store, j.History)
 }
 
 // readBack writes the store as a snapshot, and closes it.
 func (j *job) readBack(w io.Writer) error {
-	if j.store.Store == nil { // InitDataDir also calls it after an error
+	if j.store == nil { // InitDataDir also calls it after an error
 		return nil
 	}
-	r := j.snapshot(j.store.Store, j.Verifying)
+	r := j.snapshot(j.store, j.Verifying)
 	_, err := io.CopyBuffer(w, r, make([]byte, pipeBytes))
 	r.Close()
 	err = errors.Join(err, closeStore(j.store))

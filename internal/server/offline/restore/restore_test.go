@@ -41,12 +41,12 @@ func member(t *testing.T, id balsa.NodeID) node.Config {
 
 // applying is a source that applies commands to an empty store.
 func applying(commands ...kv.Command) source {
-	return func(w *workspace) (kv.DurableStore, error) {
+	return func(w *workspace) (*kv.Store, error) {
 		s, err := w.open()
 		if err != nil {
-			return s, err
+			return nil, err
 		}
-		return s, s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
+		return s.Store, s.Apply(func(yield func(balsa.Entry[kv.Command, kv.Response]) bool) {
 			for i, c := range commands {
 				yield(balsa.NewEntry[kv.Command, kv.Response](balsa.Index(i+7), 3, c, nil))
 			}
@@ -261,9 +261,11 @@ func TestOriginAndDrill(t *testing.T) {
 func TestCorruptStoreFailsVerification(t *testing.T) {
 	t.Parallel()
 	config := member(t, 1)
-	_, err := run(t.Context(), config, Options{soleCopy: true}, func(w *workspace) (kv.DurableStore, error) {
+	_, err := run(t.Context(), config, Options{soleCopy: true}, func(w *workspace) (*kv.Store, error) {
 		s, err := applying(put("a"))(w)
-		check(t, err, s.Sync())
+		check(t, err)
+		durable, _ := s.OnDisk()
+		check(t, durable.Sync())
 		blobs, _ := filepath.Glob(w.path("store/*/*.blob"))
 		b, err := os.ReadFile(blobs[0])
 		b[3]++

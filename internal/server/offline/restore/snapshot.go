@@ -48,11 +48,11 @@ func isSmallFile(path string) bool {
 }
 
 // load is a source.
-func (s Snapshot) load(w *workspace) (kv.DurableStore, error) {
+func (s Snapshot) load(w *workspace) (*kv.Store, error) {
 	needsChecksum := !s.SkipHashCheck && isFileWithoutChecksum(s.Path)
 	store, err := s.read(w)
 	if err != nil {
-		return kv.DurableStore{}, &SourceError{Err: err, NeedsChecksum: needsChecksum}
+		return nil, &SourceError{Err: err, NeedsChecksum: needsChecksum}
 	}
 	return store, nil
 }
@@ -62,7 +62,7 @@ func isFileWithoutChecksum(path string) bool {
 	return err == nil && !info.IsDir() && !etcddata.HasChecksum(info.Size())
 }
 
-func (s Snapshot) read(w *workspace) (kv.DurableStore, error) {
+func (s Snapshot) read(w *workspace) (*kv.Store, error) {
 	inSource := false
 	open := func(source string, _ int64) (kv.Disk, error) {
 		inSource = source != ""
@@ -74,54 +74,52 @@ func (s Snapshot) read(w *workspace) (kv.DurableStore, error) {
 		}
 		return w.openDisk()
 	}
-	read, info, err := backup.Read(s.Path, backup.Options{
+	store, info, err := backup.Read(s.Path, backup.Options{
 		WAL: s.EtcdWAL, OpenDisk: open, SkipHash: true, SkipHistory: s.skipHistory, Progress: s.Progress,
 	})
 	if err != nil && s.Fallback != nil {
 		return s.loadFallback(w, err)
 	}
 	if err != nil {
-		return kv.DurableStore{}, err
+		return nil, err
 	}
 	if s.OnRead != nil {
 		s.OnRead(info)
 	}
-	store, _ := read.OnDisk()
 	switch {
 	case info.Kind == backup.EtcdFile && !info.Verified && !s.SkipHashCheck:
-		return kv.DurableStore{}, errors.Join(ErrNoChecksum, closeStore(store))
+		return nil, errors.Join(ErrNoChecksum, closeStore(store))
 	case !inSource:
 		return store, nil
 	}
-	defer store.Close()
-	return w.copy(store.Store, s.Progress)
+	defer closeStore(store)
+	return w.copy(store, s.Progress)
 }
 
-func (s Snapshot) loadFallback(w *workspace, cause error) (kv.DurableStore, error) {
+func (s Snapshot) loadFallback(w *workspace, cause error) (*kv.Store, error) {
 	if err := w.clear(); err != nil { // the first attempt may have loaded a part of the source
-		return kv.DurableStore{}, errors.Join(cause, err)
+		return nil, errors.Join(cause, err)
 	}
 	read, err := s.Fallback(cause, w.path(scratchDir))
 	if err != nil {
-		return kv.DurableStore{}, err
+		return nil, err
 	}
-	store, _ := read.OnDisk()
-	defer store.Close()
+	defer closeStore(read)
 	return w.copy(read, s.Progress)
 }
 
 // copy loads a store whose files belong to the source.
-func (w *workspace) copy(from *kv.Store, progress func(done, total int64)) (kv.DurableStore, error) {
+func (w *workspace) copy(from *kv.Store, progress func(done, total int64)) (*kv.Store, error) {
 	to, err := w.open()
 	if err != nil {
-		return to, err
+		return nil, err
 	}
 	r := w.snapshot(from, progress)
 	defer r.Close()
 	if err := to.Restore(r); err != nil {
-		return kv.DurableStore{}, errors.Join(err, to.Close())
+		return nil, errors.Join(err, to.Close())
 	}
-	return to, nil
+	return to.Store, nil
 }
 
 // OpenCopy is disk.OpenCopy for the store in a data directory. It fails if that is missing.

@@ -46,7 +46,7 @@ func (s Survivor) keepOldFiles() error {
 
 // Create creates the data directory of the survivor whose state is kept.
 func (s Survivor) Create(ctx context.Context, state *kv.Store, members raft.Configuration, o Options) error {
-	return s.create(ctx, members, o, func(w *workspace) (kv.DurableStore, error) { return w.copy(state, o.Verifying) })
+	return s.create(ctx, members, o, func(w *workspace) (*kv.Store, error) { return w.copy(state, o.Verifying) })
 }
 
 // CreateFromArchive is Create with the newest state in a history, which must reach the target's index. The old cluster
@@ -64,10 +64,10 @@ func (s Survivor) CreateFromArchive(
 			target.Index = max(target.Index, r.To.Index)
 		}
 	}
-	return s.create(ctx, members, o, func(w *workspace) (kv.DurableStore, error) {
+	return s.create(ctx, members, o, func(w *workspace) (*kv.Store, error) {
 		store, from, err := w.replay(a, target)
 		w.origin.Index, w.origin.Term = uint64(from.Index), uint64(from.Term)
-		return store, err
+		return store.Store, err
 	})
 }
 

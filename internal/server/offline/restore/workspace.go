@@ -97,12 +97,12 @@ func (w *workspace) reopen() (kv.DurableStore, error) {
 	return openStore(d)
 }
 
-// closeStore also accepts a store in memory: see source.
-func closeStore(store kv.DurableStore) error {
-	if _, isOnDisk := store.OnDisk(); !isOnDisk {
-		return nil
+// closeStore closes the disk of a store, if it has one.
+func closeStore(store *kv.Store) error {
+	if durable, isOnDisk := store.OnDisk(); isOnDisk {
+		return durable.Close()
 	}
-	return store.Close()
+	return nil
 }
 
 func openStore(d kv.Disk) (kv.DurableStore, error) {
