@@ -6,7 +6,9 @@
 //  1. The source is loaded into the store. The store is told that a new history is due, and is closed.
 //  2. The store is reopened and compared with what was loaded. All of it is read back as a snapshot, which verifies
 //     every block's checksum. The snapshot's bytes depend only on the state, and determine the cluster ID.
-//  3. The store is synced, the origin is recorded, and datadir.Install moves the files into place.
+//  3. The origin is recorded, all files are synced, and datadir.Install moves them into place.
+//
+// Nothing in the subdirectory is synced before step 3: after a crash it is deleted, whatever it contains.
 //
 // A small snapshot file needs no disk store. It is loaded into memory, and written as the same snapshot.
 package restore
@@ -15,6 +17,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"time"
 
@@ -26,6 +29,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
+	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -99,24 +103,34 @@ func Bump(revision, above int64) int64 {
 // build creates a complete data directory in config.Dir, which is temporary.
 func build(ctx context.Context, config node.Config, o Options, load source) (Result, error) {
 	j := &job{Options: o, workspace: workspace{ctx: ctx, dir: config.Dir}}
-	return j.run(load, func(s node.InitialState) error { return node.InitDataDir(config, s) })
+	return j.run(cmp.Or(config.FS, vfs.OS()), load, func(unsynced vfs.FS, s node.InitialState) error {
+		config.FS = unsynced
+		return node.InitDataDir(config, s)
+	})
 }
 
-// run loads the state, and has initDir create the rest of the data directory.
-func (j *job) run(load source, initDir func(node.InitialState) error) (Result, error) {
+// run loads the state, has initDir create the rest of the data directory, and makes all of it durable with fsys.
+func (j *job) run(fsys vfs.FS, load source, initDir func(unsynced vfs.FS, s node.InitialState) error) (Result, error) {
+	if err := fsys.MkdirAll(j.dir); err != nil { // syncTree does not sync the parents
+		return Result{}, fmt.Errorf("create the data directory: %w", err)
+	}
+	unsynced := nosyncfs.OS()
 	var rejected error
-	err := initDir(node.InitialState{Write: j.readBack, Install: func() (bool, error) {
+	err := initDir(unsynced, node.InitialState{Write: j.readBack, Install: func() (bool, error) {
 		rejected = j.fill(load)
 		return j.soleCopy, rejected
 	}})
 	if err != nil {
 		return Result{}, cmp.Or(context.Cause(j.ctx), rejected, err)
 	}
-	return j.result, j.identify()
+	if err := j.identify(unsynced); err != nil {
+		return Result{}, err
+	}
+	return j.result, syncTree(fsys, j.dir)
 }
 
 // identify records the new cluster's ID and origin.
-func (j *job) identify() (err error) {
+func (j *job) identify(fsys vfs.FS) (err error) {
 	r := &j.result
 	r.Cluster, _, err = balsa.DataDirOwner(j.dir)
 	if err != nil {
@@ -126,12 +140,12 @@ func (j *job) identify() (err error) {
 		j.previousIDs, j.cluster = []uint64{r.Cluster}, lineage.Drill(r.Cluster)
 	}
 	if j.cluster != 0 {
-		r.Cluster, err = j.cluster, host.Succeed(vfs.OS(), j.dir, j.previousIDs, j.cluster)
+		r.Cluster, err = j.cluster, host.Succeed(fsys, j.dir, j.previousIDs, j.cluster)
 	}
 	if j.Named {
 		j.origin.Kind = datadir.RestoredByName
 	}
-	return errors.Join(err, j.origin.Write(vfs.OS(), j.dir, r.Cluster))
+	return errors.Join(err, j.origin.Write(fsys, j.dir, r.Cluster))
 }
 
 // fill builds the store, and reopens it if it is on disk.
@@ -195,5 +209,5 @@ func (j *job) readBack(w io.Writer) error {
 	if err != nil || !j.soleCopy {
 		return errors.Join(err, j.clear())
 	}
-	return j.syncStore()
+	return nil
 }

@@ -1,12 +1,14 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
 	"path/filepath"
 
 	"github.com/balsa-raft/balsa/internal/base/osfile"
+	"github.com/balsa-raft/balsa/internal/base/parallel"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -47,27 +49,42 @@ func (w *workspace) clear() error {
 func (w *workspace) options(name string) disk.Options {
 	return disk.Options{
 		Dir: w.path(name), SortDir: w.dir, CacheBytes: blockCacheBytes, MemtableBytes: memtableBytes,
-		UnsafeNoFsync: !w.inPlace, // a restore that is interrupted starts over; see syncStore
+		UnsafeNoFsync: !w.inPlace, // a restore that is interrupted starts over; see syncTree
 	}
 }
 
-// syncStore makes the store's files durable. One fsync for each flush would leave the disk and the CPU idle in turn.
-func (w *workspace) syncStore() error {
-	return errors.Join(filepath.WalkDir(w.path(storeDir), func(path string, e fs.DirEntry, err error) error {
-		var f vfs.File
-		if err == nil && e.IsDir() {
-			err = vfs.OS().SyncDir(path)
-		} else if err == nil {
-			f, err = vfs.OS().Open(path)
-			if err == nil {
-				err = errors.Join(f.Sync(), f.Close())
-			}
+// syncTree makes a directory and everything in it durable. An fsync after each step would leave the disk and the CPU
+// idle in turn.
+func syncTree(fsys vfs.FS, dir string) error {
+	var syncs []func() error
+	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return err
 		}
-		if errors.Is(err, fs.ErrNotExist) { // an open store has deleted it
-			return nil
+		if e.IsDir() {
+			syncs = append(syncs, func() error { return fsys.SyncDir(path) })
+		} else {
+			syncs = append(syncs, func() error { return syncFile(fsys, path) })
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return parallel.Each(syncs, func(part []func() error) (err error) { // they can share the commits of a journal
+		for _, sync := range part {
+			err = cmp.Or(err, sync())
 		}
 		return err
-	}), vfs.OS().SyncDir(w.dir))
+	})
+}
+
+func syncFile(fsys vfs.FS, path string) error {
+	f, err := fsys.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
 }
 
 func (w *workspace) openDisk() (kv.Disk, error) { return disk.Open(w.options(storeDir)) }
