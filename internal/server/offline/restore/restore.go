@@ -8,7 +8,7 @@
 //     every block's checksum. The snapshot's bytes depend only on the state, and determine the cluster ID.
 //  3. The origin is recorded, all files are synced, and datadir.Install moves them into place.
 //
-// Nothing in the subdirectory is synced before step 3: after a crash it is deleted, whatever it contains.
+// Nothing in the subdirectory has to be durable before step 3: after a crash it is deleted, whatever it contains.
 //
 // A small snapshot file needs no disk store. It is loaded into memory, and written as the same snapshot.
 package restore
@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/balsa-raft/balsa"
@@ -84,6 +85,7 @@ type source func(w *workspace) (*kv.Store, error)
 type job struct {
 	Options
 	workspace
+	files    vfs.FS // makes the result durable
 	result   Result
 	store    *kv.Store // set by fill, and closed by readBack
 	soleCopy bool
@@ -102,16 +104,16 @@ func Bump(revision, above int64) int64 {
 
 // build creates a complete data directory in config.Dir, which is temporary.
 func build(ctx context.Context, config node.Config, o Options, load source) (Result, error) {
-	j := &job{Options: o, workspace: workspace{ctx: ctx, dir: config.Dir}}
-	return j.run(cmp.Or(config.FS, vfs.OS()), load, func(unsynced vfs.FS, s node.InitialState) error {
+	j := &job{Options: o, workspace: workspace{ctx: ctx, dir: config.Dir}, files: cmp.Or(config.FS, vfs.OS())}
+	return j.run(load, func(unsynced vfs.FS, s node.InitialState) error {
 		config.FS = unsynced
 		return node.InitDataDir(config, s)
 	})
 }
 
-// run loads the state, has initDir create the rest of the data directory, and makes all of it durable with fsys.
-func (j *job) run(fsys vfs.FS, load source, initDir func(unsynced vfs.FS, s node.InitialState) error) (Result, error) {
-	if err := fsys.MkdirAll(j.dir); err != nil { // syncTree does not sync the parents
+// run loads the state, has initDir create the rest of the data directory, and makes all of it durable.
+func (j *job) run(load source, initDir func(unsynced vfs.FS, s node.InitialState) error) (Result, error) {
+	if err := j.files.MkdirAll(j.dir); err != nil { // syncTree does not sync the parents
 		return Result{}, fmt.Errorf("create the data directory: %w", err)
 	}
 	unsynced := nosyncfs.OS()
@@ -126,7 +128,7 @@ func (j *job) run(fsys vfs.FS, load source, initDir func(unsynced vfs.FS, s node
 	if err := j.identify(unsynced); err != nil {
 		return Result{}, err
 	}
-	return j.result, syncTree(fsys, j.dir)
+	return j.result, syncTree(j.files, j.dir)
 }
 
 // identify records the new cluster's ID and origin.
@@ -202,10 +204,16 @@ func (j *job) readBack(w io.Writer) error {
 	if j.store == nil { // InitDataDir also calls it after an error
 		return nil
 	}
+	var syncing sync.WaitGroup
+	var errSync error
+	if j.soleCopy {
+		syncing.Go(func() { errSync = syncOpenStore(j.files, j.path(storeDir)) })
+	}
 	r := j.snapshot(j.store, j.Verifying)
 	_, err := io.CopyBuffer(w, r, make([]byte, pipeBytes))
 	r.Close()
-	err = errors.Join(err, closeStore(j.store))
+	syncing.Wait()
+	err = errors.Join(err, errSync, closeStore(j.store))
 	if err != nil || !j.soleCopy {
 		return errors.Join(err, j.clear())
 	}

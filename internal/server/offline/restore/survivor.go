@@ -73,8 +73,8 @@ func (s Survivor) CreateFromArchive(
 
 func (s Survivor) create(ctx context.Context, members raft.Configuration, o Options, load source) error {
 	w := workspace{ctx: ctx, dir: s.Dir, origin: s.Origin, cluster: s.Cluster, previousIDs: s.Former}
-	j := &job{Options: o, workspace: w}
-	_, err := j.run(vfs.OS(), load, func(unsynced vfs.FS, initial node.InitialState) error {
+	j := &job{Options: o, workspace: w, files: vfs.OS()}
+	_, err := j.run(load, func(unsynced vfs.FS, initial node.InitialState) error {
 		// balsa.InitDataDir cannot list a learner that awaits its promotion.
 		_, err := host.Begin(unsynced, s.Dir, host.Beginning{
 			Group: process.SoleGroup, ID: s.ID, ClusterID: node.Config{Members: []node.Member{{ID: s.ID}}}.Cluster(),

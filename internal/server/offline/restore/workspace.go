@@ -79,6 +79,18 @@ func syncTree(fsys vfs.FS, dir string) error {
 	})
 }
 
+// syncOpenStore lets the disk write most of a store while that is read back, so that syncTree finds little to do. It
+// skips what it cannot open, because the store deletes files. The error of a sync counts: no later one may repeat it.
+func syncOpenStore(fsys vfs.FS, dir string) error {
+	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
+		f, err := fsys.Open(path)
+		if err != nil {
+			return nil
+		}
+		return errors.Join(f.Sync(), f.Close())
+	})
+}
+
 func syncFile(fsys vfs.FS, path string) error {
 	f, err := fsys.Open(path)
 	if err != nil {
