@@ -38,14 +38,15 @@ func FindCommand(command []string) error {
 
 // RunCommand runs a command with additional environment variables. When ctx is done or the lock is lost, it stops the
 // command and all processes that it has started, and waits for them. lock may be zero.
-func (a *App) RunCommand(ctx context.Context, command, environ []string, lock job.Lock) (job.Result, error) {
+func (a *App) RunCommand(
+	ctx context.Context, runner *job.Runner, command, environ []string, lock job.Lock,
+) (job.Result, error) {
 	stop := make(chan os.Signal, 1)
 	defer context.AfterFunc(ctx, func() {
 		cause, _ := errors.AsType[StopSignal](context.Cause(ctx)) // any other cause leaves the signal nil
 		stop <- cause.Signal
 	})()
-	return job.Run(job.Command{
-		Args: command, Env: slices.Concat(a.Environ(), environ), Stdout: a.Stdout, Stderr: a.Stderr,
-		KillDelay: killDelay, Stop: stop, Lock: lock,
+	return runner.Run(job.Command{
+		Args: command, Env: slices.Concat(a.Environ(), environ), KillDelay: killDelay, Stop: stop, Lock: lock,
 	})
 }

@@ -18,8 +18,7 @@ import (
 
 // Command describes a job.
 type Command struct {
-	Args, Env      []string
-	Stdout, Stderr io.Writer
+	Args, Env []string
 	// KillDelay is the time between SIGTERM and SIGKILL.
 	KillDelay time.Duration
 	// Stop has the signal that the program has received. The command gets it too, and may take any time to exit. If the
@@ -68,8 +67,8 @@ type order struct {
 	TTL    time.Duration
 }
 
-// Run runs a command, and waits until its job has ended.
-func Run(c Command) (Result, error) {
+// Run runs a command, and waits until its job has ended. It may be called once.
+func (r *Runner) Run(c Command) (Result, error) {
 	path, err := exec.LookPath(c.Args[0])
 	if err != nil {
 		return Result{}, err
@@ -84,7 +83,7 @@ func Run(c Command) (Result, error) {
 	orders, done := make(chan order), make(chan struct{})
 	defer close(done)
 	go c.sendOrders(orders, done)
-	return run(s, c.Stdout, c.Stderr, orders)
+	return r.run(s, orders)
 }
 
 func (c Command) sendOrders(orders chan<- order, done <-chan struct{}) {

@@ -21,8 +21,7 @@ func TestMain(m *testing.M) {
 	proctest.RunMain(func() {
 		ttl, _ := time.ParseDuration(os.Args[1])
 		j := newJob("LOCK="+strconv.Itoa(os.Getpid()), daemon+"sleep 100", ttl)
-		j.Stdout = os.Stdout
-		Run(j.Command)
+		j.run(os.Stdout)
 	})
 	m.Run()
 }
@@ -57,14 +56,19 @@ func lockedJob(t *testing.T, script string) *testJob {
 	return newJob("LOCK="+t.TempDir(), script, time.Hour)
 }
 
+func (j *testJob) run(stdout io.Writer) (Result, error) {
+	r := NewRunner(stdout, nil)
+	defer r.Close()
+	return r.Run(j.Command)
+}
+
 func (j *testJob) start(t *testing.T) {
 	var w *os.File
 	j.out, w = newOutput(t)
-	j.Stdout = w
 	go func() {
 		defer close(j.ended)
 		defer w.Close()
-		j.result, j.err = Run(j.Command)
+		j.result, j.err = j.run(w)
 	}()
 }
 
@@ -172,8 +176,16 @@ func TestFailedStart(t *testing.T) {
 	if err := os.WriteFile(j.Args[0], nil, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Run(j.Command); err == nil || !strings.Contains(err.Error(), j.Args[0]) {
+	if _, err := j.run(nil); err == nil || !strings.Contains(err.Error(), j.Args[0]) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestUnusedSupervisorEnds(t *testing.T) {
+	r := NewRunner(nil, nil)
+	r.Close()
+	if err := syscall.Kill(r.supervisor.Process.Pid, 0); err != syscall.ESRCH {
+		t.Errorf("a signal to the supervisor after Close: %v", err)
 	}
 }
 

@@ -29,41 +29,68 @@ type report struct {
 	StartError string
 }
 
-// run sends the spec and then the orders to a supervisor. The socket is the supervisor's standard input, because any
-// other descriptor could hide one that the command is meant to inherit.
-func run(s spec, stdout, stderr io.Writer, orders <-chan order) (Result, error) {
+// Runner runs one job.
+type Runner struct {
+	supervisor *exec.Cmd
+	// socket is the supervisor's standard input, because any other descriptor could hide one that the command is meant
+	// to inherit.
+	socket *os.File
+	err    error // why there is no supervisor
+}
+
+// NewRunner returns a runner whose command has these outputs. The caller closes it. It starts the supervisor, which
+// takes longer than many commands: call it before waiting for a lock, so that the lock is not held meanwhile.
+func NewRunner(stdout, stderr io.Writer) *Runner {
 	own, other, err := socketPair()
 	if err != nil {
-		return Result{}, err
+		return &Runner{err: err}
 	}
-	defer own.Close()
+	defer other.Close()
 	cmd := &exec.Cmd{Path: executable(), Args: []string{supervisorName}, Stdin: other, Stdout: stdout, Stderr: stderr}
-	err = cmd.Start()
-	other.Close()
-	if err != nil {
+	if err := cmd.Start(); err != nil {
+		own.Close()
 		// Without %w: the advice for that cause is about the data directory.
-		return Result{}, fmt.Errorf("cannot start the supervisor of the command: %v", err)
+		return &Runner{err: fmt.Errorf("cannot start the supervisor of the command: %v", err)}
+	}
+	return &Runner{supervisor: cmd, socket: own}
+}
+
+// Close ends a supervisor that has not got a command. It must not be called during Run.
+func (r *Runner) Close() {
+	if r.err != nil {
+		return
+	}
+	// After Run, both calls fail and have no effect.
+	_ = r.supervisor.Process.Kill()
+	_ = r.supervisor.Wait()
+	r.socket.Close()
+}
+
+// run sends the spec and then the orders to the supervisor.
+func (r *Runner) run(s spec, orders <-chan order) (Result, error) {
+	if r.err != nil {
+		return Result{}, r.err
 	}
 	go func() {
-		encoder := gob.NewEncoder(own)
+		encoder := gob.NewEncoder(r.socket)
 		encoder.Encode(s) // if the supervisor has died, Decode fails too
 		for o := range orders {
 			encoder.Encode(o)
 		}
 	}()
-	var r report
-	if gob.NewDecoder(own).Decode(&r) != nil {
+	var ended report
+	if gob.NewDecoder(r.socket).Decode(&ended) != nil {
 		if s.hasLock() {
 			killByVariable(s.LockVariable)
 		}
 		return Result{}, fmt.Errorf("the supervisor of the command has died (%v): check what the command has done, "+
-			"and that none of its processes is left", cmd.Wait())
+			"and that none of its processes is left", r.supervisor.Wait())
 	}
-	cmd.Wait() // the report has the result
-	if r.StartError != "" {
-		return Result{}, errors.New(r.StartError)
+	r.supervisor.Wait() // the report has the result
+	if ended.StartError != "" {
+		return Result{}, errors.New(ended.StartError)
 	}
-	return r.Result, nil
+	return ended.Result, nil
 }
 
 func socketPair() (a, b *os.File, _ error) {

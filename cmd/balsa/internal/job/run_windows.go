@@ -35,7 +35,16 @@ type tree struct {
 	object  uintptr
 }
 
-func run(s spec, stdout, stderr io.Writer, orders <-chan order) (Result, error) {
+// Runner runs one job.
+type Runner struct{ stdout, stderr io.Writer }
+
+// NewRunner returns a runner whose command has these outputs. The caller closes it.
+func NewRunner(stdout, stderr io.Writer) *Runner { return &Runner{stdout, stderr} }
+
+// Close does nothing, because there is no supervisor process.
+func (*Runner) Close() {}
+
+func (runner *Runner) run(s spec, orders <-chan order) (Result, error) {
 	object, _, err := createJobObject.Call(0, 0)
 	if object == 0 {
 		return Result{}, fmt.Errorf("cannot create a job object for the command: %w", err)
@@ -49,7 +58,7 @@ func run(s spec, stdout, stderr io.Writer, orders <-chan order) (Result, error) 
 	if err := t.setLimits(limits | killOnClose); err != nil {
 		return Result{}, err
 	}
-	cmd := s.command(stdout, stderr)
+	cmd := s.command(runner.stdout, runner.stderr)
 	if err := t.start(cmd); err != nil {
 		return Result{}, err
 	}

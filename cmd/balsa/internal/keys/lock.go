@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/job"
 	"github.com/balsa-raft/balsa/internal/server/api/concurrency"
 	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
@@ -41,13 +42,16 @@ environment has the lock's key and revision in ETCD_LOCK_KEY and ETCD_LOCK_REV.`
 			if ttl < 1 {
 				return cli.InputError("--ttl %d: it must be at least 1 second", ttl)
 			}
+			var runner *job.Runner
 			if len(args) > 1 {
 				if err := cli.FindCommand(args[1:]); err != nil {
 					return err
 				}
+				runner = job.NewRunner(a.Stdout, a.Stderr)
+				defer runner.Close()
 			}
 			return withSession(cmd.Context(), a, c, ttl, func(h *client.Session) error {
-				return runLock(a, h, args[0], args[1:])
+				return runLock(a, h, args[0], runner, args[1:])
 			})
 		},
 	}
@@ -74,7 +78,7 @@ func withSession(ctx context.Context, a *cli.App, c *client.Client, ttl int64, d
 	return err
 }
 
-func runLock(a *cli.App, h *client.Session, name string, command []string) error {
+func runLock(a *cli.App, h *client.Session, name string, runner *job.Runner, command []string) error {
 	got, err := acquire(h, name, nil)
 	if err != nil {
 		return err
@@ -83,7 +87,8 @@ func runLock(a *cli.App, h *client.Session, name string, command []string) error
 		return hold(a, h, got)
 	}
 	key := fmt.Sprintf("ETCD_LOCK_KEY=%s", got.key())
-	r, err := a.RunCommand(h.Ctx, command, []string{key, fmt.Sprintf("ETCD_LOCK_REV=%d", got.revision)}, h.Lock(key))
+	environ := []string{key, fmt.Sprintf("ETCD_LOCK_REV=%d", got.revision)}
+	r, err := a.RunCommand(h.Ctx, runner, command, environ, h.Lock(key))
 	if r.Leftovers > 0 {
 		stopped := fmt.Errorf("stopped %s that the command had left running: let the command wait for its processes, "+
 			"or start them with a service manager", english.Plural(r.Leftovers, "process", "processes"))

@@ -162,7 +162,9 @@ func runForEvent(ctx context.Context, a *cli.App, command []string, r *pb.WatchR
 	if len(command) == 0 {
 		return nil
 	}
-	ended, err := a.RunCommand(ctx, command, []string{
+	runner := job.NewRunner(a.Stdout, a.Stderr)
+	defer runner.Close()
+	ended, err := a.RunCommand(ctx, runner, command, []string{
 		fmt.Sprintf("ETCD_WATCH_REVISION=%d", r.GetHeader().GetRevision()),
 		fmt.Sprintf("ETCD_WATCH_EVENT_TYPE=%q", e.Type),
 		fmt.Sprintf("ETCD_WATCH_KEY=%q", e.GetKv().GetKey()),
