@@ -8,8 +8,6 @@ import (
 	"runtime/metrics"
 	"sync"
 	"time"
-
-	"github.com/balsa-raft/balsa/internal/base/wakeup"
 )
 
 // By default Go lets garbage grow to the size of the live heap. Most of a member's heap is caches that are cheap to
@@ -23,7 +21,8 @@ const (
 	gcGarbageMin = 4 << 20
 	// The fraction of one CPU that the collector may use before GOGC rises towards the default, and above it.
 	gcCoreShareLow, gcCoreShareHigh = 0.005, 0.05
-	gcTuneEvery                     = 200 * time.Millisecond
+	// Without a collection for this long, the tuner measures again, and so a member that has become idle frees memory.
+	gcTuneAfter = 2 * time.Second
 )
 
 // gcPercentAtStart moves the first collection from a heap of 4 MiB to one of 16 MiB.
@@ -39,8 +38,7 @@ func PostponeFirstGC() {
 		return
 	}
 	debug.SetGCPercent(gcPercentAtStart)
-	garbage := new(*byte) // without a pointer, it could share its allocation with a live object
-	runtime.AddCleanup(garbage, func(struct{}) { restoreGC() }, struct{}{})
+	afterNextGC(restoreGC)
 }
 
 // stopHeapProfile disables heap profiling, whose samples take megabytes. Without the Once, two servers in a process
@@ -91,11 +89,26 @@ func tuneGC(ctx context.Context, storeBytes int64) {
 	restoreGC()
 	defer debug.SetGCPercent(gcPercentDefault)
 	t := gcTuner{storeBytes: float64(storeBytes)}
-	for set, last := gcPercentDefault, time.Now(); wakeup.Wait(ctx, gcTuneEvery); {
+	collected, timer := make(chan struct{}, 1), time.NewTimer(gcTuneAfter)
+	afterNextGC(func() { collected <- struct{}{} })
+	for set, last := gcPercentDefault, time.Now(); ; last = time.Now() {
+		select {
+		case <-collected: // with the timer alone, a short burst of calls would end before GOGC rises
+			afterNextGC(func() { collected <- struct{}{} })
+		case <-timer.C:
+		case <-ctx.Done():
+			return
+		}
 		if percent := t.percent(readGC(), time.Since(last)); percent != set { // each change stops the world
 			set = percent
 			debug.SetGCPercent(set)
 		}
-		last = time.Now()
+		timer.Reset(gcTuneAfter)
 	}
+}
+
+// afterNextGC calls f once, soon after the next collection.
+func afterNextGC(f func()) {
+	garbage := new(*byte) // without a pointer, it could share its allocation with a live object
+	runtime.AddCleanup(garbage, func(struct{}) { f() }, struct{}{})
 }
