@@ -228,13 +228,13 @@ const leaseKeyBytes = 48
 
 // LeaseKeysContext is LeaseKeys for a server request. It charges the keys as RangeContext does.
 func (s *Store) LeaseKeysContext(ctx context.Context, id int64) (found [][]byte, err error) {
-	var arena keyArena
+	var copies arena
 	m := meter{ctx: ctx}
 	s.VisitLeaseKeys(id, func(key string) bool {
 		if !m.hold(int64(leaseKeyBytes + len(key))) {
 			return false
 		}
-		found = appendDoubling(found, arena.copy(key))
+		found = appendDoubling(found, copies.copy(key))
 		return true
 	})
 	if m.err != nil {

@@ -139,8 +139,8 @@ func (m *dryRun) scan(r RangeRequest) *sizeHistogram {
 		// Beyond held keys, each new key evicts another, so the sum overestimates the memory needed.
 		return left > 0 && (sizes.n > held || sizes.bytes+sizes.n*keyValueBytes <= m.bytesMax-m.built-m.encoded)
 	}
-	m.view.scan(r.Key, r.RangeEnd, m.view.revisionOf(&r), false, func(c *chain, ver *version) bool {
-		return !r.accepts(ver) || add(len(c.key), ver.length())
+	m.view.scanStored(r.Key, r.RangeEnd, m.view.revisionOf(&r), false, func(key []byte, s *Stored) bool {
+		return !r.Accepts(&s.Version) || add(len(key), s.Length)
 	})
 	if end, ok := endOf(r.Key, r.RangeEnd); ok {
 		left = r.kvsToCollect()

@@ -105,7 +105,7 @@ func TestResponsesAreCharged(t *testing.T) {
 	const keys = 10
 	all := RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}}
 	first := all
-	first.SortOrder, first.SortTarget, first.Limit = SortDescend, SortByMod, 1
+	first.SortOrder, first.SortTarget, first.Limit = SortDescend, SortByValue, 1
 	deleteAll := DeleteRangeRequest{Key: all.Key, RangeEnd: all.RangeEnd, PrevKV: true}
 	fresh := putOp("new", strings.Repeat("y", largeBytes))
 	for name, c := range map[string]struct {
@@ -136,6 +136,27 @@ func TestResponsesAreCharged(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// TestFewOfManyKeys: only the values that are returned are read and charged.
+func TestFewOfManyKeys(t *testing.T) {
+	const keys, limit = 20, 2
+	r := RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, SortOrder: SortDescend, SortTarget: SortByMod, Limit: limit}
+	s, disk := watchedStore(t, keys)
+	defer s.Close()
+	ctx, charged := accountOf(t, (limit+1)*largeBytes)
+	got, err := s.RangeContext(ctx, r)
+	if err != nil || len(got.KVs) != limit || len(got.KVs[limit-1].Value) != largeBytes || got.Count != keys {
+		t.Fatalf("%d of %d keys, %v", len(got.KVs), got.Count, err)
+	}
+	if disk.valuesFound > limit || charged() < limit*largeBytes {
+		t.Errorf("read %d values, and charged %d bytes", disk.valuesFound, charged())
+	}
+	ctx, _ = accountOf(t, limit*largeBytes-2*chargeStep)
+	_, err = s.RangeContext(ctx, r)
+	if _, short := errors.AsType[*memory.Error](err); !short {
+		t.Errorf("with too little memory: %v", err)
 	}
 }
 

@@ -247,8 +247,9 @@ func (d *onDisk) scan(v *view, from, end string, revision int64, values bool, vi
 		d.scanApplied(v, from, end, revision, values, visit)
 		return
 	}
+	var c chain
 	d.scanWritten(v, from, end, revision, values, func(key []byte, found *Stored) bool {
-		c := chain{key: string(key), latest: versionOf(found, values)}
+		c = chain{key: string(key), latest: versionOf(found, values)}
 		return visit(&c, &c.latest)
 	})
 }

@@ -13,13 +13,13 @@ func (s *Store) Page(r RangeRequest, bytesMax int) (RangeResponse, error) {
 	}
 	defer v.end()
 	response := RangeResponse{Revision: v.current}
-	var arena keyArena
+	var copies arena
 	v.scan(r.Key, r.RangeEnd, v.revisionOf(&r), !r.KeysOnly, func(c *chain, ver *version) bool {
 		if n := len(response.KVs); n > 0 && (bytesMax <= 0 || int64(n) == r.Limit) {
 			response.More = true
 			return false
 		}
-		kv := ver.keyValue(arena.copy(c.key))
+		kv := ver.keyValue(copies.copy(c.key))
 		if r.KeysOnly {
 			kv.Value = nil
 		}
@@ -31,9 +31,12 @@ func (s *Store) Page(r RangeRequest, bytesMax int) (RangeResponse, error) {
 	return response, v.err
 }
 
+// lendsValues reports whether a value from scanStored is valid only during its visit. A key always is.
+func (v *view) lendsValues() bool { return v.disk != nil && !v.applying }
+
 // scanStored is scan without copies.
 func (v *view) scanStored(from, rangeEnd []byte, revision int64, values bool, visit func([]byte, *Stored) bool) {
-	if end, ok := endOf(from, rangeEnd); ok && v.disk != nil {
+	if end, ok := endOf(from, rangeEnd); ok && v.lendsValues() {
 		v.disk.scanWritten(v, string(from), end, revision, values, visit)
 		return
 	}

@@ -88,7 +88,7 @@ func (v *view) rangeKey(r *RangeRequest) RangeResponse {
 	if response.Count = 1; r.KeysOnly {
 		ver.value = nil
 	}
-	if !r.CountOnly && r.accepts(&ver) && v.meter.hold(v.keyCost(len(r.Key), len(ver.value))) {
+	if !r.CountOnly && r.Accepts(new(ver.toVersion())) && v.meter.hold(v.keyCost(len(r.Key), len(ver.value))) {
 		response.KVs = []KeyValue{ver.keyValue(bytes.Clone(r.Key))}
 	}
 	return response
@@ -111,8 +111,26 @@ func (v *view) rangeMany(r RangeRequest) RangeResponse {
 		for i := range response.KVs {
 			response.KVs[i].Value = nil
 		}
+	} else if v.loadsValuesLast(&r) {
+		v.loadValues(response.KVs, v.revisionOf(&r))
 	}
 	return response
+}
+
+// lateValuesMax is the highest limit at which a seek for each value costs less than a scan of values that are dropped.
+const lateValuesMax = 128
+
+// loadsValuesLast reports whether the scan reads no values, because the response has only a few of the scanned keys.
+func (v *view) loadsValuesLast(r *RangeRequest) bool {
+	return v.disk != nil && r.SortTarget != SortByValue && r.Limit <= lateValuesMax && r.kvsToHold() < r.kvsToCollect()
+}
+
+func (v *view) loadValues(kvs []KeyValue, revision int64) {
+	for i := 0; i < len(kvs) && v.err == nil && v.meter.building(); i++ {
+		if value := v.at(kvs[i].Key, revision, true).value; v.meter.hold(int64(len(value))) {
+			kvs[i].Value = slices.Clip(value)
+		}
+	}
 }
 
 // collect gathers the keys and values of a range, before sorting and Limit are applied, and counts its keys.
@@ -122,23 +140,28 @@ func (v *view) collect(r *RangeRequest, response *RangeResponse) {
 		response.Count = v.count(r.Key, r.RangeEnd, revision)
 		return
 	}
-	var arena keyArena
-	held := r.kvsToHold()
+	var copies arena
+	held, order, isPruned := r.kvsToHold(), r.order(), false
+	values, copiesValues := r.readsValues() && !v.loadsValuesLast(r), v.lendsValues()
 	v.keysWanted = keep
-	v.scan(r.Key, r.RangeEnd, revision, r.readsValues(), func(c *chain, ver *version) bool {
+	v.scanStored(r.Key, r.RangeEnd, revision, values, func(key []byte, s *Stored) bool {
 		response.Count++
-		if !r.accepts(ver) {
+		kv := keyValueOf(key, &s.Version)
+		if !r.Accepts(&s.Version) || isPruned && order(kv, response.KVs[r.Limit]) > 0 {
 			return true
 		}
-		if !v.holdKey(c, ver) {
+		if !v.meter.hold(v.keyCost(len(key), len(kv.Value))) {
 			return false
 		}
 		if held < keep {
-			arena = keyArena{} // a retained key would keep a whole block of dropped keys alive
+			copies = arena{} // a retained key would keep a whole block of dropped keys alive
 		}
-		response.KVs = append(response.KVs, ver.keyValue(arena.copy(c.key)))
+		if kv.Key = append(copies.alloc(len(key)), key...); copiesValues {
+			kv.Value = append(copies.alloc(len(kv.Value)), kv.Value...)
+		}
+		response.KVs = appendDoubling(response.KVs, kv)
 		if held < keep && int64(len(response.KVs)) == held {
-			response.KVs = v.prune(r, response.KVs)
+			response.KVs, isPruned = v.prune(r, response.KVs), true
 		}
 		return int64(len(response.KVs)) < keep
 	})
@@ -179,7 +202,7 @@ func (r *RangeRequest) kvsToCollect() int64 {
 	switch {
 	case r.CountOnly:
 		return 0
-	case r.Limit <= 0 || r.Limit == all || r.SortOrder != SortNone && !r.inOrder() || r.filters():
+	case r.Limit <= 0 || r.Limit == all || r.SortOrder != SortNone && !r.inOrder() || r.HasFilters():
 		return all
 	}
 	return r.Limit + 1
@@ -188,20 +211,16 @@ func (r *RangeRequest) kvsToCollect() int64 {
 // inOrder reports whether the requested order is the scan order: ascending by key.
 func (r *RangeRequest) inOrder() bool { return r.SortTarget == SortByKey && r.SortOrder != SortDescend }
 
-func (r *RangeRequest) filters() bool {
+// HasFilters reports whether Accepts may reject a version.
+func (r *RangeRequest) HasFilters() bool {
 	return r.MinModRevision != 0 || r.MaxModRevision != 0 || r.MinCreateRevision != 0 || r.MaxCreateRevision != 0
 }
 
-// accepts reports whether the version passes the filters.
-func (r *RangeRequest) accepts(v *version) bool {
-	switch {
-	case r.MaxModRevision != 0 && v.mod > r.MaxModRevision,
-		r.MinModRevision != 0 && v.mod < r.MinModRevision,
-		r.MaxCreateRevision != 0 && v.create > r.MaxCreateRevision,
-		r.MinCreateRevision != 0 && v.create < r.MinCreateRevision:
-		return false
-	}
-	return true
+// Accepts reports whether a version passes the filters.
+func (r *RangeRequest) Accepts(v *Version) bool {
+	within := func(n, lower, upper int64) bool { return (lower == 0 || n >= lower) && (upper == 0 || n <= upper) }
+	return within(v.ModRevision, r.MinModRevision, r.MaxModRevision) &&
+		within(v.CreateRevision, r.MinCreateRevision, r.MaxCreateRevision)
 }
 
 // sort sorts kvs, unless the request wants them in the order of the scan.
@@ -241,29 +260,37 @@ func compareBy(target SortTarget, a, b *KeyValue) int {
 }
 
 // keyValue converts the version to a KeyValue. It shares the value, which is immutable.
-func (v *version) keyValue(key []byte) KeyValue {
+func (v *version) keyValue(key []byte) KeyValue { return keyValueOf(key, new(v.toVersion())) }
+
+func keyValueOf(key []byte, v *Version) KeyValue {
 	return KeyValue{
-		Key:            key,
-		Value:          v.value[:len(v.value):len(v.value)],
-		CreateRevision: v.create,
-		ModRevision:    v.mod,
-		Version:        v.number,
-		Lease:          v.lease,
+		Key: key, Value: v.Value, CreateRevision: v.CreateRevision, ModRevision: v.ModRevision, Version: v.Version,
+		Lease: v.Lease,
 	}
 }
 
-// keyArena copies keys into blocks, to save allocations. The first block fits exactly one key, and later blocks grow.
-type keyArena struct {
+// arena copies keys and values into blocks, to save allocations. The first block fits exactly one, and later ones grow.
+type arena struct {
 	block []byte
 	size  int
 }
 
-func (a *keyArena) copy(key string) []byte {
-	if cap(a.block)-len(a.block) < len(key) {
-		a.block = make([]byte, 0, max(len(key), a.size))
-		a.size = min(max(512, 2*a.size), 16<<10)
+const arenaBlockBytes = 16 << 10
+
+// alloc returns an empty slice with a capacity of n.
+func (a *arena) alloc(n int) []byte {
+	switch {
+	case n == 0:
+		return nil
+	case n > arenaBlockBytes/16: // or much of each block would stay unused, and no budget counts that
+		return make([]byte, 0, n)
+	case len(a.block) < n:
+		a.block = make([]byte, max(n, a.size))
+		a.size = min(max(512, 2*a.size), arenaBlockBytes)
 	}
-	start := len(a.block)
-	a.block = append(a.block, key...)
-	return a.block[start:len(a.block):len(a.block)]
+	b := a.block[:0:n]
+	a.block = a.block[n:]
+	return b
 }
+
+func (a *arena) copy(key string) []byte { return append(a.alloc(len(key)), key...) }

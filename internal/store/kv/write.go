@@ -84,11 +84,11 @@ func (v *view) deleteRange(r *DeleteRangeRequest) *DeleteRangeResponse {
 		v.startResponse()
 		defer v.endResponse()
 	}
-	var arena keyArena
+	var copies arena
 	v.scan(r.Key, r.RangeEnd, v.s.current+1, r.PrevKV && v.meter.building(), func(c *chain, ver *version) bool {
 		response.Deleted++
 		if r.PrevKV && v.holdKey(c, ver) {
-			response.PrevKVs = append(response.PrevKVs, ver.keyValue(arena.copy(c.key)))
+			response.PrevKVs = append(response.PrevKVs, ver.keyValue(copies.copy(c.key)))
 		}
 		v.record(c, version{})
 		return true

@@ -169,7 +169,7 @@ func (p *Pager) fieldBytes(key []byte, v *kv.Stored) int {
 func (c *cursor) step(pinned *kv.Pinned, values bool, take func(key []byte, v *kv.Stored) bool) error {
 	c.Ended = true
 	return pinned.Scan(c.rest.Key, c.rest.RangeEnd, values, func(key []byte, v *kv.Stored) bool {
-		matches := accepts(&c.rest, &v.Version)
+		matches := c.rest.Accepts(&v.Version)
 		c.More = matches && c.wanted == 0
 		if c.More || matches && !take(key, v) {
 			c.Ended, c.rest.Key = c.More, bytes.Clone(key)
@@ -181,15 +181,4 @@ func (c *cursor) step(pinned *kv.Pinned, values bool, take func(key []byte, v *k
 		c.seen++
 		return true
 	})
-}
-
-func HasFilters(r *kv.RangeRequest) bool {
-	return r.MinModRevision != 0 || r.MaxModRevision != 0 || r.MinCreateRevision != 0 || r.MaxCreateRevision != 0
-}
-
-// accepts reports whether a key passes the filters.
-func accepts(r *kv.RangeRequest, k *kv.Version) bool {
-	within := func(n, lower, upper int64) bool { return (lower == 0 || n >= lower) && (upper == 0 || n <= upper) }
-	return within(k.ModRevision, r.MinModRevision, r.MaxModRevision) &&
-		within(k.CreateRevision, r.MinCreateRevision, r.MaxCreateRevision)
 }

@@ -235,7 +235,7 @@ func (w *sweep) walk(t *kv.TxnRequest, record bool) {
 
 // startOf classifies the read of a range.
 func (w *sweep) startOf(r *kv.RangeRequest) edge {
-	stopsEarly := r.CountOnly || r.Limit > 0 && ranges.InKeyOrder(r) && !ranges.HasFilters(r)
+	stopsEarly := r.CountOnly || r.Limit > 0 && ranges.InKeyOrder(r) && !r.HasFilters()
 	switch {
 	case stopsEarly && w.onDisk && r.Revision <= 0:
 		return edge{of: overlap{pages: 1}, page: r}
