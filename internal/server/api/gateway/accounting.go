@@ -260,7 +260,7 @@ func (c *httpCall) releaseResponse() {
 	c.response = 0
 }
 
-// httpCodec charges each response that the gateway receives, before it is decoded and turned into JSON.
+// httpCodec charges each response that the gateway receives, before it is turned into JSON.
 type httpCodec struct {
 	*httpCall
 	writes, streams bool
@@ -278,9 +278,10 @@ func (*httpCodec) Marshal(v any) (mem.BufferSlice, error) {
 // Unmarshal implements encoding.CodecV2.
 func (c *httpCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	m, b := v.(proto.Message), data.Materialize()
+	keepEncoded(m, b)
 	bytes := CopiesOverHTTP*int64(len(b)) + grpcmem.DecodedBytes(m, b)
 	if bytes <= httpFreeBytes {
-		return proto.Unmarshal(b, m)
+		return nil
 	}
 	arrived := 2 * int64(len(b))
 	c.account.Force(arrived)
@@ -294,7 +295,7 @@ func (c *httpCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	}
 	c.response += bytes
 	c.client.Held[clientlimit.ResponseBytes].Add(bytes)
-	return proto.Unmarshal(b, m)
+	return nil
 }
 
 // EncodedCopies is how many times the encoded response to a call is in memory.

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"io"
@@ -103,6 +104,19 @@ func (j chargedJSON) decode(b *chargedBody, m proto.Message) error {
 	if b.call.stream.Load() { // only a call with many requests starts before the first is decoded
 		b.timer = requestTimer{call: b.call}
 		b.awaitHeader()
+	} else if b.contentLength > 0 {
+		// Finding the end of a request takes longer than decoding it, and the body is nearly always just that.
+		text, err := b.readAll()
+		if err != nil {
+			return err
+		}
+		forText := b.charged
+		if err := j.unmarshal(b, text, m); err == nil || b.call.ctx.Err() != nil {
+			return err
+		}
+		// As in etcd, what follows the request is ignored, and an error has the words of encoding/json.
+		b.charge(forText, 0)
+		b.rest, b.read = text, 0
 	}
 	var text json.RawMessage
 	values := json.NewDecoder(b) // a new one each time: it never shrinks its buffer
@@ -111,6 +125,22 @@ func (j chargedJSON) decode(b *chargedBody, m proto.Message) error {
 	}
 	rest, _ := io.ReadAll(values.Buffered())
 	b.rest, b.read, b.covered = append(rest, b.rest...), 0, 0
+	return j.unmarshal(b, text, m)
+}
+
+// readAll allocates only what Read has charged: a client may declare a length, and send nothing.
+func (b *chargedBody) readAll() ([]byte, error) {
+	var text bytes.Buffer
+	if _, err := io.CopyN(&text, b, bodyFreeBytes+1); err == nil {
+		text.Grow(int(b.covered) - text.Len() + bytes.MinRead)
+	} else if err != io.EOF {
+		return text.Bytes(), err
+	}
+	_, err := text.ReadFrom(b)
+	return text.Bytes(), err
+}
+
+func (j chargedJSON) unmarshal(b *chargedBody, text []byte, m proto.Message) error {
 	structs := max(0, decodedJSONBytes(text)-httpFreeBytes)
 	if err := b.charge(b.charged+structs, 0); err != nil {
 		return err
@@ -141,7 +171,7 @@ func (b *chargedBody) awaitHeader() {
 
 var errInvalidLogin = errors.New("balsa: the request is invalid: send the name and the password once, as JSON strings")
 
-// decodedJSONBytes is grpcmem.DecodedBytes for valid JSON.
+// decodedJSONBytes is grpcmem.DecodedBytes for JSON, or for the valid start of a text.
 func decodedJSONBytes(text []byte) (bytes int64) {
 	depth, deepest, quoted := 0, 0, false
 	for i := 0; i < len(text); i++ {
