@@ -15,15 +15,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/tap"
 
 	"github.com/balsa-raft/balsa/internal/base/must"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 )
-
-const codeCount = int(codes.Unauthenticated) + 1
 
 // callMetrics are the metrics of client calls. A call looks up all its metrics at once, by method name. Having the
 // library look up each of five values by its labels takes several times as long.
@@ -32,9 +29,9 @@ type callMetrics struct {
 
 	registered atomic.Bool // Methods is complete
 
-	started, handled, received, sent, versions, streamFailures *prometheus.CounterVec
-	handling, requests                                         *prometheus.HistogramVec
-	SentBytes, ReceivedBytes                                   prometheus.Counter
+	versions, streamFailures *prometheus.CounterVec
+	handling, requests       *prometheus.HistogramVec
+	SentBytes, ReceivedBytes prometheus.Counter
 
 	failed         prometheus.Histogram // only for the history, and not in /metrics
 	promoted       prometheus.Counter
@@ -49,13 +46,12 @@ type callMetrics struct {
 // MethodMetrics are the metrics of one method.
 type MethodMetrics struct {
 	*rpcinfo.Method
-	started, received, sent prometheus.Counter
-	handled                 [codeCount]prometheus.Counter
-	handling                *lazyObserver       // nil unless extensive metrics are enabled
-	requests                [2]*lazyObserver    // by success; nil for what etcd does not time
-	reads                   [2]*lazyObserver    // the same, for transactions that only read
-	duration                prometheus.Observer // see callMetrics.durations; mostly nil
-	isStream                bool
+	callCounts
+	handling *lazyObserver       // nil unless extensive metrics are enabled
+	requests [2]*lazyObserver    // by success; nil for what etcd does not time
+	reads    [2]*lazyObserver    // the same, for transactions that only read
+	duration prometheus.Observer // see callMetrics.durations; mostly nil
+	isStream bool
 }
 
 // clientVersion counts the calls of clients that report one version.
@@ -71,20 +67,10 @@ const ClientVersionsMax = 32
 const ClientVersionBytesMax = 64
 
 func newCallMetrics(m *Metrics, extensive bool) *callMetrics {
-	method := []string{"grpc_type", "grpc_service", "grpc_method"}
 	c := &callMetrics{
 		Methods: map[string]*MethodMetrics{}, streaming: map[string]bool{},
 		versionSlots: make(chan struct{}, ClientVersionsMax),
 		failed:       prometheus.NewHistogram(prometheus.HistogramOpts{Name: "failed", Buckets: from1ms}),
-		started: m.counters("grpc_server_started_total", "Total number of RPCs started on the server.",
-			method...),
-		handled: m.counters("grpc_server_handled_total",
-			"Total number of RPCs completed on the server, regardless of success or failure.",
-			append(method, "grpc_code")...),
-		received: m.counters("grpc_server_msg_received_total",
-			"Total number of RPC stream messages received on the server.", method...),
-		sent: m.counters("grpc_server_msg_sent_total",
-			"Total number of gRPC stream messages sent by the server.", method...),
 		versions: m.counters("etcd_server_client_requests_total",
 			"The total number of client requests per client version.", "type", "client_api_version"),
 		streamFailures: m.counters("etcd_network_server_stream_failures_total",
@@ -104,7 +90,7 @@ func newCallMetrics(m *Metrics, extensive bool) *callMetrics {
 	if extensive {
 		c.handling = m.histograms("grpc_server_handling_seconds",
 			"Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.",
-			prometheus.DefBuckets, method...)
+			prometheus.DefBuckets, "grpc_type", "grpc_service", "grpc_method")
 	}
 	c.durations = map[string]prometheus.Observer{
 		pb.Maintenance_Hash_FullMethodName: m.histogram("etcd_mvcc_hash_duration_seconds",
@@ -149,20 +135,14 @@ func typeOf(m *grpc.MethodInfo) string {
 
 func (c *callMetrics) method(full, kind string) *MethodMetrics {
 	service, name := path.Split(strings.TrimPrefix(full, "/"))
-	labels := []string{kind, strings.TrimSuffix(service, "/"), name}
+	service = strings.TrimSuffix(service, "/")
 	must.Be(rpcinfo.Methods[full] != nil, "rpcinfo.Methods has a row for %s", full)
 	m := &MethodMetrics{
-		Method:   rpcinfo.Methods[full],
-		started:  c.started.WithLabelValues(labels...),
-		received: c.received.WithLabelValues(labels...),
-		sent:     c.sent.WithLabelValues(labels...),
+		Method: rpcinfo.Methods[full], callCounts: callCounts{labels: methodLabels(kind, service, name)},
 		duration: c.durations[full], isStream: kind != "unary",
 	}
-	for code := range m.handled {
-		m.handled[code] = c.handled.WithLabelValues(append(labels, codes.Code(code).String())...)
-	}
 	if c.handling != nil {
-		m.handling = newLazyObserver(c.handling, labels...)
+		m.handling = newLazyObserver(c.handling, kind, service, name)
 	}
 	if m.Label != "" && !m.isStream {
 		m.requests = c.requestsOf(m.Label)
@@ -208,9 +188,9 @@ func (c *callMetrics) CallStarted(method string) *MethodMetrics {
 	if m == nil {
 		return nil // an unknown method: see unimplemented
 	}
-	m.started.Inc()
+	m.started.Add(1)
 	if !m.isStream {
-		m.received.Inc()
+		m.received.Add(1)
 	}
 	return m
 }
@@ -251,11 +231,11 @@ func (c *callMetrics) CallEnded(call *rpcinfo.Call, m *MethodMetrics) {
 		return
 	}
 	if !m.isStream {
-		m.sent.Inc()
+		m.sent.Add(1)
 	}
 	code := etcdapi.CodeOf(call.Err)
 	if int(code) < codeCount {
-		m.handled[code].Inc()
+		m.handled[code].Add(1)
 	}
 	seconds, success := call.Took.Seconds(), btoi(call.Err == nil)
 	if m.handling != nil {
@@ -290,22 +270,22 @@ type countedStream struct {
 // SendMsg implements grpc.ServerStream.
 func (s *countedStream) SendMsg(m any) error {
 	err := s.ServerStream.SendMsg(m)
-	s.count(s.method.sent, "send", err)
+	s.count(&s.method.sent, "send", err)
 	return err
 }
 
 // RecvMsg implements grpc.ServerStream.
 func (s *countedStream) RecvMsg(m any) error {
 	err := s.ServerStream.RecvMsg(m)
-	s.count(s.method.received, "receive", err)
+	s.count(&s.method.received, "receive", err)
 	return err
 }
 
 // count counts a message or its failure. A client that disconnects is not a failure.
-func (s *countedStream) count(messages prometheus.Counter, direction string, err error) {
+func (s *countedStream) count(messages *atomic.Uint64, direction string, err error) {
 	switch {
 	case err == nil:
-		messages.Inc()
+		messages.Add(1)
 	case s.method.Label != "" && !errors.Is(err, io.EOF) && s.Context().Err() == nil:
 		s.failures.WithLabelValues(direction, s.method.Label).Inc()
 	}

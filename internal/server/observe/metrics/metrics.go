@@ -376,7 +376,8 @@ func (b *bufferedResponse) Write(p []byte) (int, error) { return b.body.Write(p)
 func (m *Metrics) gather() ([]*dto.MetricFamily, error) {
 	// The registry runs the collectors concurrently. If one of them pruned, a scrape could still have the old series.
 	m.prunePeers()
-	return m.registry.Gather()
+	families, err := m.registry.Gather()
+	return append(families, m.Calls.families()...), err
 }
 
 // Text returns the metrics as /metrics does.

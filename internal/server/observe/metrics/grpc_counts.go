@@ -1,0 +1,61 @@
+package metrics
+
+import (
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	dto "github.com/prometheus/client_model/go"
+	"google.golang.org/grpc/codes"
+)
+
+const codeCount = int(codes.Unauthenticated) + 1
+
+// callCounts are the counters of one method. Those of all methods are half of the lines of /metrics, so they bypass the
+// registry, which would hash, check and sort their labels at each scrape.
+type callCounts struct {
+	labels                  []*dto.LabelPair // sorted by name
+	started, received, sent atomic.Uint64
+	handled                 [codeCount]atomic.Uint64
+}
+
+func label(name, value string) *dto.LabelPair { return &dto.LabelPair{Name: &name, Value: &value} }
+
+func methodLabels(kind, service, name string) []*dto.LabelPair {
+	return []*dto.LabelPair{label("grpc_method", name), label("grpc_service", service), label("grpc_type", kind)}
+}
+
+// families returns the callCounts of all methods.
+func (c *callMetrics) families() []*dto.MetricFamily {
+	if !c.registered.Load() || len(c.Methods) == 0 { // a family without a metric cannot be encoded
+		return nil
+	}
+	started := counterFamily("grpc_server_started_total", "Total number of RPCs started on the server.")
+	handled := counterFamily("grpc_server_handled_total",
+		"Total number of RPCs completed on the server, regardless of success or failure.")
+	received := counterFamily("grpc_server_msg_received_total",
+		"Total number of RPC stream messages received on the server.")
+	sent := counterFamily("grpc_server_msg_sent_total", "Total number of gRPC stream messages sent by the server.")
+	var codeLabels [codeCount]*dto.LabelPair
+	for code := range codeLabels {
+		codeLabels[code] = label("grpc_code", codes.Code(code).String())
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Methods)) {
+		m := c.Methods[name]
+		addCounter(started, &m.started, m.labels)
+		addCounter(received, &m.received, m.labels)
+		addCounter(sent, &m.sent, m.labels)
+		for code := range m.handled {
+			addCounter(handled, &m.handled[code], slices.Concat(codeLabels[code:code+1], m.labels))
+		}
+	}
+	return []*dto.MetricFamily{handled, received, sent, started}
+}
+
+func counterFamily(name, help string) *dto.MetricFamily {
+	return &dto.MetricFamily{Name: &name, Help: &help, Type: dto.MetricType_COUNTER.Enum()}
+}
+
+func addCounter(f *dto.MetricFamily, count *atomic.Uint64, labels []*dto.LabelPair) {
+	f.Metric = append(f.Metric, &dto.Metric{Label: labels, Counter: &dto.Counter{Value: new(float64(count.Load()))}})
+}
