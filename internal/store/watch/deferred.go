@@ -120,7 +120,7 @@ func (s *Stream) dropDeferred(w *watcher, n int) {
 func (s *Stream) rewind(w *watcher, revision int64) {
 	s.hub.mu.Lock()
 	w.tailFrom = s.hub.notified + 1 // or it would find the same events in the tail
-	w.interest.synced = without(w.interest.synced, w)
+	w.interest.synced.remove(w)
 	//mutant:skip watch-rewound-watcher-evicted-again
 	s.evicted = slices.DeleteFunc(s.evicted, func(e eviction) bool { return e.watcher == w })
 	s.hub.mu.Unlock()

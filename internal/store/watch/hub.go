@@ -142,6 +142,13 @@ func (h *Hub) advance() {
 
 // follow dispatches the new changes. If some lack their previous values, it returns a pin, which the caller releases.
 func (h *Hub) follow() (revision int64, pin *sharedPin, err error) {
+	if current, _ := h.history.Revision(); current == h.notified { // Create asks for each watcher
+		return current, nil, nil
+	}
+	return h.followChanges()
+}
+
+func (h *Hub) followChanges() (revision int64, pin *sharedPin, err error) {
 	if h.interests.len == 0 {
 		revision, err = h.follower.Next(nil, nil) // skip the changes: no stream watches them
 		return revision, nil, err

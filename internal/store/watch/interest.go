@@ -1,9 +1,6 @@
 package watch
 
-import (
-	"cmp"
-	"slices"
-)
+import "cmp"
 
 // keyRange is a single key, or the keys [key, end).
 type keyRange struct {
@@ -59,8 +56,8 @@ type interest struct {
 
 	// The hub's lock guards these fields.
 	watchers int
-	synced   []*watcher // those that read the tail
-	tailFrom int64      // from this revision on, the tail has all its events after the stream's cursor
+	synced   set[*watcher] // those that read the tail
+	tailFrom int64         // from this revision on, the tail has all its events after the stream's cursor
 }
 
 // eviction is a synced watcher, and the revision of its first unread event, which the tail does not have.
@@ -72,7 +69,7 @@ type eviction struct {
 // evict records that the tail lacks unread events of the revisions [from, to].
 func (i *interest) evict(from, to int64) {
 	i.tailFrom = max(i.tailFrom, to+1)
-	i.synced = slices.DeleteFunc(i.synced, func(w *watcher) bool {
+	i.synced.removeFunc(func(w *watcher) bool {
 		if w.next > to {
 			return false
 		}
@@ -83,11 +80,13 @@ func (i *interest) evict(from, to int64) {
 
 // register subscribes a watcher to the events after h.notified. The caller holds the lock.
 func (h *Hub) register(s *Stream, w *watcher, sel selection) {
-	h.interests.visit(sel.key, func(i *interest) {
-		if i.stream == s && i.selection == sel {
-			w.interest = i
-		}
-	})
+	if h.streams[s] > 0 { // or each of many clients that watch one prefix would visit all the others
+		h.interests.visit(sel.key, func(i *interest) {
+			if i.stream == s && i.selection == sel {
+				w.interest = i
+			}
+		})
+	}
 	if w.interest == nil {
 		w.interest = &interest{selection: sel, stream: s, tailFrom: h.notified + 1}
 		h.interests.add(sel.key, sel.end, sel.single, w.interest)
@@ -104,7 +103,7 @@ func (h *Hub) unregister(w *watcher) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	i := w.interest
-	i.synced = without(i.synced, w)
+	i.synced.remove(w)
 	i.watchers--
 	h.counters.watchers.Add(-1)
 	h.streams[i.stream]--

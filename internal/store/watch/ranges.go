@@ -1,9 +1,6 @@
 package watch
 
-import (
-	"hash/maphash"
-	"slices"
-)
+import "hash/maphash"
 
 // unbounded is the end of a range that has no upper bound.
 const unbounded = ""
@@ -11,20 +8,9 @@ const unbounded = ""
 // ranges maps a key to its subscribers: a hash map for single keys, and an interval tree for ranges. In this package T
 // is an interest or a watcher.
 type ranges[T comparable] struct {
-	keys map[string][]T
+	keys map[string]set[T]
 	root *node[T]
 	len  int // number of subscriptions
-}
-
-// without removes an element from a slice, if it is there. The last element takes its index.
-func without[T comparable](s []T, element T) []T {
-	i, last := slices.Index(s, element), len(s)-1
-	if i < 0 {
-		return s
-	}
-	s[i] = s[last]
-	clear(s[last:])
-	return s[:last]
 }
 
 // add subscribes to [key, end) or, if single is set, to key alone.
@@ -35,9 +21,11 @@ func (r *ranges[T]) add(key, end string, single bool, sub T) {
 		return
 	}
 	if r.keys == nil {
-		r.keys = map[string][]T{}
+		r.keys = map[string]set[T]{}
 	}
-	r.keys[key] = append(r.keys[key], sub)
+	subs := r.keys[key]
+	subs.add(sub)
+	r.keys[key] = subs
 }
 
 // remove undoes one add.
@@ -47,8 +35,9 @@ func (r *ranges[T]) remove(key, end string, single bool, sub T) {
 		r.root = r.root.remove(key, end, sub)
 		return
 	}
-	if rest := without(r.keys[key], sub); len(rest) > 0 {
-		r.keys[key] = rest
+	subs := r.keys[key]
+	if subs.remove(sub); len(subs.all) > 0 {
+		r.keys[key] = subs
 	} else {
 		delete(r.keys, key)
 	}
@@ -56,7 +45,7 @@ func (r *ranges[T]) remove(key, end string, single bool, sub T) {
 
 // visit calls f with each subscriber to the key, once for each of its matching ranges.
 func (r *ranges[T]) visit(key string, f func(T)) {
-	for _, sub := range r.keys[key] {
+	for _, sub := range r.keys[key].all {
 		f(sub)
 	}
 	r.root.visit(key, f)
@@ -65,7 +54,7 @@ func (r *ranges[T]) visit(key string, f func(T)) {
 // each calls f with each subscriber, once for each of its ranges.
 func (r *ranges[T]) each(f func(T)) {
 	for _, subs := range r.keys {
-		for _, sub := range subs {
+		for _, sub := range subs.all {
 			f(sub)
 		}
 	}
@@ -78,7 +67,7 @@ type node[T comparable] struct {
 	start, end  string
 	maxEnd      string // the greatest end in this subtree
 	hash        uint64
-	subs        []T
+	subs        set[T]
 	left, right *node[T]
 }
 
@@ -94,7 +83,7 @@ func (n *node[T]) visit(key string, f func(T)) {
 			return
 		}
 		if before(key, n.end) {
-			for _, sub := range n.subs {
+			for _, sub := range n.subs.all {
 				f(sub)
 			}
 		}
@@ -105,7 +94,7 @@ func (n *node[T]) visit(key string, f func(T)) {
 func (n *node[T]) each(f func(T)) {
 	for ; n != nil; n = n.right {
 		n.left.each(f)
-		for _, sub := range n.subs {
+		for _, sub := range n.subs.all {
 			f(sub)
 		}
 	}
@@ -125,11 +114,11 @@ func (n *node[T]) order(start, end string) int {
 func (n *node[T]) add(start, end string, sub T) *node[T] {
 	if n == nil {
 		hash := maphash.Comparable(seed, [2]string{start, end})
-		return &node[T]{start: start, end: end, maxEnd: end, hash: hash, subs: []T{sub}}
+		return &node[T]{start: start, end: end, maxEnd: end, hash: hash, subs: set[T]{all: []T{sub}}}
 	}
 	switch order := n.order(start, end); {
 	case order == 0:
-		n.subs = append(n.subs, sub)
+		n.subs.add(sub)
 	case order < 0:
 		n.left = n.left.add(start, end, sub)
 		if n.left.hash > n.hash {
@@ -155,7 +144,7 @@ func (n *node[T]) remove(start, end string, sub T) *node[T] {
 	case order > 0:
 		n.right = n.right.remove(start, end, sub)
 	default:
-		if n.subs = without(n.subs, sub); len(n.subs) == 0 {
+		if n.subs.remove(sub); len(n.subs.all) == 0 {
 			return join(n.left, n.right)
 		}
 	}

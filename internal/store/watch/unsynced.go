@@ -99,7 +99,7 @@ func (s *Stream) syncIfCaughtUp(w *watcher) {
 // sync makes a watcher synced. The caller holds the hub's lock.
 func (s *Stream) sync(w *watcher) {
 	w.queued = nil
-	w.interest.synced = append(w.interest.synced, w)
+	w.interest.synced.add(w)
 	s.synced.add(w.key, w.end, w.single, w)
 	s.newest = s.hub.notified
 }
