@@ -20,7 +20,7 @@ import (
 var errAgain = &failure{}
 
 // change applies q.Change. It is idempotent.
-func (m *member) change(ctx context.Context, q request, g group) *failure {
+func (m *member) change(ctx context.Context, q request, g node.Group) *failure {
 	for hasTried := false; ; hasTried = true {
 		// The local view may predate a change that the operator has seen complete on another member.
 		_, err := g.Read(ctx, balsa.Linearizable)
@@ -39,7 +39,7 @@ func (m *member) change(ctx context.Context, q request, g group) *failure {
 	}
 }
 
-func (m *member) attempt(ctx context.Context, q request, g group) *failure {
+func (m *member) attempt(ctx context.Context, q request, g node.Group) *failure {
 	c, s := q.Change, g.Status()
 	id := balsa.NodeID(c.Member)
 	i := slices.IndexFunc(s.Members, func(listed node.Member) bool { return listed.ID == id })
@@ -68,7 +68,7 @@ func (m *member) attempt(ctx context.Context, q request, g group) *failure {
 }
 
 // add returns once the server is a member. It does not wait for the server to start.
-func (m *member) add(ctx context.Context, q request, g group, s node.Status) *failure {
+func (m *member) add(ctx context.Context, q request, g node.Group, s node.Status) *failure {
 	c := q.Change
 	added := node.Member{ID: balsa.NodeID(c.Member), Name: c.Name, Address: c.Address, Learner: c.Learner}
 	switch {
@@ -94,7 +94,7 @@ func checkRepeated(c adminapi.Change, listed node.Member) *failure {
 		listed.Address)
 }
 
-func (m *member) remove(ctx context.Context, q request, g group, s node.Status, i int) *failure {
+func (m *member) remove(ctx context.Context, q request, g node.Group, s node.Status, i int) *failure {
 	if q.Change.Force {
 		s.Members = slices.Delete(s.Members, i, i+1)
 		return submit(ctx, g, s, node.Change{Force: true})
@@ -137,7 +137,7 @@ func (m *member) checkUnused(ctx context.Context, hosts node.Status, id balsa.No
 }
 
 // submit changes the members to s.Members, which are an edited status.
-func submit(ctx context.Context, g group, s node.Status, c node.Change) *failure {
+func submit(ctx context.Context, g node.Group, s node.Status, c node.Change) *failure {
 	if s.VotersBefore != nil { // with Apart, a member that it replaces would leave before its successor is ready
 		return fail(http.StatusConflict, "the application's own membership change is in progress: try again when "+
 			`"balsa members" shows none`)
@@ -151,7 +151,7 @@ func submit(ctx context.Context, g group, s node.Status, c node.Change) *failure
 }
 
 // moveLeader succeeds only once a read has confirmed the new leader: a transfer also ends if a third member wins.
-func (m *member) moveLeader(ctx context.Context, q request, g group, s node.Status) *failure {
+func (m *member) moveLeader(ctx context.Context, q request, g node.Group, s node.Status) *failure {
 	if s.Leader == balsa.NodeID(q.Change.Member) {
 		m.markRequested(s.Term)
 		return nil

@@ -29,8 +29,6 @@ type member struct {
 	volatile diagnosis.Volatile
 }
 
-type group = node.Group
-
 // attach returns the member of a process. The first call creates it.
 func attach(access node.Access) *member {
 	m := &member{access: access, started: diagnosis.Now(), surveys: make(chan struct{}, surveysMax)}
@@ -50,10 +48,10 @@ func attach(access node.Access) *member {
 func (m *member) isHost() bool { return m.access.Groups != nil }
 
 // group returns nil if the group is not started here.
-func (m *member) group(id balsa.GroupID) group { return m.access.Node(id) }
+func (m *member) group(id balsa.GroupID) node.Group { return m.access.Node(id) }
 
 // first returns the group that lists the members and their addresses.
-func (m *member) first() group { return m.group(0) }
+func (m *member) first() node.Group { return m.group(0) }
 
 // kind is what a request asks for.
 type kind string

@@ -18,7 +18,7 @@ import (
 var version = buildinfo.Version(buildinfo.DevVersion)
 
 // report describes this member of a group. It needs no leader, and does not wait long for the disk.
-func (m *member) report(ctx context.Context, id balsa.GroupID, g group) *diagnosis.Report {
+func (m *member) report(ctx context.Context, id balsa.GroupID, g node.Group) *diagnosis.Report {
 	s := g.Status()
 	r := raftreport.Of(s, g.Connections())
 	r.Version, r.Started, r.LogBytes = version, m.started, s.LogBytes

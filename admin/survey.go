@@ -11,10 +11,11 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/node"
 )
 
 // survey collects the reports of a group's members, this one's first. It needs no quorum.
-func (m *member) survey(ctx context.Context, id balsa.GroupID, g group) response {
+func (m *member) survey(ctx context.Context, id balsa.GroupID, g node.Group) response {
 	select {
 	case m.surveys <- struct{}{}:
 		defer func() { <-m.surveys }()
@@ -60,7 +61,7 @@ func (m *member) findLagging(ctx context.Context, all []diagnosis.Observation, q
 // lagPollInterval is how often awaitApplied looks at the member.
 const lagPollInterval = 10 * time.Millisecond
 
-func awaitApplied(ctx context.Context, g group, index uint64) {
+func awaitApplied(ctx context.Context, g node.Group, index uint64) {
 	ctx, cancel := context.WithTimeout(ctx, diagnosis.LagMin)
 	defer cancel()
 	for uint64(g.Status().AppliedIndex) < index {

@@ -99,6 +99,25 @@ func testGatewayClientsThatLeave(t *testing.T) {
 	awaitStreams(t, s, 0)
 }
 
+// TestGatewayBodies: as in etcd, a body is its first JSON value.
+func TestGatewayBodies(t *testing.T) { simulate(t, testGatewayBodies) }
+
+func testGatewayBodies(t *testing.T) {
+	s := start(t, nil)
+	for _, value := range []string{"dg==", strings.Repeat("dnZ2", 10_000)} {
+		put := `{"key": "YQ==", "value": "` + value + `", "prev_kv": true}`
+		for _, c := range []struct{ body, want string }{
+			{put, `"revision"`}, {"\r\n " + put + "\r\n", value}, {put + " rest", value},
+			{put + `{"key": "Yg=="}`, value},
+			{put[:len(put)-1], "unexpected EOF"}, {"x" + put, "invalid character 'x'"}, {" ", "key is not provided"},
+		} {
+			if _, got := post(t, s.address(), "/v3/kv/put", c.body); !strings.Contains(got, c.want) {
+				t.Errorf("%.30q, of %d bytes: got %.200s, want %.30s", c.body, len(c.body), got, c.want)
+			}
+		}
+	}
+}
+
 // TestGatewayStops: clients that watch over HTTP are notified when the member stops, and do not delay it.
 func TestGatewayStops(t *testing.T) { simulate(t, testGatewayStops) }
 

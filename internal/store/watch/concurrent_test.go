@@ -24,8 +24,8 @@ const concurrentSeeds = 80
 // concurrentWorld is also the hub's Store and Budget, which a stream calls between two holds of the hub's lock.
 type concurrentWorld struct {
 	*world
-	tailRoom int64 // the capacity that it reports if there is no limit
-	asleep   map[*client]bool
+	tailCapacity int64 // the capacity that it reports if there is no limit
+	asleep       map[*client]bool
 
 	isPaused  bool // nothing happens in the middle of a call
 	isReading bool // a read holds the store's lock
@@ -35,7 +35,7 @@ type concurrentWorld struct {
 
 func newConcurrentWorld(t *testing.T, seed int64) *concurrentWorld {
 	w := &concurrentWorld{world: newWorld(t, seed), asleep: map[*client]bool{}}
-	w.tailRoom = 4 * w.Int63n(8000)
+	w.tailCapacity = 4 * w.Int63n(8000)
 	if w.budget == nil {
 		w.hub.floors = floors{}
 	} else {
@@ -128,11 +128,11 @@ func (w *concurrentWorld) Give(bytes int64) {
 	w.meanwhile()
 }
 
-func (w *concurrentWorld) Room() int64 {
+func (w *concurrentWorld) Capacity() int64 {
 	if w.budget == nil {
-		return w.tailRoom
+		return w.tailCapacity
 	}
-	return w.budget.Room()
+	return w.budget.Capacity()
 }
 
 // meanwhile sometimes does what another goroutine could do at this point.

@@ -100,7 +100,7 @@ func (h *Hub) Notified() int64 { return h.published.Load() }
 func (h *Hub) advance() {
 	before := h.notified
 	if h.budget != nil {
-		h.tail.max = int(min(tailBytesMax, max(h.floors.tail, h.budget.Room()/4)))
+		h.tail.max = int(min(tailBytesMax, max(h.floors.tail, h.budget.Capacity()/4)))
 	}
 	if h.counters.slow.Load() == 0 {
 		h.shared.all, h.shared.bytes = nil, 0

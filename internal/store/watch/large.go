@@ -10,8 +10,8 @@ import "github.com/balsa-raft/balsa/internal/base/semaphore"
 // Budget is a memory budget that streams share with other users. It is safe for concurrent use, and never blocks.
 type Budget interface {
 	EventBudget
-	// Room is the total capacity, including what is taken.
-	Room() int64
+	// Capacity includes what is taken.
+	Capacity() int64
 }
 
 // EventBudget is the part of a Budget that a stream charges.
@@ -27,7 +27,7 @@ func (s *Stream) ChargeTo(b EventBudget) { s.charged = b }
 // SetBudget sets the budget that streams charge for their events. Call it before the first stream is created.
 func (h *Hub) SetBudget(b Budget) {
 	if h.budget = b; b != nil {
-		h.readers = semaphore.New(int(min(max(b.Room()/readerBytes, readersMin), readersMax)))
+		h.readers = semaphore.New(int(min(max(b.Capacity()/readerBytes, readersMin), readersMax)))
 	}
 }
 
@@ -107,7 +107,7 @@ func (a *account) claimFirst(bytes int) bool {
 // mayReadAhead reports whether a stream that holds the given bytes of events may read another revision. Clients that do
 // not read retain their read-ahead, and would otherwise exhaust the budget for the others.
 func (a *account) mayReadAhead(bytes int) bool {
-	return bytes <= a.hub.floors.unclaimed || a.hub.budget == nil || a.hub.claimed.Load() < a.hub.budget.Room()/4
+	return bytes <= a.hub.floors.unclaimed || a.hub.budget == nil || a.hub.claimed.Load() < a.hub.budget.Capacity()/4
 }
 
 // release returns what the retained batches do not need.
@@ -151,4 +151,6 @@ func (s *Stream) setNeeds(w *watcher, bytes int) {
 }
 
 // neverFits reports whether one watcher's events of a revision take too much memory to wait for.
-func (h *Hub) neverFits(bytes int) bool { return int64(bytes) > max(h.budget.Room(), h.floors.shed) }
+func (h *Hub) neverFits(bytes int) bool {
+	return int64(bytes) > max(h.budget.Capacity(), h.floors.shed)
+}

@@ -13,7 +13,7 @@ import (
 // fakeBudget is a Budget with a fixed capacity.
 type fakeBudget struct{ all, left, least int64 }
 
-func (r *fakeBudget) Room() int64      { return r.all }
+func (r *fakeBudget) Capacity() int64  { return r.all }
 func (r *fakeBudget) Give(bytes int64) { r.left += bytes }
 
 func (r *fakeBudget) Take(bytes int64) bool {

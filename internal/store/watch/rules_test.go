@@ -197,11 +197,11 @@ func TestLoadIsQueuedForTheNarrowestRange(t *testing.T) {
 func TestDeferralLimits(t *testing.T) {
 	for _, test := range []struct {
 		windowBytes int
-		room        int64
+		capacity    int64
 		wantSlow    int
 	}{{1 << 20, 1, 0}, {1, 1 << 30, 0}, {1, 1, 2}} {
 		s, disk, write := onSlowDisk(t, "a", "b", "c", "cached")
-		s.hub.SetBudget(&fakeBudget{all: test.room, left: 1 << 30})
+		s.hub.SetBudget(&fakeBudget{all: test.capacity, left: 1 << 30})
 		s.hub.window.bytes, s.hub.window.matches, s.hub.floors.unclaimed = test.windowBytes, 10, 0
 		for _, key := range []string{"a", "b", "a", "b", "c"} {
 			write(key, "1")
@@ -250,7 +250,7 @@ func TestWindowLimits(t *testing.T) {
 
 func TestLimitsFollowTheBudget(t *testing.T) {
 	for _, test := range []struct {
-		room          int64
+		capacity      int64
 		tail, readers int
 	}{
 		{1, int(floorsDefault.tail), readersMin}, {2 << 20, 512 << 10, readersMin},
@@ -258,7 +258,7 @@ func TestLimitsFollowTheBudget(t *testing.T) {
 	} {
 		hub := NewHub(kv.New())
 		hub.SetBudget(nil)
-		hub.SetBudget(&fakeBudget{all: test.room})
+		hub.SetBudget(&fakeBudget{all: test.capacity})
 		if hub.Advance(); hub.tail.max != test.tail || cap(hub.readers) != test.readers {
 			t.Errorf("%+v: got a tail of %d bytes and %d readers", test, hub.tail.max, cap(hub.readers))
 		}

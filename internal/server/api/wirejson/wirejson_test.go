@@ -74,7 +74,10 @@ func FuzzAppend(f *testing.F) {
 		if (err == nil) != (wantErr == nil) {
 			t.Fatalf("got the error %v, want %v", err, wantErr)
 		}
-		if err == nil && (got[0] != ' ' || len(got) > len(want)+1 || !reflect.DeepEqual(parse(t, got), parse(t, want))) {
+		if err != nil {
+			return
+		}
+		if got[0] != ' ' || len(got) > len(want)+1 || !reflect.DeepEqual(parse(t, got), parse(t, want)) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	})

@@ -35,7 +35,7 @@ const (
 	// servedBytesMin is the size from which a successful charge for events shows that streams make progress. Smaller
 	// ones also succeed while stalled clients hold nearly everything.
 	servedBytesMin = 32 << 10
-	// capacitySamples is the number of seconds over which Room takes the peak capacity.
+	// capacitySamples is the number of seconds over which Capacity takes the peak capacity.
 	capacitySamples = 10
 
 	// WatchStreamBytes is a stream's memory in package watch, including its uncharged events.
@@ -89,9 +89,11 @@ func (m ClientWatchMemory) Give(bytes int64) {
 	m.Events.Add(-bytes)
 }
 
-// Room returns the capacity for events, and implements watch.Budget. It uses the recent peak: a large delete lowers the
-// capacity just when watchers read it, and they would be canceled for events that fit a moment later.
-func (m *WatchMemory) Room() int64 { return eventsCapacity(max(m.Budget.Capacity(), m.peak.Load())) }
+// Capacity implements watch.Budget. It uses the recent peak: a large delete lowers the capacity just when watchers read
+// it, and they would be canceled for events that fit a moment later.
+func (m *WatchMemory) Capacity() int64 {
+	return eventsCapacity(max(m.Budget.Capacity(), m.peak.Load()))
+}
 
 // Sample records the budget's capacity. One goroutine calls it once per second.
 func (m *WatchMemory) Sample() {

@@ -59,12 +59,12 @@ func TestEventsLeaveBudgetForResponses(t *testing.T) {
 	}
 	m.Budget.SetCapacity(3 << 20)
 	for i := range capacitySamples {
-		if m.Room() != 20<<20 {
-			t.Errorf("%d s after the capacity has dropped, Room is %d", i, m.Room())
+		if m.Capacity() != 20<<20 {
+			t.Errorf("%d s after the capacity has dropped, Capacity is %d", i, m.Capacity())
 		}
 		m.Sample()
 	}
-	if m.Room() != 2<<20 {
-		t.Errorf("in the end Room is %d", m.Room())
+	if m.Capacity() != 2<<20 {
+		t.Errorf("in the end Capacity is %d", m.Capacity())
 	}
 }
