@@ -151,7 +151,10 @@ func (w *window) adapt(a admission, hadWaiters bool) {
 	now := time.Now()
 	latency := now.Sub(a.at)
 	// If even the smallest windows come near the target, the target is too low, as on a WAN after a start under load.
-	showsUnloaded := a.isAlone || w.bytes < w.floor()*3/2 && latency > w.target()/2
+	isTooLow := w.bytes < w.floor()*3/2 && latency > w.target()/2
+	// No write is alone during an import. Without this, a stall at its start would widen the window until its end.
+	isTooHigh := latency < w.unloaded
+	showsUnloaded := a.isAlone || isTooLow || isTooHigh
 	if showsUnloaded && !a.at.Before(w.unloadedAt) { // one stall delays many writes, and must count once
 		w.updateUnloaded(latency)
 		w.unloadedAt = now

@@ -156,3 +156,22 @@ func TestWindowShrinksForAnotherClient(t *testing.T) {
 		}
 	})
 }
+
+// TestWindowForgetsAStall: during an import no write is alone, so the others have to correct the unloaded latency.
+func TestWindowForgetsAStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, open := newTestWindow()
+		account := open(&fair.Ledger{})
+		writeWith := func(delay time.Duration) {
+			for range 20 {
+				(&simulatedLog{bytesPerSecond: 50e6, delay: delay}).write(t.Context(), w, account, 100)
+			}
+		}
+		writeWith(20 * time.Millisecond)
+		w.enter(t.Context(), account, 1, 2*unloadedBytes)
+		writeWith(time.Millisecond)
+		if w.unloaded > 2*time.Millisecond {
+			t.Errorf("writes take 1ms behind another, and are expected to take %v alone", w.unloaded)
+		}
+	})
+}
