@@ -12,9 +12,9 @@ import (
 // Snapshotter is the pool of workers that write snapshots of the states that the applier has pinned.
 type Snapshotter struct {
 	pool *queue.Pool[snapshotWork]
-	// throttle returns the function that pauses between two pieces of a snapshot, and fails once the group has stopped.
-	// If throttle is nil, there are no pauses.
-	throttle func(*Group) func() error
+	// throttle returns the function that pauses between two pieces of a snapshot if isDue says so, and fails once the
+	// group has stopped. If throttle is nil, there are no pauses.
+	throttle func(g *Group, isDue func() bool) func() error
 
 	copies copies
 }

@@ -34,7 +34,9 @@ func (h *Host) Start() {
 	h.runner.stopped.Go(func() { h.onceBound(h.preparer.run) })
 	h.runner.stopped.Go(func() { h.onceBound(func() { h.runScrubber(start) }) })
 	h.runner.stopped.Go(func() { h.onceBound(func() { h.every(maintenanceInterval, h.flushMetadata) }) })
-	h.snapshotter.throttle = func(g *Group) func() error { return (&throttle{group: g, since: time.Now()}).pause }
+	h.snapshotter.throttle = func(g *Group, isDue func() bool) func() error {
+		return (&throttle{group: g, isDue: isDue, since: time.Now()}).pause
+	}
 	runPool(h, h.snapshotter.pool)
 	h.runner.stopped.Go(h.runSender)
 	receive := func() bool { return h.receiver.Step(time.Since(start)) }
@@ -244,6 +246,7 @@ func (h *Host) runSender() {
 // callers wait for. If they are slow or busy, each piece takes longer, and so does the pause after it.
 type throttle struct {
 	group *Group
+	isDue func() bool
 	since time.Time // when the current piece of work started
 }
 
@@ -253,8 +256,12 @@ const (
 	pauseMax    = 100 * time.Millisecond // or a piece during which the host was suspended would delay the next one
 )
 
-// pause sleeps. It fails with ErrClosed once the group has stopped, because unfinished work is then abandoned.
+// pause sleeps if that is due. It fails with ErrClosed if the group stops, because unfinished work is then abandoned.
 func (r *throttle) pause() error {
+	defer func() { r.since = time.Now() }()
+	if !r.isDue() {
+		return nil
+	}
 	length := min(pauseFactor*time.Since(r.since), pauseMax)
 	pausing := r.group.host.runner.pausing
 	select {
@@ -265,7 +272,6 @@ func (r *throttle) pause() error {
 	}
 	timer := time.NewTimer(length)
 	defer timer.Stop()
-	defer func() { r.since = time.Now() }()
 	select {
 	case <-timer.C:
 		return nil

@@ -76,10 +76,12 @@ func TestSnapshotsOutrunTheLog(t *testing.T) {
 func TestOffersOutrunTheLog(t *testing.T) {
 	parked := func(growsInEach uint64) (n int) {
 		leader, away := needingSnapshot(t, 4, 0)
-		leader.host.snapshotter.throttle = func(*Group) func() error {
+		leader.host.snapshotter.throttle = func(_ *Group, isDue func() bool) func() error {
 			return func() error {
-				n++
 				leader.host.appended.Add(growsInEach)
+				if isDue() {
+					n++
+				}
 				return nil
 			}
 		}
@@ -87,7 +89,23 @@ func TestOffersOutrunTheLog(t *testing.T) {
 		away.expectRestores(1)
 		return n
 	}
-	if calm, busy := parked(0), parked(pieceBytes); calm < 15 || busy > 3 {
+	if calm, busy := parked(1), parked(pieceBytes); calm < 15 || busy > 3 {
 		t.Errorf("%d pauses, and %d if the log grows by a piece in each", calm, busy)
 	}
+}
+
+// TestSnapshotsPauseOnlyBesideWrites: a pause in a snapshot would only delay it while the log is idle.
+func TestSnapshotsPauseOnlyBesideWrites(t *testing.T) {
+	c := newCluster(t, 1)
+	m := c.startAll().elect(1)
+	c.settle()
+	isDue := (&snapshotterGroup{host: m.host}).pauseRule(false)
+	expect(t, "a pause on an idle host", isDue(), false)
+	m.propose("x")
+	m.host.Step(PartShard, m.now)
+	expect(t, "after an append", isDue(), true)
+	m.host.Step(PartWriter, m.now)
+	expect(t, "while that is being written", isDue(), true)
+	c.settle()
+	expect(t, "once it is durable", isDue(), false)
 }

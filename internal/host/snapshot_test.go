@@ -453,7 +453,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 		parked = append(parked, 0)
 		return nil
 	}
-	m.host.snapshotter.throttle = func(*Group) func() error { return rest }
+	m.host.snapshotter.throttle = func(*Group, func() bool) func() error { return rest }
 	for range 5 {
 		c.fill(m, 0, 1)
 		m.propose(strings.Repeat("x", pieceBytes))
@@ -465,7 +465,7 @@ func TestSnapshotsAreWrittenInPieces(t *testing.T) {
 		t.Fatalf("the newest is %v: %v", latest, err)
 	}
 
-	m.host.snapshotter.throttle = func(*Group) func() error { return func() error { return ErrClosed } }
+	m.host.snapshotter.throttle = func(*Group, func() bool) func() error { return func() error { return ErrClosed } }
 	for range 5 {
 		m.propose(strings.Repeat("x", pieceBytes))
 		c.settle()

@@ -7,17 +7,20 @@ import (
 	"github.com/balsa-raft/balsa/internal/host/sender"
 )
 
-// whileAhead skips the pause after a piece unless the snapshot is written SnapshotRateFactor times as fast as the log
-// grows.
-func (s *snapshotterGroup) whileAhead(pause func() error) func() error {
-	appended := &s.host.appended
-	allowed := appended.Load()
-	return func() error {
+// pauseRule returns a function that is called after each piece of a snapshot, and reports whether to pause. A pause
+// leaves the disk to the WAL, so it is useless unless the log is being written. An outgoing snapshot also pauses only
+// while it is written SnapshotRateFactor times as fast as the log grows.
+func (s *snapshotterGroup) pauseRule(isOutgoing bool) func() bool {
+	previous := s.host.appended.Load()
+	allowed := previous
+	return func() bool {
+		appended := s.host.appended.Load()
+		// On a slow disk, one append can outlast many pieces.
+		isLogWritten := appended > previous || s.host.writer.Busy()
+		previous = appended
 		allowed += pieceBytes / sender.SnapshotRateFactor
-		if appended.Load() > allowed {
-			return nil
-		}
-		return pause()
+		isBehind := isOutgoing && appended > allowed
+		return isLogWritten && !isBehind
 	}
 }
 

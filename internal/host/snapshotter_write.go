@@ -179,10 +179,7 @@ func (s *snapshotterGroup) store(in *snapshot.Store, m snapshot.Meta, work *snap
 	}
 	counted := throttledWriter{w: w, interrupted: work.interrupted}
 	if throttle := s.host.snapshotter.throttle; throttle != nil {
-		counted.pause = throttle(work.group)
-		if in == s.host.outgoing.Load() {
-			counted.pause = s.whileAhead(counted.pause)
-		}
+		counted.pause = throttle(work.group, s.pauseRule(in == s.host.outgoing.Load()))
 	}
 	// A state machine may ignore the writer's error. The log must not be compacted for a truncated snapshot.
 	//mutant:false partial-snapshot-committed
