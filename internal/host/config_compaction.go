@@ -16,11 +16,11 @@ type CompactionOptions struct {
 	// ChunkBytes, if set, bounds how much of a snapshot one message carries, and four times as much may be in flight.
 	// By default both follow the link: chunks have 8 to 256 KiB, and 32 KiB to 6 MiB are in flight.
 	ChunkBytes int
-	// BytesPerSecond limits the rate at which snapshots are sent. By default it is 16 MiB, or eight times the growth of
-	// the log if that is more.
+	// BytesPerSecond limits the rate at which snapshots are sent. By default the limit grows while commits are fast,
+	// and is at least 16 MiB and eight times the growth of the log.
 	BytesPerSecond int64
-	// EntryBytesPerSecond limits the rate at which old entries are read for lagging members; 8 MiB by default. If the
-	// log itself grows more than half as fast, the limit is twice its growth.
+	// EntryBytesPerSecond limits the rate at which old entries are read for lagging members. By default the limit
+	// grows likewise, and is at least 8 MiB. In both cases it is at least twice the growth of the log.
 	EntryBytesPerSecond int64
 	// SharedTimes bounds the WAL of all groups on disk to about this multiple of LogBytes; by default there is no
 	// bound. To stay within it, the groups with the largest logs take snapshots early, and keep no tail: see
@@ -42,9 +42,6 @@ func (o CompactionOptions) withDefaults() CompactionOptions {
 	}
 	if o.TailBytes == 0 {
 		o.TailBytes = 16 << 20
-	}
-	if o.EntryBytesPerSecond == 0 {
-		o.EntryBytesPerSecond = 8 << 20
 	}
 	return o
 }

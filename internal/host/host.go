@@ -64,9 +64,10 @@ type Host struct {
 	sender      *sender.Sender
 	receiver    *receiver.Receiver
 
-	appended    atomic.Uint64 // bytes of all entries that were passed to the writer
-	pending     budget        // pending proposals of all groups
-	uncommitted budget        // uncommitted entries of all leaders on this host
+	appended     atomic.Uint64 // bytes of all entries that were passed to the writer
+	lastAppended atomic.Uint64 // the ID of the group that has passed it the latest save
+	pending      budget        // pending proposals of all groups
+	uncommitted  budget        // uncommitted entries of all leaders on this host
 
 	runner runner
 	clock  func() time.Duration // the shard's; nil without a Meter, and before Start

@@ -26,6 +26,13 @@ func (l senderLink) Send(to raft.NodeID, p wire.Packet) { l.host.sendUnlessFaile
 func (l senderLink) Appended() uint64                   { return l.host.appended.Load() }
 func (l senderLink) Outgoing() *snapshot.Store          { return l.host.outgoing.Load() }
 
+func (l senderLink) LastAppended() sender.Replica {
+	if g := l.host.Group(raft.GroupID(l.host.lastAppended.Load())); g != nil {
+		return senderGroupLink{g}
+	}
+	return nil
+}
+
 func (l senderGroupLink) Err() error          { return l.group.Err() }
 func (l senderGroupLink) IsLeaving() bool     { return l.group.leaving.Load() != nil }
 func (l senderGroupLink) Status() raft.Status { return l.group.Status().Status }

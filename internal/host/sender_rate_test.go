@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/host/sender"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -54,21 +55,20 @@ func needingSnapshot(t *testing.T, mib int, rate int64) (leader, away *member) {
 	return leader, away
 }
 
-// TestSnapshotsOutrunTheLog: a snapshot is sent faster if the log grows fast, unless the rate is configured. Otherwise
-// the log after it would be compacted before it arrives, every time.
-func TestSnapshotsOutrunTheLog(t *testing.T) {
-	ticks := func(rate int64, grows uint64) (n int) {
+// TestSnapshotsArePaced: while no commit is slow, a snapshot is sent faster than at the lowest rate.
+func TestSnapshotsArePaced(t *testing.T) {
+	ticks := func(rate int64) (n int) {
 		leader, away := needingSnapshot(t, 0, rate)
 		leader.durable.padding = 12 << 20
 		for ; away.first() == 1 && n < 1000; n++ {
-			leader.host.appended.Add(grows / uint64(time.Second/testTick))
 			leader.c.pass(1)
 		}
+		expect(t, "the group whose commits are timed",
+			senderLink{leader.host}.LastAppended(), sender.Replica(senderGroupLink{leader.group}))
 		return n
 	}
-	calm, busy, bound := ticks(0, 0), ticks(0, 16<<20), ticks(16<<20, 16<<20)
-	if busy > calm*2/3 || bound != calm {
-		t.Errorf("it takes %d ticks; %d while the log grows, and %d with a rate that was set", calm, busy, bound)
+	if paced, bound := ticks(0), ticks(16<<20); paced > bound/3 {
+		t.Errorf("it takes %d ticks, and %d at 16 MiB per second", paced, bound)
 	}
 }
 

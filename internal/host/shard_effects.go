@@ -106,6 +106,7 @@ func (g *shardGroup) save(s *raft.Save) {
 		bytes += s.Entries[i].Size()
 	}
 	g.host.appended.Add(bytes) // first, or the preparer could miss these when the writer wakes it
+	g.host.lastAppended.Store(uint64(g.id))
 	g.host.writer.Put(g.shared, g.id, s, g.savedFirst, int(bytes))
 	g.savedFirst = s.First
 }

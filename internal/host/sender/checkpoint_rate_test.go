@@ -82,6 +82,20 @@ func TestCheckpointRate(t *testing.T) {
 	}
 }
 
+// TestTransfersOutrunTheLog: even a capped transfer is faster if the log grows fast. Otherwise the log after it would
+// be compacted before it arrives, every time.
+func TestTransfersOutrunTheLog(t *testing.T) {
+	m, st := sendingCheckpoint(t, readReplica)
+	for now := time.Second; now < 3*time.Second; now += time.Millisecond {
+		m.appended += snapshotBytesPerSecond / 2 / 1000
+		m.acknowledge(st.sent)
+		m.step(now)
+	}
+	if factor := float64(st.sent) / float64(m.appended); factor < 0.8*SnapshotRateFactor {
+		t.Errorf("it is sent %.1f times as fast as the log grows", factor)
+	}
+}
+
 func TestCompressedCheckpointRate(t *testing.T) {
 	learner := raft.Member{ID: 2, Target: raft.Learner}
 	for _, test := range []struct {

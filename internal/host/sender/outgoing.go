@@ -175,9 +175,6 @@ func (s *Sender) forgetOutgoing(g *Group) {
 			s.removeOutgoing(o)
 		}
 	}
-	if s.pace.group == g {
-		s.pace = commitPace{}
-	}
 }
 
 // removeOutgoing removes an outgoing snapshot. If it is still being sent, its file is deleted afterwards. The streams

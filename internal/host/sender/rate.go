@@ -34,8 +34,9 @@ const (
 	// SnapshotRateFactor is the same for writing and sending a snapshot that a member needs. The log after it is kept
 	// until it is as large as the state. A snapshot that arrives later is useless, and so is the next one.
 	SnapshotRateFactor = 8
-	// snapshotBytesPerSecond is how fast snapshots are sent while the log grows slowly.
+	// snapshotBytesPerSecond is the lowest limit for snapshots, and entryBytesPerSecond for old entries.
 	snapshotBytesPerSecond = 16 << 20
+	entryBytesPerSecond    = 8 << 20
 )
 
 // rate returns the recent increase of total per second, or zero if the last sample is too old.
@@ -49,14 +50,13 @@ func (g *growthRate) rate(total uint64, now time.Duration) int64 {
 	return g.current
 }
 
-// commitPace is the congestion control of checkpoints, and of the entries that follow one. The rate grows while the
-// group's commits are fast, and is halved when one is slow. That covers whatever the transfer competes for: the
-// network, the disk or the CPU.
+// commitPace is the congestion control of snapshots, checkpoints and old entries. The rate grows while the host's
+// commits are fast, and is halved when one is slow. That covers whatever the transfer competes for: the network, the
+// disk or the CPU.
 type commitPace struct {
-	group *Group        // nil: no checkpoint was sent recently
-	used  time.Duration // when something was last sent at this rate
-	rate  int64         // bytes per second
-	slow  bool          // a commit has been slow, so the rate grows cautiously
+	used time.Duration // when something was last sent at this rate
+	rate int64         // bytes per second; zero if nothing was sent recently
+	slow bool          // a commit has been slow, so the rate grows cautiously
 
 	// The current interval.
 	began time.Duration
@@ -64,6 +64,7 @@ type commitPace struct {
 	late  bool
 
 	// The entry whose commit is being timed.
+	group   Replica // nil if there is none
 	entry   raft.Index
 	since   time.Duration
 	overdue bool
@@ -74,40 +75,48 @@ const (
 	PaceInterval = 100 * time.Millisecond
 	// slowCommit is the commit latency at which the rate is halved.
 	slowCommit = 25 * time.Millisecond
-	// paceIdle is the idle time, after the last checkpoint or entry, at which pacing stops.
+	// paceIdle is the idle time, after the last chunk or entry, at which pacing stops.
 	paceIdle = 2 * time.Second
 	// paceStart is the initial rate. paceMax keeps the token bucket from overflowing.
 	paceStart, paceMax = 128 << 20, 16 << 30
 )
 
-// use starts or extends pacing for a group.
-func (p *commitPace) use(g *Group, now time.Duration) {
-	if p.group != g {
-		*p = commitPace{group: g, rate: paceStart, began: now}
+// use starts or extends pacing.
+func (p *commitPace) use(now time.Duration) {
+	if p.rate == 0 {
+		*p = commitPace{rate: paceStart, began: now}
 	}
 	p.used = now
 }
 
 // update returns the rate, which is zero while nothing is paced.
-func (p *commitPace) update(now time.Duration) int64 {
-	if p.group == nil || now-p.used > paceIdle {
+func (p *commitPace) update(host Host, now time.Duration) int64 {
+	if p.rate == 0 || now-p.used > paceIdle {
 		*p = commitPace{}
 		return 0
 	}
-	status := p.group.replica.Status()
-	p.observe(status.LastIndex, status.CommitIndex, now)
+	p.observe(host, now)
+	p.adjust(now)
 	return p.rate
 }
 
-// observe samples the log. A commit counts as slow only once it has completed: if the quorum needs the receiver,
-// nothing commits, and the transfer should be as fast as possible.
-func (p *commitPace) observe(last, committed raft.Index, now time.Duration) {
-	if committed >= p.entry {
-		p.late = p.late || p.overdue
-		p.entry, p.since, p.overdue = last, now, false
-	} else if now-p.since >= slowCommit {
-		p.overdue = true
+// observe times one commit after another. A commit counts as slow only once it has completed: if the quorum needs the
+// receiver, nothing commits, and the transfer should be as fast as possible.
+func (p *commitPace) observe(host Host, now time.Duration) {
+	if p.group != nil && p.group.Err() == nil && p.group.Status().CommitIndex < p.entry {
+		p.overdue = now-p.since >= slowCommit
+		return
 	}
+	p.late = p.late || p.overdue
+	p.since, p.overdue = now, false
+	p.group = host.LastAppended() // the group that catches up may be idle, while the transfer delays others
+	if p.group != nil {
+		p.entry = p.group.Status().LastIndex
+	}
+}
+
+// adjust sets the rate at the end of an interval.
+func (p *commitPace) adjust(now time.Duration) {
 	elapsed := now - p.began
 	if elapsed < PaceInterval {
 		return

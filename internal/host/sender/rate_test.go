@@ -1,6 +1,7 @@
 package sender
 
 import (
+	"io"
 	"testing"
 	"time"
 
@@ -62,11 +63,40 @@ func TestCommitPace(t *testing.T) {
 		{"no quorum", time.Hour, paceMax},
 		{"slow commits", 2 * slowCommit, snapshotBytesPerSecond},
 	} {
-		p := commitPace{rate: paceStart}
+		p, m := commitPace{}, &member{}
 		for now := time.Millisecond; now < 2*time.Second; now += time.Millisecond {
+			p.use(now)
 			p.bytes += p.rate / 1000
-			p.observe(raft.Index(now/time.Millisecond), raft.Index(max(now-tc.latency, 0)/time.Millisecond), now)
+			m.last, m.committed = raft.Index(now/time.Millisecond), raft.Index(max(now-tc.latency, 0)/time.Millisecond)
+			p.update(m, now)
 		}
 		expect(t, tc.name, p.rate, tc.want)
+	}
+}
+
+// TestPaceForgetsAStoppedGroup, whose entry will never commit. It would hide the slow commits of all other groups.
+func TestPaceForgetsAStoppedGroup(t *testing.T) {
+	p, stopped, running := commitPace{}, &member{last: 1}, &member{}
+	p.observe(stopped, 0)
+	stopped.err = io.EOF
+	p.observe(running, time.Millisecond)
+	expect(t, "the group that is timed", p.group, Replica(running))
+}
+
+// TestEntryRate: old entries are paced, unless they are for a read replica.
+func TestEntryRate(t *testing.T) {
+	for peer, isCapped := range map[raft.Member]bool{readReplica: true, {ID: 2, Target: raft.Voter}: false} {
+		m := &member{}
+		m.configuration.Members = []raft.Member{peer}
+		m.sender, m.group = New(Config{}, m), NewGroup(1, m, false, nil)
+		for now := time.Duration(0); now < time.Second; now += time.Millisecond {
+			if !m.sender.Busy() {
+				m.sender.SendEntries(m.group, raft.Load{For: 2, MaxBytes: 128 << 10})
+			}
+			m.step(now)
+		}
+		if rate := float64(m.loaded) / entryBytesPerSecond; rate < 0.9 || (rate < 1.1) != isCapped {
+			t.Errorf("%+v got %.2f times the lowest rate of entries", peer, rate)
+		}
 	}
 }

@@ -22,6 +22,8 @@ type Host interface {
 	Send(to raft.NodeID, p wire.Packet)
 	// Appended returns how many bytes of entries all logs have received.
 	Appended() uint64
+	// LastAppended returns the group whose log has received the latest of them, or nil.
+	LastAppended() Replica
 	// Outgoing returns the store of outgoing snapshots, or nil if no group can have metadata-only snapshots.
 	Outgoing() *snapshot.Store
 }
@@ -54,9 +56,7 @@ type Sender struct {
 	served  uint64 // chunks so far
 	entries tokenBucket
 	growth  growthRate // of the log, in bytes per second
-
-	pace  commitPace
-	paced tokenBucket // for checkpoints
+	pace    commitPace
 
 	compressed []byte // the buffer of compressChunk
 }
@@ -79,13 +79,12 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 		do(now)
 	}
 	grown := s.growth.rate(s.host.Appended(), now)
-	paced := s.pace.update(now)
+	paced := s.pace.update(s.host, now)
 	s.loadEntries(grown, paced, now)
 	options := &s.config
 	rate := cmp.Or(options.BytesPerSecond, max(snapshotBytesPerSecond, SnapshotRateFactor*grown))
 	burst := StreamWindow * int64(min(options.ChunkBytes, flow.ChunkMax))
-	s.chunks.refill(rate, burst, now)
-	s.paced.refill(cmp.Or(options.BytesPerSecond, max(rate, paced)), burst, now)
+	s.chunks.refill(cmp.Or(options.BytesPerSecond, max(rate, paced)), burst, now)
 	s.checkCheckpoints(now)
 	// Serve the least recently served stream first. Otherwise an unresponsive member could take all tokens as they
 	// accrue.
@@ -99,17 +98,19 @@ func (s *Sender) Step(now time.Duration) (more bool) {
 }
 
 // loadEntries reads as many entries as the rate limit allows. grown is the growth of the log in bytes per second. paced
-// is the rate of the commitPace, which applies after a checkpoint.
+// is the rate of the commitPace.
 func (s *Sender) loadEntries(grown, paced int64, now time.Duration) {
-	rate := max(s.config.EntryBytesPerSecond, entryRateFactor*grown, paced)
-	s.entries.refill(rate, 0, now)
+	rate := cmp.Or(s.config.EntryBytesPerSecond, max(entryBytesPerSecond, paced))
+	s.entries.refill(max(rate, entryRateFactor*grown), 0, now)
 	n := 0
 	for n < len(s.loads) && s.entries.bytes > 0 {
 		// Charge the bytes that were read, not MaxBytes: a member that has nearly caught up makes many small requests.
-		bytes := s.loads[n].group.replica.Load(s.loads[n].load)
+		g, load := s.loads[n].group, s.loads[n].load
+		bytes := g.replica.Load(load)
 		s.entries.bytes -= bytes
-		if s.loads[n].group == s.pace.group {
-			s.pace.used, s.pace.bytes = now, s.pace.bytes+bytes
+		if paced > 0 || !g.isReadReplica(load.For) { // a read replica is paced only after its snapshot
+			s.pace.use(now)
+			s.pace.bytes += bytes
 		}
 		n++
 	}

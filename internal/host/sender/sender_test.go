@@ -39,18 +39,29 @@ type member struct {
 	offsets []uint64 // of the chunks that were sent
 	reports []string
 
-	configuration raft.ConfigurationAt
+	configuration    raft.ConfigurationAt
+	last, committed  raft.Index
+	appended, loaded uint64
 }
 
 func (m *member) Err() error                           { return m.err }
-func (m *member) Appended() uint64                     { return 0 }
+func (m *member) Appended() uint64                     { return m.appended }
+func (m *member) LastAppended() Replica                { return m }
 func (m *member) IsLeaving() bool                      { return false }
 func (m *member) Leadership() (raft.Term, raft.NodeID) { return m.term, 1 }
 func (m *member) SnapshotSent(raft.NodeID)             { m.reports = append(m.reports, "sent") }
 func (m *member) Drained()                             { m.reports = append(m.reports, "drained") }
 
 func (m *member) Status() raft.Status {
-	return raft.Status{Configuration: m.configuration, Peers: []raft.PeerStatus{{ID: 2, Active: true}}}
+	return raft.Status{
+		Configuration: m.configuration, Peers: []raft.PeerStatus{{ID: 2, Active: true}},
+		LastIndex: m.last, CommitIndex: m.committed,
+	}
+}
+
+func (m *member) Load(l raft.Load) int64 {
+	m.loaded += l.MaxBytes
+	return int64(l.MaxBytes)
 }
 
 func (m *member) Send(_ raft.NodeID, p wire.Packet) {

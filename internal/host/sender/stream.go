@@ -24,7 +24,7 @@ type stream struct {
 	served     uint64 // Sender.served at its last chunk
 	acked      uint64 // bytes that the member has acknowledged
 	window     flow.Window
-	tokens     tokenBucket // the limit of a checkpoint for a read replica
+	tokens     tokenBucket // the limit for a read replica
 	probes     []uint64    // the offsets of the empty chunks in flight
 	started    time.Duration
 	ackedAt    time.Duration // time of the last progress
@@ -164,23 +164,21 @@ func (st *stream) rewind(offset uint64) {
 // abort makes the next call of advance close the stream.
 func (st *stream) abort(now time.Duration) { st.ackedAt = now - StreamTimeout - 1 }
 
-// advance sends chunks, within the window and the rate limit. It reports false when the stream has ended. rate is that
-// of snapshots.
+// advance sends chunks, within the window and the rate limit. It reports false when the stream has ended. rate is the
+// limit for a read replica.
 func (s *Sender) advance(st *stream, rate int64, now time.Duration) bool {
 	g := st.group
 	if !s.followLeader(st) || s.hasEnded(st, now) {
 		return s.closeStream(st, now)
 	}
-	if st.isCheckpoint() {
-		s.pace.use(g, now)
-	}
+	s.pace.use(now)
 	// The commitPace lets commits take up to slowCommit. Only a future voter is worth that, or a transfer that may
 	// be in vain if it is slow: the next leader keeps only the tail of its log.
 	isUrgent := g.cannotPinLong || st.outlived
-	isCapped := st.isCheckpoint() && g.isReadReplica(st.peer) && !isUrgent
+	isCapped := g.isReadReplica(st.peer) && !isUrgent
 	st.tokens.refill(rate, 1, now)
 	ok := s.probeIfSilent(st, now)
-	for ok && s.tokensFor(st).bytes > 0 && (!isCapped || st.tokens.bytes > 0) && s.maySend(st, now) {
+	for ok && s.chunks.bytes > 0 && (!isCapped || st.tokens.bytes > 0) && s.maySend(st, now) {
 		if st.sent == st.acked {
 			st.quietSince = now // no response was due until now
 		}
@@ -197,26 +195,16 @@ func (s *Sender) advance(st *stream, rate int64, now time.Duration) bool {
 	return true
 }
 
-// tokensFor returns the rate limit that a stream shares with the others of its kind.
-func (s *Sender) tokensFor(st *stream) *tokenBucket {
-	if st.isCheckpoint() {
-		return &s.paced
-	}
-	return &s.chunks
-}
-
 // compressionGainMax bounds how much faster than the rate limit a compressed checkpoint is read. Without it, slow
 // commits could not slow down the transfer of data that compresses very well.
 const compressionGainMax = 4
 
 // charge counts a chunk against the shared rate limits. They count what is sent, or compression would leave a thin link
 // idle.
-func (s *Sender) charge(st *stream, read, sent int) {
+func (s *Sender) charge(read, sent int) {
 	sent = min(max(sent, read/compressionGainMax), read)
-	s.tokensFor(st).bytes -= int64(sent)
-	if st.isCheckpoint() {
-		s.pace.bytes += int64(sent)
-	}
+	s.chunks.bytes -= int64(sent)
+	s.pace.bytes += int64(sent)
 }
 
 // followLeader reports whether a stream continues under the current leader. Only one to a read replica outlives its
@@ -297,7 +285,7 @@ func (s *Sender) sendChunk(st *stream, n int) bool {
 		LastIncludedIndex: meta.Index, LastIncludedTerm: meta.Term, Configuration: meta.Configuration,
 		Size: size | flag, Offset: st.sent, Data: data,
 	}})
-	s.charge(st, n, len(data))
+	s.charge(n, len(data))
 	st.sent += uint64(n)
 	s.served++
 	st.served = s.served
