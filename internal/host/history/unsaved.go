@@ -40,7 +40,10 @@ func (y *History) addUnsaved(f lineage.Fingerprint) {
 
 // compareUnsaved is compare for an entry that may be uncommitted. The caller holds mu.
 func (y *History) compareUnsaved(own lineage.Fingerprint, theirs *peerPrints) {
-	repeatsTerm := func(f lineage.Fingerprint) bool { return f.Term == own.Term && areForked(own, f) }
+	repeatsTerm := func(f lineage.Fingerprint) bool {
+		// Most groups are in the same term. Without the first test, areForked would take half of a host's start.
+		return f.Group == own.Group && f.Term == own.Term && areForked(own, f)
+	}
 	if slices.ContainsFunc(theirs.prints, repeatsTerm) {
 		y.compare(own, theirs)
 	}
