@@ -4,6 +4,7 @@ package transport
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"net"
 	"testing"
@@ -38,6 +39,35 @@ func TestFlushToAPeerThatDoesNotRead(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// customNetwork is an application's Network. It returns its TCP connections as they are, or in a type of its own.
+type customNetwork struct {
+	net.ListenConfig
+	wraps bool
+}
+
+func (n *customNetwork) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	if err == nil && n.wraps {
+		conn = struct{ *net.TCPConn }{conn.(*net.TCPConn)}
+	}
+	return conn, err
+}
+
+// TestDirectWritesOnACustomNetwork: a wrapper may encrypt or count the bytes, so its Write must not be bypassed.
+func TestDirectWritesOnACustomNetwork(t *testing.T) {
+	l := newFakePeer(t)
+	for _, wraps := range []bool{false, true} {
+		conn, err := adaptNetwork(&customNetwork{wraps: wraps}).dial(t.Context(), l.address())
+		if err != nil {
+			t.Fatal(err)
+		}
+		conn.Close()
+		if _, isDirect := conn.(nonblockingWriter); isDirect == wraps {
+			t.Errorf("a connection of type %T is written directly: %v", conn, isDirect)
+		}
 	}
 }
 

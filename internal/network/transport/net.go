@@ -77,7 +77,12 @@ func adaptNetwork(n Network) network {
 	return network{
 		listen: func(address string) (net.Listener, error) { return n.Listen(context.Background(), "tcp", address) },
 		dial: func(ctx context.Context, address string) (net.Conn, error) {
-			return n.DialContext(ctx, "tcp", address)
+			conn, err := n.DialContext(ctx, "tcp", address)
+			// Any other type may have a Write of its own, which a direct write to its socket would bypass.
+			if _, isTCP := conn.(*net.TCPConn); isTCP && err == nil {
+				return withNoWait(rawsock.Wrap(conn)), nil
+			}
+			return conn, err
 		},
 	}
 }
