@@ -105,18 +105,15 @@ func (j chargedJSON) decode(b *chargedBody, m proto.Message) error {
 		b.timer = requestTimer{call: b.call}
 		b.awaitHeader()
 	} else if b.contentLength > 0 {
-		// Finding the end of a request takes longer than decoding it, and the body is nearly always just that.
+		// A json.Decoder scans and copies a request twice, and the body is nearly always just one.
 		text, err := b.readAll()
 		if err != nil {
 			return err
 		}
-		forText := b.charged
-		if err := j.unmarshal(b, text, m); err == nil || b.call.ctx.Err() != nil {
-			return err
+		if json.Valid(text) { // protojson alone would accept some invalid numbers
+			return j.unmarshal(b, text, m)
 		}
-		// As in etcd, what follows the request is ignored, and an error has the words of encoding/json.
-		b.charge(forText, 0)
-		b.rest, b.read = text, 0
+		b.rest, b.read = text, 0 // as in etcd, what follows the request is ignored
 	}
 	var text json.RawMessage
 	values := json.NewDecoder(b) // a new one each time: it never shrinks its buffer
@@ -171,7 +168,7 @@ func (b *chargedBody) awaitHeader() {
 
 var errInvalidLogin = errors.New("balsa: the request is invalid: send the name and the password once, as JSON strings")
 
-// decodedJSONBytes is grpcmem.DecodedBytes for JSON, or for the valid start of a text.
+// decodedJSONBytes is grpcmem.DecodedBytes for valid JSON.
 func decodedJSONBytes(text []byte) (bytes int64) {
 	depth, deepest, quoted := 0, 0, false
 	for i := 0; i < len(text); i++ {
