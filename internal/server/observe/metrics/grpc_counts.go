@@ -7,6 +7,7 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
 const codeCount = int(codes.Unauthenticated) + 1
@@ -26,7 +27,7 @@ func methodLabels(kind, service, name string) []*dto.LabelPair {
 }
 
 // families returns the callCounts of all methods.
-func (c *callMetrics) families() []*dto.MetricFamily {
+func (c *callMetrics) families(created *timestamppb.Timestamp) []*dto.MetricFamily {
 	if !c.registered.Load() || len(c.Methods) == 0 { // a family without a metric cannot be encoded
 		return nil
 	}
@@ -40,13 +41,17 @@ func (c *callMetrics) families() []*dto.MetricFamily {
 	for code := range codeLabels {
 		codeLabels[code] = label("grpc_code", codes.Code(code).String())
 	}
+	add := func(f *dto.MetricFamily, count *atomic.Uint64, labels []*dto.LabelPair) {
+		counter := &dto.Counter{Value: new(float64(count.Load())), CreatedTimestamp: created}
+		f.Metric = append(f.Metric, &dto.Metric{Label: labels, Counter: counter})
+	}
 	for _, name := range slices.Sorted(maps.Keys(c.Methods)) {
 		m := c.Methods[name]
-		addCounter(started, &m.started, m.labels)
-		addCounter(received, &m.received, m.labels)
-		addCounter(sent, &m.sent, m.labels)
+		add(started, &m.started, m.labels)
+		add(received, &m.received, m.labels)
+		add(sent, &m.sent, m.labels)
 		for code := range m.handled {
-			addCounter(handled, &m.handled[code], slices.Concat(codeLabels[code:code+1], m.labels))
+			add(handled, &m.handled[code], slices.Concat(codeLabels[code:code+1], m.labels))
 		}
 	}
 	return []*dto.MetricFamily{handled, received, sent, started}
@@ -54,8 +59,4 @@ func (c *callMetrics) families() []*dto.MetricFamily {
 
 func counterFamily(name, help string) *dto.MetricFamily {
 	return &dto.MetricFamily{Name: &name, Help: &help, Type: dto.MetricType_COUNTER.Enum()}
-}
-
-func addCounter(f *dto.MetricFamily, count *atomic.Uint64, labels []*dto.LabelPair) {
-	f.Metric = append(f.Metric, &dto.Metric{Label: labels, Counter: &dto.Counter{Value: new(float64(count.Load()))}})
 }

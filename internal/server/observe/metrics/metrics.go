@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/host"
@@ -377,7 +379,9 @@ func (m *Metrics) gather() ([]*dto.MetricFamily, error) {
 	// The registry runs the collectors concurrently. If one of them pruned, a scrape could still have the old series.
 	m.prunePeers()
 	families, err := m.registry.Gather()
-	return append(families, m.Calls.families()...), err
+	families = append(families, m.Calls.families(timestamppb.New(m.Start))...)
+	slices.SortFunc(families, func(a, b *dto.MetricFamily) int { return strings.Compare(a.GetName(), b.GetName()) })
+	return families, err
 }
 
 // Text returns the metrics as /metrics does.
