@@ -130,7 +130,7 @@ func (f *feed) progressed(id, revision int64) {
 		return
 	}
 	isComplete, isStale := true, false
-	for _, w := range t.watchers {
+	for _, w := range t.all {
 		f.advance(w, revision)
 		isComplete, isStale = isComplete && w.next > revision, isStale || w.next > revision+1
 	}
@@ -243,7 +243,7 @@ func (t *table) refresh() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	store := t.feeds[fromStore]
-	for _, w := range t.watchers {
+	for _, w := range t.all {
 		//mutant:true watch-idle-before-its-subscription
 		if w.at[fromStore].id <= store.idleID {
 			store.advance(w, store.idleRevision)

@@ -1,6 +1,7 @@
 package watchcall
 
 import (
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -20,6 +21,7 @@ type table struct {
 	mu       sendLock // guards the fields below, the feeds and the watchers
 	feeds    [feedKinds]*feed
 	watchers map[int64]*watcher // by the client's ID
+	all      []*watcher         // the same: a progress request visits each, which is several times slower in a map
 	nextID   int64
 	startMax int64    // no watcher starts later
 	creating *watcher // its request has no response yet
@@ -47,6 +49,7 @@ func (l sendLock) TryLock() bool {
 type watcher struct {
 	request watch.Request // constant
 	id      int64
+	index   int   // in table.all
 	next    int64 // the client has all events before this revision; 0 until a feed has chosen the start
 	floor   int64 // a source has compacted the revisions before it; at most next
 	at      [feedKinds]subscription
@@ -67,7 +70,7 @@ func newTable(c *call, limits clientWatches) *table {
 func (t *table) close() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, w := range t.watchers {
+	for _, w := range t.all {
 		t.limits.release(w)
 	}
 	t.limits.close()
@@ -77,7 +80,7 @@ func (t *table) close() {
 			clear(f.missing)
 		}
 	}
-	t.watchers, t.creating = nil, nil
+	t.watchers, t.all, t.creating = nil, nil, nil
 }
 
 func (t *table) isEmpty() bool {
@@ -143,7 +146,7 @@ func (t *table) askProgress() {
 func (t *table) hasWatcherAfter(revision int64) bool {
 	if t.startMax > revision { // otherwise each progress request would visit all watchers
 		t.startMax = 0
-		for _, w := range t.watchers {
+		for _, w := range t.all {
 			t.startMax = max(t.startMax, w.request.Start)
 		}
 	}
@@ -181,6 +184,7 @@ func (t *table) admit(w *watcher, revision int64) {
 		revision = max(revision, t.call.reads.ServedRevision()) // the proxy has not waited to catch up
 	}
 	t.watchers[w.id], t.startMax = w, max(t.startMax, w.request.Start)
+	w.index, t.all = len(t.all), append(t.all, w)
 	for _, f := range t.feeds {
 		if f != nil && w.at[f.kind].id == 0 {
 			f.request(w)
@@ -207,6 +211,9 @@ func (t *table) remove(w *watcher, reason string, compacted int64) {
 		return
 	}
 	delete(t.watchers, w.id)
+	last := len(t.all) - 1
+	t.all[last].index, t.all[w.index] = w.index, t.all[last]
+	t.all = slices.Delete(t.all, last, last+1)
 	t.limits.release(w)
 	if len(t.watchers) == 0 {
 		t.progress = nil
