@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -33,7 +32,6 @@ type Session struct {
 	endHeld   context.CancelFunc
 	deadlines chan time.Time // has the newest one
 	loops     sync.WaitGroup
-	renewals  *Failover // its connection has granted the lease, and will revoke it
 }
 
 // ErrSessionLost is the error of a command whose key is gone, or may be.
@@ -42,8 +40,7 @@ var ErrSessionLost = errors.New(
 
 func NewSession(ctx context.Context, a *cli.App, c *Client, ttl int64) (*Session, error) {
 	asked := time.Now()
-	granting, _ := c.KeepingConnections() // it keeps none after an error, and otherwise one, which the renewals take
-	r, err := granting.GrantLease(ctx, ttl)
+	r, err := c.GrantLease(ctx, ttl)
 	if err != nil {
 		return nil, err
 	}
@@ -51,14 +48,11 @@ func NewSession(ctx context.Context, a *cli.App, c *Client, ttl int64) (*Session
 	h.Conn.Established = true
 	h.Ctx, h.cancel = context.WithCancel(ctx)
 	h.held, h.endHeld = context.WithCancel(context.WithoutCancel(ctx))
-	h.renewals = NewFailover(a, c)
-	for endpoint, conn := range granting.kept {
-		h.renewals.endpoint, h.renewals.conn = slices.Index(c.Endpoints, endpoint), conn
-	}
-	k := &KeepAliveLoop{Conn: h.renewals, ID: r.ID, ttl: time.Duration(r.TTL) * time.Second}
+	k := &KeepAliveLoop{Conn: NewFailover(a, c), ID: r.ID, ttl: time.Duration(r.TTL) * time.Second}
 	k.Conn.Established, k.deadline = true, asked.Add(k.ttl)
 	h.setDeadline(k.deadline)
 	h.loops.Go(func() {
+		defer k.Conn.Close()
 		defer h.end() // without renewals the lease expires, whatever the error
 		_ = k.Run(h.held, func(*pb.LeaseKeepAliveResponse) error {
 			h.setDeadline(k.deadline)
@@ -111,7 +105,7 @@ func (h *Session) Release() error {
 	defer cancel()
 	r := NewFailover(h.app, h.Client)
 	defer r.Close()
-	r.Established, r.endpoint, r.conn = true, h.renewals.endpoint, h.renewals.conn
+	r.Established = true
 	err := r.Call(ctx, h.Client.Timeout/2, func(ctx context.Context, conn *grpc.ClientConn) error {
 		_, err := pb.NewLeaseClient(conn).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: h.LeaseID})
 		return err
