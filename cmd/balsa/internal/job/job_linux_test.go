@@ -2,6 +2,7 @@ package job
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -178,6 +179,22 @@ func TestFailedStart(t *testing.T) {
 	}
 	if _, err := j.run(nil); err == nil || !strings.Contains(err.Error(), j.Args[0]) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestSupervisorIsSignaledBeforeItsCommand(t *testing.T) {
+	for signal, want := range map[syscall.Signal]string{syscall.SIGSTOP: "<nil>", syscall.SIGKILL: "has not started"} {
+		r := NewRunner(nil, nil)
+		defer r.Close()
+		r.supervisor.Process.Signal(signal)
+		if signal == syscall.SIGKILL {
+			io.Copy(io.Discard, r.socket) // until it has died
+		}
+		defer time.AfterFunc(40*time.Second, func() { r.supervisor.Process.Kill() }).Stop()
+		j := newJob("LOCK="+t.TempDir(), "true", time.Hour)
+		if _, err := r.Run(j.Command); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("after %v: got %v, want %s", signal, err, want)
+		}
 	}
 }
 

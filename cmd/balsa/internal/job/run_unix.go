@@ -71,9 +71,14 @@ func (r *Runner) run(s spec, orders <-chan order) (Result, error) {
 	if r.err != nil {
 		return Result{}, r.err
 	}
+	// While this process waited, a signal to its group may have stopped the supervisor, or ended it.
+	_ = r.supervisor.Process.Signal(syscall.SIGCONT)
+	encoder := gob.NewEncoder(r.socket)
+	if err := encoder.Encode(s); err != nil {
+		return Result{}, fmt.Errorf("the supervisor of the command has died (%v): the command has not started, so try "+
+			"again", r.supervisor.Wait())
+	}
 	go func() {
-		encoder := gob.NewEncoder(r.socket)
-		encoder.Encode(s) // if the supervisor has died, Decode fails too
 		for o := range orders {
 			encoder.Encode(o)
 		}
