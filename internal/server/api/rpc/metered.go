@@ -46,7 +46,6 @@ func (r meteredRegistrar) RegisterService(service *grpc.ServiceDesc, implementat
 func (s *Interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 	intercept := s.interceptUnary
 	return func(service any, stream grpc.ServerStream) error {
-		growStack(false)
 		call := &unaryCall{unaryRequest: unaryRequest{interceptor: s, stream: stream}}
 		call.Context, call.Memory = stream.Context(), grpcmem.Of(stream.Context())
 		if !call.Memory.Enter(stream) {

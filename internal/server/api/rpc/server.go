@@ -2,7 +2,6 @@
 package rpc
 
 import (
-	"runtime"
 	"slices"
 	"strings"
 
@@ -82,18 +81,6 @@ func registerServices(g grpc.ServiceRegistrar, m *member.Member, h *health.Serve
 // streamWorkers is the size of the worker pool for calls. Further calls get their own goroutine. A call that waits for
 // the cluster keeps its worker, so the pool is sized for the typical number of calls in flight.
 const streamWorkers = 256
-
-// growStack gives a worker the stack of a usual call in one step. The collector shrinks the stack of an idle worker,
-// which would then double it several times, each time with more frames to copy. touch is false: only the
-// size of the frame matters.
-//
-//go:noinline
-func growStack(touch bool) {
-	if touch {
-		var frame [7 << 10]byte
-		runtime.KeepAlive(&frame)
-	}
-}
 
 // unimplemented handles calls of unknown methods.
 func unimplemented(_ any, stream grpc.ServerStream) error {
