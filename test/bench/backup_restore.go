@@ -71,10 +71,11 @@ func (s backupSet) withMember(ctx context.Context, server cluster.Server, use fu
 // backUp replaces a backup. It restarts the member, which resets its peak memory.
 func (s backupSet) backUp(ctx context.Context, kind string) error {
 	at := report.At("backup", s.size, "MB")
-	server, target := s.server, s.file()
+	backupURL, target := "none", s.file() // or the member would inherit the archive of the previous round
 	if kind == "archive" {
-		server, target = server.With("--backup-url", s.archive()), s.archive()
+		backupURL, target = s.archive(), s.archive()
 	}
+	server := s.server.With("--backup-url", backupURL)
 	if err := os.RemoveAll(target); err != nil {
 		return err
 	}
