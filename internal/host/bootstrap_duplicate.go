@@ -12,7 +12,7 @@ import (
 
 // A server that bootstraps a cluster alone is a quorum by itself. If it loses its disk and restarts with its original
 // configuration, it bootstraps the cluster again, under the same ID. Both logs have entries of term 1, and Raft assumes
-// that entries with the same index and term are equal. So the two must never communicate (docs/adr/0032).
+// that entries with the same index and term are equal. So the two must never communicate (ADR 49).
 
 // BeganAlone reports whether this data directory bootstrapped a cluster as its only voter, and NotAlone was not called
 // since. Call it before the first Join, with the initial configuration. It fails after BegunTwice.

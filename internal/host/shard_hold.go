@@ -3,7 +3,7 @@ package host
 import "github.com/balsa-raft/balsa/raft"
 
 // An initial member without a term or an entry may have lost its disk. Its owner can hold it until it knows better
-// (ADR 51). A held core gets no ticks and no messages, and its effects are not taken, as if it had not started yet.
+// (ADR 49). A held core gets no ticks and no messages, and its effects are not taken, as if it had not started yet.
 // Calls wait as in a group without a leader.
 
 // startHold is called once, before the core's first input.

@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// A group without a log does not bootstrap beside an archive that has, or may have, backups (ADR 51).
+// A group without a log does not bootstrap beside an archive that has, or may have, backups (ADR 49).
 
 const (
 	// archiveChecksMax bounds the new groups of a Host that read their archives at the same time. Others wait.

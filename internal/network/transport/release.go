@@ -14,7 +14,7 @@ import (
 
 // A peer's release is checked once for each of its processes: after the handshake, and before any packet. A query ahead
 // of the hello would double the time between two dials of a host that is down, and a server that has lost its data
-// directory listens for only one of them (ADR 32).
+// directory listens for only one of them (ADR 49).
 
 // checkedRelease is the result for one process of a peer.
 type checkedRelease struct {

@@ -190,7 +190,7 @@ const (
 	backoffMin = 20 * time.Millisecond
 	backoffMax = time.Second
 	// redialInterval is how often a local address without a listener is dialed during the backoff. A server that has
-	// lost its data directory listens there for only 100 ms before it bootstraps a second cluster (ADR 32).
+	// lost its data directory listens there for only 100 ms before it bootstraps a second cluster (ADR 49).
 	redialInterval = 40 * time.Millisecond
 
 	// flushTimeout bounds the time spent writing queued packets to a removed peer.

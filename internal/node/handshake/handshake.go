@@ -1,4 +1,4 @@
-// Package handshake keeps two clusters with the same ID from exchanging messages (ADR 32). Before a connection, it
+// Package handshake keeps two clusters with the same ID from exchanging messages (ADR 49). Before a connection, it
 // queries the peer for its record, and acts on lineage.Compare. A member asks only while it has a reason:
 //
 //   - It has bootstrapped alone, and there is no other voter yet. It may have lost the disk of an earlier bootstrap.

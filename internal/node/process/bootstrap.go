@@ -18,7 +18,7 @@ import (
 )
 
 // An initial member without a log cannot tell a first start from a lost disk. So it runs, but holds its groups until
-// startup.Evidence allows a bootstrap, or a peer shows that the cluster exists (ADR 51).
+// startup.Evidence allows a bootstrap, or a peer shows that the cluster exists (ADR 49).
 
 // BootstrapConfig enables that rule.
 type BootstrapConfig struct {

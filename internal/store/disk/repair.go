@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 )
 
-// With Options.EvidenceDir, a corrupt store is replaced in three steps (ADR 27):
+// With Options.EvidenceDir, a corrupt store is replaced in three steps (ADR 24):
 //
 //  1. Whatever finds the corruption writes corruptFile into the store's directory. The caller closes the disk.
 //  2. Open returns an empty placeholder, and leaves the corrupt store as it is: it may be the last copy.

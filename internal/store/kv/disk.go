@@ -86,7 +86,7 @@ type Disk interface {
 	KeyMemory() (bytes int64)
 }
 
-// RepairableDisk is the part of a Disk that detects and repairs corruption (ADR 27). Package disk documents it.
+// RepairableDisk is the part of a Disk that detects and repairs corruption (ADR 24). Package disk documents it.
 type RepairableDisk interface {
 	Corruption() (count uint64, err error)
 	CorruptionFound() <-chan struct{}

@@ -16,7 +16,7 @@ import (
 // The members of a cluster may all be others than its initial ones: it has grown from one member, or its voters have
 // moved to another site. Initial members with empty data directories then find no peer in their settings. They would
 // bootstrap a second cluster with the same ID, and acknowledge writes that no other member has. But their previous
-// peers keep dialing them. So before a server bootstraps, it listens for those (ADR 32).
+// peers keep dialing them. So before a server bootstraps, it listens for those (ADR 49).
 
 const (
 	// peerWait is longer than the peers' backoff between two dials, also after a host has been down.
