@@ -34,6 +34,18 @@ import (
 // Binary methods that a type declares are trusted like a Codec, unless it also embeds a type that has some. Like
 // Decode, UnmarshalBinary should reject data that it does not know. balsatest.Upgrade tests that.
 //
+// The checks have these limits:
+//
+//   - On a directory that has data, Open only logs a warning for a type that always loses a field. NewSession checks
+//     the type of results in the same way.
+//   - A pointer to a zero value is not a zero value. But commands of Balsa 0.7.0, and the output of a type's own
+//     marshaler, do not say which fields are zero. There, 0, "", false, null, [], the zero time, and objects with only
+//     such values count as zero.
+//   - For a type with its own JSON marshalers, a key is unknown only if the decoded value neither depends on it nor
+//     writes it again. Up to 64 such keys of a value are tried.
+//   - A number in a field of type any is rounded to a float64.
+//   - A stored result is decoded without the check for unknown fields.
+//
 // A state machine can provide its own codecs: see CodecProvider.
 //
 // Decode must accept whatever Append has written: a command in the log that Decode rejects stops every member.

@@ -14,7 +14,8 @@ import (
 //
 // With neither Members nor Join, a server resumes as the member in Dir. If Dir is empty, Open returns at once, and the
 // server waits to be added: it permanently joins the first cluster that dials it by its ID. Until then Status.Cluster
-// is zero, there is no leader, and Dir has only a lock file. See docs/embed/join.md.
+// is zero, there is no leader, and Dir has only a lock file. To undo a join, remove the member from that cluster, and
+// empty Dir. See docs/embed/membership.md.
 type Config struct {
 	// Dir is the member's data directory. Open creates it if necessary, and locks it against other processes. A
 	// relative path is resolved once, by Open, so the process may change its working directory later.
@@ -71,7 +72,8 @@ type Config struct {
 	ListenAlso []string
 	// Advertise is the address at which peers reach this member. The default is its Address in Members, or else Listen
 	// if that names a host. It may change between starts: the peers learn it, and the member list is updated, unless
-	// that would replace a host name by an IP address, or the address of a proxy or load balancer.
+	// that would replace a host name by an IP address, or the address of a proxy or load balancer. After a restart of
+	// all members, the peers have only the listed address. The first start after a replacement may replace a proxy's.
 	Advertise string
 	// Addresses override the addresses in the member list: they are tried first. They are rarely needed, even if all
 	// members have moved: if a member is not at its listed address, the one in Members is tried.
@@ -131,10 +133,11 @@ type Config struct {
 
 	// SnapshotLogBytes is how much the log grows before the next snapshot is taken and the log is compacted. If the
 	// last snapshot was larger, its size is used instead. The default is 64 MiB. The WAL of a Host takes about 16 times
-	// as much on disk, for all groups together; docs/reference/multi-raft.md lists the exceptions.
+	// as much on disk, for all groups together; docs/embed/multi-raft.md lists the exceptions.
 	SnapshotLogBytes int64
 	// SnapshotEntries, if set, also triggers a snapshot once that many entries were applied after the last one, however
-	// large the state is. The count survives a restart. Each group of a Host has its own.
+	// large the state is. The count survives a restart. Each group of a Host has its own. In a quiescent group, this
+	// trigger and SnapshotInterval can fire up to ten seconds late.
 	SnapshotEntries uint64
 	// SnapshotInterval, if set, also triggers a snapshot that long after the first command since the last snapshot,
 	// even if the group is idle by then. Without new commands none is taken. A restart resets the timer.
@@ -150,6 +153,9 @@ type Config struct {
 	// ScrubInterval is how often the member reads all files in Dir and verifies their checksums, so that it repairs
 	// corruption before the data is needed. The default is 24 hours. A negative value disables the scrubber.
 	// The leader also reads an Archive's newest backup again at that age.
+	//
+	// The scrubber reads up to 8 MiB per second, on Linux without the page cache. A running member also looks for
+	// deleted and truncated files every 5 seconds.
 	ScrubInterval time.Duration
 	// Archive enables continuous backup. Set it on every member. On a Host it applies to all groups.
 	Archive *Archive

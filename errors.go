@@ -71,10 +71,26 @@ var (
 	// ErrCorrupt is wrapped by errors about a corrupt or missing file in Config.Dir. A member repairs most corruption
 	// by itself, and reports it only in an EventRepair. If Node.Err wraps it, close the node and open it again, which
 	// starts the repair. If the error of Open wraps it, no repair is possible, and the error says what to do.
+	//
+	// A running member needs no peer for a repair: it takes a new snapshot, and rewrites the rest of its WAL. A leader
+	// transfers leadership. A starting member keeps the entries before the first lost one, and fetches the rest from
+	// its peers, even without a leader. For a corrupt snapshot it uses an older one, a local copy or the leader's.
+	// Metadata is restored from its copy in the subdirectory mirror.
 	ErrCorrupt = host.ErrCorrupt
 	// ErrDuplicateBootstrap is wrapped, with ErrFailed, if this server bootstrapped a cluster in an empty data
 	// directory, alone or with other empty members, and then met a member of the existing cluster with the same ID.
 	// Open rejects the directory from then on. Writes that were acknowledged here are not in the existing cluster. Move
 	// the directory aside, replace the member, and start it with Config.Join.
+	//
+	// The members of the existing cluster dial the duplicate about once per second. The detection has limits:
+	//
+	//   - They do not reach a duplicate that has moved to another address, or was removed from their cluster.
+	//   - A duplicate that cannot dial them at their advertised addresses rejects calls, but does not stop.
+	//   - Nothing is detected once the duplicate has promoted a new voter, or a group of a Host has changed its
+	//     members.
+	//   - If the existing cluster never had a second voter, and the duplicate dials it, its member can be the one that
+	//     stops.
+	//   - A majority of empty initial members does not stop for a survivor whose ID one of them has, or that never
+	//     recorded their data directories.
 	ErrDuplicateBootstrap = host.ErrDuplicateBootstrap
 )

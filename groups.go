@@ -43,6 +43,10 @@ func (c GroupConfig) Cluster() uint64 { return c.internal().Cluster() }
 //
 // StartGroup rejects Members if too few of them are hosts for a quorum, and a group that all hosts have removed. On a
 // host that waits to be added to a cluster (see Config), StartGroup blocks until then.
+//
+// Those two checks need the other hosts. If they do not respond within two election timeouts, StartGroup accepts the
+// group, which then has no leader. If two hosts create a group with different Members, a member that has no entries yet
+// stops with ErrFailed. A new group with an Archive serves once that is found empty.
 func StartGroup[C, R any](
 	ctx context.Context, h *Host, config GroupConfig, user StateMachine[C, R],
 ) (*Node[C, R], error) {
@@ -81,6 +85,14 @@ func (h *Host) Groups() []GroupID { return h.internal().Groups() }
 // Remove also declines a group of an EventNotStarted, which this process then does not announce again.
 //
 // A small tombstone file remains for each removed group, with its member's term and vote.
+//
+// The tombstone keeps a host that rejoins from voting twice in a term, so Balsa never deletes it. If no host has the
+// group, and its ID is never used again, you may delete it while the host is stopped. Delete the files in removed/ and
+// in mirror/removed/ whose names end with the group ID, in 12 hexadecimal digits.
+//
+// An initial member that removes a group just after its creation, and rejoins with GroupConfig.Join, may be unable to
+// vote until a leader has caught it up. If the group needs that vote, pass the original Members instead. Do so only
+// while the host has the tombstone, which keeps the group from bootstrapping again.
 func (h *Host) Remove(id GroupID) error { return h.internal().Remove(id) }
 
 // ErrNoGroup is wrapped by the error of Host.Remove if the host has no such group.

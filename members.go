@@ -22,6 +22,7 @@ type Member struct {
 	// Name is an optional name, unique in the cluster. Data is for the application, such as the member's HTTP address.
 	// Each has at most 255 bytes, and is replicated with the membership. Config.Members supplies them for a member that
 	// has neither, and Node.AddMember updates them. The members of a Host's groups have those of their hosts.
+	// The whole member list has at most 32 KiB.
 	Name, Data string
 
 	// The remaining fields are set by Status. Open and StartGroup ignore them.
@@ -151,4 +152,12 @@ const (
 // Only then does Replace move everything in config.Dir to its subdirectory corrupt/replaced, including the files of an
 // OnDiskStateMachine. The operating system's own files, such as lost+found, stay. Of what an earlier replacement has
 // left there, Replace deletes only Balsa's files. The others move to corrupt/replaced-N, until you delete them.
+//
+// A Config with only Listen needs Join if the server has also moved to another address, or if its directory has no
+// readable identity file. AutoReplace needs no Join for an empty directory at the same address.
+//
+// A member that is down during the replacement still knows the old directory. It ignores the new one until the replaced
+// member leads, and another voter confirms its directory. Until then the cluster needs one more running member than
+// usual, if the replaced member has the longest log and needs that vote, or if the returning member knows the current
+// directory of none of its peers.
 func Replace(ctx context.Context, config Config) error { return node.Replace(ctx, config.internal()) }

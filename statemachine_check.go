@@ -121,6 +121,10 @@ func hasResult(f reflect.Type, matches func(reflect.Type) bool) bool {
 // RequireRead calls restore with the snapshot in r. It fails if restore returns nil although it has left more unread
 // than a short trailer, or has ignored a read error. Balsa checks every state machine's Restore in this way. Use it in
 // a state machine that passes snapshots on to another one.
+//
+// A trailer has up to 64 bytes, or up to 1,536 of white space or of a tar file's end. A read that asks for more than
+// the snapshot has does not get the last 65 bytes, so that a bufio.Reader cannot hide unread state. So use io.ReadAll
+// or io.ReadFull, and not a single Read.
 func RequireRead(r io.Reader, restore func(io.Reader) error) error {
 	return restoremethod.RequireRead(r, restore)
 }

@@ -46,6 +46,10 @@ type OnDiskStateMachine interface {
 // and call the intended method there.
 //
 // As with Restore, the member stops if RestoreAt returns an error, or leaves state unread.
+//
+// An OnDiskStateMachine may then have stored a partial state under the snapshot's index. Balsa records that when the
+// method has returned, and restores it at each start until that succeeds. A crash just before that record leaves the
+// partial state undetected.
 type RestorerAt interface {
 	RestoreAt(r io.Reader, i Index, t Term) error
 }

@@ -25,6 +25,9 @@ type Config struct {
 	//
 	// If "listen-client-urls" is "", the member serves clients only through Server.Dial. If "listen-peer-urls" is "",
 	// it has no peer port, and must be the only member.
+	//
+	// In a listen URL, port 0 selects a free port, and unix://PATH a Unix socket. Only a single member can have port 0
+	// as its peer port. Abstract sockets are rejected: use Server.Dial instead.
 	Settings map[string]string
 	// Logger receives the server's log. If it is nil, the settings log-level, log-format and log-outputs apply: by
 	// default, JSON on standard error.
@@ -38,6 +41,13 @@ type Config struct {
 	//
 	// Calls wait for Ready. They have the client's certificate, but etcd's authentication does not protect them. Close
 	// cancels their contexts, and does not wait for their handlers beyond its grace period.
+	//
+	// Calls need no leader, and are never forwarded: a learner serves them too, and WithRequireLeader has no effect.
+	// While the member is not running, as during a migration, they get Unavailable, and HTTP requests status 503.
+	//
+	// The limits on connections, streams and headers apply, and so does the setting cors. max-request-bytes limits gRPC
+	// requests, and can be raised to 2 GiB. HTTP bodies have no limit. Rate limits, the setting memory, the audit log
+	// and the metrics grpc_server_* do not cover these calls. Messages of gogo/protobuf work too.
 	ServiceRegister func(*grpc.Server)
 	// UserHandlers are the application's HTTP handlers on the client ports, by their http.ServeMux pattern. They are
 	// served like its gRPC services. One may replace a route such as /metrics, but Start fails for "/" and "/v3/".

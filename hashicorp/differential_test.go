@@ -17,7 +17,7 @@ import (
 // The differential tests run a scenario on hashicorp/raft and on the adapter, and compare what the application sees.
 // The only differences allowed are those in the guide's table, with the values that it gives.
 
-const guide = "../docs/reference/hashicorp-compatibility.md"
+const guide = "../docs/embed/from-hashicorp.md"
 
 type observed struct{ what, value string }
 

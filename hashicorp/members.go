@@ -89,6 +89,9 @@ func (r *Raft) GetConfiguration() raft.ConfigurationFuture {
 // waits for that. If the server is down or too slow, it stays in the configuration, and is promoted later. The future
 // then fails if the server is needed: for the quorum, or to tolerate one more failure, as a third or fifth voter is.
 //
+// A server counts as down after two times ElectionTimeout, and as too slow after 60 times, unless the quorum needs it.
+// Call AddVoter again to wait for the promotion, or RemoveServer to cancel it.
+//
 // If the server rejects this one, for example because it has bootstrapped a cluster of its own, the error wraps
 // balsa.ErrRejected, and the server is not added.
 //

@@ -20,6 +20,19 @@ type node = balsa.Node[*raft.Log, any]
 
 // Raft replaces raft.Raft. Its methods return that package's errors unwrapped, so == works. It is safe for concurrent
 // use.
+//
+// The FSM may call every method except Restore, even during a replay or a shutdown:
+//
+//   - It may wait for the futures of VerifyLeader, GetConfiguration and leadership transfers. Waiting for any other is
+//     a deadlock, as in hashicorp/raft. Persist may also wait for Apply and Barrier, except during Restore.
+//   - A full command queue does not block it. It can queue 65,536 more calls, and then gets raft.ErrEnqueueTimeout.
+//   - That holds only on the FSM's own goroutine. On any other, a full queue blocks, and VerifyLeader waits for the
+//     FSM.
+//
+// The filter of an observer must not wait for a future.
+//
+// After a leader steps down, the futures of its committed commands still return their results. The others fail once the
+// FSM has caught up. A leader that removes or demotes itself first completes the commands in flight.
 type Raft struct {
 	conf            raft.Config
 	options         Options
@@ -62,6 +75,12 @@ type Raft struct {
 }
 
 // NewRaft starts a server. One without state waits for BootstrapCluster, or until a leader adds it.
+//
+// A server with state replays what it knows to be committed once there is a leader, or after four times
+// HeartbeatTimeout without one. With RestoreCommittedLogs it does so at once. On a full disk it starts, and waits for
+// free space, unless it has no log yet or cannot restore its snapshot.
+//
+// NewRaft rejects an FSM whose ApplyBatch or StoreConfiguration has the wrong signature, or needs a pointer.
 func NewRaft(conf *raft.Config, fsm raft.FSM, o Options) (*Raft, error) {
 	if err := persist.Check(fsm); err != nil {
 		return nil, fmt.Errorf("balsa: %w", err)

@@ -25,6 +25,8 @@ func (r *Raft) snapshotPeriodically(ctx context.Context, n *node) {
 }
 
 // Snapshot takes a snapshot and compacts the log. The future's Open takes another one, and holds it in memory.
+//
+// A snapshot fails, and the log is kept, if FSM.Snapshot returns nil, Persist cancels the sink, or a write fails.
 func (r *Raft) Snapshot() raft.SnapshotFuture {
 	return snapshotFuture{r, async(func() (uint64, error) {
 		if r.node.Load() == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/pages"
 )
 
-// TestOldEtcdClients checks the workaround in docs/embed/dependencies.md: a module that imports Balsa and etcd's client
+// TestOldEtcdClients checks the workaround in docs/embed/deploy.md: a module that imports Balsa and etcd's client
 // 3.5 or 3.6 compiles with the page's replace directive, and fails as the page describes without it.
 func TestOldEtcdClients(t *testing.T) {
 	root, err := filepath.Abs("../..")
@@ -61,7 +61,7 @@ import (
 // replaceDirective returns the page's directive for an etcd release, and the version that it pins.
 func replaceDirective(t *testing.T, blocks []pages.Block, release string) (directive, version string) {
 	t.Helper()
-	const page = "docs/embed/dependencies.md"
+	const page = "docs/embed/deploy.md"
 	for _, b := range blocks {
 		if at := strings.LastIndex(b.Text, release); b.Page == page && at >= 0 {
 			return b.Text, strings.TrimSpace(b.Text[at:])

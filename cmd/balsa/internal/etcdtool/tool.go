@@ -5,7 +5,7 @@
 // Most commands are balsa's own, behind a check of their arguments. cli.App.Tool selects the output where that differs.
 //
 // etcd's own packages are not linked. go.mod would then require etcd's client 3.7, and every application that imports
-// a package of the server would get that version: see docs/embed/dependencies.md.
+// a package of the server would get that version: see docs/embed/deploy.md.
 package etcdtool
 
 import (
