@@ -44,7 +44,7 @@ func (g *ghost) write(e *encoder, m *model, names int) {
 	e.b = append(e.b, g.reads[:]...)
 }
 
-// advance records a step, and checks the properties that span servers. docs/internals/testing.md lists them.
+// advance records a step, and checks the properties that span servers. docs/internals/models.md lists them.
 func (g *ghost) advance(m *model, out *outcome) {
 	s := out.next
 	if out.crashed {

@@ -151,7 +151,7 @@ var models = []struct {
 // elected: n1 has become leader of term 1.
 var elected = []action{{server: 1, input: input{inputCampaign, 0}}}
 
-// TestModel explores every schedule of a few servers within bounds: see docs/internals/testing.md.
+// TestModel explores every schedule of a few servers within bounds: see docs/internals/models.md.
 //
 // It does not catch the following faults when they are planted in the core. These violate nothing that it explores:
 //

@@ -17,7 +17,7 @@
 // # Many groups
 //
 // With the workload "groups" each member is a host with many groups, which are created, quiesce, move and are removed,
-// under the same faults. docs/internals/testing.md says what is checked.
+// under the same faults. Package internal/sim/groups says what is checked.
 //
 //	go test ./sim -run Seeds -workload=groups -seeds=1000
 //

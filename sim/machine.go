@@ -83,7 +83,7 @@ type Machine[C, R any] struct {
 //	-sim.seeds=500  this many seeds, however long it takes
 //	-sim.shrink=1m  how long to shrink a failing run; 2s by default, 0 disables shrinking
 //
-// A failure starts with a one-screen summary, which docs/internals/reading-a-failure.md explains. It describes the
+// A failure starts with a one-screen summary, which docs/internals/simulator.md explains. It describes the
 // shrunk run, if there is one. A command line that reproduces the run follows, with flags that omit what the failure
 // does not need (-sim.members, -sim.duration, -sim.faults, -sim.without, -sim.only, -sim.add).
 //
