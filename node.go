@@ -44,7 +44,7 @@ func (n *Node[C, R]) internal() *node.Node[C, R] { return (*node.Node[C, R])(n) 
 // the replay fails, the error wraps ErrFailed. Once Open has returned, the member runs until Close, regardless of ctx.
 //
 // If Open is interrupted before the replay, or rejects the directory, the state machine or the configuration, it has
-// changed no file in config.Dir, except to create its lock. docs/reference/startup.md has the rules for every kind of
+// changed no file in config.Dir, except to create its lock. docs/internals/startup.md has the rules for every kind of
 // directory.
 //
 // The member has exclusive use of config.Dir and its address. For many groups in one process use OpenHost: Open rejects

@@ -49,7 +49,7 @@ func TestLogDirectoryIsRarelyListed(t *testing.T) {
 	})
 }
 
-// TestDamageInADirectoryIsFound has the times of docs/reference/data-integrity.md. The log has 400 segments. A bucket
+// TestDamageInADirectoryIsFound has the times of docs/internals/data-integrity.md. The log has 400 segments. A bucket
 // would be listed only at every fourth check, and one check scrubs only 256 objects.
 func TestDamageInADirectoryIsFound(t *testing.T) {
 	long.Sweep(t)

@@ -52,7 +52,7 @@ type Object struct {
 }
 
 // Pace says how often a leader repeats the requests that only look for changes and damage.
-// docs/reference/data-integrity.md has the resulting times.
+// docs/internals/data-integrity.md has the resulting times.
 type Pace struct {
 	// ListsRecords makes each poll list the ownership records, instead of requesting only the next signal. That also
 	// finds the records of releases that do not signal. And NFS clients cache for a minute that a name is missing.

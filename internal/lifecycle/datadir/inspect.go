@@ -20,7 +20,7 @@ var AloneFile = File{Name: "alone", Noun: "a bootstrap marker", Magic: "BALSAAL1
 // Kind is the state of a data directory. If several apply, it is the first.
 type Kind string
 
-// The values are those of the table in docs/reference/startup.md.
+// The values are those of the table in docs/internals/startup.md.
 const (
 	// RollingBack is in the middle of "balsa migrate rollback", which has to be run again.
 	RollingBack Kind = "rolling back"

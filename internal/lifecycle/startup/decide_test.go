@@ -13,7 +13,7 @@ import (
 
 // table returns the rows of a section of the manual's page, without the header.
 func table(t *testing.T, heading string) (rows [][]string) {
-	page, err := os.ReadFile("../../../docs/reference/startup.md")
+	page, err := os.ReadFile("../../../docs/internals/startup.md")
 	if err != nil {
 		t.Fatal(err)
 	}

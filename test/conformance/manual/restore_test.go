@@ -12,7 +12,7 @@ func restoreSnapshot(c *cluster) {
 	c.n1.put("second")
 
 	for _, h := range c.initial {
-		h.loseDisk()
+		h.run(c.block("restore", "Stop the old cluster", 0))
 	}
 	for _, h := range c.initial {
 		h.fetch(c.n4, "backup.db")

@@ -85,7 +85,7 @@ func (c comparison) waitedToBeMonotonic(on result) bool {
 }
 
 // stayedWithProxy reports whether a stream was late by no more than the time that the thin link needs for it. Once its
-// first part has come from the proxy, the member cannot serve the rest: see docs/reference/slow-members.md.
+// first part has come from the proxy, the member cannot serve the rest: see docs/operate/slow-members.md.
 func (c comparison) stayedWithProxy(off, on result) bool {
 	if c.ThinLink == nil || on.Kind != largeStreamKind || on.Error != "" {
 		return false

@@ -173,7 +173,7 @@ func (d *drill) checkCopies() {
 const saveInterval = 3 * time.Second
 
 // isUnprotected reports whether a write may be overwritten after a revert. A member that crashes, or is copied while it
-// runs, forgets which of its last entries were committed: see docs/reference/data-integrity.md.
+// runs, forgets which of its last entries were committed: see docs/internals/data-integrity.md.
 func (d *drill) isUnprotected(w *write) bool {
 	forgets := func(at time.Time) bool { return at.Sub(w.at) >= -tick && at.Sub(w.at) <= saveInterval }
 	crashed := slices.ContainsFunc(d.processes, func(p *process) bool {

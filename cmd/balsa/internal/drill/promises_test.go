@@ -47,7 +47,7 @@ type round struct {
 func count(hosts []*host, is func(*host) bool) int { return len(filter(hosts, is)) }
 
 // mayFork reports whether the faults are among those that Balsa cannot detect at once: see "What cannot be detected" in
-// docs/reference/data-integrity.md, and "Duplicate bootstrap" in docs/operate/membership.md. Production may then
+// docs/operate/reverted-disk.md, and docs/operate/duplicate-bootstrap.md. Production may then
 // acknowledge writes although it lacks earlier ones.
 func (d *drill) mayFork() bool {
 	disturbed := count(d.members, func(h *host) bool { return h.disturbed })

@@ -107,7 +107,7 @@ func (s *Starter) propose(ctx context.Context) error {
 	if !isSure {
 		s.Logger.Warn("the clock is wrong or behind the new revision, so a later restore may reuse revisions",
 			"advice", "check this host's clock, and see "+
-				manual.URL("docs/reference/recovery.md#revisions-after-a-restore"))
+				manual.URL("docs/operate/restore.md#revisions-after-a-restore"))
 	}
 	return nil
 }
