@@ -68,7 +68,7 @@ func hourlyBill(t *testing.T, isBusy, isOld bool) (b fakestore.Bill) {
 	return b
 }
 
-// TestCost is the source of the figures in docs/operate/backup.md.
+// TestCost is the source of the cost of backups in docs/reference/performance.md.
 func TestCost(t *testing.T) {
 	long.Sweep(t)
 	for name, isBusy := range map[string]bool{"idle": false, "busy": true} {

@@ -52,7 +52,7 @@ func TestOneRelease(t *testing.T) {
 			continue
 		}
 		for _, number := range releaseNumber.FindAll(codeBlock.ReplaceAll(text, nil), -1) {
-			t.Errorf("%s names %s: move that to docs/reference/older-releases.md", name, bytes.TrimSpace(number))
+			t.Errorf("%s names %s: move that to an upgrade page, or to docs/releases", name, bytes.TrimSpace(number))
 		}
 	}
 }

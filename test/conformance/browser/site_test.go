@@ -84,7 +84,7 @@ func checkSearch(b *tab) {
 		"embed state machine":           "start/library.html",
 		"deploy three members tls":      "operate/tls.html",
 		"restore point in time":         "operate/restore.html",
-		"greedy client":                 "operate/busy-clients.html",
+		"greedy client":                 "operate/monitoring.html",
 		"joint consensus":               "concepts.html",
 		"mvcc: database space exceeded": "operate/maintenance.html",
 		"--wal-dir":                     "operate/data-directory.html",
