@@ -121,7 +121,7 @@ func (s sandbox) inUnit(t *testing.T) sandbox {
 	if strings.Contains(unit, "\nPrivateTmp=yes") {
 		s.volumes = append(s.volumes, "/tmp")
 	}
-	s.serverFlags = findAll(`^balsa server( --audit-log \S+)`, readFile(t, "../../../docs/operate/audit.md"))[0]
+	s.serverFlags = findAll(`^balsa server( --audit-log \S+)`, readFile(t, "../../../docs/operate/security.md"))[0]
 	return s
 }
 

@@ -91,4 +91,17 @@ func enableAuth(c *cluster) {
 	c.n1.rejects(c.n1.client("put other value"), "permission denied")
 	c.credentials = "--user root:secret"
 	c.n1.run(c.n1.client("put other value"))
+	resetRootPassword(c)
+}
+
+// resetRootPassword takes n1 for the newest member, because it has served the last write.
+func resetRootPassword(c *cluster) {
+	for _, h := range c.initial {
+		h.stop()
+	}
+	c.n1.run("mv /var/lib/balsa /var/lib/balsa.old")
+	c.n1.run(c.block("auth", "Reset a lost root password", 0))
+	c.n1.run("systemctl start balsa")
+	c.credentials = ""
+	c.n1.expect("second")
 }

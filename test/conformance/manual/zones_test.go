@@ -8,7 +8,7 @@ import (
 // bootstrapTwoSites starts the voters n1 to n3, and the replicas n4 to n6, as units.
 func (c *cluster) bootstrapTwoSites() (standby []*host) {
 	c.bootstrapUnits("")
-	settings := c.block("zones", "Two sites with a standby", 0)
+	settings := c.block("zones", "Two sites with a standby", 1)
 	standby = []*host{c.n4, newHost(c, 5), newHost(c, 6)}
 	for _, h := range standby {
 		h.installUnit("")
@@ -23,10 +23,10 @@ func (c *cluster) bootstrapTwoSites() (standby []*host) {
 
 func addReplica(c *cluster) {
 	c.bootstrapUnits("")
-	c.n4.serve(c.block("zones", "Replicas near the readers", 0))
+	c.n4.serve(c.block("zones", "Replicas near the readers", 1))
 	c.n4.await("curl -fsS http://10.0.0.4:2379/readyz", anyOutput)
 	c.n4.put("second")
-	out := c.n4.run(c.block("zones", "Replicas near the readers", 1))
+	out := c.n4.run(c.block("zones", "Replicas near the readers", 2))
 	c.contains(out, "second")
 	c.contains(out, "replica")
 
@@ -65,7 +65,7 @@ func thirdSite(c *cluster) {
 		})
 	}
 	c.bootstrapUnits("")
-	c.n1.run(c.block("zones", "Two sites and a small third voter", 0))
+	c.n1.run(c.block("zones", "Two sites and a small third voter", 1))
 	awaitLeader(c.n1)
 	c.n1.server.Kill()
 	awaitLeader(c.n2)
