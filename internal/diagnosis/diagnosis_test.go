@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/dev/testkit/script"
 )
 
 // The tests in cmd/balsa/e2e cause each condition. These cover thresholds, and states that take hours to reach.
@@ -476,25 +478,31 @@ func TestRedaction(t *testing.T) {
 	}
 }
 
+// TestEveryCheckIsDocumented: each check has a section in DocsPage, and doctor.md has the table of those sections.
+// With -update the test rewrites that table.
 func TestEveryCheckIsDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../" + DocsPage)
 	if err != nil {
 		t.Fatal(err)
 	}
-	overview, err := os.ReadFile("../../docs/operate/doctor.md")
-	if err != nil {
-		t.Fatal(err)
+	type section struct{ title, text string }
+	sections, punctuation := map[string]section{}, regexp.MustCompile(`[^a-z -]`)
+	for part := range strings.SplitSeq(string(page), "\n## ") {
+		title, text, _ := strings.Cut(part, "\n")
+		anchor := strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(title), ""), " ", "-")
+		sections[anchor] = section{title, text}
 	}
-	sections, punctuation := strings.Split(string(page), "\n## "), regexp.MustCompile(`[^a-z -]`)
+	var table strings.Builder
+	table.WriteString("| Check | Finds |\n|---|---|\n")
 	for _, c := range Checks {
-		if !slices.ContainsFunc(sections, func(section string) bool {
-			title, _, _ := strings.Cut(strings.ToLower(section), "\n")
-			return strings.ReplaceAll(punctuation.ReplaceAllString(title, ""), " ", "-") == c.Section &&
-				strings.Contains(section, "`"+c.Name+"`")
-		}) || !strings.Contains(string(overview), "| `"+c.Name+"` |") {
-			t.Errorf("%s needs the section %s, and a row in doctor.md", c.Name, c.Section)
+		s := sections[c.Section]
+		if !strings.Contains(s.text, "`"+c.Name+"`") {
+			t.Errorf("%s needs the section %s, which must name the check %s", DocsPage, c.Section, c.Name)
 		}
+		fmt.Fprintf(&table, "| `%s` | [%s](%s#%s) |\n", c.Name, s.title, path.Base(DocsPage), c.Section)
 	}
+	script.Generated(t, "../../docs/operate/doctor.md",
+		"go test ./internal/diagnosis -run TestEveryCheckIsDocumented -update", table.String())
 }
 
 // FuzzDiagnose: surveys come from the network, and from other releases.
