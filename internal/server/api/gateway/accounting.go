@@ -278,7 +278,9 @@ func (*httpCodec) Marshal(v any) (mem.BufferSlice, error) {
 // Unmarshal implements encoding.CodecV2.
 func (c *httpCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	m, b := v.(proto.Message), data.Materialize()
-	keepEncoded(m, b)
+	if err := keepEncoded(m, b); err != nil {
+		return err
+	}
 	bytes := CopiesOverHTTP*int64(len(b)) + grpcmem.DecodedBytes(m, b)
 	if bytes <= httpFreeBytes {
 		return nil

@@ -3,11 +3,19 @@ package gateway
 import (
 	"google.golang.org/protobuf/proto"
 
+	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
 	"github.com/balsa-raft/balsa/internal/server/api/wirejson"
 )
 
 // keepEncoded leaves a response undecoded, for chargedJSON.Marshal. The handlers read none of its fields.
-func keepEncoded(m proto.Message, encoded []byte) { m.ProtoReflect().SetUnknown(encoded) }
+// A report is the exception: the handler sends its field Data as the body, which would otherwise be empty.
+func keepEncoded(m proto.Message, encoded []byte) error {
+	if _, isReport := m.(*grpcjson.Response); isReport {
+		return proto.Unmarshal(encoded, m)
+	}
+	m.ProtoReflect().SetUnknown(encoded)
+	return nil
+}
 
 // Marshal implements runtime.Marshaler. v is a response from keepEncoded, an error, or a stream's map with one of them.
 func (j chargedJSON) Marshal(v any) ([]byte, error) {
