@@ -248,16 +248,15 @@ type DiskGauge struct {
 }
 
 var (
-	DiskFreeGauge = DiskGauge{"balsa_disk_free_bytes",
-		"Free bytes on the disk of the data directory. With several disks, on the one with the least headroom.",
+	DiskFreeGauge = DiskGauge{"balsa_disk_free_bytes", "Free space on the disk of the data directory.",
 		func(r DiskStatus) (int64, bool) { return r.Free, r.Known }}
 	DiskNeededGauge = DiskGauge{"balsa_disk_needed_bytes",
-		"Bytes that must be free on that disk. With less, the member raises the NOSPACE alarm.",
+		"Free space that the disk of the data directory needs. With less, the member raises NOSPACE.",
 		func(r DiskStatus) (int64, bool) { return r.Needs, r.Known }}
 	FreeInodesGauge = DiskGauge{"balsa_disk_free_inodes",
-		"Free inodes on the disk of the data directory. With several disks, on the one where they are scarcest.",
+		"Free inodes on the member's disk where they are scarcest; absent if no disk reports a limit.",
 		func(r DiskStatus) (int64, bool) { return r.Inodes.Free, r.Inodes.Total > 0 }}
-	InodesGauge = DiskGauge{"balsa_disk_inodes", "Free and used inodes on that disk.",
+	InodesGauge = DiskGauge{"balsa_disk_inodes", "Free and used inodes on the disk of balsa_disk_free_inodes.",
 		func(r DiskStatus) (int64, bool) { return r.Inodes.Total, r.Inodes.Total > 0 }}
 )
 

@@ -31,12 +31,10 @@ func (c *callMetrics) families(created *timestamppb.Timestamp) []*dto.MetricFami
 	if !c.registered.Load() || len(c.Methods) == 0 { // a family without a metric cannot be encoded
 		return nil
 	}
-	started := counterFamily("grpc_server_started_total", "Total number of RPCs started on the server.")
-	handled := counterFamily("grpc_server_handled_total",
-		"Total number of RPCs completed on the server, regardless of success or failure.")
-	received := counterFamily("grpc_server_msg_received_total",
-		"Total number of RPC stream messages received on the server.")
-	sent := counterFamily("grpc_server_msg_sent_total", "Total number of gRPC stream messages sent by the server.")
+	started := counterFamily("grpc_server_started_total", "RPCs started.")
+	handled := counterFamily("grpc_server_handled_total", "RPCs completed.")
+	received := counterFamily("grpc_server_msg_received_total", "Messages received.")
+	sent := counterFamily("grpc_server_msg_sent_total", "Messages sent.")
 	var codeLabels [codeCount]*dto.LabelPair
 	for code := range codeLabels {
 		codeLabels[code] = label("grpc_code", codes.Code(code).String())

@@ -108,84 +108,81 @@ func New(extensive bool) *Metrics {
 	m.registerNodeMetrics()
 	m.registerStoreMetrics()
 
-	ranges := m.histograms("etcd_server_range_duration_seconds", "The latency distributions of txn.Range",
+	ranges := m.histograms("etcd_server_range_duration_seconds",
+		"Time that a range spent in the store, without waiting for the leader.",
 		from100us, "success")
 	m.ranges = [2]prometheus.Observer{ranges.WithLabelValues("false"), ranges.WithLabelValues("true")}
-	m.slowReads = m.counter("etcd_server_slow_read_indexes_total",
-		"The total number of pending read indexes not in sync with leader's or timed out read index requests.")
+	m.slowReads = m.counter("etcd_server_slow_read_indexes_total", "Linearizable reads that timed out.")
 	m.failedReads = m.counter("etcd_server_read_indexes_failed_total",
-		"The total number of failed read indexes seen.")
+		"Linearizable reads that failed for another reason.")
 	m.lateHeartbeats = m.counter("etcd_server_heartbeat_send_failures_total",
-		"The total number of leader heartbeat send failures (likely overloaded from slow disk).")
+		"Times that the leader stalled for two heartbeat intervals or more, as from CPU saturation or a paused host.")
 	m.RejectedConns = m.counter("balsa_client_strangers_total",
-		"Total number of rejected client connections, for example without TLS or a valid certificate.")
+		"Client connections rejected for lack of TLS or a valid certificate.")
 	m.Forwarded = m.counter("balsa_forwarded_calls_total",
-		"Total number of calls that this member has sent to a proxy while it was degraded.")
+		"Calls that this member has sent to a proxy; a watch counts once per proxy, and a lock or a keepalive "+
+			"stream once per step.")
 	m.RouteChanges = m.counter("balsa_route_changes_total",
-		"Total number of times that this member has started or stopped forwarding, or changed its proxy.")
-	m.Healthy = m.counter("etcd_server_health_success", "The total number of successful health checks")
-	m.Unhealthy = m.counter("etcd_server_health_failures", "The total number of failed health checks")
+		"Times that this member has started or stopped forwarding, or changed its proxy.")
+	m.Healthy = m.counter("etcd_server_health_success", "Successful /health checks.")
+	m.Unhealthy = m.counter("etcd_server_health_failures", "Failed /health checks.")
 	return m
 }
 
 // registerNodeMetrics registers the metrics that Took updates.
 func (m *Metrics) registerNodeMetrics() {
 
-	m.write = m.histogram("etcd_disk_wal_write_duration_seconds", "The latency distributions of write called by WAL.",
+	m.write = m.histogram("etcd_disk_wal_write_duration_seconds", "Latency of WAL writes, without the fsync.",
 		from1ms)
-	m.sync = m.histogram("etcd_disk_wal_fsync_duration_seconds", "The latency distributions of fsync called by WAL.",
+	m.sync = m.histogram("etcd_disk_wal_fsync_duration_seconds", "Latency of WAL fsyncs.",
 		from1ms)
 	m.commit = m.histogram("etcd_disk_backend_commit_duration_seconds",
-		"The latency distributions of commit called by backend.", from1ms)
+		"Latency of a WAL write and its fsync together, which make a write durable.", from1ms)
 	waits := m.histograms("balsa_write_wait_seconds",
-		"Time that writes spent in each step of the write path, in seconds.", from100us,
+		"Time that writes have spent in each step: gather, majority, disk and apply.", from100us,
 		"step")
 	for part, step := range waitSteps {
 		m.waits[part] = waits.WithLabelValues(step)
 	}
 	m.ping = m.peerHistograms("etcd_network_peer_round_trip_time_seconds",
-		"Round-Trip-Time histogram between peers", from100us[:16], "To")
+		"Round-trip time of a ping, about one per second.", from100us[:16], "To")
 	m.acknowledged = m.peerHistograms("balsa_peer_acknowledge_seconds",
-		"Time until a follower acknowledged entries from this leader as durable, in seconds.", from100us, "To")
+		"On the leader: time until a follower acknowledges that entries are on disk.", from100us, "To")
 	m.snapshotSaved = m.histogram("etcd_debugging_snap_save_total_duration_seconds",
-		"The total latency distributions of save called by snapshot.", from1ms)
+		"Time to write a snapshot of the member's own state, including throttling.", from1ms)
 	m.snapshotStored = m.histogram("etcd_snap_db_save_total_duration_seconds",
-		"The total latency distributions of v3 snapshot save", from100ms)
-	m.sent = m.peerHistograms("etcd_network_snapshot_send_total_duration_seconds",
-		"Total latency distributions of v3 snapshot sends", from100ms, "To")
-	m.received = m.peerHistograms("etcd_network_snapshot_receive_total_duration_seconds",
-		"Total latency distributions of v3 snapshot receives", from100ms, "From")
-	m.sentAll = m.peerCounters("etcd_network_snapshot_send_success", "Total number of successful snapshot sends", "To")
-	m.sendFailed = m.peerCounters("etcd_network_snapshot_send_failures",
-		"Total number of snapshot send failures", "To")
-	m.receivedAll = m.peerCounters("etcd_network_snapshot_receive_success",
-		"Total number of successful snapshot receives", "From")
-	m.receiveFailed = m.peerCounters("etcd_network_snapshot_receive_failures",
-		"Total number of snapshot receive failures", "From")
-	m.restoring = m.gauge("etcd_server_snapshot_apply_in_progress_total",
-		"1 if the server is applying the incoming snapshot. 0 if none.")
+		"Time to receive a snapshot, from the first byte to the last.", from100ms)
+	m.sent = m.peerHistograms("etcd_network_snapshot_send_total_duration_seconds", "Time to send a snapshot.",
+		from100ms, "To")
+	m.received = m.peerHistograms("etcd_network_snapshot_receive_total_duration_seconds", "Time to receive a snapshot.",
+		from100ms, "From")
+	m.sentAll = m.peerCounters("etcd_network_snapshot_send_success", "Snapshots sent.", "To")
+	m.sendFailed = m.peerCounters("etcd_network_snapshot_send_failures", "Failed snapshot sends.", "To")
+	m.receivedAll = m.peerCounters("etcd_network_snapshot_receive_success", "Snapshots received.", "From")
+	m.receiveFailed = m.peerCounters("etcd_network_snapshot_receive_failures", "Failed snapshot receives.", "From")
+	m.restoring = m.gauge("etcd_server_snapshot_apply_in_progress_total", "1 while a snapshot is being restored.")
 }
 
 // registerStoreMetrics registers the metrics of ObserveApply and of the lessor.
 func (m *Metrics) registerStoreMetrics() {
 
-	applies := m.histograms("etcd_server_apply_duration_seconds",
-		"The latency distributions of v2 apply called by backend.", from100us, "version", "op", "success")
+	applies := m.histograms("etcd_server_apply_duration_seconds", "Time to apply a command.",
+		from100us, "version", "op", "success")
 	for o := range opCount {
 		for success := range 2 {
 			m.applies[o][success] = newLazyObserver(applies, "v3", o.String(), strconv.FormatBool(success == 1))
 		}
 	}
-	m.slowApplies = m.counter("etcd_server_slow_apply_total",
-		"The total number of slow apply requests (likely overloaded from slow disk).")
-	m.leaseTTLs = m.histogram("etcd_debugging_lease_ttl_total", "Bucketed histogram of lease TTLs.",
+	m.slowApplies = m.counter("etcd_server_slow_apply_total", "Commands that took more than 100 ms to apply.")
+	m.leaseTTLs = m.histogram("etcd_debugging_lease_ttl_total", "Histogram of the TTLs of granted leases, in seconds.",
 		prometheus.ExponentialBuckets(1, 2, 24))
-	m.granted = m.counter("etcd_debugging_lease_granted_total", "The total number of granted leases.")
-	m.revoked = m.counter("etcd_debugging_lease_revoked_total", "The total number of revoked leases.")
-	m.Renewed = m.counter("etcd_debugging_lease_renewed_total", "The number of renewed leases seen by the leader.")
-	m.Expired = m.counter("etcd_debugging_server_lease_expired_total", "The total number of expired leases.")
+	m.granted = m.counter("etcd_debugging_lease_granted_total", "Leases granted.")
+	m.revoked = m.counter("etcd_debugging_lease_revoked_total", "Leases revoked, including expired ones.")
+	m.Renewed = m.counter("etcd_debugging_lease_renewed_total",
+		"Lease renewals, on the member that tracks lease expiry (normally the leader).")
+	m.Expired = m.counter("etcd_debugging_server_lease_expired_total", "Leases that this member expired.")
 	m.lastCompaction = m.gauge("etcd_debugging_mvcc_db_compaction_last",
-		"The unix time of the last db compaction. Resets to 0 on start.")
+		"Unix time of the last compaction; 0 if none since the start.")
 }
 
 // Register adds a collector to the registry, and returns it.

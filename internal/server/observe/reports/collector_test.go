@@ -1,9 +1,11 @@
 package reports
 
 import (
-	"os"
+	"cmp"
+	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -11,56 +13,73 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"github.com/balsa-raft/balsa/internal/dev/testkit/script"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
 )
 
 var (
-	describedName = regexp.MustCompile(`fqName: "([^"]*)".*variableLabels: \{([^}]*)\}`)
-	pageRow       = regexp.MustCompile("(?m)^\\| `((?:balsa|etcd|grpc|os)_[a-z_]+)` \\| ([^|]*)\\|")
-	methodSeries  = regexp.MustCompile(`(?m)^(grpc_server_\w+)\{(.*)\}`)
-	labelValue    = regexp.MustCompile(`="[^"]*"`)
+	description  = regexp.MustCompile(`fqName: "([^"]*)", help: ("(?:[^"\\]|\\.)*").*variableLabels: \{([^}]*)\}`)
+	methodFamily = regexp.MustCompile(`(?m)^# HELP (grpc_server_\w+) (.*)\n# TYPE .*\n\w+\{(.*)\}`)
+	labelValue   = regexp.MustCompile(`="[^"]*"`)
 )
 
-func withLabels(name, labels string) string {
-	return name + " " + strings.Join(slices.Sorted(strings.SplitSeq(labels, ",")), ",")
-}
+type family struct{ name, help, labels string }
 
-// TestMetricsPage: docs/reference/metrics.md has each metric with its labels, and no other.
-func TestMetricsPage(t *testing.T) {
-	text, err := os.ReadFile("../../../../docs/reference/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+// families returns a member's metrics, without those of the process and the placeholders.
+func families(t *testing.T) (all []family) {
 	m := metrics.New(true)
 	metrics.Register(m, collector{})
-	var want, got []string
 	for _, c := range m.Own {
 		descs := make(chan *prometheus.Desc, 1000)
 		c.Describe(descs)
 		close(descs)
 		for d := range descs {
-			found := describedName.FindStringSubmatch(d.String())
-			want = append(want, withLabels(found[1], found[2]))
+			found := description.FindStringSubmatch(d.String())
+			help, err := strconv.Unquote(found[2])
+			if err != nil {
+				t.Fatal(err)
+			}
+			all = append(all, family{found[1], help, found[3]})
 		}
 	}
 	// The counters of methods have no collector.
 	scraped, server := metrics.New(false), grpc.NewServer()
 	pb.RegisterWatchServer(server, nil)
 	scraped.Calls.Register(server)
-	for _, found := range methodSeries.FindAllStringSubmatch(scraped.Text(), -1) {
-		want = append(want, withLabels(found[1], labelValue.ReplaceAllString(found[2], "")))
+	for _, found := range methodFamily.FindAllStringSubmatch(scraped.Text(), -1) {
+		all = append(all, family{found[1], found[2], labelValue.ReplaceAllString(found[3], "")})
 	}
-	for _, row := range pageRow.FindAllStringSubmatch(string(text), -1) {
-		got = append(got, withLabels(row[1], strings.NewReplacer("`", "", " ", "").Replace(row[2])))
-	}
-	for _, w := range want {
-		if !slices.Contains(got, w) {
-			t.Errorf("docs/reference/metrics.md is missing %s", w)
+	slices.SortFunc(all, func(a, b family) int { return cmp.Compare(a.name, b.name) })
+	return all
+}
+
+// TestMetricsPage: docs/reference/metrics.md has each metric with its help and its labels.
+func TestMetricsPage(t *testing.T) {
+	var b strings.Builder
+	rest := families(t)
+	for _, section := range []struct{ title, pattern string }{
+		{"Backups", `^balsa_backup_`},
+		{"Clients and memory", `^(grpc|balsa_(client|memory|audit|certificate)|etcd_network_(client|server))_|` +
+			`^etcd_server_(client_)?request`},
+		{"Watches and leases", `_watch|_events_|_lease`},
+		{"Peers and replicas", `^(etcd_network|balsa_(peer|takeover))_|replica`},
+		{"Disk and corruption", `_disk_|_snap_|_(log|snapshot)_bytes|corrupt|scrub|^os_`},
+		{"Store", `_mvcc_|_quota_|_alarms|_range_`},
+		{"Member and Raft", ``},
+	} {
+		fmt.Fprintf(&b, "\n## %s\n\n| Name | Labels | Meaning |\n|---|---|---|\n", section.title)
+		pattern := regexp.MustCompile(section.pattern)
+		var others []family
+		for _, f := range rest {
+			if !pattern.MatchString(f.name) {
+				others = append(others, f)
+				continue
+			}
+			labels := strings.ReplaceAll("`"+strings.ReplaceAll(f.labels, ",", "`, `")+"`", "``", "")
+			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", f.name, labels, f.help)
 		}
+		rest = others
 	}
-	for _, g := range got {
-		if !slices.Contains(want, g) {
-			t.Errorf("docs/reference/metrics.md has %s, which does not exist", g)
-		}
-	}
+	script.Generated(t, "../../../../docs/reference/metrics.md",
+		"go test ./internal/server/observe/reports -run TestMetricsPage -update", b.String())
 }
