@@ -59,7 +59,11 @@ func TestWidthPlanted(t *testing.T) {
 	}
 }
 
-// checkTree checks the files below root, those of nested modules too.
+// outputs are the directories that "balsa dev", "make site" and "make release" create in a checkout.
+var outputs = []string{"balsa-dev", "site", "dist"}
+
+// checkTree checks the files below root, those of nested modules too. It reads no other file than a regular one: a
+// data directory has a symbolic link that cannot be read.
 func checkTree(t *testing.T, root string) (found []finding) {
 	t.Helper()
 	err := filepath.WalkDir(root, func(name string, entry fs.DirEntry, err error) error {
@@ -68,13 +72,15 @@ func checkTree(t *testing.T, root string) (found []finding) {
 		}
 		base := entry.Name()
 		if entry.IsDir() {
-			if name != root && (base == "testdata" || strings.HasPrefix(base, ".") && base != ".ci") {
+			isHidden := strings.HasPrefix(base, ".") && base != ".ci"
+			isOutput := filepath.Dir(name) == root && slices.Contains(outputs, base)
+			if name != root && (base == "testdata" || isHidden || isOutput) {
 				return filepath.SkipDir
 			}
 			return nil
 		}
 		rel, err := filepath.Rel(root, name)
-		if err != nil || slices.Contains(recorded, filepath.ToSlash(rel)) {
+		if err != nil || !entry.Type().IsRegular() || slices.Contains(recorded, filepath.ToSlash(rel)) {
 			return err
 		}
 		text, err := os.ReadFile(name)
