@@ -3,7 +3,6 @@ package e2e
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,34 +11,48 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/script"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
 
-const referenceHead = `# Command-line reference
+// TestCLIReference: docs/reference/cli.md matches the commands. With -update the test rewrites the page.
+func TestCLIReference(t *testing.T) {
+	proctest.RequireRepository(t)
+	script.Generated(t, "../../../docs/reference/cli.md", "go test ./cmd/balsa/e2e -run TestCLIReference -update",
+		exitCodes()+commands())
+}
 
-<!-- generated: go test ./cmd/balsa/e2e -run TestCLIReference -update -->
+func exitCodes() string {
+	var b strings.Builder
+	b.WriteString("## Exit codes\n\n| code | meaning | conditions of a server |\n|---|---|---|\n")
+	for _, c := range []struct {
+		code    int
+		meaning string
+	}{
+		{cli.ExitOK, "success"},
+		{cli.ExitFailure, "the cluster rejected the request, or something else failed"},
+		{cli.ExitConnect, "no server was reachable"},
+		{cli.ExitInput, "invalid flag, argument, setting or input"},
+		{cli.ExitCanceled, "the server canceled a watch, for example because its start revision was compacted"},
+		{cli.ExitRemoved, "the member is no longer part of the cluster, or its recovery has not finished"},
+		{cli.ExitReplaced, "the data directory is not the one that the cluster knows"},
+		{cli.ExitCorrupt, "the data is corrupt, or has diverged; also of `balsa data`"},
+	} {
+		var names []string
+		for _, kind := range condition.WithExitCode(c.code) {
+			names = append(names, "`"+string(kind)+"`")
+		}
+		fmt.Fprintf(&b, "| %d | %s | %s |\n", c.code, c.meaning, strings.Join(names, ", "))
+	}
+	b.WriteString("\nFor the codes from 20 on, see [A member has stopped](../operate/member-stopped.md).\n" +
+		"`balsa lock NAME COMMAND` exits with the code of COMMAND.\n")
+	return b.String()
+}
 
-'balsa COMMAND --help' prints the same text. The flags of 'balsa server' are in [Server settings](settings.md).
-'balsa completion SHELL' prints a completion script for bash, zsh, fish or PowerShell.
-
-## Exit codes
-
-| code | meaning |
-|---|---|
-| %d | success |
-| %d | the cluster rejected the request, or something else failed |
-| %d | no server was reachable |
-| %d | invalid flag, argument, setting or input |
-| %d | the server canceled a watch, for example because its start revision was compacted |
-| %d | 'balsa server': the member was removed from the cluster |
-| %d | 'balsa server': the member has lost its data directory, and must be replaced |
-| %d | 'balsa server' and 'balsa data': the data is corrupt, or has diverged |
-
-'balsa lock NAME COMMAND' exits with the code of COMMAND.
-
+const clientFlags = `
 ## Client flags
 
 Every command that connects to a cluster takes these flags, before or after its name. Each can also be set in the
@@ -47,25 +60,9 @@ environment, as 'BALSA_ENDPOINTS' or 'ETCDCTL_ENDPOINTS' and so on. A flag overr
 'ETCDCTL_'.
 `
 
-// TestCLIReference: docs/reference/cli.md matches the commands. With -update the test rewrites the page.
-func TestCLIReference(t *testing.T) {
-	proctest.RequireRepository(t)
-	const name = "../../../docs/reference/cli.md"
-	want := cliReference()
-	if script.Updating() {
-		if err := os.WriteFile(name, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got, err := os.ReadFile(name); err != nil || string(got) != want {
-		t.Errorf("%s is stale (%v): run go test ./cmd/balsa/e2e -run TestCLIReference -update", name, err)
-	}
-}
-
-func cliReference() string {
+func commands() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, strings.ReplaceAll(referenceHead, "'", "`"), cli.ExitOK, cli.ExitFailure, cli.ExitConnect,
-		cli.ExitInput, cli.ExitCanceled, cli.ExitRemoved, cli.ExitReplaced, cli.ExitCorrupt)
+	b.WriteString(strings.ReplaceAll(clientFlags, "'", "`"))
 	a, shared := clitest.NewApp(nil), &cobra.Command{}
 	client.AddFlags(a, shared, &client.Client{})
 	writeFlags(&b, flagRows(shared))

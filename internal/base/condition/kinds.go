@@ -3,6 +3,8 @@ package condition
 import (
 	"cmp"
 	"errors"
+	"maps"
+	"slices"
 )
 
 // Kind is the type of a condition. Probes, metrics and reports show these strings, so they must not change.
@@ -122,6 +124,12 @@ var kinds = map[Kind]struct {
 
 // ExitCode returns the exit code of a server.
 func (k Kind) ExitCode() int { return cmp.Or(kinds[k].exit, 1) }
+
+// WithExitCode returns the kinds with which a server exits with this code, sorted. It omits those of code 1.
+func WithExitCode(code int) []Kind {
+	all := slices.Sorted(maps.Keys(kinds))
+	return slices.DeleteFunc(all, func(k Kind) bool { return code == 1 || k.ExitCode() != code })
+}
 
 // Replaceable reports whether the data directory may be moved aside, once a quorum has agreed to replace it.
 func (k Kind) Replaceable() bool { return kinds[k].replaceable }

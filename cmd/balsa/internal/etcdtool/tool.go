@@ -1,6 +1,6 @@
 // Package etcdtool makes the binary behave as etcdctl and etcdutl 3.7: their commands, defaults, output, error texts
-// and exit codes. docs/reference/etcd-tools.md lists the exceptions, and test/conformance/tools_test.go compares the
-// rest.
+// and exit codes. docs/reference/etcd-compatibility.md lists the exceptions, and test/conformance/tools_test.go
+// compares the rest.
 //
 // Most commands are balsa's own, behind a check of their arguments. cli.App.Tool selects the output where that differs.
 //
@@ -191,9 +191,9 @@ func fail(code int, format string, args ...any) error {
 
 func badArgs(format string, args ...any) error { return fail(exitBadArgs, format, args...) }
 
-// rejection is the tool's error for a command line that balsa may accept. balsa gets the line next: see "Additions" in
-// docs/reference/etcd-tools.md. The tool must not have changed anything, or read a value or a transaction from standard
-// input: balsa would take that for empty.
+// rejection is the tool's error for a command line that balsa may accept. balsa gets the line next: see
+// docs/reference/etcd-compatibility.md. The tool must not have changed anything, or read a value or a transaction from
+// standard input: balsa would take that for empty.
 type rejection struct{ error }
 
 func (r rejection) Unwrap() error { return r.error }
