@@ -99,7 +99,6 @@ func (r *Results) readmeBlocks() blocks {
 	return blocks{
 		"headlines":   r.headlines,
 		"losses":      r.lossList,
-		"day-chart":   func() (string, error) { return r.command("day"), nil },
 		"stall-chart": func() (string, error) { return r.command("stall"), nil },
 	}
 }
