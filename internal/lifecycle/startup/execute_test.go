@@ -209,22 +209,27 @@ func TestEtcdFilesAreRejectedWithoutMigrate(t *testing.T) {
 	}
 }
 
-// etcdOwns is a file system on which etcd's directories are another user's.
-type etcdOwns struct{ vfs.FS }
+// etcdOwns is a file system on which the directories of etcd whose paths contain part are another user's.
+type etcdOwns struct {
+	vfs.FS
+	part string
+}
 
 func (f etcdOwns) List(dir string) ([]string, error) {
-	if strings.Contains(dir, "/member") {
+	if strings.Contains(dir, f.part) {
 		return nil, os.ErrPermission
 	}
 	return f.FS.List(dir)
 }
 
 func TestUnreadableEtcdFilesAreRejected(t *testing.T) {
-	s := newScript(t)
-	s.must(os.MkdirAll(filepath.Join(s.dir, "member"), 0o700))
-	open := func(context.Context, Step) error { return nil }
-	err := Execute(t.Context(), etcdOwns{vfs.OS()}, s.dir, replacing, Actions{Open: open})
-	if condition.Of(err) != condition.Invalid {
-		t.Error(err)
+	for _, part := range []string{"/member", "/member/snap", "/member/wal"} {
+		s := newScript(t)
+		s.must(os.MkdirAll(filepath.Join(s.dir, "member"), 0o700))
+		open := func(context.Context, Step) error { return nil }
+		err := Execute(t.Context(), etcdOwns{vfs.OS(), part}, s.dir, replacing, Actions{Open: open})
+		if condition.Of(err) != condition.Invalid {
+			t.Errorf("%s: %v", part, err)
+		}
 	}
 }

@@ -27,7 +27,10 @@ func (a *changingAdmit) admit(raft.NodeID, uint64) error {
 
 // TestRecheckDuringAdmit: no connection outlives a change that comes just after the last decision of its handshake.
 func TestRecheckDuringAdmit(t *testing.T) {
-	for changing, name := range []string{"dialer", "acceptor"} {
+	// In some runs, the handshake in the other direction takes one of the two calls, and the change comes too early.
+	for run := range 20 {
+		changing := run % 2
+		name := []string{"dialer", "acceptor"}[changing]
 		inMemory(t, func(t *testing.T, n *memory) {
 			var admits [2]changingAdmit
 			one := n.start(t, 1, "n1:1", func(c *Config) { c.Admit = admits[0].admit })

@@ -193,6 +193,18 @@ func TestVerify(t *testing.T) {
 	}
 }
 
+// TestMajorityOf: the order of the responses does not matter.
+func TestMajorityOf(t *testing.T) {
+	liar := witness{pin: peerquery.Pin{Member: 5, Version: 99}}
+	honest := witness{pin: peerquery.Pin{Member: 6, Version: 8}}
+	if got := majorityOf([]witness{liar, honest, honest}); got != honest.pin {
+		t.Errorf("the first of three witnesses has decided: %+v", got)
+	}
+	if got := majorityOf([]witness{liar, honest}); got != (peerquery.Pin{}) {
+		t.Errorf("one of two witnesses has decided: %+v", got)
+	}
+}
+
 func TestSignatures(t *testing.T) {
 	signed := func(id, signer raft.NodeID, base raft.Index) raft.Member {
 		return raft.Member{ID: id, Name: secrets[signer].Sign(9, id, keyOf(id), base).String()}
