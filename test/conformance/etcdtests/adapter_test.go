@@ -26,7 +26,8 @@ func TestMain(m *testing.M) {
 // runBalsa runs the balsa binary in the given directory in place of etcd, and returns its exit code.
 func runBalsa(folder string, args []string) int {
 	runtime.LockOSThread() // Balsa is killed when the thread that started it exits
-	balsa := exec.Command(filepath.Join(folder, "balsa"), append([]string{"server"}, withCA(args)...)...)
+	args = withBootstrap(withCA(args))
+	balsa := exec.Command(filepath.Join(folder, "balsa"), append([]string{"server"}, args...)...)
 	balsa.Stdout, balsa.Stderr = os.Stdout, os.Stdout
 	balsa.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	signals := make(chan os.Signal, 1)
@@ -53,4 +54,13 @@ func withCA(args []string) []string {
 		return args
 	}
 	return append(args, "--peer-trusted-ca-file", filepath.Join(filepath.Dir(args[i+1]), "ca.crt"))
+}
+
+// withBootstrap lets a majority start without the others in the tests of allowed peer names. Their third member is
+// always rejected, and Balsa's first start would wait for it: see docs/reference/etcd-compatibility.md.
+func withBootstrap(args []string) []string {
+	if slices.Contains(args, "--peer-cert-allowed-cn") || slices.Contains(args, "--peer-cert-allowed-hostname") {
+		return append(args, "--unsafe-bootstrap")
+	}
+	return args
 }
