@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"iter"
 	"log/slog"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
+	"github.com/balsa-raft/balsa/internal/diagnosis/adminapi"
 )
 
 // lastWord is an application's state machine.
@@ -93,8 +96,13 @@ func testApplicationsData(t *testing.T, kind string) {
 			"--listen-client-urls", "http://" + loopback.Address(t)},
 	}
 	before, misjudged := s.files(t), regexp.MustCompile(`truncated|EOF|another copy|newer member`)
+	// The application's operator has its admin handler in the environment.
+	handler := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(adminapi.Header, "1")
+	}))
+	defer handler.Close()
 	expect := func(args []string, succeeds bool) {
-		got := try(t, "", args...)
+		got := tryWith(t, []string{"BALSA_ENDPOINTS=" + handler.URL + "/balsa"}, "", args...)
 		text := got.out + got.err
 		if (got.code == cli.ExitOK) != succeeds || !strings.Contains(text, "application") ||
 			misjudged.MatchString(text) {

@@ -54,7 +54,7 @@ func (c *Client) run(cmd *cobra.Command, args []string, forServers func(*cobra.C
 	}
 	hasPaths := !c.asEtcdctl && slices.ContainsFunc(c.RawEndpoints, func(e string) bool { return pathOf(e) != "" })
 	switch {
-	case !hasPaths:
+	case !hasPaths, c.IsUnused:
 	case c.forApplications == nil && c.isAny(ctx, c.isApplication):
 		return cli.InputError("%s: %v: %s", cmd.CommandPath(), ErrApplication, applicationHint)
 	case c.forApplications != nil && c.leadsToApplication(ctx):

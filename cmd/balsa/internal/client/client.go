@@ -43,6 +43,8 @@ type Client struct {
 	Member uint64
 	// Group is that of a multi-raft application, or zero.
 	Group uint64
+	// IsUnused is set by a command that will not connect. Its endpoints may then be an application's.
+	IsUnused bool
 
 	forApplications func(ctx context.Context, args []string) error // nil if the command needs a server
 

@@ -37,7 +37,10 @@ and compare HashKV. An encrypted archive needs --identity for the trial restore
 and HashKV.`,
 		Args: cli.ArgCount(1, 1, "backup verify URL [flags]"),
 		// An endpoint in the environment may be another cluster's, and RunE cannot distinguish it from the flag.
-		PreRun: func(cmd *cobra.Command, _ []string) { v.live = cmd.Flags().Changed("endpoints") },
+		PreRun: func(cmd *cobra.Command, _ []string) {
+			v.live = cmd.Flags().Changed("endpoints")
+			v.client.IsUnused = !v.live
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !cmd.Flags().Changed("command-timeout") {
 				v.client.Timeout = saveTimeout
