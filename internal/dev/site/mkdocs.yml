@@ -7,21 +7,18 @@ theme:
   name: material
   font: false # fonts would come from another host
   favicon: assets/icon.svg
-  features: [content.code.copy, navigation.footer, navigation.top, search.highlight, toc.integrate]
+  features: [content.code.copy, navigation.footer, navigation.top, toc.integrate]
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default, primary: custom, accent: custom}
     - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: custom, accent: custom}
 extra_css: [assets/balsa.css]
-extra_javascript: [assets/search.js]
+extra_javascript: [assets/paste.js]
 extra:
   generator: false
   polyfills: [assets/iframe-worker/index.js] # search needs it in a page that was opened as a file
 
-plugins:
-  - search:
-      separator: '[\s\-_,:;!=\[\]()"`/]+|\.(?!\d)'
-  - offline
-hooks: [pages.py, playground.py, scripts.py, links.py]
+plugins: [search, offline]
+hooks: [pages.py, playground.py, scripts.py, blocks.py, search.py, links.py]
 
 markdown_extensions:
   - tables

@@ -22,14 +22,10 @@ REPOSITORY_URL = "https://github.com/balsa-raft/balsa/blob/main/"
 PLAYGROUND_URL = "http://127.0.0.1:2378/play"
 PLAYGROUND = "play/index.html"
 
-PAGE = re.compile(r"([^/.]+|[^/.]+/README|docs/.*)\.md")
+PAGE = re.compile(r"([^/.]+|[^/.]+/README|test/bench/README|docs/.*)\.md")
 LINK = re.compile(r"\[([^\]]+)\]\(([^)\s#]*)[^)\s]*\)")
 HTML_LINK = re.compile(r'<a href="([^"#]+)(#[^"]*)?">(.*?)</a>', re.DOTALL)
 DECLARED_NAME = re.compile(r"<code>(?:(\w+)\.)?(\w+)</code>")
-
-# A search is usually for a task, so these weights put the guides first.
-SEARCH_WEIGHTS = {"docs/start/": 2, "docs/operate/": 2, "docs/embed/": 1.5, "docs/concepts": 2, "docs/reference/": 1}
-OTHER_SEARCH_WEIGHT = 0.4
 
 Navigation = list["str | dict[str, str | Navigation]"]
 
@@ -111,13 +107,6 @@ def listing(path: str) -> str:
         language = posixpath.splitext(name)[1].removeprefix(".") or "text"
         text += f"``````{language}\n{read(name).rstrip()}\n``````\n\n"
     return text
-
-
-def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
-    name = page.file.src_uri
-    weight = next((w for prefix, w in SEARCH_WEIGHTS.items() if name.startswith(prefix)), OTHER_SEARCH_WEIGHT)
-    page.meta["search"] = {"boost": weight, "exclude": name.startswith("source/") or name == INDEX}
-    return markdown
 
 
 def on_page_content(content: str, page: Page, files: Files, **_: object) -> str:

@@ -22,5 +22,6 @@ def on_post_page(output: str, page: Page, **_: object) -> str:
     """Mermaid has 3 MB, so only pages with a diagram load it."""
     if 'class="mermaid"' not in output:
         return output
-    script = get_relative_url("assets/mermaid/mermaid.min.js", page.url)
-    return output.replace("</head>", f'<script src="{script}"></script></head>', 1)
+    urls = [get_relative_url(f"assets/{name}", page.url) for name in ("mermaid/mermaid.min.js", "diagrams.js")]
+    scripts = "".join(f'<script src="{url}"></script>' for url in urls)
+    return output.replace("</head>", scripts + "</head>", 1)
