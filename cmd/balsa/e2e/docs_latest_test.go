@@ -23,7 +23,7 @@ func TestLatestManualCommandLines(t *testing.T) {
 
 var (
 	// settingRow matches the name, the values and the default in a table of the settings page.
-	settingRow = regexp.MustCompile("(?m)^\\| `([a-z0-9-]+)` \\|([^|]*)\\|([^|]*)\\|[^|]*\\|$")
+	settingRow = regexp.MustCompile("(?m)^\\| `(?:--)?([a-z0-9-]+)` \\|([^|]*)\\|([^|]*)\\|[^|]*\\|$")
 	codeSpan   = regexp.MustCompile("`([^`]+)`")
 )
 

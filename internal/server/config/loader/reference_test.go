@@ -55,7 +55,7 @@ func settingsTable() string {
 			if s.words != nil {
 				value = "`" + strings.Join(s.words, "`, `") + "`"
 			}
-			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", s.Name, value, code(s.value), s.usage)
+			fmt.Fprintf(&b, "| `--%s` | %s | %s | %s |\n", s.Name, value, code(s.value), s.usage)
 		}
 	}
 	return b.String() + "\n"
@@ -68,25 +68,69 @@ func code(s string) string {
 	return "`" + s + "`"
 }
 
+// etcdTable has a section for each reaction, so that a search for a flag leads to what happens to it.
 func etcdTable() string {
-	names := map[string][]string{}
+	lists := map[reaction][]string{}
+	rejected := map[string][]string{} // by advice
 	for _, name := range slices.Sorted(maps.Keys(etcdFlags)) {
 		f := etcdFlags[name]
-		text := map[reaction]string{
-			noEffect: "warning: no effect in Balsa", unsupported: "warning: not supported yet",
-			rejection:   "error: " + f.advice,
-			renamedFlag: "alias of the setting or feature gate in etcd 3.7",
-		}[f.reaction]
-		names[text] = append(names[text], code(name))
+		if f.reaction == rejection {
+			rejected[f.advice] = append(rejected[f.advice], code("--"+name))
+		} else {
+			lists[f.reaction] = append(lists[f.reaction], code("--"+name))
+		}
 	}
+	gates := map[string][]string{} // by warning
 	for _, gate := range slices.Sorted(maps.Keys(ignoredGates)) {
-		text := "warning: " + strings.TrimPrefix(strings.TrimPrefix(ignoredGates[gate], "has "), "is ")
-		names[text] = append(names[text], "the feature gate "+code(gate))
+		gates[ignoredGates[gate]] = append(gates[ignoredGates[gate]], code(gate))
 	}
+
 	var b strings.Builder
-	b.WriteString("\n| result | settings |\n|---|---|\n")
-	for _, text := range slices.Sorted(maps.Keys(names)) {
-		fmt.Fprintf(&b, "| %s | %s |\n", text, strings.Join(names[text], ", "))
+	for _, section := range []struct {
+		title, warning, explanation string
+		flags                       []string
+	}{
+		{"Flags that have no effect", "has no effect in Balsa",
+			"Most tune etcd's storage, snapshots or Raft, or are obsolete.", lists[noEffect]},
+		{"Flags that are not supported", "is not supported yet",
+			"Balsa lacks these features.", lists[unsupported]},
+	} {
+		text := fmt.Sprintf("The server ignores these flags, and logs `%s`. %s You can remove them: %s. "+
+			"The same holds for the feature gates %s.", section.warning, section.explanation,
+			strings.Join(section.flags, ", "), strings.Join(gates[section.warning], ", "))
+		fmt.Fprintf(&b, "\n### %s\n\n%s\n", section.title, wrap(text))
+		delete(gates, section.warning)
+	}
+	if len(gates) > 0 {
+		panic(fmt.Sprint("add a section for these feature gates: ", gates))
+	}
+
+	b.WriteString("\n### Flags that are rejected\n\n| flag | error |\n|---|---|\n")
+	for _, advice := range slices.Sorted(maps.Keys(rejected)) {
+		fmt.Fprintf(&b, "| %s | %s |\n", strings.Join(rejected[advice], ", "), advice)
+	}
+
+	b.WriteString("\n### Flags that etcd has renamed\n\n| flag | works as |\n|---|---|\n")
+	for _, old := range slices.Sorted(maps.Keys(renamed)) {
+		flag := "--" + renamed[old]
+		if gate := renamedGates[old]; gate != "" {
+			flag += "=" + gate + "=true"
+		}
+		fmt.Fprintf(&b, "| `--%s` | `%s` |\n", old, flag)
 	}
 	return b.String() + "\n"
+}
+
+func wrap(text string) string {
+	const width = 120
+	var lines []string
+	for _, word := range strings.Fields(text) {
+		last := len(lines) - 1
+		if last >= 0 && len(lines[last])+1+len(word) <= width {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return strings.Join(lines, "\n")
 }
