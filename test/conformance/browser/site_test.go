@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 )
 
@@ -35,6 +37,14 @@ func TestSite(t *testing.T) {
 	t.Run("pages", func(t *testing.T) { checkPages(openFiles(t, phoneWidth), site) })
 	t.Run("search in files", func(t *testing.T) { checkSearch(openFiles(t, phoneWidth)) })
 	t.Run("search on a server", func(t *testing.T) { checkSearch(openAt(t, 1280, server, "/balsa/")) })
+	t.Run("search results", func(t *testing.T) {
+		b := openAt(t, 1280, server, "/balsa/")
+		b.do(chromedp.Navigate(b.url))
+		checkQueries(b)
+		checkNamesFromCode(b)
+	})
+	t.Run("copy button", func(t *testing.T) { checkCopyButton(openFiles(t, 1280), site) })
+	t.Run("arrowheads", func(t *testing.T) { checkArrowheads(openFiles(t, 1280), site) })
 	t.Run("concepts in files", func(t *testing.T) { checkConcepts(openFiles(t, 1280)) })
 	t.Run("concepts on a server", func(t *testing.T) { checkConcepts(openAt(t, phoneWidth, server, "/balsa/")) })
 	t.Run("printed path", func(t *testing.T) {
@@ -44,7 +54,8 @@ func TestSite(t *testing.T) {
 	})
 }
 
-// checkPages opens each page for users. It must fit the window, draw its diagrams, and load nothing from a network.
+// checkPages opens each page for users. It and its tables must fit the window. It must draw its diagrams, and load
+// nothing from a network.
 func checkPages(b *tab, site string) {
 	diagrams := 0
 	for _, pattern := range []string{"*.html", "docs/*.html", "docs/[eors]*/*.html"} {
@@ -65,6 +76,11 @@ func checkPages(b *tab, site string) {
 			if b.text(`String(document.documentElement.scrollWidth > innerWidth)`) == "true" {
 				b.t.Errorf("%s is wider than the window", name)
 			}
+			const wideTables = `[...document.querySelectorAll(".md-typeset__scrollwrap")]
+				.filter((table) => table.scrollWidth > table.clientWidth).map((table) => table.innerText.slice(0, 60))`
+			if wide := b.text(wideTables + ".join()"); wide != "" {
+				b.t.Errorf("%s has tables that are wider than the window: %q", name, wide)
+			}
 			const remote = `performance.getEntriesByType("resource").map((r) => r.name).filter((n) => /^http/.test(n))`
 			if loaded := b.text(remote + ".join()"); loaded != "" {
 				b.t.Errorf("%s loads %s", name, loaded)
@@ -76,28 +92,63 @@ func checkPages(b *tab, site string) {
 	}
 }
 
-// checkSearch expects the guide to a task among the first three pages that are found.
-func checkSearch(b *tab) {
-	b.do(chromedp.Navigate(b.url + "docs/index.html"))
-	b.js(`document.querySelector("label[for=__search]").click()`)
-	for query, page := range map[string]string{
-		"embed state machine":           "start/library.html",
-		"deploy three members tls":      "operate/tls.html",
-		"restore point in time":         "operate/restore.html",
-		"greedy client":                 "operate/monitoring.html",
-		"joint consensus":               "concepts.html",
-		"mvcc: database space exceeded": "operate/maintenance.html",
-		"--wal-dir":                     "operate/data-directory.html",
-	} {
-		b.js(fmt.Sprintf(`{
-			const input = document.querySelector("[data-md-component=search-query]");
-			input.focus();
-			input.value = %q;
-			input.dispatchEvent(new KeyboardEvent("keyup"));
-		}`, query))
-		b.await(fmt.Sprintf(`[...document.querySelectorAll(".md-search-result__item > a:first-child")].slice(0, 3)
-			.some((a) => a.href.includes(%q))`, page))
+// checkCopyButton expects only the commands of a transcript.
+func checkCopyButton(b *tab, site string) {
+	b.do(chromedp.Navigate(b.url + findPage(b.t, site, `</a>$ `)))
+	b.await(`Boolean(document.querySelector("[data-clipboard-target]"))`)
+	b.js(`{
+		document.execCommand = () => {
+			window.copied = document.activeElement.value;
+			return true;
+		};
+		window.block = [...document.querySelectorAll("pre")].find((pre) => /^\$ /m.test(pre.innerText));
+		block.querySelector("[data-clipboard-target]").click();
+	}`)
+	b.await(`window.copied !== undefined`)
+	copied, shown := b.text(`copied`), b.text(`block.querySelector("code").innerText`)
+	for command := range strings.SplitSeq(strings.ReplaceAll(copied, "\\\n", ""), "\n") {
+		if !strings.Contains(strings.ReplaceAll(shown, "\\\n", ""), "$ "+command+"\n") {
+			b.t.Errorf("the button copies %q, which is not a command of:\n%s", command, shown)
+		}
 	}
+}
+
+// checkArrowheads expects a sequence diagram's arrowheads to have the color of their lines.
+func checkArrowheads(b *tab, site string) {
+	features := []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}
+	_, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: features})
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	// The theme draws into a closed shadow root.
+	_, err = chromedp.Call(b.ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{
+		Source: `const attach = Element.prototype.attachShadow;
+			Element.prototype.attachShadow = function () { return attach.call(this, { mode: "open" }); }`,
+	})
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.do(chromedp.Navigate(b.url + findPage(b.t, site, "<code>sequenceDiagram")))
+	const diagram = `[...document.querySelectorAll("div.mermaid")].map((d) => d.shadowRoot)
+		.find((root) => root.querySelector(".messageLine0"))`
+	b.await(`Boolean(` + diagram + `)`)
+	head := b.text(`getComputedStyle(` + diagram + `.querySelector("[id$=arrowhead] path")).fill`)
+	line := b.text(`getComputedStyle(` + diagram + `.querySelector(".messageLine0")).stroke`)
+	if head != line {
+		b.t.Errorf("an arrowhead is %s, and its line is %s", head, line)
+	}
+}
+
+// findPage returns the first guide whose HTML has this text.
+func findPage(t *testing.T, site, text string) string {
+	names, _ := fs.Glob(os.DirFS(site), "docs/*/*.html")
+	for _, name := range names {
+		if html, _ := os.ReadFile(filepath.Join(site, name)); strings.Contains(string(html), text) {
+			return name
+		}
+	}
+	t.Fatalf("no page has %q", text)
+	return ""
 }
 
 // checkConcepts follows a concept's links to its function and to its scene.
