@@ -41,7 +41,8 @@ func checkSearch(b *tab) {
 		b.await(fmt.Sprintf(`[...document.querySelectorAll(".md-search-result__item:first-child > a")]
 			.some((a) => a.href.includes(%q))`, test.address))
 	}
-	b.do(chromedp.KeyEvent("\r"))
+	// chromedp.KeyEvent would also submit the form, although the theme prevents that.
+	b.js(`document.activeElement.dispatchEvent(new KeyboardEvent("keydown", { key: "Enter", bubbles: true }))`)
 	b.awaitNextPage(`document.querySelector("tr:target")?.innerText.startsWith("etcdserver: no leader") === true`)
 }
 
@@ -126,7 +127,7 @@ func checkQueries(b *tab) {
 		{"embed state machine", "start/library.html"},
 		{"deploy three members tls", "operate/tls.html"},
 		{"joint consensus", "concepts.html"},
-		{"greedy client", "greedy client"},
+		{"greedy client", "operate/monitoring.html"},
 		{"defragmen", "Defragmentation"},
 		{"kuberntes", "Kubernetes"},
 

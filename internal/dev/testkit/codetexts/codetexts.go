@@ -151,15 +151,17 @@ func (s Source) Conditions() []string {
 	return sortedSet(names)
 }
 
-// Metrics returns the names of the server's metrics.
+// Metrics returns the names of the server's metrics, without those that are always zero.
 func (s Source) Metrics() []string {
 	var names []string
 	for _, file := range s.trees("internal/server/observe/metrics", "internal/server/observe/reports") {
-		for n := range ast.Preorder(file) {
+		ast.Inspect(file, func(n ast.Node) bool {
 			if literal, ok := n.(*ast.BasicLit); ok && metricName.MatchString(textOf(literal)) {
 				names = append(names, textOf(literal))
 			}
-		}
+			function, ok := n.(*ast.FuncDecl)
+			return !ok || function.Name.Name != "registerPlaceholders"
+		})
 	}
 	return sortedSet(names)
 }

@@ -14,8 +14,9 @@ const (
 	repository = "../../../.."
 	errorsPage = "docs/reference/errors.md"
 
-	// The errors under these headings are not the server's.
+	// The rows under these headings are not errors of the server.
 	foreignHeading = "Connections and TLS"
+	reportsHeading = "Conditions in reports"
 	libraryHeading = "Errors of the Go library"
 )
 
@@ -26,7 +27,7 @@ var codeSpan = regexp.MustCompile("`([^`]+)`")
 func TestErrorsPageServer(t *testing.T) {
 	var listed []string
 	for heading, rows := range readErrorsPage(t) {
-		if heading == foreignHeading || heading == libraryHeading {
+		if heading == foreignHeading || heading == reportsHeading || heading == libraryHeading {
 			continue
 		}
 		for _, row := range rows {
