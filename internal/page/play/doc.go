@@ -3,8 +3,8 @@
 //
 // A page opens a Run, gets Moments from its Player with On, and performs actions with Do. Moments carry the lines of
 // the run's trace, which docs/internals/formats.md describes; nothing else is needed to draw them. To rewind, a page
-// shows the Moments that it already has. To act at an earlier step, it reopens the same Run with the actions up to that
-// step, which reproduces the run.
+// shows the Moments that it already has. To act at an earlier step, it reopens the same Run and repeats the actions up
+// to that step, which reproduces the run.
 //
 // A Story is a scripted run, with narration that is triggered by events.
 //

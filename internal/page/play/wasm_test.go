@@ -144,16 +144,22 @@ type call []any
 // run makes calls in node, and returns their results. An error in one fails the test.
 func (w wasm) run(t testing.TB, calls []call) (results []json.RawMessage) {
 	t.Helper()
-	proctest.Require(t)
-	if _, err := exec.LookPath("node"); err != nil && os.Getenv("PLAYGROUND_REQUIRED") == "" {
-		t.Skip("node is not installed: cannot run the playground's binary")
-	}
-	node := exec.Command("node", "testdata/run.mjs", w.loader, w.binary)
+	node := nodeCommand(t, "testdata/run.mjs", w.loader, w.binary)
 	node.Stdin = bytes.NewReader(marshal(t, calls))
 	if err := json.Unmarshal(output(t, node), &results); err != nil || len(results) != len(calls) {
 		t.Fatalf("node returned %d results for %d calls: %v", len(results), len(calls), err)
 	}
 	return results
+}
+
+// nodeCommand returns a command that runs node. It skips the test if node is missing.
+func nodeCommand(t testing.TB, args ...string) *exec.Cmd {
+	t.Helper()
+	proctest.Require(t)
+	if _, err := exec.LookPath("node"); err != nil && os.Getenv("PLAYGROUND_REQUIRED") == "" {
+		t.Skip("node is not installed: cannot run the playground's binary")
+	}
+	return exec.Command("node", args...)
 }
 
 func output(t testing.TB, cmd *exec.Cmd) []byte {

@@ -1,89 +1,103 @@
-// What people can do: the buttons beneath the picture, for the member that is chosen.
+// What the user can do: the buttons beneath the picture, and a click on a link or a message.
 
-import { isMember, leaderOf, shown } from "/static/cluster.js";
 import { element } from "/static/dom.js";
+import { isStale } from "/static/panels.js";
 
-let drawn = "";
-let more = false;
+/** @typedef {import("/static/frame.js").Frame} Frame */
 
-// drawActs shows buttons that call act with a deed, or says why there are none.
-export function drawActs(bar, c, selected, whyNot, act) {
-	const m = c.members[selected];
-	const now = JSON.stringify([
-		selected,
-		whyNot,
-		more,
-		m && [m.up, m.paused, m.stalled, m.role, isAlone(c, selected), isMember(c, selected)],
-		leaderOf(c)?.id,
-		spare(c),
-	]);
-	if (now === drawn) return;
-	drawn = now;
-	const focused = bar.contains(document.activeElement) ? document.activeElement.textContent : "";
-	if (whyNot) bar.replaceChildren(paragraph(whyNot));
-	else bar.replaceChildren(...(m ? ofMember(c, m, act, bar) : ofCluster(c, act)));
-	if (focused) [...bar.querySelectorAll("button")].find((b) => b.textContent === focused)?.focus();
+/**
+ * A button. One that is rare is hidden until the user presses More.
+ * @typedef {{label: string, deed: string, title: string, rare?: boolean}} Offer
+ */
+
+/**
+ * offersOf returns the buttons for the selected member, or for the cluster if none is selected.
+ * @param {Frame} frame
+ * @param {number} selected
+ * @returns {Offer[]}
+ */
+export function offersOf(frame, selected) {
+	if (frame.whyNoActions) return [];
+	const member = frame.members.find((m) => m.id === selected);
+	return member ? offersForMember(member) : offersForCluster(frame);
 }
 
-const spare = (c) => Object.values(c.members).find((m) => !shown(c).includes(m))?.id;
-const isAlone = (c, id) => shown(c).every((m) => m.id === id || c.cut.some((l) => l.from === id && l.to === m.id));
+/**
+ * deedOf returns the action of a click on a link or a message.
+ * @param {"link" | "message"} kind
+ * @param {object} thing
+ * @returns {string}
+ */
+export const deedOf = (kind, thing) =>
+	kind === "message" ? `lose.${thing.id}` : `${thing.cut ? "mend" : "cut"}.n${thing.a}/n${thing.b}`;
 
-const paragraph = (words) => element("p", {}, words);
-const button = (words, title, click) => element("button", { title, click }, words);
+/** @param {Frame} frame */
+function offersForCluster({ leader, members, spare }) {
+	const to = leader ?? members.find((m) => m.up)?.id;
+	if (!to) return [];
+	const add = (id) => ({ label: `Add n${id}`, deed: `add.n${id}`, title: "a server becomes a member" });
+	const write = { label: "Write a command", deed: `write.n${to}`, title: `a client asks n${to}` };
+	return leader ? [write, ...spare.map(add)] : [write];
+}
 
-function ofCluster(c, act) {
-	const to = leaderOf(c) ?? Object.values(c.members).find((m) => m.up);
-	const buttons = [];
-	if (to) buttons.push(button("Write a command", `a client asks n${to.id}`, () => act(`write.n${to.id}`)));
-	if (spare(c) && leaderOf(c))
-		buttons.push(button(`Add n${spare(c)}`, "a server becomes a member", () => act(`add.n${spare(c)}`)));
+function offersForMember(m) {
+	const offer = (label, name, title) => ({ label, deed: `${name}.n${m.id}`, title });
+	const links = m.isIsolated
+		? offer("Reconnect", "join", "all its links are restored")
+		: offer("Isolate", "isolate", "it is partitioned from all other members");
+	const wipe = offer("Wipe disk", "wipe", "it starts with an empty disk");
+	const membership = m.isMember
+		? offer("Remove", "remove", "it is removed from the cluster")
+		: offer("Add", "add", "it becomes a member, with an empty disk");
+	if (!m.up) return [offer("Start", "start", "its process restarts from its disk"), links, wipe, membership];
+	const rare = [
+		offer("Cut power", "power", "unsynced writes are lost"),
+		!m.stalled && offer("Stall disk", "stall", "its disk stops responding"),
+		offer("Peek", "peek", "a client reads its local value, which may be stale"),
+		offer("Make leader", "lead", "the leader transfers leadership to it"),
+		wipe,
+		membership,
+	];
 	return [
-		...buttons,
-		paragraph(
-			buttons.length
-				? "Or select a member or a link."
-				: "Select a member, a link or a message in the picture.",
-		),
-	];
+		offer("Kill", "kill", "its process is killed; its disk keeps all writes"),
+		m.paused ? offer("Resume", "resume", "its process resumes") : offer("Pause", "pause", "its process is paused"),
+		links,
+		offer("Write", "write", "a client asks it to write"),
+		offer("Read", "read", "a client asks it for a linearizable read"),
+		m.stalled && offer("Free disk", "unstall", "its disk responds again"),
+		...rare.map((each) => each && { ...each, rare: true }),
+	].filter(Boolean);
 }
 
-function ofMember(c, m, act, bar) {
-	const name = element("strong", {}, `n${m.id}`);
-	const deed = (words, what, title) => button(words, title, () => act(`${what}.n${m.id}`));
-	if (!m.up) {
-		return [
-			name,
-			deed("Start", "start", "its process restarts from its disk"),
-			isMember(c, m.id)
-				? deed("Remove", "remove", "it is removed from the cluster")
-				: deed("Add", "add", "it becomes a member, with an empty disk"),
-		];
+let showsRare = false;
+
+/**
+ * drawActs shows the buttons, or says why there are none.
+ * @param {HTMLElement} bar
+ * @param {Frame} frame
+ * @param {number} selected
+ * @param {(deed: string) => void} act
+ */
+export function drawActs(bar, frame, selected, act) {
+	const offers = offersOf(frame, selected);
+	const name = !frame.whyNoActions && frame.members.some((m) => m.id === selected) ? `n${selected}` : "";
+	const hint = offers.length > 0 ? "Or select a member or a link." : "Select a member or a link in the picture.";
+	if (!isStale(bar, [offers, name, frame.whyNoActions, showsRare])) return;
+
+	const buttons = offers
+		.filter(({ rare }) => showsRare || !rare)
+		.map(({ label, deed, title }) => element("button", { title, click: () => act(deed) }, label));
+	if (offers.some(({ rare }) => rare)) {
+		const click = () => {
+			showsRare = !showsRare;
+			drawActs(bar, frame, selected, act);
+			bar.querySelector("[aria-expanded]").focus();
+		};
+		const attributes = { title: "more actions", "aria-expanded": String(showsRare), click };
+		buttons.push(element("button", attributes, showsRare ? "Less" : "More"));
 	}
-	const some = [
-		name,
-		deed("Kill", "kill", "its process is killed; its disk keeps all writes"),
-		m.paused ? deed("Resume", "resume", "its process resumes") : deed("Pause", "pause", "its process is paused"),
-		isAlone(c, m.id)
-			? deed("Reconnect", "join", "all its links are restored")
-			: deed("Isolate", "isolate", "it is partitioned from all other members"),
-		deed("Write", "write", "a client asks it to write"),
-		deed("Read", "read", "a client asks it for a linearizable read"),
-	];
-	const rest = [
-		deed("Cut power", "power", "unsynced writes are lost"),
-		m.stalled
-			? deed("Free disk", "unstall", "its disk responds again")
-			: deed("Stall disk", "stall", "its disk stops responding"),
-		deed("Peek", "peek", "a client reads its local value, which may be stale"),
-		deed("Make leader", "lead", "the leader transfers leadership to it"),
-		deed("Wipe disk", "wipe", "it starts with an empty disk"),
-		deed("Remove", "remove", "it is removed from the cluster"),
-	];
-	const toggle = button(more ? "Less" : "More", "more actions", () => {
-		more = !more;
-		drawActs(bar, c, m.id, "", act);
-		bar.querySelector("[aria-expanded]").focus();
-	});
-	toggle.setAttribute("aria-expanded", more);
-	return more ? [...some, ...rest, toggle] : [...some, toggle];
+	const focused = bar.contains(document.activeElement) ? document.activeElement.textContent : "";
+	if (name) bar.replaceChildren(element("strong", {}, name), ...buttons);
+	else bar.replaceChildren(...buttons, element("p", {}, frame.whyNoActions || hint));
+	buttons.find((button) => button.textContent === focused)?.focus();
 }

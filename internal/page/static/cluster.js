@@ -1,10 +1,10 @@
 // What a cluster is like after some moments: plain data, made of the lines of a trace and of nothing else.
 
-export function begin(header) {
+export function begin(header, calm) {
 	const ticks = Number(/election (\d+) ticks/.exec(header.knobs)?.[1] ?? 10);
 	const members = {};
 	for (const id of header.servers)
-		members[id] = { id, up: false, started: false, terms: [], first: 1, last: 0, commit: 0 };
+		members[id] = { id, up: false, terms: [], first: 1, last: 0, commit: 0 };
 	if (header.recorded)
 		for (const m of Object.values(members))
 			Object.assign(m, { name: header.names[m.id - 1], unseen: m.id !== header.recorded });
@@ -13,25 +13,29 @@ export function begin(header) {
 		recorded: header.recorded, // of a real cluster: the one member of which anything is known
 		timeout: header.timeout ? header.timeout / 1e6 : ticks * 100,
 		members,
-		founders: header.members,
+		calm, // no fault happens unless somebody injects it
+		// The configuration of the latest leader. It outlasts that leader, or removed members would reappear.
+		configuration: { term: 0, voters: header.members, old: [], learners: [] },
 		cut: [],
 		messages: {},
 		sent: {},
 		calls: {},
 		failed: null,
+		done: false,
 	};
 }
 
-export function apply(c, moment) {
-	c.t = moment.t;
-	if (moment.deed && !moment.wrong) applyDeed(c, moment.deed);
-	for (const line of moment.lines) applyLine(c, line);
+// apply takes in a part of a moment.
+export function apply(c, part) {
+	c.t = part.t;
+	if (part.deed && !part.wrong) applyDeed(c, part.deed);
+	for (const line of part.lines) applyLine(c, line);
 }
 
 // applyDeed takes in what no line says.
 function applyDeed(c, deed) {
 	const [name, object] = deed.split(".");
-	const m = c.members[object.slice(1)];
+	const m = c.members[Number(object.replace("n", ""))];
 	switch (name) {
 		case "pause":
 			m.paused = true;
@@ -45,10 +49,16 @@ function applyDeed(c, deed) {
 		case "unstall":
 			m.stalled = false;
 			break;
+		case "wipe":
+			m.wiped = true;
+			break;
+		case "add":
+			m.wiped = false;
+			break;
 		case "lose":
 			for (const key of Object.keys(c.messages))
 				if (c.messages[key].id === Number(object)) delete c.messages[key];
-			delete c.sent[object];
+			delete c.sent[Number(object)];
 	}
 }
 
@@ -58,7 +68,7 @@ function applyLine(c, line) {
 		case "start":
 			Object.assign(m, {
 				up: true,
-				started: true,
+				configurationIndex: undefined,
 				heard: c.t,
 				paused: false,
 				stalled: false,
@@ -72,10 +82,15 @@ function applyLine(c, line) {
 			break;
 		case "event":
 			if (["follower", "voted", "pre-candidate", "candidate"].includes(line.what)) m.heard = c.t;
+			if (line.what === "configuration") m.configurationIndex = line.index;
 			break;
 		case "status": {
 			const { vote = 0, leader = 0, terms = [], old = [], learners = [], voters = [], ...rest } = line.status;
 			Object.assign(m, rest, { vote, leader, terms, old, learners, voters });
+			if (m.id === c.recorded || (m.role === "leader" && m.term >= c.configuration.term)) {
+				const index = m.configurationIndex;
+				c.configuration = { term: m.term, voters, old, learners, index, indexTerm: termAt(m, index) };
+			}
 			break;
 		}
 		case "send":
@@ -101,6 +116,12 @@ function applyLine(c, line) {
 		case "answer":
 			delete c.calls[line.id];
 			break;
+		case "mended":
+			for (const member of Object.values(c.members)) Object.assign(member, { paused: false, stalled: false });
+			break;
+		case "done":
+			c.done = true;
+			break;
 		case "failed":
 			c.failed = line;
 			break;
@@ -117,11 +138,10 @@ function ends(c, id) {
 	if (keys.length < 2) delete c.sent[id];
 }
 
-// isMember reports whether a server is a member, as the leader knows it.
+// isMember reports whether a server is a member, as the latest leader knows it.
 export function isMember(c, id) {
-	const leader = c.members[c.recorded] ?? leaderOf(c);
-	if (!leader?.voters) return c.members[id].started || c.founders.includes(id);
-	return [...leader.voters, ...leader.old, ...leader.learners].includes(id);
+	const { voters, old, learners } = c.configuration;
+	return [...voters, ...old, ...learners].includes(id);
 }
 
 // shown returns the servers that are members, or run.

@@ -63,37 +63,35 @@ const labels = { noop: "no-op", configuration: "config", session: "session" };
  */
 export const labelOf = (entry) => (entry?.value ? letters(entry.value) : (labels[entry?.what ?? ""] ?? ""));
 
-let versions = 0;
+/**
+ * Looks up an entry. By the Log Matching property, index and term identify it in every log.
+ * @typedef {(index: number, term: number | undefined) => Entry | undefined} Lookup
+ */
 
 /** Entries knows what a run's log entries contain. A recording of a real member has no such information. */
 export class Entries {
-	/** @type {Map<string, Entry>} */
+	/** @type {Map<string, {entry: Entry, position: number}[]>} */
 	#known = new Map();
 
-	/** version changes when more is known, and differs between runs: what was drawn with another one is stale. */
-	version = ++versions;
-
-	/** @returns {number} how many entries are known */
-	get size() {
-		return this.#known.size;
-	}
-
-	/** @param {{lines: (Entry & {kind: string})[]}} moment */
-	add(moment) {
-		for (const line of moment.lines) {
-			if (line.kind !== "entry") continue;
-			this.#known.set(`${line.index}:${line.term}`, line);
-			this.version = ++versions;
+	/**
+	 * @param {import("/static/run.js").Moment} moment
+	 * @param {number} position the number of moments before it
+	 */
+	add(moment, position) {
+		for (const entry of moment.parts.flatMap((part) => part.lines)) {
+			if (entry.kind !== "entry") continue;
+			const key = `${entry.index}:${entry.term}`;
+			this.#known.set(key, [...(this.#known.get(key) ?? []), { entry, position }]);
 		}
 	}
 
 	/**
-	 * at looks up an entry. By the Log Matching property, index and term identify it in every log.
-	 * @param {number} index
-	 * @param {number | undefined} term
-	 * @returns {Entry | undefined}
+	 * after returns what is known after a number of moments. With later knowledge, a label would depend on how far the
+	 * simulator has run ahead.
+	 * @param {number} count
+	 * @returns {Lookup}
 	 */
-	at(index, term) {
-		return this.#known.get(`${index}:${term}`);
+	after(count) {
+		return (index, term) => this.#known.get(`${index}:${term}`)?.findLast((e) => e.position < count)?.entry;
 	}
 }

@@ -1,15 +1,46 @@
-// Lists beside the picture: what happens, what must hold, which stories there are.
+// The texts and lists around the picture: what happens, what must hold, which stories there are.
 
 import { marked } from "/static/commands.js";
 import { element, text } from "/static/dom.js";
 import { rules } from "/static/rules.js";
 
-let drawn = [];
+const drawn = new WeakMap();
+
+// isStale reports whether an element was last drawn from other data, and notes this data. Drawing it in every
+// animation frame would take the focus and the selection from the user.
+export function isStale(e, data) {
+	const json = JSON.stringify(data);
+	if (drawn.get(e) === json) return false;
+	drawn.set(e, json);
+	return true;
+}
+
+// drawSentence shows a sentence that may name commands.
+export function drawSentence(e, sentence) {
+	if (isStale(e, sentence)) e.replaceChildren(...marked(sentence));
+}
+
+// drawMajorities shows, for each set of voters of a joint configuration, whether a majority of it has that entry.
+export function drawMajorities(list, majorities) {
+	if (!isStale(list, majorities)) return;
+	list.replaceChildren(
+		...majorities.map(({ name, voters, needed, stored }) => {
+			const voter = (id) => element("span", { class: stored?.includes(id) ? "stored" : null }, `n${id}`);
+			const tally = stored && `${stored.length} on disk ${stored.length >= needed ? "✓" : "✗"}`;
+			return element(
+				"li",
+				{ class: name },
+				element("b", {}, `${name}: needs ${needed} of ${voters.length}`),
+				element("p", {}, ...voters.map(voter)),
+				tally,
+			);
+		}),
+	);
+}
 
 // drawSentences lists what was told last, the newest first.
 export function drawSentences(list, told) {
-	if (told.length === drawn.length && told[0] === drawn[0]) return;
-	drawn = told;
+	if (!isStale(list, told)) return;
 	list.replaceChildren(
 		...told.map((said) => {
 			const rule = said.rule ? element("small", {}, said.rule) : null;
@@ -22,7 +53,7 @@ export function drawSentences(list, told) {
 export function drawLamps(panel, failed) {
 	const list = panel.querySelector("ul");
 	const broken = failed?.what ?? "";
-	if (list.dataset.broken === broken) return;
+	if (!isStale(list, failed)) return;
 	list.dataset.broken = broken;
 	text(panel.querySelector("summary"), broken ? `${broken} is violated` : "All safety properties hold");
 	panel.classList.toggle("violated", Boolean(broken));

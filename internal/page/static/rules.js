@@ -1,6 +1,6 @@
 // Sentences for what happens, each with its rule: the section of Ongaro's thesis, and the function of package raft.
 
-import { termAt } from "/static/cluster.js";
+import { isMember, termAt } from "/static/cluster.js";
 import { named, withLetters } from "/static/commands.js";
 
 export const rules = await (await fetch("/static/rules.json")).json();
@@ -8,14 +8,14 @@ export const rules = await (await fetch("/static/rules.json")).json();
 // deeds are what people can do, by name. The simulator knows them; see acts.js.
 export const deeds = {};
 
-// explain returns sentences about a moment. The cluster is as it was before.
-export function explain(moment, c, entries) {
+// explain returns sentences about a part of a moment. The cluster is as it was before.
+export function explain(part, c, entries) {
 	const told = [];
-	if (moment.deed) told.push(ofDeed(moment));
-	let members = c.members; // as they are in the middle of the moment
-	for (const line of moment.lines) {
-		const sentence = isNews(line, moment, members) && ofLine(line, { ...c, members, entries });
-		if (sentence) told.push({ t: moment.t, ...sentence });
+	if (part.deed) told.push(ofDeed(part));
+	let members = c.members; // as they are in the middle of the part
+	for (const line of part.lines) {
+		const sentence = isNews(line, part, members) && ofLine(line, part, { ...c, members, entries });
+		if (sentence) told.push(sentence);
 		const is = {
 			status: line.status,
 			event: { voted: { vote: line.peer, term: line.term }, candidate: { vote: line.node, term: line.term } }[
@@ -28,25 +28,28 @@ export function explain(moment, c, entries) {
 }
 
 // isNews leaves out what changes nothing: members that are the same as before, a follower that goes on to follow.
-function isNews(line, moment, members) {
+function isNews(line, part, members) {
 	const was = members[line.node];
 	if (line.kind !== "event") return true;
 	if (line.what === "follower" && !line.peer) return was.role !== "follower";
 	if (line.what !== "configuration" || was.name) return true;
-	const is = moment.lines.findLast((l) => l.kind === "status" && l.node === line.node)?.status;
+	const is = statusAfter(part, line.node);
 	const names = (m) => JSON.stringify([m.voters ?? [], m.old ?? [], m.learners ?? []]);
 	return is && names(is) !== names(was);
 }
 
-function ofDeed({ t, deed, wrong, scripted }) {
-	const [name, object] = deed.split(".");
+const statusAfter = (part, id) => part.lines.findLast((l) => l.kind === "status" && l.node === id)?.status;
+
+// ofDeed returns the sentence about an action, or about its rejection.
+export function ofDeed({ deed, wrong, scripted }) {
+	const [name, object = ""] = deed.split(".");
 	const what = `${name} ${name === "lose" ? "message " : ""}${object.replace("/", " and ")}`;
-	if (wrong) return { t, text: `This cannot be done (${what}): ${wrong}.`, kind: "wrong", main: true };
+	if (wrong) return { text: `This cannot be done (${what}): ${wrong}.`, kind: "wrong", main: true };
 	const whose = scripted ? "Story action" : "Your action";
-	return { t, text: `${whose}: ${what}${deeds[name] ? ` – ${deeds[name]}` : ""}.`, kind: "yours" };
+	return { text: `${whose}: ${what}${deeds[name] ? ` – ${deeds[name]}` : ""}.`, kind: "yours", main: true };
 }
 
-function ofLine(line, c) {
+function ofLine(line, part, c) {
 	const n = `n${line.node}`;
 	switch (line.kind) {
 		case "event":
@@ -78,9 +81,11 @@ function ofLine(line, c) {
 			return ofRule(rules.others.mismatch, { node: message.from, peer: message.to }, c);
 		}
 		case "start":
-			return line.incarnation > 1 ? { text: `${n} restarts from its disk.`, main: true } : null;
+			if (!(line.incarnation > 1)) return null;
+			if (statusAfter(part, line.node)?.last === 0) return { text: `${n} starts with an empty log.`, main: true };
+			return { text: `${n} restarts from its disk.`, main: true };
 		case "death":
-			return { text: `${n} ${line.text}.`, main: true };
+			return { text: `${n} ${howItEnded(line, part, c)}.`, main: true };
 		case "note":
 			return { text: line.text, main: true };
 		case "fault":
@@ -105,6 +110,13 @@ function ofLine(line, c) {
 	return null;
 }
 
+// howItEnded says why a process has ended. The trace says "is killed" also of one that has exited by itself.
+function howItEnded(line, part, c) {
+	if (!c.calm || part.deed) return line.text;
+	if (c.members[line.node].wiped) return "stops: its peers know it with another disk, and reject it";
+	return isMember(c, line.node) ? "stops" : "stops: it is no longer a member";
+}
+
 const isSession = (call) => call.write && !call.value;
 
 function answer(n, { call, index }) {
@@ -126,8 +138,9 @@ function answer(n, { call, index }) {
 // commandsIn names the commands between two indexes of a member's log, or counts them if there are many.
 function commandsIn(m, from, to, entries) {
 	const names = [];
-	for (let i = Math.max(from, to - entries.size); i <= to; i++) {
-		const value = entries.at(i, termAt(m, i))?.value;
+	if (to - from > 10_000) return ""; // a real member's commit index can advance by millions
+	for (let i = from; i <= to; i++) {
+		const value = entries(i, termAt(m, i))?.value;
 		if (value) names.push(named(value));
 	}
 	if (names.length > 6) return `${names.length} commands`;

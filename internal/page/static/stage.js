@@ -1,7 +1,5 @@
 // The picture: members in a ring, links between them, messages on their way.
 
-import { isBeat, isCut, isMember, leaderOf, shown, termAt } from "/static/cluster.js";
-import { labelOf, letters } from "/static/commands.js";
 import { text } from "/static/dom.js";
 
 const still = matchMedia("(prefers-reduced-motion: reduce)");
@@ -19,40 +17,28 @@ const set = (e, attributes) => {
 	}
 };
 
-const layers = ["member", "link", "message"]; // as the tab key goes through them
+const layers = ["majority", "member", "link", "message"]; // as the tab key goes through them
 
 export class Stage {
 	// chosen is called with the member, link or message that somebody points at.
 	constructor(svg, chosen) {
 		this.svg = svg;
-		this.layers = layers.map(() => make("g"));
-		svg.replaceChildren(...this.layers);
-		this.parts = layers.map(() => new Map());
+		this.layers = Object.fromEntries(layers.map((name) => [name, make("g")]));
+		svg.replaceChildren(...Object.values(this.layers));
+		this.parts = Object.fromEntries(layers.map((name) => [name, new Map()]));
 		this.chosen = chosen;
 	}
 
-	draw(c, entries, now, selected) {
-		// Message IDs repeat in another run, and after a rewind: an element that stayed would keep its old label.
-		if (entries !== this.entries) this.keep(2, []);
-		this.entries = entries;
-		const members = shown(c);
+	// draw draws a frame of frame.js.
+	draw({ majorities, members, links, messages }, selected) {
 		const places = this.arrange(members);
-		const pairs = members.flatMap((a, i) =>
-			members
-				.slice(i + 1)
-				.filter((b) => !a.unseen || !b.unseen)
-				.map((b) => ({ id: `${a.id}/${b.id}`, a: a.id, b: b.id })),
-		);
-		const messages = Object.entries(c.messages)
-			.map(([key, message]) => ({ ...message, key }))
-			.filter((message) => places.has(message.from) && places.has(message.to))
-			.filter((message) => !still.matches || !isBeat(message)); // where nothing moves, heartbeats would blink
-		this.keep(0, members, "id", newMember, (e, m) =>
-			drawMember(e, m, places.get(m.id), c, now, selected === m.id),
-		);
-		this.keep(1, pairs, "id", newLink, (e, l) => drawLink(e, l, places, isCut(c, l.a, l.b)));
-		for (const m of messages) m.label = isBeat(m) ? null : label(m, c, entries);
-		this.keep(2, messages, "key", newMessage, (e, m) => drawMessage(e, m, places, now));
+		const moving = messages.filter((m) => !still.matches || m.kind !== "beat"); // or heartbeats would blink
+		// A key has all that the element is created from: message IDs repeat in another run, and after a rewind.
+		const messageKey = (m) => [m.key, m.from, m.to, m.words, m.kind].join();
+		this.keep("majority", majorities.toReversed(), (m) => m.name, newMajority, drawMajority, places);
+		this.keep("member", members, (m) => m.id, newMember, drawMember, places, selected);
+		this.keep("link", links, (l) => `${l.a}/${l.b}`, newLink, drawLink, places);
+		this.keep("message", moving, messageKey, newMessage, drawMessage, places);
 	}
 
 	// arrange scales the picture to the space that it has, and returns the members' places on a ring that fills it.
@@ -74,43 +60,66 @@ export class Stage {
 		return new Map(members.map((m, i) => [m.id, place(angles[i])]));
 	}
 
-	// keep has one element for each thing of a layer, and draws it.
-	keep(layer, things, key, create, draw) {
+	// keep has one element for each thing of a layer, in their order, and draws it.
+	keep(layer, things, keyOf, create, draw, ...context) {
 		const parts = this.parts[layer];
-		const here = new Set(things.map((thing) => thing[key]));
-		for (const [id, part] of parts) {
-			if (!here.has(id)) {
+		const here = new Set(things.map(keyOf));
+		for (const [key, part] of parts) {
+			if (!here.has(key)) {
 				part.e.remove();
-				parts.delete(id);
+				parts.delete(key);
 			}
 		}
-		for (const thing of things) {
-			let part = parts.get(thing[key]);
+		things.forEach((thing, i) => {
+			let part = parts.get(keyOf(thing));
 			if (!part) {
 				part = { e: create(thing) };
-				const choose = () => this.chosen(layers[layer], part.thing);
-				set(part.e, { role: "button", tabindex: 0 });
-				part.e.addEventListener("click", choose);
-				part.e.addEventListener("keydown", (event) => {
-					if (event.key !== "Enter" && event.key !== " ") return;
-					event.preventDefault();
-					event.stopPropagation();
-					choose();
-				});
-				parts.set(thing[key], part);
-				this.layers[layer].append(part.e);
+				if (layer !== "majority") makeButton(part.e, () => this.chosen(layer, part.thing));
+				parts.set(keyOf(thing), part);
 			}
+			const there = this.layers[layer].children[i] ?? null;
+			if (there !== part.e) this.layers[layer].insertBefore(part.e, there);
 			part.thing = thing;
-			draw(part.e, thing);
-		}
+			draw(part.e, thing, ...context);
+		});
 	}
+}
+
+function makeButton(e, choose) {
+	set(e, { role: "button", tabindex: 0 });
+	e.addEventListener("click", choose);
+	e.addEventListener("keydown", (event) => {
+		if (event.key !== "Enter" && event.key !== " ") return;
+		event.preventDefault();
+		event.stopPropagation();
+		choose();
+	});
+}
+
+// The two sets of voters of a joint configuration. Each is an area around its members.
+
+const newMajority = ({ name }) => make("path", { class: `voters ${name}` });
+
+function drawMajority(e, { name, voters }, places) {
+	const r = radius + (name === "old" ? 12 : 19); // or the outlines would coincide around a voter of both sets
+	const corners = [...places].filter(([id]) => voters.includes(id)).map(([, place]) => place);
+	if (corners.length === 1) corners.push({ x: corners[0].x + 0.1, y: corners[0].y });
+	// The corners are in clockwise order. Each side is moved outwards, and an arc joins it to the next.
+	const sides = corners.map((from, i) => {
+		const to = corners[(i + 1) % corners.length];
+		const scale = r / Math.hypot(to.x - from.x, to.y - from.y);
+		const [dx, dy] = [(to.y - from.y) * scale, (from.x - to.x) * scale];
+		return [from, to].map(({ x, y }) => `${(x + dx).toFixed(1)} ${(y + dy).toFixed(1)}`);
+	});
+	const outline = sides.map(([from, to]) => `A ${r} ${r} 0 0 1 ${from} L ${to}`);
+	set(e, { d: sides.length > 0 ? `M ${sides.at(-1)[1]} ${outline.join(" ")} Z` : "" });
 }
 
 // Links.
 
 const newLink = () => make("g", { class: "link" }, make("line"), make("line", { class: "reach" }), make("text"));
 
-function drawLink(e, { a, b }, places, cut) {
+function drawLink(e, { a, b, cut }, places) {
 	const [from, to] = [places.get(a), places.get(b)];
 	const part = (radius + 12) / Math.hypot(to.x - from.x, to.y - from.y); // it ends where members begin
 	const [dx, dy] = [(to.x - from.x) * part, (to.y - from.y) * part];
@@ -128,60 +137,18 @@ function drawLink(e, { a, b }, places, cut) {
 
 // Messages.
 
-// label returns what a message says in a word or two, and what kind of word that is.
-export function label(m, c, entries) {
-	const granted = m.text.includes("granted");
-	switch (m.what) {
-		case "RequestVote":
-			return m.text.includes("pre-vote") ? ["pre-vote", "ask"] : ["RequestVote", "ask"];
-		case "RequestVoteReply":
-			return granted ? ["yes", "yes"] : ["no", "no"];
-		case "AppendEntries":
-			return [carried(m, c, entries), "entries"];
-		case "AppendEntriesReply":
-			return ["log mismatch", "no"];
-		case "InstallSnapshot":
-			return ["snapshot", "entries"];
-		case "InstallSnapshotReply":
-			return ["ack", "yes"];
-		case "ForwardProposals":
-			return ["proposal", "entries"];
-		case "ReadIndex":
-			return ["ReadIndex", "ask"];
-		case "ReadIndexReply":
-			return ["read index", "yes"];
-		case "TimeoutNow":
-			return ["TimeoutNow", "ask"];
-	}
-	return [m.what, "other"];
-}
-
-// carried names the entries of an AppendEntries as the logs do, or counts them if there are many or they are unknown.
-function carried(m, c, entries) {
-	const ends = [...m.text.matchAll(/(\d+):t(\d+)(?=[\].])/g)].map((found) => found.slice(1).map(Number));
-	if (ends.length === 0) return "entries";
-	const [first, last] = [ends[0][0], ends.at(-1)[0]];
-	const count = last - first + 1;
-	const termOf = (i) => ends.find(([index]) => index === i)?.[1] ?? termAt(c.members[m.from], i);
-	const indexes = Array.from({ length: count > 3 ? 0 : count }, (_, i) => first + i);
-	const names = indexes.map((i) => labelOf(entries.at(i, termOf(i))));
-	if (names.length > 0 && names.every(Boolean)) return `append ${names.join(", ")}`;
-	return count === 1 ? "1 entry" : `${count} entries`;
-}
-
 const labelWidth = (words) => words.length * 6.6 + 14;
 
 function newMessage(m) {
-	if (isBeat(m)) {
-		const name = m.what === "AppendEntries" ? "heartbeat" : "heartbeat response";
+	const { words, kind } = m;
+	if (kind === "beat") {
 		return make(
 			"g",
-			{ class: "message beat", "aria-label": `${name}, n${m.from} to n${m.to}: lose it` },
-			make("circle", { r: m.what === "AppendEntries" ? 4.5 : 3 }),
+			{ class: "message beat", "aria-label": `${words}, n${m.from} to n${m.to}: lose it` },
+			make("circle", { r: words === "heartbeat" ? 4.5 : 3 }),
 			make("circle", { class: "reach", r: 12 }),
 		);
 	}
-	const [words, kind] = m.label;
 	const width = labelWidth(words);
 	return make(
 		"g",
@@ -191,12 +158,12 @@ function newMessage(m) {
 	);
 }
 
-function drawMessage(e, m, places, now) {
+function drawMessage(e, m, places) {
 	const [from, to] = [places.get(m.from), places.get(m.to)];
 	const [dx, dy] = [to.x - from.x, to.y - from.y];
 	const length = Math.hypot(dx, dy);
-	const way = still.matches ? 0.4 : Math.min(1, Math.max(0, (now - m.at) / (m.until - m.at)));
-	const half = m.label ? labelWidth(m.label[0]) / 2 : 4;
+	const way = still.matches ? 0.4 : m.progress;
+	const half = m.kind === "beat" ? 4 : labelWidth(m.words) / 2;
 	// Its words are never under a member.
 	const edge = radius + 8 + (half * Math.abs(dx) + 8 * Math.abs(dy)) / length;
 	const along = (edge + way * (length - 2 * edge)) / length;
@@ -223,46 +190,24 @@ function newMember() {
 	);
 }
 
-const roles = { leader: "leader", follower: "follower", candidate: "candidate", "pre-candidate": "pre-vote" };
-
-// roleOf says in a word what a server does.
-function roleOf(c, m) {
-	if (m.unseen) return isCut(c, c.recorded, m.id) ? "silent" : c.members[c.recorded].leader === m.id ? "leader" : "";
-	if (!m.up) return "down";
-	if (!isMember(c, m.id)) return m.term > 0 ? "removed" : "new";
-	if (leaderOf(c)?.learners.includes(m.id)) return "learner";
-	return m.role === "follower" && !m.leader ? "no leader" : roles[m.role];
-}
-
-// waiting says which requests a member has not responded to.
-function waiting(c, m) {
-	const calls = Object.values(c.calls).filter((call) => call.node === m.id);
-	if (calls.length > 3) return `${calls.length} requests pending`;
-	const names = calls.map((call) => (call.write ? letters(call.value) || "session" : "read"));
-	return names.length > 0 && `${names.join(", ")} pending`;
-}
-
-function drawMember(e, m, place, c, now, selected) {
-	const role = roleOf(c, m);
-	const troubles = [m.name, m.paused && "paused", m.stalled && "disk stalled", waiting(c, m)]
-		.filter(Boolean)
-		.join(", ");
+function drawMember(e, m, places, selected) {
+	const place = places.get(m.id);
 	set(e, {
-		class: `member ${m.up ? m.role : role === "leader" ? "leader" : m.unseen && !role ? "" : "down"}`,
+		class: `member ${m.style}`,
 		transform: `translate(${place.x} ${place.y})`,
-		"aria-pressed": selected,
-		"aria-label": `n${m.id} ${role}${m.up ? `, term ${m.term ?? 0}` : ""}${troubles && ", " + troubles}`,
+		"aria-pressed": selected === m.id,
+		"aria-label": `n${m.id} ${m.role}${m.up ? `, term ${m.term}` : ""}${m.note && ", " + m.note}`,
 	});
-	const [, track, wait, due, , name, roleText, term, trouble] = e.children;
-	const waits = m.up && m.role !== "leader";
-	const part = waits ? Math.min(100, ((now - m.heard) / c.timeout) * 50) : 0;
+	const [, track, wait, due, , name, role, term, note] = e.children;
+	const waits = m.timer !== null;
+	const part = m.timer ?? 0;
 	set(track, { visibility: waits ? "visible" : "hidden" }); // or a timer at zero would have no ring
 	set(wait, { "stroke-dasharray": `${part.toFixed(1)} 100`, visibility: part > 0.5 ? "visible" : "hidden" });
 	set(due, { visibility: waits && m.term > 0 ? "visible" : "hidden" });
 	text(name, `n${m.id}`);
-	text(roleText, role);
-	text(term, m.up ? `term ${m.term ?? 0}` : "");
-	set(trouble, { class: m.paused || m.stalled ? "trouble" : "client" });
-	set(trouble, { y: place.isHigh ? -radius - 14 : radius + 22 }); // outside the ring, where no link crosses it
-	text(trouble, troubles);
+	text(role, m.role);
+	text(term, m.up ? `term ${m.term}` : "");
+	set(note, { class: m.paused || m.stalled ? "trouble" : "client" });
+	set(note, { y: place.isHigh ? -radius - 14 : radius + 22 }); // outside the ring, where no link crosses it
+	text(note, m.note);
 }

@@ -1,11 +1,14 @@
-// The slider's scale: it maps the moments of a film to positions, and back.
+// The slider's scale: it maps the positions in a film to the slider's values, and back.
 
 /** @typedef {import("/static/film.js").Film} Film */
+/** @typedef {import("/static/link.js").Position} Position */
 
 /**
- * A point in a film: how many moments are shown, and the simulated time in milliseconds.
- * @typedef {{at: number, now: number}} Point
+ * rounded rounds a time to a tenth of a millisecond, which keeps links short.
+ * @param {number} time
+ * @returns {number}
  */
+export const rounded = (time) => Math.round(time * 10) / 10;
 
 /** StoryScale gives each caption one unit, however long the cluster takes to get to the next. */
 export class StoryScale {
@@ -19,30 +22,26 @@ export class StoryScale {
 		this.max = captions - 1;
 	}
 
-	/**
-	 * @param {number} now
-	 * @returns {number}
-	 */
-	position(now) {
-		const { captions, moments, caption } = this.film;
-		if (caption < 0) return 0;
+	/** @returns {number} the value for the film's position */
+	value() {
+		const { captions, moments, caption, now } = this.film;
 		const [from, to] = [moments[captions[caption]].t, moments[captions[caption + 1]]?.t];
 		return caption + (to > from ? Math.min(1, (now - from) / (to - from)) : 0);
 	}
 
 	/**
-	 * point returns null while the run has not been simulated that far.
-	 * @param {number} position
-	 * @returns {Point | null}
+	 * position returns null while the run has not been simulated that far.
+	 * @param {number} value
+	 * @returns {Position | null}
 	 */
-	point(position) {
+	position(value) {
 		const { captions, moments } = this.film;
 		// A finger cannot hit a tick exactly, and just before one the previous caption is still shown.
-		if (Math.abs(position - Math.round(position)) < 0.08) position = Math.round(position);
-		const [from, to] = [captions[Math.floor(position)], captions[Math.ceil(position)]];
-		if (to === undefined) return null;
-		const now = moments[from].t + (position % 1) * (moments[to].t - moments[from].t);
-		return { at: Math.max(from + 1, Math.min(to, this.film.countUntil(now))), now };
+		if (Math.abs(value - Math.round(value)) < 0.08) value = Math.round(value);
+		const [from, to] = [captions[Math.floor(value)], captions[Math.ceil(value)]];
+		if (to === undefined) return this.film.isComplete ? { count: moments.length } : null;
+		const time = rounded(moments[from].t + (value % 1) * (moments[to].t - moments[from].t));
+		return time > moments[from].t && time < moments[to].t ? { time } : { count: from + 1 };
 	}
 }
 
@@ -60,31 +59,27 @@ export class TimeScale {
 
 	/**
 	 * fit adapts the scale to what is known of the run's length.
-	 * @param {number} now
 	 * @param {boolean} playing false keeps the scale from growing under a finger that drags the slider to its end
 	 */
-	fit(now, playing) {
-		const known = Math.max(this.film.end, now);
+	fit(playing) {
+		const known = Math.max(this.film.end, this.film.now);
 		if (this.film.isComplete) this.max = this.film.end;
 		else if (playing && known > 0.9 * this.max) this.max = extension * Math.ceil(known / 0.9 / extension);
 		else if (known > this.max + 1000) this.max = extension * Math.ceil(known / extension);
 	}
 
-	/**
-	 * @param {number} now
-	 * @returns {number}
-	 */
-	position(now) {
-		return now;
+	/** @returns {number} the value for the film's position */
+	value() {
+		return this.film.now;
 	}
 
 	/**
-	 * point returns null while the run has not been simulated that far.
-	 * @param {number} position
-	 * @returns {Point | null}
+	 * @param {number} value
+	 * @returns {Position}
 	 */
-	point(position) {
-		if (position > this.film.reached && !this.film.isComplete) return null;
-		return { at: this.film.countUntil(position), now: position };
+	position(value) {
+		const time = rounded(value);
+		// Rounded down, the slider's end would lie before the last moment.
+		return this.film.isComplete && time >= rounded(this.film.end) ? { count: this.film.moments.length } : { time };
 	}
 }

@@ -74,16 +74,16 @@ func TestLetters(t *testing.T) {
 	}
 	logs := `[` + commandsOf(1) + `, ` + commandsOf(2) + `, ` + commandsOf(3) + `].sort().join()`
 	b.await(logs + ` === "A D B C,A D B C,A D B C"`)
-	b.drag(6.0 / 9) // the partition heals
+	b.drag(9.0 / 12) // the partition heals
 	b.await(logs + ` === "A B C,A D,A D"`)
-	b.drag(7.0 / 9)
+	b.drag(10.0 / 12)
 	b.await(said + `.includes("B and C are dropped") && ` + lastRules + `.includes("It drops commands B and C.")`)
-	b.drag(2.085 / 9) // just after the first write
+	b.drag(2.2 / 12) // just after the first write
 	b.await(`document.querySelector(".message.entries")?.textContent === "append A"`)
 	b.await(`document.querySelector(".member.leader").ariaLabel.endsWith("A pending")`)
 
 	// The run diverges from the story before B and C, so those letters go to other commands.
-	b.drag(2.5 / 9)
+	b.drag(3.5 / 12)
 	b.await(logs + ` === "A,A,A"`)
 	b.press("Write a command")
 	b.await(`(document.getElementById("step").click(), ` + commandsOf(1) + ` === "A B")`)
@@ -99,14 +99,14 @@ func TestSlider(t *testing.T) {
 	b.await(`document.querySelectorAll(".member").length > 0`)
 	b.drag(1)
 	b.drawn()
-	if b.text(`document.getElementById("past").max`) != "7" {
-		t.Fatal("the slider does not span the story's eight captions")
+	if b.text(`document.getElementById("past").max`) != "8" {
+		t.Fatal("the slider does not span the story's nine captions")
 	}
-	b.await(said + `.startsWith("Your turn") && ` + captionCount + ` === "8 of 8" && ` + slider + ` === 1`)
-	b.drag(4.0 / 7)
-	b.await(said + `.startsWith("Two votes of three") && ` + captionCount + ` === "5 of 8"`)
+	b.await(said + `.startsWith("Your turn") && ` + captionCount + ` === "9 of 9" && ` + slider + ` === 1`)
+	b.drag(4.0 / 8)
+	b.await(said + `.startsWith("Two votes of three") && ` + captionCount + ` === "5 of 9"`)
 	b.press("›")
-	b.await(said + `.includes("crashes") && Math.abs(` + slider + ` - 5 / 7) < 0.01`)
+	b.await(said + `.includes("heartbeats") && Math.abs(` + slider + ` - 5 / 8) < 0.01`)
 	b.js(`document.getElementById("speed").value = "100"`)
 	b.press("Play")
 	b.await(slider + ` === 1`)
