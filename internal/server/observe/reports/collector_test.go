@@ -20,6 +20,7 @@ import (
 var (
 	description  = regexp.MustCompile(`fqName: "([^"]*)", help: ("(?:[^"\\]|\\.)*").*variableLabels: \{([^}]*)\}`)
 	methodFamily = regexp.MustCompile(`(?m)^# HELP (grpc_server_\w+) (.*)\n# TYPE .*\n\w+\{(.*)\}`)
+	etcdFamily   = regexp.MustCompile(`(?m)^# TYPE (etcd_\w+) `)
 	labelValue   = regexp.MustCompile(`="[^"]*"`)
 )
 
@@ -53,6 +54,18 @@ func families(t *testing.T) (all []family) {
 	return all
 }
 
+// placeholders returns the section of the metrics that a scrape has in addition to the described ones.
+func placeholders(described []family) string {
+	text := "\n## Metrics that stay at zero\n\n" +
+		"These describe components that Balsa does not have, and are exported for tools that expect every name.\n\n"
+	for _, found := range etcdFamily.FindAllStringSubmatch(metrics.New(false).Text(), -1) {
+		if !slices.ContainsFunc(described, func(f family) bool { return f.name == found[1] }) {
+			text += "- `" + found[1] + "`\n"
+		}
+	}
+	return text
+}
+
 // TestMetricsPage: docs/reference/metrics.md has each metric with its help and its labels.
 func TestMetricsPage(t *testing.T) {
 	var b strings.Builder
@@ -80,6 +93,7 @@ func TestMetricsPage(t *testing.T) {
 		}
 		rest = others
 	}
+	b.WriteString(placeholders(families(t)))
 	script.Generated(t, "../../../../docs/reference/metrics.md",
 		"go test ./internal/server/observe/reports -run TestMetricsPage -update", b.String())
 }
