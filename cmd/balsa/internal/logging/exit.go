@@ -34,7 +34,11 @@ func Exit(log *slog.Logger, err error, wasReady bool) error {
 	if condition.Of(err) == condition.Removed {
 		level, message = serverlog.LevelFatal, "the member has been permanently removed from the cluster"
 	}
-	log.Log(context.Background(), level, message, "error", err)
+	fields := []any{"error", err}
+	if kind := condition.Of(err); kind != "" {
+		fields = append(fields, "condition", string(kind)) // the manual lists the remedies by this name
+	}
+	log.Log(context.Background(), level, message, fields...)
 	return loggedError{err}
 }
 

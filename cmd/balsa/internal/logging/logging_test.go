@@ -54,6 +54,9 @@ func TestOnlyARemovalIsFatalAtStartup(t *testing.T) {
 			if isFatal != (wasReady || isRemoved) || strings.Contains(out.String(), "removed from") != isRemoved {
 				t.Errorf("%q, was ready: %v: %s", kind, wasReady, &out)
 			}
+			if strings.Contains(out.String(), `"condition":"`+string(kind)+`"`) != (kind != "") {
+				t.Errorf("the log does not name the condition %q: %s", kind, &out)
+			}
 		}
 	}
 }

@@ -68,6 +68,9 @@ func showDataDir(a *cli.App, dir string, asJSON bool) error {
 	}
 	if !asJSON {
 		fmt.Fprintln(a.Stdout, escape.Lines(f.String()))
+		if f.Groups == nil && len(f.Members) > 1 {
+			fmt.Fprintln(a.Stdout, `Prefer "balsa recover": it compares the survivors, and first says what is lost.`)
+		}
 		if f.StateElsewhere {
 			fmt.Fprintln(a.Stdout, storeNote(dir))
 		}
