@@ -20,7 +20,7 @@ func (r *loadResult) checkMeaning(s Setting, g sourcedValue) error {
 		return Invalid("%s %q %w", g.where, g.value, err)
 	}
 	if err := checkText(s, r.values[s.Name]); err != nil {
-		return Invalid("the value of %s %w%s", g.where, err, r.dataDirCaution(s.Name, g.value))
+		return Invalid("the value of %s %w%s", g.where, err, r.caution(s.Name, g.value))
 	}
 	return nil
 }
@@ -74,14 +74,16 @@ func checkText(s Setting, g sourcedValue) error {
 	return nil
 }
 
-// dataDirCaution says how to correct a value without losing the member's files.
-func (r *loadResult) dataDirCaution(name, value string) string {
-	const caution = ". If this member has run with that value, it would then start without its data: first "
+// caution says how to correct a value without losing the member's files, or its cluster.
+func (r *loadResult) caution(name, value string) string {
+	const first = ". If this member has run with that value, it would then start without its data: first "
 	switch {
 	case name == "data-dir", name == "wal-dir":
-		return caution + "move the files in " + strconv.Quote(absPath(value)) + " to the intended directory"
+		return first + "move the files in " + strconv.Quote(absPath(value)) + " to the intended directory"
 	case name == "name" && r.values["data-dir"].value == "":
-		return caution + "set data-dir to " + strconv.Quote(absPath(value+defaultDirSuffix))
+		return first + "set data-dir to " + strconv.Quote(absPath(value+defaultDirSuffix))
+	case name == "initial-cluster-token":
+		return ". If the cluster has run with that value, keep it as it is, and move it to --initial-cluster-token"
 	}
 	return ""
 }

@@ -59,6 +59,7 @@ func TestDoubtfulInputIsRejected(t *testing.T) {
 		{file: "host-whitelist: [a, ‘b’]", want: "line 1: host-whitelist has quotes"},
 		{file: "data-dir: \u00a0/data", want: "line 1: data-dir starts or ends with white space"},
 		{file: "initial-cluster-token: \u00a0a", want: "(U+00A0)"},
+		{file: `initial-cluster-token: '"a"'`, want: "keep it as it is, and move it to --initial-cluster-token"},
 		{file: "data-dir: /B\ufffdro", want: "line 1: data-dir has the character U+FFFD"},
 
 		{file: "name: a\n\ufeffenable-pprof: true", want: `line 2: "\ufeffenable-pprof" is not the name of a setting`},
