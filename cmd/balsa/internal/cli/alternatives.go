@@ -42,7 +42,7 @@ var alternativeRows = []struct {
 		`"balsa role list" lists the roles, "balsa role grant-permission" gives a role access to keys`},
 	{[]string{"cert", "certificate", "certificates", "tls", "ca", "pki"},
 		`"balsa certs init" creates TLS certificates, "balsa certs" shows when they expire`},
-	{[]string{"downgrade"}, "a rollback to the previous release needs no command: restart each member with it"},
+	{[]string{"downgrade"}, "until the last member is upgraded, restart each member with the previous release"},
 	{[]string{"make-mirror", "mirror"}, "mirroring is not supported"},
 
 	{[]string{"backup save"},
