@@ -6,8 +6,9 @@
 // its authentication, permissions, limits and audit log apply. This package restricts which calls the page can make.
 // The server that uses it must reject the requests of other origins, as a member's HTTP servers do.
 //
-// static/live.html is the page, and main.js is the entry point. There is no build step. Stored user data reaches the
-// page only as text, through text() and element() in internal/page/static/dom.js.
+// static/live.html is the page, main.js is the entry point, and state.js says how the rest fits together. There is no
+// build step. Stored user data reaches the page only as text, through text() and element() in
+// internal/page/static/dom.js.
 package live
 
 import (

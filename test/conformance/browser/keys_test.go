@@ -31,7 +31,7 @@ func TestHostileKeys(t *testing.T) {
 			b.await(fmt.Sprintf(inFolder, b.text(`window.wanted.dataset.key`)) + ` && !window.wanted.isConnected`)
 			b.js(fmt.Sprintf(`window.wanted = `+row+`; window.wanted.click()`, 0))
 		}
-		b.await(`document.querySelector("#key h2")?.textContent === window.wanted.dataset.key.slice(0, 2000)`)
+		b.await(`document.querySelector("#key h2")?.textContent.slice(0, 999) === wanted.dataset.key.slice(0, 999)`)
 		b.await(`Boolean(document.querySelector("#key pre"))`)
 	}
 	const planted = `String(window.hacked) + document.querySelectorAll("#keys img, #keys script, #keys pre b").length`
@@ -94,9 +94,10 @@ func TestEditByKeyboard(t *testing.T) {
 
 	b.press("Edit")
 	c.put("greeting", "from elsewhere")
-	b.js(`document.querySelector("#key textarea").value = "mine"`)
+	b.fill("draft-value", "mine")
 	b.press("Save")
 	b.await(says("key", "Another client has changed this key"))
 	b.press("Cancel")
+	b.respond("Discard")
 	b.await(says("key", "from elsewhere"))
 }

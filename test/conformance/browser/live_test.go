@@ -17,7 +17,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// cluster is three members, each in its own process.
+// cluster is some members, each in its own process.
 type cluster struct {
 	t         *testing.T
 	addresses []string // for clients
@@ -31,9 +31,14 @@ func TestMain(m *testing.M) {
 
 func startCluster(t *testing.T, flags ...string) *cluster {
 	t.Helper()
+	return startMembers(t, []string{"m1", "m2", "m3"}, flags...)
+}
+
+func startMembers(t *testing.T, names []string, flags ...string) *cluster {
+	t.Helper()
 	command := []string{proctest.Balsa(t), "server", "--page=edit", "--log-level=error", "--cluster-name=shop"}
 	servers := proctest.NewCluster(t, t.TempDir(), append(command, flags...)...)
-	servers.AddInitial(t, "m1", "m2", "m3")
+	servers.AddInitial(t, names...)
 	servers.Start(t)
 	c := &cluster{t: t, addresses: servers.Endpoints(), members: servers.Members}
 	proctest.Await(t, "the first write", func() bool {

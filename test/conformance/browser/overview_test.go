@@ -35,11 +35,18 @@ func TestOverview(t *testing.T) {
 		b.await(fmt.Sprintf(`Boolean(document.querySelector(".member.silent")?.innerText.includes(%q))`, text))
 	}
 	b.await(says("events", "m3 became unreachable") + " && " + says("history-missing", "No history from m3"))
+	b.await(says("stalls", "events of m3 are missing") + " && " + says("certificate", "Not checked"))
+	b.await(`/systemctl restart[^]*remove it instead/.test(document.getElementById("findings").innerText)`)
+	b.press("Keys")
+	b.await(says("status", "m3 is unreachable"))
+	b.press("Overview")
 
 	c.members[1].Kill()
 	b.await(says("findings", "One of m2 and m3 must return"))
 	b.await(says("stall-list", "Writes were unavailable") + " && " + says("stall-list", "no quorum without m2, m3"))
 	b.await(says("backup", "not confirmed"))
+	b.press("Keys")
+	b.await(says("freshness", "these keys may be stale"))
 }
 
 // TestOutageWithoutLogin: a page that nobody can sign in to names the missing members, but no address.

@@ -2,8 +2,9 @@
 // When the user loses one, the page forgets all that it has read.
 
 import { after, fromBase64, order, successor } from "/live/bytes.js";
-import { call, signedInUser } from "/live/calls.js";
+import { call } from "/live/calls.js";
 import { restart } from "/live/session.js";
+import { setState, state } from "/live/state.js";
 
 /**
  * @typedef {object} Span A range of keys.
@@ -15,42 +16,48 @@ import { restart } from "/live/session.js";
  * @typedef {object} Access
  * @property {boolean} admin The user has the root role, or authentication is off.
  * @property {Span[]} readable Sorted and disjoint.
+ * @property {Span[]} writable Likewise.
  * @property {boolean} [unknown] The roles could not be read, so the user may be an administrator after all.
  */
 
 const retryMs = 30_000;
 const everything = [{ from: new Uint8Array(0), end: new Uint8Array(1) }];
-const unrestricted = { admin: true, readable: everything };
-const unknown = { admin: false, readable: everything, unknown: true };
+const unrestricted = { admin: true, readable: everything, writable: everything };
+const unknown = { admin: false, readable: everything, writable: everything, unknown: true };
 
-/** @type {Access} */
-let current = unrestricted;
-/** @type {string | null | undefined} The state of authentication that current belongs to. */
+/** @type {string | undefined} The state of authentication that the permissions belong to. */
 let loadedAt;
 let retryDue = 0;
 
-/** Returns the permissions that followAccess has loaded. Loading needs a quorum, and browsing keys must not. */
-export const access = () => current;
+/** @type {(spans: Span[], key: Uint8Array) => boolean} */
+const contains = (spans, key) => spans.some(({ from, end }) => order(from, key) <= 0 && precedes(key, end));
+
+/** @param {Uint8Array} key */
+export const mayRead = (key) => contains(state.access.readable, key);
+
+/** @param {Uint8Array} key The console's writes compare the key's revision, which is a read. */
+export const mayWrite = (key) => mayRead(key) && contains(state.access.writable, key);
 
 /**
  * Loads the permissions again if they may have changed. If the user may have lost one, it restarts the page. The tabs
  * must wait for it, or they could read under a permission that it never sees.
- * @param {string | null} authState
+ * @param {string} authState
  */
 export async function followAccess(authState) {
-	const user = signedInUser();
-	if (!user) return;
+	const { user, access: current } = state;
+	if (!user) return setState({ access: unrestricted });
 	if (authState !== loadedAt) {
 		const fresh = await load(user).catch(() => unknown);
 		if (loadedAt !== undefined && !includes(fresh, current)) await restart({ keepLogin: true });
-		[current, loadedAt] = [fresh, authState];
+		loadedAt = authState;
+		setState({ access: fresh });
 	} else if (current.unknown && performance.now() > retryDue) {
 		// Nobody waits: without a quorum, that would hold up the status for seconds.
 		load(user).then(
 			(fresh) => {
 				// What was read without known permissions may exceed them.
 				if (!fresh.admin) restart({ keepLogin: true });
-				else if (authState === loadedAt) current = fresh;
+				else if (authState === loadedAt) setState({ access: fresh });
 			},
 			() => {},
 		);
@@ -75,7 +82,8 @@ async function load(user) {
 	const roles = (await call("auth/status")).enabled ? await rolesOf(user) : ["root"];
 	if (roles.includes("root")) return unrestricted;
 	const permissions = (await Promise.all(roles.map(permissionsOf))).flat();
-	return { admin: false, readable: merge(permissions.filter((p) => p.type !== "WRITE")) };
+	const except = (type) => merge(permissions.filter((p) => p.type !== type));
+	return { admin: false, readable: except("WRITE"), writable: except("READ") };
 }
 
 /**

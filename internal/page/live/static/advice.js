@@ -33,9 +33,10 @@ export function manualLink(path, version, label = path) {
 /**
  * Renders a line that starts with a number as a step, an indented one as a command, and any other as a paragraph.
  * @param {string} advice
+ * @param {string[]} commands Those of the finding, which may repeat some of the advice.
  * @param {string} version
  */
-export function renderAdvice(advice, version) {
+export function renderAdvice(advice, commands, version) {
 	const blocks = [];
 	let steps = null; // the list that the previous line belongs to
 	for (const line of advice.split("\n").filter((l) => l.trim())) {
@@ -52,11 +53,16 @@ export function renderAdvice(advice, version) {
 			blocks.push(renderCommand(line.trim()));
 		}
 	}
-	return blocks;
+	const lines = advice.split("\n").map((line) => line.trim());
+	const first = commands.filter((command) => !lines.includes(command)).map(renderCommand);
+	const procedure = blocks.findIndex((block) => block.localName !== "p");
+	if (procedure < 0 || !first.length) return [...blocks, ...first];
+	// At the end, they would seem to belong to the last procedure, which may be the removal of a member.
+	return blocks.toSpliced(Math.max(0, procedure - 1), 0, element("p", {}, "Start with:"), ...first);
 }
 
 /** @param {string} command */
-export function renderCommand(command) {
+function renderCommand(command) {
 	const code = element("code", {}, command);
 	const button = element("button", { click: () => copy(code, button) }, "Copy");
 	return element("div", { class: "command" }, code, button);

@@ -28,49 +28,104 @@ export function decode(bytes) {
 
 export const encode = (s) => encoder.encode(s);
 
-const short = { "\n": "\\n", "\r": "\\r", "\t": "\\t", "\\": "\\\\" };
+const short = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 const escaped = (c) => short[c] ?? `\\u{${c.codePointAt(0).toString(16)}}`;
-
-// visible replaces what nobody sees, or what makes a browser show other text in another order.
-export const visible = (s) => s.replace(/[^\P{C}\n\t]|[\u2028\u2029]/gu, escaped);
 
 // asText returns the text of bytes, or null if they are binary.
 export function asText(bytes) {
 	const text = decode(bytes);
+	// eslint-disable-next-line no-control-regex
 	return text === null || /[\0-\x08\x0e-\x1f]/.test(text) ? null : text;
 }
 
-// unseen is what would let two keys look the same: also blanks of other kinds, and a plain one at either end.
-const unseen = /[\p{C}\p{Default_Ignorable_Code_Point}\\]|[^\P{Z} ]|^ | $/gu;
+// An emoji may contain joiners and variation selectors, which are part of its picture. The lookahead is only for speed.
+const emoji = /(?=\p{Extended_Pictographic}|[#*0-9]\ufe0f)(\p{RGI_Emoji})/v.source;
+/** What nobody sees, or what makes a browser show other text in another order. */
+const controls = /[\p{C}--[\n\t]]|[\u2028\u2029]/v.source;
+/** What else would let two texts look the same. */
+const lookalikes = /\p{Default_Ignorable_Code_Point}|[\p{Z}--[ ]]/v.source;
 
-// show writes a key so that parse reads it again.
-export function show(bytes) {
+const unseenInText = new RegExp(`${emoji}|${controls}`, "gv");
+const unseenInStrictText = new RegExp(`${emoji}|${controls}|${lookalikes}`, "gv");
+const unseenInKey = new RegExp(`${emoji}|${controls}|${lookalikes}|[\\n\\t]|^ | $`, "gv");
+
+/** @typedef {[text: string, style?: "escape"]} Piece An escape stands for a character or a byte that is not visible. */
+
+/**
+ * @param {string} text
+ * @param {RegExp} unseen
+ * @returns {Piece[]}
+ */
+function split(text, unseen) {
+	const pieces = [];
+	let at = 0;
+	for (const { 0: found, 1: isEmoji, index } of text.matchAll(unseen)) {
+		if (isEmoji) continue;
+		pieces.push([text.slice(at, index)], [escaped(found), "escape"]);
+		at = index + found.length;
+	}
+	return [...pieces, [text.slice(at)]].filter(([piece]) => piece);
+}
+
+/**
+ * @param {string} text
+ * @param {boolean} isStrict Also escapes characters that only look like others, such as a no-break space.
+ */
+export const textPieces = (text, isStrict) => split(text, isStrict ? unseenInStrictText : unseenInText);
+
+/**
+ * @param {Uint8Array} bytes A key, or any other bytes.
+ * @returns {Piece[]}
+ */
+export function escapedPieces(bytes) {
 	const whole = decode(bytes);
-	if (whole !== null) return whole.replace(unseen, escaped);
-	let out = "";
+	if (whole !== null) return split(whole, unseenInKey);
+	const pieces = [];
+	let run = "";
 	for (let i = 0; i < bytes.length;) {
 		const n = bytes[i] < 0x80 ? 1 : bytes[i] < 0xe0 ? 2 : bytes[i] < 0xf0 ? 3 : 4;
 		const letter = decode(bytes.subarray(i, i + n));
-		if (letter === null) out += "\\x" + hex(bytes[i]);
-		else out += show(bytes.subarray(i, i + n));
+		if (letter === null) pieces.push(split(run, unseenInKey), [[`\\x${hex(bytes[i])}`, "escape"]]);
+		run = letter === null ? "" : run + letter;
 		i += letter === null ? 1 : n;
 	}
-	return out;
+	return [...pieces, split(run, unseenInKey)].flat();
 }
 
-const hex = (byte) => byte.toString(16).padStart(2, "0");
+/** @param {Uint8Array} bytes Returns text from which parse makes the same bytes again. */
+export const show = (bytes) =>
+	escapedPieces(bytes)
+		.map(([text, style]) => (style ? text : text.replaceAll("\\", "\\\\")))
+		.join("");
 
-// parse returns the bytes that people mean: what show writes, or simply text.
+/** @param {number} byte */
+export const hex = (byte) => byte.toString(16).padStart(2, "0");
+
+/** Matches an escape, text without a backslash, or else a backslash with the character after it. */
+const escapes = /\\x(\p{AHex}{2})|\\u\{(\p{AHex}{1,6})\}|\\([nrt\\])|[^\\]+|\\.?/gsu;
+
+/** @param {string} point In hexadecimal. */
+function character(point) {
+	const n = parseInt(point, 16);
+	return n <= 0x10ffff && (n < 0xd800 || n > 0xdfff) ? String.fromCodePoint(n) : "";
+}
+
+/**
+ * @param {string} s
+ * @returns {string | undefined} The first backslash that does not start an escape, with what follows it.
+ */
+export function invalidEscape(s) {
+	for (const [all, byte, point, letter] of s.matchAll(escapes)) {
+		if (all[0] === "\\" && !byte && !letter && !character(point)) return all;
+	}
+}
+
+/** @param {string} s Text with escapes. An invalid one stands for itself. */
 export function parse(s) {
 	const parts = [];
 	const meant = { n: "\n", r: "\r", t: "\t", "\\": "\\" };
-	for (const [all, byte, point, letter] of s.matchAll(
-		/\\x([0-9a-f]{2})|\\u\{([0-9a-f]{1,6})\}|\\([nrt\\])|[^\\]+|\\/gi,
-	)) {
-		if (byte) parts.push([parseInt(byte, 16)]);
-		else if (point && parseInt(point, 16) <= 0x10ffff)
-			parts.push(encode(String.fromCodePoint(parseInt(point, 16))));
-		else parts.push(encode(letter ? meant[letter.toLowerCase()] : all));
+	for (const [all, byte, point, letter] of s.matchAll(escapes)) {
+		parts.push(byte ? [parseInt(byte, 16)] : encode(meant[letter] || character(point) || all));
 	}
 	const bytes = new Uint8Array(parts.reduce((n, p) => n + p.length, 0));
 	let at = 0;

@@ -61,7 +61,7 @@ export function startCharts(zoom, reset) {
 		$("charts").append(chart.figure);
 	}
 	new ResizeObserver(() => requestAnimationFrame(resize)).observe($("charts"));
-	$("statistic").addEventListener("change", () => report && drawCharts(report));
+	$("statistic").addEventListener("change", () => report && redraw(report));
 	matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => {
 		for (const { plot } of charts) plot?.redraw();
 	});
@@ -76,6 +76,11 @@ function resize() {
 
 /** @param {Report} latest */
 export function drawCharts(latest) {
+	if (latest !== report) redraw(latest);
+}
+
+/** @param {Report} latest */
+function redraw(latest) {
 	const names = (list) => list.map((m) => m.id + m.name).join();
 	const sorted = latest.members.toSorted((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
 	const changed = names(sorted) !== names(members);

@@ -1,14 +1,14 @@
 // The Clients tab: the busiest clients and prefixes, summed over the members as in "balsa top".
 
-import { access } from "/live/access.js";
-import { encode, show, visible } from "/live/bytes.js";
-import { callMember, signedInUser } from "/live/calls.js";
+import { encode } from "/live/bytes.js";
+import { callMember } from "/live/calls.js";
 import { size } from "/live/cluster.js";
 import { clock } from "/live/dates.js";
 import { keyLink, placeLink } from "/live/links.js";
-import { Poller, mapConcurrently } from "/live/poller.js";
+import { mapConcurrently, query } from "/live/query.js";
+import { state } from "/live/state.js";
 import { busiestClients, busiestPrefixes } from "/live/usage.js";
-import { number, truncate, update } from "/live/widgets.js";
+import { keyLabel, number, update } from "/live/widgets.js";
 import { $, element, text } from "/static/dom.js";
 
 /**
@@ -18,7 +18,7 @@ import { $, element, text } from "/static/dom.js";
  */
 
 const rowsMax = 20; // of each table; the less busy ones are omitted
-/** The poller rests for ten times as long as a run took, so a longer timeout would freeze the tab for minutes. */
+/** One slow member delays the figures of all others. */
 const timeoutMs = 3000;
 const staleMs = 6000;
 
@@ -42,14 +42,6 @@ const prefixColumns = [
 	["Writes/s", "writes", count],
 ];
 
-const poller = new Poller(2000, load);
-
-/** @type {Member[]} */
-let members = [];
-/** The user and the reachable members. A change restarts the poller, which may be resting after a timeout. */
-let polledState = "";
-let staleTimer = 0;
-
 /** @param {HTMLElement} section */
 export function start(section) {
 	section.append(
@@ -63,20 +55,31 @@ export function start(section) {
 			table("prefix", "Traffic by prefix", ["Prefix"], prefixColumns),
 		),
 	);
-	// After a token expires, the next user signs in without a reload, and must not see the previous user's tables.
-	$("login").addEventListener("submit", () => clear("Loading …"));
 }
 
-/**
- * @param {Member} _asked
- * @param {Member[]} all
- */
-export function refresh(_asked, all) {
-	members = all;
-	const state = JSON.stringify([signedInUser(), all.filter((m) => !m.silent).map((m) => m.id)]);
-	if (state === polledState) poller.poll();
-	else poller.restart();
-	polledState = state;
+export function draw() {
+	const { admin, unknown } = state.access;
+	const options = { restMs: 1500, restFactor: 1 };
+	const { value: results, error, readAt } = admin ? query("clients", null, load, options) : {};
+	const served = results?.filter((r) => r.usage) ?? [];
+	const failures = error?.message ?? describeFailures(results ?? []);
+	text($("usage-error"), failures && !error?.denied ? `Failed to read the clients of ${failures}.` : "");
+	const isStale = Boolean(results) && Date.now() - readAt > staleMs;
+	text($("usage-stale"), isStale ? `These figures are stale: they are from ${clock(readAt)}.` : "");
+	$("usage").classList.toggle("stale", isStale);
+	$("usage").hidden = !results;
+	update($("client-rows"), ...clientRows(served.map((r) => r.usage)));
+	update($("prefix-rows"), ...prefixRows(served.map((r) => r.usage)));
+
+	const names = served.map((r) => r.member.name).join(", ");
+	let note = [error ? "" : "Loading …"];
+	if (results) note = [`The figures cover ${names} only.`];
+	if (results?.length === served.length) note = [`The figures cover all members (${names}).`];
+	if (!admin || error?.denied) {
+		note = ["You may not list clients and their keys: that needs the ", element("code", {}, "root"), " role."];
+	}
+	if (unknown) note = ["Failed to read your roles, which needs a quorum. The console will try again."];
+	update($("usage-note"), ...note);
 }
 
 /**
@@ -101,17 +104,18 @@ function table(noun, title, headings, columns) {
 	);
 }
 
-/** @param {AbortSignal} signal */
-async function load(signal) {
-	const { admin, unknown } = access();
-	if (unknown) return clear("Failed to read your roles, which needs a quorum. The console will try again.");
-	if (!admin) return drawDenied();
-	// Only a restart aborts the signal, and its run draws instead.
-	const results = await mapConcurrently(members, signal, (member) => ask(member, signal)).catch(() => []);
-	if (signal.aborted) return;
-	if (results.some((result) => result.error?.denied)) return drawDenied();
-	draw(results);
+/** @type {import("./query.js").Load<Result[]>} At least one result has figures. */
+async function load({ signal }) {
+	const results = await mapConcurrently(state.cluster.members, signal, (member) => ask(member, signal));
+	const denied = results.find((result) => result.error?.denied);
+	if (denied) throw denied.error;
+	if (!results.some((result) => result.usage)) throw new Error(describeFailures(results));
+	return results;
 }
+
+/** @param {Result[]} results */
+const describeFailures = (results) =>
+	results.flatMap(({ member, error }) => (error ? [`${member.name} (${error.message})`] : [])).join(", ");
 
 /**
  * @param {Member} member
@@ -127,82 +131,44 @@ async function ask(member, signal) {
 		if (usage.member_id !== member.id) return { member, error: new Error("another member responded") };
 		return { member, usage };
 	} catch (error) {
-		return { member, error: error.name === "TimeoutError" ? new Error("the request timed out") : error };
+		return { member, error };
 	}
 }
 
-function drawDenied() {
-	clear("You may not list clients and their keys: that needs the ", element("code", {}, "root"), " role.");
-}
-
-/** @param {...(Node | string)} note What is shown instead of the tables. */
-function clear(...note) {
-	markCurrent();
-	update($("usage-note"), ...note);
-	text($("usage-error"), "");
-	update($("client-rows"));
-	update($("prefix-rows"));
-	$("usage").hidden = true;
-}
-
-function markCurrent() {
-	clearTimeout(staleTimer);
-	$("usage").classList.remove("stale");
-	text($("usage-stale"), "");
-}
-
-/** @param {Result[]} results */
-function draw(results) {
-	const failures = results.filter((r) => r.error).map((r) => `${r.member.name} (${r.error.message})`);
-	text($("usage-error"), failures.length ? `Failed to read the clients of ${failures.join(", ")}.` : "");
-	const served = results.filter((r) => r.usage);
-	if (!served.length) {
-		if ($("usage").hidden) update($("usage-note"));
-		return;
-	}
-	const names = served.map((r) => r.member.name).join(", ");
-	const scope = failures.length ? `${names} only` : `all members (${names})`;
-	update($("usage-note"), `The figures cover ${scope}.`);
-	drawClients(busiestClients(served.map((r) => r.usage)).slice(0, rowsMax));
-	drawPrefixes(busiestPrefixes(served.map((r) => r.usage), rowsMax));
-	$("usage").hidden = false;
-
-	// This needs a timer, because refresh is not called while the serving member is down.
-	markCurrent();
-	const notice = `These figures are stale: they are from ${clock(Date.now())}.`;
-	staleTimer = setTimeout(() => {
-		$("usage").classList.add("stale");
-		text($("usage-stale"), notice);
-	}, staleMs);
-}
-
-/** @param {import("./usage.js").Client[]} clients */
-function drawClients(clients) {
-	const note = "Averages over 4 seconds. The client with the largest share of any resource is first.";
-	text($("client-note"), clients.length ? note : "No client was active in the last 4 seconds.");
-	const rows = clients.map(({ name, prefix, figures }) => {
-		const busiest = prefix ? element("code", {}, truncate(visible(prefix))) : element("small", {}, "no keys");
+/** @param {import("./usage.js").Usage[]} usages */
+function clientRows(usages) {
+	const clients = busiestClients(usages);
+	const notes = [
+		"Averages over 4 seconds. The client with the largest share of any resource is first.",
+		clients.length > rowsMax && `Only the ${rowsMax} busiest clients are listed.`,
+		"A client is an address, with its user if it has one. Programs that share both count as one, this console too.",
+	];
+	const note = clients.length ? notes.filter(Boolean).join(" ") : "No client was active in the last 4 seconds.";
+	text($("client-note"), note);
+	return clients.slice(0, rowsMax).map(({ name, prefix, figures }) => {
+		const busiest = prefix ? element("code", {}, keyLabel(encode(prefix))) : element("small", {}, "no keys");
 		return element(
 			"tr",
 			{},
-			element("th", { scope: "row" }, truncate(show(encode(name)))),
+			element("th", { scope: "row" }, keyLabel(encode(name))),
 			element("td", { "data-label": "Busiest prefix" }, busiest),
 			...cells(clientColumns, figures),
 		);
 	});
-	update($("client-rows"), ...rows);
 }
 
-/** @param {import("./usage.js").Prefix[]} prefixes */
-function drawPrefixes(prefixes) {
-	const note = "Averages over 10 seconds. Bytes are written values, responses and watch events.";
+/** @param {import("./usage.js").Usage[]} usages */
+function prefixRows(usages) {
+	const prefixes = busiestPrefixes(usages, rowsMax);
+	const note =
+		"Averages over 10 seconds. Bytes are written values, responses and watch events. " +
+		"Only the busiest prefixes are listed, and each includes the longer ones below it.";
 	text($("prefix-note"), prefixes.length ? note : "No key was read or written in the last 10 seconds.");
-	const rows = prefixes.map(({ bytes, isKey, figures }) => {
+	return prefixes.map(({ bytes, isKey, figures }) => {
 		const href = isKey ? keyLink(bytes) : placeLink({ prefix: bytes });
-		const name = bytes.length ? element("a", { href }, element("code", {}, truncate(show(bytes)))) : "All keys";
+		const name = bytes.length ? element("a", { href }, element("code", {}, keyLabel(bytes))) : "All keys";
 		return element("tr", {}, element("th", { scope: "row" }, name), ...cells(prefixColumns, figures));
 	});
-	update($("prefix-rows"), ...rows);
 }
 
 /** @type {(columns: Column[], figures: import("./usage.js").Figures) => HTMLElement[]} */

@@ -47,7 +47,7 @@ export class Cluster {
 		return Math.floor(this.voters.length / 2) + 1;
 	}
 	get asked() {
-		return this.member(this.now.asked);
+		return this.now && this.member(this.now.asked);
 	}
 	member(id) {
 		return this.members.find((m) => m.id === id);
@@ -89,13 +89,13 @@ export class Cluster {
 		return Math.max(0, committed - member.durable);
 	}
 
-	// rate is how many entries are committed in a second.
+	// rate is how many entries are committed in a second. It is null until there are two responses.
 	get rate() {
 		const first = this.answers[0];
 		const commit = (a) => Math.max(...a.members.map((m) => m.commit));
 		return this.now.at > first.at
 			? (Math.max(0, commit(this.now) - commit(first)) * 1000) / (this.now.at - first.at)
-			: 0;
+			: null;
 	}
 
 	// steps are what a write waits for, in order, with their times; null if there are no writes.

@@ -6,7 +6,7 @@ import { jsonTokens, parseJSON } from "/live/json.js";
 import { looksLikeYAML, yamlTokens } from "/live/yaml.js";
 
 /**
- * @typedef {[text: string, style?: string]} Token The style is a class in keys.css.
+ * @typedef {[text: string, style?: string, tag?: string]} Token The style is a class in keys.css.
  *
  * @typedef {object} Format
  * @property {string} name

@@ -1,6 +1,6 @@
 // The header, the verdict and the findings. They come from the server's diagnosis: this page has no checks of its own.
 
-import { manualLink, renderAdvice, renderCommand, withLinks } from "/live/advice.js";
+import { manualLink, renderAdvice, withLinks } from "/live/advice.js";
 import { $, element, tell, text } from "/static/dom.js";
 
 /**
@@ -38,21 +38,19 @@ let version = ""; // selects the manual
  * @param {Diagnosis} diagnosis
  * @param {string} serving The name of the member that serves this page.
  */
-export function drawHealth({ cluster = {}, healthy, summary, findings = [], notes = [] }, serving) {
+export function drawIdentity({ cluster = {}, notes = [] }, serving) {
 	const { name = "", id, versions = [] } = cluster;
 	version = versions[0] ?? "";
 	text($("cluster-name"), name);
 	const parts = [id && `Cluster ${id}`, versions.length && `version ${versions.join(", ")}`, `served by ${serving}`];
 	text($("identity"), parts.filter(Boolean).join(" · "));
 	identity = `${name || id} on ${serving} – Balsa ${versions.join(", ")}`;
-	drawVerdict(summary, healthy ? "healthy" : (findings[0]?.severity ?? "critical"), findings[0]?.check);
-	drawFindings(findings);
 	fill($("notes"), notes, (note) => element("li", {}, ...withLinks(note, version)));
 }
 
 /**
  * @param {string} summary
- * @param {"healthy" | Finding["severity"] | ""} state
+ * @param {"healthy" | "waiting" | Finding["severity"] | ""} state
  * @param {string} [subject] Screen readers are told when this or the state changes, and not of each new figure.
  */
 export function drawVerdict(summary, state, subject = summary) {
@@ -86,7 +84,7 @@ export function drawFindings(findings) {
 function newFinding(open) {
 	const part = (tag, name) => element(tag, { class: name });
 	const summary = element("summary", {}, part("span", "severity"), part("span", "problem"));
-	const body = [part("ul", "evidence"), part("div", "advice"), part("div", "commands"), part("small", "docs")];
+	const body = [part("ul", "evidence"), part("div", "advice"), part("small", "docs")];
 	return element("li", {}, element("details", { open }, summary, ...body));
 }
 
@@ -100,15 +98,15 @@ function fillFinding(item, { severity, problem, evidence, advice = "", commands,
 	text(part("severity"), severity);
 	fill(part("problem"), [problem], (line) => withLinks(line, version));
 	fill(part("evidence"), evidence ?? [], (line) => element("li", {}, ...withLinks(line, version)));
-	fill(part("advice"), [advice], (lines) => renderAdvice(lines, version));
-	fill(part("commands"), commands ?? [], renderCommand);
+	fill(part("advice"), [{ advice, commands }], () => renderAdvice(advice, commands ?? [], version));
 	fill(part("docs"), docs ? [docs] : [], (path) => ["See ", manualLink(path, version)]);
 }
 
 /**
+ * @template T
  * @param {HTMLElement} target
- * @param {string[]} texts
- * @param {(text: string) => Node | (Node | string)[]} render
+ * @param {T[]} texts
+ * @param {(text: T) => Node | (Node | string)[]} render
  */
 function fill(target, texts, render) {
 	if (target.dataset.texts === JSON.stringify(texts)) return;

@@ -1,259 +1,279 @@
-// The Keys tab: breadcrumbs, search, one page of the list, and the open key. The URL fragment holds its state, so
-// that links and the browser's Back button work.
+// The Keys tab: breadcrumbs, one page of the list, and the open key.
 
-import { access } from "/live/access.js";
-import { order, parse, same, show, size } from "/live/bytes.js";
-import { allowEdit, closeKey, newKey, openKey, refreshKey } from "/live/key.js";
-import { ancestors, currentPlace, parent, placeLink } from "/live/links.js";
+import { clip } from "/live/access.js";
+import { order, same, show, size } from "/live/bytes.js";
+import { clock } from "/live/dates.js";
+import { drawFilters, filters, isTyping } from "/live/filters.js";
+import { closeKey, drawKey, keyPanel } from "/live/key.js";
+import { ancestors, parent, placeLink } from "/live/links.js";
 import { readPage } from "/live/listing.js";
-import { Poller } from "/live/poller.js";
+import { navigate } from "/live/navigation.js";
+import { query, reload } from "/live/query.js";
 import { RowList } from "/live/rows.js";
-import { Sizes, automaticKeysMax } from "/live/sizes.js";
-import { narrow, number, plural, truncate, update } from "/live/widgets.js";
+import { automaticKeysMax, keyBytesMax, scanSizes } from "/live/sizes.js";
+import { state } from "/live/state.js";
+import { diagnosis } from "/live/status.js";
+import { failure, keyLabel, narrow, number, plural, update } from "/live/widgets.js";
+import { dismissWrite } from "/live/writes.js";
 import { $, element, tell, text } from "/static/dom.js";
 
+/** @typedef {import("./listing.js").Page} Page */
+/** @typedef {import("./links.js").Place} Place */
+
 const crumbsMax = 12; // a deeper prefix shows the root and its last directories
+const repeatedSearchKeysMax = 20_000; // a search of more keys is repeated only on request
+const ageMaxMs = 10_000; // an older result of a store that has changed since says when it was read
 const slash = 0x2f;
-const noPage = { rows: [], next: null, count: 0, revision: 0, restricted: false };
 
 const list = new RowList({ open: openRow, up });
-const reader = new Poller(500, read);
 const previousPages = new Map(); // the start of a page, by the start of the next one: ranges only read forward
 
-let place = null; // what the URL names
-let page = noPage; // what the list shows
-let failure = ""; // why the last read failed
-let loadingText = "";
-let sizes = null;
-let admin = false;
+/** @type {{place?: Place, page?: Page, input?: string}} What is on the screen. The focus follows changes of it. */
+const drawn = {};
 let focusAfterRead = null; // the row that gets the focus once the list has loaded
+let scannedPrefix = null; // the prefix whose sizes the user has asked for
 
-export function start(section, { edit }) {
-	allowEdit(edit);
+/** @param {HTMLElement} section */
+export function start(section) {
+	const placeholder = element("p", { class: "placeholder" }, "Select a key to see its value and history.");
+	const create = () => {
+		dismissWrite();
+		go({ key: null, isNew: true });
+	};
 	section.append(
-		toolbar(edit),
+		element("p", { id: "freshness", class: "caution", role: "status" }),
 		element(
 			"div",
-			{ class: "panes" },
-			browser(),
-			element("article", { id: "key", class: "detail", tabindex: "-1", hidden: true }),
-			element("p", { class: "placeholder" }, "Select a key to see its value and history."),
+			{ class: "toolbar" },
+			element("nav", { id: "crumbs", "aria-label": "Breadcrumbs" }),
+			element("button", { id: "up", title: "Parent directory (Left arrow)", click: up }, "Up"),
+			element("button", { id: "new", click: create }, "New key"),
 		),
+		element("div", { class: "panes" }, master(), keyPanel(), placeholder),
 	);
-	addEventListener("hashchange", () => section.hidden || follow());
 	addEventListener("keydown", (event) => section.hidden || onShortcut(event));
-	follow();
 }
 
-export async function refresh(asked) {
-	if (failure || (!place.search && asked?.revision !== page.revision)) reader.poll();
-	refreshSizes();
-	draw();
-	await refreshKey(asked?.revision);
+export function draw() {
+	const { place } = state.route;
+	const hadFocus = $("key").contains(document.activeElement);
+	text($("freshness"), freshness());
+	$("new").hidden = !state.mayEdit || !clip(state.access.writable, place.prefix).length;
+	drawCrumbs(place.prefix);
+	drawFilters();
+	drawKey();
+	drawList(place);
+	followKey(drawn.place, place, hadFocus);
+	drawn.place = place;
 }
 
-function toolbar(edit) {
-	const create = () => {
-		close();
-		follow(); // now, because the hashchange event would close the form
-		newKey(place.prefix, (key) => (key ? go({ prefix: parent(key), key }) : closeKey()));
+function master() {
+	const button = (id, label, click, style) => element("button", { id, click, class: style }, label);
+	const scan = () => {
+		scannedPrefix = show(state.route.place.prefix);
+		reload("sizes");
 	};
-	return element(
-		"div",
-		{ class: "toolbar" },
-		element("nav", { id: "crumbs", "aria-label": "Breadcrumbs" }),
-		element("button", { id: "up", title: "Parent directory (Left arrow)", click: up }, "Up"),
-		edit ? element("button", { id: "new", click: create }, "New key") : null,
-	);
-}
-
-function browser() {
-	let timer;
-	const search = () => {
-		clearTimeout(timer);
-		go({ prefix: parse($("prefix").value), key: place.key, search: $("part").value }, true);
+	const next = () => {
+		previousPages.set(show(drawn.page.next), state.route.place.from);
+		turnTo(drawn.page.next);
 	};
-	const input = () => {
-		clearTimeout(timer);
-		timer = setTimeout(() => $("keys").hidden || search(), 250);
-	};
-	const keydown = (event) => {
-		if (event.key === "Enter") search();
-		if (event.key !== "ArrowDown") return;
-		event.preventDefault();
-		list.focus("");
-	};
-	const field = (label, attributes) =>
-		element(
-			"label",
-			{},
-			label,
-			element("input", { autocomplete: "off", autocapitalize: "off", spellcheck: "false", input, ...attributes }),
-		);
-	const pageButton = (id, label, click) => element("button", { id, click, hidden: true }, label);
 	return element(
 		"div",
 		{ class: "master" },
-		element(
-			"div",
-			{ class: "filters", role: "search", keydown },
-			field("Prefix", { id: "prefix" }),
-			field("Key contains", { id: "part", type: "search", placeholder: "Press / to search" }),
-		),
+		...filters(() => list.focus("")),
 		element(
 			"p",
 			{ class: "tally" },
 			element("span", { id: "found" }),
 			element("span", { id: "total", title: "Keys, values and uncompacted history, as the quota counts them" }),
-			element("button", { id: "scan", class: "minor", hidden: true, click: scanSizes }, "Compute sizes"),
+			button("scan", "Compute sizes", scan, "minor"),
 		),
 		list.element,
 		element(
 			"p",
 			{ class: "pager" },
-			pageButton("first", "First", () => turnTo(null)),
-			pageButton("previous", "Previous", () => turnTo(previousPages.get(show(place.from)))),
-			pageButton("next", "Next", () => {
-				previousPages.set(show(page.next), place.from);
-				turnTo(page.next);
-			}),
+			button("first", "First", () => turnTo(null)),
+			button("previous", "Previous", () => turnTo(previousPages.get(show(state.route.place.from)))),
+			button("next", "Next", next),
 		),
 	);
 }
 
+/** @param {KeyboardEvent} event */
 function onShortcut(event) {
-	if (event.target.matches("input, textarea, select") || event.ctrlKey || event.metaKey || event.altKey) return;
+	const isHandled = event.target.matches("input, textarea, select") || document.querySelector("dialog");
+	if (isHandled || event.ctrlKey || event.metaKey || event.altKey) return;
 	if (event.key === "/" && $("part").checkVisibility()) {
 		event.preventDefault();
 		$("part").focus();
-	} else if (event.key === "Escape" && place.key && !$("key").querySelector("textarea")) close();
+	} else if (event.key === "Escape" && !$("key").hidden) {
+		event.preventDefault(); // or it would also close the question about a draft
+		closeKey();
+	}
 }
 
-// go navigates. With replace it adds no entry to the browser's history.
-function go(to, replace = false) {
-	if (replace) location.replace(placeLink(to));
-	else location.hash = placeLink(to);
-}
+/** @type {(fields: Partial<Place>, options?: {replace?: boolean}) => void} */
+const go = (fields, options) => navigate(placeLink({ ...state.route.place, ...fields }), options);
 
-// On a narrow screen an open key would hide the directory.
-const enter = (prefix) => go({ prefix, key: narrow() ? null : place.key });
+/** @param {Uint8Array} prefix On a narrow screen, an open key would hide the directory. */
+const enter = (prefix) => go({ prefix, from: null, search: "", ...(narrow() && { key: null, isNew: false }) });
 
+/** @param {import("./listing.js").Row} row */
 function openRow(row) {
 	if (row.count) enter(row.key);
-	else go({ ...place, key: row.key });
+	else go({ key: row.key, revision: 0, compare: 0 });
 }
 
 function up() {
-	if (!place.prefix.length) return;
-	focusAfterRead = show(place.prefix);
-	enter(parent(place.prefix));
+	const { prefix } = state.route.place;
+	if (!prefix.length) return;
+	focusAfterRead = show(prefix);
+	enter(parent(prefix));
 }
 
+/** @param {Uint8Array | null} from */
 function turnTo(from) {
 	focusAfterRead = "";
-	go({ ...place, from });
+	go({ from });
 }
 
-const close = () => go({ ...place, key: null });
-
-const sameOrAbsent = (a, b) => (a && b ? same(a, b) : !a && !b);
-
-// follow shows what the URL names.
-function follow() {
-	const old = place;
-	place = currentPlace();
-	if (!same(parse($("prefix").value), place.prefix)) $("prefix").value = show(place.prefix);
-	if ($("part").value !== place.search) $("part").value = place.search;
-	const moved = !old || !same(old.prefix, place.prefix);
-	if (moved) {
-		sizes?.cancel();
-		sizes = new Sizes(place.prefix);
-		previousPages.clear();
-	}
-	const turned = moved || old.search !== place.search || !sameOrAbsent(old.from, place.from);
-	const keyChanged = !sameOrAbsent(old?.key, place.key);
-	if (keyChanged || (moved && !place.key)) followKey(old?.key);
-	if (turned) {
-		page = noPage;
-		failure = "";
-		reader.restart();
-	}
-	drawCrumbs();
-	draw();
-	if (keyChanged) revealKey();
+/** Says why the serving member's keys may not be the cluster's. They are read without a quorum. */
+function freshness() {
+	const { asked, members, answers } = state.cluster;
+	if (!asked) return "This member was removed from the cluster, so its keys may be stale.";
+	const stale = "so these keys may be stale";
+	if (!Number(asked.leader)) return `${asked.name} has no leader, ${stale}.`;
+	if (members.find((m) => m.id === asked.leader)?.silent) return `${asked.name} cannot reach its leader, ${stale}.`;
+	const { replica } = diagnosis().value?.members?.find((m) => m.id === BigInt(asked.id).toString(16)) ?? {};
+	if (replica) return `${asked.name} is a replica, ${stale}. Lag: ${replica.summary}.`;
+	// Revisions that the others have applied since the previous status are only in flight.
+	const behind = Math.max(0, ...(answers.at(-2)?.members.map((m) => m.revision) ?? [])) - asked.revision;
+	return behind > 0 ? `${asked.name} is ${plural(behind, "revision")} behind, ${stale}.` : "";
 }
 
-function followKey(previous) {
-	const hadFocus = $("key").contains(document.activeElement);
-	if (!place.key) {
-		closeKey();
-		if (!previous || !hadFocus) return;
-		if (page === noPage) focusAfterRead = show(previous); // its row does not exist yet
-		else list.focus(show(previous));
-		return;
+/**
+ * Moves the focus and the list when a key is opened or closed.
+ * @param {Place | undefined} before
+ * @param {Place} place
+ * @param {boolean} hadFocus The panel had it.
+ */
+function followKey(before, place, hadFocus) {
+	const [previous, key] = [before?.key, place.key].map((bytes) => (bytes ? show(bytes) : ""));
+	if (before?.isNew && $("key").hidden && hadFocus) $("new").focus();
+	if (previous === key) return;
+	const { write } = state;
+	if (write && show(write.key) === previous) dismissWrite();
+	if (key) revealKey();
+	if (key && narrow() && !state.draft) {
+		$("key").focus({ preventScroll: true });
+		scrollTo(0, 0);
 	}
-	openKey(place.key, close);
-	if (!narrow()) return;
-	$("key").focus({ preventScroll: true });
-	scrollTo(0, 0);
+	if (!$("key").hidden || !hadFocus) return;
+	if (drawn.page) list.focus(previous);
+	else focusAfterRead = previous; // its row does not exist yet
 }
 
-// revealKey brings the open key's row into view, even if it is not on the first page of its directory.
+/** Brings the open key's row into view, even if it is not on the first page of its directory. */
 function revealKey() {
-	const { prefix, key, from, search } = place;
-	const onLaterPage = key && !from && !search && page.next && order(key, page.next) >= 0;
-	if (onLaterPage && same(parent(key), prefix)) go({ ...place, from: key }, true);
+	const { prefix, key, from, search } = state.route.place;
+	const onLaterPage = key && !from && !search && drawn.page?.next && order(key, drawn.page.next) >= 0;
+	if (onLaterPage && same(parent(key), prefix)) go({ from: key }, { replace: true });
 	else list.revealSelected();
 }
 
-async function read(signal, restarted) {
-	const opened = place.key && !list.hasFocus && focusAfterRead === null;
-	const progress = (searched, total) => {
-		if (signal.aborted) return;
-		loadingText = `Searched ${number(searched)} of ${plural(total, "key")} …`;
-		draw();
-	};
-	loadingText = "Loading …";
-	let fresh, error;
-	try {
-		admin = access().admin;
-		fresh = await readPage(place, signal, progress);
-	} catch (e) {
-		error = e;
+/** @param {Place} place */
+function drawList(place) {
+	const { prefix, from, search, key } = place;
+	const load = ({ signal, report }) =>
+		readPage(place, state.access.readable, signal, (searched, total) =>
+			report(`Searched ${number(searched)} of ${plural(total, "key")} …`),
+		);
+	const input = placeLink({ prefix, from, search });
+	const isLongSearch = search && drawn.input === input && drawn.page?.count > repeatedSearchKeysMax;
+	const version = isLongSearch ? state.queries.get("keys")?.version : storeVersion();
+	const read = query("keys", input, load, { version });
+	const { value: page, error } = read;
+	const isFirst = page && (!drawn.page || drawn.input !== input);
+	// While the next page loads, the rows stay, dimmed and with the focus.
+	if (page ? page !== drawn.page : error) list.setRows(page?.rows ?? [], prefix.lastIndexOf(slash) + 1, !isFirst);
+	Object.assign(drawn, { page, input });
+	list.element.ariaBusy = String(isTyping() || (!page && !error));
+	const sizes = drawSizes(place, page);
+	if (page) list.draw(key && show(key), sizes);
+
+	let found = page ? summary(place, page) + asOf(read) : (read.progress ?? "Loading …");
+	if (error) found = error.denied ? "You may not read these keys." : failure(read, "list keys");
+	text($("found"), isTyping() ? "Loading …" : found);
+	$("found").classList.toggle("wrong", Boolean(error));
+	$("first").hidden = !from;
+	$("previous").hidden = !from || !previousPages.has(show(from));
+	$("next").hidden = !page?.next;
+	if (!isFirst) return;
+	tell(found);
+	if (!from) previousPages.clear();
+	if (focusAfterRead !== null) list.focus(focusAfterRead);
+	else if (key && !list.hasFocus) revealKey();
+	focusAfterRead = null;
+}
+
+/** Changes whenever the list may have changed. */
+const storeVersion = () => `${state.cluster.asked?.revision} ${state.authState};`;
+
+/** @param {import("./query.js").Query<unknown>} read */
+function asOf({ version, readAt, running, due, options }) {
+	// A query that is repeated gets the new version as soon as it is due.
+	const isWaiting = !running && (due > performance.now() || options.version === version);
+	const isOutdated = isWaiting && !version.startsWith(storeVersion());
+	return isOutdated && Date.now() - readAt > ageMaxMs ? `, as of ${clock(readAt)}` : "";
+}
+
+/**
+ * @param {Place} place
+ * @param {Page} page
+ */
+function summary({ prefix, from, search }, { rows, next, count, restricted }) {
+	const keys = plural(count, "key");
+	const isPart = Boolean(from || next);
+	const limit = restricted ? "You may not read all keys here. " : "";
+	if (restricted && !count) return `${limit}No readable key has this prefix`;
+	if (search && !isPart) return `${limit}${rows.length} of ${keys} match`;
+	if (search) return `${limit}${keys}, of which this page shows ${rows.length} that match`;
+	const listed = rows.reduce((n, row) => n + (row.count ?? 1), 0);
+	if (count) return `${limit}${keys}${isPart ? `, of which this page shows ${number(listed)}` : ""}`;
+	return prefix.length ? "No key has this prefix" : "There are no keys yet";
+}
+
+/**
+ * @param {Place} place
+ * @param {Page} [page]
+ * @returns {import("./sizes.js").Sizes | undefined}
+ */
+function drawSizes({ prefix, search }, page) {
+	const canScan = state.access.admin && prefix.length <= keyBytesMax && page?.count !== 0;
+	const isAutomatic = page?.count <= automaticKeysMax;
+	const known = state.queries.get("sizes");
+	const isKnown = known?.input === JSON.stringify(show(prefix));
+	let read = {};
+	if (canScan && (isAutomatic || isKnown || scannedPrefix === show(prefix))) {
+		// A result from the server's cache may be older than the revision, so the scan is repeated.
+		const current = storeVersion() + (known?.value?.isCached ? ` ${known.readAt}` : "");
+		const options = { version: isAutomatic || !isKnown ? current : known.version, restMs: 2000, restFactor: 100 };
+		read = query("sizes", show(prefix), ({ signal }) => scanSizes(prefix, signal), options);
+		scannedPrefix = null;
 	}
-	if (signal.aborted) return;
-	failure = !error ? "" : error.denied ? "You may not read these keys." : `Failed to list keys: ${error.message}.`;
-	const refreshed = Boolean(page.revision);
-	page = fresh ?? (error.denied ? noPage : page);
-	if (fresh && !fresh.revision) page.revision = -1; // nothing is readable, so nothing was read
-	list.setRows(page.rows, place.prefix.lastIndexOf(slash) + 1, refreshed);
-	refreshSizes();
-	draw();
-	if (restarted) {
-		tell($("found").textContent);
-		if (focusAfterRead !== null) list.focus(focusAfterRead);
-		else if (opened) revealKey();
-		focusAfterRead = null;
-	}
-	return !error?.denied;
+	let total = read.running ? "computing sizes …" : "";
+	if (read.value) total = `${size(read.value.total)} with history${asOf(read)}`;
+	if (read.error) total = failure(read, "compute sizes");
+	text($("total"), page && !search ? total : "");
+	$("scan").hidden = !canScan || !page || Boolean(search || read.running) || (isAutomatic && !read.error);
+	return read.value;
 }
 
-function refreshSizes() {
-	if (admin && page.count && page.count <= automaticKeysMax && sizes.outdated(page.revision)) scanSizes();
-}
-
-async function scanSizes() {
-	const scan = sizes.scan(page.revision);
-	draw();
-	await scan;
-	draw();
-}
-
-function drawCrumbs() {
-	const { prefix } = place;
+/** @param {Uint8Array} prefix */
+function drawCrumbs(prefix) {
 	const all = prefix.length ? [...ancestors(prefix), prefix] : [prefix];
 	const crumb = (i) => {
-		const name = i ? truncate(show(all[i].subarray(all[i - 1].length)), 60) : "All keys";
+		const name = i ? keyLabel(all[i].subarray(all[i - 1].length), 60) : "All keys";
 		const current = i === all.length - 1 && "location";
 		return element("a", { href: placeLink({ prefix: all[i] }), "aria-current": current }, name);
 	};
@@ -261,33 +281,4 @@ function drawCrumbs() {
 	const rest = all.slice(first).map((_, i) => crumb(first + i));
 	update($("crumbs"), crumb(0), first > 1 && element("span", {}, "…"), ...rest);
 	$("up").hidden = !prefix.length;
-}
-
-function draw() {
-	const loading = !page.revision && !failure;
-	list.element.ariaBusy = String(loading);
-	if (!loading) list.draw(place.key && show(place.key), sizes);
-	text($("found"), loading ? loadingText : failure || summary());
-	$("found").classList.toggle("wrong", Boolean(failure));
-	text($("total"), page.count && !place.search ? totalSize() : "");
-	const manual = page.count > automaticKeysMax || sizes.error;
-	$("scan").hidden = !admin || !manual || sizes.scanning || Boolean(place.search);
-	$("first").hidden = !place.from;
-	$("previous").hidden = !place.from || !previousPages.has(show(place.from));
-	$("next").hidden = !page.next;
-}
-
-function summary() {
-	const keys = plural(page.count, "key");
-	if (page.restricted && !page.count) return "You may not read all keys here. No readable key has this prefix.";
-	if (place.search) return `${page.rows.length}${page.next ? "+" : ""} of ${keys} match`;
-	if (page.restricted) return `You may not read all keys here. Showing ${keys}.`;
-	if (page.count) return keys;
-	return place.prefix.length ? "No key has this prefix." : "There are no keys yet.";
-}
-
-function totalSize() {
-	if (sizes.error) return `failed to compute sizes: ${sizes.error}`;
-	if (sizes.total) return `${size(sizes.total)} with history`;
-	return sizes.scanning ? "computing sizes …" : "";
 }

@@ -21,7 +21,7 @@ import { decodeMessage, messageTokens } from "/live/protobuf.js";
  * @typedef {import("./protobuf.js").Field} Field
  */
 
-const itemsMax = 50; // further labels and owners appear only in the value
+const itemsMax = 50; // further labels and owners are only counted
 const stringBytesMax = 400; // longer strings are truncated; valid names and labels are shorter
 
 const time = { 1: ["seconds"], 2: ["nanos"] };
@@ -73,8 +73,8 @@ export function protobufObject(value) {
 		uid: string(meta, 5),
 		created: timestamp(child(meta, 8)),
 		deleted: timestamp(child(meta, 9)),
-		labels: children(meta, 11).map((label) => `${string(label, 1)}=${string(label, 2)}`),
-		owners: children(meta, 13).map((reference) => `${string(reference, 1)}/${string(reference, 3)}`),
+		labels: listed(values(meta, 11), (label) => joined(label, 1, "=", 2)),
+		owners: listed(values(meta, 13), (reference) => joined(reference, 1, "/", 3)),
 	};
 	return { summary, tokens: () => messageTokens(object, { 1: ["metadata", objectMeta] }) };
 }
@@ -86,7 +86,7 @@ export function protobufObject(value) {
 export function jsonSummary({ apiVersion, kind, metadata: meta }) {
 	const field = (s) => (typeof s === "string" ? escape(encode(s)) : "");
 	if (!field(apiVersion) || !field(kind) || !field(meta?.name)) return null;
-	const items = (x) => (x && typeof x === "object" ? Object.entries(x).slice(0, itemsMax) : []);
+	const items = (x) => (x && typeof x === "object" ? Object.entries(x) : []);
 	return {
 		apiVersion: field(apiVersion),
 		kind: field(kind),
@@ -95,8 +95,8 @@ export function jsonSummary({ apiVersion, kind, metadata: meta }) {
 		uid: field(meta.uid),
 		created: field(meta.creationTimestamp),
 		deleted: field(meta.deletionTimestamp),
-		labels: items(meta.labels).map(([name, value]) => `${field(name)}=${field(value)}`),
-		owners: items(meta.ownerReferences).map(([, ref]) => `${field(ref?.kind)}/${field(ref?.name)}`),
+		labels: listed(items(meta.labels), ([name, value]) => `${field(name)}=${field(value)}`),
+		owners: listed(items(meta.ownerReferences), ([, ref]) => `${field(ref?.kind)}/${field(ref?.name)}`),
 	};
 }
 
@@ -119,11 +119,20 @@ const values = (message, number) =>
 /** @type {(message: Field[] | null, number: number) => string} */
 const string = (message, number) => escape(values(message, number).at(-1) ?? new Uint8Array(0));
 
-/** @type {(message: Field[] | null, number: number) => (Field[] | null)[]} */
-const children = (message, number) => values(message, number).slice(0, itemsMax).map(decodeMessage);
-
 /** @type {(message: Field[] | null, number: number) => Field[] | null} */
-const child = (message, number) => children(message, number).at(-1) ?? null;
+const child = (message, number) => values(message, number).slice(-1).map(decodeMessage)[0] ?? null;
+
+/** @type {(encoded: Uint8Array, first: number, separator: string, second: number) => string} Two string fields. */
+function joined(encoded, first, separator, second) {
+	const message = decodeMessage(encoded);
+	return string(message, first) + separator + string(message, second);
+}
+
+/** @type {<T>(items: T[], describe: (item: T) => string) => string[]} */
+function listed(items, describe) {
+	const shown = items.slice(0, itemsMax).map(describe);
+	return items.length > itemsMax ? [...shown, `and ${items.length - itemsMax} more`] : shown;
+}
 
 /** @param {Field[] | null} message A metav1.Time. */
 function timestamp(message) {

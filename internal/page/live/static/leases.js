@@ -1,17 +1,20 @@
 // The Leases tab: one page of the leases with their TTLs, and the keys of the open lease.
 
-import { fromBase64, show } from "/live/bytes.js";
+import { fromBase64 } from "/live/bytes.js";
 import { call, leaseHex } from "/live/calls.js";
+import { clock } from "/live/dates.js";
 import { keyLink, leaseLink } from "/live/links.js";
-import { Poller, mapConcurrently } from "/live/poller.js";
-import { Pager, narrow, number, plural, properties, truncate, update } from "/live/widgets.js";
+import { navigate } from "/live/navigation.js";
+import { mapConcurrently, query, reload } from "/live/query.js";
+import { setState, state } from "/live/state.js";
+import { Pager, failure, keyLabel, narrow, number, plural, properties, update } from "/live/widgets.js";
 import { $, element, text } from "/static/dom.js";
 
 /**
  * @typedef {object} Lease
  * @property {string} id In hexadecimal.
  * @property {number} granted The TTL in seconds. It is 0 if the lease does not exist.
- * @property {number} expires In the milliseconds of performance.now(). The TTL counts down between two reads.
+ * @property {number} ttl The remaining seconds. They do not count down here: the holder may have renewed the lease.
  * @property {number} count The number of attached keys. It is -1 if the user may not read all of them.
  * @property {string[]} keys In base64.
  */
@@ -20,24 +23,13 @@ import { $, element, text } from "/static/dom.js";
 const polledLeasesMax = 10_000;
 const listPath = "#tab=leases";
 
-const pager = new Pager(25, () => pagePoller.restart());
-const keyPager = new Pager(100, drawLease);
-const listPoller = new Poller(2000, loadList);
-const pagePoller = new Poller(3000, loadPage);
-const leasePoller = new Poller(900, loadLease);
+const pager = new Pager(25, setState);
+const keyPager = new Pager(100, setState);
 
-/** @type {Set<string>} Leases whose keys the user may not read. Asking again would fill the audit log. */
-const denied = new Set();
-/** @type {string[]} */
-let ids = [];
-/** @type {string[]} The IDs that match the filter. */
-let matches = [];
-/** @type {Lease[]} */
-let rows = [];
-/** The ID in the URL. */
+/** @type {Map<string, string>} When the keys of a lease were denied. Asking again would fill the audit log. */
+const deniedAt = new Map();
+/** The ID of the lease that is drawn. */
 let selected = "";
-/** @type {Lease | null} */
-let lease = null;
 
 /** @param {HTMLElement} section */
 export function start(section) {
@@ -48,35 +40,35 @@ export function start(section) {
 			"header",
 			{},
 			element("h2", { id: "lease-title" }),
-			element("button", { click: () => (location.hash = listPath), "aria-label": "Close this lease" }, "Close"),
+			element("button", { click: () => navigate(listPath), "aria-label": "Close this lease" }, "Close"),
 		),
+		element("p", { id: "lease-problem", class: "wrong" }),
 		element("div", { id: "lease-ttl" }),
 		element("ul", { id: "lease-keys", "aria-label": "Attached keys" }),
 		keyPager.element,
 	);
 	const placeholder = element("p", { class: "placeholder" }, "Select a lease to see its keys.");
 	section.append(element("div", { class: "panes" }, master(), detail, placeholder));
-	addEventListener("hashchange", () => section.hidden || follow());
-	listPoller.restart();
-	follow();
 }
 
-export function refresh() {
-	listPoller.poll();
-	if ($("lease-rows").checkVisibility()) pagePoller.poll();
-	if (selected) leasePoller.poll();
-	drawRows();
+export function draw() {
+	const id = state.route.params.get("lease") ?? "";
+	const previous = selected;
+	selected = /^[0-9a-f]{1,16}$/i.test(id) ? id.toLowerCase().padStart(16, "0") : "";
+	const hadFocus = $("lease").contains(document.activeElement);
+	$("lease").hidden = !selected;
+	if (selected !== previous) keyPager.reset();
+	drawList();
+	if (selected) drawLease(selected);
+	if (selected === previous) return;
+	if (selected && narrow()) $("lease").focus();
+	if (!selected && hadFocus) ($("lease-rows").querySelector(`[href$="${previous}"]`) ?? $("lease-filter")).focus();
 }
 
 function master() {
 	const input = () => {
 		pager.reset();
-		applyFilter();
-		pagePoller.restart();
-	};
-	const reload = () => {
-		denied.clear();
-		listPoller.restart();
+		setState();
 	};
 	const filter = element("input", { id: "lease-filter", type: "search", spellcheck: "false", input });
 	const headings = ["ID", "Remaining", "Granted", "Keys"].map((name) => element("th", { scope: "col" }, name));
@@ -87,9 +79,9 @@ function master() {
 		element(
 			"p",
 			{ class: "tally" },
-			element("span", { id: "lease-count" }, "Loading …"),
+			element("span", { id: "lease-count" }),
 			element("span", { id: "lease-error", class: "wrong" }),
-			element("button", { id: "lease-reload", class: "minor", hidden: true, click: reload }, "Reload"),
+			element("button", { id: "lease-reload", class: "minor", click: () => reload("leases") }, "Reload"),
 		),
 		element(
 			"table",
@@ -101,95 +93,56 @@ function master() {
 	);
 }
 
-function follow() {
-	const id = new URLSearchParams(location.hash.slice(1)).get("lease") ?? "";
-	selected = /^[0-9a-f]{1,16}$/i.test(id) ? id.toLowerCase().padStart(16, "0") : "";
-	lease = null;
-	keyPager.reset();
-	$("lease").hidden = !selected;
-	text($("lease-title"), `Lease ${selected}`);
-	drawLease();
-	drawRows();
-	leasePoller.restart();
-	if (selected && narrow()) $("lease").focus();
-}
+function drawList() {
+	const load = async () => ((await call("lease/leases")).leases ?? []).map((l) => leaseHex(l.ID));
+	const isLong = state.queries.get("leases")?.value?.length > polledLeasesMax;
+	const list = query("leases", null, load, { restMs: 2000, version: isLong ? "long" : undefined });
+	const ids = list.value ?? [];
+	const part = $("lease-filter").value.trim().toLowerCase();
+	const matches = part ? ids.filter((id) => id.includes(part)) : ids;
+	const page = pager.slice(matches);
+	const loadRows = ({ signal }) =>
+		mapConcurrently(page, signal, async (id) => {
+			const { keys, ...rest } = await readLease(id);
+			return { ...rest, keys: keys.slice(0, 1) };
+		});
+	// The rows are matched by ID, so those that remain need not disappear whenever a lease is granted or expires.
+	const rows = query("lease rows", [part, pager.first], loadRows, { restMs: 1500 });
+	const known = new Map(rows.value?.map((l) => [l.id, l]));
+	drawRows(page.map((id) => known.get(id) ?? { id, keys: [] }));
 
-/** @param {AbortSignal} signal */
-async function loadList(signal) {
-	let error;
-	const response = await call("lease/leases").catch((e) => void (error = e));
-	if (signal.aborted) return;
-	const before = pager.slice(matches).join();
-	if (response || error.denied) ids = (response?.leases ?? []).map((l) => leaseHex(l.ID));
-	applyFilter();
-	if (error) text($("lease-count"), error.denied ? deniedText : `Failed to list leases: ${error.message}.`);
-	if (pager.slice(matches).join() !== before) pagePoller.restart();
-	const again = !error?.denied && ids.length <= polledLeasesMax;
-	$("lease-reload").hidden = again;
-	return again;
+	const all = plural(ids.length, "lease");
+	let count = part ? `${number(matches.length)} of ${all} match` : all;
+	if (isLong) count += `, as of ${clock(list.readAt)}`;
+	if (!ids.length) count = list.error ? "" : list.value ? "There are no leases." : "Loading …";
+	text($("lease-count"), list.error?.denied ? deniedText : count);
+	text($("lease-error"), list.error?.denied ? "" : failure(list, "list leases") || failure(rows, "read TTLs"));
+	$("lease-reload").hidden = !isLong && !list.error?.denied;
 }
 
 const deniedText =
 	"You may not list leases: that needs read permission on the keys of all leases. " +
 	"To see the lease of a key, open the key and follow its link.";
 
-function applyFilter() {
-	const part = $("lease-filter").value.trim().toLowerCase();
-	matches = part ? ids.filter((id) => id.includes(part)) : ids;
-	const all = plural(ids.length, "lease");
-	const matching = part ? `${number(matches.length)} of ${all} match` : all;
-	text($("lease-count"), ids.length ? matching : "There are no leases.");
-}
-
-/** @param {AbortSignal} signal */
-async function loadPage(signal) {
-	try {
-		const fresh = await mapConcurrently(pager.slice(matches), signal, async (id) => {
-			const { keys, ...rest } = await readLease(id);
-			return { ...rest, keys: keys.slice(0, 1) };
-		});
-		signal.throwIfAborted();
-		rows = fresh;
-		text($("lease-error"), "");
-		drawRows();
-	} catch (error) {
-		if (!signal.aborted) text($("lease-error"), `failed to read TTLs: ${error.message}`);
-	}
-}
-
-/** @param {AbortSignal} signal */
-async function loadLease(signal) {
-	if (!selected) return false;
-	try {
-		const fresh = await readLease(selected);
-		signal.throwIfAborted();
-		lease = fresh;
-		drawLease();
-	} catch (error) {
-		if (signal.aborted) return;
-		update($("lease-ttl"), element("p", { class: "wrong" }, `Failed to read the lease: ${error.message}.`));
-	}
-}
-
 /**
  * @param {string} id
  * @returns {Promise<Lease>}
  */
 async function readLease(id) {
-	const withKeys = !denied.has(id);
+	const withKeys = deniedAt.get(id) !== state.authState;
 	try {
 		const ID = String(BigInt.asIntN(64, BigInt(`0x${id}`)));
 		const { TTL = 0, grantedTTL = 0, keys = [] } = await call("lease/timetolive", { ID, keys: withKeys });
-		const expires = performance.now() + 1000 * Number(TTL);
-		return { id, granted: Number(grantedTTL), expires, keys, count: withKeys ? keys.length : -1 };
+		return { id, granted: Number(grantedTTL), ttl: Number(TTL), keys, count: withKeys ? keys.length : -1 };
 	} catch (error) {
 		if (!error.denied || !withKeys) throw error;
-		denied.add(id);
+		deniedAt.set(id, state.authState);
 		return readLease(id);
 	}
 }
 
-function drawRows() {
+/** @param {Partial<Lease>[]} rows Those that are not read yet have only an ID. */
+function drawRows(rows) {
 	const row = (l) =>
 		element(
 			"tr",
@@ -198,9 +151,9 @@ function drawRows() {
 				"td",
 				{},
 				element("a", { href: leaseLink(l.id) }, l.id),
-				element("small", {}, l.keys.length ? truncate(show(fromBase64(l.keys[0]))) : ""),
+				element("small", {}, l.keys.length ? keyLabel(fromBase64(l.keys[0])) : ""),
 			),
-			element("td", {}, l.granted ? remaining(l) : "expired"),
+			element("td", {}, l.granted ? remaining(l) : l.granted === 0 ? "expired" : "…"),
 			element("td", {}, l.granted ? duration(l.granted) : ""),
 			element("td", {}, l.granted && l.count >= 0 ? number(l.count) : ""),
 		);
@@ -216,14 +169,18 @@ function drawRows() {
 	});
 }
 
-function drawLease() {
-	const link = (key) => element("li", {}, element("a", { href: keyLink(key) }, truncate(show(key))));
-	const keys = keyPager.slice(lease?.keys ?? []).map((key) => link(fromBase64(key)));
-	update($("lease-keys"), ...keys);
-	update($("lease-ttl"), leaseFacts());
+/** @param {string} id */
+function drawLease(id) {
+	const read = query("lease", id, () => readLease(id), { restMs: 900 });
+	const link = (key) => element("li", {}, element("a", { href: keyLink(key) }, keyLabel(key)));
+	text($("lease-title"), `Lease ${id}`);
+	text($("lease-problem"), failure(read, "read the lease"));
+	update($("lease-keys"), ...keyPager.slice(read.value?.keys ?? []).map((key) => link(fromBase64(key))));
+	update($("lease-ttl"), (read.value || !read.error) && leaseFacts(read.value));
 }
 
-function leaseFacts() {
+/** @param {Lease} [lease] */
+function leaseFacts(lease) {
 	if (!lease) return element("p", { class: "facts" }, "Loading …");
 	if (!lease.granted) return element("p", {}, "This lease does not exist. It may have expired or been revoked.");
 	return properties([
@@ -235,7 +192,7 @@ function leaseFacts() {
 
 /** @param {Lease} l */
 function remaining(l) {
-	const seconds = Math.max(0, Math.ceil((l.expires - performance.now()) / 1000));
+	const seconds = Math.max(0, l.ttl);
 	const bar = element("progress", { max: l.granted, value: seconds, "aria-hidden": "true" });
 	return element("span", { class: "ttl" }, duration(seconds), bar);
 }

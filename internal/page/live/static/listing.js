@@ -1,7 +1,7 @@
 // Reads one page of the key list: the entries of a directory, or the results of a search.
 
-import { access, clip, precedes } from "/live/access.js";
-import { after, letters, order, parse, same, successor } from "/live/bytes.js";
+import { clip, precedes } from "/live/access.js";
+import { after, decode, letters, order, parse, same, successor } from "/live/bytes.js";
 import { range } from "/live/calls.js";
 import { directoryEnd } from "/live/links.js";
 
@@ -27,12 +27,12 @@ const searchBatch = 5000; // keys per request
 
 /**
  * @param {import("./links.js").Place} place
+ * @param {Span[]} readable
  * @param {AbortSignal} signal Stops the reading between two requests.
  * @param {(searched: number, total: number) => void} progress Called during a search.
  * @returns {Promise<Page>}
  */
-export async function readPage({ prefix, from, search }, signal, progress) {
-	const { readable } = access();
+export async function readPage({ prefix, from, search }, readable, signal, progress) {
 	const whole = clip(readable, prefix);
 	const complete = whole.length === 1 && same(whole[0].end, after(prefix)) && startsAt(whole[0], prefix);
 	const page = { rows: [], next: null, count: 0, revision: 0, restricted: !complete };
@@ -48,7 +48,7 @@ export async function readPage({ prefix, from, search }, signal, progress) {
 	const onBatch = (n) => progress((searched += n), page.count);
 	for (const span of clip(readable, prefix, from ?? prefix)) {
 		if (page.next) break;
-		if (search) await searchSpan(page, span, prefix, read, letters(parse(search)), onBatch);
+		if (search) await searchSpan(page, span, prefix, read, matcher(parse(search)), onBatch);
 		else await listSpan(page, span, prefix, read);
 	}
 	return page;
@@ -97,18 +97,29 @@ function addRow(page, kv, prefix) {
 }
 
 /**
+ * Returns a test for a substring. Text matches in either case, and other bytes match exactly.
+ * @param {Uint8Array} substring
+ * @returns {(name: Uint8Array) => boolean}
+ */
+function matcher(substring) {
+	const lenient = new TextDecoder("utf-8", { ignoreBOM: true });
+	const [exact, folded] = [letters(substring), decode(substring)?.toLowerCase()];
+	return (name) => letters(name).includes(exact) || (folded && lenient.decode(name).toLowerCase().includes(folded));
+}
+
+/**
  * Adds the keys of a span that contain a substring after the prefix.
  * @param {Page} page
  * @param {Span} span
  * @param {Uint8Array} prefix
  * @param {typeof range} read
- * @param {string} substring One character per byte.
+ * @param {(name: Uint8Array) => boolean} matches
  * @param {(keys: number) => void} onBatch
  */
-async function searchSpan(page, span, prefix, read, substring, onBatch) {
+async function searchSpan(page, span, prefix, read, matches, onBatch) {
 	for (let at = span.from; ; ) {
 		const { kvs, more } = await read(at, span.end, { limit: searchBatch, keys_only: true });
-		page.rows.push(...kvs.filter((kv) => letters(kv.key.subarray(prefix.length)).includes(substring)));
+		page.rows.push(...kvs.filter((kv) => matches(kv.key.subarray(prefix.length))));
 		page.next = page.rows.splice(rowsMax)[0]?.key ?? null;
 		if (page.next || !more) return;
 		onBatch(kvs.length);

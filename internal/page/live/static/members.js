@@ -3,7 +3,6 @@
 import { number, size, time } from "/live/cluster.js";
 import { colorOf } from "/live/colors.js";
 import { ago, clock, day } from "/live/dates.js";
-import { drawVerdict } from "/live/health.js";
 import { drawRows } from "/live/widgets.js";
 import { $, element, text } from "/static/dom.js";
 
@@ -11,8 +10,7 @@ const cards = new Map(); // by the member's id
 
 // drawCluster draws the members' figures. Their states come from the diagnosis, which is undefined until it arrives.
 export function drawCluster(cluster, diagnosis) {
-	drawFacts(cluster);
-	drawSteps(cluster.steps, cluster.leader);
+	drawSteps(cluster);
 
 	for (const [id, card] of cards) {
 		if (cluster.member(id)) continue;
@@ -26,17 +24,6 @@ export function drawCluster(cluster, diagnosis) {
 			$("members").insertBefore(card.all, $("members").children[i] ?? null);
 		drawCard(card, m, cluster, diagnosis);
 	});
-}
-
-function drawFacts(cluster) {
-	const { leader, asked, rate, term } = cluster;
-	const facts = [
-		leader ? `${leader.name} leads, in term ${term}` : `Term ${term}`,
-		`${number(asked.keys)} ${asked.keys === 1 ? "key" : "keys"}`,
-		size(asked.store_bytes),
-		!leader || !rate ? "no writes now" : rate < 1.5 ? "few writes" : `${number(rate)} writes per second`,
-	];
-	text($("facts"), facts.join(" · "));
 }
 
 const hexID = (m) => BigInt(m.id).toString(16);
@@ -94,9 +81,11 @@ function describeLink({ to, down, rtt, snapshot }) {
 	return `${to}: ${rtt ? `${time(rtt / 1e6)} RTT` : "up"}${snapshot ? ", sending a snapshot" : ""}`;
 }
 
-function drawSteps(steps, leader) {
+function drawSteps({ steps, leader, answers }) {
 	$("steps").hidden = !steps;
-	if (!steps) return text($("waits"), "There were no writes in the last 10 seconds.");
+	if (!leader) return text($("waits"), "No leader responds, and only the leader measures this.");
+	const seconds = Math.round((answers.at(-1).at - answers[0].at) / 1000);
+	if (!steps) return text($("waits"), seconds ? `There were no writes in the last ${seconds} s.` : "Measuring …");
 	const all = steps.reduce((sum, s) => sum + s.ms, 0);
 	const most = steps.reduce((a, b) => (b.ms > a.ms ? b : a));
 	text($("waits"), `A write to ${leader.name} takes about ${time(all)}. It waits most for ${most.long}.`);
@@ -109,39 +98,4 @@ function drawSteps(steps, leader) {
 		text(li.firstChild, s.words);
 		text(li.lastChild, time(s.ms));
 	});
-}
-
-// drawLost says that the server of this page does not answer, and where others are.
-export function drawLost(cluster, since, why) {
-	const name = cluster.now ? cluster.asked?.name : null;
-	const words = `${name ? `${name}, which serves this page,` : "The server of this page"} is not responding`;
-	drawVerdict(why ? `${words}: ${why}.` : `${words}.`, "critical");
-	$("overview").classList.add("old");
-	text(
-		$("facts"),
-		cluster.now
-			? `The data below is ${Math.round(since / 1000)} s old. This page resumes as soon as the server responds.`
-			: "This page resumes as soon as it responds.",
-	);
-	const others = (cluster.now?.members ?? [])
-		.filter((m) => m !== cluster.asked && !m.silent)
-		.flatMap((m) =>
-			(m.client_urls ?? [])
-				.filter((u) => /^https?:\/\//.test(u))
-				.slice(0, 1)
-				.map((url) => ({ m, url })),
-		);
-	if ($("others").dataset.lost) return;
-	$("others").dataset.lost = "yes";
-	$("others").replaceChildren(
-		...others.map(({ m, url }) => element("li", {}, element("a", { href: url }, `Open the console of ${m.name}`))),
-	);
-}
-
-// drawFound takes back what drawLost has drawn.
-export function drawFound() {
-	$("overview").classList.remove("old");
-	if (!$("others").dataset.lost) return;
-	delete $("others").dataset.lost;
-	$("others").replaceChildren();
 }

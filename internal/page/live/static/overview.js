@@ -1,9 +1,16 @@
-// The overview tab's history: it fetches the reports, and selects the period that the charts show.
+// The Overview tab: the members' cards, the stalls and events, and the charts of the period that the route selects.
 
 import { call } from "/live/calls.js";
 import { drawCharts, startCharts } from "/live/charts.js";
 import { clock, day } from "/live/dates.js";
+import { drawCluster } from "/live/members.js";
+import { navigate } from "/live/navigation.js";
+import { query } from "/live/query.js";
+import { drawSafeguards } from "/live/safeguards.js";
+import { state } from "/live/state.js";
+import { diagnosis } from "/live/status.js";
 import { drawTimeline, startTimeline } from "/live/timeline.js";
+import { failure } from "/live/widgets.js";
 import { $, text } from "/static/dom.js";
 
 /**
@@ -21,39 +28,37 @@ import { $, text } from "/static/dom.js";
 
 const ranges = [600, 3600, 6 * 3600, 24 * 3600]; // in seconds
 const pointsMax = 360;
-const timelineInterval = 5000; // in milliseconds
 
 let range = 0; // the selected one, to which a zoom returns
-let shown = ""; // the period of the latest request
-let chartsDue = 0;
-let timelineDue = 0;
 
-export async function start() {
+export function start() {
 	startCharts(zoom, reset);
 	startTimeline(focus);
 	for (const button of $("ranges").children) {
-		button.addEventListener("click", () => navigate({ range: button.value }));
+		button.addEventListener("click", () => go({ range: button.value }));
 	}
 	$("reset-zoom").addEventListener("click", reset);
-	addEventListener("hashchange", () => $("overview").hidden || updateCharts());
-	refresh();
 }
 
-// refresh does not wait for the history, which must not delay the members' status.
-export function refresh() {
-	if (performance.now() >= timelineDue) updateTimeline();
-	if (range) updateCharts();
+export function draw() {
+	const { value: diagnosed } = diagnosis();
+	drawCluster(state.cluster, diagnosed);
+	if (diagnosed) drawSafeguards(diagnosed);
+	const lastDay = readHistory("timeline", { seconds: ranges.at(-1), points: 1 }, 5000);
+	drawTimeline(lastDay.value);
+	text($("timeline-error"), failure(lastDay, "load the stalls and events"));
+	if (lastDay.value) range ||= defaultRange(lastDay.value);
+	if (range) drawPeriod(selectedPeriod());
 }
 
-async function updateTimeline() {
-	timelineDue = Infinity;
-	const report = await fetchReport({ seconds: ranges.at(-1), points: 1 });
-	timelineDue = performance.now() + timelineInterval;
-	if (!report) return;
-	drawTimeline(report);
-	range ||= defaultRange(report);
-	updateCharts();
-}
+/**
+ * @param {string} name
+ * @param {object} request
+ * @param {number} restMs
+ * @returns {import("./query.js").Query<Report>}
+ */
+const readHistory = (name, request, restMs) =>
+	query(name, request, () => call("balsa/history", request), { restMs, restFactor: 0 });
 
 /**
  * Returns the shortest range that has the whole history, so that a new cluster's charts are not empty.
@@ -66,19 +71,18 @@ function defaultRange({ time, events }) {
 	return ranges.find((seconds) => seconds >= age) ?? ranges.at(-1);
 }
 
-async function updateCharts() {
-	const period = selectedPeriod();
-	const key = JSON.stringify(period);
-	if (key === shown && performance.now() < chartsDue) return;
-	[shown, chartsDue] = [key, Infinity];
+/** @param {Period} period */
+function drawPeriod(period) {
 	for (const button of $("ranges").children) {
 		button.setAttribute("aria-pressed", String(Number(button.value) === period.seconds));
 	}
 	$("reset-zoom").hidden = "seconds" in period;
-	const report = await fetchReport({ ...period, points: pointsMax });
-	if (key !== shown) return;
-	chartsDue = performance.now() + (report?.stepSeconds >= 60 ? 15000 : 1900);
-	if (!report) return;
+	const hasLongSteps = (period.seconds ?? (Date.now() - Date.parse(period.from)) / 1000) > ranges[1];
+	const charts = readHistory("charts", { ...period, points: pointsMax }, hasLongSteps ? 15_000 : 1500);
+	const { value: report } = charts;
+	text($("history-error"), failure(charts, "load the history"));
+	$("charts").ariaBusy = String(!report); // the charts still have another period
+	if (!report) return text($("period"), charts.error ? "" : "Loading …");
 	drawCharts(report);
 	const { from, to, stepSeconds: step } = report;
 	const end = day(from) === day(to) ? clock(to) : `${day(to)} ${clock(to)}`;
@@ -88,35 +92,20 @@ async function updateCharts() {
 
 /** @returns {Period} The period in the URL fragment, so that a link to it can be shared. */
 function selectedPeriod() {
-	const params = new URLSearchParams(location.hash.slice(1));
+	const { params } = state.route;
 	const [from, to] = ["from", "to"].map((name) => new Date(params.get(name) ?? NaN));
 	if (from < to) return { from: from.toISOString(), to: to.toISOString() };
 	range = ranges.find((seconds) => seconds === Number(params.get("range"))) ?? range;
-	return { seconds: range || ranges.at(-1) };
-}
-
-/**
- * @param {object} request
- * @returns {Promise<Report | null>}
- */
-async function fetchReport(request) {
-	try {
-		const report = await call("balsa/history", request);
-		text($("history-error"), "");
-		return report;
-	} catch (error) {
-		text($("history-error"), `Failed to load the history: ${error.message}. Retrying.`);
-		return null;
-	}
+	return { seconds: range };
 }
 
 /** @param {Record<string, string | number>} params */
-function navigate(params) {
-	location.hash = new URLSearchParams({ tab: "overview", ...params }).toString().replaceAll("%3A", ":");
+function go(params) {
+	navigate(`#${new URLSearchParams({ tab: "overview", ...params })}`.replaceAll("%3A", ":"));
 }
 
 function reset() {
-	navigate({ range });
+	go({ range });
 }
 
 /**
@@ -124,7 +113,7 @@ function reset() {
  * @param {number} to
  */
 function zoom(from, to) {
-	navigate({ from: new Date(from).toISOString(), to: new Date(to).toISOString() });
+	go({ from: new Date(from).toISOString(), to: new Date(to).toISOString() });
 }
 
 /**

@@ -1,7 +1,7 @@
 // The rows of the key list, and their keyboard navigation.
 
 import { show, size } from "/live/bytes.js";
-import { plural, truncate } from "/live/widgets.js";
+import { keyLabel, plural } from "/live/widgets.js";
 import { element, text } from "/static/dom.js";
 
 /** @typedef {import("./listing.js").Row & {changed?: number}} Row */
@@ -61,7 +61,7 @@ export class RowList {
 	 * @param {string} key
 	 */
 	#button(row, key) {
-		const name = truncate(show(row.key.subarray(this.#offset)) || key);
+		const name = keyLabel(row.key.length > this.#offset ? row.key.subarray(this.#offset) : row.key);
 		return element(
 			"button",
 			{ "data-key": key, class: row.count && "directory", tabindex: "-1", click: () => this.#actions.open(row) },
@@ -74,7 +74,7 @@ export class RowList {
 	/**
 	 * Draws what changes while the rows stay: counts, sizes and the selection.
 	 * @param {string | null} selected
-	 * @param {import("./sizes.js").Sizes} sizes
+	 * @param {import("./sizes.js").Sizes} [sizes]
 	 */
 	draw(selected, sizes) {
 		const buttons = this.#buttons;
@@ -83,12 +83,12 @@ export class RowList {
 			const changed = performance.now() < row.changed + changedMs;
 			text(note, row.count ? plural(row.count, "key") : changed ? "changed" : row.lease ? "lease" : "");
 			note.classList.toggle("changed", changed);
-			const known = sizes.of(row);
+			const known = sizes?.of(row);
 			text(sizeCell, known ? `${known.exact ? "" : "< "}${size(Math.ceil(known.bytes))}` : "");
 			sizeCell.style.setProperty("--share", known?.exact ? known.bytes / sizes.total : 0);
 			buttons[i].ariaCurrent = !row.count && buttons[i].dataset.key === selected ? "true" : null;
 		});
-		this.element.classList.toggle("sized", Boolean(sizes.total));
+		this.element.classList.toggle("sized", Boolean(sizes?.total));
 		if (!this.hasFocus) this.#setTabStop(buttons.find((b) => b.ariaCurrent) ?? buttons[0]);
 	}
 

@@ -65,12 +65,14 @@ function describeCertificates({ members = [], time }) {
 	const all = members
 		.flatMap(({ name, certificates = [] }) => certificates.map((c) => ({ ...c, name })))
 		.sort((a, b) => Date.parse(a.notAfter) - Date.parse(b.notAfter));
+	const missing = members.filter((m) => m.state === "unreachable").map((m) => m.name);
 	const first = (side) => {
 		const { notAfter, subject, name } = all.find((c) => c.side === side || c.side === `${side} CA`) ?? {};
-		if (!notAfter) return "none";
+		if (!notAfter) return missing.length ? "none on the members that respond" : "none";
 		const isValid = Date.parse(notAfter) > Date.parse(time);
 		const when = isValid ? `expires in ${span(time, notAfter)}` : `expired ${span(notAfter, time)} ago`;
 		return `${when}, on ${date(notAfter)}\n${subject} on ${name}`;
 	};
-	return { state: all.length ? "first to expire" : "", rows: { Clients: first("client"), Peers: first("peer") } };
+	const rows = { Clients: first("client"), Peers: first("peer"), "Not checked": missing.join(", ") };
+	return { state: all.length ? "first to expire" : "", rows };
 }

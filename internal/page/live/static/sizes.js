@@ -6,62 +6,37 @@ import { call } from "/live/calls.js";
 /** Above this many keys, sizes are computed only on request. */
 export const automaticKeysMax = 250_000;
 /** The server truncates longer keys, and rejects longer prefixes. */
-const keyBytesMax = 1024;
+export const keyBytesMax = 1024;
 /** The server omits entries with less than this fraction of the total. */
 const shareMin = 1 / 1000;
-/** Sizes are kept for this many times as long as their scan took, which bounds the load of an open page. */
-const keepFactor = 100;
-const keepMsMin = 2000;
 const timeoutMs = 300_000;
 
+/**
+ * @param {Uint8Array} prefix
+ * @param {AbortSignal} signal Stops the scan, also on the server.
+ */
+export async function scanSizes(prefix, signal) {
+	const began = performance.now();
+	const limited = AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]);
+	// At depth 1 the server would group keys such as web-1 and web-2, and report neither.
+	const response = await call("balsa/space", { prefix: toBase64(prefix), depth: 2 }, limited);
+	return new Sizes(prefix, response.prefixes, Number(response.age_ms ?? 0) > performance.now() - began);
+}
+
 export class Sizes {
-	/** @type {number | undefined} Of all keys with the prefix. It is undefined until a scan has finished. */
-	total;
-	scanning = false;
-	/** Why the last scan failed. */
-	error = "";
-
 	/** @type {Map<string, {bytes?: string, keys?: string, key?: boolean}>} */
-	#entries = new Map();
-	#revision = -1;
-	#expires = 0;
-	#abort = new AbortController();
+	#entries;
 
-	/** @param {Uint8Array} prefix */
-	constructor(prefix) {
+	/**
+	 * @param {Uint8Array} prefix
+	 * @param {{prefix?: string, bytes?: string}[]} entries The first one is the total.
+	 * @param {boolean} isCached The server has returned an earlier scan.
+	 */
+	constructor(prefix, [total, ...entries], isCached) {
 		this.prefix = prefix;
-	}
-
-	/** @param {number} revision The store's. */
-	outdated(revision) {
-		return !this.scanning && revision !== this.#revision && performance.now() >= this.#expires;
-	}
-
-	/** @param {number} revision The store's. */
-	async scan(revision) {
-		if (this.prefix.length > keyBytesMax) return;
-		const began = performance.now();
-		this.scanning = true;
-		try {
-			const signal = AbortSignal.any([this.#abort.signal, AbortSignal.timeout(timeoutMs)]);
-			// At depth 1 the server would group keys such as web-1 and web-2, and report neither.
-			const response = await call("balsa/space", { prefix: toBase64(this.prefix), depth: 2 }, signal);
-			const [total, ...entries] = response.prefixes;
-			this.total = Number(total.bytes ?? 0);
-			this.#entries = new Map(entries.map((e) => [letters(fromBase64(e.prefix)), e]));
-			this.#revision = Number(response.age_ms ?? 0) > performance.now() - began ? -1 : revision; // cached
-			this.#expires = performance.now() + Math.max(keepMsMin, keepFactor * (performance.now() - began));
-			this.error = "";
-		} catch (error) {
-			this.error = error.message;
-			this.#expires = Infinity; // only the user retries
-		}
-		this.scanning = false;
-	}
-
-	/** Stops a scan, also on the server. */
-	cancel() {
-		this.#abort.abort();
+		this.isCached = isCached;
+		this.total = Number(total.bytes ?? 0);
+		this.#entries = new Map(entries.map((e) => [letters(fromBase64(e.prefix)), e]));
 	}
 
 	/**

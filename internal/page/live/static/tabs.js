@@ -1,91 +1,61 @@
-// The console's tabs. The URL fragment selects one, as in #tab=leases, and each is a module that loads on first use.
+// The console's tabs. The route selects one, and only that one is drawn.
 
+import * as clients from "/live/clients.js";
+import * as keys from "/live/keys.js";
+import * as leases from "/live/leases.js";
+import { tabNames } from "/live/links.js";
+import { navigate } from "/live/navigation.js";
+import * as overview from "/live/overview.js";
+import { state } from "/live/state.js";
+import * as users from "/live/users.js";
 import { $ } from "/static/dom.js";
 
 /**
  * @typedef {object} Tab
- * @property {(section: HTMLElement, options: {edit: boolean}) => unknown} start Called once, when first shown.
- * @property {(asked: object, members: object[]) => unknown} refresh Awaited about once per second while it is visible.
+ * @property {(section: HTMLElement) => void} start Called once, before the first draw.
+ * @property {() => void} draw
  */
 
-const names = ["overview", "clients", "keys", "leases", "users"];
+/** @type {Record<string, Tab>} */
+const tabs = { overview, clients, keys, leases, users };
 
-/** @type {Map<string, Promise<Tab | null>>} */
-const started = new Map();
+/** @type {Set<string>} */
+const started = new Set();
 /** @type {Map<string, string>} The last fragment of each tab, which is restored on return. */
 const fragments = new Map();
 
-let options = { edit: false };
-let current = "";
-/** @type {object | undefined} The serving member. It is undefined until the user has access. */
-let serving;
-
-/** @param {{edit: boolean}} given What the server allows. */
-export function startTabs(given) {
-	options = given;
-	for (const name of names) $(`tab-${name}`).addEventListener("click", () => open(name));
+export function startTabs() {
+	for (const name of tabNames) $(`tab-${name}`).addEventListener("click", () => open(name));
 	$("tabs").addEventListener("keydown", onKey);
-	addEventListener("hashchange", route);
-	route();
 }
 
-/**
- * Refreshes the visible tab, and starts it if necessary.
- * @param {object} asked The serving member's entry in /v3/balsa/members.
- * @param {object[]} members All entries.
- */
-export async function refreshTab(asked, members) {
-	serving = asked;
-	try {
-		await (await load(current))?.refresh(asked, members);
-	} catch (error) {
-		console.error(error); // a failing tab must not stop the polling
+export function drawTabs() {
+	const { tab, hash } = state.route;
+	fragments.set(tab, hash);
+	for (const name of tabNames) {
+		$(name).hidden = name !== tab;
+		$(`tab-${name}`).setAttribute("aria-selected", String(name === tab));
+		$(`tab-${name}`).tabIndex = name === tab ? 0 : -1;
 	}
+	if (!state.respondedAt) return;
+	if (!started.has(tab)) tabs[tab].start($(tab));
+	started.add(tab);
+	tabs[tab].draw();
 }
 
 /** @param {string} name */
 function open(name) {
-	location.hash = fragments.get(name) ?? `tab=${name}`;
-}
-
-function route() {
-	const params = new URLSearchParams(location.hash.slice(1));
-	// A link to a key or a prefix need not name the tab.
-	const implied = params.has("key") || params.has("in") ? "keys" : "overview";
-	current = names.find((name) => name === params.get("tab")) ?? implied;
-	if (!params.has("secret")) fragments.set(current, location.hash || `tab=${current}`);
-	for (const name of names) {
-		$(name).hidden = name !== current;
-		$(`tab-${name}`).setAttribute("aria-selected", String(name === current));
-		$(`tab-${name}`).tabIndex = name === current ? 0 : -1;
-	}
-	if (serving) load(current);
-}
-
-/** @param {string} name */
-function load(name) {
-	if (!started.has(name)) started.set(name, start(name));
-	return started.get(name);
-}
-
-/**
- * @param {string} name
- * @returns {Promise<Tab | null>}
- */
-async function start(name) {
-	const tab = await import(`/live/${name}.js`).catch(() => null);
-	if (!tab?.start) return null;
-	await tab.start($(name), options);
-	return tab;
+	if (name === state.route.tab) return;
+	navigate((name === "keys" && state.draft?.hash) || fragments.get(name) || `#tab=${name}`);
 }
 
 /** @param {KeyboardEvent} event */
 function onKey(event) {
-	const at = names.indexOf(current);
+	const at = tabNames.indexOf(state.route.tab);
 	const to = { ArrowLeft: at - 1, ArrowRight: at + 1, Home: 0, End: -1 }[event.key];
 	if (to === undefined || event.altKey || event.metaKey) return;
 	event.preventDefault();
-	const name = names.at(to % names.length);
+	const name = tabNames.at(to % tabNames.length);
 	$(`tab-${name}`).focus();
 	open(name);
 }

@@ -43,13 +43,15 @@ export function startTimeline(select) {
 	});
 }
 
-/** @param {Report} latest */
+/** @param {Report | undefined} latest */
 export function drawTimeline(latest) {
+	if (report === latest) return;
 	report = latest;
 	draw();
 }
 
 function draw() {
+	$("stalls").hidden = $("timeline").hidden = !report;
 	if (!report) return;
 	drawStalls(report.stalls);
 	const category = categories[$("event-category").value];
@@ -61,8 +63,10 @@ function draw() {
 		const isNewDay = i === 0 || day(matches[i - 1].at) !== day(e.at);
 		return isNewDay ? [element("li", { class: "day" }, day(e.at)), eventRow(e)] : [eventRow(e)];
 	});
-	update($("events"), rows.length ? rows : [element("li", { class: "empty" }, "No events.")]);
+	const none = report.events.length ? "No event matches the filter." : "No events were recorded.";
+	update($("events"), rows.length ? rows : [element("li", { class: "empty" }, none)]);
 	$("more-events").hidden = matches.length <= eventsMax;
+	text($("more-events"), `Show older events (${matches.length - eventsMax} more)`);
 }
 
 /** @param {Report["stalls"]} stalls */
@@ -72,7 +76,9 @@ function drawStalls(stalls) {
 	const longest = stalls.toSorted((a, b) => length(b) - length(a)).slice(0, stallsShown);
 	const rows = stalls.filter((s) => allStalls || longest.includes(s)).map(stallRow);
 	const count = stalls.length === 1 ? "1 stall" : `${stalls.length || "No"} stalls`;
-	text($("stalls-title"), `${count} in the last 24 hours`);
+	const missing = report.members.filter((m) => m.error).map((m) => m.name);
+	text($("stalls-title"), `${count} recorded in the last 24 hours`);
+	text($("stalls-missing"), missing.length ? `The stalls and events of ${missing.join(", ")} are missing.` : "");
 	update($("stall-list"), rows);
 	$("more-stalls").hidden = stalls.length <= stallsShown;
 	text($("more-stalls"), allStalls ? `Show the ${stallsShown} longest` : `Show all ${stalls.length}`);

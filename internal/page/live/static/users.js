@@ -1,11 +1,12 @@
 // The Users tab: whether authentication is on, the users with their roles, and the roles with their permissions.
 
 import { permissionsOf, rolesOf, unbounded } from "/live/access.js";
-import { after, encode, same, show, successor } from "/live/bytes.js";
-import { call, signedInUser } from "/live/calls.js";
+import { after, encode, same, successor } from "/live/bytes.js";
+import { call } from "/live/calls.js";
 import { keyLink, placeLink } from "/live/links.js";
-import { Poller, mapConcurrently } from "/live/poller.js";
-import { Pager, plural, truncate, update } from "/live/widgets.js";
+import { mapConcurrently, query } from "/live/query.js";
+import { setState, state } from "/live/state.js";
+import { Pager, failure, keyLabel, plural, update } from "/live/widgets.js";
 import { $, element, text } from "/static/dom.js";
 
 /** @typedef {import("./access.js").Permission} Permission */
@@ -14,23 +15,19 @@ const rowsMax = 50; // per page of each table
 const itemsMax = 200; // roles of a user and permissions of a role; the rest is only counted
 const accessNames = { READ: "read", WRITE: "write", READWRITE: "read, write" };
 
-const poller = new Poller(2000, load);
-const userPager = new Pager(rowsMax, () => poller.restart());
-const rolePager = new Pager(rowsMax, () => poller.restart());
-
-/** What the tables show. They are read again only if this changes. */
-let shownState = "";
+const userPager = new Pager(rowsMax, setState);
+const rolePager = new Pager(rowsMax, setState);
 
 /** @param {HTMLElement} section */
 export function start(section) {
 	const input = () => {
 		userPager.reset();
 		rolePager.reset();
-		poller.restart();
+		setState();
 	};
 	const filter = element("input", { id: "user-filter", type: "search", spellcheck: "false", input });
 	section.append(
-		element("h2", { id: "auth-state" }, "Loading …"),
+		element("h2", { id: "auth-state" }),
 		element("p", { id: "auth-note" }),
 		element("p", { id: "auth-error", class: "wrong", role: "alert" }),
 		element("div", { class: "filters", role: "search" }, element("label", {}, "Name contains", filter)),
@@ -41,11 +38,23 @@ export function start(section) {
 			table("role", ["Role", "Permissions"], rolePager),
 		),
 	);
-	poller.restart();
 }
 
-export function refresh() {
-	poller.poll();
+export function draw() {
+	const lists = query("users", null, loadNames, { version: state.authState });
+	const { enabled, admin, users = [], roles = [] } = lists.value ?? {};
+	if (lists.value) drawState(enabled, admin);
+	else text($("auth-state"), lists.error ? "" : "Loading …");
+	$("auth-note").hidden = !lists.value;
+	$("user-filter").closest(".filters").hidden = !admin || !(users.length + roles.length);
+	const tables = [
+		drawTable("user", users, userPager, rolesOf, userRow),
+		drawTable("role", roles, rolePager, permissionsOf, roleRow),
+	];
+	for (const noun of ["user", "role"]) $(`${noun}-count`).hidden = !lists.value;
+	if (!admin) text($("user-count"), "Your user");
+	if (!admin) text($("role-count"), "Your roles");
+	text($("auth-error"), [lists, ...tables].map((q) => failure(q, "read users and roles")).find(Boolean) ?? "");
 }
 
 /**
@@ -64,53 +73,35 @@ function table(noun, headings, pager) {
 	);
 }
 
-/**
- * @param {AbortSignal} signal
- * @param {boolean} restarted
- */
-async function load(signal, restarted) {
-	if (restarted) shownState = "";
-	try {
-		const { enabled = false, authRevision } = await call("auth/status");
-		const state = JSON.stringify([enabled, authRevision, signedInUser()]);
-		if (state !== shownState) await loadTables(enabled, signal);
-		signal.throwIfAborted();
-		shownState = state;
-		text($("auth-error"), "");
-	} catch (error) {
-		if (!signal.aborted) text($("auth-error"), `Failed to read users and roles: ${error.message}.`);
-	}
-}
-
-/**
- * @param {boolean} enabled
- * @param {AbortSignal} signal
- */
-async function loadTables(enabled, signal) {
-	const me = signedInUser();
+async function loadNames() {
+	const { enabled = false } = await call("auth/status");
 	// Any user may read its own roles, so this finds out without a rejected request whether the lists are allowed.
-	const myRoles = enabled ? await rolesOf(me) : [];
+	const myRoles = enabled ? await rolesOf(state.user) : [];
 	const admin = !enabled || myRoles.includes("root");
 	const [{ users = [] }, { roles = [] }] = admin
 		? await Promise.all([call("auth/user/list"), call("auth/role/list")])
-		: [{ users: [me] }, { roles: myRoles }];
-	signal.throwIfAborted();
-	const matching = (names) => names.filter((name) => name.includes($("user-filter").value.trim()));
-	const userRows = await mapConcurrently(userPager.slice(matching(users)), signal, async (user) =>
-		userRow(user, await rolesOf(user)),
-	);
-	const roleRows = await mapConcurrently(rolePager.slice(matching(roles)), signal, async (role) =>
-		roleRow(role, await permissionsOf(role)),
-	);
-	signal.throwIfAborted();
-	drawState(enabled, admin);
-	const count = (names, noun) =>
-		(matching(names).length < names.length ? `${matching(names).length} of ` : "") + plural(names.length, noun);
-	text($("user-count"), admin ? count(users, "user") : "Your user");
-	text($("role-count"), admin ? count(roles, "role") : "Your roles");
-	update($("user-rows"), ...userRows);
-	update($("role-rows"), ...roleRows);
-	$("user-filter").closest(".filters").hidden = !admin || !(users.length + roles.length);
+		: [{ users: [state.user] }, { roles: myRoles }];
+	return { enabled, admin, users, roles };
+}
+
+/**
+ * @template T
+ * @param {string} noun
+ * @param {string[]} names
+ * @param {Pager} pager
+ * @param {(name: string) => Promise<T>} read
+ * @param {(name: string, details: T) => HTMLElement} row
+ */
+function drawTable(noun, names, pager, read, row) {
+	const part = $("user-filter").value.trim().toLowerCase();
+	const matches = names.filter((name) => name.toLowerCase().includes(part));
+	const page = pager.slice(matches);
+	const details = query(`${noun} rows`, page, ({ signal }) => mapConcurrently(page, signal, read), {
+		version: state.authState,
+	});
+	text($(`${noun}-count`), (part ? `${matches.length} of ` : "") + plural(names.length, noun));
+	update($(`${noun}-rows`), ...(details.value ?? []).map((value, i) => row(page[i], value)));
+	return details;
 }
 
 /**
@@ -131,7 +122,7 @@ function drawState(enabled, admin) {
 }
 
 /** @param {string} name */
-const displayName = (name) => truncate(show(encode(name)));
+const displayName = (name) => keyLabel(encode(name));
 
 /**
  * @template T
@@ -151,7 +142,7 @@ function itemList(style, items, content) {
  * @param {string[]} roles
  */
 function userRow(user, roles) {
-	const you = user === signedInUser() ? element("small", {}, " (you)") : null;
+	const you = user === state.user ? element("small", {}, " (you)") : null;
 	const chips = itemList("chips", roles, (role) => [displayName(role)]);
 	return element("tr", {}, element("th", { scope: "row" }, displayName(user), you), element("td", {}, chips));
 }
@@ -173,7 +164,7 @@ function roleRow(role, permissions) {
  * @param {Permission} permission
  */
 function scope({ from, end }) {
-	const code = (key) => element("code", {}, truncate(show(key)));
+	const code = (key) => element("code", {}, keyLabel(key));
 	const link = (href) => element("a", { href }, code(from));
 	if (unbounded(end)) return !from.length || unbounded(from) ? ["all keys"] : ["keys from ", code(from)];
 	if (same(end, successor(from))) return ["key ", link(keyLink(from))];

@@ -1,5 +1,7 @@
 // Small controls that the tabs share.
 
+import { escapedPieces } from "/live/bytes.js";
+import { clock } from "/live/dates.js";
 import { element, tell, text } from "/static/dom.js";
 
 /** @param {number} n */
@@ -8,8 +10,33 @@ export const number = (n) => n.toLocaleString("en");
 /** @type {(n: number, noun: string) => string} */
 export const plural = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
 
-/** @type {(s: string, max?: number) => string} */
-export const truncate = (s, max = 300) => (s.length > max ? `${s.slice(0, max)}…` : s);
+/** @param {import("./formats.js").Token} token */
+export const tokenNode = ([text, style, tag]) => (style || tag ? element(tag ?? "span", { class: style }, text) : text);
+
+/**
+ * Shows a key or a name. Escapes are marked, so a backslash of the key itself needs none. A long key keeps both ends,
+ * because keys often differ only in the last bytes.
+ * @param {Uint8Array} bytes
+ * @param {number} [bytesMax]
+ */
+export function keyLabel(bytes, bytesMax = 300) {
+	const label = (tokens) => element("bdi", { class: "label" }, ...tokens.map(tokenNode));
+	if (bytes.length <= bytesMax) return label(escapedPieces(bytes));
+	const characterStart = (at) => [at, at - 1, at - 2, at - 3].find((i) => (bytes[i] & 0xc0) !== 0x80) ?? at;
+	const [from, to] = [bytesMax / 2, bytes.length - bytesMax / 4].map(characterStart);
+	const gap = [`… ${plural(to - from, "more byte")} …`, "omitted"];
+	return label([...escapedPieces(bytes.subarray(0, from)), gap, ...escapedPieces(bytes.subarray(to))]);
+}
+
+/**
+ * Describes the error of a query, and the age of what is still shown. It returns "" if there is no error.
+ * @param {import("./query.js").Query<unknown>} query
+ * @param {string} action Such as "list keys".
+ */
+export function failure({ error, value, readAt }, action) {
+	if (!error) return "";
+	return `Failed to ${action}: ${error.message}.${value ? ` What is shown is from ${clock(readAt)}.` : ""}`;
+}
 
 /** Reports whether an open key or lease replaces the list instead of standing beside it. See keys.css. */
 export const narrow = () => matchMedia("(width < 60rem)").matches;
@@ -70,8 +97,27 @@ export function update(target, ...children) {
 	const focused = target.contains(document.activeElement) ? document.activeElement : null;
 	target.replaceChildren(...fresh.childNodes);
 	if (!focused) return;
-	const twin = [...target.querySelectorAll(focused.localName)].find((e) => e.textContent === focused.textContent);
+	const name = (e) => e.dataset.name ?? e.textContent;
+	const twin = [...target.querySelectorAll(focused.localName)].find((e) => name(e) === name(focused));
 	twin?.focus({ preventScroll: true });
+}
+
+/** @type {WeakMap<HTMLElement, unknown[]>} */
+const drawnFrom = new WeakMap();
+
+/**
+ * Replaces the children of an element only if their sources have changed. It is for children that are expensive to
+ * make, or that the user changes.
+ * @param {HTMLElement} target
+ * @param {unknown[]} sources Compared by identity.
+ * @param {() => (Node | string | null | false)[]} children
+ * @returns {boolean} Whether it has replaced them.
+ */
+export function drawOnce(target, sources, children) {
+	if (drawnFrom.get(target)?.every((source, i) => source === sources[i])) return false;
+	drawnFrom.set(target, sources);
+	target.replaceChildren(...children().filter(Boolean));
+	return true;
 }
 
 /** Pager selects one page of an array, and has the buttons to change it. */
@@ -91,6 +137,9 @@ export class Pager {
 			const click = () => {
 				this.#first = Math.max(0, this.#first + step);
 				onChange();
+				// A button that becomes disabled loses the focus.
+				const [pressed, other] = step < 0 ? [this.#previous, this.#next] : [this.#next, this.#previous];
+				queueMicrotask(() => pressed.disabled && other.focus());
 			};
 			return element("button", { click }, label);
 		};
@@ -98,6 +147,11 @@ export class Pager {
 		this.#previous = button("Previous", -size);
 		this.#next = button("Next", size);
 		this.element = element("p", { class: "pager", hidden: true }, this.#previous, this.#next, this.#range);
+	}
+
+	/** The index of the first item of the current page. */
+	get first() {
+		return this.#first;
 	}
 
 	reset() {

@@ -1,0 +1,103 @@
+package browser
+
+import (
+	"context"
+	"net/http"
+	"sync/atomic"
+	"testing"
+)
+
+// TestLostResponses: the console finds out what became of a write, applies it once, and blames no other client for it.
+func TestLostResponses(t *testing.T) {
+	c := startMember(t)
+	b := c.openConsole("key=a")
+	b.await(says("key", "version 1"))
+	b.js(`new MutationObserver(() => (window.hasBlamed ||= /Another client|Not saved|Not deleted/.test(key.innerText)))
+		.observe(key, { subtree: true, childList: true, characterData: true })`)
+	onWrite := func(fault func(call)) {
+		b.set(func(c call) bool {
+			if c.path == "/v3/kv/txn" {
+				fault(c)
+			}
+			return c.path == "/v3/kv/txn"
+		})
+	}
+	loseResponse := func(c call) {
+		c.forward()
+		c.lose()
+	}
+	save := func(value, outcome string) {
+		t.Helper()
+		b.press("Edit")
+		b.fill("draft-value", value)
+		b.press("Save")
+		b.await(says("outcome", outcome))
+	}
+
+	onWrite(loseResponse)
+	save("lost", "Saved as revision 3")
+	b.press("Delete")
+	b.respond("Delete key")
+	b.await(says("outcome", "The key was deleted"))
+	b.press("New key")
+	b.fill("draft-name", "a")
+	b.press("Save")
+	b.await(says("outcome", "Saved as revision 5"))
+
+	onWrite(func(sent call) { // a proxy repeats the request, and the comparison fails
+		sent.forward()
+		sent.w.Write(sent.forward().Body.Bytes())
+	})
+	save("twice", "Saved as revision 6")
+
+	onWrite(func(sent call) { // another client writes before the console can look
+		sent.forward()
+		c.call("put", map[string]any{"key": []byte("a"), "value": []byte("later")})
+		sent.lose()
+	})
+	save("overtaken", "Saved as revision 7")
+	b.await(says("key", "later"))
+
+	delayed := make(chan call, 1)
+	onWrite(func(sent call) {
+		sent.r = sent.r.Clone(context.Background())
+		delayed <- sent
+		sent.lose()
+	})
+	save("delayed", "unchanged so far")
+	(<-delayed).forward()
+	b.await(says("outcome", "Saved as revision 9"))
+
+	var isCutOff atomic.Bool
+	cutOff := func(sent call) bool {
+		if sent.path == "/v3/kv/txn" && !isCutOff.Swap(true) {
+			sent.forward()
+		}
+		isLost := isCutOff.Load() && sent.path != "/v3/balsa/members"
+		if isLost {
+			sent.lose()
+		}
+		return isLost
+	}
+	b.set(cutOff)
+	save("first", "is unknown")
+	b.fill("draft-value", "second")
+	b.set(nil)
+	b.await(says("outcome", "Saved as revision 10") + " && " + hasDraft("second"))
+	b.press("Save")
+	b.await(says("outcome", "Saved as revision 11"))
+	c.expectStored("a", "second", 7)
+	if b.text(`String(window.hasBlamed)`) != "false" {
+		t.Error("the console has reported one of its own writes as a failure or as another client's")
+	}
+
+	onWrite(func(sent call) { http.Error(sent.w, "too many requests", http.StatusTooManyRequests) })
+	save("rejected", "Not saved: too many requests")
+	onWrite(func(sent call) { // the request is lost, and another client writes
+		c.call("put", map[string]any{"key": []byte("a"), "value": []byte("theirs")})
+		sent.lose()
+	})
+	b.press("Save")
+	b.await(says("outcome", "Not saved: the key has changed") + " && " + says("meanwhile", "Another client"))
+	b.await(hasDraft("rejected"))
+}
