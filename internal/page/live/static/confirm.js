@@ -45,6 +45,7 @@ export function ignoreRepeats() {
 	const onKey = (event) => {
 		if (event.repeat && event.key === "Enter" && !event.target.matches("textarea")) event.preventDefault();
 	};
+	addEventListener("mousedown", onClick, { capture: true }); // it would move the focus to that control
 	addEventListener("click", onClick, { capture: true });
 	addEventListener("keydown", onKey, { capture: true });
 }

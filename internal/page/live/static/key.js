@@ -96,7 +96,7 @@ function readKey(key) {
 		shown: await readVersion(key, revision, listed, atLeast),
 		other: compare ? await readVersion(key, compare, listed, atLeast) : undefined,
 	});
-	const options = { version: revision || listed[0].revision, restMs: 0, restFactor: 2 };
+	const options = { version: revision || listed[0].revision, restMs: 200, restFactor: 2 };
 	const versions = query("versions", [...id, revision, compare], loadVersions, options);
 	return {
 		history: history.value,

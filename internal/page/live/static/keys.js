@@ -255,9 +255,11 @@ function drawSizes({ prefix, search }, page) {
 	const isKnown = known?.input === JSON.stringify(show(prefix));
 	let read = {};
 	if (canScan && (isAutomatic || isKnown || scannedPrefix === show(prefix))) {
+		let version = storeVersion();
+		if (isKnown && (!isAutomatic || known.version?.startsWith(version))) version = known.version;
 		// A result from the server's cache may be older than the revision, so the scan is repeated.
-		const current = storeVersion() + (known?.value?.isCached ? ` ${known.readAt}` : "");
-		const options = { version: isAutomatic || !isKnown ? current : known.version, restMs: 2000, restFactor: 100 };
+		if (isKnown && isAutomatic && known.value?.isCached) version = storeVersion() + known.readAt;
+		const options = { version, restMs: 2000, restFactor: 100 };
 		read = query("sizes", show(prefix), ({ signal }) => scanSizes(prefix, signal), options);
 		scannedPrefix = null;
 	}

@@ -37,6 +37,8 @@ import { setState, state } from "/live/state.js";
 
 /** Requests in flight in mapConcurrently. A browser has six connections per server, and the status needs one. */
 const concurrencyMax = 4;
+/** A request that fails slowly must not stop its view for minutes. */
+const retryMsMax = 5000;
 
 /**
  * Returns what is known, and starts a request if one is due.
@@ -113,8 +115,7 @@ async function run(q, load) {
 		store(error.denied ? { error, value: undefined } : { error });
 	}
 	const { restMs = 500, restFactor = 10 } = q.options;
-	// A timeout says nothing about the cost, and must not stop the view for minutes.
-	const costMs = q.error?.isTimeout ? 0 : restFactor * (performance.now() - began);
+	const costMs = Math.min(restFactor * (performance.now() - began), q.error ? retryMsMax : Infinity);
 	store({ running: null, progress: undefined, due: performance.now() + Math.max(restMs, costMs) });
 }
 
