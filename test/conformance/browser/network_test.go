@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/page/live"
@@ -40,6 +41,8 @@ func (c call) lose() { http.Error(c.w, "the connection failed", http.StatusBadGa
 // network is a proxy between the console and a member, in which a test can lose, repeat or delay calls.
 type network struct {
 	member http.Handler
+	// isHealthy replaces the diagnosis, which on a busy host has findings such as pauses.
+	isHealthy atomic.Bool
 
 	mu    sync.Mutex
 	fault func(call) (isHandled bool)
@@ -55,6 +58,10 @@ func (n *network) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body) // a partial body fails at the member
 	r.Header.Del("Origin")        // the member would reject a cross-origin request
 	r.Header.Del("Sec-Fetch-Site")
+	if n.isHealthy.Load() && r.URL.Path == "/v3/balsa/diagnosis" {
+		io.WriteString(w, `{"healthy": true, "summary": "The cluster is healthy."}`)
+		return
+	}
 	n.mu.Lock()
 	fault := n.fault
 	n.mu.Unlock()

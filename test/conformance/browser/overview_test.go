@@ -38,7 +38,7 @@ func TestOverview(t *testing.T) {
 	b.await(says("stalls", "events of m3 are missing") + " && " + says("certificate", "Not checked"))
 	b.await(`/systemctl restart[^]*remove it instead/.test(document.getElementById("findings").innerText)`)
 	b.press("Keys")
-	b.await(says("status", "m3 is unreachable"))
+	b.await(`reason.checkVisibility() && reason.innerText.startsWith(document.querySelector(".problem").textContent)`)
 	b.press("Overview")
 
 	c.members[1].Kill()

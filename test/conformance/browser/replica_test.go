@@ -10,7 +10,7 @@ import (
 // a user is listed by its address.
 func TestReplicaConsole(t *testing.T) {
 	voters := startMember(t)
-	servers := proctest.NewCluster(t, t.TempDir(), proctest.Balsa(t), "server", "--log-level=error", "--replica",
+	servers := proctest.NewCluster(t, t.TempDir(), proctest.Balsa(t), "server", "--replica",
 		"--join=http://"+voters.addresses[0])
 	replica := servers.Add(t, "r1")
 	replica.Start(t)

@@ -3,8 +3,6 @@ package browser
 import (
 	"fmt"
 	"testing"
-
-	"github.com/chromedp/chromedp"
 )
 
 // TestLostAccess: what a user may no longer see leaves the screen and the memory. A page that has loaded itself again
@@ -17,8 +15,8 @@ func TestLostAccess(t *testing.T) {
 		"role grant-permission secret-role read secret/ --prefix", "role grant-permission public read public/ --prefix",
 		"user grant-role ann secret-role", "user grant-role ann public", "user grant-role bob public")
 	asRoot := func(command string) { c.run(command + " --user root:pw") }
-	b := openAt(t, 1280, emptyPage, "/")
-	b.do(chromedp.Navigate("http://" + c.addresses[0]))
+	b := c.openConsole("")
+	b.isHealthy.Store(true)
 	signIn := func(user, password string) {
 		t.Helper()
 		b.await(says("verdict", "Please sign in"))
@@ -67,5 +65,4 @@ func TestLostAccess(t *testing.T) {
 	asRoot("user revoke-role bob root")
 	expectForgotten("secret")
 	b.await(says("list", "public/"))
-	b.allowRejections()
 }

@@ -85,6 +85,7 @@ func TestLateResponses(t *testing.T) {
 func TestStaleVerdicts(t *testing.T) {
 	c := startMember(t)
 	b := c.openConsole("key=a")
+	b.isHealthy.Store(true)
 	const isHealthy = `document.getElementById("verdict").className === "healthy"`
 	b.await(says("key", "version 1") + " && " + says("found", "1 key") + " && " + isHealthy)
 	fail := func(paths ...string) {
