@@ -81,7 +81,8 @@ func newCallMetrics(m *Metrics, extensive bool) *callMetrics {
 		SentBytes: m.counter("etcd_network_client_grpc_sent_bytes_total",
 			"Message bytes sent, without HTTP/2 framing."),
 		ReceivedBytes: m.counter("etcd_network_client_grpc_received_bytes_total", "Message bytes received."),
-		promoted:      m.counter("etcd_server_learner_promote_successes", "Successful promotion requests to this member."),
+		promoted: m.counter("etcd_server_learner_promote_successes",
+			"Successful promotion requests to this member."),
 		promoteFailed: m.counters("etcd_server_learner_promote_failures", "Failed promotion requests, by gRPC code.",
 			"Reason"),
 	}
