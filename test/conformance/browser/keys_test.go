@@ -52,8 +52,7 @@ func TestManyKeys(t *testing.T) {
 	b.await(`document.querySelectorAll("#list button").length === 100`)
 	b.press("Next")
 	b.await(says("list", "000100"))
-	b.js(`document.getElementById("part").value = "99999"`)
-	b.js(`document.getElementById("part").dispatchEvent(new Event("input"))`)
+	b.fill("part", "99999")
 	b.await(`document.querySelectorAll("#list button").length === 1 && ` + says("list", "099999"))
 	if elements := b.text(`String(document.querySelectorAll("*").length < 1000)`); elements != "true" {
 		t.Error("the document grows with the keys")
