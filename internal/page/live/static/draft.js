@@ -4,7 +4,7 @@
 import { same } from "/live/bytes.js";
 import { confirm } from "/live/confirm.js";
 import { setState, state } from "/live/state.js";
-import { toTyped } from "/live/typed.js";
+import { toBytes, toTyped } from "/live/typed.js";
 import { keyLabel } from "/live/widgets.js";
 
 /**
@@ -36,6 +36,9 @@ export const changeDraft = (fields) => setState({ draft: { ...state.draft, ...fi
 
 /** @param {Draft | null} draft Null once the draft is saved. */
 export const replaceDraft = (draft) => setState({ draft });
+
+/** @param {Draft} draft Returns the key that a save would write, unless its name is invalid. */
+export const keyOf = (draft) => draft.key ?? toBytes(draft.name).bytes;
 
 /** @param {Draft | null} draft */
 export function isChanged(draft) {

@@ -4,7 +4,7 @@ import { mayWrite } from "/live/access.js";
 import { same } from "/live/bytes.js";
 import { compare } from "/live/compare.js";
 import { confirm } from "/live/confirm.js";
-import { changeDraft, confirmDiscard } from "/live/draft.js";
+import { changeDraft, confirmDiscard, keyOf } from "/live/draft.js";
 import { isJSON } from "/live/json.js";
 import { placeLink } from "/live/links.js";
 import { navigate } from "/live/navigation.js";
@@ -112,7 +112,7 @@ const breaksJSON = ({ initial, value }) =>
 /** @param {Draft} draft */
 function permissionProblem(draft) {
 	if (!state.mayEdit) return "This member's console is read-only. Copy your text, or use a member with --page edit.";
-	const key = draft.key ?? toBytes(draft.name).bytes;
+	const key = keyOf(draft);
 	return key?.length && !mayWrite(key) ? "You may not change this key: that needs read and write permission." : "";
 }
 

@@ -59,7 +59,9 @@ export function drawKey() {
 	const read = key ? readKey(key) : {};
 	drawEditor(parts.editor, read.current);
 	drawVersion(key, read);
-	update(parts.outcome, isWriteOfOpenKey() ? outcome(state.write) : null);
+	const hasNewerText = state.write?.outcome === "applied" && state.draft;
+	const unsaved = hasNewerText && element("span", { class: "caution" }, " The text above is not saved.");
+	update(parts.outcome, ...(isWriteOfOpenKey() ? [outcome(state.write), unsaved] : []));
 	keepFocus(hadFocus);
 }
 
@@ -139,7 +141,8 @@ function drawVersion(key, { history, versions, problem }) {
 	const current = element("a", { href: placeLink({ ...state.route.place, revision: 0, compare: 0 }) }, "Show it");
 	update(parts.age, ...(isRead && !isCurrent ? ["This is not the key's current state. ", current] : []));
 	drawOnce(parts.content, [shown, other], () => (isRead ? content(key, shown, other) : []));
-	const isEditable = isCurrent && other === undefined && state.mayEdit;
+	const isWriting = state.write?.outcome === "sending"; // a second write would be ignored, even after its confirmation
+	const isEditable = isCurrent && other === undefined && state.mayEdit && !isWriting;
 	update(parts.tools, ...(isEditable ? tools(key, history, shown) : []));
 }
 

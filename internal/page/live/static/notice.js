@@ -1,7 +1,7 @@
 // What the user must know of an edit: the outcome of its write, and that a draft waits on another tab.
 
 import { same } from "/live/bytes.js";
-import { isChanged } from "/live/draft.js";
+import { isChanged, keyOf } from "/live/draft.js";
 import { state } from "/live/state.js";
 import { keyLabel, update } from "/live/widgets.js";
 import { dismissWrite, isUndecided } from "/live/writes.js";
@@ -26,9 +26,10 @@ export function drawNotice() {
 
 /** Reports whether the latest write belongs to the key or the form that is on the screen. */
 export function isWriteOfOpenKey() {
-	const { write, route } = state;
+	const { draft, write, route } = state;
 	if (!write || route.tab !== "keys") return false;
-	return route.place.key ? same(route.place.key, write.key) : route.place.isNew && !write.base;
+	const key = draft ? keyOf(draft) : route.place.key;
+	return Boolean(key) && same(key, write.key);
 }
 
 /** @param {import("./writes.js").Write} write */

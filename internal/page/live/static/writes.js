@@ -7,7 +7,7 @@
 
 import { same } from "/live/bytes.js";
 import { change, firstChange, range } from "/live/calls.js";
-import { changeDraft, replaceDraft } from "/live/draft.js";
+import { changeDraft, keyOf, replaceDraft } from "/live/draft.js";
 import { keyLink, placeLink } from "/live/links.js";
 import { navigate } from "/live/navigation.js";
 import { query, reload } from "/live/query.js";
@@ -134,7 +134,7 @@ function finish(w) {
 	setState({ writtenRevision: w.checked });
 	reload("keys");
 	const { draft, route } = state;
-	const key = draft && (draft.key ?? toBytes(draft.name).bytes);
+	const key = draft && keyOf(draft);
 	if (w.outcome !== "applied" || !key || !same(key, w.key)) return;
 	// What the user has typed since the applied attempt is still unsaved.
 	if (w.value && sameValue(toBytes(draft.value).bytes, w.value)) replaceDraft(null);
