@@ -56,6 +56,27 @@ func TestDraftIsKept(t *testing.T) {
 	b.await(hasTexts("#key h2", "k") + ` && !document.querySelector("#key form")`)
 }
 
+// TestClickOutlivesRefresh: a key that changes between the press and the release of Edit does not cancel the click.
+func TestClickOutlivesRefresh(t *testing.T) {
+	c := startMember(t)
+	b := c.openConsole("key=a&compare=2") // a comparison with itself hides nothing
+	const edit = `document.querySelector("#key [data-name=edit]")`
+	b.await(says("key", "version 1") + " && !!" + edit)
+	b.goTo("key=a")
+	b.await(`!location.hash.includes("compare") && !document.querySelector("#key select") && !!` + edit)
+	var x, y float64
+	center := b.text(edit + `.scrollIntoView(), (r => r.x + r.width / 2 + " " + (r.y + r.height / 2))(` + edit +
+		`.getBoundingClientRect())`)
+	if _, err := fmt.Sscan(center, &x, &y); err != nil {
+		t.Fatal(err)
+	}
+	b.do(chromedp.MouseEvent("mousePressed", x, y, chromedp.ButtonLeft, chromedp.ClickCount(1)))
+	b.js(`window.pressed = ` + edit)
+	c.put("a", "changed")
+	b.await(says("key", "version 2"))
+	b.await(`pressed.isConnected`)
+}
+
 // TestDraftOutlivesSession: an edit waits for its author to sign in again, and no other user sees it.
 func TestDraftOutlivesSession(t *testing.T) {
 	c := startMember(t)

@@ -142,7 +142,8 @@ function drawVersion(key, { history, versions, problem }) {
 	update(parts.age, ...(isRead && !isCurrent ? ["This is not the key's current state. ", current] : []));
 	drawOnce(parts.content, [shown, other], () => (isRead ? content(key, shown, other) : []));
 	const isWriting = state.write?.outcome === "sending"; // a second write would be ignored, even after its confirmation
-	const isEditable = isCurrent && other === undefined && state.mayEdit && !isWriting;
+	const isComparing = other !== undefined && other?.revision !== shown?.revision;
+	const isEditable = isCurrent && !isComparing && state.mayEdit && !isWriting;
 	update(parts.tools, ...(isEditable ? tools(key, history, shown) : []));
 }
 

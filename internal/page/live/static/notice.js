@@ -7,6 +7,8 @@ import { keyLabel, update } from "/live/widgets.js";
 import { dismissWrite, isUndecided } from "/live/writes.js";
 import { $, element } from "/static/dom.js";
 
+const tooLargeAdvice = " Shorten the value, or raise the server's --max-request-bytes, which is 1.5 MiB by default.";
+
 /** Draws what the open key cannot show, above all tabs. */
 export function drawNotice() {
 	const { draft, write, route } = state;
@@ -39,7 +41,7 @@ export function outcome({ outcome, value, base, revision, error }) {
 	const words = {
 		sending: value ? "Saving …" : "Deleting …",
 		applied: value ? `Saved as revision ${revision}.` : "The key was deleted.",
-		rejected: `Not ${done}: ${error}.`,
+		rejected: `Not ${done}: ${error}.${/too large/.test(error) ? tooLargeAdvice : ""}`,
 		conflict: `Not ${done}: ${base ? `the key has changed since revision ${base}` : "this key already exists"}.`,
 		pending: `The ${noun} was not confirmed${cause}, and the key is unchanged so far. It is safe to try again.`,
 		unknown: `The outcome of the ${noun} is unknown${cause}. The console keeps checking. It is safe to try again.`,

@@ -86,11 +86,13 @@ export function drawRows(list, rows) {
 }
 
 /**
- * Replaces the children of an element if they differ, so that a refresh keeps the focus and the selection.
+ * Replaces the children of an element if they differ, so that a refresh keeps the focus and the selection. It waits for
+ * a later refresh while a control is pressed or has its list open: replacing that would lose the click.
  * @param {HTMLElement} target
  * @param {...(Node | string | null)} children
  */
 export function update(target, ...children) {
+	if (target.querySelector(":is(button:active, a:active, select:open)")) return;
 	const fresh = target.cloneNode();
 	fresh.append(...children.filter(Boolean));
 	if (fresh.isEqualNode(target)) return;
