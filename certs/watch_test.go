@@ -24,6 +24,7 @@ type watched struct {
 // isOpen waits for the next sweep.
 func (w watched) isOpen() bool {
 	time.Sleep(2 * checkInterval)
+	synctest.Wait() // without it, reading the log races with the sweep that has written it
 	return w.SetDeadline(time.Time{}) == nil
 }
 
