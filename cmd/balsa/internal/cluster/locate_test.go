@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 )
 
@@ -27,5 +29,24 @@ func TestOutOfReach(t *testing.T) {
 	}
 	if reachableMember(1, 1).isOutOfReach(errOtherCluster, true) {
 		t.Error("another cluster at another host's address is not reported")
+	}
+}
+
+// TestEndpointOfUnstartedMember: a member that responds before it has published its name has one row.
+func TestEndpointOfUnstartedMember(t *testing.T) {
+	for _, test := range []struct {
+		name            string
+		cluster, member uint64
+		rows            int
+	}{{"a member", 7, 2, 2}, {"no member", 7, 3, 3}, {"the same ID in another cluster", 8, 2, 3}} {
+		all := []*memberStatus{
+			{member: &pb.Member{ID: 1}, unstarted: true}, {member: &pb.Member{ID: 2}, unstarted: true},
+		}
+		given := reachableMember(test.member, 1)
+		given.Status.Header.ClusterId = test.cluster
+		all = withEndpoint(all, given, 7)
+		if len(all) != test.rows || !all[0].unstarted || all[len(all)-1].Status != given.Status {
+			t.Errorf("%s: got %d rows, want %d with the endpoint's last", test.name, len(all), test.rows)
+		}
 	}
 }

@@ -173,12 +173,26 @@ func (l *locator) discover(ctx context.Context) ([]*memberStatus, error) {
 	if !slices.ContainsFunc(all, func(m *memberStatus) bool { return !m.unstarted }) {
 		for i, address := range l.client.Endpoints {
 			if slices.Index(l.client.Endpoints, address) == i {
-				all = append(all, l.given[i]())
+				all = withEndpoint(all, l.given[i](), list.Cluster)
 			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *memberStatus) int { return strings.Compare(a.Name, b.Name) })
 	return all, nil
+}
+
+// withEndpoint adds the query of a given endpoint to the members of a cluster. If an unstarted member has responded
+// there, the query replaces it, or that member would be listed twice.
+func withEndpoint(all []*memberStatus, given *memberStatus, cluster uint64) []*memberStatus {
+	header := given.Status.GetHeader()
+	i := slices.IndexFunc(all, func(m *memberStatus) bool {
+		return m.unstarted && header.GetClusterId() == cluster && header.GetMemberId() == m.member.ID
+	})
+	if i < 0 {
+		return append(all, given)
+	}
+	all[i] = given.as(all[i].member)
+	return all
 }
 
 // anyMemberList returns the member list of the first endpoint that has one. It queries all endpoints concurrently: dead
