@@ -18,7 +18,6 @@ export function frameOf(film) {
 	return {
 		heading: headingOf(film),
 		caption: captionOf(film),
-		task: taskOf(film),
 		clock: `${(now / 1000).toFixed(2)} s`,
 		members: members.map((m) => memberOf(c, m, now)),
 		links: linksOf(c, members),
@@ -64,17 +63,6 @@ function openingOf({ scenario, header }) {
 	if (!scenario) return "A recorded run, as it happened.";
 	if (!scenario.calm) return "A simulator run, replayed from its seed.";
 	return "This cluster is yours. It has no faults until you inject them.";
-}
-
-/**
- * taskOf returns the story's last caption while the user carries it out. A task has several steps, and the first one
- * replaces the caption.
- * @param {Film} film
- * @returns {string}
- */
-function taskOf(film) {
-	const task = film.moments[film.captions[film.caption]]?.say ?? "";
-	return task.startsWith("Your turn.") && !film.moment.caption.ofStory ? task : "";
 }
 
 /** @param {Film} film */

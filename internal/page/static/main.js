@@ -149,8 +149,8 @@ function draw() {
 	$("screen").classList.remove("failed");
 	text($("asks"), frame.heading);
 	drawCaption(caption);
-	drawSentence($("task"), frame.task);
-	$("task").hidden = !frame.task;
+	drawSentence($("task"), playback.task);
+	$("task").hidden = !playback.task;
 	text($("clock"), frame.clock);
 	drawActs($("acts"), frame, selected, act);
 	drawLogs($("logs").querySelector("table"), frame.logs);

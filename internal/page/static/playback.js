@@ -30,6 +30,9 @@ export class Playback {
 
 	#source;
 
+	/** A task that says to go back, once the user has seen it. The earlier position has no task of its own. */
+	#task = "";
+
 	/**
 	 * open opens a link. Without a position it plays from the start, and with one it is paused there.
 	 * @param {string} fragment
@@ -58,6 +61,12 @@ export class Playback {
 	get story() {
 		const { scenario, actions } = this.film.run;
 		return actions.length === 0 ? scenario?.story : undefined;
+	}
+
+	/** The story's task while the user carries it out. It has several steps, and the first one replaces the caption. */
+	get task() {
+		const task = this.#task || taskOf(this.film);
+		return task === this.film.moment.caption?.text ? "" : task;
 	}
 
 	/** isSeeking is true while the position that the user has asked for is not simulated yet. */
@@ -203,6 +212,8 @@ export class Playback {
 	}
 
 	#pause() {
+		const task = taskOf(this.film);
+		if (task.includes("Go back")) this.#task = task;
 		this.playing = false;
 		this.reading = this.#target = null;
 	}
@@ -237,6 +248,16 @@ export class Playback {
 		if (this.film.isComplete) return false;
 		return this.story ? this.film.captions.length < this.scale.captions : !this.film.cluster.calm;
 	}
+}
+
+/**
+ * taskOf returns the story's last caption up to the film's position, if it is a task.
+ * @param {Film} film
+ * @returns {string}
+ */
+function taskOf(film) {
+	const say = film.moments[film.captions[film.caption]]?.say ?? "";
+	return say.startsWith("Your turn.") ? say : "";
 }
 
 const isNotable = (moment) => moment.told.length > 0 || Boolean(moment.say);

@@ -108,7 +108,6 @@ const tasks = {
 			user.press(c, "Kill");
 			user.press(c, "Wipe disk");
 			eventually(user, (p) => p.is(c, "down") && p.frame.caption.text.includes("reject it"));
-			assert(user.frame.task.includes("wipe its disk"), "the task is no longer on the screen");
 		},
 	],
 	stall: [
@@ -150,7 +149,9 @@ for (const story of stories) {
 		const [pattern, task] = tasks[story.name];
 		const ids = idsIn(user.frame.caption.text, pattern);
 		user.playUntil(() => false, Number(process.env.PLAYGROUND_WAIT_MS));
+		assert.equal(user.playback.task, "", "the task is on the screen twice");
 		task(user, ...ids);
+		assert.match(user.playback.task, pattern, "the task is no longer on the screen");
 		assert.equal(user.frame.failed, null);
 	};
 }
