@@ -3,6 +3,7 @@ package datadir
 import (
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -34,8 +35,8 @@ func TestOwnParts(t *testing.T) {
 		entry, target := path.Join(dir, test.entry), path.Join(dir, test.entry)
 		if test.isLink {
 			target = path.Join(dir, "disk")
-			if err := os.Symlink(target, entry); err != nil {
-				continue // Windows may not allow it
+			if err := os.Symlink(target, entry); err != nil || !isSymlink(entry) {
+				continue // Windows may not allow it, and Wine creates none
 			}
 		}
 		put(t, target, "", strings.Split(test.files, " ")...)
@@ -43,6 +44,11 @@ func TestOwnParts(t *testing.T) {
 			t.Errorf("%+v: got %q, %v", test, got, err)
 		}
 	}
+}
+
+func isSymlink(name string) bool {
+	info, err := os.Lstat(name)
+	return err == nil && info.Mode()&os.ModeSymlink != 0
 }
 
 // TestFailureToMoveOwnIsReported: the caller would install a new member among the files that are left.
@@ -90,7 +96,7 @@ func TestForeignEntries(t *testing.T) {
 	put(t, dir, "", "snapshots/.hidden", "snapshots/Thumbs.db", "wal/0-0.wal", "audit/log")
 	var got []string
 	for _, name := range ForeignEntries(nosyncfs.OS(), dir) {
-		got = append(got, strings.TrimPrefix(name, dir+"/"))
+		got = append(got, strings.TrimPrefix(name, filepath.ToSlash(dir)+"/"))
 	}
 	if !slices.Equal(got, foreign) {
 		t.Errorf("got %q, want %q", got, foreign)

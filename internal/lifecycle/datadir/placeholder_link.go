@@ -89,8 +89,9 @@ func linkPlaceholder(fsys vfs.FS, name, target string) (bool, error) {
 		if os.Symlink(link.to, link.name) != nil {
 			return false, nil
 		}
-		if has, err := exists(fsys, link.name); !has { // fsys is not the operating system's
-			return false, errors.Join(err, osfile.Remove(link.name))
+		// fsys may not be the operating system's. Wine reports success, and creates no link.
+		if has, err := exists(fsys, link.name); !has {
+			return false, errors.Join(err, ioError(osfile.Remove(link.name)))
 		}
 	}
 	// Otherwise a crash could leave a link without its target, which deployers take for a missing db.
