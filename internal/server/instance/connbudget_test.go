@@ -95,21 +95,24 @@ func TestAllListenersShareTheBudget(t *testing.T) {
 	}
 }
 
-// TestUnfinishedHeadersAreCharged: many short header lines use twenty times their length before any handler runs.
+// TestUnfinishedHeadersAreCharged: many short header lines use over ten times their length before any handler runs.
 func TestUnfinishedHeadersAreCharged(t *testing.T) { simulate(t, testUnfinishedHeadersAreCharged) }
 
 func testUnfinishedHeadersAreCharged(t *testing.T) {
 	s := start(t, nil)
 	conn := dialTCP(t, s.address())
-	const lines = 8000
-	fmt.Fprintf(conn, "GET /version HTTP/1.1\r\n%s", strings.Repeat("a:b\r\n", lines))
+	fmt.Fprint(conn, "GET /version HTTP/1.1\r\n")
+	time.Sleep(100 * time.Millisecond)
+	idle, _, _ := s.Conns.Usage()
+	const lines = 480 // the net/http of Go 1.27 rejects more than 500
+	fmt.Fprint(conn, strings.Repeat("name:value\r\n", lines))
 	for started := time.Now(); ; time.Sleep(time.Millisecond) {
 		charged, _, _ := s.Conns.Usage()
-		if charged >= lines*listener.HeaderLineBytes {
+		if charged-idle >= lines*listener.HeaderLineBytes {
 			break
 		}
 		if time.Since(started) > testTimeout {
-			t.Fatalf("%d bytes are charged for %d lines", charged, lines)
+			t.Fatalf("%d bytes are charged for %d lines", charged-idle, lines)
 		}
 	}
 }

@@ -110,7 +110,7 @@ func testGatewayBodies(t *testing.T) {
 			{put, `"revision"`}, {"\r\n " + put + "\r\n", value}, {put + " rest", value},
 			{put + `{"key": "Yg=="}`, value},
 			{put[:len(put)-1], "unexpected EOF"}, {"x" + put, "invalid character 'x'"}, {" ", "key is not provided"},
-			{put[:len(put)-1] + `, "z": 1e}`, "in exponent"},
+			{put[:len(put)-1] + `, "z": 1e}`, "invalid character '}'"},
 		} {
 			if _, got := post(t, s.address(), "/v3/kv/put", c.body); !strings.Contains(got, c.want) {
 				t.Errorf("%.30q, of %d bytes: got %.200s, want %.30s", c.body, len(c.body), got, c.want)

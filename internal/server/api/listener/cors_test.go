@@ -38,6 +38,7 @@ func testSlowBodies(t *testing.T) {
 		}
 	}), timeout)}
 	go s.Serve(l)
+	defer time.Sleep(time.Second) // net/http may wait before it closes a connection with an unread body
 	defer s.Close()
 	for body, whole := range map[string]bool{"{}": true, "{": false} {
 		conn, err := host.DialContext(t.Context(), "tcp", "a:80")
