@@ -156,7 +156,7 @@ func testADataDirBelongsToItsMembers(t *testing.T, c *cluster) {
 // quorums, and must not write to each other's logs.
 func TestMembersThatDisagreeDoNotMeet(t *testing.T) {
 	long.Test(t)
-	c := newCluster(t, 5)
+	c := newCluster(t, 5, withUnsafeBootstrap) // otherwise each set would wait for the other
 	for i := range c.nodes {
 		c.stop(i)
 	}

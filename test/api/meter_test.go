@@ -125,7 +125,7 @@ func TestMeter(t *testing.T) {
 // durations.
 func TestMeterOfSnapshots(t *testing.T) {
 	long.Test(t)
-	c := newCluster(t, 3)
+	c := newCluster(t, 3, withUnsafeBootstrap) // the third member starts late
 	for i := range c.nodes {
 		c.stop(i)
 	}
