@@ -84,6 +84,7 @@ func TestLostResponses(t *testing.T) {
 	b.fill("draft-value", "second")
 	b.set(nil)
 	b.await(says("outcome", "Saved as revision 10") + " && " + hasDraft("second"))
+	b.await(says("outcome", "The text above is not saved"))
 	b.press("Save")
 	b.await(says("outcome", "Saved as revision 11"))
 	c.expectStored("a", "second", 7)
@@ -100,4 +101,47 @@ func TestLostResponses(t *testing.T) {
 	b.press("Save")
 	b.await(says("outcome", "Not saved: the key has changed") + " && " + says("meanwhile", "Another client"))
 	b.await(hasDraft("rejected"))
+}
+
+// TestNoDeletionDuringWrite: the console sends one write at a time, so it must not offer a second one and drop it.
+func TestNoDeletionDuringWrite(t *testing.T) {
+	c := startMember(t)
+	c.put("k", "stored")
+	b := c.openConsole("key=a")
+	b.await(says("key", "version 1"))
+	isHeld, release := b.hold(func(sent call) bool { return sent.path == "/v3/kv/txn" })
+	b.press("Delete")
+	b.respond("Delete key")
+	<-isHeld
+	b.goTo("key=k")
+	const offersDelete = `Boolean(document.querySelector("[data-name=delete]"))`
+	b.await(says("key", "stored") + " && " + says("notice", "Deleting") + " && !" + offersDelete)
+	release()
+	b.await(says("notice", "The key was deleted") + " && " + offersDelete)
+}
+
+// TestOutcomeNamesItsKey: a form whose key was changed after a write does not show that write's outcome.
+func TestOutcomeNamesItsKey(t *testing.T) {
+	c := startMember(t)
+	b := c.openConsole("tab=keys")
+	delayed := make(chan call, 1)
+	b.set(func(sent call) bool {
+		if sent.path != "/v3/kv/txn" {
+			return false
+		}
+		sent.r = sent.r.Clone(context.Background())
+		delayed <- sent
+		sent.lose()
+		return true
+	})
+	b.press("New key")
+	b.fill("draft-name", "first")
+	b.fill("draft-value", "text")
+	b.press("Save")
+	b.await(says("outcome", "unchanged so far"))
+	b.fill("draft-name", "second")
+	(<-delayed).forward()
+	b.await(says("notice", "first: Saved") + " && !" + says("outcome", "Saved") + " && " + hasDraft("text"))
+	c.expectStored("first", "text", 1)
+	c.expectStored("second", "", 0)
 }
