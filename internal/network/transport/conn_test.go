@@ -34,7 +34,8 @@ func TestPeerRestarts(t *testing.T) {
 		b.Close()
 		a.waitUnreachable(t, 2)
 		eventually(t, "attempts are refused", func() bool {
-			return oserr.Is(a.peer(t, 2).LastErr, syscall.ECONNREFUSED)
+			p := a.peer(t, 2) // while it is connected, the error is that of the previous round
+			return !p.Connected && oserr.Is(p.LastErr, syscall.ECONNREFUSED)
 		})
 		b = start1(t, 2, func(c *Config) {
 			c.Listen = address
