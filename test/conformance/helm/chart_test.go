@@ -79,8 +79,9 @@ func TestChart(t *testing.T) {
 
 // testLifecycle takes a release with the default security through all operations, under writes.
 func testLifecycle(t *testing.T, k *kubelet) {
+	// loseVolumes stops all members at once, after which the TTL of the application's token counts from its login.
 	k.mustHelm("install", "--set", "tls.extraIPs={"+k.addresses()+"}", "-f", writeFile(t, "values.yaml", `
-settings: {bcrypt-cost: 4}
+settings: {bcrypt-cost: 4, auth-token-ttl: 7200}
 auth:
   roles: {app: [{access: readwrite, prefix: /app/}, {access: write, key: /old}]}
   users: {app: {roles: [app]}}`))

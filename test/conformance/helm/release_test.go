@@ -120,8 +120,9 @@ func (k *kubelet) awaitFailure(i, skip int, text string) {
 type application struct {
 	call func(path, token string, request, response any) error
 
-	mu    sync.Mutex
-	acked []string
+	mu      sync.Mutex
+	acked   []string
+	lastErr error
 }
 
 func newApplication(k *kubelet) *application {
@@ -168,11 +169,13 @@ func (a *application) write(t *testing.T, token string) {
 	ctx := t.Context()
 	writer.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
-			if key := fmt.Sprintf("/app/%06d", i); a.put(token, key) == nil {
-				a.mu.Lock()
+			key := fmt.Sprintf("/app/%06d", i)
+			err := a.put(token, key)
+			a.mu.Lock()
+			if a.lastErr = err; err == nil {
 				a.acked = append(a.acked, key)
-				a.mu.Unlock()
 			}
+			a.mu.Unlock()
 			time.Sleep(20 * time.Millisecond)
 		}
 	})
@@ -190,8 +193,10 @@ func (a *application) verify(k *kubelet, n int) {
 	k.wantVoters(n)
 	before := len(a.acknowledged())
 	await(k.t, "a write", func() error {
-		if len(a.acknowledged()) == before {
-			return fmt.Errorf("none was acknowledged after the first %d", before)
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if len(a.acked) == before {
+			return fmt.Errorf("none was acknowledged after the first %d: %v", before, a.lastErr)
 		}
 		return nil
 	})
