@@ -6,6 +6,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 )
 
@@ -48,5 +49,18 @@ func TestEndpointOfUnstartedMember(t *testing.T) {
 		if len(all) != test.rows || !all[0].unstarted || all[len(all)-1].Status != given.Status {
 			t.Errorf("%s: got %d rows, want %d with the endpoint's last", test.name, len(all), test.rows)
 		}
+	}
+}
+
+// TestCountOfUnstartedMembers: neither a second address of a member nor an endpoint that is down counts as a member.
+func TestCountOfUnstartedMembers(t *testing.T) {
+	all := []*memberStatus{{member: &pb.Member{ID: 1}, unstarted: true}, {member: &pb.Member{ID: 2}, unstarted: true}}
+	down := &memberStatus{Endpoint: "10.0.0.2:2379", Error: "connection refused"}
+	for _, given := range []*memberStatus{reachableMember(1, 1), reachableMember(1, 1), down} {
+		all = withEndpoint(all, given, 0)
+	}
+	err := checkResponses(&client.Client{Format: "text"}, all)
+	if len(all) != 3 || err == nil || err.Error() != "1 of 2 members did not respond" {
+		t.Errorf("got %d rows, and %v", len(all), err)
 	}
 }

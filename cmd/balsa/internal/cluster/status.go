@@ -148,11 +148,14 @@ func checkResponses(c *client.Client, all []*memberStatus) error {
 			down = append(down, escape.Line(strings.TrimSpace(m.Name+" "+route)))
 		}
 	}
+	// Before the members have published their URLs, one that is down has a row for its endpoint and one for its ID.
+	listed := slices.DeleteFunc(slices.Clone(all), func(m *memberStatus) bool { return m.member == nil })
+	total := max(cmp.Or(len(listed), len(all)), len(down))
 	if len(down) > 0 && c.Format == "text" { // the text output has the details
-		return fmt.Errorf("%d of %d members did not respond", len(down), len(all))
+		return fmt.Errorf("%d of %d members did not respond", len(down), total)
 	}
 	if len(down) > 0 {
-		return fmt.Errorf("%d of %d members did not respond: %s", len(down), len(all), strings.Join(down, ", "))
+		return fmt.Errorf("%d of %d members did not respond: %s", len(down), total, strings.Join(down, ", "))
 	}
 	return nil
 }
@@ -181,17 +184,19 @@ func (l *locator) discover(ctx context.Context) ([]*memberStatus, error) {
 	return all, nil
 }
 
-// withEndpoint adds the query of a given endpoint to the members of a cluster. If an unstarted member has responded
-// there, the query replaces it, or that member would be listed twice.
+// withEndpoint adds the query of a given endpoint to the members of a cluster. A member that has responded there
+// keeps one row.
 func withEndpoint(all []*memberStatus, given *memberStatus, cluster uint64) []*memberStatus {
 	header := given.Status.GetHeader()
 	i := slices.IndexFunc(all, func(m *memberStatus) bool {
-		return m.unstarted && header.GetClusterId() == cluster && header.GetMemberId() == m.member.ID
+		return m.member != nil && header.GetClusterId() == cluster && header.GetMemberId() == m.member.ID
 	})
 	if i < 0 {
 		return append(all, given)
 	}
-	all[i] = given.as(all[i].member)
+	if all[i].unstarted {
+		all[i] = given.as(all[i].member)
+	}
 	return all
 }
 
