@@ -30,8 +30,8 @@ export class Playback {
 
 	#source;
 
-	/** A task that says to go back, once the user has seen it. The earlier position has no task of its own. */
-	#task = "";
+	/** @type {{text: string, from: number} | null} a task that was shown, and the caption that it goes back to */
+	#task = null;
 
 	/**
 	 * open opens a link. Without a position it plays from the start, and with one it is paused there.
@@ -65,7 +65,7 @@ export class Playback {
 
 	/** The story's task while the user carries it out. It has several steps, and the first one replaces the caption. */
 	get task() {
-		const task = this.#task || taskOf(this.film);
+		const task = this.#task && this.film.caption >= this.#task.from ? this.#task.text : taskOf(this.film);
 		return task === this.film.moment.caption?.text ? "" : task;
 	}
 
@@ -212,8 +212,10 @@ export class Playback {
 	}
 
 	#pause() {
-		const task = taskOf(this.film);
-		if (task.includes("Go back")) this.#task = task;
+		const { captions, moments } = this.film;
+		const text = taskOf(this.film);
+		const words = /Go back to “(.+?)”/.exec(text)?.[1];
+		if (words) this.#task = { text, from: captions.findIndex((i) => moments[i].say.includes(words)) };
 		this.playing = false;
 		this.reading = this.#target = null;
 	}

@@ -61,6 +61,9 @@ const tasks = {
 		/Go back to “three of five”, and play until a write to n(\d) is committed.*start and reconnect n(\d)/,
 		(user, l, f) => {
 			while (!user.frame.caption.text.includes("three of five have")) user.playback.turn(-1);
+			user.playback.turn(-1);
+			assert.equal(user.playback.task, "", "the task is shown before its first step");
+			user.playback.turn(1);
 			user.press(l, "Write");
 			eventually(user, (p) => p.isCommitted("B"));
 			user.press(l, "Kill");
