@@ -79,7 +79,7 @@ func TestChart(t *testing.T) {
 
 // testLifecycle takes a release with the default security through all operations, under writes.
 func testLifecycle(t *testing.T, k *kubelet) {
-	// loseVolumes stops all members at once, after which the TTL of the application's token counts from its login.
+	// The application never logs in again, and a restart can end a token that is older than the TTL.
 	k.mustHelm("install", "--set", "tls.extraIPs={"+k.addresses()+"}", "-f", writeFile(t, "values.yaml", `
 settings: {bcrypt-cost: 4, auth-token-ttl: 7200}
 auth:
