@@ -30,11 +30,15 @@ type unpacked struct {
 
 // forFixtures runs check on each fixture whose name matches a pattern, of 0.7.0 and each later release.
 func forFixtures(t *testing.T, pattern string, check func(*testing.T, unpacked)) {
+	forFixturesSince(t, "0.7.0", pattern, check)
+}
+
+func forFixturesSince(t *testing.T, first, pattern string, check func(*testing.T, unpacked)) {
 	if released.Recording() != "" {
 		t.Skip("internal/dev/released/recorder records the fixtures")
 	}
 	t.Parallel()
-	for _, r := range released.Since(t, "0.7.0") {
+	for _, r := range released.Since(t, first) {
 		found := false
 		for _, f := range r.Fixtures(t) {
 			if matches, _ := filepath.Match(pattern, f.Name); !matches {

@@ -17,7 +17,7 @@ var apidiff = flag.String("apidiff", "", "path of the program apidiff, for TestL
 
 // documented are the packages that the latest release's manual shows, by the directory of their module.
 var documented = map[string][]string{
-	".": {".", "balsatest", "certs", "embed", "etcdtest", "raft", "recording", "server", "sim", "trace",
+	".": {".", "admin", "balsatest", "certs", "embed", "etcdtest", "raft", "recording", "sim", "trace",
 		"transport/memnet", "vfs", "vfs/memfs"},
 	"balsaprom": {"."},
 	"hashicorp": {".", "importer"},
