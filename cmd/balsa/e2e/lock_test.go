@@ -1,8 +1,8 @@
 package e2e
 
 import (
+	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -59,14 +59,20 @@ func TestLocks(t *testing.T) {
 		}
 	})
 
-	t.Run("unfinished background work is a failure", func(t *testing.T) {
-		if runtime.GOOS != "linux" {
-			t.Skip("only Linux finds every orphan")
-		}
-		got := try(t, "", "lock", "left", "--endpoints", d.endpoints(), "--", "sh", "-c", "sleep 60 &")
-		if got.code != 1 || !strings.Contains(got.err, "stopped 1 process") {
+	t.Run("background work continues", func(t *testing.T) {
+		dir := t.TempDir()
+		script := `cd "$0"; (until [ -e released ] || [ ! -d "$0" ]; do sleep 0.05; done; touch done) >/dev/null 2>&1 &`
+		got := try(t, "", "lock", "left", "--endpoints", d.endpoints(), "--", "sh", "-c", script, dir)
+		if got.code != cli.ExitOK || got.err != "" {
 			t.Errorf("%+v", got)
 		}
+		if err := os.WriteFile(filepath.Join(dir, "released"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		await(t, "the background work", func() bool {
+			_, err := os.Stat(filepath.Join(dir, "done"))
+			return err == nil
+		})
 	})
 
 	t.Run("who is interrupted makes way", func(t *testing.T) {

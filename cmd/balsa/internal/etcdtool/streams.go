@@ -93,8 +93,10 @@ func checkElect(in *invocation) error {
 func sessionFailed(expired string) func(*invocation, error) error {
 	return func(in *invocation, err error) error {
 		switch exit, exited := errors.AsType[*cli.CommandExitError](err); {
+		case exited && exit.Signal != 0:
+			return fail(exitCommandKilled, "%s", exit.ToolText())
 		case exited:
-			return fail(exit.Code, "exit status %d", exit.Code)
+			return fail(exit.Code, "%s", exit.ToolText())
 		case errors.Is(err, client.ErrSessionLost):
 			return reword(err, cli.ExitFailure, expired)
 		}

@@ -25,8 +25,9 @@ import (
 
 // The exit codes that only the tools have.
 const (
-	exitBadFeature = 4
-	exitBadArgs    = 128
+	exitBadFeature    = 4
+	exitBadArgs       = 128
+	exitCommandKilled = 255 // a signal has killed the command of lock
 )
 
 // Tool is etcdctl or etcdutl. It changes a global setting of cobra, so it needs the process to itself.

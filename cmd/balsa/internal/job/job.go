@@ -1,4 +1,6 @@
-// Package job runs a command, and stops all processes that it has started: its job.
+// Package job runs a command, and delivers each of the program's signals to it once. If the command's lock is lost or
+// the program dies, it stops the command and all processes that this has started: its job. It leaves alone what a
+// finished command has started.
 //
 // On Unix, the program starts itself again as a supervisor, which is the command's parent. The supervisor stops the job
 // even if the program is killed or suspended. The command stays in the program's process group, so it gets Ctrl-C, and
@@ -12,6 +14,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"syscall"
 	"time"
 )
@@ -21,11 +24,24 @@ type Command struct {
 	Args, Env []string
 	// KillDelay is the time between SIGTERM and SIGKILL.
 	KillDelay time.Duration
-	// Stop has the signal that the program has received. The command gets it too, and may take any time to exit. If the
-	// signal is nil, the whole job is stopped.
-	Stop <-chan os.Signal
-	// Lock is zero for a job without a lock. If such a command exits by itself, its background processes keep running.
+	// Signals has the signals that the program receives. The command may take any time to exit after one.
+	Signals <-chan os.Signal
+	// Stop is closed to stop the whole job.
+	Stop <-chan struct{}
+	// Lock is zero for a job without a lock.
 	Lock Lock
+}
+
+// SignalsMax is the capacity of a channel for Signals. Further signals are dropped while it is full.
+const SignalsMax = 16
+
+// Signals returns the signals to catch for Command.Signals.
+func Signals() []os.Signal {
+	signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT}
+	if !signal.Ignored(syscall.SIGHUP) { // with a handler here, the command would not inherit the effect of nohup
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signals
 }
 
 // Lock is a lock that a job must not outlive.
@@ -40,9 +56,14 @@ type Lock struct {
 
 // Result says how a job has ended.
 type Result struct {
-	Code      int  // if a signal has killed the command, 128 plus the signal's number, as in a shell
-	Expired   bool // the lock's deadline has passed
-	Leftovers int  // the number of processes that were stopped because the command had exited
+	Exit
+	Expired bool // the lock's deadline has passed
+}
+
+// Exit says how a command has ended.
+type Exit struct {
+	Code   int            // if a signal has killed the command, 128 plus the signal's number, as in a shell
+	Signal syscall.Signal // that signal, or zero
 }
 
 // spec is the part of a Command that a supervisor needs.
@@ -67,7 +88,7 @@ type order struct {
 	TTL    time.Duration
 }
 
-// Run runs a command, and waits until its job has ended. It may be called once.
+// Run runs a command, and waits until it has finished, or its job has been stopped. It may be called once.
 func (r *Runner) Run(c Command) (Result, error) {
 	path, err := exec.LookPath(c.Args[0])
 	if err != nil {
@@ -88,13 +109,14 @@ func (r *Runner) Run(c Command) (Result, error) {
 
 func (c Command) sendOrders(orders chan<- order, done <-chan struct{}) {
 	defer close(orders)
-	lost := c.Lock.Lost
+	stop, lost := c.Stop, c.Lock.Lost
 	for {
 		var o order
 		select {
-		case signal := <-c.Stop:
-			o.Signal, _ = signal.(syscall.Signal)
-			o.Stop = o.Signal == 0
+		case received := <-c.Signals:
+			o.Signal = received.(syscall.Signal)
+		case <-stop:
+			o.Stop, stop = true, nil
 		case <-lost:
 			o.Stop, lost = true, nil
 		case deadline := <-c.Lock.Deadlines:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -20,16 +21,23 @@ const daemon = `(setsid sh -c 'trap "" TERM; echo $$; exec sleep 100' &);`
 
 func TestMain(m *testing.M) {
 	proctest.RunMain(func() {
+		if os.Args[1] == "print-signals" {
+			printSignals()
+			return
+		}
 		ttl, _ := time.ParseDuration(os.Args[1])
-		j := newJob("LOCK="+strconv.Itoa(os.Getpid()), daemon+"sleep 100", ttl)
+		j := newJob("LOCK="+strconv.Itoa(os.Getpid()), os.Args[2], ttl)
+		signal.Notify(j.signals, Signals()...)
 		j.run(os.Stdout)
+		fmt.Println("released")
 	})
 	m.Run()
 }
 
 type testJob struct {
 	Command
-	stop      chan os.Signal
+	stop      chan struct{}
+	signals   chan os.Signal
 	lost      chan struct{}
 	deadlines chan time.Time
 
@@ -41,13 +49,13 @@ type testJob struct {
 
 func newJob(variable, script string, ttl time.Duration) *testJob {
 	j := &testJob{
-		stop: make(chan os.Signal, 1), lost: make(chan struct{}), deadlines: make(chan time.Time, 1),
-		ended: make(chan struct{}),
+		stop: make(chan struct{}), lost: make(chan struct{}), deadlines: make(chan time.Time, 1),
+		signals: make(chan os.Signal, 1), ended: make(chan struct{}),
 	}
 	j.deadlines <- time.Now().Add(ttl)
 	j.Command = Command{
 		Args: []string{"sh", "-c", script}, Env: append(os.Environ(), variable), KillDelay: 100 * time.Millisecond,
-		Stop: j.stop, Lock: Lock{Variable: variable, Lost: j.lost, Deadlines: j.deadlines},
+		Signals: j.signals, Stop: j.stop, Lock: Lock{Variable: variable, Lost: j.lost, Deadlines: j.deadlines},
 	}
 	return j
 }
@@ -113,23 +121,22 @@ func (o output) awaitEnd(t *testing.T) {
 }
 
 func TestJobIsStopped(t *testing.T) {
-	const terminated = 128 + int(syscall.SIGTERM)
+	terminated := killedBy(syscall.SIGTERM)
 	for name, test := range map[string]struct {
 		act  func(*testJob)
 		want Result
 	}{
-		"loss":     {func(j *testJob) { close(j.lost) }, Result{Code: terminated}},
-		"canceled": {func(j *testJob) { j.stop <- nil }, Result{Code: terminated}},
-		"expiry":   {func(j *testJob) { j.deadlines <- time.Now() }, Result{Code: terminated, Expired: true}},
-		"SIGTERM":  {func(j *testJob) { j.stop <- syscall.SIGTERM }, Result{Code: terminated, Leftovers: 1}},
+		"loss":     {func(j *testJob) { close(j.lost) }, Result{Exit: terminated}},
+		"canceled": {func(j *testJob) { close(j.stop) }, Result{Exit: terminated}},
+		"expiry":   {func(j *testJob) { j.deadlines <- time.Now() }, Result{Exit: terminated, Expired: true}},
 		"loss after Ctrl-C": {func(j *testJob) {
-			j.stop <- os.Interrupt
-			j.stop <- os.Interrupt // waits until the first has been taken
+			j.signals <- os.Interrupt
+			j.signals <- os.Interrupt // waits until the first has been taken
 			close(j.lost)
-		}, Result{Code: terminated}},
+		}, Result{Exit: terminated}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			j := lockedJob(t, daemon+"exec sleep 100")
+			j := lockedJob(t, "trap '' INT;"+daemon+"exec sleep 100")
 			j.start(t)
 			j.out.number(t)
 			test.act(j)
@@ -138,21 +145,33 @@ func TestJobIsStopped(t *testing.T) {
 	}
 }
 
-func TestLeftoversEndBeforeTheLock(t *testing.T) {
-	j := lockedJob(t, "sleep 100 & exit 7")
-	j.start(t)
-	j.expect(t, Result{Code: 7, Leftovers: 1})
+func killedBy(s syscall.Signal) Exit { return Exit{Code: 128 + int(s), Signal: s} }
+
+func TestBackgroundProcessesOutliveTheCommand(t *testing.T) {
+	for end, want := range map[string]Exit{
+		"exit 0": {}, "exit 143": {Code: 143}, "kill $$": killedBy(syscall.SIGTERM),
+	} {
+		t.Run(end, func(t *testing.T) {
+			j := lockedJob(t, "sleep 100 & echo $!; nohup sleep 100 & echo $!; setsid sleep 100 & echo $!;"+end)
+			j.start(t)
+			pids := []int{j.out.number(t), j.out.number(t), j.out.number(t)}
+			<-j.ended
+			for _, pid := range pids {
+				expectRunning(t, pid)
+			}
+			j.expect(t, Result{Exit: want})
+		})
+	}
 }
 
-func TestLeftoversStayWithoutLock(t *testing.T) {
-	j := lockedJob(t, "sleep 100 >/dev/null & echo $!; exit 255")
-	j.Lock = Lock{}
-	j.start(t)
-	pid := j.out.number(t)
-	j.expect(t, Result{Code: 255})
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+// expectRunning also kills the process.
+func expectRunning(t *testing.T, pid int) {
+	t.Helper()
+	if _, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); err != nil { // a zombie has none
 		t.Errorf("the background process has ended: %v", err)
+		return
 	}
+	syscall.Kill(pid, syscall.SIGKILL)
 }
 
 func TestCommandStaysInProcessGroup(t *testing.T) {
@@ -231,7 +250,7 @@ func TestProgramDies(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			out, w := newOutput(t)
-			cmd := proctest.Self(test.ttl)
+			cmd := proctest.Self(test.ttl, daemon+"sleep 100")
 			cmd.Stdout, cmd.SysProcAttr = w, &syscall.SysProcAttr{Setpgid: true}
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)

@@ -40,18 +40,18 @@ func signalEach(pids []int, signal syscall.Signal) (signaled int) {
 	return signaled
 }
 
-// signalAll signals the processes of a job, and returns their number.
-func (t *tree) signalAll(signal syscall.Signal) int {
+// signalAll signals the processes of a job.
+func (t *tree) signalAll(signal syscall.Signal) {
 	pids, err := t.list()
 	if err != nil {
 		_ = t.command.Signal(signal) // it may have exited
 	}
-	return signalEach(pids, signal)
+	signalEach(pids, signal)
 }
 
-func exitCode(status syscall.WaitStatus) int {
+func exitOf(status syscall.WaitStatus) Exit {
 	if status.Signaled() {
-		return 128 + int(status.Signal())
+		return Exit{Code: 128 + int(status.Signal()), Signal: status.Signal()}
 	}
-	return status.ExitStatus()
+	return Exit{Code: status.ExitStatus()}
 }

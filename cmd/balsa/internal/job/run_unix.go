@@ -17,10 +17,18 @@ import (
 const supervisorName = "job-supervisor"
 
 func init() {
-	if len(os.Args) == 1 && os.Args[0] == supervisorName {
-		runSupervisor(os.Stdin)
-		syscall.Exit(0) // with the race detector, os.Exit would sleep for a second
+	if len(os.Args) != 1 {
+		return
 	}
+	switch os.Args[0] {
+	case supervisorName:
+		runSupervisor(os.Stdin)
+	case witnessName:
+		runWitness(os.Stdin)
+	default:
+		return
+	}
+	syscall.Exit(0) // with the race detector, os.Exit would sleep for a second
 }
 
 // report is the only message of a supervisor.
@@ -125,18 +133,26 @@ func executable() string {
 
 // runSupervisor is the main function of a supervisor.
 func runSupervisor(program io.ReadWriter) {
-	// The program gets these signals too, and decides. The command would inherit the effect of signal.Ignore.
-	signal.Notify(make(chan os.Signal, 1), os.Interrupt, syscall.SIGTERM)
+	signals := make(chan os.Signal, SignalsMax)
+	signal.Notify(signals, Signals()...)
+	w, err := startWitness()
 	decoder, encoder := gob.NewDecoder(program), gob.NewEncoder(program)
 	var s spec
 	if decoder.Decode(&s) != nil {
 		return
 	}
+	if err != nil {
+		encoder.Encode(report{StartError: err.Error()})
+		return
+	}
+	defer w.close()
+	w.awaitReady()
 	t, err := startTree(s.command(os.Stdout, os.Stderr))
 	if err != nil {
 		encoder.Encode(report{StartError: err.Error()})
 		return
 	}
+	relay := startRelay(t, w, signals)
 	// The command has inherited the process group. A SIGKILL or Ctrl-Z for that group must not reach the supervisor.
 	syscall.Setsid()
 	orders := make(chan order)
@@ -150,5 +166,5 @@ func runSupervisor(program io.ReadWriter) {
 			orders <- o
 		}
 	}()
-	encoder.Encode(report{Result: supervise(s, t, orders)})
+	encoder.Encode(report{Result: supervise(s, t, relay, orders)})
 }

@@ -30,7 +30,7 @@ const (
 // tree is the processes of a job, in a job object. Windows kills them if this process dies.
 type tree struct {
 	command *os.Process
-	exited  chan int      // has the command's exit code
+	exited  chan Exit     // of the command
 	gone    chan struct{} // closed when no process is left
 	object  uintptr
 }
@@ -50,7 +50,7 @@ func (runner *Runner) run(s spec, orders <-chan order) (Result, error) {
 		return Result{}, fmt.Errorf("cannot create a job object for the command: %w", err)
 	}
 	defer syscall.CloseHandle(syscall.Handle(object))
-	t := &tree{exited: make(chan int, 1), gone: make(chan struct{}), object: object}
+	t := &tree{exited: make(chan Exit, 1), gone: make(chan struct{}), object: object}
 	var limits uint32
 	if !s.hasLock() {
 		limits = breakawayOK
@@ -64,10 +64,10 @@ func (runner *Runner) run(s spec, orders <-chan order) (Result, error) {
 	}
 	supervised := make(chan struct{})
 	go t.wait(cmd, supervised)
-	r := supervise(s, t, orders)
+	r := supervise(s, t, &relay{}, orders)
 	close(supervised)
 	<-t.gone
-	return r, t.setLimits(limits) // without a lock, background processes may keep running
+	return r, t.setLimits(limits) // the background processes of a finished command keep running
 }
 
 // start keeps the command suspended until it is in the job object. An earlier child would stay outside.
@@ -98,7 +98,7 @@ func (t *tree) start(cmd *exec.Cmd) error {
 func (t *tree) wait(cmd *exec.Cmd, supervised <-chan struct{}) {
 	defer close(t.gone)
 	cmd.Wait() // ProcessState has the result
-	t.exited <- cmd.ProcessState.ExitCode()
+	t.exited <- Exit{Code: cmd.ProcessState.ExitCode()}
 	for t.count() > 0 {
 		select {
 		case <-time.After(killInterval):
@@ -108,11 +108,19 @@ func (t *tree) wait(cmd *exec.Cmd, supervised <-chan struct{}) {
 	}
 }
 
-// signalAll kills the processes, and returns their number. Windows has no SIGTERM.
-func (t *tree) signalAll(syscall.Signal) int {
-	count := t.count()
-	terminateJobObject.Call(t.object, 1)
-	return count
+// signalAll kills the processes. Windows has no SIGTERM.
+func (t *tree) signalAll(syscall.Signal) { terminateJobObject.Call(t.object, 1) }
+
+// relay forwards nothing, because Ctrl-C reaches all processes of the console.
+type relay struct{}
+
+func (*relay) forward(syscall.Signal) {}
+func (*relay) close()                 {}
+
+func (*relay) commandEnded(Exit) <-chan struct{} {
+	finished := make(chan struct{})
+	close(finished)
+	return finished
 }
 
 func (t *tree) count() int {

@@ -5,35 +5,30 @@ import (
 	"time"
 )
 
-const (
-	// leftoverDelay is how long processes may run after the command's exit. A filter such as >(gzip >file) is still
-	// writing then.
-	leftoverDelay = time.Second
-	// killInterval is the pause between two rounds of SIGKILL. A process that starts during a round is missed by it.
-	killInterval = 50 * time.Millisecond
-)
+// killInterval is the pause between two rounds of SIGKILL. A process that starts during a round is missed by it.
+const killInterval = 50 * time.Millisecond
 
-// supervisor decides when the processes of a job get which signal.
+// supervisor decides when a job is stopped.
 type supervisor struct {
 	spec
-	tree *tree
+	tree  *tree
+	relay *relay
 
 	deadline time.Time // of the lock
 	expiry   <-chan time.Time
 
-	isSignaled bool      // the program has received a signal
-	killAt     time.Time // zero until the job is being stopped
-	kill       <-chan time.Time
+	killAt time.Time // zero until the job is being stopped
+	kill   <-chan time.Time
 }
 
-// supervise returns when the job has ended. orders is closed if the program has died.
-func supervise(job spec, t *tree, orders <-chan order) (r Result) {
-	s := &supervisor{spec: job, tree: t}
+// supervise returns when the command has finished, or the job has been stopped. orders is closed if the program has
+// died.
+func supervise(job spec, t *tree, signals *relay, orders <-chan order) (r Result) {
+	s := &supervisor{spec: job, tree: t, relay: signals}
 	if s.hasLock() {
 		s.renew(s.TTL)
 	}
-	var leftovers <-chan time.Time
-	var gone <-chan struct{} // nil until the exit code is known
+	var finished, gone <-chan struct{} // nil until the exit code is known
 	for {
 		select {
 		case o, isOpen := <-orders:
@@ -46,16 +41,13 @@ func supervise(job spec, t *tree, orders <-chan order) (r Result) {
 		case <-s.expiry:
 			r.Expired = true
 			s.stop(s.KillDelay)
-		case r.Code = <-t.exited:
-			// Ctrl-C can kill the command before the order about it arrives.
-			isInterrupted := s.isSignaled || s.isStopping() ||
-				r.Code == 128+int(syscall.SIGINT) || r.Code == 128+int(syscall.SIGTERM)
-			if !s.hasLock() && !isInterrupted {
+		case r.Exit = <-t.exited:
+			finished, gone = signals.commandEnded(r.Exit), t.gone
+		case <-finished:
+			if !s.isStopping() {
 				return r
 			}
-			gone, leftovers = t.gone, time.After(leftoverDelay)
-		case <-leftovers:
-			r.Leftovers = s.stop(s.KillDelay)
+			finished = nil
 		case <-s.kill:
 			t.signalAll(syscall.SIGKILL)
 			s.kill = time.After(killInterval)
@@ -69,13 +61,8 @@ func (s *supervisor) follow(o order) {
 	switch {
 	case o.Stop:
 		s.stop(s.KillDelay)
-	case o.Signal == syscall.SIGINT:
-		// Ctrl-C interrupts the terminal's whole foreground process group, including the command. Many programs treat a
-		// second interrupt as "exit immediately".
-		s.isSignaled = true
 	case o.Signal != 0:
-		s.isSignaled = true
-		_ = s.tree.command.Signal(o.Signal) // it may have exited
+		s.relay.forward(o.Signal)
 	default:
 		s.renew(o.TTL)
 	}
@@ -95,13 +82,13 @@ func (s *supervisor) delayWithoutRenewals() time.Duration {
 
 func (s *supervisor) isStopping() bool { return !s.killAt.IsZero() }
 
-// stop sends SIGTERM, unless it has done so before, and returns to how many processes. SIGKILL follows within delay.
-func (s *supervisor) stop(delay time.Duration) (signaled int) {
+// stop sends SIGTERM, unless it has done so before. SIGKILL follows within delay.
+func (s *supervisor) stop(delay time.Duration) {
 	if !s.isStopping() {
-		signaled = s.tree.signalAll(syscall.SIGTERM)
+		s.relay.close()
+		s.tree.signalAll(syscall.SIGTERM)
 	}
 	if at := time.Now().Add(delay); !s.isStopping() || at.Before(s.killAt) {
 		s.killAt, s.kill = at, time.After(delay)
 	}
-	return signaled
 }

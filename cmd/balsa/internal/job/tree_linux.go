@@ -17,7 +17,7 @@ import (
 // its descendants, whatever their process group or session.
 type tree struct {
 	command *os.Process
-	exited  chan int      // has the command's exit code
+	exited  chan Exit     // of the command
 	gone    chan struct{} // closed when no process is left
 }
 
@@ -28,7 +28,7 @@ func startTree(cmd *exec.Cmd) (*tree, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	t := &tree{command: cmd.Process, exited: make(chan int, 1), gone: make(chan struct{})}
+	t := &tree{command: cmd.Process, exited: make(chan Exit, 1), gone: make(chan struct{})}
 	go t.reap()
 	return t, nil
 }
@@ -43,7 +43,7 @@ func (t *tree) reap() {
 			return
 		}
 		if err == nil && pid == command {
-			t.exited <- exitCode(status)
+			t.exited <- exitOf(status)
 			command = 0 // another process may get its ID
 		}
 	}
@@ -75,6 +75,20 @@ func listProcesses() (all []process, _ error) {
 		}
 	}
 	return all, err
+}
+
+// sessionOf returns -1 if the process has exited.
+func sessionOf(pid int) int {
+	session, _, _ := syscall.RawSyscall(syscall.SYS_GETSID, uintptr(pid), 0, 0)
+	return int(session)
+}
+
+func ignores(pid int, signal syscall.Signal) bool {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // it may have exited
+	_, rest, _ := strings.Cut(string(status), "\nSigIgn:")
+	var mask uint64
+	fmt.Sscanf(rest, "%x", &mask)
+	return mask&(1<<(signal-1)) != 0
 }
 
 // killByVariable kills a job that has lost its supervisor. Only their environment still identifies its processes.

@@ -19,7 +19,7 @@ const pollInterval = time.Second
 // seen. It misses one that loses its parent before the next poll.
 type tree struct {
 	command *os.Process
-	exited  chan int      // has the command's exit code
+	exited  chan Exit     // of the command
 	gone    chan struct{} // closed when no process is left
 
 	mu   sync.Mutex
@@ -30,12 +30,12 @@ func startTree(cmd *exec.Cmd) (*tree, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	t := &tree{command: cmd.Process, exited: make(chan int, 1), gone: make(chan struct{})}
+	t := &tree{command: cmd.Process, exited: make(chan Exit, 1), gone: make(chan struct{})}
 	waited := make(chan struct{})
 	go func() {
 		defer close(waited)
 		cmd.Wait() // ProcessState has the result
-		t.exited <- exitCode(cmd.ProcessState.Sys().(syscall.WaitStatus))
+		t.exited <- exitOf(cmd.ProcessState.Sys().(syscall.WaitStatus))
 	}()
 	go t.poll(waited)
 	return t, nil
@@ -96,6 +96,18 @@ func listProcesses() (all []process, started map[int]string, _ error) {
 	}
 	return all, started, err
 }
+
+// sessionOf returns -1 if the process has exited.
+func sessionOf(pid int) int {
+	session, err := syscall.Getsid(pid)
+	if err != nil {
+		return -1
+	}
+	return session
+}
+
+// ignores returns false: these systems have no portable way to read the signal actions of a process.
+func ignores(int, syscall.Signal) bool { return false }
 
 // killByVariable does nothing: these systems have no portable way to read the environment of a process.
 func killByVariable(string) {}

@@ -9,7 +9,6 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/job"
 	"github.com/balsa-raft/balsa/internal/server/api/concurrency"
-	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
@@ -27,11 +26,13 @@ exit code. Without COMMAND, print the lock's key and hold the lock until Ctrl-C.
 
   balsa lock backup -- tar -czf backup.tgz data
 
+COMMAND receives this command's signals, and has the lock's key and revision in
+ETCD_LOCK_KEY and ETCD_LOCK_REV. What it has started keeps running after it has
+finished.
+
 The lock is lost if its key is deleted, or if no server is reachable for --ttl
 seconds. COMMAND and all processes that it has started then receive SIGTERM, and
-SIGKILL 10 seconds later. They are also stopped if this command is killed, or if
-COMMAND exits and leaves them running, which counts as a failure. Their
-environment has the lock's key and revision in ETCD_LOCK_KEY and ETCD_LOCK_REV.`,
+SIGKILL 10 seconds later. They are also stopped if this command is killed.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 || args[0] == "" {
 				return cli.InputError("usage: balsa %s", lockUsage)
@@ -89,21 +90,15 @@ func runLock(a *cli.App, h *client.Session, name string, runner *job.Runner, com
 	key := fmt.Sprintf("ETCD_LOCK_KEY=%s", got.key())
 	environ := []string{key, fmt.Sprintf("ETCD_LOCK_REV=%d", got.revision)}
 	r, err := a.RunCommand(h.Ctx, runner, command, environ, h.Lock(key))
-	if r.Leftovers > 0 {
-		stopped := fmt.Errorf("stopped %s that the command had left running: let the command wait for its processes, "+
-			"or start them with a service manager", english.Plural(r.Leftovers, "process", "processes"))
-		if err == nil && r.Code == 0 { // an upload in the background is incomplete, so this is no success
-			return stopped
-		}
-		cli.Warnf(a.Stderr, "%v.", stopped)
-	}
 	switch {
+	case err != nil && h.Lost():
+		return fmt.Errorf("%v, and the lock is %w", err, client.ErrSessionLost)
 	case err != nil:
 		return err
 	case h.Lost() || r.Expired:
 		return fmt.Errorf("the lock is %w", client.ErrSessionLost)
 	case r.Code != 0:
-		return &cli.CommandExitError{Code: r.Code}
+		return &cli.CommandExitError{Code: r.Code, Signal: r.Signal}
 	}
 	return nil
 }

@@ -114,13 +114,15 @@ Without KEY, the range comes from ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END.
 				return err
 			}
 			if interactive {
-				return watchInteractive(cmd.Context(), a, c, args, fromEnvironment)
+				return a.UntilSignal(cmd.Context(), func(ctx context.Context) error {
+					return watchInteractive(ctx, a, c, args, fromEnvironment)
+				})
 			}
 			j, err := f.job(args, cmd.ArgsLenAtDash(), fromEnvironment)
 			if err != nil {
 				return err
 			}
-			return runWatch(cmd.Context(), a, c, j, nil)
+			return a.UntilSignal(cmd.Context(), func(ctx context.Context) error { return runWatch(ctx, a, c, j, nil) })
 		},
 	}
 	f.register(cmd.Flags())
@@ -159,8 +161,8 @@ func runWatch(ctx context.Context, a *cli.App, c *client.Client, j *watchJob, pr
 }
 
 func runForEvent(ctx context.Context, a *cli.App, command []string, r *pb.WatchResponse, e *mvccpb.Event) error {
-	if len(command) == 0 {
-		return nil
+	if len(command) == 0 || ctx.Err() != nil {
+		return ctx.Err()
 	}
 	runner := job.NewRunner(a.Stdout, a.Stderr)
 	defer runner.Close()
@@ -170,13 +172,13 @@ func runForEvent(ctx context.Context, a *cli.App, command []string, r *pb.WatchR
 		fmt.Sprintf("ETCD_WATCH_KEY=%q", e.GetKv().GetKey()),
 		fmt.Sprintf("ETCD_WATCH_VALUE=%q", e.GetKv().GetValue()),
 	}, job.Lock{})
-	code := ended.Code
-	if failed := err != nil || code != 0; failed && a.Tool != "" {
-		cli.Linef(a.Stderr, "command %q error (%v)", command, cmp.Or(err, fmt.Errorf("exit status %d", code)))
+	exit := &cli.CommandExitError{Code: ended.Code, Signal: ended.Signal}
+	if failed := err != nil || ended.Code != 0; failed && a.Tool != "" {
+		cli.Linef(a.Stderr, "command %q error (%v)", command, cmp.Or(err, errors.New(exit.ToolText())))
 		return &cli.ToolError{Code: cli.ExitFailure}
 	}
-	if err == nil && code != 0 {
-		err = &cli.CommandExitError{Code: code}
+	if err == nil && ended.Code != 0 {
+		err = exit
 	}
 	if err != nil {
 		return fmt.Errorf("%q: %v", strings.Join(command, " "), err)
