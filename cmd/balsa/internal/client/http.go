@@ -11,10 +11,21 @@ import (
 
 // Get sends one HTTP request without a login, on a connection of its own. It reads at most limit bytes of the body.
 func (c *Client) Get(ctx context.Context, address, path string, limit int64) (*http.Response, []byte, error) {
+	return c.send(ctx, http.MethodGet, address, path, "", limit)
+}
+
+// Post is like Get, with a body. The request has no Accept header.
+func (c *Client) Post(ctx context.Context, address, path, body string, limit int64) (*http.Response, []byte, error) {
+	return c.send(ctx, http.MethodPost, address, path, body, limit)
+}
+
+func (c *Client) send(
+	ctx context.Context, method, address, path, body string, limit int64,
+) (*http.Response, []byte, error) {
 	if !strings.Contains(address, "://") {
 		address = "http://" + address
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address+path, nil)
+	r, err := http.NewRequestWithContext(ctx, method, address+path, strings.NewReader(body))
 	if err != nil {
 		return nil, nil, err
 	}

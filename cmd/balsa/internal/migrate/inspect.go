@@ -25,9 +25,8 @@ type clusterState struct {
 	v2Keys  bool
 	// hasEmptyPassword is set if the check itself logs in with one.
 	hasEmptyPassword bool
-	// openCalls are the values of --auth-open-calls that some member serves without a login, although auth is set.
-	openCalls []string
-	err       error // set if auth, leases or openCalls could not be read
+	openCalls        openCalls
+	err              error // set if auth, leases or openCalls could not be read
 }
 
 // id returns the cluster ID, or zero if no member has responded.
@@ -63,23 +62,24 @@ func inspect(ctx context.Context, c *client.Client) (s clusterState, err error) 
 	})
 	for _, m := range s.members { // their flags and patch releases may differ
 		if m.Status != nil && !m.Learner && !m.Balsa {
-			s.probe(ctx, c, m.Endpoint)
+			s.probe(ctx, c, m)
 		}
 	}
 	return s, nil
 }
 
 // probe adds what a member offers its clients, and Balsa would not.
-func (s *clusterState) probe(ctx context.Context, c *client.Client, endpoint string) {
-	s.v2Keys = s.v2Keys || hasV2Keys(ctx, c, endpoint)
+func (s *clusterState) probe(ctx context.Context, c *client.Client, m cluster.Member) {
+	s.v2Keys = s.v2Keys || hasV2Keys(ctx, c, m.Endpoint)
 	if !s.auth {
 		return
 	}
-	open, err := probeOpenCalls(ctx, c, endpoint)
+	open, err := probeOpenCalls(ctx, c, m.Endpoint)
 	s.err = cmp.Or(s.err, err)
-	open = append(open, s.openCalls...)
-	slices.Sort(open)
-	s.openCalls = slices.Compact(open)
+	s.openCalls.served = union(s.openCalls.served, open)
+	if url, hasTLS := gatewayURL(m); hasTLS {
+		s.openCalls.probeGateway(ctx, c, url)
+	}
 }
 
 func isLeader(m cluster.Member) bool {
