@@ -40,12 +40,19 @@ func TestEtcdctlAcceptsBalsasLines(t *testing.T) {
 		{`echo v | etcdctl put k --lease ""`, "Error: bad lease ID", 128},
 		{`etcdctl get k --print-value-only`, "kept", 0},
 
+		// Signals and commands.
+		{`etcdctl lock l -- sh -c 'kill -9 $$'`, "Error: signal: killed", 255},
+		{`exec etcdctl watch k --rev 1 -- sh -c "trap 'echo quit; exit 0' QUIT; kill -QUIT $$
+			for i in \$(seq 300); do sleep 0.1; done; exit 1"`, "quit\n", 131},
+
 		// An unset variable grants nothing, and trusts nobody.
 		{`etcdctl get k --cacert ""`, "Error: empty string is passed to --cacert", 128},
 		{`echo | etcdctl user add bob --interactive=false`, "password of bob is empty", 1},
 		{`echo | etcdctl user passwd ann --interactive=false`, "Error: empty password", 128},
 		{`etcdctl role add r; etcdctl role grant-permission r read "" --prefix`, "--all-keys", 1},
 		{`etcdctl role grant-permission r read --all-keys`, "Role r updated", 0},
+		{`etcdctl role add all; etcdctl role grant-permission all --from-key read '' &&
+			etcdctl role get all -w json`, `"key":"AA==","range_end":"AA=="`, 0},
 		{`etcdctl make-mirror $AT --prefix ""`, "--prefix is empty", 128},
 	} {
 		cmd := exec.Command("sh", "-c", test.script)

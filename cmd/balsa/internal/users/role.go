@@ -79,7 +79,9 @@ func roleGrantPermissionCommand(a *cli.App) *cobra.Command {
 			if !ok {
 				return cli.InputError("%q: choose read, write or readwrite", args[1])
 			}
-			if len(args) > 2 && args[2] == "" { // with --prefix, an unset variable would grant all keys
+			// With --prefix, an unset variable would grant all keys. etcdctl has no --all-keys, so its scripts keep
+			// --from-key "": a range without an end does not confine a role to its own keys anyway.
+			if len(args) > 2 && args[2] == "" && !(a.Tool != "" && keys.fromKey) {
 				return errEmptyKey
 			}
 			key, end, err := keys.of(args[2:])
