@@ -85,11 +85,14 @@ func (s *State) DetectEtcd(fsys vfs.FS, dataDir string) {
 		s.Err = invalid("%s has both Balsa's data and etcd's, which is in member/: to keep Balsa's, move member/ "+
 			"away; to convert etcd's, move everything else out of the directory", s.Dir)
 	//mutant:false unreadable-etcd-directory-taken-for-empty
-	case s.Kind == Empty && isHidden(errSnap):
+	case s.Kind == Empty && (isHidden(errSnap) || errors.Is(errWAL, fs.ErrPermission)):
+		if !isHidden(errSnap) {
+			errSnap = errWAL
+		}
 		s.Kind = StrayEtcd
-		s.Err = invalid("%s is etcd's data directory, but its db cannot be read: %v; give this user access to all "+
-			"of its files", dataDir, errSnap)
-	case s.Kind == Empty && (hasEtcdWAL || errors.Is(errWAL, fs.ErrPermission)):
+		s.Err = invalid("%s may have a member's data, but its member/ cannot be read: %v; give this user access to "+
+			"all of its files", dataDir, errSnap)
+	case s.Kind == Empty && hasEtcdWAL:
 		s.Kind = StrayEtcd
 		s.Err = invalid("%s is etcd's data directory, but its db cannot be read: put member/snap back, or empty the "+
 			"directory", dataDir)
@@ -130,9 +133,8 @@ func (s *State) detectSwap(fsys vfs.FS, dataDir string) error {
 	case s.BlocksEtcd && HasRun(fsys, s.Dir) && !IsPresent(fsys, fspath.Join(s.Dir, MoveName)):
 		if err := checkPlaceholder(fsys, s.Dir); err != nil {
 			s.Kind, s.Err = Mixed, err
-			return nil
 		}
-		return s.detectPartialEtcdRestore(fsys, dataDir)
+		return nil
 	}
 	return s.detectIncompleteRestore(fsys)
 }

@@ -131,6 +131,14 @@ func createEmpty(fsys vfs.FS, name string) error {
 	return file.Close()
 }
 
+// removeFile is RemoveAll for a name that must not be a directory with files.
+func removeFile(fsys vfs.FS, name string) error {
+	if err := fsys.Remove(name); err != nil {
+		return ioError(err)
+	}
+	return fsys.SyncDir(fspath.Dir(name))
+}
+
 func removeEach(fsys vfs.FS, dir string, names []string) error {
 	for _, name := range names {
 		if err := RemoveAll(fsys, fspath.Join(dir, name)); err != nil {

@@ -37,8 +37,9 @@ const (
 	AppliedPlanName    = "applied-plan" // the plan that has created the directory
 	ClientSnapshotName = "client-snapshot.tmp"
 	fileListName       = "restored-files" // until the first start of a restore
-	// SnapDir has etcd's db, or a placeholder for it. StampName has the placeholder's stamp.
+	// SnapDir has etcd's db, or placeholders. StampName has their stamp.
 	SnapDir, dbName, StampName = "snap", SnapDir + "/db", "placeholder-stamp"
+	snapPlaceholderName        = SnapDir + "/placeholder"
 	// WALPlaceholderName and WALOwnerName are in WALDir.
 	WALPlaceholderName, WALOwnerName = "placeholder.wal", "member-dir"
 	// EtcdFenceName is a directory that keeps etcd from starting if it is among the WAL files. etcd treats it as the

@@ -2,7 +2,6 @@ package datadir
 
 import (
 	"errors"
-	"os"
 	"slices"
 	"strings"
 
@@ -88,27 +87,6 @@ func (s *State) detectIncompleteRestore(fsys vfs.FS) error {
 		s.Dir)
 	s.Err = condition.New(condition.Unusable, cause, replaceOrRestore(), ErrDataDirLost)
 	return nil
-}
-
-// detectPartialEtcdRestore finds what "cp -r" leaves of a restore by etcd's own etcdutl: it cannot write the db to the
-// placeholder's link. Files that are older than the link were there when the member last ran.
-func (s *State) detectPartialEtcdRestore(fsys vfs.FS, dataDir string) error {
-	db := DBPath(dataDir)
-	link, err := os.Lstat(db)
-	if err != nil || !IsPlaceholderLink(db) {
-		return nil
-	}
-	names, err := ListBesidePlaceholder(fsys, fspath.Dir(db))
-	for _, name := range names {
-		file := fspath.Join(fspath.Dir(db), name)
-		info, err := os.Lstat(file)
-		if err == nil && strings.HasSuffix(name, ".snap") && info.ModTime().After(link.ModTime()) {
-			s.Kind = Mixed
-			s.Err = invalid("%s has a part of etcd's data, without its db: to restore that, delete the placeholder "+
-				"%s, and copy it again; to keep Balsa's data, delete %s", s.Dir, db, file)
-		}
-	}
-	return err
 }
 
 func (s *State) rejectPartialCopy(name string) error {

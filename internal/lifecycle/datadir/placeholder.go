@@ -4,24 +4,22 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
-	"os"
+	"slices"
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// A placeholder is a link or a text file at the path of etcd's db. Without it, an etcd that is started there by mistake
-// bootstraps an empty cluster. Earlier releases have given a flat directory one at the path of the db's directory.
+// A placeholder is a text file in a directory of etcd. The one in WALDir keeps an etcd that is started there by mistake
+// from bootstrapping an empty cluster. The one in SnapDir has a stamp, and on request a twin at the path of etcd's db.
+// Earlier releases have given a flat directory one at the path of SnapDir itself. See docs/adr/0039.
 
 const (
 	placeholderStart = "This data directory belongs to Balsa."
 	placeholderText  = placeholderStart + " This file keeps etcd from starting an empty cluster here.\n" +
 		"To return to etcd, see docs/operate/migrate-from-etcd.md.\n"
 	stampPrefix = "This file has no data, and a copy of it is not a backup.\nStamp: "
-
-	// dbBytesMin is one page. Every db of etcd is larger, and every placeholder smaller.
-	dbBytesMin = 4096
 )
 
 // placeholderStamp tells a placeholder from its earlier copies, and from those of other members. Releases up to 0.5.0
@@ -72,35 +70,39 @@ func readStart(fsys vfs.FS, name string) string {
 // IsPlaceholder reports whether a file that starts with this text is a placeholder.
 func IsPlaceholder(start string) bool { return strings.HasPrefix(start, placeholderStart) }
 
-// DBPath returns where a data directory has etcd's db, or its placeholder.
-func DBPath(dataDir string) string { return fspath.Join(Nested(dataDir), dbName) }
-
-// HasEtcdDB reports whether a data directory has the directory of etcd's db, and not only Balsa's placeholder there.
-func HasEtcdDB(fsys vfs.FS, dataDir string) bool {
-	nested := Nested(dataDir)
-	if !isDir(fsys, fspath.Join(nested, SnapDir)) {
-		return false
-	}
-	db := readStart(fsys, DBPath(dataDir))
-	if names, _ := fsys.List(nested); hasMember(names) { // its placeholder may be corrupt
-		info, err := os.Stat(DBPath(dataDir)) // readStart fails for a db that is read-only, or another user's
-		return len(db) >= dbBytesMin || err == nil && info.Size() >= dbBytesMin
-	}
-	return !IsPlaceholder(db)
+func snapPlaceholderPath(dataDir string) string {
+	return fspath.Join(Nested(dataDir), snapPlaceholderName)
 }
 
-// findPlaceholder returns the path of a data directory's placeholder, or "".
+// findPlaceholder returns the path of the placeholder that has a data directory's latest stamp, or "".
 func findPlaceholder(fsys vfs.FS, dataDir string) string {
-	name := fspath.Join(Nested(dataDir), SnapDir)
-	if isDir(fsys, name) {
-		name = DBPath(dataDir)
-	} else if !IsPlaceholder(readStart(fsys, name)) && !IsPresent(fsys, fspath.Join(dataDir, StampName)) {
-		return "" // an application may have a file of its own with this name
-	}
-	if !IsPresent(fsys, name) || HasEtcdDB(fsys, dataDir) {
+	snap := fspath.Join(Nested(dataDir), SnapDir)
+	if !isDir(fsys, snap) {
+		// An application may have a file of its own with this name.
+		isOwn := IsPlaceholder(readStart(fsys, snap)) || IsPresent(fsys, fspath.Join(dataDir, StampName))
+		if isOwn && IsPresent(fsys, snap) {
+			return snap
+		}
 		return ""
 	}
-	return name
+	db, own := DBPath(dataDir), snapPlaceholderPath(dataDir)
+	_, isStamped := parseStamp(readStart(fsys, db))
+	switch {
+	case HasEtcdDB(fsys, dataDir):
+		return ""
+	case !isStamped && IsPresent(fsys, own):
+		return own
+	case IsPresent(fsys, db):
+		return db
+	}
+	return ""
+}
+
+// ListBesidePlaceholder lists SnapDir without the db, and without placeholders.
+func ListBesidePlaceholder(fsys vfs.FS, snapDir string) ([]string, error) {
+	names, err := List(fsys, snapDir)
+	own := patterns{fspath.Base(dbName), fspath.Base(snapPlaceholderName), oldLinks}
+	return slices.DeleteFunc(names, own.match), err
 }
 
 // BlockEtcd creates the files by which deployers recognize a member of etcd, in a member directory that is not flat.
@@ -120,7 +122,7 @@ func BlockEtcd(fsys vfs.FS, dir string) error {
 			return err
 		}
 	}
-	return createInDir(fsys, snap, fspath.Base(dbName), text)
+	return createInDir(fsys, snap, fspath.Base(snapPlaceholderName), text)
 }
 
 // createInDir creates a placeholder and its directory in one step. After a crash, the directory alone would look like
@@ -149,9 +151,10 @@ func lastStamp(fsys vfs.FS, dir string) placeholderStamp {
 	return placeholderStamp{}
 }
 
-// StampPlaceholder makes all copies of a member's placeholder stale, and makes it a link if it can. It creates one that
-// is missing, unless the directory is flat.
-func StampPlaceholder(fsys vfs.FS, dir string) error {
+// StampPlaceholder makes all copies of a member's placeholder stale. It creates one that is missing, unless the
+// directory is flat. Afterwards the path of etcd's db has a placeholder if withDB is set, and otherwise nothing. A db
+// with data always stays.
+func StampPlaceholder(fsys vfs.FS, dir string, withDB bool) error {
 	dataDir := dataDirOf(fsys, dir)
 	if dataDir != dir && !HasEtcdDB(fsys, dataDir) {
 		if err := BlockEtcd(fsys, dir); err != nil {
@@ -169,17 +172,41 @@ func StampPlaceholder(fsys vfs.FS, dir string) error {
 	}
 	s := placeholderStamp{m.Incarnation, last.count + 1}
 	//mutant:later stamp-recorded-before-its-placeholder
-	err = writePlaceholder(fsys, name, s)
+	err = writePlaceholders(fsys, dataDir, name, s.text(), withDB)
 	if err == nil {
 		err = stampFile.Write(fsys, dir, s.body())
 	}
 	return err
 }
 
+// writePlaceholders replaces the placeholder that findPlaceholder has found, and its twin.
+func writePlaceholders(fsys vfs.FS, dataDir, found, text string, withDB bool) error {
+	write := func(name string) error { return WriteFile(fsys, name, strings.NewReader(text)) }
+	if fspath.Base(found) == SnapDir {
+		return write(found)
+	}
+	// First, because it may be stale after a rollback, and counts as soon as the db is gone.
+	err := write(snapPlaceholderPath(dataDir))
+	db := DBPath(dataDir)
+	switch {
+	case err != nil:
+	case withDB:
+		err = write(db)
+	default:
+		err = errors.Join(removeFile(fsys, db), removeFile(fsys, db+".new"))
+	}
+	if err != nil {
+		return err
+	}
+	return removeLinksIn(fsys, fspath.Dir(db))
+}
+
 // checkPlaceholder fails if a member's placeholder was overwritten with an earlier copy, or with another member's.
 func checkPlaceholder(fsys vfs.FS, dir string) error {
-	name := findPlaceholder(fsys, dataDirOf(fsys, dir))
-	if name == "" {
+	dataDir := dataDirOf(fsys, dir)
+	name := findPlaceholder(fsys, dataDir)
+	// Releases up to 0.8.0 stamp only the db, which a copy of the directory may have dropped.
+	if name == "" || name == snapPlaceholderPath(dataDir) && !RanThisRelease(fsys, dir) {
 		return nil
 	}
 	found, isIntact := parseStamp(readStart(fsys, name))
@@ -203,7 +230,7 @@ func HasOwnPlaceholder(fsys vfs.FS, dir string) bool {
 
 // LonePlaceholderError is the error for a server that would bootstrap a cluster beside a placeholder.
 func (s State) LonePlaceholderError() error {
-	return invalid("%s has Balsa's placeholder, but not the member's data. A copy of member/snap/db, or of a member/ "+
+	return invalid("%s has Balsa's placeholder, but not the member's data. A copy of member/snap, or of a member/ "+
 		"from Balsa 0.5.0 or earlier, is not a backup: restore a snapshot or a copy of the whole data directory. To "+
 		"start an empty cluster, delete member/", s.Dir)
 }

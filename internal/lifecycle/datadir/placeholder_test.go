@@ -36,7 +36,7 @@ func TestSwappedPlaceholder(t *testing.T) {
 			placeholderText:                Mixed, // from 0.5.0
 		} {
 			disk := memberWithPlaceholder(t, dir)
-			check(t, StampPlaceholder(disk, dir), StampPlaceholder(disk, dir))
+			check(t, StampPlaceholder(disk, dir, false), StampPlaceholder(disk, dir, false))
 			check(t, WriteFile(disk, findPlaceholder(disk, "data"), strings.NewReader(text)))
 			if s, err := InspectWithEtcd(disk, "data"); s.Kind != want || s.Dir != dir {
 				t.Errorf("%s with %q: got %s in %s, %v", dir, text, s.Kind, s.Dir, err)
@@ -48,7 +48,7 @@ func TestSwappedPlaceholder(t *testing.T) {
 // TestStampAfterPowerFailure: a member never rejects its own placeholder, also if it has to create it again.
 func TestStampAfterPowerFailure(t *testing.T) {
 	for _, dir := range []string{"data", "data/member"} {
-		write := func(d *memfs.FS) { check(t, StampPlaceholder(d, dir)) }
+		write := func(d *memfs.FS) { check(t, StampPlaceholder(d, dir, false)) }
 		disk := memberWithPlaceholder(t, dir)
 		all := crashes.Twice(disk, write, write)
 		write(disk)
@@ -65,7 +65,7 @@ func TestStampAfterPowerFailure(t *testing.T) {
 func TestLostStampOfReplacedMember(t *testing.T) {
 	const dir = "data/member"
 	disk := memberWithPlaceholder(t, dir)
-	check(t, stampFile.Write(disk, dir, placeholderStamp{6, 1}.body()), StampPlaceholder(disk, dir),
+	check(t, stampFile.Write(disk, dir, placeholderStamp{6, 1}.body()), StampPlaceholder(disk, dir, false),
 		stampFile.Remove(disk, dir), checkPlaceholder(disk, dir))
 }
 

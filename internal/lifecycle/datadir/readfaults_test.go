@@ -93,7 +93,7 @@ func TestFailedReadOverwritesNoDB(t *testing.T) {
 		putMember(t, Nested(dir), "", Identity{1, 1, 1})
 		put(t, Nested(dir), "operator"+strings.Repeat(" ", dbBytesMin), dbName)
 		put(t, Nested(dir), placeholderText, path.Join(WALDir, WALPlaceholderName))
-	}, func(fsys vfs.FS, dir string) error { return StampPlaceholder(fsys, Nested(dir)) })
+	}, func(fsys vfs.FS, dir string) error { return StampPlaceholder(fsys, Nested(dir), false) })
 }
 
 func TestFailedReadsOfOperations(t *testing.T) {

@@ -4,8 +4,16 @@ import "github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 
 // stampPlaceholder lets the next start notice if a copy of the placeholder is put back in place of a restore.
 func (r *run) stampPlaceholder() {
-	if err := datadir.StampPlaceholder(r.files, r.filesDir); err != nil {
+	if err := datadir.StampPlaceholder(r.files, r.filesDir, r.PlaceholderDB); err != nil {
 		r.Logger.Warn("failed to write the placeholder for etcd's db; the next start tries again", "error", err)
+	}
+}
+
+// removeOldLinks lets other programs read every file in the data directory.
+func (r *run) removeOldLinks() {
+	if err := datadir.RemoveOldLinks(r.files, r.filesDir); err != nil {
+		r.Logger.Warn("failed to remove an unreadable link from the data directory", "error", err,
+			"advice", "delete it, or copies of the directory may fail")
 	}
 }
 

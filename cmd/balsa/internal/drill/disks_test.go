@@ -12,7 +12,6 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -178,9 +177,6 @@ func copyTree(from, to string) error {
 	return fs.WalkDir(os.DirFS(from), ".", func(name string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return cmp.Or(err, os.MkdirAll(filepath.Join(to, name), 0o700))
-		}
-		if datadir.IsPlaceholderLink(filepath.Join(to, name)) { // nothing can be written to it
-			must(os.Remove(filepath.Join(to, name)))
 		}
 		if target, err := os.Readlink(filepath.Join(from, name)); err == nil {
 			name = filepath.Join(to, name)

@@ -18,7 +18,7 @@ import (
 
 // restoreSettings are the server settings that identify the member and the new cluster.
 var restoreSettings = []string{"name", "data-dir", "wal-dir", "initial-cluster", "initial-cluster-token",
-	"initial-advertise-peer-urls", "store", "config-file"}
+	"initial-advertise-peer-urls", "store", "placeholder-db", "config-file"}
 
 // restoreFlags has the flags of a restore that are not server settings.
 type restoreFlags struct {

@@ -111,8 +111,8 @@ func IsBalsaDir(dir string) bool {
 	return err == nil && !etcddata.IsDir(dir)
 }
 
-// SourceOf returns the data directory for member/snap/db of a Balsa server, or else path. That file holds no data, and
-// the directories of 0.5.0 lack it.
+// SourceOf returns the data directory for member/snap/db of a Balsa server, or else path. That file is missing, or
+// holds no data.
 func SourceOf(path string) string {
 	file, err := filepath.Abs(path)
 	member := filepath.Join(file, "..", "..")
@@ -121,7 +121,7 @@ func SourceOf(path string) string {
 		return dir
 	}
 	isRenamed := file == filepath.Join(member, datadir.SnapDir, "db") && IsBalsaDir(member) // as in member.bak
-	if isRenamed && etcddata.IsPlaceholder(file) {
+	if isRenamed && !datadir.MayHaveKeys(vfs.OS(), file) {
 		return member
 	}
 	return path

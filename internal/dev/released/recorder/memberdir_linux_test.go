@@ -13,7 +13,7 @@ var moved = markers{"!" + moveMarker, "!/identity", "!/store", "/member/identity
 // TestMemberDirectory records what a server has in member/ besides the library's files.
 func TestMemberDirectory(t *testing.T) {
 	t.Parallel()
-	nested := append(markers{"/member/snap/db", "/member/wal/placeholder.wal"}, moved...)
+	nested := append(markers{"/member/snap/placeholder", "/member/wal/placeholder.wal"}, moved...)
 	record(t, "member-directory", "The only member was stopped.", nested, starts{restartTo(nested...)}, func(s *scene) {
 		s.bootstrap("", m0)
 		s.stop(m0)

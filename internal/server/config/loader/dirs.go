@@ -18,7 +18,7 @@ const defaultDirSuffix = ".balsa"
 
 // Dirs returns --data-dir and --wal-dir.
 func (c *Server) Dirs() memberdir.Dirs {
-	return memberdir.Dirs{FS: vfs.OS(), Data: c.Dir, WAL: c.WALDir}
+	return memberdir.Dirs{FS: vfs.OS(), Data: c.Dir, WAL: c.WALDir, PlaceholderDB: c.PlaceholderDB}
 }
 
 // defaultDataDir sets the data directory if no setting does.

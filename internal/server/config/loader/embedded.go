@@ -46,6 +46,14 @@ func (r *loadResult) disableListeners(flags map[string]string) {
 	}
 }
 
+// keepPlaceholderDB changes a default, because applications detect a first start by member/snap/db.
+func (r *loadResult) keepPlaceholderDB() {
+	if g := r.values["placeholder-db"]; g.origin == fromDefault {
+		g.value = "true"
+		r.values["placeholder-db"] = g
+	}
+}
+
 // anchorFiles makes the paths of files absolute, because an application may change its working directory.
 func (r *loadResult) anchorFiles() {
 	for name, g := range r.values {

@@ -73,6 +73,7 @@ func loadWith(in Input, compare func(*loadResult)) *loadResult {
 		r.settings.etcdDirs = findEtcdDirs(r.values, r.values, in.getenv, true)
 		r.disableListeners(in.Flags)
 		r.anchorFiles()
+		r.keepPlaceholderDB()
 	}
 	if path != "" && len(file) == 0 && len(r.errs) == 0 { // a failed export leaves an empty file
 		r.warnings = append(r.warnings, fmt.Sprintf("--config-file %s sets nothing", path))

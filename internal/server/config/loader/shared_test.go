@@ -21,7 +21,7 @@ var ownSettings = map[string]string{
 		self-signed-cert-validity host-whitelist`,
 	"the handshakes test it": `peer-cert-file peer-key-file peer-client-cert-file peer-client-key-file peer-server-name
 		peer-client-cert-auth peer-auto-tls`,
-	"it depends on the host": `data-dir fallback-data-dir wal-dir
+	"it depends on the host": `data-dir fallback-data-dir wal-dir placeholder-db
 		store memory store-cache-bytes max-client-answer-bytes scrub-interval
 		audit-log-bytes grpc-keepalive-interval grpc-keepalive-timeout leader-priority replica auto-reroute
 		shutdown-quorum-wait`,

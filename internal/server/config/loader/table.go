@@ -53,6 +53,8 @@ var groups = []group{
 			onOverride(harmless), // see chooseDataDir
 		textSetting("wal-dir", "", "directory for the WAL, usually on its own disk (default: member/wal in --data-dir)",
 			func(c *Server) *string { return &c.WALDir }),
+		boolSetting("placeholder-db", "keep a file without data at member/snap/db, for k0s; a job that copies it as a "+
+			"backup then succeeds", func(c *Server) *bool { return &c.PlaceholderDB }).onOverride(harmless),
 		choiceSetting("store", "disk", "storage engine for the keys: disk or memory", []string{"disk", "memory"},
 			func(c *Server, word string) { c.OnDisk = word == "disk" }).onOverride(harmless),
 		boolSetting("unsafe-no-fsync", "disable fsync, for tests only: a crash of the host loses acknowledged writes",

@@ -20,6 +20,7 @@ type Settings struct {
 	// Dir is the data directory. The member's own files may be in a subdirectory: see member.Config.MemberDir.
 	Dir           string
 	WALDir        string // --wal-dir
+	PlaceholderDB bool   // member/snap/db exists
 	OnDisk        bool   // Deps.OpenStore is set
 	UnsafeNoFsync bool   `shared:"unsafe-no-fsync"`
 

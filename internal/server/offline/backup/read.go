@@ -59,10 +59,10 @@ func Read(path string, o Options) (*kv.Store, Info, error) {
 func read(path string, o Options) (*kv.Store, Info, error) {
 	at, err := os.Stat(path)
 	switch {
-	case (err != nil || at.Mode().IsRegular()) && etcddata.IsPlaceholder(path): // a copy of its link has no target
-		return nil, Info{}, errPlaceholder
 	case err != nil:
 		return nil, Info{}, err
+	case at.Mode().IsRegular() && etcddata.IsPlaceholder(path):
+		return nil, Info{}, errPlaceholder
 	case !at.IsDir():
 		if err := appdata.CheckFile(path); err != nil {
 			return nil, Info{}, err

@@ -29,9 +29,6 @@ func IsDir(dataDir string) bool { return datadir.HasEtcdDB(vfs.OS(), dataDir) }
 
 // IsPlaceholder reports whether a file is what Balsa has in place of etcd's db.
 func IsPlaceholder(path string) bool {
-	if datadir.IsPlaceholderLink(path) {
-		return true
-	}
 	f, err := os.Open(path)
 	if err != nil {
 		return false

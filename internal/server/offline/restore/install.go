@@ -34,7 +34,7 @@ func run(ctx context.Context, config node.Config, o Options, load source) (Resul
 	if o.Staged {
 		return build(ctx, config, o, load)
 	}
-	dirs := memberdir.Dirs{FS: vfs.OS(), Data: config.Dir, WAL: o.WALDir}
+	dirs := memberdir.Dirs{FS: vfs.OS(), Data: config.Dir, WAL: o.WALDir, PlaceholderDB: o.PlaceholderDB}
 	dir, err := datadir.MemberDir(dirs.FS, dirs.Data)
 	if errors.As(err, new(*os.PathError)) { // says more than "not empty", as in "not a directory"
 		return Result{}, err
@@ -88,7 +88,7 @@ func Install(dirs memberdir.Dirs, dir, built string) error {
 	if err := in.Finish(); err != nil {
 		return err
 	}
-	return datadir.StampPlaceholder(in.FS, dir)
+	return datadir.StampPlaceholder(in.FS, dir, dirs.PlaceholderDB)
 }
 
 // markStarted marks the directory as being restored, and removes what an earlier attempt has left.

@@ -57,6 +57,8 @@ type Options struct {
 	Named bool
 	// WALDir is the server's --wal-dir. It must not have a WAL.
 	WALDir string
+	// PlaceholderDB is the server's --placeholder-db.
+	PlaceholderDB bool
 	// Staged means that config.Dir is the caller's own temporary directory, which the caller installs.
 	Staged bool
 

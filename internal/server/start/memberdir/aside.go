@@ -18,6 +18,8 @@ func (d Dirs) SetAsideSwapped(s datadir.State) (name string, err error) {
 	err = inOrder(
 		func() error { return d.checkWALFree(s.Dir, fspath.Join(s.Dir, datadir.WALDir)) },
 		func() error { return datadir.MoveOverwritten(d.FS, s.Dir, d.Data) },
+		// The restore has not overwritten the old member's db, which would count as another member's.
+		func() error { return datadir.StampPlaceholder(d.FS, s.Dir, d.PlaceholderDB) },
 		func() error { return datadir.Rename(d.FS, d.flat(datadir.PartialName), d.flat(name)) })
 	if err != nil {
 		return "", fmt.Errorf("move the old files in %s aside: %w; the next start resumes the move", s.Dir, err)

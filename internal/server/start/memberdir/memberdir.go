@@ -15,6 +15,8 @@ type Dirs struct {
 	FS   vfs.FS // symbolic links are read and created with package os instead
 	Data string // --data-dir
 	WAL  string // --wal-dir, or empty
+
+	PlaceholderDB bool // --placeholder-db
 }
 
 func (d Dirs) flat(name string) string   { return fspath.Join(d.Data, name) }

@@ -129,9 +129,9 @@ func TestMoveIsKilled(t *testing.T) {
 				putMember(t, files, d.Data, 1, append(dataFiles, datadir.MoveName)...)
 				placeholder := strings.NewReader("This data directory belongs to Balsa.")
 				check(t, files.MkdirAll(d.nested("")), datadir.WriteFile(files, d.nested("snap"), placeholder),
-					datadir.StampPlaceholder(files, d.Data))
+					datadir.StampPlaceholder(files, d.Data, false))
 				d.Move()
-				if !datadir.IsPresent(d.FS, d.flat("identity")) && !datadir.IsPresent(d.FS, d.nested("snap/db")) {
+				if !datadir.IsPresent(d.FS, d.flat("identity")) && !datadir.IsPresent(d.FS, d.nested("snap")) {
 					t.Fatal("an older release would find an empty directory")
 				}
 				if !datadir.IsPresent(d.FS, d.nested("snap")) &&
@@ -192,7 +192,7 @@ func swap(t *testing.T, d Dirs, names ...string) {
 	putMember(t, files, d.Data, 1, dataFiles...)
 	putMember(t, files, d.nested(""), 2, names...)
 	check(t, datadir.Origin{Kind: datadir.FromBackup}.Write(files, d.nested(""), 1),
-		datadir.StampPlaceholder(files, d.nested("")))
+		datadir.StampPlaceholder(files, d.nested(""), false))
 }
 
 func TestSetAsideIsKilled(t *testing.T) {
@@ -227,7 +227,7 @@ func TestRestoreOnVolumeIsNoSwap(t *testing.T) {
 	check(t, os.Symlink(t.TempDir(), d.flat("store")), files.MkdirAll(d.nested("")), d.Link(d.nested("")))
 	putMember(t, files, d.nested(""), 2, "store/store-1/1.sst")
 	check(t, datadir.Origin{Kind: datadir.FromBackup}.Write(files, d.nested(""), 1),
-		datadir.StampPlaceholder(files, d.nested("")))
+		datadir.StampPlaceholder(files, d.nested(""), false))
 	if settle(t, d); !datadir.IsPresent(d.FS, d.flat("store/store-1")) {
 		t.Error("the store has left its volume")
 	}

@@ -167,7 +167,7 @@ func (d Dirs) stamp() error {
 	if !datadir.IsPresent(d.FS, d.nested(datadir.IdentityName)) { // the marker was in an empty directory
 		return nil
 	}
-	return datadir.StampPlaceholder(d.FS, d.nested(""))
+	return datadir.StampPlaceholder(d.FS, d.nested(""), d.PlaceholderDB)
 }
 
 // removeFlatFiles leaves nothing beside the member directory: deployers take only an empty directory for a new one.

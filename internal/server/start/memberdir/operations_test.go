@@ -128,7 +128,7 @@ var flatMember = []string{"data is 1", "data/wal/wal-1", "data/snapshots/snap-1"
 func TestMoveScenarios(t *testing.T) {
 	long.Sweep(t)
 	moved := []string{
-		"data/member/identity", "no data/identity", "no data/move-to-member", "data/member/snap/db",
+		"data/member/identity", "no data/identity", "no data/move-to-member", "data/member/snap/placeholder",
 		"data/member/placeholder-stamp", "no data/placeholder-stamp",
 	}
 	rest := with(moved, "data/snapshots/snap-1 => data/member/snapshots/snap-1",

@@ -155,6 +155,7 @@ func (l layout) finishRollback(in datadir.Install, old string) error {
 			return l.rollbackFailed(err)
 		}
 	}
+	_ = datadir.RemoveOldLinks(fsys, datadir.Nested(l.dir)) // etcd starts with them too
 	return l.removeWork()
 }
 
