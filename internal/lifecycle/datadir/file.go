@@ -119,6 +119,11 @@ func (f *File) Write(fsys vfs.FS, dir string, body []byte) error {
 
 // WriteFile creates or replaces a file atomically: write to a temporary file, fsync, rename, fsync the directory.
 func WriteFile(fsys vfs.FS, name string, content io.Reader) error {
+	return writeFile(fsys, name, func(string) io.Reader { return content })
+}
+
+// writeFile is WriteFile for content that depends on the temporary file.
+func writeFile(fsys vfs.FS, name string, content func(temp string) io.Reader) error {
 	temp := name + ".new"
 	if err := fsys.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -127,7 +132,7 @@ func WriteFile(fsys vfs.FS, name string, content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(io.NewOffsetWriter(f, 0), content)
+	_, err = io.Copy(io.NewOffsetWriter(f, 0), content(temp))
 	if err == nil {
 		//mutant:skip marker-file-not-synced
 		err = f.Sync()

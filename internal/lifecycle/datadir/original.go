@@ -3,17 +3,35 @@ package datadir
 import (
 	"bytes"
 	"encoding/binary"
+	"io"
 
 	"github.com/balsa-raft/balsa/internal/base/osfile"
+	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 // A copy of a data directory lacks what the member has written since, and nothing in its log shows that. So a server
-// records the inode number and the change time of the epoch file, which no program can copy. A snapshot of the whole
-// volume keeps both, and so counts as the original.
+// records what no program can copy, and what chown, chmod and touch do not change: inode numbers, and the birth time of
+// the epoch file. A snapshot of the whole volume keeps them, and so counts as the original.
 
-// originalFile has the inode number and the change time in nanoseconds, u64 each.
-var originalFile = File{Name: originalName, Noun: "a record of the original", Magic: "BALSAOG1", BodyBytes: 16}
+var (
+	// originalFile has the fields of fingerprint, u64 each.
+	originalFile = File{Name: originalName, Noun: "a record of the original", Magic: "BALSAOG2", BodyBytes: 40}
+	// originalFileV1 is written by 0.8.0, and has the first two of them.
+	originalFileV1 = File{Name: originalName, Noun: originalFile.Noun, Magic: "BALSAOG1", BodyBytes: 16}
+)
+
+// fingerprint tells a directory from its copies. Times are in nanoseconds, and a zero is unknown.
+type fingerprint struct {
+	// Of the epoch file, which each start replaces.
+	inode         uint64
+	changed, born int64
+
+	dirInode uint64 // a copy that is made of hard links differs only in this
+	// recordInode is that of originalFile, which each stop replaces too. A copy of the running member that is later
+	// written over its files differs only in this.
+	recordInode uint64
+}
 
 // Provenance says whether a directory is the one in which its member has last run.
 type Provenance int
@@ -22,39 +40,75 @@ type Provenance int
 const (
 	MayBeCopy  Provenance = iota // there is no record, or it cannot be checked
 	IsOriginal                   // or a snapshot of its volume
-	IsCopy                       // or the owner or the mode of its files has changed
+	IsCopy
 )
 
 // MarkOriginal is called after a start has written the epoch, if the directory was the original or has caught up with a
-// leader. It does nothing if the file system has no change times.
+// leader, and again when the original stops. It does nothing if the file system has no change times.
 func MarkOriginal(fsys vfs.FS, dir string) error {
-	body := describeEpochFile(dir)
-	if body == nil || !IsPresent(fsys, EpochPath(dir)) {
+	f, ok := fingerprintOf(dir)
+	if !ok || !IsPresent(fsys, EpochPath(dir)) {
 		return nil
 	}
-	return originalFile.Write(fsys, dir, body)
+	return writeFile(fsys, fspath.Join(dir, originalName), func(temp string) io.Reader {
+		f.recordInode, _, _ = osfile.Inode(temp)
+		return bytes.NewReader(originalFile.Encode(f.body()))
+	})
 }
 
 // ProvenanceOf compares a directory with what MarkOriginal has recorded.
 func ProvenanceOf(fsys vfs.FS, dir string) Provenance {
-	found := describeEpochFile(dir)
-	if found == nil {
+	found, ok := fingerprintOf(dir)
+	if !ok {
 		return MayBeCopy
 	}
-	switch recorded, err := originalFile.Read(fsys, dir); {
-	case err != nil:
+	body, err := originalFile.Read(fsys, dir)
+	if err != nil {
+		body, err = originalFileV1.Read(fsys, dir)
+	}
+	if err != nil {
 		return MayBeCopy
-	//mutant:true copy-counts-as-the-original
-	case bytes.Equal(recorded, found):
+	}
+	return found.compare(parseFingerprint(body))
+}
+
+func (f fingerprint) compare(recorded fingerprint) Provenance {
+	differs := func(found, recorded uint64) bool { return found != 0 && recorded != 0 && found != recorded }
+	switch {
+	//mutant:false copy-counts-as-the-original
+	case f.inode != recorded.inode || differs(f.dirInode, recorded.dirInode) ||
+		differs(f.recordInode, recorded.recordInode):
+		return IsCopy
+	case f.changed == recorded.changed:
+		return IsOriginal
+	case f.born == 0: // a chown looks like a copy that has got the inode numbers of the deleted original
+		return MayBeCopy
+	// A file that was born before the record was made is the recorded one: two files cannot share an inode.
+	case f.born == recorded.born, recorded.born == 0 && f.born <= recorded.changed:
 		return IsOriginal
 	}
 	return IsCopy
 }
 
-func describeEpochFile(dir string) []byte {
-	inode, changed, ok := osfile.Inode(EpochPath(dir))
-	if !ok {
-		return nil
+func fingerprintOf(dir string) (f fingerprint, ok bool) {
+	f.inode, f.changed, ok = osfile.Inode(EpochPath(dir))
+	f.born = osfile.BirthTime(EpochPath(dir))
+	f.dirInode, _, _ = osfile.Inode(dir)
+	f.recordInode, _, _ = osfile.Inode(fspath.Join(dir, originalName))
+	return f, ok
+}
+
+func (f fingerprint) body() (b []byte) {
+	for _, field := range []uint64{f.inode, uint64(f.changed), uint64(f.born), f.dirInode, f.recordInode} {
+		b = binary.LittleEndian.AppendUint64(b, field)
 	}
-	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, inode), uint64(changed))
+	return b
+}
+
+// parseFingerprint leaves the fields zero that the body lacks.
+func parseFingerprint(body []byte) fingerprint {
+	padded := make([]byte, originalFile.BodyBytes)
+	copy(padded, body)
+	field := func(i int) uint64 { return binary.LittleEndian.Uint64(padded[8*i:]) }
+	return fingerprint{field(0), int64(field(1)), int64(field(2)), field(3), field(4)}
 }

@@ -20,7 +20,17 @@ func (r *run) removeOldLinks() {
 // stampAtStop makes the copies stale that were taken while the member ran. It keeps a placeholder that was swapped
 // meanwhile, which the next start has to see.
 func (s *Server) stampAtStop() {
-	if s.member.Node.Err() == nil && datadir.HasOwnPlaceholder(s.run.files, s.run.filesDir) {
-		s.run.stampPlaceholder()
+	if s.member.Node.Err() != nil {
+		return
+	}
+	r := s.run
+	if datadir.HasOwnPlaceholder(r.files, r.filesDir) {
+		r.stampPlaceholder()
+	}
+	if datadir.ProvenanceOf(r.files, r.filesDir) != datadir.IsOriginal {
+		return
+	}
+	if err := datadir.MarkOriginal(r.files, r.filesDir); err != nil {
+		r.Logger.Warn("failed to renew the record of the original data directory; the last one stays", "error", err)
 	}
 }
