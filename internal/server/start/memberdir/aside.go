@@ -18,13 +18,21 @@ func (d Dirs) SetAsideSwapped(s datadir.State) (name string, err error) {
 	err = inOrder(
 		func() error { return d.checkWALFree(s.Dir, fspath.Join(s.Dir, datadir.WALDir)) },
 		func() error { return datadir.MoveOverwritten(d.FS, s.Dir, d.Data) },
-		// The restore has not overwritten the old member's db, which would count as another member's.
-		func() error { return datadir.StampPlaceholder(d.FS, s.Dir, d.PlaceholderDB) },
+		func() error { return d.replaceOldDB(s.Dir) },
 		func() error { return datadir.Rename(d.FS, d.flat(datadir.PartialName), d.flat(name)) })
 	if err != nil {
 		return "", fmt.Errorf("move the old files in %s aside: %w; the next start resumes the move", s.Dir, err)
 	}
 	return name, nil
+}
+
+// replaceOldDB keeps the restored member in dir from rejecting the old member's placeholder, which the copy of a
+// restore without one has not overwritten.
+func (d Dirs) replaceOldDB(dir string) error {
+	if has, err := datadir.Exists(d.FS, datadir.DBPath(d.Data)); !has {
+		return err
+	}
+	return datadir.StampPlaceholder(d.FS, dir, d.PlaceholderDB)
 }
 
 // SetAsideFlat makes way for a restore that was swapped into a flat directory. It returns where the old files are.
