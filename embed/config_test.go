@@ -112,3 +112,13 @@ func TestMembershipOfASoleMember(t *testing.T) {
 		t.Errorf("members: %v, %v", list, err)
 	}
 }
+
+// TestPlaceholderDB: applications detect a first start by etcd's db.
+func TestPlaceholderDB(t *testing.T) {
+	for want, c := range map[bool]Config{true: single(t), false: single(t, "placeholder-db=false")} {
+		run(t, c)
+		if _, err := os.Stat(filepath.Join(c.Settings["data-dir"], "member", "snap", "db")); (err == nil) != want {
+			t.Errorf("with %v: got %v", c.Settings, err)
+		}
+	}
+}

@@ -72,7 +72,7 @@ func (r runbook) restore(from, to string, more ...string) {
 		"--initial-advertise-peer-urls", r.Peer}, more...)...)
 }
 
-const looksLikeEtcd = `[ "$(ls -A m0)" = member ]; [ -f m0/member/snap/db ]; [ -f m0/member/wal/*.wal ]`
+const looksLikeEtcd = `[ "$(ls -A m0)" = member ]; [ -d m0/member/snap ]; [ -f m0/member/wal/*.wal ]`
 
 func TestMemberDirIsTheMember(t *testing.T) {
 	r := newRunbook(t)
@@ -91,27 +91,55 @@ func TestMemberDirIsTheMember(t *testing.T) {
 
 func TestPlaceholderIsNoBackup(t *testing.T) {
 	r := newRunbook(t)
+	r.Args = append(r.Args, "--placeholder-db=true")
 	r.run("", "a")
 	r.start(t)
 	r.awaitReady(t)
-	r.sh("if cp m0/member/snap/db empty; then exit 1; fi; cp -P m0/member/snap/db copy")
+	r.sh("cp m0/member/snap/db copy")
 	noError(t, r.Stop())
 	if got := try(t, "", "snapshot", "status", r.path("copy")); !strings.Contains(got.err, "has no data") {
 		t.Errorf("the status of a placeholder: %+v", got)
 	}
-	r.sh("if cp m0/member/snap/db empty; then exit 1; fi; cp -P copy m0/member/snap/db")
+	r.Args = append(r.Args, "--placeholder-db=false")
+	r.run("a", "a")
+	r.sh("[ ! -e m0/member/snap/db ]; cp -r m0/member/snap snap; cp copy m0/member/snap/db")
 	r.fails(cli.ExitInput, "nothing was restored")
 	if got := try(t, "", "snapshot", "status", r.Dir); !strings.Contains(got.err, "nothing was restored") {
 		t.Errorf("the status of its directory: %+v", got)
 	}
-	r.sh("rm m0/member/snap/db; cp a.db m0/member/snap/db")
+	r.sh("cp a.db m0/member/snap/db")
 	r.fails(cli.ExitInput, "a db of etcd")
-	r.sh("rm m0/member/snap/db")
+	r.sh("cmp a.db m0/member/snap/db; rm m0/member/snap/db")
 	r.run("a", "b")
-	r.sh(looksLikeEtcd + "; rm -r m0; mkdir -p m0/member/snap; cp -P copy m0/member/snap/db")
+	r.sh(looksLikeEtcd + "; cp -r snap m0/member")
+	r.fails(cli.ExitInput, "nothing was restored")
+	r.sh("rm -r m0/member/*; cp -r snap m0/member")
+	r.fails(cli.ExitInput, "not the member's data")
+	r.sh("rm m0/member/snap/*; cp copy m0/member/snap/db")
 	r.fails(cli.ExitInput, "not the member's data")
 	r.sh("mv m0/member/snap m0/member/wal; mv m0/member/wal/db m0/member/wal/placeholder.wal")
 	r.fails(cli.ExitInput, "not the member's data")
+}
+
+// TestEveryPathIsOrdinary: programs that follow links, or that read or chown each path, succeed on a data directory.
+func TestEveryPathIsOrdinary(t *testing.T) {
+	r := newRunbook(t)
+	const copyAll = `[ -z "$(find m0 ! -type d ! -type f -o ! -perm -600 -o -name '*[!a-zA-Z0-9._-]*')" ]
+		find m0 -exec chown "$(id -u)" {} +; cp -rL m0 copy; rm -r m0; mv copy m0; find m0 -type d -empty -delete
+		`
+	const hasNoDB = "[ -d m0/member/snap ]; [ ! -e m0/member/snap/db ]"
+	r.run("", "a")
+	r.sh(copyAll + hasNoDB)
+	r.Args = append(r.Args, "--placeholder-db=true")
+	r.run("a", "b")
+	r.sh(copyAll + "[ -f m0/member/snap/db ]")
+	r.restore("a.db", "with", "--placeholder-db")
+	r.restore("a.db", "new")
+	r.sh("[ -f with/member/snap/db ]; cp -r new/. m0")
+	r.run("a", "c")
+	r.sh(copyAll + "[ -f m0/member/snap/db ]; rm -r m0; mv new m0;" + copyAll + hasNoDB)
+	r.Args = append(r.Args, "--placeholder-db=false")
+	r.run("a", "d")
 }
 
 // TestRestoreCopiedOverMember: kwok restores with "docker cp".
@@ -132,8 +160,6 @@ func TestRestoreCopiedOverMember(t *testing.T) {
 	r.sh("rm m0/member/restored-files")
 	r.run("d", "e")
 
-	r.sh("touch -t 209901010000 m0/member/snap/0000000000000001-0000000000000001.snap")
-	r.fails(cli.ExitInput, "a part of etcd's data")
 	r.sh("rm -r m0 new/member/snapshots new/member/restored-files; mv new m0")
 	r.fails(22, "without its snapshot")
 }

@@ -79,6 +79,9 @@ func matches(dir, pattern string) []string {
 		return nil
 	}
 	flat, _ := filepath.Glob(filepath.Join(dir, pattern))
+	if pattern == "/"+db && flat == nil { // releases up to 0.8.0 have recorded their placeholder under this name
+		flat, _ = filepath.Glob(filepath.Join(dir, "member/snap/placeholder"))
+	}
 	if strings.HasPrefix(pattern, "/") {
 		return flat
 	}

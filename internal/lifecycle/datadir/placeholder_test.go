@@ -14,7 +14,7 @@ func memberWithPlaceholder(t *testing.T, dir string) *memfs.FS {
 	check(t, disk.MkdirAll(dir))
 	_, err := Open(disk, dir, Identity{1, 1, 7})
 	_, errEpoch := NextEpoch(disk, dir, 1)
-	check(t, err, errEpoch)
+	check(t, err, errEpoch, RecordRelease(disk, dir))
 	if IsNested(disk, dir) {
 		check(t, BlockEtcd(disk, dir))
 	} else { // as earlier releases have created it
@@ -45,15 +45,48 @@ func TestSwappedPlaceholder(t *testing.T) {
 	}
 }
 
-// TestStampAfterPowerFailure: a member never rejects its own placeholder, also if it has to create it again.
+// TestPlaceholderPutBack: the stamp also counts in a db that the member does not keep, or that it keeps on request.
+func TestPlaceholderPutBack(t *testing.T) {
+	const dir = "data/member"
+	for _, withDB := range []bool{false, true} {
+		disk := memberWithPlaceholder(t, dir)
+		check(t, StampPlaceholder(disk, dir, true))
+		old := readStart(disk, DBPath("data"))
+		check(t, StampPlaceholder(disk, dir, withDB))
+		if IsPresent(disk, DBPath("data")) != withDB || !HasOnlyOwnFiles(disk, "data") {
+			t.Errorf("with the db %t: got the opposite, or a foreign file", withDB)
+		}
+		check(t, WriteFile(disk, DBPath("data"), strings.NewReader(old)))
+		if s, err := InspectWithEtcd(disk, "data"); s.Kind != Mixed {
+			t.Errorf("with the db %t: got %s, %v", withDB, s.Kind, err)
+		}
+	}
+}
+
+// TestPlaceholderAfterRollback: an earlier release has stamped only the db, which a copy may then lack.
+func TestPlaceholderAfterRollback(t *testing.T) {
+	const dir = "data/member"
+	disk, later := memberWithPlaceholder(t, dir), placeholderStamp{7, 2}
+	check(t, StampPlaceholder(disk, dir, false))
+	_, err := NextEpoch(disk, dir, 1)
+	check(t, err, stampFile.Write(disk, dir, later.body()), checkPlaceholder(disk, dir))
+	check(t, WriteFile(disk, DBPath("data"), strings.NewReader(later.text())), RecordRelease(disk, dir))
+	for _, crashed := range crashes.During(disk, func(d *memfs.FS) { check(t, StampPlaceholder(d, dir, false)) }) {
+		check(t, checkPlaceholder(crashed, dir))
+	}
+}
+
+// TestStampAfterPowerFailure: a member never rejects its own placeholder, also if it has to create it again, or if the
+// setting for the db changes.
 func TestStampAfterPowerFailure(t *testing.T) {
 	for _, dir := range []string{"data", "data/member"} {
-		write := func(d *memfs.FS) { check(t, StampPlaceholder(d, dir, false)) }
+		with := func(d *memfs.FS) { check(t, StampPlaceholder(d, dir, true)) }
+		without := func(d *memfs.FS) { check(t, StampPlaceholder(d, dir, false)) }
 		disk := memberWithPlaceholder(t, dir)
-		all := crashes.Twice(disk, write, write)
-		write(disk)
+		all := append(crashes.Twice(disk, with, without), crashes.Twice(disk, without, with)...)
+		without(disk)
 		check(t, RemoveAll(disk, findPlaceholder(disk, "data")))
-		for _, crashed := range append(all, crashes.During(disk, write)...) {
+		for _, crashed := range append(all, crashes.During(disk, without)...) {
 			if s, err := InspectWithEtcd(crashed, "data"); s.Kind != Usable {
 				t.Fatalf("%s: got %s, %v, %v", dir, s.Kind, s.Err, err)
 			}

@@ -228,7 +228,8 @@ func TestUnreadableEtcdFilesAreRejected(t *testing.T) {
 		s.must(os.MkdirAll(filepath.Join(s.dir, "member"), 0o700))
 		open := func(context.Context, Step) error { return nil }
 		err := Execute(t.Context(), etcdOwns{vfs.OS(), part}, s.dir, replacing, Actions{Open: open})
-		if condition.Of(err) != condition.Invalid {
+		// The files may be Balsa's.
+		if condition.Of(err) != condition.Invalid || !strings.Contains(err.Error(), "may have a member's data") {
 			t.Errorf("%s: %v", part, err)
 		}
 	}

@@ -33,6 +33,16 @@ func kubeadm(c *cluster) {
 	})
 	c.remove(second, c.client)
 
+	// An upgrade copies the running member. If it fails, it puts the copy back, here one without concurrent writes.
+	backup := c.path("backup")
+	c.underLoad(first, func() { c.copyAsKubeadm(first.dir, backup) })
+	first.stop()
+	c.copyAsKubeadm(first.dir, backup)
+	check(c.t, os.RemoveAll(first.path("member")))
+	check(c.t, os.Rename(filepath.Join(backup, "member"), first.path("member")))
+	first.start()
+	c.verify()
+
 	// The usual runbook restores without the member's name. The peer URL is set, so that no test uses port 2380.
 	snapshot := c.backUp(c.etcdctl(first))
 	first.stop()
@@ -79,8 +89,13 @@ func k0s(c *cluster) {
 	c.useTLS()
 	c.configure(asFlags, certAuth, "tls-min-version=TLS1.2 log-level=info enable-pprof=false",
 		"cipher-suites=TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256")
+	if c.isBalsa {
+		c.shared.set("placeholder-db=true")
+	}
 	first, second := c.plan(1), c.newHost("m1")
+	check(c.t, os.Mkdir(first.dir, 0o700))
 	start := func(m *member) { // only a join passes the initial cluster
+		m.chownAsK0s()
 		delete(m.settings, "initial-cluster")
 		delete(m.settings, "initial-cluster-state")
 		m.start()
@@ -89,9 +104,11 @@ func k0s(c *cluster) {
 	c.write()
 	c.client(first).add(second)
 	c.join(second)
-	c.rollingRestart(func(m *member) {
-		c.require(m.has("member/snap/db"), "%s would join again", m.name)
-		start(m)
+	c.underLoad(first, func() {
+		c.rollingRestart(func(m *member) {
+			c.require(m.has("member/snap/db"), "%s would join again", m.name)
+			start(m)
+		})
 	})
 	c.remove(second, c.client)
 
@@ -147,7 +164,8 @@ func talos(c *cluster) {
 
 	snapshot := c.backUp(c.client(first))
 	c.stopAll()
-	r := c.linkedEtcdutl().try("snapshot", "restore", first.path("member/snap/db"), "--skip-hash-check")
+	c.onlyOnEtcd("member/snap/db can be copied", copyFile(first.path("member/snap/db"), c.path("db")) == nil)
+	r := c.linkedEtcdutl().try("snapshot", "restore", c.path("db"), "--skip-hash-check")
 	c.onlyOnEtcd("a copy of member/snap/db can be restored", r.err == nil)
 	first.wipe()
 	c.setMembers("new", first)

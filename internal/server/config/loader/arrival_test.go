@@ -20,7 +20,8 @@ var ownValues = strings.Fields(`name=x listen-client-urls=https://127.0.0.1:3 ad
 	auto-reroute=false shutdown-quorum-wait=1s initial-cluster=default=https://127.0.0.1:2 initial-cluster-token=x
 	initial-cluster-state=existing join=127.0.0.1:8 auto-replace=true force-new-cluster=true backup-identity-file=x
 	backup-history=x enable-grpc-gateway=false cors=https://a page=read enable-pprof=true metrics=basic log-level=warn
-	log-format=console log-outputs=stdout warning-unary-request-duration=1s unsafe-bootstrap=true`)
+	log-format=console log-outputs=stdout warning-unary-request-duration=1s unsafe-bootstrap=true
+	placeholder-db=true`)
 
 // TestEveryFlagArrives finds a row that stores nothing, or stores its value in the field of another row. tidy's
 // TestEverySettingIsUsed follows each field from there.

@@ -1,0 +1,71 @@
+package datadir
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/hex"
+	"strings"
+	"testing"
+)
+
+const unusedRoot = 4 * 4096
+
+// unusedDB returns the start of what etcd 3.7 leaves on a little-endian host when it fails on a placeholder.
+func unusedDB() []byte {
+	const meta = "0400000000000000 edda0ced020000000010000000000000 04000000000000000000000000000000 " +
+		"ffffffffffffffff0500000000000000 "
+	db := make([]byte, 5*4096)
+	for offset, digits := range map[int]string{
+		0:          "0000000000000000" + meta + "02000000000000008075b171d1997629",
+		4096:       "0100000000000000" + meta + "0300000000000000a1bfa07cda607148",
+		unusedRoot: "04000000000000000200010000000000 01000000100000000400000020000000 6d657461",
+	} {
+		b, _ := hex.DecodeString(strings.ReplaceAll(digits, " ", ""))
+		copy(db[offset:], b)
+	}
+	return db
+}
+
+// TestOnlyUnusedDBIsRemoved: a member starts after a mistaken start of etcd, and keeps any db that may have data.
+func TestOnlyUnusedDBIsRemoved(t *testing.T) {
+	if binary.NativeEndian.Uint16([]byte{1, 0}) != 1 {
+		t.Skip("the db is little-endian")
+	}
+	changed := func(offset int) []byte {
+		db := unusedDB()
+		db[offset]++
+		return db
+	}
+	for name, db := range map[string][]byte{
+		"unused":         unusedDB(),
+		"truncated":      unusedDB()[:unusedRoot],
+		"corrupt meta 0": changed(64),
+		"corrupt meta 1": changed(4096 + 64),
+		"not a leaf":     changed(unusedRoot + 8),
+		"two buckets":    changed(unusedRoot + 10),
+		"a longer name":  changed(unusedRoot + 24),
+		"another bucket": changed(unusedRoot + 32),
+		"zeros":          make([]byte, 5*4096),
+	} {
+		const dir = "data/member"
+		disk, want := memberWithPlaceholder(t, dir), Mixed
+		if name == "unused" {
+			want = Usable
+		}
+		check(t, WriteFile(disk, DBPath("data"), bytes.NewReader(db)))
+		s, err := InspectWithEtcd(disk, "data")
+		check(t, err, StampPlaceholder(disk, dir, false))
+		if isKept := IsPresent(disk, DBPath("data")); s.Kind != want || isKept != (want == Mixed) {
+			t.Errorf("%s: got %s, and kept is %t", name, s.Kind, isKept)
+		}
+	}
+}
+
+func FuzzUnusedDB(f *testing.F) {
+	f.Add(unusedDB())
+	f.Fuzz(func(t *testing.T, db []byte) {
+		if isUnusedDB(bytes.NewReader(db)) && len(db) < boltHeaderBytes+boltMetaBytes {
+			t.Errorf("%x has no meta", db)
+		}
+	})
+}
