@@ -43,6 +43,9 @@ func TestOldLinks(t *testing.T) {
 		if names, err := files.List(dir + "/snap"); !slices.Equal(names, []string{"placeholder"}) {
 			t.Errorf("%s: got %q, %v", name, names, err)
 		}
+		if !HasOnlyOwnFiles(files, data) {
+			t.Errorf("%s: the placeholder counts as an operator's file", name)
+		}
 	}
 }
 

@@ -156,12 +156,12 @@ func lastStamp(fsys vfs.FS, dir string) placeholderStamp {
 // with data always stays.
 func StampPlaceholder(fsys vfs.FS, dir string, withDB bool) error {
 	dataDir := dataDirOf(fsys, dir)
-	if dataDir != dir && !HasEtcdDB(fsys, dataDir) {
+	checked := &checkedFS{FS: fsys}
+	if dataDir != dir && !HasEtcdDB(checked, dataDir) && checked.err == nil {
 		if err := BlockEtcd(fsys, dir); err != nil {
 			return err
 		}
 	}
-	checked := &checkedFS{FS: fsys}
 	name, last := findPlaceholder(checked, dataDir), lastStamp(checked, dir)
 	if name == "" || checked.err != nil { // the file may be a db that an operator has put there
 		return checked.err

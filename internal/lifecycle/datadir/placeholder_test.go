@@ -53,8 +53,8 @@ func TestPlaceholderPutBack(t *testing.T) {
 		check(t, StampPlaceholder(disk, dir, true))
 		old := readStart(disk, DBPath("data"))
 		check(t, StampPlaceholder(disk, dir, withDB))
-		if IsPresent(disk, DBPath("data")) != withDB || !HasOnlyOwnFiles(disk, "data") {
-			t.Errorf("with the db %t: got the opposite, or a foreign file", withDB)
+		if IsPresent(disk, DBPath("data")) != withDB {
+			t.Errorf("with the db %t: got the opposite", withDB)
 		}
 		check(t, WriteFile(disk, DBPath("data"), strings.NewReader(old)))
 		if s, err := InspectWithEtcd(disk, "data"); s.Kind != Mixed {
