@@ -205,8 +205,7 @@ func writePlaceholders(fsys vfs.FS, dataDir, found, text string, withDB bool) er
 func checkPlaceholder(fsys vfs.FS, dir string) error {
 	dataDir := dataDirOf(fsys, dir)
 	name := findPlaceholder(fsys, dataDir)
-	// Releases up to 0.8.0 stamp only the db, which a copy of the directory may have dropped.
-	if name == "" || name == snapPlaceholderPath(dataDir) && !RanThisRelease(fsys, dir) {
+	if name == "" || name == snapPlaceholderPath(dataDir) && mayHaveStampedOnlyDB(fsys, dir) {
 		return nil
 	}
 	found, isIntact := parseStamp(readStart(fsys, name))
@@ -221,6 +220,16 @@ func checkPlaceholder(fsys vfs.FS, dir string) error {
 	return invalid("%s was replaced with an earlier copy or with another member's, but it is only a placeholder, so "+
 		"nothing was restored. The member's data is in %s: to start with that, delete the placeholder; to restore a "+
 		`snapshot, move that directory away, and run "balsa snapshot restore"`, name, dir)
+}
+
+// mayHaveStampedOnlyDB reports whether the last start may have been by a release up to 0.8.0. Without that, a copy that
+// has dropped its db would be rejected for the placeholder from before a rollback.
+func mayHaveStampedOnlyDB(fsys vfs.FS, dir string) bool {
+	epoch, errEpoch := epochFile.Read(fsys, dir)
+	recorded, err := releaseFile.Read(fsys, dir)
+	release, isOfLastStart := strings.CutPrefix(string(recorded), string(epoch))
+	isKnown := errEpoch == nil && err == nil && isOfLastStart
+	return !isKnown || strings.HasPrefix(release, "0.8.0") && !RanThisRelease(fsys, dir)
 }
 
 // HasOwnPlaceholder reports whether a member's placeholder is in place.
