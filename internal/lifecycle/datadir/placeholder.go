@@ -225,11 +225,8 @@ func checkPlaceholder(fsys vfs.FS, dir string) error {
 // mayHaveStampedOnlyDB reports whether the last start may have been by a release up to 0.8.0. Without that, a copy that
 // has dropped its db would be rejected for the placeholder from before a rollback.
 func mayHaveStampedOnlyDB(fsys vfs.FS, dir string) bool {
-	epoch, errEpoch := epochFile.Read(fsys, dir)
-	recorded, err := releaseFile.Read(fsys, dir)
-	release, isOfLastStart := strings.CutPrefix(string(recorded), string(epoch))
-	isKnown := errEpoch == nil && err == nil && isOfLastStart
-	return !isKnown || strings.HasPrefix(release, "0.8.0") && !RanThisRelease(fsys, dir)
+	last := LastRelease(fsys, dir)
+	return last == "" || last == "0.8.0"
 }
 
 // HasOwnPlaceholder reports whether a member's placeholder is in place.

@@ -70,7 +70,7 @@ func TestPlaceholderAfterRollback(t *testing.T) {
 	check(t, StampPlaceholder(disk, dir, false))
 	_, err := NextEpoch(disk, dir, 1)
 	check(t, err, stampFile.Write(disk, dir, later.body()), checkPlaceholder(disk, dir))
-	for release, isStale := range map[string]bool{"0.8.0-rc": false, "0.8.1": true, "1.0.0": true} {
+	for release, isStale := range map[string]bool{"0.8.0": false, "0.8.1": true, "1.0.0": true} {
 		epoch, err := epochFile.Read(disk, dir)
 		check(t, err, releaseFile.Write(disk, dir, append(epoch, release...)))
 		if err := checkPlaceholder(disk, dir); (err != nil) != isStale {

@@ -66,7 +66,7 @@ func LoadPolicy(c PolicyConfig) (*Policy, error) {
 			"--backup-url and --backup-retention, and --backup-recipients if the archive is encrypted (%v)", err)
 	}
 	saved := backuppolicy.Record{Policy: record.Policy, Place: record.Place}
-	if !datadir.RanThisRelease(c.FS, c.Dir) { // 0.7.0 may have run with other flags since, and updates no record
+	if datadir.LastRelease(c.FS, c.Dir) == "" { // 0.7.0 may have run with other flags since, and updates no record
 		record.Policy = record.Policy.Outdated()
 	}
 	own, dropped, err := record.Resume(isOwn, c.Place, c.Flags)
