@@ -77,6 +77,11 @@ func isProtective(name string) bool {
 
 func always(*Server) bool { return true }
 
+// requiresPeerKeys reports whether clients need a certificate. The settings do not show whether they need a password.
+func (c *Server) requiresPeerKeys() bool {
+	return c.hasClientTLS() && (c.client.files.CA != "" || c.client.files.DemandCert)
+}
+
 func (c *Server) hasClientTLS() bool      { return anyHasTLS(c.clientURLs()) }
 func (c *Server) listensForPeerTLS() bool { return anyHasTLS(c.listenPeer) }
 func (c *Server) hasTLS() bool            { return c.hasClientTLS() || c.listensForPeerTLS() }
@@ -227,11 +232,11 @@ func peersUseTLS(r *loadResult) string {
 }
 
 // peersMayUseTLS also holds during etcd's procedure for enabling peer TLS: the members of a running cluster get
-// certificates, and then change to https:// one at a time.
+// certificates, and then change to https:// one at a time. And it holds if peer keys protect the http:// URLs.
 func peersMayUseTLS(r *loadResult) string {
 	c := r.settings
 	isComplete := c.peer.auto || c.peer.files.Cert != "" && c.peer.files.CA != ""
-	if isComplete && !anyHasTLS(c.PeerURLs) && c.isBootstrapped() {
+	if isComplete && !anyHasTLS(c.PeerURLs) && (c.isBootstrapped() || c.requiresPeerKeys()) {
 		return ""
 	}
 	return peersUseTLS(r)

@@ -74,6 +74,10 @@ func TestProtectionIsInForce(t *testing.T) {
 		{args: "$TLS --client-crl-file=crl", want: "set --trusted-ca-file"},
 		{args: "$PEERS --listen-peer-urls=", want: peers},
 		{args: "--peer-auto-tls", want: peers},
+		{args: "$TLS $PEERS --listen-peer-urls=", want: peers}, // clients need no certificate, so peers need no key
+		{args: "$TLS $CA $PEERS --listen-peer-urls= --peer-client-cert-auth", want: peers},
+		{args: "$TLS $CA $PEERS --listen-peer-urls= --initial-advertise-peer-urls=https://a:1", want: peers},
+		{args: "$TLS $CA --peer-trusted-ca-file=ca.crt", want: peers},
 		{args: "$MEMBER --peer-trusted-ca-file=ca.crt", want: peers},
 		{args: "$MEMBER $PEERS --listen-peer-urls= --peer-client-cert-auth", want: peers},
 		{args: "$MEMBER $PEERS --listen-peer-urls= --initial-advertise-peer-urls=https://a:1", want: peers},
@@ -175,6 +179,25 @@ func TestEveryProtectionIsRecognized(t *testing.T) {
 			if typo := name[:i] + name[i+1:]; len(name) > 4 && !isProtective(MeantProtection(typo)) {
 				t.Errorf("%s is not taken for %s", typo, name)
 			}
+		}
+	}
+}
+
+// TestKarmadaStarts has the flags of "karmadactl init": peer keys protect its http:// peer URLs.
+func TestKarmadaStarts(t *testing.T) {
+	check := newChecker(t)
+	const flags = `--name=a --listen-client-urls=https://10.0.0.1:2379,http://127.0.0.1:2379
+		--advertise-client-urls=https://10.0.0.1:2379 --listen-peer-urls=http://10.0.0.1:2380
+		--initial-advertise-peer-urls=http://10.0.0.1:2380 --client-cert-auth=true --cert-file=a.crt --key-file=a.key
+		--trusted-ca-file=ca.crt --peer-client-cert-auth=false --peer-cert-file=a.crt --peer-key-file=a.key
+		--peer-trusted-ca-file=ca.crt `
+	const initial = "--initial-cluster=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380 "
+	for _, start := range []string{
+		initial, initial + "$MEMBER", initial + "--initial-cluster-state=existing", "--join=https://10.0.0.2:2379",
+		initial + "--backup-url=/b --backup-auto-restore",
+	} {
+		if errs := check(protectionCase{args: flags + start}).Errors; len(errs) > 0 {
+			t.Errorf("%s: %v", start, errs)
 		}
 	}
 }
