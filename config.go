@@ -94,7 +94,8 @@ type Config struct {
 	HeartbeatInterval time.Duration
 	// ElectionTimeout is how long a member waits for a leader before it starts an election: a random time between one
 	// and two times this value. The default is 1 s, or ten heartbeats if that is longer. The minimum is three
-	// heartbeats, the maximum an hour.
+	// heartbeats, the maximum an hour. The deadlines between members, such as that of a handshake, allow for round
+	// trips of a tenth of it.
 	ElectionTimeout time.Duration
 	// StepDownTimeout, if set, makes a partitioned leader step down before another one is elected: it does so after
 	// this long without a quorum, and followers always wait for a whole ElectionTimeout, even if the leader's process

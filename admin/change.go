@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/diagnosis/adminapi"
 	"github.com/balsa-raft/balsa/internal/host/discovery"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/node/process"
 )
@@ -110,7 +111,7 @@ func (m *member) remove(ctx context.Context, q request, g node.Group, s node.Sta
 // checkUnused fails unless a host is known to be in no group. The others forget the address of a removed host, so each
 // of its groups would lose a replica.
 func (m *member) checkUnused(ctx context.Context, hosts node.Status, id balsa.NodeID) *failure {
-	ctx, cancel := context.WithTimeout(ctx, diagnosis.ReportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.access.RTT.Timeout(diagnosis.ReportTimeout, rtt.Query))
 	defer cancel()
 	listing := discovery.Next(m.access.Host.Groups(), process.HostsGroup, id, 0).Group
 	var addresses []string

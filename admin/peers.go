@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/diagnosis/adminapi"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 )
 
 // An application advertises no HTTP address. So its members exchange requests on peer streams with the route
@@ -39,7 +40,7 @@ func (m *member) listen() {
 
 func (m *member) serveStream(conn net.Conn) {
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(diagnosis.ReportTimeout))
+	conn.SetDeadline(time.Now().Add(m.access.RTT.Timeout(diagnosis.ReportTimeout, rtt.Step)))
 	q := request{isFromPeer: true}
 	if json.NewDecoder(io.LimitReader(conn, requestBytesMax)).Decode(&q) != nil {
 		return
@@ -53,7 +54,7 @@ var errNoHandler = errors.New("it serves no reports: its application does not ca
 
 // ask sends a request to a peer.
 func (m *member) ask(ctx context.Context, id balsa.NodeID, q request) (a response, _ error) {
-	timeout := q.timeout()
+	timeout := q.timeout() + m.access.Transport.RTT(id).Timeout(0, rtt.Call)
 	if q.Kind != askReport { // the peer explains its own timeout better
 		timeout += diagnosis.ReportTimeout
 	}

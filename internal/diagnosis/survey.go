@@ -16,8 +16,11 @@ import (
 var Now = time.Now
 
 const (
-	// ReportTimeout is how long a member may take to report.
+	// ReportTimeout is how long a member may take to report, on a LAN.
 	ReportTimeout = 1500 * time.Millisecond
+	// DistantSurveyTimeout is how long a command waits for the survey of a member that responds. A survey opens new
+	// connections, which take about eight round trips.
+	DistantSurveyTimeout = 20 * time.Second
 	// LagMin exceeds ReportTimeout. Otherwise a member would seem to lag because it has reported earlier than another.
 	LagMin = 2 * time.Second
 )

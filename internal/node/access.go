@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node/process"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
@@ -28,6 +29,7 @@ type Access struct {
 	*process.Process
 	Dir   string  // the data directory; empty unless it is on the operating system's file system
 	Group GroupID // the ID of the Node's group, if that is one of a Host's
+	RTT   rtt.Estimate
 
 	// Node returns nil if the group is not started here. Zero selects the first group.
 	Node func(id GroupID) Group
@@ -61,7 +63,7 @@ func (n *Node[C, R]) access() Access {
 		a.Group = idOf(n.number)
 		return a
 	}
-	a := Access{Process: n.runtime, Attach: n.attach}
+	a := Access{Process: n.runtime, RTT: n.config.rtt(), Attach: n.attach}
 	if n.config.FS == vfs.OS() {
 		a.Dir = n.config.Dir
 	}

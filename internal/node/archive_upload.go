@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -98,7 +99,7 @@ func (n *Node[C, R]) askArchived(ctx context.Context, q archive.ProgressQuery) a
 		return archive.Progress{}
 	}
 	// A member that is elected meanwhile would start to archive late.
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, n.config.rtt().Timeout(2*time.Second, rtt.Query))
 	defer cancel()
 	return archive.Progress(n.runtime.PeerAt(ctx, address).Archived(n.cluster(), n.number, peerquery.ArchivedQuery(q)))
 }

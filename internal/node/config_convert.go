@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node/process"
 	"github.com/balsa-raft/balsa/raft"
@@ -52,8 +53,11 @@ func (c Config) previousPeerWait() time.Duration {
 	if transport.AnyPort(cmp.Or(c.Advertise, c.Listen)) { // no peer can know its port
 		return 0
 	}
-	return peerWait
+	return c.rtt().Timeout(peerWait, rtt.Query)
 }
+
+// rtt returns the round trip from which the deadlines between members follow.
+func (c Config) rtt() rtt.Estimate { return rtt.Assume(c.ElectionTimeout) }
 
 // configuration returns the cluster's initial Raft configuration.
 func (c Config) configuration() raft.Configuration {
@@ -126,7 +130,7 @@ func (c Config) process() process.Config {
 func (c Config) transport() transport.Config {
 	t := transport.Config{
 		ID: c.ID, Logger: c.Logger, Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise,
-		Network: c.Network, TLS: c.TLS, Places: c.peerAddresses(), Seek: c.Seek,
+		Network: c.Network, TLS: c.TLS, Places: c.peerAddresses(), Seek: c.Seek, RTT: c.rtt(),
 	}
 	if c.Meter != nil {
 		t.RoundTrip = func(peer NodeID, took time.Duration) { c.Meter.Took(trace.Ping, peer, took) }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 )
 
 // awaitReplaced waits until a host that has lost its data directory has rediscovered its groups.
@@ -40,7 +41,7 @@ const (
 // is bounded, because the caller may be the one that adds this host or starts the rest of a quorum.
 func (h *Host) awaitGroups(ctx context.Context) {
 	for waited := false; h.mayFindGroups(); waited = true {
-		limit := firstDialTimeout
+		limit := h.hosts.config.rtt().Timeout(firstDialTimeout, rtt.Query)
 		if h.hosts.runtime.Host.Replacing() || h.hosts.runtime.HasUnconfiguredPeer() {
 			limit += replaceTimeouts * max(h.hosts.config.ElectionTimeout, time.Second)
 		}

@@ -18,5 +18,5 @@ func (c Config) FindMember(ctx context.Context, peer string, id NodeID) (MemberL
 }
 
 func (c Config) peerAt(ctx context.Context, address string) peerquery.Peer {
-	return peerquery.At(ctx, transport.Config{Network: c.Network, TLS: c.TLS}, address)
+	return peerquery.At(ctx, transport.Config{Network: c.Network, TLS: c.TLS, RTT: c.rtt()}, address)
 }

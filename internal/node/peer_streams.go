@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 )
 
@@ -32,3 +33,6 @@ func (n *Node[C, R]) route() GroupID {
 	}
 	return n.number
 }
+
+// RTT returns the measured round trip to a peer, or zero if the peer is down.
+func (n *Node[C, R]) RTT(to NodeID) rtt.Estimate { return n.runtime.Transport.RTT(to) }

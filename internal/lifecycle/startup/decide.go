@@ -5,6 +5,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 )
 
 // Settings are the flags that affect a start. Force and AutoRestore are false once their action is done.
@@ -21,6 +22,8 @@ type Settings struct {
 	Replica bool
 	// UnsafeBootstrap overrides the response Unconfirmed, and no other.
 	UnsafeBootstrap bool
+	// RTT extends each Decision.Limit.
+	RTT rtt.Estimate
 }
 
 // RejoinsIfFenced reports whether a fenced server joins the new cluster by itself. Only a replica does: the voters of a

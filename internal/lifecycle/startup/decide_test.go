@@ -50,7 +50,7 @@ func allSettings() map[Settings][]string {
 				}
 			}
 			is := func(bit int) bool { return bits>>bit&1 == 1 }
-			all[Settings{mode, is(0), is(1), is(2), is(3), is(4), is(5), is(6), is(7)}] = words
+			all[Settings{mode, is(0), is(1), is(2), is(3), is(4), is(5), is(6), is(7), 0}] = words
 		}
 	}
 	return all

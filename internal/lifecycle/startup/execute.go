@@ -10,6 +10,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -263,7 +264,7 @@ func (e *executor) decide() Step {
 	if !e.actions.has(s.Action) {
 		s.Decision = exit(cmp.Or(s.Condition, condition.Invalid))
 	}
-	if s.Limit > 0 && time.Since(k.since) >= s.Limit {
+	if s.Limit > 0 && time.Since(k.since) >= e.settings.RTT.Timeout(s.Limit, rtt.Procedure) {
 		s.Action = Exit
 	}
 	return s

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 )
 
@@ -22,14 +23,15 @@ func (t *TLS) Ask(ctx context.Context, peer, about string) (wire.Answer, error) 
 	return Config{TLS: t}.Ask(ctx, peer, about)
 }
 
-// Ask is like the function Ask, but uses c.Network and c.TLS. It needs no Transport and reads no other field.
+// Ask is like the function Ask, but uses c.Network, c.TLS, c.Keys and c.RTT. It needs no Transport.
 func (c Config) Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeoutDefault)
+	ctx, cancel := context.WithTimeout(ctx, c.RTT.Timeout(handshakeTimeoutMin, rtt.Query))
 	defer cancel()
 	if err := c.TLS.Check(); err != nil {
 		return wire.Answer{}, fmt.Errorf("transport: %w", err)
 	}
-	return c.network().secured(c.TLS, func(string, error) {}).askMember(ctx, peer, about, c.secret().Exchange)
+	n := c.network().withDialTimeout(c.RTT.Timeout(dialTimeoutMin, rtt.Step))
+	return n.secured(c.TLS, func(string, error) {}).askMember(ctx, peer, about, c.secret().Exchange)
 }
 
 // Connect dials a peer address over c.Network, and performs the TLS handshake if c.TLS is set. It reads no other field.

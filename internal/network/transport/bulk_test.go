@@ -89,12 +89,12 @@ func TestBulkConnectionComesAndGoes(t *testing.T) {
 				if got := b.drain(); len(got) != 1 || !reflect.DeepEqual(got[0], chunk(i)) {
 					t.Fatalf("chunk %d: got %d packets", i, len(got))
 				}
-				time.Sleep(idleTimeoutDefault * 9 / 10)
+				time.Sleep(idleTimeoutMin * 9 / 10)
 				if c := n.bulkDialed(); c != want || !a.peer(t, 2).Bulk.Connected {
 					t.Fatalf("%d bulk connections dialled, want %d, still there", c, want)
 				}
 			}
-			time.Sleep(idleTimeoutDefault / 4)
+			time.Sleep(idleTimeoutMin / 4)
 			if s := a.peer(t, 2); s.Bulk.Connected || s.Bulk.Breaks != 0 || s.Bulk.OutboxBytes != 0 || !s.Connected {
 				t.Fatalf("after an idle time: %+v", s)
 			}
@@ -212,7 +212,7 @@ func TestBulkConnectionStalls(t *testing.T) {
 		if got := b.drain(); len(got) != 1 || got[0] != numbered(1) {
 			t.Errorf("got %v", got)
 		}
-		time.Sleep(idleTimeoutDefault + time.Second)
+		time.Sleep(idleTimeoutMin + time.Second)
 		p := a.peer(t, 2)
 		timedOut := p.Bulk.LastErr == errIdleTimeout || p.Bulk.LastErr == errClosedByPeer // either side can be first
 		if !timedOut || p.Bulk.OutboxBytes != 0 || p.Breaks != 0 || len(a.unreachable) != 0 {

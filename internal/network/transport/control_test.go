@@ -136,7 +136,7 @@ func TestStreamsEndWithADeadPath(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.BothWays("a", "b", memnet.Link{Down: true})
-		stream.SetDeadline(time.Now().Add(idleTimeoutDefault + time.Second))
+		stream.SetDeadline(time.Now().Add(idleTimeoutMin + time.Second))
 		fake{t, stream}.waitClosed()
 	})
 }

@@ -82,12 +82,12 @@ func TestGuestGetsResponse(t *testing.T) {
 			if got := other.drain(); len(got) != 2 {
 				t.Fatalf("%d: responses %v", i, got)
 			}
-			time.Sleep(idleTimeoutDefault / 2)
+			time.Sleep(idleTimeoutMin / 2)
 		}
 		if n.mainDialed() != 2 || n.bulkDialed() != 1 {
 			t.Errorf("%d main and %d bulk connections", n.mainDialed(), n.bulkDialed())
 		}
-		time.Sleep(2 * idleTimeoutDefault)
+		time.Sleep(2 * idleTimeoutMin)
 		p, ok := joiner.guest(2)
 		if !ok || p.Connected || p.Bulk.Connected || p.Breaks+p.Bulk.Breaks != 0 || len(joiner.unreachable) != 0 {
 			t.Errorf("after a long time without responses: %+v", p)
@@ -104,20 +104,20 @@ func TestGuestEnds(t *testing.T) {
 	inMemory(t, func(t *testing.T, n *memory) {
 		m := n.start1(t, 1, "n1:1", nil)
 		f := n.handshake(t, m, 2, "nowhere:1")
-		time.Sleep(time.Hour + idleTimeoutDefault*3/5)
+		time.Sleep(time.Hour + idleTimeoutMin*3/5)
 		f.Close()
-		time.Sleep(idleTimeoutDefault - time.Millisecond)
+		time.Sleep(idleTimeoutMin - time.Millisecond)
 		if _, ok := m.guest(2); !ok {
 			t.Fatal("the guest ended at once")
 		}
 		f = n.handshake(t, m, 2, "nowhere:1")
-		time.Sleep(idleTimeoutDefault * 3 / 2)
+		time.Sleep(idleTimeoutMin * 3 / 2)
 		if _, ok := m.guest(2); !ok {
 			t.Fatal("the guest ended although it came back")
 		}
 		f.Close()
 		m.Send(2, numbered(1)) // dials to it fail meanwhile
-		time.Sleep(2 * idleTimeoutDefault)
+		time.Sleep(2 * idleTimeoutMin)
 		m.expectNoPeers(t)
 		before := m.Stats().DroppedUnknown
 		if m.Send(2, numbered(1)); m.Stats().DroppedUnknown != before+1 {
@@ -148,7 +148,7 @@ func TestGuestsOfEachOtherEnd(t *testing.T) {
 				t.Fatalf("n%d: %+v", m.id, p)
 			}
 		}
-		time.Sleep(4 * idleTimeoutDefault)
+		time.Sleep(4 * idleTimeoutMin)
 		a.expectNoPeers(t)
 		b.expectNoPeers(t)
 	})

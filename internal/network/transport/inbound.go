@@ -98,7 +98,9 @@ func (in *inbound) writePong(now time.Time, pong byte) error {
 // serve identifies the member that dialed accepted, and delivers its packets until the connection ends. A peer stream
 // goes to the application instead.
 func (t *Transport) serve(accepted *unidentifiedConn) {
-	accepted.SetDeadline(time.Now().Add(t.config.HandshakeTimeout))
+	firstBytes, _ := HandshakeTimeouts(t.config.RTT)
+	accepted.deadline = time.Now().Add(t.config.HandshakeTimeout)
+	accepted.SetDeadline(time.Now().Add(min(firstBytes, t.config.HandshakeTimeout)))
 	conn, h, err := t.handshake(accepted)
 	t.untrackUnidentified(accepted)
 	if err == nil && peerquery.IsJoiner(h) {
@@ -210,6 +212,9 @@ func (t *Transport) readHello(conn net.Conn, accepted *unidentifiedConn) (wire.H
 	var head bytes.Buffer
 	h, err := wire.ReadHello(io.TeeReader(conn, &head))
 	accepted.sentData.Store(head.Len() > 0)
+	if head.Len() > 0 { // a plaintext connection is not read through accepted
+		accepted.extendDeadline()
+	}
 	switch {
 	case err != nil && bytes.HasPrefix(head.Bytes(), []byte{tlsHandshakeByte}):
 		return h, errTLSDisabled

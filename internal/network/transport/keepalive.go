@@ -6,13 +6,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 )
 
 // timeouts returns how long the lane's connections may be silent, and after how much silence the dialer pings.
 func (l *lane) timeouts() (idle, interval time.Duration) {
 	if l.class == wire.Control {
-		return controlIdleTimeout, controlIdleTimeout / idleChecks
+		idle = l.peer.t.config.RTT.Timeout(controlIdleTimeout, rtt.Handshake)
+		return idle, idle / idleChecks
 	}
 	idle = l.peer.t.config.IdleTimeout
 	return idle, min(pingInterval, idle/idleChecks)
@@ -91,6 +93,7 @@ func (l *lane) recordPongs(pongs []byte, now time.Time) (longest time.Duration, 
 	}
 	if timed {
 		l.roundTrip.Store(int64(max(o.path.roundTrip(), 1)))
+		l.peer.lastRoundTrip.Store(l.roundTrip.Load())
 	}
 	isMeasured := o.path.piggyback || l.peer.t.config.RoundTrip != nil
 	if isMeasured && now.Sub(o.path.pingedAt) >= roundTripInterval {

@@ -265,6 +265,7 @@ func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, mov
 	if err := p.t.verify(conn, p.id); err != nil {
 		return conn, err
 	}
+	began := time.Now()
 	conn, a, err := p.t.exchange(conn, p.t.hello(p.id, l.class))
 	switch {
 	case isTimeout(err):
@@ -276,6 +277,7 @@ func (l *lane) handshake(ctx context.Context, conn net.Conn, address string, mov
 	case a.Verdict != wire.Accepted:
 		return conn, &rejectedError{a.Verdict, a.Reason}
 	}
+	p.lastRoundTrip.CompareAndSwap(0, int64(time.Since(began))) // the first calls precede the first ping
 	return conn, l.establish(conn, a, address)
 }
 

@@ -32,6 +32,8 @@ type peer struct {
 	lastContact time.Time
 
 	peerStreams map[*Stream]struct{} // the open streams; nil until there is one
+
+	lastRoundTrip atomic.Int64 // see Transport.RTT; it needs no mutex
 }
 
 func newPeer(t *Transport, id raft.NodeID, address string, guest bool, receiving *receiveLocks) *peer {

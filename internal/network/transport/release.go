@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -74,7 +75,7 @@ func (t *Transport) checkDialer(h wire.Hello, check func(context.Context) error)
 	if h.Address == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, dialerCheckTimeout)
+	ctx, cancel := context.WithTimeout(t.ctx, t.config.RTT.Timeout(dialerCheckTimeout, rtt.Query))
 	defer cancel()
 	if err := check(ctx); errors.Is(err, peerquery.ErrTooOld) {
 		return err

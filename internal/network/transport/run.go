@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/rawsock"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 )
 
 // The goroutines. Each is counted in Transport.running, or its starter waits for it.
@@ -95,7 +96,7 @@ func (p *peer) expireWhenIdle() {
 
 // dropWhenDrained drops a removed peer once its outboxes are drained, or after flushTimeout.
 func (p *peer) dropWhenDrained() {
-	ctx, cancel := context.WithTimeout(p.ctx, flushTimeout)
+	ctx, cancel := context.WithTimeout(p.ctx, p.t.config.RTT.Timeout(flushTimeout, rtt.Step))
 	defer cancel()
 	for i := range p.lanes {
 		select {

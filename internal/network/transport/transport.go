@@ -17,6 +17,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/ratelog"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
@@ -105,11 +106,13 @@ type Config struct {
 	// FrameBytesMax bounds the size of one packet plus four bytes, in both directions; 64 MiB by default. It must
 	// exceed the largest command. Members may have different values during a change: the smaller one applies.
 	FrameBytesMax int
-	// HandshakeTimeout bounds the opening of a connection, by either side; 2 s by default.
+	// RTT is the longest round trip to a peer for which the deadlines allow. Zero suits a LAN.
+	RTT rtt.Estimate
+	// HandshakeTimeout bounds the opening of a connection, by either side. By default it follows RTT, from 2 s.
 	HandshakeTimeout time.Duration
-	// IdleTimeout is how long a connection may be silent before it counts as broken; 5 s by default. Keepalives arrive
-	// about every half second, so it should be at least 1 s. It is also how long an unused snapshot connection stays
-	// open.
+	// IdleTimeout is how long a connection may be silent before it counts as broken. By default it follows RTT,
+	// from 5 s. Keepalives arrive about every half second, so it should be at least 1 s. It is also how long an unused
+	// snapshot connection stays open.
 	IdleTimeout time.Duration
 }
 
@@ -172,10 +175,8 @@ type Transport struct {
 }
 
 const (
-	outboxBytesMaxDefault   = 64 << 20
-	frameBytesMaxDefault    = 64 << 20
-	handshakeTimeoutDefault = 2 * time.Second
-	idleTimeoutDefault      = 5 * time.Second
+	outboxBytesMaxDefault = 64 << 20
+	frameBytesMaxDefault  = 64 << 20
 
 	// pingInterval is how long a dialer waits for a keepalive before it sends a ping. A short IdleTimeout reduces it.
 	pingInterval = 500 * time.Millisecond
@@ -211,8 +212,8 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	defaultTo(&c.OutboxBytesMax, outboxBytesMaxDefault)
 	defaultTo(&c.FrameBytesMax, frameBytesMaxDefault)
-	defaultTo(&c.HandshakeTimeout, handshakeTimeoutDefault)
-	defaultTo(&c.IdleTimeout, idleTimeoutDefault)
+	defaultTo(&c.HandshakeTimeout, c.RTT.Timeout(handshakeTimeoutMin, rtt.Handshake))
+	defaultTo(&c.IdleTimeout, c.RTT.Timeout(idleTimeoutMin, 2*rtt.Step))
 	if c.Logger == nil {
 		c.Logger = slog.Default()
 	}
@@ -282,8 +283,8 @@ func defaultTo[T int | time.Duration](v *T, value T) {
 // Listen starts the transport: it listens, and dials every peer. From then on packets are delivered to h.
 func Listen(c Config, h Handler) (*Transport, error) { return start(c, h, c.network()) }
 
-func start(c Config, h Handler, n network) (*Transport, error) {
-	c, err := c.withDefaults()
+func start(given Config, h Handler, n network) (*Transport, error) {
+	c, err := given.withDefaults()
 	if err != nil {
 		return nil, err
 	}
@@ -308,6 +309,7 @@ func start(c Config, h Handler, n network) (*Transport, error) {
 	if t.tracker != nil {
 		t.boot = stampBoot<<32 | t.boot>>32
 	}
+	n = n.withDialTimeout(c.RTT.Timeout(max(dialTimeoutMin, given.HandshakeTimeout), rtt.Step))
 	t.net = n.secured(c.TLS, func(address string, cause error) {
 		t.log.Warn("TLS connection to peer failed; falling back to plaintext", "address", address, "cause", cause)
 	})

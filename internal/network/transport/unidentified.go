@@ -4,6 +4,7 @@ import (
 	"net"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -14,6 +15,7 @@ type unidentifiedConn struct {
 	host     string
 	sentData atomic.Bool  // it has sent something
 	group    raft.GroupID // the group whose listener it requested, or zero
+	deadline time.Time    // of the handshake; zero once it is set on the connection
 }
 
 func (s *unidentifiedConn) Read(b []byte) (int, error) {
@@ -21,7 +23,18 @@ func (s *unidentifiedConn) Read(b []byte) (int, error) {
 	if n > 0 && !s.sentData.Load() {
 		s.sentData.Store(true)
 	}
+	if n > 0 {
+		s.extendDeadline()
+	}
 	return n, err
+}
+
+// extendDeadline replaces the deadline for the first bytes with that of the handshake, once.
+func (s *unidentifiedConn) extendDeadline() {
+	if !s.deadline.IsZero() {
+		s.SetDeadline(s.deadline)
+		s.deadline = time.Time{}
+	}
 }
 
 // trackUnidentified registers conn as unidentified. It returns nil if the transport is closed.

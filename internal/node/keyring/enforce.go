@@ -77,7 +77,7 @@ func (r *Keyring) isRemoved(ctx context.Context) bool {
 	if w.pin.Version <= c.Index || !w.pin.HasLeader || w.pin.Member != 0 {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.queryTimeout())
 	defer cancel()
 	_, self, _ := r.config.Member.Self()
 	var responder peerkey.Key

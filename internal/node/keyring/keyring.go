@@ -20,6 +20,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -38,6 +39,7 @@ type Config struct {
 	peerkey.Settings
 	Member Member
 	Dialer peerquery.Dialer
+	RTT    rtt.Estimate
 	// Moved has addresses that take the place of the listed ones.
 	Moved map[raft.NodeID]string
 	// IsCertified means that every connection of this member has a verified certificate.
@@ -145,7 +147,8 @@ func (r *Keyring) refresh() raft.ConfigurationAt {
 		if _, isListed := c.Member(m.ID); !isListed && pinOf(m) != "" {
 			// A member that catches up can pass the removal of one that a later configuration has again.
 			version := r.confirmed[pinOf(m)].version
-			r.confirmed[pinOf(m)] = confirmation{member: m.ID, version: version, until: time.Now().Add(removalGrace)}
+			until := time.Now().Add(r.config.RTT.Timeout(removalGrace, rtt.Query))
+			r.confirmed[pinOf(m)] = confirmation{member: m.ID, version: version, until: until}
 		}
 	}
 	r.seen = c

@@ -155,7 +155,7 @@ func (r *Keyring) gatherKeys(
 
 // identify asks a peer's process for its key, and reports whether it has responded.
 func (r *Keyring) identify(ctx context.Context, id raft.NodeID, p *process) bool {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 2*r.queryTimeout())
 	defer cancel()
 	peer := peerquery.At(ctx, r.config.Dialer, p.address)
 	support, err := peer.FindKey("") // 0.7.0 would log the other query as malformed

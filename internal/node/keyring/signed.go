@@ -17,7 +17,7 @@ import (
 func (r *Keyring) askForSignature(
 	ctx context.Context, own raft.ConfigurationAt, key peerkey.Key, address string,
 ) confirmation {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.queryTimeout())
 	defer cancel()
 	conn, err := r.config.Dialer.Connect(ctx, address)
 	if err != nil {

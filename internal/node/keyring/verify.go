@@ -7,11 +7,12 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/raft"
 )
 
 // queryTimeout bounds each query. A handshake that times out meanwhile finds the result at its next attempt.
-const queryTimeout = 2 * time.Second
+func (r *Keyring) queryTimeout() time.Duration { return r.config.RTT.Timeout(2*time.Second, rtt.Query) }
 
 // Verify implements peerkey.Policy.
 func (r *Keyring) Verify(ctx context.Context, claim peerkey.Claim) error {
@@ -23,7 +24,7 @@ func (r *Keyring) Verify(ctx context.Context, claim peerkey.Claim) error {
 	select {
 	case r.asking <- struct{}{}:
 		defer func() { <-r.asking }()
-	case <-time.After(queryTimeout):
+	case <-time.After(r.queryTimeout()):
 		return check()
 	case <-ctx.Done():
 		return err
@@ -83,7 +84,7 @@ func (r *Keyring) peerAt(ctx context.Context, address string, key *peerkey.Key) 
 }
 
 func (r *Keyring) ask(ctx context.Context, address string, about peerkey.Key) (w witness, err error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.queryTimeout())
 	defer cancel()
 	w.address = address
 	w.pin, err = r.peerAt(ctx, address, &w.key).FindKey(about)

@@ -36,7 +36,7 @@ const (
 )
 
 var errListening = errors.New("this member has no data, and listens for members of an earlier cluster before it " +
-	"bootstraps. That takes up to two seconds")
+	"bootstraps. That takes up to two seconds, or one election timeout")
 
 // bootstrap is the part of the hold's state that other goroutines use.
 type bootstrap struct {

@@ -18,7 +18,7 @@ func (c Config) withKeyring(m keyring.Member) (Config, *keyring.Keyring) {
 	}
 	keys := keyring.New(keyring.Config{
 		Settings: *c.PeerKeys, Member: m, Dialer: c.Config, Moved: c.Addresses,
-		IsCertified: c.TLS.IsStrict(),
+		IsCertified: c.TLS.IsStrict(), RTT: c.RTT,
 	})
 	c.Config.Keys = keys
 	return c, keys

@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -127,7 +128,7 @@ func (p *Process) tryUpdateAddress(
 			"update the member's address", "listed-address", listed, "address", actual)
 		return true
 	default:
-		ctx, cancel := context.WithTimeout(ctx, addressBackoffMax)
+		ctx, cancel := context.WithTimeout(ctx, p.config.RTT.Timeout(addressBackoffMax, rtt.Query))
 		defer cancel()
 		if err := editor.SetAddress(ctx, actual, base); err != nil {
 			p.config.Logger.Debug("failed to update this member's address; will retry", "address", actual, "cause", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/raft"
@@ -27,6 +28,7 @@ const (
 )
 
 func (c Config) releaseQuery(timeout time.Duration) peerquery.ReleaseQuery {
+	timeout = c.RTT.Timeout(timeout, rtt.Query)
 	return peerquery.ReleaseQuery{Dialer: c.Config, OfServer: c.HasServerPeers, Timeout: timeout}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node/keyring"
 	"github.com/balsa-raft/balsa/internal/protocol/stamp"
@@ -87,7 +88,7 @@ func (c Config) configuredPeers(ctx context.Context, additional ...string) []str
 		all = append(all, addresses...)
 	}
 	if c.Seek != nil {
-		ctx, cancel := context.WithTimeout(ctx, seekTimeout)
+		ctx, cancel := context.WithTimeout(ctx, c.RTT.Timeout(seekTimeout, rtt.Handshake))
 		defer cancel()
 		found := c.Seek(ctx)
 		all = append(all, found[:min(len(found), raft.MembersMax)]...)
@@ -189,7 +190,7 @@ func RequestReplacement(ctx context.Context, c Config, self host.Identity) error
 	r := newReplacer(c, self, keys)
 	t, err := transport.Listen(transport.Config{
 		ID: c.ID, ClusterID: r.self.ClusterID, Incarnation: r.self.Incarnation, Logger: slog.New(slog.DiscardHandler),
-		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise, Network: c.Network, TLS: c.TLS,
+		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise, Network: c.Network, TLS: c.TLS, RTT: c.RTT,
 		Vet: func(m transport.Meeting) error {
 			r.recordInbound(m)
 			return errors.New("it has lost its data directory, and waits to be replaced")
@@ -201,7 +202,7 @@ func RequestReplacement(ctx context.Context, c Config, self host.Identity) error
 	defer t.Close()
 	for start := time.Now(); ; {
 		switch peers := r.peers(ctx); {
-		case len(peers) == 0 && time.Since(start) > inboundTimeout:
+		case len(peers) == 0 && time.Since(start) > c.RTT.Timeout(inboundTimeout, rtt.Handshake):
 			return errprefix.Errorf("%w: this member was not replaced, because it knows no other member",
 				host.ErrNoLeader)
 		case len(peers) > 0 && r.request(ctx, peers):

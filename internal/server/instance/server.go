@@ -62,7 +62,7 @@ func newServer(r *run, n raftnode.Node, st raftnode.Store) *Server {
 	}
 	n = closedOnce{n, once(n.Close)}
 	s := &Server{
-		run: r, peerTransport: raftnode.NewPeerTransport(n), health: health.NewServer(),
+		run: r, peerTransport: raftnode.NewPeerTransport(n, r.RTT()), health: health.NewServer(),
 		ready: make(chan struct{}), done: make(chan struct{}), cutOff: make(chan struct{}),
 		rejections: &listener.Rejections{Logger: r.Logger, Total: r.Metrics.RejectedConns},
 	}

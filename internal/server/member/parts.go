@@ -107,7 +107,7 @@ func (s *Member) addMaintenance(c Config) {
 
 func (s *Member) addReports(c Config, start func(func())) {
 	s.Backups = backups.New(backups.Config{
-		Policy: c.BackupPolicy, LogInterval: c.BackupLogInterval(),
+		Policy: c.BackupPolicy, LogInterval: c.BackupLogInterval(), RTT: c.RTT(),
 		Node: s.Node, Store: s.Store, Peers: s.Peers, Reads: s.Reads,
 	})
 	initialNames := map[uint64]string{}

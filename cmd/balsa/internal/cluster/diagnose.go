@@ -72,7 +72,7 @@ func fetchWithSurvey(ctx context.Context, c *client.Client, m *memberStatus) {
 		m.Status.Errors = append(m.Status.Errors, m.warnings...)
 	}
 	one, method := m.at.client(c), diagnosis.MethodSurvey
-	one.Timeout += diagnosis.ReportTimeout
+	one.Timeout += diagnosis.DistantSurveyTimeout
 	// A load balancer could otherwise pair one member's status with the survey of another.
 	one.Member = cmp.Or(one.Member, m.Status.GetHeader().GetMemberId())
 	if m.Status == nil {
@@ -80,7 +80,7 @@ func fetchWithSurvey(ctx context.Context, c *client.Client, m *memberStatus) {
 			return
 		}
 		// Without a quorum or an intact store, nobody can log in.
-		one.Login, one.Timeout, method = nil, 2*diagnosis.ReportTimeout, diagnosis.MethodQuorum
+		one.Login, one.Timeout, method = nil, c.Timeout+diagnosis.ReportTimeout, diagnosis.MethodQuorum
 	}
 	var s diagnosis.Survey
 	switch err := callJSON(ctx, one, method, &s); {

@@ -22,7 +22,7 @@ func (f *Forwarder) Relay(
 ) *Reply {
 	unreachable := status.Errorf(codes.Unavailable, "balsa: failed to relay the request: no connection to member %s",
 		to.Hex())
-	dialing, cancel := context.WithTimeout(ctx, relayDialTimeout)
+	dialing, cancel := context.WithTimeout(ctx, peers.Timeout(to, relayDialTimeout))
 	defer cancel()
 	conn, err := peers.ProxyConn(to, f.Health.View().DistanceTo(to))
 	if err != nil || !conn.AwaitReady(dialing) {

@@ -24,7 +24,7 @@ var errNotForwardable = status.Error(codes.Unimplemented, "balsa: this method is
 func NewProxyServer(m *member.Member, h *health.Server, start func(func())) *grpc.Server {
 	s := NewInterceptor(m)
 	s.isProxy = true
-	return newServer(m, s, raftnode.ForwardedKeepalive(), h, start)
+	return newServer(m, s, raftnode.ForwardedKeepalive(m.Config.RTT()), h, start)
 }
 
 func isServedByProxy(ctx context.Context, method string) bool {

@@ -100,8 +100,6 @@ func (h *histories) get(ctx context.Context, r *timeline.Request) (*timeline.Rep
 
 // fetchAll queries all members concurrently.
 func (h *histories) fetchAll(ctx context.Context, grid timeline.Grid) []timeline.Source {
-	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
-	defer cancel()
 	members := h.reports.ReportedMembers(h.node.Status())
 	sources := make([]timeline.Source, len(members))
 	var calls sync.WaitGroup
@@ -123,6 +121,8 @@ func (h *histories) fetch(ctx context.Context, id balsa.NodeID, grid timeline.Gr
 	if slices.ContainsFunc(h.node.Connections(), func(c node.Connection) bool { return c.ID == id && c.Down }) {
 		return l, "it is unreachable"
 	}
+	ctx, cancel := context.WithTimeout(ctx, h.peers.Timeout(id, historyTimeout))
+	defer cancel()
 	conn, err := h.peers.Conn(id)
 	if err == nil {
 		err = grpcjson.Call(ctx, conn, "/"+historyService+"/Local", grid, &l)

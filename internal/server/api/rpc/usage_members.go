@@ -74,8 +74,6 @@ func (s *states) all(ctx context.Context, _ *usagepb.MembersQuestion) (*usagepb.
 
 // fetchAll queries all members concurrently.
 func (s *states) fetchAll(ctx context.Context) *usagepb.MembersAnswer {
-	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
-	defer cancel()
 	members := s.node.Status().Members
 	resp := &usagepb.MembersAnswer{Asked: s.config.ID, Members: make([]*usagepb.MemberState, len(members))}
 	var asked sync.WaitGroup
@@ -103,6 +101,9 @@ func (s *states) stateOf(ctx context.Context, m node.Member) *usagepb.MemberStat
 	if uint64(m.ID) == s.config.ID {
 		return s.reports.LocalState()
 	}
+	timeout := s.peers.Timeout(m.ID, stateTimeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	conn, err := s.peers.Conn(m.ID)
 	if err == nil {
 		state := &usagepb.MemberState{}
@@ -113,7 +114,7 @@ func (s *states) stateOf(ctx context.Context, m node.Member) *usagepb.MemberStat
 	}
 	switch {
 	case status.Code(err) == codes.DeadlineExceeded:
-		return &usagepb.MemberState{Silent: "it has not responded for " + stateTimeout.String()}
+		return &usagepb.MemberState{Silent: "it has not responded for " + timeout.Round(time.Millisecond).String()}
 	case m.Incarnation == 0:
 		return &usagepb.MemberState{Silent: "it was added, and has not started yet"}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/application"
@@ -50,8 +51,8 @@ type Deps struct {
 }
 
 // PeerDialer returns the network and the TLS with which to query other members.
-func (d Deps) PeerDialer() transport.Config {
-	return transport.Config{Network: d.Env.Network, TLS: (*transport.TLS)(d.PeerTLS)}
+func (d Deps) PeerDialer(e rtt.Estimate) transport.Config {
+	return transport.Config{Network: d.Env.Network, TLS: (*transport.TLS)(d.PeerTLS), RTT: e}
 }
 
 // BackupInterval returns the time between two full backups, or zero without an archive.

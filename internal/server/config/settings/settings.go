@@ -8,6 +8,8 @@ package settings
 import (
 	"log/slog"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 )
 
 // Settings are the values that a user chooses. The row of a field in package loader describes it. Validation replaces
@@ -108,3 +110,6 @@ type Settings struct {
 
 	isAloneByDefault bool // see IsAloneByDefault
 }
+
+// RTT returns the round trip from which the deadlines between members follow.
+func (s *Settings) RTT() rtt.Estimate { return rtt.Assume(s.ElectionTimeout) }

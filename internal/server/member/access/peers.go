@@ -23,14 +23,14 @@ func (s *Checker) TokenRemainingAtPeers(ctx context.Context, token string) time.
 	default:
 		return 0
 	}
-	ctx, cancel := context.WithTimeout(ctx, authn.PeerLookupTimeout)
-	defer cancel()
 	members := s.Node.Status().Members
 	remaining := make([]time.Duration, len(members))
 	var asked sync.WaitGroup
 	for i, m := range members {
 		if m.ID != balsa.NodeID(s.ID) {
 			asked.Go(func() {
+				ctx, cancel := context.WithTimeout(ctx, s.Peers.Timeout(m.ID, authn.PeerLookupTimeout))
+				defer cancel()
 				var resp durationpb.Duration
 				conn, err := s.Peers.Conn(m.ID)
 				if err == nil && conn.Invoke(ctx, "/balsa.Tokens/Left", wrapperspb.String(token), &resp) == nil {

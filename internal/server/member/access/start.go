@@ -40,7 +40,7 @@ func (s *Checker) mayRequireLogin() bool {
 
 // hasPeerWithAuth waits as long as a survey. Otherwise a survey could reveal the report of a peer that was too slow.
 func (s *Checker) hasPeerWithAuth(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, diagnosis.ReportTimeout)
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var asked sync.WaitGroup
 	for _, id := range s.peersToAsk() {
@@ -69,6 +69,8 @@ func (s *Checker) peersToAsk() []balsa.NodeID {
 
 // requiresLoginAt is false for a peer that does not respond.
 func (s *Checker) requiresLoginAt(ctx context.Context, peer balsa.NodeID) bool {
+	ctx, cancel := context.WithTimeout(ctx, s.Peers.Timeout(peer, diagnosis.ReportTimeout))
+	defer cancel()
 	conn, err := s.Peers.Conn(peer)
 	if err != nil {
 		return false

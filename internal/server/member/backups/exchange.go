@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
@@ -89,8 +90,6 @@ func (s *Manager) Run(ctx context.Context) {
 
 // exchange calls the connected peers that may lack this member's policy. Each response causes another round.
 func (s *Manager) exchange(ctx context.Context, st node.Status) {
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
-	defer cancel()
 	own := announcement{Member: diagnosis.ID(st.ID), Policy: s.Policy.current()}
 	connections, delivered := s.Node.Connections(), make([]*delivery, len(st.Members))
 	var asked sync.WaitGroup
@@ -105,6 +104,8 @@ func (s *Manager) exchange(ctx context.Context, st node.Status) {
 			continue
 		}
 		asked.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, s.Peers.Timeout(m.ID, exchangeTimeout))
+			defer cancel()
 			if theirs, err := s.exchangeWith(ctx, m.ID, own); err == nil && theirs.Policy.IsValid() {
 				s.peers.record(m.ID, theirs)
 				delivered[i] = &due
@@ -232,7 +233,7 @@ func (s *Manager) follow(ctx context.Context, st node.Status, uptime time.Durati
 		p.open(t)
 		p.SetArchive(ctx, p.Archive())
 	}
-	hasQuorum := len(v.voters) >= len(v.silent) && uptime >= settleTime
+	hasQuorum := len(v.voters) >= len(v.silent) && uptime >= s.RTT.Timeout(settleTime, rtt.Procedure)
 	if len(v.silent) == 0 || hasQuorum || backuppolicy.IsOn(own.Recipients) || !p.MayInherit() {
 		p.settle()
 	}
@@ -249,7 +250,7 @@ func (s *Manager) transferIfFailing(ctx context.Context, st node.Status, to bals
 		return
 	}
 	s.peers.transferredAt = time.Now()
-	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.Peers.Timeout(to, exchangeTimeout))
 	defer cancel()
 	s.Policy.config.Logger.Warn("transferring leadership, because this member cannot use the inherited backup archive",
 		"member-id", to.Hex(), "error", st.Archive.Error)

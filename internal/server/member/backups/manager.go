@@ -9,6 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
@@ -37,6 +38,7 @@ type Config struct {
 	Node  Node
 	Store Store
 	Peers raftnode.Peers
+	RTT   rtt.Estimate
 	Reads *reads.Barrier
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
@@ -297,7 +298,7 @@ var ErrCorrupt = errors.New("server: this member's data differs from that of oth
 // CompareAtStart fails if this member's data differs from the majority's. It succeeds if no other member is reachable.
 // Otherwise the first member to start after a full outage would never serve.
 func (s *Checker) CompareAtStart(ctx context.Context) error {
-	deadline := time.Now().Add(StartCompareTimeout)
+	deadline := time.Now().Add(s.RTT().Timeout(StartCompareTimeout, rtt.Procedure))
 	checkCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	log := s.Logger

@@ -194,8 +194,6 @@ type support struct {
 
 // survey asks all other members for their levels.
 func (s *Gate) survey(ctx context.Context) survey {
-	ctx, cancel := context.WithTimeout(ctx, raftnode.LevelTimeout)
-	defer cancel()
 	st := s.Node.Status()
 	members := make(survey, len(st.Members))
 	var asked sync.WaitGroup

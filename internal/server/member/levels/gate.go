@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -20,6 +21,7 @@ type Node interface {
 	Status() node.Status
 	Done() <-chan struct{}
 	Dial(ctx context.Context, to balsa.NodeID) (net.Conn, error)
+	RTT(to balsa.NodeID) rtt.Estimate
 }
 
 // Store is what the package needs of the local store.

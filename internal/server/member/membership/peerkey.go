@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 )
 
@@ -20,7 +21,11 @@ const pinWait = time.Second
 
 // AwaitPeerKeys gives the leader of a new cluster the moment that it needs to pin the keys of all started members.
 func (s *Manager) AwaitPeerKeys(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, pinWait)
+	wait := s.RTT().Timeout(pinWait, rtt.Query)
+	if deadline, ok := ctx.Deadline(); ok { // the caller's request must not time out for pins that never come
+		wait = max(pinWait, min(wait, time.Until(deadline)/2))
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	lacksPin := func(m node.Member) bool { return m.Incarnation != 0 && peerkey.PinOf(m.Name).Key == "" }
 	for slices.ContainsFunc(s.Node.Status().Members, lacksPin) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
@@ -131,6 +132,8 @@ func TestPublishRetries(t *testing.T) {
 type silentPeer struct{ nodetest.Lagging }
 
 func (*silentPeer) Level() int { return 1 }
+
+func (*silentPeer) RTT(balsa.NodeID) rtt.Estimate { return 0 }
 
 func (*silentPeer) Dial(context.Context, balsa.NodeID) (net.Conn, error) {
 	return nil, syscall.ECONNREFUSED

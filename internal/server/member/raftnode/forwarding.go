@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
@@ -78,10 +79,10 @@ func (b *PeerTransport) Forwarded() net.Listener { return b.forwarded }
 
 // ForwardedKeepalive returns options for the server of Forwarded. Without pings it would keep the watches of a dead
 // member.
-func ForwardedKeepalive() []grpc.ServerOption {
+func ForwardedKeepalive(e rtt.Estimate) []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: peerPing / 2}),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: peerPing, Timeout: peerPingTimeout}),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: peerPing, Timeout: e.Timeout(peerPingTimeout, rtt.Step)}),
 	}
 }
 

@@ -10,11 +10,12 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
-// LevelTimeout is how long a member may take to report its level.
-const LevelTimeout = 3 * time.Second
+// levelTimeout is how long a member may take to report its level.
+const levelTimeout = 3 * time.Second
 
 func HasPublished(m kv.MemberAttributes) bool { return m.Name != "" || len(m.ClientURLs) > 0 }
 
@@ -27,7 +28,10 @@ func IsPublished(members []kv.MemberAttributes, id balsa.NodeID) bool {
 // LevelOf queries a member for the highest feature level that it supports. It uses a new connection. The shared one may
 // be backing off after a failure, and would then report on a process that has since been replaced.
 func LevelOf(ctx context.Context, n Dialer, id balsa.NodeID) (int, error) {
-	c, err := newPeerConn(n, id, serviceConn)
+	e := n.RTT(id)
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout(levelTimeout, rtt.Call))
+	defer cancel()
+	c, err := newPeerConn(n, id, serviceConn, e)
 	if err != nil {
 		return 0, err
 	}
@@ -42,4 +46,5 @@ func LevelOf(ctx context.Context, n Dialer, id balsa.NodeID) (int, error) {
 // Dialer is the part of a Node that connects to other members.
 type Dialer interface {
 	Dial(ctx context.Context, to balsa.NodeID) (net.Conn, error)
+	RTT(to balsa.NodeID) rtt.Estimate
 }

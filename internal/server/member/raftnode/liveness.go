@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/protobuf/types/known/emptypb"
+
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 )
 
 // A connection can die silently while the peer stays reachable, as when a firewall drops its state. gRPC's keepalive
@@ -113,7 +115,7 @@ func (c *PeerConn) awaitRequest(ctx context.Context) bool {
 }
 
 func (c *PeerConn) replaceIfDead(ctx context.Context, s *peerStream, isSilent func() bool) {
-	ctx, cancel := context.WithTimeout(ctx, s.checkInterval+redialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.checkInterval+c.rtt.Timeout(redialTimeout, rtt.Query))
 	defer cancel()
 	go c.ping(ctx)
 	sleep(ctx, s.checkInterval)

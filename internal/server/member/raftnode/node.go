@@ -9,6 +9,7 @@ import (
 	"net"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
@@ -38,6 +39,7 @@ type Node interface {
 	// Dial and Listener are for calls between members: see PeerTransport.
 	Dial(ctx context.Context, to balsa.NodeID) (net.Conn, error)
 	Listener() *transport.Listener
+	RTT(to balsa.NodeID) rtt.Estimate
 }
 
 // Store is what the services need of a *kv.Store: reads of what this member has applied.

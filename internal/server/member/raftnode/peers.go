@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/listener"
 )
@@ -28,6 +29,7 @@ import (
 // RegisterService adds what this member serves, and Conn is for calls to the others.
 type PeerTransport struct {
 	node      Node
+	rtt       rtt.Estimate
 	grpc      *grpc.Server
 	forwarded *forwardedListener
 
@@ -50,9 +52,9 @@ const (
 )
 
 // NewPeerTransport returns a transport without services. The caller registers them before Serve.
-func NewPeerTransport(n Node) *PeerTransport {
+func NewPeerTransport(n Node, e rtt.Estimate) *PeerTransport {
 	b := &PeerTransport{
-		node: n, forwarded: &forwardedListener{conns: make(chan net.Conn), closed: make(chan struct{})},
+		node: n, rtt: e, forwarded: &forwardedListener{conns: make(chan net.Conn), closed: make(chan struct{})},
 		Conns: map[balsa.NodeID]*PeerConn{}, leaseConns: map[balsa.NodeID]*PeerConn{},
 	}
 	for class := range b.proxyConns {
@@ -79,6 +81,7 @@ type PeerConn struct {
 	*grpc.ClientConn
 	connKind
 	node    Dialer
+	rtt     rtt.Estimate
 	to      balsa.NodeID
 	failure atomic.Pointer[error] // the error of the last dial, or nil if it succeeded
 	closed  chan struct{}
@@ -108,6 +111,11 @@ func (b *PeerTransport) Conn(to balsa.NodeID) (grpc.ClientConnInterface, error) 
 	return c, nil
 }
 
+// Timeout implements Peers.
+func (b *PeerTransport) Timeout(to balsa.NodeID, least time.Duration) time.Duration {
+	return b.node.RTT(to).Timeout(least, rtt.Call)
+}
+
 // LeaseConn implements Peers.
 func (b *PeerTransport) LeaseConn(to balsa.NodeID) (*PeerConn, error) {
 	return b.connIn(b.leaseConns, to, connKind{checkIntervalMin: leaseCheckIntervalMin})
@@ -123,7 +131,7 @@ func (b *PeerTransport) connIn(conns map[balsa.NodeID]*PeerConn, to balsa.NodeID
 		return c, nil
 	}
 	b.dropRemoved(conns)
-	c, err := newPeerConn(b.node, to, kind)
+	c, err := newPeerConn(b.node, to, kind, b.rtt)
 	if err != nil {
 		return nil, err
 	}
@@ -131,9 +139,9 @@ func (b *PeerTransport) connIn(conns map[balsa.NodeID]*PeerConn, to balsa.NodeID
 	return c, nil
 }
 
-func newPeerConn(n Dialer, to balsa.NodeID, kind connKind) (*PeerConn, error) {
+func newPeerConn(n Dialer, to balsa.NodeID, kind connKind, e rtt.Estimate) (*PeerConn, error) {
 	c := &PeerConn{
-		node: n, to: to, closed: make(chan struct{}), connKind: kind,
+		node: n, rtt: e, to: to, closed: make(chan struct{}), connKind: kind,
 		requested: make(chan struct{}, 1), replacement: make(chan *peerStream),
 	}
 	var err error
@@ -141,12 +149,14 @@ func newPeerConn(n Dialer, to balsa.NodeID, kind connKind) (*PeerConn, error) {
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(c.connect),
 		grpc.WithIdleTimeout(peerIdle),
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: peerPing, Timeout: peerPingTimeout}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{
+			Time: peerPing, Timeout: e.Timeout(peerPingTimeout, rtt.Step),
+		}),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff: backoff.Config{
 				BaseDelay: peerBackoffMax / 10, Multiplier: 2, Jitter: 0.2, MaxDelay: peerBackoffMax,
 			},
-			MinConnectTimeout: listener.HandshakeTimeout,
+			MinConnectTimeout: e.Timeout(listener.HandshakeTimeout, rtt.Handshake),
 		}))...)
 	return c, err
 }
@@ -182,7 +192,7 @@ func (c *PeerConn) dial(ctx context.Context) (*peerStream, error) {
 			return nil, err
 		}
 	}
-	interval := min(max(time.Since(started), c.checkIntervalMin), checkIntervalMax)
+	interval := min(max(time.Since(started), c.checkIntervalMin), c.rtt.Timeout(checkIntervalMax, 1))
 	return &peerStream{Conn: conn, checkInterval: interval}, nil
 }
 
@@ -255,4 +265,7 @@ type Peers interface {
 	// ProxyConn is like Conn, but leads to the client services, for forwarded calls. distance is the round trip to
 	// the member without queueing.
 	ProxyConn(to balsa.NodeID, distance time.Duration) (*PeerConn, error)
+	// Timeout returns how long a call may take that has to connect first. It is least for a member that is near or
+	// down, whatever the election timeout.
+	Timeout(to balsa.NodeID, least time.Duration) time.Duration
 }

@@ -43,10 +43,14 @@ func (r *Ring) Refresh(ctx context.Context) {
 	done := r.next
 	r.mu.Unlock()
 	r.wakeUp()
+	timeout := roundTimeout
+	for _, m := range r.Node.Status().Members {
+		timeout = r.Peers.Timeout(m.ID, timeout)
+	}
 	select {
 	case <-done:
 	case <-ctx.Done():
-	case <-time.After(roundTimeout):
+	case <-time.After(timeout):
 	}
 }
 
@@ -97,12 +101,12 @@ func (r *Ring) round(ctx context.Context, isRequested bool) {
 
 // exchange sends the keys to all peers, and adds theirs.
 func (r *Ring) exchange(ctx context.Context, view membersView) {
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
-	defer cancel()
 	results := make([]codes.Code, len(view.peers))
 	var asked sync.WaitGroup
 	for i, m := range view.peers {
 		asked.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, r.Peers.Timeout(m.ID, roundTimeout))
+			defer cancel()
 			for range attemptsMax {
 				results[i] = status.Code(r.exchangeWith(ctx, m.ID, &view.held))
 				if results[i] != codes.Unavailable || !wakeup.Sleep(ctx, attemptPause) {

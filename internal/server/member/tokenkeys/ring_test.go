@@ -57,6 +57,8 @@ func newCluster(t *testing.T, id uint64, size int) *cluster {
 	return c
 }
 
+func (c *cluster) Timeout(_ balsa.NodeID, least time.Duration) time.Duration { return least }
+
 var somePin = string(peerkey.NewSecret(peerkey.Seed{}).Key)
 
 // pin sets the pin of the first member.

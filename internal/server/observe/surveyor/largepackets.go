@@ -16,6 +16,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 )
 
 // A path with a wrong MTU passes handshakes and heartbeats, so an idle cluster looks healthy. Only a large packet shows
@@ -61,16 +62,17 @@ func (s *surveyor) dropsLargePackets(ctx context.Context, id balsa.NodeID) bool 
 		defer c.Close()
 		conns[i] = c
 	}
-	if echo(ctx, conns[0], 1, diagnosis.ReportTimeout) != codes.Unimplemented {
+	e := s.node.RTT(id)
+	if echo(ctx, conns[0], 1, e.Timeout(diagnosis.ReportTimeout, rtt.Call)) != codes.Unimplemented {
 		return false
 	}
 	defer time.AfterFunc(largeTimeout/10, conns[1].Connect).Stop()
 	// The transport closes this connection early if the same fault makes its main connection time out.
-	code := echo(ctx, conns[0], largeBytes, largeTimeout)
+	code := echo(ctx, conns[0], largeBytes, e.Timeout(largeTimeout, rtt.Query))
 	if code != codes.DeadlineExceeded && code != codes.Unavailable {
 		return false
 	}
-	return echo(ctx, conns[1], 1, largeTimeout/2) == codes.Unimplemented
+	return echo(ctx, conns[1], 1, e.Timeout(largeTimeout/2, rtt.Step)) == codes.Unimplemented
 }
 
 // echo calls a method that does not exist. Every release repeats its name in the error, which tests both directions.

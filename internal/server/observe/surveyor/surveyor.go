@@ -46,7 +46,7 @@ type surveyor struct {
 	node    raftnode.Node
 	peers   raftnode.Peers
 	reports *reports.Reporter
-	timeout time.Duration // for each report
+	timeout time.Duration // for each report, on a LAN
 
 	semaphore chan struct{} // one call queries the members, and the others wait for its result
 
@@ -109,7 +109,7 @@ func (s *surveyor) survey(ctx context.Context) diagnosis.Survey {
 		all[i] = o
 	}
 	for i, id := range ids[1:] {
-		asked.Go(func() { record(i+1, s.observe(reporting, id)) })
+		asked.Go(func() { record(i+1, s.observe(ctx, id)) })
 	}
 	record(0, diagnosis.Observation{ID: diagnosis.ID(ids[0]), Report: s.reports.Report(reporting)})
 	asked.Wait()
@@ -122,6 +122,9 @@ func (s *surveyor) survey(ctx context.Context) diagnosis.Survey {
 }
 
 func (s *surveyor) observe(ctx context.Context, id balsa.NodeID) diagnosis.Observation {
+	timeout := s.peers.Timeout(id, s.timeout)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	conn, err := s.peers.Conn(id)
 	if err == nil {
 		sent, r := diagnosis.Now(), &diagnosis.Report{}
@@ -133,7 +136,7 @@ func (s *surveyor) observe(ctx context.Context, id balsa.NodeID) diagnosis.Obser
 	}
 	o := diagnosis.Observation{ID: diagnosis.ID(id), Error: status.Convert(err).Message()}
 	if status.Code(err) == codes.DeadlineExceeded || ctx.Err() != nil {
-		o.Error, o.TimedOut = "no response within "+s.timeout.String(), true
+		o.Error, o.TimedOut = "no response within "+timeout.Round(time.Millisecond).String(), true
 	}
 	return o
 }

@@ -66,7 +66,7 @@ func TestWaitingPeer(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	asker := &restorer{waiter: newWaiter(t)}
+	asker := &restorer{Config: Config{Settings: &settings.Settings{}}, waiter: newWaiter(t)}
 	starting := asker.query(t.Context(), socket.Addr().String())
 	down := peer{address: "a:1", state: unreachable, err: errors.New("connection refused")}
 

@@ -107,7 +107,7 @@ func (r *restorer) queryAll(ctx context.Context) []peer {
 }
 
 func (r *restorer) query(ctx context.Context, address string) peer {
-	remote := peerquery.At(ctx, r.PeerDialer(), address)
+	remote := peerquery.At(ctx, r.PeerDialer(r.RTT()), address)
 	state, isEmpty, err := remote.Restore()
 	p := peer{address: address, state: empty, restore: state, err: err}
 	if err == nil && !isEmpty {

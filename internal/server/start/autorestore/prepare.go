@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
@@ -30,7 +31,8 @@ func (r *restorer) prepare(ctx context.Context) error {
 		return err
 	}
 	// Give an unlisted survivor time to dial this member, or to advance the archive.
-	if !wakeup.Sleep(ctx, listenTime) || slices.ContainsFunc(r.queryAll(ctx), peer.mayHaveData) {
+	wait := r.RTT().Timeout(listenTime, rtt.Query)
+	if !wakeup.Sleep(ctx, wait) || slices.ContainsFunc(r.queryAll(ctx), peer.mayHaveData) {
 		return ctx.Err()
 	}
 	plan := r.plan(newest)

@@ -38,7 +38,7 @@ func (r *restorer) checkUnlisted(ctx context.Context, history string, archived [
 		return errUnlisted(unlisted)
 	}
 	isEmpty := func(a kv.MemberAttributes) bool {
-		peer := peerquery.At(ctx, r.PeerDialer(), memberOf(a).Address)
+		peer := peerquery.At(ctx, r.PeerDialer(r.RTT()), memberOf(a).Address)
 		return peer.IsEmptyJoiner(a.Name)
 	}
 	for end := time.Now().Add(replicaWait); time.Now().Before(end); {

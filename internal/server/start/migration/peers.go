@@ -175,7 +175,7 @@ func (m *member) poll(ctx context.Context, p peer) (result poll) {
 
 func (m *member) pollAt(ctx context.Context, id uint64, at string) poll {
 	// This comes first, because a running member logs any other request as an error.
-	peer := peerquery.At(ctx, m.PeerDialer(), at)
+	peer := peerquery.At(ctx, m.PeerDialer(m.RTT()), at)
 	membership, err := peer.FindID(balsa.NodeID(m.log.Member))
 	if err == nil && membership.Cluster == m.log.Cluster {
 		end, _, err := peer.Migration()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
 )
 
@@ -27,7 +28,7 @@ func TestRunningMemberGetsOnlyQueries(t *testing.T) {
 			conn.Close()
 		}
 	})
-	m := &member{log: etcddata.Log{Cluster: 7, Member: 1}}
+	m := &member{Config: Config{Settings: &settings.Settings{}}, log: etcddata.Log{Cluster: 7, Member: 1}}
 	if p := m.pollAt(t.Context(), 2, l.Addr().String()); p.running == nil {
 		t.Errorf("got %+v", p)
 	}

@@ -10,6 +10,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
 )
 
@@ -74,7 +75,7 @@ func (m *member) serve(ctx context.Context, conn net.Conn) error {
 	if err != nil {
 		return err
 	}
-	conn.SetDeadline(time.Now().Add(callTimeout))
+	conn.SetDeadline(time.Now().Add(m.RTT().Timeout(callTimeout, rtt.Query)))
 	out := gob.NewEncoder(conn)
 	if err := out.Encode(s); err != nil || r.Op != opEntries {
 		return err
@@ -122,15 +123,15 @@ func (m *member) call(ctx context.Context, at string, r request, visit func(etcd
 			r.PeerURL = o.PeerURLs[0]
 		}
 	}
-	dialing, cancel := context.WithTimeout(ctx, callTimeout)
+	dialing, cancel := context.WithTimeout(ctx, m.RTT().Timeout(callTimeout, rtt.Query))
 	defer cancel()
-	conn, err := m.PeerDialer().Connect(dialing, at)
+	conn, err := m.PeerDialer(m.RTT()).Connect(dialing, at)
 	if err != nil {
 		return status{}, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	conn.SetDeadline(time.Now().Add(callTimeout))
+	conn.SetDeadline(time.Now().Add(m.RTT().Timeout(callTimeout, rtt.Query)))
 	out := bufio.NewWriter(conn)
 	out.WriteString(magic)
 	if err := errors.Join(gob.NewEncoder(out).Encode(r), out.Flush()); err != nil {

@@ -178,7 +178,8 @@ func TestStalePollDoesNotFence(t *testing.T) {
 	dir := t.TempDir()
 	gone := etcddata.Member{ID: 2, PeerURLs: []string{"unix://" + filepath.Join(dir, "gone")}}
 	m := &member{
-		files: layout{dir: dir}, etcd: &etcddata.Dir{DB: &etcddata.DB{}},
+		Config: Config{Settings: &settings.Settings{}},
+		files:  layout{dir: dir}, etcd: &etcddata.Dir{DB: &etcddata.DB{}},
 		log:   etcddata.Log{Member: 1, Voters: [][]uint64{{1, 2, 3}}},
 		peers: peers{all: map[uint64]peer{2: {Member: gone, poll: poll{swapped: &status{}}}}},
 	}

@@ -16,14 +16,15 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
 
-const (
-	// askTimeout bounds a query that is optional for startup, and joinTimeout a required one.
-	askTimeout  = time.Second
-	joinTimeout = 5 * time.Second
-)
+// askTimeout bounds a query that is optional for startup. A peer that is down may delay the start by that much.
+func (s *starter) askTimeout() time.Duration { return s.RTT().Timeout(time.Second, rtt.Query) }
+
+// joinTimeout bounds a required query, or several to a peer that has just responded.
+func (s *starter) joinTimeout() time.Duration { return s.RTT().Timeout(5*time.Second, rtt.Procedure) }
 
 // response is what the other members report about this server.
 type response struct {
@@ -163,7 +164,7 @@ func (s *starter) askExisting(ctx context.Context) response {
 		return negative(startup.None, "--initial-cluster-state existing needs --initial-cluster with the current "+
 			"members; or %w", useJoin())
 	}
-	replies := s.askAt(ctx, s.others(), joinTimeout)
+	replies := s.askAt(ctx, s.others(), s.joinTimeout())
 	best, ok := newest(replies)
 	var failures []string
 	for _, a := range replies {
@@ -191,7 +192,7 @@ func (s *starter) askExisting(ctx context.Context) response {
 // askByClient looks up this server in the cluster to join, through its client API. A startup that was interrupted after
 // the member was added thus resumes as that member.
 func (s *starter) askByClient(ctx context.Context) (response, error) {
-	all, endpoint, err := s.toJoin(joinTimeout).members(ctx)
+	all, endpoint, err := s.toJoin(s.joinTimeout()).members(ctx)
 	if err != nil {
 		return s.failedCall(err)
 	}
@@ -208,7 +209,7 @@ func (s *starter) askByClient(ctx context.Context) (response, error) {
 	case m != nil && m.Name != "":
 		return s.listed(all.Cluster, m.ID, true), nil
 	case m != nil: // it may have run too briefly to publish its name
-		known, _ := newest(s.askAt(ctx, s.seek(ctx), askTimeout))
+		known, _ := newest(s.askAt(ctx, s.seek(ctx), s.askTimeout()))
 		return s.listed(all.Cluster, m.ID, uint64(known.Value.Member) == m.ID && known.Value.Incarnation != 0), nil
 	}
 	r := s.askAboutNamesakes(ctx, all, endpoint)
@@ -217,7 +218,7 @@ func (s *starter) askByClient(ctx context.Context) (response, error) {
 }
 
 func (s *starter) add(ctx context.Context) (response, error) {
-	added, err := s.toJoin(joinTimeout).add(ctx, s.last.addAt, s.PeerURLs, s.Replica)
+	added, err := s.toJoin(s.joinTimeout()).add(ctx, s.last.addAt, s.PeerURLs, s.Replica)
 	if err != nil {
 		return s.failedCall(err)
 	}
@@ -257,7 +258,7 @@ func (s *starter) askAboutDirectory(ctx context.Context) response {
 	// Without this, the query waits for an election. After a restore of all volumes, this directory may be the newest,
 	// and the older ones would elect a leader without it.
 	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
-	all, _, err := s.toJoin(askTimeout).members(ctx)
+	all, _, err := s.toJoin(s.askTimeout()).members(ctx)
 	switch own, relation := s.step.State.ClusterID, s.compareCluster(all.Cluster); {
 	case err != nil:
 		s.Logger.Info("failed to query the cluster to join; starting from the data directory", "cause", err.Error())
@@ -288,7 +289,7 @@ func (s *starter) askForReplacement(ctx context.Context, also []string) response
 	if len(s.PeerURLs) == 0 && own.Member != 0 {
 		return response{peers: startup.Known}
 	}
-	replies := s.askAt(ctx, peers, askTimeout)
+	replies := s.askAt(ctx, peers, s.askTimeout())
 	for _, a := range replies {
 		if s.compareCluster(a.Value.Cluster).Is(lineage.Fenced) {
 			return response{peers: startup.Successor, cluster: a.Value.Cluster}

@@ -44,7 +44,7 @@ func (s *starter) askForRepair(ctx context.Context) response {
 	noWAL := fmt.Errorf("%s has no WAL segments, and the running members cannot repair it; nothing was changed",
 		filepath.Join(s.step.State.Dir, datadir.WALDir))
 	cause := noWAL
-	for _, a := range askAll(ctx, slices.Concat(s.seek(ctx), peers, s.callers()), askTimeout, ask) {
+	for _, a := range askAll(ctx, slices.Concat(s.seek(ctx), peers, s.callers()), s.askTimeout(), ask) {
 		switch {
 		case errors.Is(a.Err, errSecondCluster):
 			cause = fmt.Errorf("%w: %w", condition.ErrNoWALSource, noWAL)

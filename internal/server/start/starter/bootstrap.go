@@ -27,8 +27,8 @@ const (
 	// bootstrapPause applies during startup.StartSkew, when each pause delays the first election.
 	bootstrapPause = 50 * time.Millisecond
 	// archiveInterval is how often a waiting server reads its archive. An object store bills each request.
-	archiveInterval = 5 * time.Second
-	archiveTimeout  = 30 * time.Second
+	archiveInterval                     = 5 * time.Second
+	archiveTimeoutFirst, archiveTimeout = 5 * time.Second, 30 * time.Second
 )
 
 // bootstrap is the state of a server that is about to start as an initial member.
@@ -54,7 +54,7 @@ func (b *bootstrap) timeout(first, later time.Duration) time.Duration {
 // readArchive returns nil if the archive is empty.
 func (b *bootstrap) readArchive(ctx context.Context) error {
 	if b.checkArchive != nil && time.Since(b.archiveAt) >= archiveInterval {
-		ctx, cancel := context.WithTimeout(ctx, b.timeout(joinTimeout, archiveTimeout))
+		ctx, cancel := context.WithTimeout(ctx, b.timeout(archiveTimeoutFirst, archiveTimeout))
 		defer cancel()
 		b.archiveErr = b.checkArchive(ctx)
 		b.archiveAt = time.Now()
@@ -64,7 +64,7 @@ func (b *bootstrap) readArchive(ctx context.Context) error {
 
 // askBeforeBootstrap finds out whether the cluster that this server is about to bootstrap exists already.
 func (s *starter) askBeforeBootstrap(ctx context.Context) response {
-	timeout, isFirst := s.bootstrap.timeout(askTimeout, joinTimeout), s.bootstrap.since.IsZero()
+	timeout, isFirst := s.bootstrap.timeout(s.askTimeout(), s.joinTimeout()), s.bootstrap.since.IsZero()
 	replies := s.askAt(ctx, s.others(), timeout)
 	r := s.compareInitial(replies)
 	// An initial member that runs has either listened for an existing cluster too, or is in it.
@@ -137,7 +137,7 @@ type memberReport struct {
 
 // gatherReports returns a report for each other initial member.
 func (s *starter) gatherReports(ctx context.Context, replies []peerReply) []memberReport {
-	ctx, cancel := context.WithTimeout(ctx, s.bootstrap.timeout(askTimeout, joinTimeout))
+	ctx, cancel := context.WithTimeout(ctx, s.bootstrap.timeout(s.askTimeout(), s.joinTimeout()))
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(s.Members), func(m settings.Member) bool { return m.ID == s.ID })
 	reports := make([]memberReport, len(others))

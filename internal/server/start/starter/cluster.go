@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
@@ -30,6 +31,7 @@ import (
 type cluster struct {
 	endpoints []string // Settings.JoinEndpoints
 	timeout   time.Duration
+	rtt       rtt.Estimate
 	tls       func(host string) *tls.Config
 	options   []grpc.DialOption
 	env       serverenv.Env
@@ -38,7 +40,7 @@ type cluster struct {
 
 // toJoin returns the cluster that this server joins.
 func (s *starter) toJoin(timeout time.Duration) cluster {
-	return cluster{s.JoinEndpoints, timeout, s.JoinTLS, s.JoinOptions, s.Env, s.certifiedDialer()}
+	return cluster{s.JoinEndpoints, timeout, s.RTT(), s.JoinTLS, s.JoinOptions, s.Env, s.certifiedDialer()}
 }
 
 const dialTimeout = 2 * time.Second
@@ -174,7 +176,7 @@ func (c cluster) call(ctx context.Context, endpoint string, do request) error {
 func (c cluster) callAsClient(ctx context.Context, endpoint string, do request) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	dialer := dial.Dialer{Timeout: min(dialTimeout, c.timeout), TLS: c.tls, Env: c.env}
+	dialer := dial.Dialer{Timeout: min(c.rtt.Timeout(dialTimeout, rtt.Query), c.timeout), TLS: c.tls, Env: c.env}
 	conn, err := dialer.Endpoint(ctx, endpoint, c.options...)
 	if err != nil {
 		return &unreachableError{[]string{err.Error()}}

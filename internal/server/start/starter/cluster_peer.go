@@ -37,7 +37,7 @@ func adviseOnLogin(err error) error {
 
 // certifiedDialer returns nil unless this server can verify its peers' certificates.
 func (s *starter) certifiedDialer() *transport.Config {
-	dialer := s.PeerDialer()
+	dialer := s.PeerDialer(s.RTT())
 	if dialer.TLS == nil || dialer.TLS.Unverified {
 		return nil
 	}

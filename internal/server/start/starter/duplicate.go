@@ -16,7 +16,7 @@ func (s *starter) askAsDuplicate(ctx context.Context) response {
 	own := s.step.State
 	s.original = nil
 	var original []string
-	for _, reply := range s.askAt(ctx, slices.Concat(s.seek(ctx), s.allCallers()), askTimeout) {
+	for _, reply := range s.askAt(ctx, slices.Concat(s.seek(ctx), s.allCallers()), s.askTimeout()) {
 		listed := reply.Value
 		if reply.Err != nil || !isSameOrRecovered(listed.Cluster, own.ClusterID) || !s.hasQuorum(ctx, reply) {
 			continue
@@ -39,7 +39,7 @@ func (s *starter) askAsDuplicate(ctx context.Context) response {
 
 // hasQuorum asks whether a peer has a leader that lists the member in its reply.
 func (s *starter) hasQuorum(ctx context.Context, reply peerReply) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.joinTimeout())
 	defer cancel()
 	a, _ := s.peerAt(ctx, reply.Address).Replace(peerquery.Replace{
 		Member: reply.Value.Member, Cluster: reply.Value.Cluster,
@@ -76,7 +76,7 @@ func (s *starter) isOtherBootstrap(ctx context.Context, all Roster) bool {
 		}
 		theirs.Members = append(theirs.Members, member)
 	}
-	replies := askAll(ctx, all.peerAddresses(s.ID), askTimeout, s.identify)
+	replies := askAll(ctx, all.peerAddresses(s.ID), s.askTimeout(), s.identify)
 	for i, m := range theirs.Members {
 		isMember := func(a peerReply) bool { return a.Value.Cluster == all.Cluster && a.Value.Member == m.ID }
 		if j := slices.IndexFunc(replies, isMember); j >= 0 {

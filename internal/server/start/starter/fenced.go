@@ -11,7 +11,7 @@ import (
 // askAsFenced checks that the cluster to join was recovered from the directory's. The member list is linearizable, so
 // that cluster also has a quorum.
 func (s *starter) askAsFenced(ctx context.Context) (response, error) {
-	all, endpoint, err := s.toJoin(joinTimeout).members(ctx)
+	all, endpoint, err := s.toJoin(s.joinTimeout()).members(ctx)
 	if err != nil {
 		return s.failedCall(err)
 	}

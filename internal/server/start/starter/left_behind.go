@@ -47,7 +47,7 @@ func (m *Member) findOtherCluster(ctx context.Context, st node.Status) *peerRepl
 			voters = append(voters, o.Address)
 		}
 	}
-	for _, reply := range askAll(ctx, voters, askTimeout, m.start.identify) {
+	for _, reply := range askAll(ctx, voters, m.start.askTimeout(), m.start.identify) {
 		relation := lineage.Compare(lineage.Record{Cluster: st.Cluster}, lineage.Record{Cluster: reply.Value.Cluster})
 		if relation.Is(lineage.Unrelated) {
 			return &reply

@@ -101,7 +101,7 @@ func (m *Member) majoritySaysRemoved(ctx context.Context, st node.Status) bool {
 		}
 	}
 	removed := 0
-	for _, a := range askAll(ctx, peers, askTimeout, m.start.findSelf) {
+	for _, a := range askAll(ctx, peers, m.start.askTimeout(), m.start.findSelf) {
 		knowsMembers := a.Err == nil && a.Value.Cluster == st.Cluster && a.Value.Version > 0
 		if knowsMembers && a.Value.Member != st.ID {
 			removed++

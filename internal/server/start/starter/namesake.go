@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/observe/surveyor"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -58,7 +59,7 @@ func (s *starter) askAboutNamesakes(ctx context.Context, all Roster, endpoint st
 	if len(namesakes) == 0 {
 		return response{peers: startup.Unlisted}
 	}
-	presences, err := s.toJoin(joinTimeout).presences(ctx, endpoint)
+	presences, err := s.toJoin(s.joinTimeout()).presences(ctx, endpoint)
 	if err != nil {
 		return s.waitFor(namesakes[0], "could not be checked: "+err.Error())
 	}
@@ -129,11 +130,11 @@ func (s *starter) inPlaceOf(all Roster, m *pb.Member) response {
 // mayBeRunning reports whether anything but another member listens at a member's peer URLs. A member that is starting,
 // waiting or paused responds to no query.
 func (s *starter) mayBeRunning(ctx context.Context, cluster uint64, m *pb.Member) bool {
-	return slices.ContainsFunc(askAll(ctx, addressesOf(m.PeerURLs), askTimeout, s.identify), func(a peerReply) bool {
+	return slices.ContainsFunc(askAll(ctx, addressesOf(m.PeerURLs), s.askTimeout(), s.identify), func(a peerReply) bool {
 		if a.Err == nil && a.Value.Member != 0 {
 			return a.Value.Cluster == cluster && uint64(a.Value.Member) == m.ID
 		}
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		ctx, cancel := context.WithTimeout(ctx, s.RTT().Timeout(dialTimeout, rtt.Step))
 		defer cancel()
 		conn, err := transport.Config{Network: s.Env.Network}.Connect(ctx, a.Address)
 		if err == nil {

@@ -56,7 +56,7 @@ func testJoinInVain(t *testing.T) {
 	if !ok || e.Reason != Unreachable || !strings.HasPrefix(e.Error(), "cannot reach") {
 		t.Errorf("got %v", err)
 	}
-	if took := time.Since(started); took < 30*time.Second || took > 30*time.Second+joinTimeout {
+	if took := time.Since(started); took < 30*time.Second || took > 35*time.Second {
 		t.Errorf("gave up after %v", took)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -45,7 +45,7 @@ func DiscardOutgrown(ctx context.Context, given *settings.Settings, deps setting
 
 // askStoreBytes returns the size of the cluster's store. It fails unless the cluster has a quorum without this member.
 func (s *starter) askStoreBytes(ctx context.Context) (bytes int64, _ error) {
-	own, others := s.step.State.Identity, s.toJoin(joinTimeout)
+	own, others := s.step.State.Identity, s.toJoin(s.joinTimeout())
 	all, endpoint, err := others.members(ctx) // linearizable
 	if err != nil {
 		return 0, fmt.Errorf("failed to get the member list: %w", err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
@@ -41,7 +42,7 @@ func (s *starter) previousPeerWait() (wait time.Duration) {
 		case endpoint.IsLocal(address):
 			wait = peerWaitLocal
 		default:
-			return peerWait
+			return s.RTT().Timeout(peerWait, rtt.Query)
 		}
 	}
 	return wait
@@ -90,7 +91,7 @@ func (s *starter) askPreviousPeer(ctx context.Context, h wire.Hello) response {
 	isForThisMember := s.isOwnCluster(h.ClusterID) && uint64(h.To) == s.ID
 	// One of several initial members may be starting late, for the first time. A sole one has certainly run.
 	if !isForThisMember || len(s.others()) > 0 {
-		if r := s.compareInitial(s.askAt(ctx, []string{h.Address}, askTimeout)); r.peers != startup.Silent {
+		if r := s.compareInitial(s.askAt(ctx, []string{h.Address}, s.askTimeout())); r.peers != startup.Silent {
 			return r
 		}
 	}

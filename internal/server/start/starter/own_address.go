@@ -35,7 +35,7 @@ func (s *starter) listensAt(ctx context.Context, addresses []string) bool {
 	}
 	p := &probe{nonce: peerquery.NewNonce()}
 	s.probe.Store(p)
-	askAll(ctx, addresses, askTimeout, func(ctx context.Context, address string) (peerquery.Lookup, error) {
+	askAll(ctx, addresses, s.askTimeout(), func(ctx context.Context, address string) (peerquery.Lookup, error) {
 		return s.peerAt(ctx, address).SendNonce(p.nonce)
 	})
 	return p.hasArrived.Load()
@@ -57,7 +57,7 @@ func (s *starter) checkOwnAddress(ctx context.Context, dir datadir.Kind) error {
 		return a.Err == nil && a.Value.Cluster == s.Join && uint64(a.Value.Member) == s.ID
 	}
 	switch {
-	case slices.ContainsFunc(askAll(ctx, own, askTimeout, s.identify), isMember):
+	case slices.ContainsFunc(askAll(ctx, own, s.askTimeout(), s.identify), isMember):
 		s.isDuplicate = true
 	case dir != datadir.Empty && !s.isDuplicate: // it has the member's volume, perhaps at a new address
 		return nil

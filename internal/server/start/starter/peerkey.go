@@ -39,7 +39,7 @@ func (s *starter) peerKeys(dir *datadir.Locked) instance.PeerKeys {
 // peersRequireKeys reports whether a server at one of the addresses does. An empty member would otherwise take its log
 // from the first process that dials it.
 func (s *starter) peersRequireKeys(ctx context.Context, addresses []string) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.askTimeout())
 	defer cancel()
 	replies := peerquery.AskAll(addresses, func(address string) (peerquery.Pin, error) {
 		pin, err := s.peerAt(ctx, address).FindKey("")
@@ -60,7 +60,7 @@ var errNoEndpoint = errors.New("no member of --initial-cluster has a client URL 
 
 // authorizeKey implements peerkey.Settings.Authorize, with the login of --join.
 func (s *starter) authorizeKey(ctx context.Context, member raft.NodeID, key peerkey.Key, peers []string) error {
-	c := s.toJoin(joinTimeout)
+	c := s.toJoin(s.joinTimeout())
 	c.certified = nil // a peer that had accepted this server's certificate would ask for no key
 	if len(c.endpoints) == 0 {
 		c.endpoints = s.loginEndpoints(ctx, peers)
@@ -113,9 +113,11 @@ const membersBytesMax = 1 << 20
 
 // clientURLsAt returns the client URLs of the member at a peer address, or none after an error.
 func (s *starter) clientURLsAt(ctx context.Context, peer string) []string {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.askTimeout())
 	defer cancel()
-	dial := func(context.Context, string, string) (net.Conn, error) { return s.PeerDialer().Connect(ctx, peer) }
+	dial := func(context.Context, string, string) (net.Conn, error) {
+		return s.PeerDialer(s.RTT()).Connect(ctx, peer)
+	}
 	request, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://balsa/members", nil) // the URL is valid
 	response, err := (&http.Transport{DialContext: dial, DisableKeepAlives: true}).RoundTrip(request)
 	if err != nil {

@@ -30,7 +30,7 @@ func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Durati
 // peerAt returns the server at a peer address. The errors of its queries are also passed to the waiter.
 func (s *starter) peerAt(ctx context.Context, address string) peerquery.Peer {
 	return func(form string) (wire.Answer, error) {
-		a, err := s.PeerDialer().Ask(ctx, address, form)
+		a, err := s.PeerDialer(s.RTT()).Ask(ctx, address, form)
 		s.waiter.ObservePeerError(err)
 		return a, err
 	}
@@ -69,7 +69,7 @@ func askReplaceState(peer peerquery.Peer, own datadir.Identity) (peerquery.Repla
 
 // isConnectedElsewhere reports whether a peer is connected to the directory's member at another server's address.
 func (s *starter) isConnectedElsewhere(ctx context.Context, peer string) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.joinTimeout())
 	defer cancel()
 	return isConnectedElsewhere(s.peerAt(ctx, peer), s.step.State.Identity, addressesOf(s.PeerURLs))
 }
@@ -131,7 +131,7 @@ func otherAddresses(c raft.Configuration, self raft.NodeID) (addresses []string)
 func (s *starter) seek(ctx context.Context) []string {
 	addresses := s.others()
 	if len(s.JoinEndpoints) > 0 {
-		addresses = append(addresses, s.toJoin(askTimeout).peerAddresses(ctx)...)
+		addresses = append(addresses, s.toJoin(s.askTimeout()).peerAddresses(ctx)...)
 	}
 	return addresses
 }
@@ -153,9 +153,10 @@ func (s *starter) respondedOrSeek(ctx context.Context) []string {
 func (s *starter) askOrigin(ctx context.Context, peers []string) (o datadir.Origin, migrated bool) {
 	for _, peer := range peers {
 		ask := func(query string) (wire.Answer, error) {
-			ctx, cancel := context.WithTimeout(ctx, askTimeout) // per query, or a dead member would use up the time
+			// The timeout is per query, or a dead member would use up the time.
+			ctx, cancel := context.WithTimeout(ctx, s.askTimeout())
 			defer cancel()
-			return s.PeerDialer().Ask(ctx, peer, query)
+			return s.PeerDialer(s.RTT()).Ask(ctx, peer, query)
 		}
 		if theirs, is, _ := peerquery.Peer(ask).Migration(); is && o.Index == 0 {
 			o, migrated = datadir.OriginOf(theirs), true

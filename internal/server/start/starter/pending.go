@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/recovery"
 )
@@ -73,7 +74,7 @@ func (s *starter) askAsChosen(ctx context.Context, plan *recovery.Plan) response
 
 func (s *starter) describeOldPeer(ctx context.Context, plan *recovery.Plan, address string) (recovery.Peer, error) {
 	peer := func(form string) (wire.Answer, error) {
-		ctx, cancel := context.WithTimeout(ctx, oldClusterTimeout)
+		ctx, cancel := context.WithTimeout(ctx, s.RTT().Timeout(oldClusterTimeout, rtt.Query))
 		defer cancel()
 		return s.peerAt(ctx, address)(form)
 	}
@@ -93,7 +94,7 @@ func (s *starter) askForChosen(ctx context.Context, plan *recovery.Plan) respons
 		return response{peers: startup.Expected}
 	}
 	addresses := withoutDuplicates(plan.VoterAddresses(recovery.ID(own.Member)), s.others())
-	for _, reply := range askAll(ctx, addresses, askTimeout, s.identify) {
+	for _, reply := range askAll(ctx, addresses, s.askTimeout(), s.identify) {
 		// Without a configuration, the peer has not heard from the chosen survivor.
 		if reply.Value.Cluster == own.ClusterID && reply.Value.Version > 0 {
 			return response{peers: startup.Expected}

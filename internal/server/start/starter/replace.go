@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 )
 
@@ -21,6 +22,8 @@ const (
 	// replaceTimeout is how long one attempt to replace the data directory lasts. The next one asks the peers again,
 	// because an operator may have changed the members or recovered the cluster meanwhile.
 	replaceTimeout = 30 * time.Second
+	// replaceTrips covers an election, the login, and the leader's wait of three election timeouts.
+	replaceTrips = 4 * rtt.Procedure
 	// obsoleteInterval is how often an attempt checks that its reasons still hold.
 	obsoleteInterval = time.Second
 )
@@ -42,7 +45,7 @@ func (s *starter) replace(ctx context.Context, step startup.Step) error {
 	s.waiter.Wait(condition.Replacing, waitsForReplacement)
 	var watching sync.WaitGroup
 	defer watching.Wait()
-	attempt, cancel := context.WithTimeout(ctx, replaceTimeout)
+	attempt, cancel := context.WithTimeout(ctx, s.RTT().Timeout(replaceTimeout, replaceTrips))
 	defer cancel()
 	watching.Go(func() {
 		defer cancel()

@@ -19,6 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/recovery"
 	"github.com/balsa-raft/balsa/raft"
@@ -60,7 +61,7 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 	}
 	_ = s.waiter.ServePeers(s.servePeer) // a wait reports the error
 	// A silent peer makes a round take seconds, during which another one may start.
-	isLastRound := time.Since(v.loadedAt) >= reportWait
+	isLastRound := time.Since(v.loadedAt) >= s.RTT().Timeout(reportWait, rtt.Query)
 	lookup := s.askForReplacement(ctx, otherAddresses(v.members, v.own.Member))
 	if lookup.peers == startup.Successor {
 		return lookup
@@ -70,7 +71,7 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 		return s.warnIfOnlyCopy(lookup, v.own, others)
 	}
 	if v.floor != nil {
-		return v.awaitOtherFloors(others)
+		return v.awaitOtherFloors(others, s.RTT())
 	}
 	v.hasMetPeer = v.hasMetPeer || len(others) > 0
 	switch j := resume.Judge(v.own, others); {
@@ -92,7 +93,7 @@ func (s *starter) askAsReverted(ctx context.Context) response {
 	default:
 		v.floor, v.judgedAt, v.own.HasFloor = &j.Floor, time.Now(), true
 		v.served.Store(new(v.own))
-		return v.awaitOtherFloors(others)
+		return v.awaitOtherFloors(others, s.RTT())
 	}
 }
 
@@ -206,9 +207,9 @@ func (s *starter) askForReports(ctx context.Context, v *reverted) map[raft.NodeI
 }
 
 func (s *starter) askForReport(ctx context.Context, peer string) (resume.Report, error) {
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.RTT().Timeout(reportTimeout, rtt.Query))
 	defer cancel()
-	conn, err := s.PeerDialer().Connect(ctx, peer)
+	conn, err := s.PeerDialer(s.RTT()).Connect(ctx, peer)
 	if err != nil {
 		return resume.Report{}, err
 	}
@@ -220,9 +221,9 @@ func (s *starter) askForReport(ctx context.Context, peer string) (resume.Report,
 	return resume.ReadReport(conn)
 }
 
-func (v *reverted) awaitOtherFloors(others []resume.Report) response {
+func (v *reverted) awaitOtherFloors(others []resume.Report, e rtt.Estimate) response {
 	lacksFloor := func(r resume.Report) bool { return r.Reverted && !r.HasFloor }
-	if slices.ContainsFunc(others, lacksFloor) && time.Since(v.judgedAt) < floorWait {
+	if slices.ContainsFunc(others, lacksFloor) && time.Since(v.judgedAt) < e.Timeout(floorWait, rtt.Procedure) {
 		return negative(startup.NoQuorum, "it resumes as soon as the other reverted members have compared the logs")
 	}
 	return response{peers: startup.Stranded}

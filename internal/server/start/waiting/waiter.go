@@ -21,10 +21,9 @@ import (
 )
 
 const (
-	connsMax         = 64 // per address; more wait in the kernel's backlog
-	handshakeTimeout = 2 * time.Second
-	acceptPause      = 50 * time.Millisecond
-	callerTTL        = time.Minute
+	connsMax    = 64 // per address; more wait in the kernel's backlog
+	acceptPause = 50 * time.Millisecond
+	callerTTL   = time.Minute
 	// untrustedTTL is how long a failed handshake is reported. Peers dial about once per second.
 	untrustedTTL = 5 * time.Second
 	// reminderInterval is how often an unchanged wait is logged again.
@@ -134,10 +133,12 @@ func (w *Waiter) accept(socket net.Listener, serve func(net.Conn)) {
 	}
 }
 
-func (w *Waiter) serve(conn net.Conn, serve func(net.Conn)) {
-	defer conn.Close()
-	defer context.AfterFunc(w.ctx, func() { conn.Close() })()
-	conn.SetDeadline(time.Now().Add(handshakeTimeout))
+func (w *Waiter) serve(accepted net.Conn, serve func(net.Conn)) {
+	defer accepted.Close()
+	defer context.AfterFunc(w.ctx, func() { accepted.Close() })()
+	firstBytes, handshake := transport.HandshakeTimeouts(w.ports.settings.RTT())
+	accepted.SetDeadline(time.Now().Add(firstBytes))
+	conn := &handshakeConn{accepted, time.Now().Add(handshake)}
 	if w.peerTLS == nil {
 		serve(conn)
 		return
@@ -149,6 +150,21 @@ func (w *Waiter) serve(conn net.Conn, serve func(net.Conn)) {
 		w.ObservePeerError(err)
 	}
 	secured.Close() // Greet returns a connection also with an error
+}
+
+// handshakeConn extends the deadline of a connection once it has sent something.
+type handshakeConn struct {
+	net.Conn
+	deadline time.Time // zero afterwards
+}
+
+func (c *handshakeConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 && !c.deadline.IsZero() {
+		c.SetDeadline(c.deadline)
+		c.deadline = time.Time{}
+	}
+	return n, err
 }
 
 // ObservePeerError records err for Wait, if a certificate has caused it. A server that no member dials learns of that
