@@ -223,7 +223,7 @@ func rehearse(t *testing.T, s *Server, peer string) (result *diagnosis.Restart, 
 	var out bytes.Buffer
 	peers := func() map[diagnosis.ID]string { return map[diagnosis.ID]string{2: peer} }
 	load := s.LoadRestart
-	m := rehearsal.NewMonitor(load, peers, slog.New(slog.NewTextHandler(&out, nil)))
+	m := rehearsal.NewMonitor(load, peers, 0, slog.New(slog.NewTextHandler(&out, nil)))
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
 		defer cancel()

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
@@ -76,6 +77,8 @@ func (o *oldPeer) Members() []kv.MemberAttributes                               
 func (o *oldPeer) Status() node.Status {
 	return node.Status{ID: 1, Members: []node.Member{{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 1}}}
 }
+
+func (*oldPeer) RTT(balsa.NodeID) rtt.Estimate { return 0 }
 
 func (o *oldPeer) Dial(ctx context.Context, _ balsa.NodeID) (net.Conn, error) {
 	o.dialled.Add(1)

@@ -10,8 +10,8 @@ import (
 
 // dial connects without TLS. It sends the query that every release serves, because a proxy accepts connections even if
 // it cannot reach the peer.
-func dial(ctx context.Context, env serverenv.Env, peer diagnosis.ID, address string) diagnosis.Handshake {
-	if _, err := (transport.Config{Network: env.Network}).Ask(ctx, address, address); err != nil {
+func (m *Monitor) dial(ctx context.Context, env serverenv.Env, peer diagnosis.ID, address string) diagnosis.Handshake {
+	if _, err := (transport.Config{Network: env.Network, RTT: m.rtt}).Ask(ctx, address, address); err != nil {
 		return diagnosis.Handshake{Peer: peer, Error: err.Error(), Inconclusive: true}
 	}
 	return diagnosis.Handshake{Peer: peer}

@@ -13,18 +13,17 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
 )
 
 const (
 	// interval is the time between two rehearsals that no report has asked for.
 	interval = 10 * time.Second
-	// timeout bounds the handshakes of one rehearsal.
+	// timeout bounds the handshakes of one rehearsal, on a LAN.
 	timeout = 5 * time.Second
 	// resultWait is short, because a member whose report is late counts as down.
 	resultWait = 600 * time.Millisecond
-	// resultAgeMax keeps an old result from hiding a file system that hangs.
-	resultAgeMax = 2 * (interval + timeout)
 )
 
 // Loaded is what a restart would find.
@@ -41,6 +40,7 @@ type Loader func() Loaded
 type Monitor struct {
 	load     Loader
 	peers    func() map[diagnosis.ID]string
+	rtt      rtt.Estimate
 	log      *slog.Logger
 	requests chan chan struct{} // Run closes the inner channel when it has a new result
 	last     atomic.Pointer[result]
@@ -52,11 +52,11 @@ type result struct {
 }
 
 // NewMonitor returns nil if load is nil. peers returns the addresses to dial.
-func NewMonitor(load Loader, peers func() map[diagnosis.ID]string, log *slog.Logger) *Monitor {
+func NewMonitor(load Loader, peers func() map[diagnosis.ID]string, e rtt.Estimate, log *slog.Logger) *Monitor {
 	if load == nil {
 		return nil
 	}
-	m := &Monitor{load: load, peers: peers, log: log, requests: make(chan chan struct{})}
+	m := &Monitor{load: load, peers: peers, rtt: e, log: log, requests: make(chan chan struct{})}
 	m.last.Store(&result{diagnosis.Restart{Unfinished: true}, time.Now()})
 	return m
 }
@@ -101,9 +101,14 @@ func (m *Monitor) Result(ctx context.Context) *diagnosis.Restart {
 	case <-ctx.Done():
 	}
 	last := *m.last.Load()
-	last.Unfinished = last.Unfinished || time.Since(last.at) > resultAgeMax
+	last.Unfinished = last.Unfinished || time.Since(last.at) > m.resultAgeMax()
 	return &last.Restart
 }
+
+func (m *Monitor) timeout() time.Duration { return m.rtt.Timeout(timeout, rtt.Handshake) }
+
+// resultAgeMax keeps an old result from hiding a file system that hangs.
+func (m *Monitor) resultAgeMax() time.Duration { return 2 * (interval + m.timeout()) }
 
 func (m *Monitor) rehearse(ctx context.Context, env serverenv.Env) diagnosis.Restart {
 	loaded := make(chan Loaded, 1)
@@ -113,12 +118,12 @@ func (m *Monitor) rehearse(ctx context.Context, env serverenv.Env) diagnosis.Res
 	case l = <-loaded:
 	case <-ctx.Done():
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, m.timeout())
 	defer cancel()
 	switch {
 	case l.Plaintext:
 		l.Dials = m.withEachPeer(func(id diagnosis.ID, address string) diagnosis.Handshake {
-			return dial(ctx, env, id, address)
+			return m.dial(ctx, env, id, address)
 		})
 	case l.PeerTLS != nil:
 		l.Handshakes = m.withEachPeer(func(id diagnosis.ID, address string) diagnosis.Handshake {

@@ -107,7 +107,7 @@ func New(c Config, start func(func())) *Reporter {
 	if s.hasRealDir() {
 		s.volatile = diagnosis.Volatile(volatile.Find(c.MemberDir))
 	}
-	s.rehearsal = rehearsal.NewMonitor(c.LoadRestart, s.connectedPeers, c.Logger)
+	s.rehearsal = rehearsal.NewMonitor(c.LoadRestart, s.connectedPeers, c.RTT(), c.Logger)
 	return s
 }
 
