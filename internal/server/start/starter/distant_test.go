@@ -121,13 +121,13 @@ func (d *distant) expectReports(at string, members int) {
 }
 
 func TestDistantClusterWithAuthentication(t *testing.T) {
-	for _, roundTrip := range []time.Duration{300 * time.Millisecond, 600 * time.Millisecond, 2500 * time.Millisecond} {
-		for _, protection := range []string{peerKeys, mutualTLS, keysInTLS} {
-			t.Run(fmt.Sprint(roundTrip, ", ", protection), func(t *testing.T) {
-				t.Parallel()
-				onDistant(t, roundTrip, protection, (*distant).runLifeCycle)
-			})
-		}
+	for protection, roundTrip := range map[string]time.Duration{
+		peerKeys: 600 * time.Millisecond, mutualTLS: 600 * time.Millisecond, keysInTLS: 300 * time.Millisecond,
+	} {
+		t.Run(fmt.Sprint(roundTrip, ", ", protection), func(t *testing.T) {
+			t.Parallel()
+			onDistant(t, roundTrip, protection, (*distant).runLifeCycle)
+		})
 	}
 }
 

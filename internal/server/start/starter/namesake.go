@@ -130,7 +130,8 @@ func (s *starter) inPlaceOf(all Roster, m *pb.Member) response {
 // mayBeRunning reports whether anything but another member listens at a member's peer URLs. A member that is starting,
 // waiting or paused responds to no query.
 func (s *starter) mayBeRunning(ctx context.Context, cluster uint64, m *pb.Member) bool {
-	return slices.ContainsFunc(askAll(ctx, addressesOf(m.PeerURLs), s.askTimeout(), s.identify), func(a peerReply) bool {
+	replies := askAll(ctx, addressesOf(m.PeerURLs), s.askTimeout(), s.identify)
+	return slices.ContainsFunc(replies, func(a peerReply) bool {
 		if a.Err == nil && a.Value.Member != 0 {
 			return a.Value.Cluster == cluster && uint64(a.Value.Member) == m.ID
 		}
