@@ -51,3 +51,9 @@ func (t *Transport) RTT(to raft.NodeID) rtt.Estimate {
 	}
 	return min(rtt.Estimate(p.lastRoundTrip.Load()), measuredFactorMax*t.config.RTT)
 }
+
+// streamTimeout bounds the opening of a peer stream, which takes one round trip more than a handshake. With peer keys
+// inside TLS, that would exceed Config.HandshakeTimeout on the longest link that the default timers allow.
+func streamTimeout(p *peer) time.Duration {
+	return p.t.RTT(p.id).Timeout(p.t.config.HandshakeTimeout, rtt.Query)
+}

@@ -163,7 +163,7 @@ func (p *peer) dialStream(ctx context.Context, group raft.GroupID) (c *Stream, e
 
 // dialStreamAt opens a stream at one address.
 func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address string) (*Stream, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.t.config.HandshakeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, streamTimeout(p))
 	defer cancel()
 	if err := p.t.vet(ctx, p.id, address, false); err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func (p *peer) dialStreamAt(ctx context.Context, group raft.GroupID, address str
 	case err == nil:
 		return c, nil
 	case isTimeout(err):
-		err = fmt.Errorf("no response within %v", p.t.config.HandshakeTimeout)
+		err = fmt.Errorf("no response within %v", streamTimeout(p))
 	case errors.Is(err, io.EOF):
 		err = errors.New("it closed the connection without responding")
 	}
