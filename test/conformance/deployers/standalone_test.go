@@ -32,8 +32,9 @@ func milvus(c *cluster) {
 	c.rollingRestart((*member).start)
 }
 
+// apisix uses Bitnami's image, which exports the variables that a single member does not need.
 func apisix(c *cluster) {
-	c.configure(asVariables, "enable-v2=true")
+	c.configure(asVariables, "enable-v2=true initial-cluster= initial-cluster-state= initial-cluster-token=")
 	url := startAlone(c, "ALLOW_NONE_AUTHENTICATION=yes").settings["advertise-client-urls"]
 	c.requireText(c.get(url+"/version"), `"etcdcluster":`)
 	c.request(http.MethodPost, url+"/v3/kv/put", `{"key": "L2FwaXNpeC8=", "value": "aW5pdA=="}`)

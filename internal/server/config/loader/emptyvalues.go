@@ -6,8 +6,7 @@ import "fmt"
 // defaults in their place, a member would bootstrap a cluster of its own, or overlook its data directory.
 
 // findEmptyValue describes a setting that is empty and decides where a server finds its data or its cluster, or
-// returns "". An empty wal-dir does not count: kubeasz and etcd's sample file mean the default by it. That file also
-// has the key initial-cluster without a value, which a single member keeps.
+// returns "". An empty wal-dir does not count: kubeasz and etcd's sample file mean the default by it.
 func (r *loadResult) findEmptyValue(f *configFile) string {
 	isSet := func(name string) bool { return r.values[name].value != "" && r.values[name].origin != fromDefault }
 	hasKeys := len(f.emptyKeys)+len(f.unknowns) > 0
@@ -30,11 +29,27 @@ func (r *loadResult) findEmptyValue(f *configFile) string {
 			continue
 		}
 		for _, g := range append(r.in.variablesFor(name), r.emptyKeys[name], r.values[name]) {
-			isAsInSample := name == "initial-cluster" && g.origin == fromFile
-			if g.origin != fromDefault && g.value == "" && !isAsInSample {
+			if g.origin != fromDefault && g.value == "" && !r.meansDefault(name, g) {
 				return g.where + " has no value"
 			}
 		}
 	}
 	return ""
+}
+
+// meansDefault reports whether an empty value is how a template for etcd describes a single member.
+func (r *loadResult) meansDefault(name string, g sourcedValue) bool {
+	isPassed := func(name string) bool { return r.values[name].origin > fromFile }
+	switch {
+	case g.where == "ETCD_INITIAL_CLUSTER":
+		// Bitnami's image always exports it. A template that has lost its list still has the token or the state.
+		return !isPassed("initial-cluster-token") && !isPassed("initial-cluster-state")
+	case g.origin != fromFile:
+		return false
+	case name == "data-dir":
+		// etcd's sample file has both keys without a value. A template for a real member gives it a name.
+		_, hasEmptyList := r.emptyKeys["initial-cluster"]
+		return hasEmptyList && r.values["name"].origin == fromFile && r.values["name"].value == "default"
+	}
+	return name == "initial-cluster"
 }

@@ -152,6 +152,9 @@ func TestEmptySettingStopsBootstrap(t *testing.T) {
 	const (
 		nothing, noValue, starts = "sets nothing", "has no value", "<nil>"
 		join                     = " --join a:1 --initial-advertise-peer-urls http://b:1"
+
+		bitnami = "ETCD_DATA_DIR=new ETCD_NAME= ETCD_INITIAL_CLUSTER= ETCD_INITIAL_CLUSTER_STATE= " +
+			"ETCD_INITIAL_CLUSTER_TOKEN= ETCD_INITIAL_ADVERTISE_PEER_URLS= ETCD_LISTEN_PEER_URLS="
 	)
 	for _, c := range []struct{ members, args, env, file, want string }{
 		{"", "", "", " \n", nothing},
@@ -169,7 +172,17 @@ func TestEmptySettingStopsBootstrap(t *testing.T) {
 		{"", "", "ETCD_CONFIG_FILE=", "", noValue},
 		{"", "--data-dir new --initial-cluster=", "", "", noValue},
 		{"", "--data-dir new", "BALSA_JOIN=", "", noValue},
+		{"", "--data-dir new", "BALSA_INITIAL_CLUSTER=", "", noValue},
+		{"", "--data-dir new", "ETCD_INITIAL_CLUSTER= ETCD_INITIAL_CLUSTER_TOKEN=prod", "", noValue},
+		{"", "--data-dir new --initial-cluster-state new", "ETCD_INITIAL_CLUSTER=", "", noValue},
+		{"", "", "", "name: n1\ndata-dir:\ninitial-cluster:", noValue},
+		{"", "", "", "name:\ndata-dir:\ninitial-cluster:\nlog-level: info", noValue},
+		{"", "", "", "name: default\ndata-dir:", noValue},
+		{"", "", "", "data-dir:\ninitial-cluster:\nlog-level: info", noValue},
 
+		{"", "", "", "name: 'default'\ndata-dir:\nwal-dir:\ninitial-cluster:", starts}, // etcd's sample file
+		{"", "", bitnami, "", starts},
+		{"", "", bitnami, "initial-cluster:\ninitial-cluster-token: etcd-cluster\ninitial-cluster-state: new", starts},
 		{"", "", "", "", starts},
 		{"default.balsa", "", "", "{}", starts},
 		{"default.balsa", "--data-dir= --initial-cluster=", "", "", starts},
