@@ -31,6 +31,34 @@ func TestDirectoryIsSwappedWhileRunning(t *testing.T) {
 	r.run("a", "c")
 }
 
+// TestBootstrapBesideUnwrittenMember: Debian's package starts a member in a subdirectory of the usual --data-dir.
+func TestBootstrapBesideUnwrittenMember(t *testing.T) {
+	for _, test := range []struct {
+		name, command, script string
+		bootstraps            bool
+	}{
+		{"only read", "get k", "", true},
+		{"key", "put k v", "", false},
+		{"lease", "lease grant 600", "", false},
+		{"role", "role add r", "", false},
+		{"key without its WAL", "put k v", "rm m0/default/member/wal/*", false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			r := newRunbook(t)
+			r.start(t)
+			r.awaitReady(t)
+			r.at(t, strings.Fields(test.command)...)
+			noError(t, r.Stop())
+			r.sh("mkdir m0/default; mv m0/member m0/default; " + test.script)
+			if test.bootstraps {
+				r.run("", "a")
+				return
+			}
+			r.fails(cli.ExitInput, "m0/default has a member's data")
+		})
+	}
+}
+
 // TestDoctorFindsMovedBackups: at the end of a migration, 0.6.0 moved an operator's snapshots/ into member/.
 func TestDoctorFindsMovedBackups(t *testing.T) {
 	long.Test(t)

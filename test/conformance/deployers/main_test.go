@@ -33,6 +33,7 @@ var replays = map[string]func(*cluster){
 	"Milvus":            milvus,
 	"APISIX":            apisix,
 	"Debian":            debian,
+	"Debian_data-dir":   debianWithDataDir,
 }
 
 func TestMain(m *testing.M) {

@@ -56,3 +56,16 @@ func debian(c *cluster) {
 	}
 	c.rollingRestart((*member).start)
 }
+
+// debianWithDataDir follows OpenStack's guide: the package has started etcd, and its parent becomes the data directory.
+func debianWithDataDir(c *cluster) {
+	c.configure(asVariables)
+	packaged := c.newHost("m0")
+	packaged.binary = original(c.t, "etcd")
+	packaged.settings.set("data-dir=" + packaged.path("default"))
+	packaged.start()
+	packaged.AwaitLog(c.t, proctest.Ready)
+	packaged.stop()
+	startAlone(c)
+	c.rollingRestart((*member).start)
+}

@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/server/start/migration"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -102,7 +103,8 @@ func (c *Server) findOtherData(fsys vfs.FS) (found, remedy string) {
 	places, err := c.places(fsys)
 	for _, p := range places {
 		has, err := p.has(fsys, p.dir)
-		if has && !c.isPeersDir(p.dir) {
+		// Debian's package starts a member in /var/lib/etcd/default, before its user has chosen a data directory.
+		if has && !c.isPeersDir(p.dir) && !backup.IsUnwritten(p.dir) {
 			return p.found, p.remedy
 		}
 		//mutant:false unreadable-place-taken-for-empty
