@@ -7,6 +7,29 @@ import (
 	"testing"
 )
 
+// TestEtcdctlAddsUserOfCertificate: scripts for etcdctl give such a user an empty password.
+func TestEtcdctlAddsUserOfCertificate(t *testing.T) {
+	s := secure(t)
+	r := newRunbook(t)
+	r.start(t)
+	r.awaitReady(t)
+	noError(t, os.Symlink(binary(t), r.path("etcdctl")))
+	for _, args := range [][]string{{"ann:"}, {"bob", "--new-user-password", ""}} {
+		args = append([]string{"--endpoints", s.urls(r.Client)[0], "user", "add"}, args...)
+		if got := try(t, "", args...); !strings.Contains(got.err, "is empty") {
+			t.Errorf("balsa %q: %+v", args, got)
+		}
+		cmd := exec.Command(r.path("etcdctl"), args...)
+		cmd.Env = append(s.commandEnv(""), slow...)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("etcdctl %q: %v: %s", args, err, out)
+		}
+	}
+	if got := r.at(t, "user", "list"); got != "ann\nbob\nroot\n" {
+		t.Errorf("got the users %q", got)
+	}
+}
+
 // TestEtcdctlAcceptsBalsasLines: etcd's etcdctl rejects these lines, so they run as balsa.
 func TestEtcdctlAcceptsBalsasLines(t *testing.T) {
 	r := newRunbook(t)

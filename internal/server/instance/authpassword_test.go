@@ -66,6 +66,36 @@ func testEmptyPasswords(t *testing.T) {
 	}
 }
 
+// TestUsersOfCertificates: a client without the option NoPassword adds them with empty passwords, and sends those again
+// with each update.
+func TestUsersOfCertificates(t *testing.T) { simulate(t, testUsersOfCertificates) }
+
+func testUsersOfCertificates(t *testing.T) {
+	s := start(t, func(c *Config) { c.ClientCertAuth = true })
+	root, anonymous := s.withCertificate(t, "root"), caller{t, s.conn}
+	migrated := auth.Change{Op: auth.UserAdd, User: "ann", Hash: hashOf(t, "")}
+	if _, err := s.node.Node.Propose(t.Context(), kv.Command{Auth: &migrated}); err != nil {
+		t.Fatal(err)
+	}
+	root.mustCall("UserAdd", `name:"root"`)
+	root.mustCall("UserGrantRole", `user:"root" role:"root"`)
+	root.mustCall("AuthEnable", "")
+	root.mustCall("UserChangePassword", `name:"root"`)
+	root.mustCall("Put", `key:"k"`)
+	root.mustCall("UserChangePassword", `name:"ann"`)
+	for _, user := range []string{"root", "ann"} {
+		if got := anonymous.logsInWith(user, append([]string{"a"}, emptyPasswords...)...); got != nil {
+			t.Errorf("%s logs in with %q", user, got)
+		}
+	}
+
+	root.mustCall("UserChangePassword", `name:"ann" password:"a"`)
+	expectText(t, root.call("UserChangePassword", `name:"ann"`), "the password is empty")
+	if got := anonymous.logsInWith("ann", "", "a"); len(got) != 1 || got[0] != "a" {
+		t.Errorf("ann logs in with %q", got)
+	}
+}
+
 // logsInWith returns those of the passwords that are accepted.
 func (c caller) logsInWith(user string, passwords ...string) (accepted []string) {
 	for _, password := range passwords {

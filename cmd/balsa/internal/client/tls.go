@@ -33,6 +33,9 @@ func (s *tlsFlags) enabled() bool {
 	return s.cacert != "" || s.cert != "" || s.key != "" || s.skipVerify || !s.plaintext
 }
 
+// HasCertificate reports whether the client presents a certificate.
+func (s *tlsFlags) HasCertificate() bool { return s.cert != "" }
+
 // load reads the files.
 func (s *tlsFlags) load() error {
 	if (s.cert == "") != (s.key == "") {

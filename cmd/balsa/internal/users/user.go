@@ -47,9 +47,12 @@ func userAddCommand(a *cli.App) *cobra.Command {
 		case both && name == "":
 			return cli.InputError("the user name is empty")
 		case both && after == "", !both && cmd.Flags().Changed("new-user-password"):
-			// etcd and older releases would store it.
-			return cli.InputError("the password of %s is empty: set one, or pass --no-password for a user that "+
-				"authenticates only with a certificate", name)
+			// etcd and older releases would store it. Scripts for etcdctl add the users of certificates in this way.
+			if a.Tool == "" || !c.TLS.HasCertificate() {
+				return cli.InputError("the password of %s is empty: set one, or pass --no-password for a user that "+
+					"authenticates only with a certificate", name)
+			}
+			r.Name = name
 		case both:
 			r.Name, r.Password = name, after
 		default:

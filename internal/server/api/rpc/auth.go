@@ -97,7 +97,7 @@ func (s *AuthService) AuthEnable(ctx context.Context, r *pb.AuthEnableRequest) (
 // log in at this member, and anyone could log in as root at a member of an older release.
 func (s *AuthService) checkRootPassword(ctx context.Context) error {
 	root, _ := s.store.Auth().User(auth.Root)
-	if root.NoPassword {
+	if root.NoPassword || len(root.Hash) == 0 && s.config.ClientCertAuth {
 		return nil
 	}
 	isEmpty, err := s.passwords.IsEmptyHash(ctx, root.Hash)
@@ -191,7 +191,7 @@ func (s *AuthService) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*p
 	if err := c.Check(); err != nil { // validate first, because hashing is slow
 		return nil, etcdapi.ClientError(err)
 	}
-	if !c.NoPassword {
+	if !c.NoPassword && !s.meansOnlyCertificate(r.Password, r.HashedPassword) {
 		var err error
 		if c.Hash, err = s.hash(ctx, r.Password, r.HashedPassword); err != nil {
 			return nil, err
@@ -199,6 +199,12 @@ func (s *AuthService) UserAdd(ctx context.Context, r *pb.AuthUserAddRequest) (*p
 	}
 	header, err := s.change(ctx, r, c)
 	return &pb.AuthUserAddResponse{Header: header}, err
+}
+
+// meansOnlyCertificate reports whether a request without a password is for a user that has only a certificate. Some
+// clients of etcd have no option NoPassword. Such a user gets no hash, so that no password logs in until one is set.
+func (s *AuthService) meansOnlyCertificate(password, hashed string) bool {
+	return password == "" && hashed == "" && s.config.ClientCertAuth
 }
 
 // hash returns the hash of a new password or, without a password, the hash that the client sent.
@@ -234,6 +240,12 @@ func (s *AuthService) UserChangePassword(
 	c := auth.Change{Op: auth.UserChangePassword, User: r.Name}
 	user, _ := a.User(r.Name)
 	staysWithoutPassword := user.NoPassword && r.Password == "" && r.HashedPassword == ""
+	// A password that works is not removed: an unset variable would lock its user out.
+	if !staysWithoutPassword && s.meansOnlyCertificate(r.Password, r.HashedPassword) {
+		if staysWithoutPassword, err = s.passwords.IsEmptyHash(ctx, user.Hash); err != nil {
+			return nil, etcdapi.ClientError(err)
+		}
+	}
 	if !staysWithoutPassword {
 		if c.Hash, err = s.hash(ctx, r.Password, r.HashedPassword); err != nil {
 			return nil, err
