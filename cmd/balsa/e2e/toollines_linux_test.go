@@ -3,8 +3,11 @@ package e2e
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 )
 
 // TestEtcdctlAddsUserOfCertificate: scripts for etcdctl give such a user an empty password.
@@ -27,6 +30,36 @@ func TestEtcdctlAddsUserOfCertificate(t *testing.T) {
 	}
 	if got := r.at(t, "user", "list"); got != "ann\nbob\nroot\n" {
 		t.Errorf("got the users %q", got)
+	}
+}
+
+// TestEtcdctlWithSharedURL: in Bitnami's chart each member also advertises the service, which leads to any of them.
+func TestEtcdctlWithSharedURL(t *testing.T) {
+	t.Parallel()
+	c, sent := newTestCluster(t), &proctest.Buffer{}
+	members := c.servers.AddInitial(t, "m0", "m1")
+	service := "http://" + tap(t, members[0].Client, sent)
+	for _, m := range members {
+		m.SetFlag("--advertise-client-urls", "http://"+m.Client+","+service)
+		m.SetFlag("--bcrypt-cost", "4")
+		c.start(&process{m})
+	}
+	c.awaitReady(t)
+	c.processes[0].at(t, "user", "add", "root:"+rootPassword)
+	c.processes[0].at(t, "auth", "enable")
+	etcdctl := filepath.Join(t.TempDir(), "etcdctl")
+	noError(t, os.Symlink(binary(t), etcdctl))
+	for _, endpoints := range []string{members[0].Client, c.endpoints()} {
+		for _, command := range []string{"endpoint status", "endpoint health", "defrag"} {
+			cmd := exec.Command(etcdctl, append(strings.Fields(command), "--cluster", "--endpoints", endpoints)...)
+			cmd.Env = append([]string{"ETCDCTL_USER=root:" + rootPassword}, slow...)
+			if out, err := cmd.CombinedOutput(); err != nil || strings.Count(string(out), service) != len(members) {
+				t.Errorf("%s at %s: %v:\n%s", command, endpoints, err, out)
+			}
+		}
+	}
+	if text := sent.String(); text == "" || strings.Contains(text, rootPassword) {
+		t.Errorf("the service got nothing, or the password: %q", text)
 	}
 }
 

@@ -163,7 +163,9 @@ func (r roster) endpoints(ctx context.Context, c *client.Client) (all []target) 
 	for _, member := range r.Members {
 		i := slices.IndexFunc(located, func(m *memberStatus) bool { return m.member == member })
 		if i >= 0 && located[i].isRerouted {
-			all = append(all, located[i].at)
+			at := located[i].at
+			at.name = member.ClientURLs[0] // the only one: see splitByURL
+			all = append(all, at)
 			continue
 		}
 		all = append(all, memberTargets(c, member)...)

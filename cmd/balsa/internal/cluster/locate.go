@@ -162,6 +162,8 @@ func (l *locator) chooseRoute(ctx context.Context, advertised, entry *memberStat
 			m.Error += ": add the member to --endpoints"
 		}
 	}
+	// A load balancer's URL, which all members advertise, works although another member has responded to the probe.
+	m.isRerouted = advertised.probe != nil && cause == errOtherMember && m.at.member != 0
 	if isOutOfReach {
 		m.urlOutOfReach = true
 	} else {
