@@ -102,6 +102,9 @@ func TestEtcdctlAcceptsBalsasLines(t *testing.T) {
 			for i in \$(seq 300); do sleep 0.1; done; exit 1"`, "quit\n", 131},
 
 		// An unset variable grants nothing, and trusts nobody.
+		{`ETCDCTL_CA_FILE=ca.crt etcdctl get k`, "kept", 0},
+		{`ETCDCTL_CA_FILE=ca.crt etcdctl get k --endpoints unixs://none:1`, "rename it to ETCDCTL_CACERT", 1},
+		{`ETCDCTL_CA_FILE=ca.crt etcdctl get k --endpoints $AT,0.0.0.0:0`, "rename it to ETCDCTL_CACERT", 1},
 		{`etcdctl get k --cacert ""`, "Error: empty string is passed to --cacert", 128},
 		{`echo | etcdctl user add bob --interactive=false`, "password of bob is empty", 1},
 		{`echo | etcdctl user passwd ann --interactive=false`, "Error: empty password", 128},

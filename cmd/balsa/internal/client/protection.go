@@ -19,7 +19,11 @@ func (c *Client) checkProtection(a *cli.App, fs *pflag.FlagSet) error {
 		if fs.Changed("cacert") && !c.asEtcdctl {
 			return cli.InputError("--cacert is empty, as from an unset shell variable: give it a file, or remove it")
 		}
-		if variable, meant := misspelledCA(a.Environ()); variable != "" {
+		// A profile for etcdctl may have kept ETCDCTL_CA_FILE. Local endpoints without TLS would use no CA.
+		needsNoCA := c.asEtcdctl && !slices.ContainsFunc(c.Endpoints, func(e string) bool {
+			return endpoint.IsSecure(e) || leavesHost(endpoint.Of(e))
+		})
+		if variable, meant := misspelledCA(a.Environ()); variable != "" && !needsNoCA {
 			return cli.InputError("%s is not a known variable, so its CA would not be used: rename it to %s, or "+
 				"unset it", variable, meant)
 		}
@@ -28,12 +32,16 @@ func (c *Client) checkProtection(a *cli.App, fs *pflag.FlagSet) error {
 		return nil
 	}
 	for _, e := range c.Endpoints {
-		if to := endpoint.Of(e); !to.Secure && to.Network == "tcp" && !endpoint.IsLocal(to.Address) {
+		if to := endpoint.Of(e); !to.Secure && leavesHost(to) {
 			return cli.InputError("the endpoint http://%s has no TLS, although --cacert or --cert is set: write "+
 				"https://%[1]s, or remove those flags and their variables", to.Address)
 		}
 	}
 	return nil
+}
+
+func leavesHost(to endpoint.Endpoint) bool {
+	return to.Network == "tcp" && !endpoint.IsLocal(to.Address)
 }
 
 var clientVariable = lazyregexp.New(`(?i)^(BALSA|ETCDCTL)_([\w-]+)=.`)
