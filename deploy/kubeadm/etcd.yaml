@@ -33,7 +33,7 @@ spec:
     - --peer-trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt
     - --snapshot-count=10000
     - --trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt
-    image: registry.example/balsa/etcd:0.8.1-dev
+    image: registry.example/balsa/etcd:0.9.0-dev
     imagePullPolicy: IfNotPresent
     livenessProbe:
       failureThreshold: 8

@@ -6,4 +6,4 @@ etcd:
   local:
     # kubeadm pulls REPOSITORY/etcd:TAG, so push Balsa's release image under the name etcd.
     imageRepository: registry.example/balsa
-    imageTag: 0.8.1-dev
+    imageTag: 0.9.0-dev

@@ -8,7 +8,7 @@ import (
 )
 
 // DevVersion is the version of a build from a checkout.
-const DevVersion = "0.8.1-dev"
+const DevVersion = "0.9.0-dev"
 
 const modulePath = "github.com/balsa-raft/balsa"
 
