@@ -82,8 +82,7 @@ func (m *member) ask(ctx context.Context, id balsa.NodeID, q request) (a respons
 	return a, nil
 }
 
-// checkHandler keeps a stream from reaching a peer that does not listen on its route. Release 0.7.0 would pass it to
-// the application's own listener.
+// checkHandler tells a peer that does not listen on the route from one that does not respond.
 func (m *member) checkHandler(ctx context.Context, id balsa.NodeID) error {
 	address := m.access.Transport.ConnectedAt()[id]
 	if address == "" {

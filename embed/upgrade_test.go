@@ -78,7 +78,7 @@ func TestFirstStartOfAFlatDirectory(t *testing.T) {
 		Listen: strings.TrimPrefix(configs[2].Settings["listen-peer-urls"], "http://"),
 	}
 	old := oldpeer.Start(t, config)
-	expectUnchanged(t, c, third.Member.Hex()+" at "+config.Listen, "through 0.7.0")
+	expectUnchanged(t, c, third.Member.Hex()+" at "+config.Listen, "through 0.8.1")
 
 	old.Close()
 	noError(t, start(t, c).Close())
@@ -119,24 +119,4 @@ func TestHostsDirectoryStaysFlat(t *testing.T) {
 	noError(t, err)
 	noError(t, h.Close())
 	expectUnchanged(t, c, "host with many groups")
-}
-
-func TestDowngradeFile(t *testing.T) {
-	t.Parallel()
-	c := single(t, "unsafe-no-fsync=true")
-	dir := c.Settings["data-dir"]
-	noError(t, run(t, c)[0].Close())
-	expectRejected := func(name string) {
-		t.Helper()
-		noError(t, os.WriteFile(name, nil, 0o600))
-		expectUnchanged(t, c, name, "delete that file")
-		noError(t, os.Remove(name))
-	}
-	beside := filepath.Join(dir, "downgrade")
-	expectRejected(filepath.Join(dir, "member", "downgrade"))
-	expectRejected(beside)
-	noError(t, os.WriteFile(beside, []byte("#!/bin/sh\napt-get install --allow-downgrades balsa\n"), 0o700))
-	noError(t, start(t, c).Close())
-	flatten(t, dir)
-	expectRejected(beside)
 }

@@ -251,7 +251,7 @@ func (b *Backup) remedy() remedy.Remedy {
 }
 
 // PeerKeys says how a member whose clients must authenticate treats a peer without a certificate. It is empty for any
-// other member, for one that accepts no such peer, and for 0.7.0.
+// other member, and for one that accepts no such peer.
 type PeerKeys string
 
 // The values of PeerKeys.

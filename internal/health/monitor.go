@@ -43,7 +43,7 @@ type Monitor struct {
 
 // NewMonitor returns the monitor of a member that has just started.
 func NewMonitor(id raft.NodeID, timeout time.Duration, signal *Signal, send func(raft.NodeID, []byte)) *Monitor {
-	own := report{IsStarting: true, MeasuresCPU: true}
+	own := report{IsStarting: true}
 	return &Monitor{id: id, timeout: timeout, signal: signal, send: send, own: own}
 }
 

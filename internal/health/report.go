@@ -32,7 +32,7 @@ type report struct {
 	Distance   time.Duration
 
 	HasRecovered bool // see verdict
-	MeasuresCPU  bool // always set: without it, 0.7.0 ignores the delays of the CPU
+	Unused       bool // keeps the later fields at the offsets where 0.8.0 reads them
 	LacksCPU     bool // now: its hold time shows only in IsUnfit
 }
 
@@ -41,7 +41,7 @@ func (r *report) fields() []any {
 	return []any{
 		&r.Format, &r.IsResponse, &r.SentAt, &r.IsAlert, &r.IsStarting, &r.IsUnfit, &r.Degraded, &r.Stalled,
 		r.Delays[:CPU], r.Recent[:CPU], &r.Score, &r.Term, &r.Leader, &r.PinnedTerm, &r.Reach, &r.Distance,
-		&r.HasRecovered, &r.MeasuresCPU, &r.LacksCPU, &r.Delays[CPU], &r.Recent[CPU],
+		&r.HasRecovered, &r.Unused, &r.LacksCPU, &r.Delays[CPU], &r.Recent[CPU],
 	}
 }
 

@@ -9,18 +9,18 @@ import (
 
 // releasedReport is the layout that the latest release sends and expects.
 type releasedReport struct {
-	Format                              uint8
-	IsResponse                          bool
-	SentAt                              time.Duration
-	IsAlert, IsStarting, IsUnfit        bool
-	Degraded, Stalled                   Component
-	Delays, Recent                      [7]time.Duration
-	Score                               uint16
-	Term, Leader, PinnedTerm            uint64
-	Reach                               uint16
-	Distance                            time.Duration
-	HasRecovered, MeasuresCPU, LacksCPU bool
-	CPUDelay, RecentCPUDelay            time.Duration
+	Format                         uint8
+	IsResponse                     bool
+	SentAt                         time.Duration
+	IsAlert, IsStarting, IsUnfit   bool
+	Degraded, Stalled              Component
+	Delays, Recent                 [7]time.Duration
+	Score                          uint16
+	Term, Leader, PinnedTerm       uint64
+	Reach                          uint16
+	Distance                       time.Duration
+	HasRecovered, Unused, LacksCPU bool
+	CPUDelay, RecentCPUDelay       time.Duration
 }
 
 func TestReportLayout(t *testing.T) {
@@ -31,7 +31,7 @@ func TestReportLayout(t *testing.T) {
 	want := report{
 		Format: reportFormat, IsResponse: true, SentAt: 9, IsStarting: true, Degraded: Apply, Stalled: WAL,
 		Delays: Delays{WAL: 10, Replication: 11, CPU: 20}, Recent: Delays{WAL: 12, Replication: 13, CPU: 21},
-		Score: 14, Term: 15, Leader: 16, PinnedTerm: 17, Reach: 18, Distance: 19, MeasuresCPU: true, LacksCPU: true,
+		Score: 14, Term: 15, Leader: 16, PinnedTerm: 17, Reach: 18, Distance: 19, Unused: true, LacksCPU: true,
 	}
 	if got := want.encode(); !bytes.Equal(got, b) {
 		t.Errorf("encoded %x, want %x", got, b)

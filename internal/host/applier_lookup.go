@@ -16,7 +16,7 @@ import (
 // The queries are repeated in rounds, two per election timeout, while there is a leader: see shard_lookup.go.
 
 const (
-	// lookupRoundsMax bounds the wait for members that do not respond: they are down, or run 0.7.0.
+	// lookupRoundsMax bounds the wait for members that do not respond.
 	lookupRoundsMax = 6
 	// abandonedRoundsMax is how long a lookup outlives a caller that has stopped waiting. Otherwise a client whose
 	// deadline is shorter than lookupRoundsMax would start a new lookup with each retry, and never get an outcome.

@@ -154,7 +154,7 @@ func TestLookupWaitsForAMember(t *testing.T) {
 	expect(t, "once n3 has applied it", m.reply(p), "applied at 5: b was number 2")
 }
 
-// TestLookupEnds: a member that never responds, as one of 0.7.0 does, delays the outcome for a bounded time. That holds
+// TestLookupEnds: a member that never responds delays the outcome for a bounded time. That holds
 // too if the client gives up on each attempt sooner.
 func TestLookupEnds(t *testing.T) {
 	for _, patience := range []int{7, 100} {

@@ -66,8 +66,6 @@ type Config struct {
 	DefersReplay bool
 	Health       *health.Signal
 	OnTransfer   func(Term)
-	// HasServerPeers means that the peers are servers whose /version has Balsa's release.
-	HasServerPeers bool
 	// PeerKeys, if not nil, gives the member a peer key.
 	PeerKeys *peerkey.Settings
 	// SetsArchive prepares for Node.SetArchive.

@@ -121,7 +121,7 @@ func (c Config) process() process.Config {
 	return process.Config{
 		Config: c.transport(), FS: c.FS, Dir: c.Dir, InitialMembers: c.memberIDs(), Addresses: c.Addresses,
 		ElectionTimeout: c.ElectionTimeout, AutoReplace: c.AutoReplace, ManyGroups: c.manyGroups,
-		HasServerPeers: c.HasServerPeers, IsTraced: c.Tracer != nil, Progress: c.Progress,
+		IsTraced: c.Tracer != nil, Progress: c.Progress,
 		PeerKeys: c.PeerKeys,
 	}
 }

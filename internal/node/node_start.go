@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// CheckPeers is process.CheckPeers. It reads FS, Network, TLS and HasServerPeers of config.
+// CheckPeers is process.CheckPeers. It reads FS, Network and TLS of config.
 func CheckPeers(
 	ctx context.Context, config Config, dir datadir.State, cluster uint64, addresses []string,
 ) error {

@@ -109,9 +109,6 @@ func (b *serverBench) compareServer(ctx context.Context, commit, tree string) er
 func (b *serverBench) compareLibrary(ctx context.Context, commit, tree string, w library.Workload) error {
 	old := library.System{Name: "balsa", Title: commit, Program: tree + ".bench"}
 	source := filepath.Join(tree, "test", "bench")
-	if _, err := os.Stat(source); err != nil {
-		source = filepath.Join(tree, "bench") // up to 0.7.0
-	}
 	if err := buildGo(ctx, source, old.Program); err != nil {
 		return err
 	}

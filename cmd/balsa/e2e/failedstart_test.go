@@ -55,6 +55,14 @@ func noError(t *testing.T, err error) {
 
 func stoppedValue(i int) []byte { return fmt.Appendf(nil, "%0200d", i) }
 
+// snapshotting is a store that can take full snapshots, as earlier releases did for a store without leases or users.
+type snapshotting struct {
+	kv.DurableStore
+	isFull bool
+}
+
+func (s snapshotting) KeepsAlone() (int64, bool) { return s.Size(), !s.isFull }
+
 // newStopped makes the directory. With a lease, the store has the only copy of the keys. Without, a snapshot has them.
 func newStopped(t *testing.T, lease bool, others ...balsa.Member) *stopped {
 	s := &stopped{dir: t.TempDir(), peer: loopback.Address(t)}
@@ -68,7 +76,7 @@ func newStopped(t *testing.T, lease bool, others ...balsa.Member) *stopped {
 		Dir: s.dir, ID: 1, Members: []balsa.Member{self}, SnapshotLogBytes: 2000, LogTailBytes: 500,
 		HeartbeatInterval: 5 * time.Millisecond, ElectionTimeout: 50 * time.Millisecond,
 		Logger: slog.New(slog.DiscardHandler),
-	}, st)
+	}, snapshotting{st, !lease})
 	noError(t, err)
 	if lease {
 		_, err = n.Propose(t.Context(), kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 1, TTL: 9000}})

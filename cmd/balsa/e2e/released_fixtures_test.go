@@ -1,8 +1,6 @@
 package e2e
 
 import (
-	"os"
-	"path/filepath"
 	"runtime"
 	"sync"
 	"testing"
@@ -31,20 +29,6 @@ func TestReleasedFixtures(t *testing.T) {
 					t.Run(r.Name+"/"+f.Name+"/"+s.Name, func(t *testing.T) { f.Check(t, binary(t), s) })
 				})
 			}
-		}
-	}
-}
-
-// TestReleasedDowngradeFile: a member that does not start with this file has all of its keys once the file is deleted.
-func TestReleasedDowngradeFile(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	for _, name := range []string{"0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"} {
-		f := released.Named(t, name).Fixture(t, "downgrade")
-		p := released.Program{Binary: binary(t), Dir: f.Unpack(t)}
-		noError(t, os.Remove(filepath.Join(released.MemberDir(p.Dir), "downgrade")))
-		if o := f.Try(t, p, released.Start{}); o.Exit != 0 || len(o.Lost) > 0 {
-			t.Errorf("%s: %+v", name, o)
 		}
 	}
 }

@@ -87,7 +87,7 @@ func testUpgrade(t *testing.T) {
 	a, b, c := u.c.processes[0], u.c.processes[1], u.c.processes[2]
 	replica := &process{u.c.servers.Add(t, "replica")}
 	replica.Args = append(replica.Args, "--join", "http://"+c.Client, "--replica")
-	replica.Env = append(os.Environ(), rootLogin...) // 0.7.0 needs it also with a peer certificate
+	replica.Env = append(os.Environ(), rootLogin...)
 	u.c.start(replica)
 	replica.awaitReady(t)
 	u.load = startLoad(u.c, 4)

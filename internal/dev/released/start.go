@@ -45,8 +45,6 @@ var corrected = map[string]Outcome{
 	"auto-restore-[34]-*/without-flag": {},
 	// It exited with 1, so systemd restarted it forever.
 	"replace-[1-7]-*/restart": {Exit: 21},
-	// Ignoring the file would raise the feature level permanently. TestReleasedDowngradeFile starts without it.
-	"downgrade/restart": {Exit: 3},
 }
 
 // Check fails the test unless the program binary has the recorded outcome of a start, or the corrected one.

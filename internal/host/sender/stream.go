@@ -217,7 +217,7 @@ func (s *Sender) followLeader(st *stream) bool {
 		return false
 	}
 	st.outlived = true
-	// A replica that has restarted, or runs 0.6.0, ignores the old term, and this member starts no second stream.
+	// A replica that has restarted ignores the old term, and this member starts no second stream.
 	if term, leader := st.group.replica.Leadership(); leader == s.config.ID {
 		st.term = term
 	}

@@ -33,7 +33,7 @@ const (
 	TokenKeysName      = "token-keys"
 	peerKeyName        = "peer-key"
 	backupPolicyName   = "backup-policy"
-	DowngradeName      = "downgrade"    // of earlier releases; a server does not start with it
+	downgradeName      = "downgrade"    // written up to 0.7.0, and ignored
 	AppliedPlanName    = "applied-plan" // the plan that has created the directory
 	ClientSnapshotName = "client-snapshot.tmp"
 	fileListName       = "restored-files" // until the first start of a restore
@@ -89,7 +89,7 @@ var entries = []struct {
 	{WALDir, data}, {SummaryName, data}, {SnapshotsDir, data}, {StoreDir, data}, {Replacement.Clearing, data},
 	{"epoch", checksummed}, {"promise", checksummed}, {"founders", checksummed}, {"alone", checksummed},
 	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed}, {OriginName, checksummed},
-	{archiveOriginName, 0}, {ClientSnapshotName, 0}, {CopiesDir, 0}, {EvidenceDir, 0}, {DowngradeName, 0},
+	{archiveOriginName, 0}, {ClientSnapshotName, 0}, {CopiesDir, 0}, {EvidenceDir, 0}, {downgradeName, 0},
 	{HostName, 0}, {OutgoingDir, 0}, {ProxiedName, 0}, {RemovedDir, 0}, {ReplacingName, 0}, {SingleName, 0},
 	{TimelineName, 0}, {AppliedPlanName, 0}, {ServedName, 0}, {releaseName, 0}, {TokenKeysName, 0},
 	{peerKeyName, checksummed}, {forcedName, 0}, {originalName, 0}, {backupPolicyName, checksummed},

@@ -19,10 +19,9 @@ type Actions struct {
 	// Link is for a caller that creates its files in datadir.Nested. It points the locked member directory to other
 	// disks. If a link has changed, the directory is inspected again.
 	Link func(*datadir.Locked) (changed bool, _ error)
-	// Check and CheckPeers precede Link and all actions, and must change nothing. CheckPeers fails if a peer is too
-	// old. It is called only at the member's first start with this release, or if its files are about to move into
-	// member/: once, or after each wait while it is empty.
-	Check      func(vfs.FS, datadir.State) error
+	// CheckPeers precedes Link and all actions, and must change nothing. It fails if a peer is too old. It is called
+	// only at the member's first start with this release, or if its files are about to move into member/: once, or
+	// after each wait while it is empty.
 	CheckPeers func(context.Context, vfs.FS, datadir.State) error
 	// Begin precedes each action, also an exit.
 	Begin func(Step)

@@ -119,16 +119,11 @@ func (e *executor) memberDir() (string, error) {
 	return datadir.MemberDir(e.fs, e.dataDir)
 }
 
-// check calls Actions.Check and Actions.CheckPeers.
+// check calls Actions.CheckPeers if that is due.
 func (e *executor) check(ctx context.Context) error {
 	files, state := e.fs, e.known.state
 	if e.locked != nil {
 		files = e.locked
-	}
-	if e.actions.Check != nil {
-		if err := e.actions.Check(files, state); err != nil {
-			return err
-		}
 	}
 	// A recovered member has left its cluster, whose dead hosts would only delay it.
 	e.isFirstStart = e.isFirstStart && state.Kind != datadir.Pending && !datadir.RanThisRelease(files, state.Dir)

@@ -142,8 +142,7 @@ func send(conn net.Conn, h wire.Hello) (wire.Answer, error) {
 // Challenge is the acceptor's side. It responds to a hello, and returns the hello that the dialer sends under its key.
 // The connection is conn after an error.
 func (s *Secret) Challenge(conn net.Conn) (net.Conn, wire.Hello, error) {
-	const reason = "clients must authenticate, so members must too, which needs Balsa 0.8.0 or later" // 0.7.0 logs it
-	if _, err := conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.ProveKey, Reason: reason})); err != nil {
+	if _, err := conn.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.ProveKey})); err != nil {
 		return conn, wire.Hello{}, err
 	}
 	proved, err := handshake(tls.Server(conn, s.config))

@@ -19,7 +19,7 @@ import (
 // hexadecimal. docs/internals/formats.md has the responses.
 const (
 	selfForm      = ""
-	labelsForm    = "&" // 0.7.0 rejects member names unless each peer responds to this with its ID
+	labelsForm    = "&" // 0.8.0 takes a peer for too old if it does not respond to this with its ID
 	memberForm    = "#" // + member
 	connectedForm = "@" // + address
 	versionForm   = "%" // + group
@@ -57,9 +57,6 @@ const (
 const ArchiveEmpty, ArchiveHasBackup ArchiveState = 1, 2
 
 const hasNoEntries, hasEntries raft.Index = 1, 2
-
-// routesStreams is the last field of the response to StreamSupport. Without it, 0.7.0 sends no StreamGroup.
-const routesStreams raft.Index = 1
 
 // Serve returns the fields of a running member's response. It implements transport.Config.Find.
 func Serve(r Responder, form string) (member raft.NodeID, incarnation uint64, last raft.Index) {
@@ -259,7 +256,7 @@ func ServeRestore(w io.Writer, form string, r Restore) {
 }
 
 // DoubtsBootstrap reports whether a running member has yet to rule out that its cluster has data. The Lookup has its
-// cluster and the index of its configuration. Releases up to 0.7.0 never doubt.
+// cluster and the index of its configuration.
 func (p Peer) DoubtsBootstrap() (_ Lookup, doubts bool, _ error) {
 	l, err := p.FindAddress(doubtForm)
 	return l, l.Member != 0, err
@@ -311,7 +308,7 @@ func IsStreamSupport(h wire.Hello) bool { return h.Question() && h.Address == st
 
 // ServeStreamSupport returns a member's response to StreamSupport.
 func ServeStreamSupport(cluster uint64, id raft.NodeID, incarnation uint64) wire.Answer {
-	return wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: id, Incarnation: incarnation, At: routesStreams}
+	return wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: id, Incarnation: incarnation}
 }
 
 // StreamGroup returns the query that selects the group of the peer stream that follows. It gets no response.

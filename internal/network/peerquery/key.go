@@ -17,7 +17,7 @@ type Pin struct {
 	Member  raft.NodeID // for which its configuration pins the key, or zero
 	Version raft.Index  // the index of that configuration
 
-	HasKeys    bool // false for 0.7.0, and for a library
+	HasKeys    bool // false for a library; 0.8.0 pins no key for such a peer
 	IsRequired bool // it requires keys of peers that have no verified certificate
 	IsPinned   bool // its configuration pins its own key, so it is not replaying an ancient one
 	HasLeader  bool

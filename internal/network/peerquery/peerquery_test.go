@@ -119,12 +119,12 @@ func TestReleasedForms(t *testing.T) {
 			t.Errorf("got %q, %q, %q; want %q, %q, %q", exchanged, result, old, test.wire, test.result, test.ofFirst)
 		}
 	}
-	if a := ServeStreamSupport(cluster, 1, 2); a.Member != 1 || a.At != 1 {
-		t.Errorf("0.7.0 would open no stream of a group after %+v", a)
+	if a := ServeStreamSupport(cluster, 1, 2); a.Member != 1 || a.Incarnation != 2 {
+		t.Errorf("got %+v", a)
 	}
-	got := show(NoLeader, Pending, Connected, Committed, ArchiveEmpty, ArchiveHasBackup, routesStreams,
+	got := show(NoLeader, Pending, Connected, Committed, ArchiveEmpty, ArchiveHasBackup,
 		LogReport().Address, StreamSupport().Address, StreamGroup(0xb).Address)
-	if want := "1 2 3 4 1 2 1 +log +conversation +group:b"; got != want {
+	if want := "1 2 3 4 1 2 +log +conversation +group:b"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

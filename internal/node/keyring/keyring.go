@@ -93,7 +93,7 @@ func holderOf(c raft.ConfigurationAt, key peerkey.Key) raft.Member {
 	return raft.Member{}
 }
 
-// hasPins reports whether all members support keys: the leader pins none until then.
+// hasPins is false until the first leader has pinned its own key.
 func hasPins(c raft.ConfigurationAt) bool {
 	return slices.ContainsFunc(c.Members, func(m raft.Member) bool { return pinOf(m) != "" })
 }

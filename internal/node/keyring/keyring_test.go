@@ -272,8 +272,6 @@ func TestIsRequired(t *testing.T) {
 func TestPinned(t *testing.T) {
 	type keys = map[raft.NodeID]peerkey.Key
 	all := keys{1: keyOf(1), 2: keyOf(2)}
-	unstarted := configuration(0, -1, -2)
-	unstarted.Members[1].Incarnation = 0
 	for _, test := range []struct {
 		name       string
 		own        raft.ConfigurationAt
@@ -281,12 +279,9 @@ func TestPinned(t *testing.T) {
 		isRequired bool
 		want       []peerkey.Key
 	}{
-		{"all are upgraded", configuration(0, -1, -2), all, false, []peerkey.Key{keyOf(1), keyOf(2)}},
-		{"one runs 0.7.0", configuration(0, -1, -2), keys{1: keyOf(1), 2: ""}, false, []peerkey.Key{"", ""}},
-		{"one is down", configuration(0, -1, -2), keys{1: keyOf(1)}, false, []peerkey.Key{"", ""}},
-		{"one has never started", unstarted, keys{1: keyOf(1)}, false, []peerkey.Key{keyOf(1), ""}},
+		{"all respond", configuration(0, -1, -2), all, false, []peerkey.Key{keyOf(1), keyOf(2)}},
+		{"one is down", configuration(0, -1, -2), keys{1: keyOf(1)}, false, []peerkey.Key{keyOf(1), ""}},
 		{"one is down later", configuration(0, 1, 2), keys{1: keyOf(1)}, true, []peerkey.Key{keyOf(1), keyOf(2)}},
-		{"one claims 0.7.0", configuration(0, 1, 2), keys{2: ""}, true, []peerkey.Key{keyOf(1), keyOf(2)}},
 		{"a new key", configuration(0, 1, 2), keys{2: keyOf(3)}, false, []peerkey.Key{keyOf(1), keyOf(3)}},
 		{"a new key needs a login", configuration(0, 1, 2), keys{2: keyOf(3)}, true, []peerkey.Key{keyOf(1), keyOf(2)}},
 	} {

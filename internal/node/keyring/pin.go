@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -19,7 +18,7 @@ type process struct {
 	address string
 	// Pin owns the other fields.
 	isAsked     bool
-	key         peerkey.Key // zero for 0.7.0
+	key         peerkey.Key
 	incarnation uint64
 }
 
@@ -98,26 +97,16 @@ func (r *Keyring) pinAll(ctx context.Context, actions Actions) (isDone bool) {
 	return actions.SetNames(c.Index, named) == nil && !hasFailed
 }
 
-// pinned returns the members with their new pins. keys has the zero Key for a member that runs 0.7.0.
+// pinned returns the members with their new pins.
 func pinned(c raft.ConfigurationAt, keys map[raft.NodeID]peerkey.Key, isRequired bool) []raft.Member {
 	named := slices.Clone(c.Members)
-	hasOld, hasUnknown := false, false
 	for i := range named {
 		m := &named[i]
-		key, isKnown := keys[m.ID]
-		hasOld = hasOld || isKnown && key == ""
-		hasUnknown = hasUnknown || !isKnown && m.Incarnation != 0
+		key := keys[m.ID]
 		isFree := holderOf(raft.ConfigurationAt{Configuration: raft.Configuration{Members: named}}, key).ID == 0
 		//mutant:true 3 pin-replaced-without-a-login
 		if key != "" && isFree && (pinOf(*m) == "" || !isRequired) {
 			m.Name = string(key)
-		}
-	}
-	// The first pin starts the enforcement, which would cut off a member of 0.7.0. Any that is down may be one.
-	//mutant:false 1 old-member-cut-off
-	if hasOld && !isRequired || hasUnknown && !hasPins(c) {
-		for i := range named {
-			named[i].Name = ""
 		}
 	}
 	return named
@@ -137,15 +126,13 @@ func (r *Keyring) gatherKeys(
 		if p == nil || m.Incarnation == 0 {
 			continue
 		}
-		// The first pins need fresh responses: a member that has stopped since may be on its way back to 0.7.0.
-		isDue := !p.isAsked || !hasPins(c)
-		if isDue && !r.identify(ctx, m.ID, p) {
+		if !p.isAsked && !r.identify(ctx, m.ID, p) {
 			hasFailed = true
 			continue
 		}
 		// The query has a connection of its own, at which another server may have responded.
 		claim := peerkey.Claim{Member: m.ID, Key: p.key, Address: p.address, IsDialed: true}
-		isAdmitted := p.key == "" || !r.IsRequired() || r.Verify(ctx, claim) == nil
+		isAdmitted := !r.IsRequired() || r.Verify(ctx, claim) == nil
 		if p.incarnation == m.Incarnation && isAdmitted {
 			keys[m.ID] = p.key
 		}
@@ -155,18 +142,10 @@ func (r *Keyring) gatherKeys(
 
 // identify asks a peer's process for its key, and reports whether it has responded.
 func (r *Keyring) identify(ctx context.Context, id raft.NodeID, p *process) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*r.queryTimeout())
+	ctx, cancel := context.WithTimeout(ctx, r.queryTimeout())
 	defer cancel()
-	peer := peerquery.At(ctx, r.config.Dialer, p.address)
-	support, err := peer.FindKey("") // 0.7.0 would log the other query as malformed
-	if err != nil {
-		return false
-	}
 	var key peerkey.Key
-	if support.HasKeys {
-		peer = r.peerAt(ctx, p.address, &key)
-	}
-	found, err := peer.Identify()
+	found, err := r.peerAt(ctx, p.address, &key).Identify()
 	cluster, _, _ := r.config.Member.Self()
 	if err != nil || found.Cluster != cluster || found.Member != id {
 		return false

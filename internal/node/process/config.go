@@ -34,7 +34,6 @@ type Config struct {
 	ElectionTimeout time.Duration
 	AutoReplace     bool
 	ManyGroups      bool
-	HasServerPeers  bool // see node.Config
 	IsTraced        bool
 	Progress        func(host.Progress) // may be nil
 	PeerKeys        *peerkey.Settings   // nil for a library

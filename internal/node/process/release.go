@@ -28,8 +28,7 @@ const (
 )
 
 func (c Config) releaseQuery(timeout time.Duration) peerquery.ReleaseQuery {
-	timeout = c.RTT.Timeout(timeout, rtt.Query)
-	return peerquery.ReleaseQuery{Dialer: c.Config, OfServer: c.HasServerPeers, Timeout: timeout}
+	return peerquery.ReleaseQuery{Dialer: c.Config, Timeout: c.RTT.Timeout(timeout, rtt.Query)}
 }
 
 // CheckPeers fails if a running member of the directory's cluster is too old. It asks at the addresses in the

@@ -63,7 +63,7 @@ func open(t *testing.T, c balsa.Config) *balsa.Node[int, int] {
 
 func expectTooOld(t *testing.T, err error) {
 	t.Helper()
-	for _, want := range []string{"member 3 at c:1 runs Balsa 0.5.0 or earlier", "through 0.7.0", "stop all members"} {
+	for _, want := range []string{"member 3 at c:1 runs Balsa 0.7.0 or earlier", "through 0.8.1", "stop all members"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Fatalf("got %v, want %q", err, want)
 		}

@@ -33,7 +33,7 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.No
 		r.Disk.FullSnapshotBytes = st.Size
 	}
 	config := r.nodeConfig(st)
-	config.Locked, config.HasServerPeers, config.PeerKeys = locked, r.ReportsRelease, r.peerKeySettings(st)
+	config.Locked, config.PeerKeys = locked, r.peerKeySettings(st)
 	config.Resume, config.Health, config.DefersReplay = r.resume, r.Health, true
 	config.SetsArchive = r.BackupPolicy.MayInherit()
 	n, err := node.Open(ctx, config, r.describe(st, sm))

@@ -115,7 +115,7 @@ func (s *Server) stopWhenCorrupt(ctx context.Context, disk kv.RepairableDisk) {
 // hasOnlyCopy reports whether the store cannot be recovered from another member, a snapshot or the log.
 func (s *Server) hasOnlyCopy() bool {
 	st := s.Status()
-	return len(st.Members) == 1 && st.FirstIndex > 1 && s.member.Store.Level() > 1
+	return len(st.Members) == 1 && st.FirstIndex > 1
 }
 
 func (s *Server) stopForRepair(cause error) {

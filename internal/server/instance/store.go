@@ -71,12 +71,7 @@ func (s diagnosedStore) machine() storemachine.Machine {
 	return m
 }
 
-func (s diagnosedStore) nextSnapshotBytes() int64 {
-	if _, alone := s.KeepsAlone(); alone {
-		return 0
-	}
-	return s.Size()
-}
+func (diagnosedStore) nextSnapshotBytes() int64 { return 0 }
 
 // storeFiles is the checkpoint.Store of an on-disk store.
 type storeFiles struct {

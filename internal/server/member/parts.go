@@ -45,7 +45,7 @@ func (s *Member) addReadPath(c Config) {
 	s.Faults = faults.New(faults.Config{Settings: c.Settings, Node: s.Node, Health: c.Health})
 	s.TokenKeys = tokenkeys.New(tokenkeys.Config{
 		Logger: c.Logger, FS: c.Env.DataFiles(c.UnsafeNoFsync), MemberDir: c.MemberDir, AdvertisePeer: c.AdvertisePeer,
-		SimpleTokens: c.Signer.UsesClusterKey(), Node: s.Node, Store: s.Store, Peers: s.Peers, Reads: s.Reads,
+		Node: s.Node, Store: s.Store, Peers: s.Peers, Reads: s.Reads,
 	})
 	s.Tokens = authn.NewTokens(c.Signer, s.TokenKeys, c.AuthTokenTTL)
 	s.Access = access.New(access.Config{

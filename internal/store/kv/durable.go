@@ -80,10 +80,8 @@ func (s DurableStore) Sync() error {
 	return nil
 }
 
-// KeepsAlone implements balsa.OnDemandSnapshotter: it reports whether log compaction can do without a full snapshot.
-// A store at level 1 keeps taking them: after a rollback, 0.7.0 would discard a corrupt store at that level even if it
-// is the only copy, and expect to restore it from a snapshot.
-func (s DurableStore) KeepsAlone() (stateBytes int64, yes bool) { return s.Size(), s.Level() > 1 }
+// KeepsAlone implements balsa.OnDemandSnapshotter: log compaction needs no full snapshot.
+func (s DurableStore) KeepsAlone() (stateBytes int64, yes bool) { return s.Size(), true }
 
 // Close syncs the store, so that the next start need not reapply commands, and closes the disk once all reads have
 // finished. Hashes and Revisions.Each in progress fail at once. Nothing may use the store afterwards.

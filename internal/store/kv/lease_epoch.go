@@ -32,7 +32,7 @@ func (t *leaseTable) lastEnded() uint64 { return t.granted - t.granted%grantsPer
 // usableLease returns the lease with an ID, or nil if a client's command must not find it.
 func (s *state) usableLease(id int64) *lease {
 	l := s.leases.byID[id]
-	// Below level 4, members of 0.7.0 apply the same log, and accept such a lease.
+	// Below level 4, earlier releases have accepted such a lease, and their log must have the same effect.
 	//mutant:false 3 kv-ended-lease-gets-a-key
 	if l != nil && s.history != nil && l.Grant <= s.leases.lastEnded() {
 		return nil

@@ -325,15 +325,10 @@ func TestFailedBatchLeavesNoReader(t *testing.T) {
 	}
 }
 
-// TestKeepsAloneAboveLevel1: only a store at level 1 needs full snapshots for log compaction.
-func TestKeepsAloneAboveLevel1(t *testing.T) {
+func TestKeepsAlone(t *testing.T) {
 	s := openStore(t, simpleDisk, snapshotOf(t, storeOf(put("a", "1"), put("a", "2"), compact(3))))
 	defer s.Close()
-	if _, alone := s.KeepsAlone(); alone {
-		t.Error("KeepsAlone is true for a store that has only keys")
-	}
-	mustApply(s.Store, Command{LeaseGrant: &LeaseGrantRequest{ID: 7, TTL: 60}})
 	if bytes, alone := s.KeepsAlone(); !alone || bytes != s.Size() {
-		t.Errorf("with a lease KeepsAlone returns %d bytes, %v", bytes, alone)
+		t.Errorf("KeepsAlone returns %d bytes, %v", bytes, alone)
 	}
 }

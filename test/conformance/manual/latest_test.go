@@ -1,7 +1,6 @@
 package manual
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -20,9 +19,6 @@ func TestLatestManualProcedures(t *testing.T) {
 	cmd := exec.Command("go", "test", "-count=1", "-vet=off", "-v", "-run=^TestManual$", "-skip=^TestManual$/^upgrade$")
 	source := released.LatestSource(t)
 	cmd.Dir = filepath.Join(source, "test/conformance/manual")
-	if _, err := os.Stat(cmd.Dir); err != nil {
-		cmd.Dir = filepath.Join(source, "conformance/manual") // up to 0.7.0
-	}
 	cmd.Env = append(cmd.Environ(), "GOWORK=off", proctest.BinaryVariable+"="+proctest.Balsa(t))
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)

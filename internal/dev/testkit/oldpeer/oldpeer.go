@@ -1,4 +1,4 @@
-// Package oldpeer has a fake member of 0.5.0. It connects as a member, and responds to queries as that release.
+// Package oldpeer has a fake member of 0.7.0. It connects as a member, and responds to queries as that release.
 package oldpeer
 
 import (
@@ -25,7 +25,7 @@ func Start(t testing.TB, config transport.Config) *Peer {
 	const configurationIndex = 7
 	config.Logger = slog.New(slog.DiscardHandler)
 	config.Find = func(form string) (raft.NodeID, uint64, raft.Index) {
-		if form == "" || form == "&" {
+		if form == "" {
 			return config.ID, config.Incarnation, configurationIndex
 		}
 		var listed raft.NodeID

@@ -20,12 +20,9 @@ var errNoDowngrade = status.Error(codes.FailedPrecondition, "balsa: cannot downg
 var versionText = regexp.MustCompile(`^([0-9]+\.[0-9]+)(\.[0-9]+(-[0-9A-Za-z.-]+)?)?$`)
 
 // Downgrade enables no downgrade. As in etcd, it is no error to cancel one that is not enabled.
-func (s *MaintenanceService) Downgrade(ctx context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
+func (s *MaintenanceService) Downgrade(_ context.Context, r *pb.DowngradeRequest) (*pb.DowngradeResponse, error) {
 	if r.Action != pb.DowngradeRequest_CANCEL {
 		return nil, downgradeError(r)
-	}
-	if err := s.levels.CheckNotHeld(ctx); err != nil {
-		return nil, err
 	}
 	revision, _ := s.store.Revision()
 	header := s.view.FillHeader(&pb.ResponseHeader{}, revision)

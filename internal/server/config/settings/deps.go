@@ -28,8 +28,6 @@ type Deps struct {
 	Env      serverenv.Env // the network and the file system
 	Logger   *slog.Logger
 	Progress func(balsa.Progress)
-	// ReportsRelease means that Settings.Version is Balsa's, as the peers' then is. The supervisor sets it.
-	ReportsRelease bool
 
 	ClientTLS    *tls.Config
 	PeerTLS      *node.TLS

@@ -22,7 +22,7 @@ import (
 )
 
 // Two members exchange their policies whenever they connect, and whenever one of the policies changes. The log has
-// none of this, so it also works in a cluster that can still roll back to 0.7.0.
+// none of this.
 
 const (
 	policyService   = "balsa.BackupPolicy"
@@ -39,8 +39,6 @@ const (
 type announcement struct {
 	Member diagnosis.ID        `json:"member"`
 	Policy backuppolicy.Policy `json:"policy"`
-
-	encrypts bool // a member of 0.7.0 does, and does not say for whom
 }
 
 // delivery is what a peer has received, and over which connection.
@@ -127,30 +125,7 @@ func (s *Manager) exchangeWith(ctx context.Context, id balsa.NodeID, own announc
 		return theirs, err
 	}
 	err = grpcjson.Call(ctx, conn, "/"+policyService+"/Exchange", own, &theirs)
-	if status.Code(err) != codes.Unimplemented {
-		return theirs, err
-	}
-	var report diagnosis.Report
-	if err := grpcjson.Call(ctx, conn, "/balsa.Report/Own", struct{}{}, &report); err != nil {
-		return theirs, err
-	}
-	return announcementIn(&report)
-}
-
-// announcementIn returns the policy of a member of 0.7.0, whose report does not tell a flag from a default.
-func announcementIn(r *diagnosis.Report) (a announcement, err error) {
-	if r.Backup == nil {
-		return a, nil
-	}
-	retention := backuppolicy.Unlimited
-	if text := r.Settings["backup-retention"]; text != "unlimited" {
-		retention, err = time.ParseDuration(text)
-	}
-	a.Policy.URL = backuppolicy.Setting[string]{Value: r.Backup.URL, Source: backuppolicy.FromFlag}
-	a.Policy.Interval = backuppolicy.Setting[time.Duration]{Value: r.Backup.Interval, Source: backuppolicy.FromFlag}
-	a.Policy.Retention = backuppolicy.Setting[time.Duration]{Value: retention, Source: backuppolicy.FromFlag}
-	a.encrypts = r.Settings["backup-recipients"] != diagnosis.NotSet
-	return a, err
+	return theirs, err
 }
 
 // PolicyService exchanges policies with other members.
@@ -184,7 +159,6 @@ type peerView struct {
 	all, voters []backuppolicy.Policy
 	silent      []node.Member // the voters that have announced nothing
 	uploader    balsa.NodeID  // a voter that has an archive of its own, if any
-	encrypts    bool          // see announcement
 	votes       bool          // this member does
 }
 
@@ -204,7 +178,7 @@ func (p *peerPolicies) view(st node.Status) (v peerView) {
 			heard[m.ID], v.all = a, append(v.all, a.Policy)
 		}
 		if isHeard && m.ID != st.ID && !m.Learner {
-			v.voters, v.encrypts = append(v.voters, a.Policy), v.encrypts || a.encrypts
+			v.voters = append(v.voters, a.Policy)
 			_, isConnected := p.delivered[m.ID]
 			if url := a.Policy.URL; backuppolicy.IsOn(url) && url.Source != backuppolicy.FromPeer && isConnected {
 				v.uploader = m.ID
@@ -229,7 +203,7 @@ func (s *Manager) follow(ctx context.Context, st node.Status, uptime time.Durati
 		return m.Incarnation != 0 || raftnode.IsPublished(s.Store.Members(), m.ID)
 	}
 	p.setSchedule(own, v.all, !slices.ContainsFunc(v.silent, hasStarted))
-	if t := targetOf(own, v.votes, v.encrypts); t != p.target && p.MayInherit() {
+	if t := targetOf(own, v.votes); t != p.target && p.MayInherit() {
 		p.open(t)
 		p.SetArchive(ctx, p.Archive())
 	}
@@ -245,7 +219,7 @@ func (s *Manager) follow(ctx context.Context, st node.Status, uptime time.Durati
 func (s *Manager) transferIfFailing(ctx context.Context, st node.Status, to balsa.NodeID) {
 	t := s.Policy.target
 	isFailing := st.Leader == st.ID && st.Archive.Error != "" && !st.Archive.Conflict
-	isInherited := t.url != "" && (!t.mayCreate || t.lacksKeys)
+	isInherited := t.url != "" && !t.mayCreate
 	if !isFailing || !isInherited || to == 0 || time.Since(s.peers.transferredAt) < transferPause {
 		return
 	}

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -39,13 +38,8 @@ func TestPruningWaitsForAllVoters(t *testing.T) {
 	expect(backuppolicy.Unlimited)
 	s.peers.record(2, announcement{})
 	expect(backuppolicy.Unlimited)
-	released, err := announcementIn(&diagnosis.Report{
-		Backup: &diagnosis.Backup{URL: "/a"}, Settings: map[string]string{"backup-retention": "2160h0m0s"},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.peers.record(3, released)
+	longer := backuppolicy.Setting[time.Duration]{Value: 2160 * time.Hour, Source: backuppolicy.FromFlag}
+	s.peers.record(3, announcement{Policy: backuppolicy.Policy{Retention: longer}})
 	expect(2160 * time.Hour)
 	members = members[:2]
 	expect(time.Hour)

@@ -2,7 +2,6 @@ package backups
 
 import (
 	"context"
-	"errors"
 	"io/fs"
 	"log/slog"
 	"slices"
@@ -54,7 +53,6 @@ type Policy struct {
 type target struct {
 	url, recipients string
 	mayCreate       bool
-	lacksKeys       bool // a peer encrypts, and this member does not know for whom
 }
 
 // LoadPolicy reads the member's record, and combines it with the flags. It does not access the archive.
@@ -84,7 +82,7 @@ func LoadPolicy(c PolicyConfig) (*Policy, error) {
 	p.settle = sync.OnceFunc(func() { close(p.settled) })
 	p.own.Store(&own)
 	p.setSchedule(own, nil, false)
-	p.open(targetOf(own, !c.Replica, false))
+	p.open(targetOf(own, !c.Replica))
 	return p, nil
 }
 
@@ -123,7 +121,7 @@ func (p *Policy) setSchedule(own backuppolicy.Policy, peers []backuppolicy.Polic
 }
 
 // targetOf gives a learner only an archive of its own flags: it never leads, and may be far from the voters' archive.
-func targetOf(own backuppolicy.Policy, votes, peerEncrypts bool) target {
+func targetOf(own backuppolicy.Policy, votes bool) target {
 	if !backuppolicy.IsOn(own.URL) || !votes && own.URL.Source != backuppolicy.FromFlag {
 		return target{}
 	}
@@ -131,7 +129,6 @@ func targetOf(own backuppolicy.Policy, votes, peerEncrypts bool) target {
 	if backuppolicy.IsOn(own.Recipients) {
 		t.recipients = own.Recipients.Value
 	}
-	t.lacksKeys = peerEncrypts && own.Recipients.Value == ""
 	return t
 }
 
@@ -144,8 +141,6 @@ func (p *Policy) open(t target) {
 	case c.Flags.Archives == nil:
 	case t.url == "":
 		a = nil
-	case t.lacksKeys:
-		err = errors.New("another member encrypts the archive, and this one has no key: set --backup-recipients")
 	case a == nil || t.recipients != a.Settings.Recipients:
 		a, err = c.Flags.Archives.Open(t.url, t.recipients, t.mayCreate)
 	}

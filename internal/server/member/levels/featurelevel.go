@@ -213,8 +213,6 @@ func (s *Gate) checkSurvey(members survey, level int) error {
 	voters, confirmed := 0, 0
 	for _, m := range members {
 		switch {
-		case m.holdsLevel():
-			todo = append(todo, m.adviseCancel())
 		case m.err == nil && m.level < level:
 			todo = append(todo, "upgrade member "+m.ID.Hex())
 		case m.err != nil && !s.clusterIsNew() && s.hasStarted(m.Member):
@@ -252,7 +250,6 @@ func (s *Gate) PeerService() *grpc.ServiceDesc {
 		etcdapi.UnaryMethod(name, "Understood", func(context.Context, *emptypb.Empty) (*wrapperspb.UInt32Value, error) {
 			return wrapperspb.UInt32(kv.LevelMax), nil
 		}),
-		etcdapi.UnaryMethod(name, "Cap", s.serveCap),
 	}}
 }
 

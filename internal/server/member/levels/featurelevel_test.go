@@ -31,7 +31,6 @@ func TestSurveyAdmitsLevel(t *testing.T) {
 	started := node.Member{ID: 2, Incarnation: 1}
 	yes := support{Member: started, level: kv.LevelMax}
 	old := support{Member: started, level: kv.LevelMax - 1}
-	held := support{Member: started, level: 1}
 	down := support{Member: started, err: context.DeadlineExceeded}
 	unstarted := support{Member: node.Member{ID: 3}, err: context.DeadlineExceeded}
 	onlyPublished := support{Member: node.Member{ID: 4}, err: context.DeadlineExceeded}
@@ -43,7 +42,6 @@ func TestSurveyAdmitsLevel(t *testing.T) {
 	}{
 		"all":                  {survey{yes, yes, yes}, ok, ok},
 		"an older release":     {survey{yes, yes, old}, no, no},
-		"a downgrade":          {survey{yes, yes, held}, no, no},
 		"one is down":          {survey{yes, yes, down}, ok, no},
 		"one has published":    {survey{yes, yes, onlyPublished}, ok, no},
 		"one never started":    {survey{yes, yes, unstarted}, ok, ok},
@@ -100,36 +98,6 @@ func gateBeside(t *testing.T, level uint32) (*Gate, *oldPeer) {
 	return New(Config{Settings: &settings.Settings{Timeout: testTimeout}, Node: n, Store: n}), n
 }
 
-// TestCancelBesideAHold: a cancel that leaves a peer's downgrade enabled does not report success.
-func TestCancelBesideAHold(t *testing.T) {
-	for level, want := range map[uint32]codes.Code{1: codes.FailedPrecondition, kv.LevelMax: codes.OK} {
-		gate, _ := gateBeside(t, level)
-		if err := gate.CheckNotHeld(t.Context()); status.Code(err) != want {
-			t.Errorf("the peer reports level %d: %v, want %v", level, err, want)
-		}
-	}
-}
-
-// TestCapWaitsForARaise: a peer that enables a downgrade reads the level after Cap, and must not miss a raise.
-func TestCapWaitsForARaise(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		gate, _ := gateBeside(t, kv.LevelMax)
-		proposed, err := gate.Check(t.Context(), kv.Command{Auth: &auth.Change{}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		if _, err := gate.serveCap(ctx, wrapperspb.Bool(true)); err == nil {
-			t.Error("Cap has returned while a raise was in flight")
-		}
-		proposed()
-		if _, err := gate.serveCap(t.Context(), wrapperspb.Bool(true)); err != nil {
-			t.Error(err)
-		}
-	})
-}
-
 // TestRejectionIsRemembered: however many clients use a new feature, the members are surveyed once, and again only
 // after a while. Each client's error names the level of its own command.
 func TestRejectionIsRemembered(t *testing.T) {
@@ -142,8 +110,7 @@ func TestRejectionIsRemembered(t *testing.T) {
 					command := []kv.Command{{LeaseGrant: &kv.LeaseGrantRequest{}}, {Auth: &auth.Change{}}}[i%2]
 					_, err := m.Check(t.Context(), command)
 					want := "balsa: " + []string{"leases and alarms", "users and roles"}[i%2] +
-						" are unavailable until every member supports them: " +
-						`run "etcdctl downgrade cancel" against member 2, which has a downgrade enabled`
+						" are unavailable until every member supports them: upgrade member 2"
 					if status.Convert(err).Message() != want {
 						t.Errorf("%v, want %q", err, want)
 					}

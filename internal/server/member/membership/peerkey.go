@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/node"
 )
 
-// pinWait bounds AwaitPeerKeys. A cluster with a member of 0.7.0 gets no pins.
+// pinWait bounds AwaitPeerKeys. A member that has stopped before its first pin must not keep the others waiting.
 const pinWait = time.Second
 
 // AwaitPeerKeys gives the leader of a new cluster the moment that it needs to pin the keys of all started members.

@@ -84,10 +84,9 @@ func (r *Ring) round(ctx context.Context, isRequested bool) {
 		r.next = make(chan struct{})
 		r.mu.Unlock()
 	}
-	r.save()                  // a peer that does not respond must not delay this
-	r.isUpgraded.Store(false) // a rollback removes the pins
+	r.save() // a peer that does not respond must not delay this
 	a := r.Store.Auth()
-	if !a.Enabled() || r.usesReplicatedKey(a) {
+	if !r.mayExchange(a) {
 		return
 	}
 	st := r.Node.Status()

@@ -46,7 +46,6 @@ type Config struct {
 	FS            vfs.FS
 	MemberDir     string
 	AdvertisePeer string
-	SimpleTokens  bool
 
 	Node  Node
 	Store Store
@@ -58,8 +57,7 @@ type Config struct {
 type Ring struct {
 	Config
 
-	held       atomic.Pointer[keySet] // changes under mu
-	isUpgraded atomic.Bool            // caches a result of usesReplicatedKey, until the next round
+	held atomic.Pointer[keySet] // changes under mu
 
 	wake chan struct{}
 	mu   sync.Mutex
@@ -79,24 +77,13 @@ func New(c Config) *Ring {
 }
 
 // Valid implements authn.Keys.
-func (r *Ring) Valid(a *auth.State) [][]byte {
-	if r.usesReplicatedKey(a) {
-		return [][]byte{a.TokenKey()}
-	}
-	return r.held.Load().in(a).keys
-}
+func (r *Ring) Valid(a *auth.State) [][]byte { return r.held.Load().in(a).keys }
 
-// usesReplicatedKey reports whether a member may still run 0.7.0, which signs simple tokens with auth.State.TokenKey.
-// Backups have that key, so it is valid only until the leader pins the peer keys. No other key may exist until then,
-// because any process could read it at a peer port without TLS.
-func (r *Ring) usesReplicatedKey(a *auth.State) bool {
-	if r.isUpgraded.Load() || !r.SimpleTokens || len(a.TokenKey()) == 0 {
-		return false
-	}
+// mayExchange is false while the peer port may be open to anyone: without authentication, and until the leader has
+// pinned a peer key.
+func (r *Ring) mayExchange(a *auth.State) bool {
 	hasPin := func(m node.Member) bool { return peerkey.PinOf(m.Name).Key != "" }
-	isUpgraded := slices.ContainsFunc(r.Node.Status().Members, hasPin)
-	r.isUpgraded.Store(isUpgraded)
-	return !isUpgraded
+	return a.Enabled() && slices.ContainsFunc(r.Node.Status().Members, hasPin)
 }
 
 // Prepare implements authn.Keys.
@@ -121,13 +108,12 @@ func (r *Ring) create(a *auth.State) {
 func (r *Ring) add(more *keySet) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.addLocked(more)
+	return r.mayExchange(r.Store.Auth()) && r.addLocked(more)
 }
 
 func (r *Ring) addLocked(more *keySet) bool {
 	a := r.Store.Auth()
-	// While authentication is off, the peer port may be open to anyone.
-	if !a.Enabled() || !more.isOf(a) || r.usesReplicatedKey(a) {
+	if !a.Enabled() || !more.isOf(a) {
 		return false
 	}
 	held := r.held.Load().in(a)

@@ -34,7 +34,7 @@ type cluster struct {
 	mu      sync.Mutex
 	users   *auth.State
 	members []node.Member
-	running map[balsa.NodeID]*member // nil for a member of 0.7.0
+	running map[balsa.NodeID]*member
 }
 
 type member struct {
@@ -114,9 +114,6 @@ type conn struct {
 }
 
 func (c conn) Invoke(ctx context.Context, _ string, request, response any, _ ...grpc.CallOption) error {
-	if c.to == nil {
-		return status.Error(codes.Unimplemented, "unknown service")
-	}
 	got, err := c.to.ring.serveExchange(ctx, request.(*wrapperspb.BytesValue))
 	response.(*wrapperspb.BytesValue).Value = got.GetValue()
 	return err
@@ -146,7 +143,7 @@ func newTokens(keys authn.Keys) *authn.Tokens {
 func (c *cluster) start(id balsa.NodeID, disk vfs.FS, address string) *member {
 	m := &member{cluster: c, id: id}
 	m.ring = New(Config{
-		Logger: slog.New(slog.DiscardHandler), FS: disk, MemberDir: "data", AdvertisePeer: address, SimpleTokens: true,
+		Logger: slog.New(slog.DiscardHandler), FS: disk, MemberDir: "data", AdvertisePeer: address,
 		Node: m, Store: c, Peers: c, Reads: c,
 	})
 	m.tokens = newTokens(m.ring)
@@ -226,36 +223,33 @@ func TestCopyHasOtherKeys(t *testing.T) {
 	}
 }
 
-// replicatedKey is how 0.7.0 signs, and anyone who has a backup can.
+// replicatedKey signs as anyone who has a backup can.
 type replicatedKey struct{}
 
 func (replicatedKey) Valid(a *auth.State) [][]byte         { return [][]byte{a.TokenKey()} }
 func (replicatedKey) Prepare(context.Context, *auth.State) {}
 func (replicatedKey) Refresh(context.Context)              {}
 
-// TestReplicatedKeyEndsWithTheUpgrade: and no other key exists before that.
-func TestReplicatedKeyEndsWithTheUpgrade(t *testing.T) {
+// TestNoExchangeWithoutPins: until the first pin, any process could respond at a peer's address, or ask for the keys.
+// The replicated key is not valid then either.
+func TestNoExchangeWithoutPins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 7, 3)
-		old := &member{cluster: c, id: 3, tokens: newTokens(replicatedKey{})}
-		token := old.login()
+		c := newCluster(t, 7, 2)
+		forged := (&member{cluster: c, tokens: newTokens(replicatedKey{})}).login()
 		c.pin("")
 		first, second := c.start(1, newDisk(t), "a"), c.start(2, newDisk(t), "b")
-		c.set(3, nil, true)
-		first.expect(true, "beside 0.7.0", token)
-		old.expect(true, "an upgraded member's token", second.login())
+		first.expect(false, "a token from the replicated key", forged)
+		token := first.login()
+		first.expect(true, "its own token", token)
+		second.expect(false, "before the first pin", token)
 		planted := keySet{c.Auth().TokenKey(), [][]byte{make([]byte, keyBytes)}}
-		if _, err := second.ring.serveExchange(t.Context(), wrapperspb.Bytes(planted.encode())); err == nil {
+		if _, err := first.ring.serveExchange(t.Context(), wrapperspb.Bytes(planted.encode())); err == nil {
 			t.Error("a key was exchanged while the peer port may be open")
 		}
 
-		third := c.start(3, newDisk(t), "c")
 		c.pin(somePin)
-		for _, m := range []*member{first, second, third} {
-			m.expect(false, "after the upgrade", token)
-			m.expect(true, "a new token", first.login())
-			old.expect(false, "a new token", m.login())
-		}
+		second.expect(true, "after the first pin", token)
+		second.expect(false, "a token from the replicated key", forged)
 	})
 }
 

@@ -47,20 +47,14 @@ func (s *starter) certifiedDialer() *transport.Config {
 	return &dialer
 }
 
-// peerAddressAt returns the peer address of the server at an endpoint, or "". It needs no leader, and no login unless
-// the server runs 0.7.0.
+// peerAddressAt returns the peer address of the server at an endpoint, or "". It needs no leader and no login.
 func (c cluster) peerAddressAt(ctx context.Context, endpoint string) string {
-	var header metadata.MD // the server may send it with an error
-	status := func(ctx context.Context, conn *grpc.ClientConn) error {
+	var header metadata.MD
+	c.options = nil
+	_ = c.callAsClient(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
 		_, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header))
-		return err
-	}
-	anonymous := c
-	anonymous.options = nil
-	err := anonymous.callAsClient(ctx, endpoint, status)
-	if needsRoot(err) && header[etcdapi.MetadataPeerAddress] == nil {
-		c.callAsClient(ctx, endpoint, status)
-	}
+		return err // the server sends the header with an error too
+	})
 	if found := header.Get(etcdapi.MetadataPeerAddress); len(found) > 0 {
 		return found[0]
 	}

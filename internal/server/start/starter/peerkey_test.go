@@ -145,7 +145,7 @@ func (s *secured) impersonate(host string, cluster uint64, self node.Member, pee
 		c.Peers[s.members[name].Status().ID] = name + ":2380"
 	}
 	c.Find = func(form string) (raft.NodeID, uint64, raft.Index) {
-		if strings.HasPrefix(form, "+key:") { // a member of 0.7.0 would delay the enforcement
+		if strings.HasPrefix(form, "+key:") { // it claims to be pinned, and to have a leader
 			return self.ID, 0b1111, 1 << 20
 		}
 		return self.ID, self.Incarnation, 1 << 20

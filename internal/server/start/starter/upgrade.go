@@ -2,7 +2,6 @@ package starter
 
 import (
 	"context"
-	"os"
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -11,7 +10,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/storage/fspath"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -56,28 +54,6 @@ func (s *starter) checkPeersAt(
 	if s.ListenPeer == endpoint.Nowhere { // an application reads a copy, whose cluster may be running
 		return nil
 	}
-	config := node.Config{FS: files, Network: s.Env.Network, TLS: s.PeerTLS, HasServerPeers: s.ReportsRelease}
+	config := node.Config{FS: files, Network: s.Env.Network, TLS: s.PeerTLS}
 	return node.CheckPeers(ctx, config, dir, cluster, addresses)
-}
-
-// checkDowngradeFile implements startup.Actions.Check. Up to 0.7.0 the file holds a cluster at feature level 1. A start
-// that ignored it would raise the level, which cannot be undone.
-func (s *starter) checkDowngradeFile(files vfs.FS, dir datadir.State) error {
-	name := fspath.Join(dir.Dir, datadir.DowngradeName)
-	if !datadir.IsPresent(files, name) {
-		name = fspath.Join(s.Dir, datadir.DowngradeName)
-		if !isDowngradeFile(name) {
-			return nil
-		}
-	}
-	return condition.Invalidf("%s holds the cluster at feature level 1 for a rollback to 0.1.0, which this release "+
-		"does not support; nothing was changed. To keep the hold, start the previous release again. To end it "+
-		"permanently, delete that file on every member", name)
-}
-
-// isDowngradeFile is for a file beside the member directory, where an operator's script may have that name.
-func isDowngradeFile(name string) bool {
-	const bytesMax = 32 // it is empty, or has a cluster's ID
-	info, err := os.Stat(name)
-	return err == nil && info.Mode().IsRegular() && info.Size() <= bytesMax
 }

@@ -31,7 +31,6 @@ func newSupervisor(c *loader.Server, ports *waiting.Ports, notifier Notifier) *S
 	for _, w := range c.DataDirWarnings() {
 		c.Logger.Warn(w)
 	}
-	c.ReportsRelease = true
 	a := &actions{Server: c, ports: ports, notifier: notifier, force: c.ForceNew}
 	s := &Supervisor{
 		Settings: &c.Settings, Logger: c.Logger, Ports: ports, Notifier: notifier, Start: a.start,
