@@ -95,8 +95,8 @@ type InitialState struct {
 	// InitDataDir fails, and the member cannot start with this state.
 	Check func(io.Reader) error
 	// Index is the log index of the state; the log continues after it. Zero means 1. It matters to state machines that
-	// store indexes, and to clients with sessions. For those, set it to the last index that was in use,
-	// DataDirInfo.LastIndex, so that no index is reused.
+	// store indexes. For those, set it to the last index that was in use, DataDirInfo.LastIndex, so that no index is
+	// reused.
 	Index Index
 	// Term is the term of that entry, DataDirInfo.LastTerm. Zero means 1. Index and Term matter to an
 	// OnDiskStateMachine that is not a RestorerAt: the applied index in its state must not be ahead of the log.

@@ -24,8 +24,8 @@ var (
 	// Split the command, or raise the limit.
 	ErrTooLarge = host.ErrTooLarge
 	// ErrSessionExpired is wrapped, with ErrNotCommitted or ErrUnknownOutcome, by errors of commands whose session was
-	// ended, or evicted by 65,536 more recently used ones. The outcome of its open commands can no longer be
-	// determined. Start a new session.
+	// ended, evicted by 65,536 more recently used ones, or lost with an earlier cluster. The outcome of its open
+	// commands can no longer be determined. Start a new session.
 	ErrSessionExpired = host.ErrSessionExpired
 	// ErrResultUnavailable means that the session's command was applied exactly once, but its result is lost. It
 	// exceeds 8 MiB, there were more than 64 MiB of newer results, it does not survive encoding (see Codec), or the

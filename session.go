@@ -26,7 +26,7 @@ func (s *Session[C, R]) internal() *node.Session[C, R] { return (*node.Session[C
 
 // SessionState is what another process needs to continue a session: see Node.ResumeSession.
 type SessionState struct {
-	ID Index // the index of the entry that registered the session
+	ID Index // as from Node.RegisterSession
 	// Next is the serial of the next command. The commands from Wanted up to Next are open: they may have no outcome
 	// yet.
 	Wanted, Next uint64
@@ -118,6 +118,9 @@ type RequestID struct {
 
 // RegisterSession registers a session for a remote client, and returns its ID for RequestID.Session. The ID is valid on
 // every member of this Node's group. It is safe to retry: a session whose ID was lost is eventually evicted.
+//
+// The ID is a random number below 2^53, and not a position in the log. So any cluster or group without this
+// registration, such as one that was restored from an older backup, rejects the ID with ErrSessionExpired.
 func (n *Node[C, R]) RegisterSession(ctx context.Context) (Index, error) {
 	return n.internal().RegisterSession(ctx)
 }

@@ -20,7 +20,7 @@ func sessionEntry(i raft.Index, p *host.Proposal) raft.Entry {
 
 func registerEntry(i raft.Index, l host.SessionLimits) raft.Entry {
 	p := &host.Proposal{}
-	p.RegisterSession(l)
+	p.RegisterSession(0, l)
 	return sessionEntry(i, p)
 }
 

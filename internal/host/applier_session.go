@@ -29,7 +29,7 @@ func (g *applierGroup) prepareSession(e *raft.Entry) error {
 		}
 	}
 	switch {
-	case s.Kind != session.KindCommand:
+	case verdict == session.Apply && s.Kind != session.KindCommand:
 		g.settle(p, e.Index, nil, nil)
 	case verdict == session.Apply && e.Index <= g.resumeIndex: // the state machine has it, and gives no response
 		a.Lose()
@@ -49,13 +49,15 @@ func (g *applierGroup) prepareSession(e *raft.Entry) error {
 	return nil
 }
 
-// rejection returns the error for a command that the session table has rejected.
+// rejection returns the error for an entry that the session table has rejected.
 func rejection(v session.Verdict) error {
 	switch v {
 	case session.Expired:
 		return errorf("%w: %w", ErrNotCommitted, ErrSessionExpired)
 	case session.WindowFull:
 		return errorf("%w: %w: %w", ErrNotCommitted, ErrOverloaded, hosterr.ErrSessionWindow)
+	case session.IDInUse:
+		return errorf("%w: another session has the same random ID; register again", ErrNotCommitted)
 	}
 	return errorf("%w: %w", ErrUnknownOutcome, ErrReleased)
 }
@@ -100,17 +102,15 @@ func (g *applierGroup) completeDuplicate(p *Proposal, i raft.Index, a *session.R
 // completeFromTable completes the proposal of a session's command from the session table. It reports false if the
 // command was not applied. Called with mu held.
 func (g *applierGroup) completeFromTable(p *Proposal) bool {
-	//mutant:false live-session-expires
-	if p.session.command.Session > g.processed { // the table lacks it because it was registered after the snapshot
-		return false
-	}
 	switch verdict, a := g.sessions.Lookup(session.Tag(p.session.command)); verdict {
 	case session.Apply:
 		return false
 	case session.Duplicate:
 		g.completeDuplicate(p, a.Index(), a, nil)
-	case session.Expired: // it may have been applied before the session expired
-		g.shared.finish(p, 0, errorf("%w: %w", ErrUnknownOutcome, ErrSessionExpired))
+	// The session may be newer than the snapshot, or have expired after the command was applied. A retry finds out.
+	case session.Expired:
+		//mutant:replace ErrSkipped rejection(verdict) live-session-expires
+		g.shared.finish(p, 0, ErrSkipped)
 	default:
 		g.shared.finish(p, 0, rejection(verdict))
 	}

@@ -72,12 +72,11 @@ const indexJumpMax = 1 << 37
 
 // restoredIndex returns the index at which a cluster starts if it is restored from index i of another cluster.
 //
-// The old cluster kept running after the backup, and assigned the indexes after i to entries and sessions that are not
-// in the backup. If the new cluster reused them, a client of the old one could mistake another client's session for its
-// own. Its commands would be acknowledged but not applied. So the new cluster starts at an index that the old one
-// cannot have reached: half of indexJumpMax is a week at 100,000 entries per second. For the same reason, two clusters
-// restored from one backup should start at different indexes. The members of one cluster must agree, so the offset is
-// derived from the cluster ID.
+// The old cluster kept running after the backup, and assigned the indexes after i to entries that are not in the
+// backup. An application may have given those out, as versions or as IDs. So the new cluster starts at an index that
+// the old one cannot have reached: half of indexJumpMax is a week at 100,000 entries per second. For the same reason,
+// two clusters restored from one backup should start at different indexes. The members of one cluster must agree, so
+// the offset is derived from the cluster ID.
 func restoredIndex(b *Beginning, i raft.Index) raft.Index {
 	seed := b.ClusterID
 	if len(b.Members.Members) == 1 {

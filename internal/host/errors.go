@@ -43,7 +43,7 @@ var (
 	ErrOverloaded = errors.New("balsa: overloaded")
 	// ErrTooLarge is wrapped by errors of proposals whose command is larger than Config.CommandBytesMax.
 	ErrTooLarge = errors.New("balsa: command too large")
-	// ErrSessionExpired is wrapped by errors of commands whose session is no longer in the table. The table has a
+	// ErrSessionExpired is wrapped by errors of commands whose session is not in the table. The table has a
 	// limited size, and evicts the least recently used session. The outcome of the session's commands that got no
 	// response stays unknown.
 	ErrSessionExpired = errors.New("balsa: session expired")

@@ -30,7 +30,7 @@ const SessionOpenMax = session.OpenMax
 
 // SessionCommand identifies a command of a session.
 type SessionCommand struct {
-	Session raft.Index // the index of its registration
+	Session raft.Index // its ID
 	Serial  uint64     // of the command, from 1
 	// Wanted is the lowest serial whose response is still wanted; at most Serial. Commands with lower serials will not
 	// be proposed again.
@@ -82,9 +82,13 @@ func (g *Group) saveResultsIfDrained() {
 	}
 }
 
-// RegisterSession makes p the registration of a session. The session's ID is the index at which p is applied.
-func (p *Proposal) RegisterSession(l SessionLimits) {
-	p.Data, p.session = session.EncodeRegister(session.Limits(l)), &sessionProposal{}
+// RandomSessionID returns the session ID for a random number.
+func RandomSessionID(random uint64) raft.Index { return session.RandomID(random) }
+
+// RegisterSession makes p the registration of a session, with an ID from RandomSessionID. A member on 0.8.0 would stop
+// at that entry. While there may be one, id must be zero, and the session's ID is the index at which p is applied.
+func (p *Proposal) RegisterSession(id raft.Index, l SessionLimits) {
+	p.Data, p.session = session.EncodeRegister(id, session.Limits(l)), &sessionProposal{}
 }
 
 // EndSession makes p the entry that closes a session.

@@ -16,16 +16,22 @@ import (
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// register registers a session on a member, and waits for it.
-func (m *member) register(l SessionLimits) raft.Index {
+// registerAs proposes the registration of a session, and returns its outcome.
+func (m *member) registerAs(id raft.Index, l SessionLimits) (raft.Index, error) {
 	m.c.t.Helper()
 	p := &Proposal{}
-	p.RegisterSession(l)
+	p.RegisterSession(id, l)
 	if err := m.group.Propose(p); err != nil {
 		m.c.t.Fatal(err)
 	}
 	m.c.settle()
-	id, err := m.group.Outcome(p)
+	return m.group.Outcome(p)
+}
+
+// register registers a session whose ID is its index, and waits for it.
+func (m *member) register(l SessionLimits) raft.Index {
+	m.c.t.Helper()
+	id, err := m.registerAs(0, l)
 	if err != nil || id == 0 {
 		m.c.t.Fatalf("n%d: no session: %v", m.id, err)
 	}
@@ -208,6 +214,21 @@ func TestSessions(t *testing.T) {
 			expect(t, "at once", c.member(1).run(of(77, 1, 1), "a"), "not committed, session expired")
 		}, ""},
 
+		{"with a random ID", func(t *testing.T, c *cluster) {
+			id := RandomSessionID(0)
+			expect(t, "the registration", describe(c.member(2).registerAs(id, SessionLimits{})), "applied at 3")
+			expect(t, "at first", c.member(1).run(of(id, 1, 1), "a"), "applied at 4")
+			expect(t, "by its index", c.member(1).run(of(3, 1, 1), "x"), "not committed, session expired")
+			expect(t, "again", c.member(3).run(of(id, 1, 1), "a"), "applied at 4: a was number 1")
+		}, "a"},
+
+		{"an ID that is in use", func(t *testing.T, c *cluster) {
+			c.member(1).run(of(2, 1, 1), "a")
+			expect(t, "its registration", describe(c.member(2).registerAs(2, SessionLimits{SessionsMax: 1})),
+				"not committed")
+			expect(t, "its owner", c.member(3).run(of(2, 1, 1), "a"), "applied at 3: a was number 1")
+		}, "a"},
+
 		{"too large", func(t *testing.T, c *cluster) {
 			p := &Proposal{Data: make([]byte, SessionHeaderBytes+8<<20+1)}
 			p.InSession(of(2, 1, 1))
@@ -322,7 +343,8 @@ func TestK4_ProposalsThatWaitForASnapshot(t *testing.T) {
 	}
 	expect(t, "applied", m.reply(applied), "applied at 4: a was number 1")
 	expect(t, "applied, too", m.reply(given), "applied at 6: d was number 3")
-	expect(t, "of a session that was evicted", m.reply(expired), "unknown, session expired")
+	expect(t, "of a session that was evicted", m.reply(expired), "unknown")
+	expect(t, "its retry", m.run(of(gone, 1, 1), "x"), "not committed, session expired")
 	expect(t, "lost, and retried", strings.HasPrefix(m.reply(lost), "applied at 1"), true)
 	expect(t, "of no session", m.outcome(plain), "unknown")
 	c.pass(20)
@@ -374,6 +396,9 @@ func TestUnknownSessionEntries(t *testing.T) {
 		append(make([]byte, session.HeadBytes-1), byte(session.KindRegister), 1),
 		append(make([]byte, session.HeadBytes-1), byte(session.KindCommand), 1, 2, 3),
 		append(make([]byte, session.HeadBytes-1), byte(session.KindEnd)),
+		session.EncodeRegister(1, session.Limits{})[:session.HeadBytes+27],
+		append(session.EncodeRegister(1, session.Limits{}), 0),
+		append(session.EncodeRegister(1, session.Limits{})[:session.HeadBytes+20], make([]byte, 8)...), // the ID zero
 	} {
 		c := newCluster(t, 1).startAll()
 		m := c.elect(1)
@@ -395,12 +420,14 @@ func TestUnknownSessionEntries(t *testing.T) {
 // TestGoldenSessions pins the bytes of entries and of the table.
 func TestGoldenSessions(t *testing.T) {
 	limits := SessionLimits{SessionsMax: 300, OpenMax: 4, AnswersMax: 5, AnswerBytesMax: 600}
-	var register, command, end Proposal
-	register.RegisterSession(limits)
+	var register, lowest, highest, command, end Proposal
+	register.RegisterSession(0, limits)
+	lowest.RegisterSession(RandomSessionID(0), limits)
+	highest.RegisterSession(RandomSessionID(1<<64-1), limits)
 	command.Data = append(make([]byte, SessionHeaderBytes), "set"...)
 	command.InSession(of(300, 7, 5))
 	end.EndSession(300)
-	for _, p := range []*Proposal{&register, &command, &end} {
+	for _, p := range []*Proposal{&register, &lowest, &highest, &command, &end} {
 		binary.LittleEndian.PutUint64(p.Data[session.MarkBytes:], 0x1122334455667788)
 		binary.LittleEndian.PutUint64(p.Data[session.MarkBytes+8:], 9)
 	}
@@ -423,6 +450,9 @@ func TestGoldenSessions(t *testing.T) {
 	}{
 		{"registration", register.Data, "0000000000000000" + "8877665544332211" + "0900000000000000" + "01" +
 			"2c010000" + "04000000" + "05000000" + "5802000000000000"},
+		{"the lowest random ID", lowest.Data, "0000000000000000" + "8877665544332211" + "0900000000000000" + "05" +
+			"2c010000" + "04000000" + "05000000" + "5802000000000000" + "0000000000001000"},
+		{"the highest random ID", highest.Data[len(highest.Data)-8:], "ffffffffffff1f00"},
 		{"command", command.Data, "0000000000000000" + "8877665544332211" + "0900000000000000" + "02" +
 			"2c01000000000000" + "0700000000000000" + "0500000000000000" + "736574"},
 		{"end", end.Data, "000000000000000088776655443322110900000000000000032c01000000000000"},

@@ -45,6 +45,9 @@ func open[C, R any](ctx context.Context, config Config, id raft.GroupID, user St
 	if check != nil {
 		p.runtime.Go(func() { n.checkArchive(check, config.Archive, 0) })
 	}
+	if config.PeerKeys == nil { // a server registers no sessions
+		p.runtime.Go(p.runtime.WatchSessionSupport)
+	}
 	n.archiving.started = make(chan struct{})
 	p.runtime.OnceAdded(func() {
 		n.startArchive(config.Archive, 0)

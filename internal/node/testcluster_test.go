@@ -116,6 +116,8 @@ func (m *testCluster) open(config Config) *Node[string, string] {
 		Network: memnet.New().Host("n"), Logger: config.Logger}, n.runtime.Host); err != nil {
 		m.t.Fatal(err)
 	}
+	n.runtime.Members = n.group
+	n.runtime.Go(n.runtime.WatchSessionSupport)
 	return n
 }
 

@@ -48,7 +48,7 @@ func (p *process) stop() {
 }
 
 // ask sends the member a line, and returns the numbers of its response.
-func (p *process) ask(format string, args ...any) (numbers [3]int) {
+func (p *process) ask(format string, args ...any) (numbers [3]int64) {
 	p.t.Helper()
 	fmt.Fprintf(p.stdin, format+"\n", args...)
 	if !p.lines.Scan() || strings.HasPrefix(p.lines.Text(), "error") {
@@ -74,7 +74,7 @@ func TestUpgradedLibrary(t *testing.T) {
 		p.start(old)
 		members = append(members, p)
 	}
-	const added = 5
+	const added, lowestRandomID = 5, 1 << 52
 	opened := members[0].ask("open %d", added)
 	sum := opened[0]
 	for step, change := range []struct {
@@ -91,6 +91,9 @@ func TestUpgradedLibrary(t *testing.T) {
 			p.Kill()
 		} else {
 			p.stop()
+		}
+		if id := other.ask("open 0")[1]; id >= lowestRandomID {
+			t.Fatalf("step %d: session %d has a random ID before the last member was upgraded", step, id)
 		}
 		last := other.ask("read")[2]
 		proctest.Await(t, "the logs to be compacted", func() bool {
@@ -110,10 +113,13 @@ func TestUpgradedLibrary(t *testing.T) {
 		// The latest release allows metadata and peer streams only if its peers announce that they support them.
 		for i, m := range members {
 			m.ask("label %d", step)
-			if next := (i+1)%3 + 1; m.ask("dial %d", next)[0] != next {
+			if next := (i+1)%3 + 1; m.ask("dial %d", next)[0] != int64(next) {
 				t.Errorf("step %d: the peer stream of member %s has not reached member %d", step, m.args[0], next)
 			}
 		}
+	}
+	for _, p := range members {
+		proctest.Await(t, "a random session ID", func() bool { return p.ask("open 0")[1] >= lowestRandomID })
 	}
 	for _, p := range members {
 		p.stdin.Close()

@@ -11,20 +11,22 @@ import (
 //
 //	0 u64 | origin u64 | id u64 | kind u8 | fields of the kind | command
 //
-//	kind 1  registration   SessionsMax u32, OpenMax u32, AnswersMax u32, AnswerBytesMax u64
+//	kind 1  registration   SessionsMax u32, OpenMax u32, AnswersMax u32, AnswerBytesMax u64; its index is the ID
 //	kind 2  command        session u64, serial u64, wanted u64; then the command
 //	kind 3  end            session u64
 //	kind 4  version        version u32; it concerns all commands, and not sessions
+//	kind 5  registration   as kind 1; then the ID, session u64
 //
 // So other commands pay nothing for sessions.
 
 const (
 	MarkBytes    = 8                   // bytes before origin and id
 	HeadBytes    = MarkBytes + 2*8 + 1 // up to the fields
-	limitsBytes  = 3*4 + 8             // kind 1
+	limitsBytes  = 3*4 + 8             // kinds 1 and 5
 	tagBytes     = 3 * 8               // kind 2
 	endBytes     = 8                   // kind 3
 	versionBytes = 4                   // kind 4
+	idBytes      = 8                   // kind 5
 )
 
 // Kind is the type of a session entry.
@@ -35,13 +37,18 @@ const (
 	KindCommand
 	KindEnd
 	KindVersion
+	KindRegisterID
 )
+
+// RandomID returns the session ID for a random number. It is below 2^53, so that JavaScript can hold it. It is at least
+// 2^52, so that it differs from the IDs that are log indexes.
+func RandomID(random uint64) raft.Index { return raft.Index(1<<52 | random>>12) }
 
 // Entry is a decoded session entry.
 type Entry struct {
 	Kind    Kind
 	Limits  Limits
-	Tag     Tag // for KindEnd, only Session is set
+	Tag     Tag // for a registration and for KindEnd, only Session is set
 	Command []byte
 	Version uint32
 }
@@ -63,12 +70,10 @@ func decodeEntry(e *raft.Entry) (s Entry, err error) {
 	f := e.Data[HeadBytes:len(e.Data):len(e.Data)]
 	switch {
 	case s.Kind == KindRegister && len(f) == limitsBytes:
-		s.Limits = Limits{
-			SessionsMax:    binary.LittleEndian.Uint32(f),
-			OpenMax:        binary.LittleEndian.Uint32(f[4:]),
-			AnswersMax:     binary.LittleEndian.Uint32(f[8:]),
-			AnswerBytesMax: binary.LittleEndian.Uint64(f[12:]),
-		}
+		s.Limits, s.Tag.Session = decodeLimits(f), e.Index
+	// A snapshot with the ID zero could not be read.
+	case s.Kind == KindRegisterID && len(f) == limitsBytes+idBytes && binary.LittleEndian.Uint64(f[limitsBytes:]) != 0:
+		s.Limits, s.Tag.Session = decodeLimits(f), raft.Index(binary.LittleEndian.Uint64(f[limitsBytes:]))
 	case s.Kind == KindCommand && len(f) >= tagBytes:
 		s.Tag = Tag{
 			Session: raft.Index(binary.LittleEndian.Uint64(f)),
@@ -89,6 +94,15 @@ func decodeEntry(e *raft.Entry) (s Entry, err error) {
 	return s, nil
 }
 
+func decodeLimits(f []byte) Limits {
+	return Limits{
+		SessionsMax:    binary.LittleEndian.Uint32(f),
+		OpenMax:        binary.LittleEndian.Uint32(f[4:]),
+		AnswersMax:     binary.LittleEndian.Uint32(f[8:]),
+		AnswerBytesMax: binary.LittleEndian.Uint64(f[12:]),
+	}
+}
+
 // CommandHeaderBytes is the size of the header before a session's command.
 const CommandHeaderBytes = HeadBytes + tagBytes
 
@@ -99,10 +113,17 @@ func newEntry(k Kind, fieldBytes int) []byte {
 	return b
 }
 
-// EncodeRegister returns the data of an entry that registers a session.
-func EncodeRegister(l Limits) []byte {
+// EncodeRegister returns the data of an entry that registers a session. If id is zero, the ID is the entry's index.
+func EncodeRegister(id raft.Index, l Limits) []byte {
+	if id == 0 {
+		return appendLimits(newEntry(KindRegister, limitsBytes), l)
+	}
+	return binary.LittleEndian.AppendUint64(appendLimits(newEntry(KindRegisterID, limitsBytes+idBytes), l), uint64(id))
+}
+
+func appendLimits(b []byte, l Limits) []byte {
 	l = l.WithDefaults()
-	b := binary.LittleEndian.AppendUint32(newEntry(KindRegister, limitsBytes), l.SessionsMax)
+	b = binary.LittleEndian.AppendUint32(b, l.SessionsMax)
 	b = binary.LittleEndian.AppendUint32(b, l.OpenMax)
 	b = binary.LittleEndian.AppendUint32(b, l.AnswersMax)
 	return binary.LittleEndian.AppendUint64(b, l.AnswerBytesMax)

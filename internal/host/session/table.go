@@ -1,10 +1,10 @@
 // Package session is the session table, which deduplicates retried commands (thesis §6.3), and its formats in the log
 // and in snapshots.
 //
-// A log entry registers a session, and that entry's index is the session's ID. The client numbers its commands, and
-// sends with each the lowest serial whose response it still wants. The table is a second state machine beside each
-// group's own. For every entry it decides whether the command is applied, and it stores the responses that are still
-// wanted.
+// A log entry registers a session under a random ID, which no other cluster has given to a client. The client numbers
+// its commands, and sends with each the lowest serial whose response it still wants. The table is a second state
+// machine beside each group's own. For every entry it decides whether the command is applied, and it stores the
+// responses that are still wanted.
 //
 // Its decisions must be equal on all members, so they depend only on the headers of the entries so far. They use no
 // clock and no local setting: the limits come with each registration. Nor do they depend on responses, which a member
@@ -112,14 +112,19 @@ func (a *Response) Lost() bool { return a.state == responseLost }
 // NewTable returns a table without sessions.
 func NewTable() Table { return Table{byID: map[raft.Index]*session{}} }
 
-// Register adds the session of the entry at i, and makes l the limits of the table.
-func (t *Table) Register(i raft.Index, l Limits) {
+// Register adds a session, and makes l the limits of the table. If the ID is in use, it changes nothing.
+func (t *Table) Register(id raft.Index, l Limits) Verdict {
+	//mutant:false session-id-shared
+	if t.byID[id] != nil {
+		return IDInUse
+	}
 	t.limits = l
 	for len(t.byID) > 0 &&
 		(uint64(len(t.byID)) >= uint64(l.SessionsMax) || uint64(t.responses) > uint64(l.AnswersMax)) {
 		t.evict(t.oldest)
 	}
-	t.add(&session{id: i})
+	t.add(&session{id: id})
+	return Apply
 }
 
 func (t *Table) add(s *session) {
@@ -175,7 +180,7 @@ func (t *Table) drop(s *session, n int) {
 	s.responses = slices.Delete(s.responses, 0, n)
 }
 
-// Verdict is the table's decision about a command.
+// Verdict is the table's decision about a command or a registration.
 type Verdict uint8
 
 const (
@@ -184,6 +189,7 @@ const (
 	Expired                   // its session is unknown
 	Released                  // it may have been applied; its client no longer wants the response
 	WindowFull                // its serial is too far ahead
+	IDInUse                   // it registers an ID that another session has
 )
 
 // Admit decides on the command at i, and returns its response. If the verdict is Apply, the state machine has yet to
@@ -272,15 +278,15 @@ func (t *Table) Store(a *Response) {
 	}
 }
 
-// Process applies a session entry to the table. For a command it also returns the verdict and the response.
+// Process applies a session entry to the table. For a command it also returns the response.
 func (t *Table) Process(e *raft.Entry) (s Entry, verdict Verdict, a *Response, err error) {
 	s, err = decodeEntry(e)
 	if err != nil {
 		return s, verdict, nil, err
 	}
 	switch s.Kind {
-	case KindRegister:
-		t.Register(e.Index, s.Limits)
+	case KindRegister, KindRegisterID:
+		verdict = t.Register(s.Tag.Session, s.Limits)
 	case KindEnd:
 		t.end(s.Tag.Session)
 	case KindVersion:

@@ -34,6 +34,7 @@ const (
 	archivedForm  = "+archived:%x.%x.%x"
 	logForm       = "+log"
 	releaseForm   = "+release"
+	sessionsForm  = "+sessions"
 	keyForm       = "+key:" // + key
 	joinForm      = "+join"
 	streamsForm   = wire.AboutConversations
@@ -70,6 +71,8 @@ func Serve(r Responder, form string) (member raft.NodeID, incarnation uint64, la
 		return memberIf(r.DoubtsBootstrap(), self.Member), 0, self.Version
 	case form == releaseForm:
 		return serveRelease(self)
+	case form == sessionsForm:
+		return serveSessionSupport(self.Member, r.SessionSupport())
 	case form == originForm || form == revisionForm:
 		return serveMigration(r, form)
 	case strings.HasPrefix(form, keyForm):

@@ -64,6 +64,7 @@ type Responder interface {
 	CommandVersion(raft.GroupID) (version uint32, isStarted bool)
 	HasEntries(raft.GroupID) bool
 	DoubtsBootstrap() bool
+	SessionSupport() SessionSupport
 	Replace(Replace) Replacement
 	NextGroup(member raft.NodeID, after raft.GroupID) Group
 	Archived(raft.GroupID, ArchivedQuery) Archived

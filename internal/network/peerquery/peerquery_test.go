@@ -32,6 +32,7 @@ func (member) FindConnected(address string) Lookup          { return found(addre
 func (member) CommandVersion(g raft.GroupID) (uint32, bool) { return 3, g == 0xb }
 func (member) HasEntries(g raft.GroupID) bool               { return g == 0xb }
 func (member) DoubtsBootstrap() bool                        { return true }
+func (member) SessionSupport() SessionSupport               { return SessionSupport{true, 0xe} }
 
 var someKey = peerkey.Key("ed25519:" + strings.Repeat("A", 43))
 
@@ -107,6 +108,9 @@ func TestReleasedForms(t *testing.T) {
 			"{12 10 7 true false true false}", "{12 0 7 false false false false}",
 			func(p Peer) string { return show(p.FindKey(someKey)) },
 		},
+		{"+sessions 1 e 1;", "{12 1 0 0} {true 14}", nobody + " {false 0}", func(p Peer) string {
+			return show(p.SessionSupport())
+		}},
 		{"+restore 0 0 7;", "{0 0 0 0} false", "{0 0 0 0} false", func(p Peer) string { return show(p.Restore()) }},
 	} {
 		exchanged := ""

@@ -43,10 +43,11 @@ type Process struct {
 	membersChanged chan struct{} // capacity 1: signals a membership change in any group
 	reviewDue      chan struct{} // capacity 1: signals that too, and a change of a leader
 
-	bootstrap bootstrap
-	replacer  *replacer
-	keys      *keyring.Keyring // nil for a library
-	down      sync.Map         // the keys are the IDs of the peers that are down
+	bootstrap  bootstrap
+	sessionIDs sessionIDs
+	replacer   *replacer
+	keys       *keyring.Keyring // nil for a library
+	down       sync.Map         // the keys are the IDs of the peers that are down
 
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -64,6 +65,7 @@ func Open(ctx context.Context, config Config, hostConfig host.Config) (*Process,
 	files, notify := cancelfs.New(ctx, hostConfig.FS), hostConfig.Notify
 	p := &Process{config: config, stage: stagefs.New(files), bound: bound}
 	p.hasRun = datadir.HasRun(files, config.Dir)
+	p.sessionIDs.init(datadir.AllowsRandomSessionIDs(files, config.Dir))
 	p.membersChanged, p.reviewDue = make(chan struct{}, 1), make(chan struct{}, 1)
 	hostConfig.FS, hostConfig.Progress = p.stage, newStartLog(config, time.Now).report
 	hostConfig.CommitStaged = p.stage.Commit
@@ -117,7 +119,7 @@ func (p *Process) Prepare(ctx context.Context, given raft.Configuration) (initia
 
 // Start starts the transport and the host. members is the first group.
 func (p *Process) Start(members *host.Group, editor AddressEditor) error {
-	if err := datadir.RecordRelease(p.stage, p.config.Dir); err != nil {
+	if err := datadir.RecordReleaseWith(p.stage, p.config.Dir, p.AllowsRandomSessionIDs()); err != nil {
 		return errprefix.Errorf("balsa: write to the data directory: %w", err)
 	}
 	// The member's identity must be durable before any peer learns of it.

@@ -88,6 +88,7 @@ func (p *Process) checkRelease(ctx context.Context, cluster uint64, peer raft.No
 	if p.keys != nil {
 		p.keys.Meet(peer, address)
 	}
+	p.sessionIDs.requestCheck() // the peer may have been upgraded, or rolled back
 	err = r.Check()
 	// A new member may know no address, and then meets its cluster only now. One that replaces a directory has served.
 	isNew := !p.hasRun && !p.Host.Replacing() && p.Members.Status().LastIndex == 0

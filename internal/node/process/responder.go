@@ -57,6 +57,12 @@ func (p responder) HasEntries(group raft.GroupID) bool {
 
 func (p responder) DoubtsBootstrap() bool { return p.bootstrap.doubts.Load() || p.Host.Replacing() }
 
+func (p responder) SessionSupport() peerquery.SessionSupport {
+	return peerquery.SessionSupport{
+		ByAll: p.AllowsRandomSessionIDs(), Members: hashOfMembers(p.Members.Configuration().Members),
+	}
+}
+
 func (p responder) Replace(q peerquery.Replace) peerquery.Replacement {
 	s, id := p.Members.Status(), p.Host.Identity()
 	m, listed := s.Configuration.Member(q.Member)

@@ -36,6 +36,8 @@ const (
 	entryRegister byte = iota + 1
 	entryCommand
 	entryEnd
+	_ // a command version
+	entryRegisterID
 )
 
 // sessionKindOffset is the offset of a session entry's kind: after the zero marker and the proposal header.
@@ -61,7 +63,11 @@ func (f *reference) observe(e *raft.Entry) {
 	if le.Uint64(e.Data) == 0 {
 		fields := e.Data[sessionKindOffset+1:]
 		switch entry.kind = e.Data[sessionKindOffset]; entry.kind {
-		case entryRegister:
+		case entryRegister, entryRegisterID:
+			entry.tag.Session = e.Index
+			if entry.kind == entryRegisterID {
+				entry.tag.Session = raft.Index(le.Uint64(fields[20:]))
+			}
 			entry.limits = host.SessionLimits{
 				SessionsMax: le.Uint32(fields), OpenMax: le.Uint32(fields[4:]), AnswersMax: le.Uint32(fields[8:]),
 			}
@@ -84,8 +90,8 @@ func (f *reference) commit(at entryID) {
 	}
 	delete(f.entries, at)
 	switch entry.kind {
-	case entryRegister:
-		f.register(at.index, entry.limits)
+	case entryRegister, entryRegisterID:
+		f.register(entry.tag.Session, entry.limits)
 	case entryEnd:
 		f.sessions = slices.DeleteFunc(f.sessions, func(s openSession) bool {
 			if s.id != entry.tag.Session {
@@ -105,13 +111,16 @@ func (f *reference) commit(at entryID) {
 	}
 }
 
-// register opens the session that entry i registers.
-func (f *reference) register(i raft.Index, l host.SessionLimits) {
+// register opens a session, unless its ID is in use.
+func (f *reference) register(id raft.Index, l host.SessionLimits) {
+	if f.hasSession(id) {
+		return
+	}
 	f.limits = l
 	for len(f.sessions) > 0 && (len(f.sessions) >= int(l.SessionsMax) || f.responses > int(l.AnswersMax)) {
 		f.evictOldest()
 	}
-	f.sessions = append(f.sessions, openSession{id: i})
+	f.sessions = append(f.sessions, openSession{id: id})
 }
 
 // admit records a session command. It returns why the command must be skipped, or "" if it must be applied.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
@@ -104,11 +105,15 @@ func (p *sessionClient) register(m *cluster.Member) {
 	op := p.c.operation(p.number, m, 0)
 	op.Write, op.Control = true, true
 	op.Proposal = &host.Proposal{}
-	op.Proposal.RegisterSession(p.limits)
+	id := host.RandomSessionID(p.c.W.Rand.Uint64())
+	if id%4 == 0 { // the ID is the index, as during an upgrade from 0.8.0
+		id = 0
+	}
+	op.Proposal.RegisterSession(id, p.limits)
 	op.Done = func(op *Operation) {
 		p.registering = false
 		if op.Outcome == record.OutcomeApplied {
-			p.id, p.next = op.Index, 1
+			p.id, p.next = cmp.Or(id, op.Index), 1
 			p.c.W.Report.Sessions++
 		}
 	}

@@ -153,8 +153,9 @@ func (p *replica) pipeline() {
 // session registers a session, and proposes one command in it at several replicas, whatever its outcome is.
 func (p *replica) session() {
 	c, registration := p.newCommand(), &host.Proposal{}
-	registration.RegisterSession(host.SessionLimits{})
-	p.propose(registration, p.live.Propose, func(session raft.Index, err error) {
+	session := host.RandomSessionID(p.w.Rand.Uint64())
+	registration.RegisterSession(session, host.SessionLimits{})
+	p.propose(registration, p.live.Propose, func(_ raft.Index, err error) {
 		if err == nil {
 			p.retry(c, host.SessionCommand{Session: session, Serial: 1, Wanted: 1}, 3)
 		}

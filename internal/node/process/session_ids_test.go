@@ -1,0 +1,63 @@
+package process
+
+import (
+	"io"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// TestSessionSurvey: member 1 evaluates the replies of members 2 and 3.
+func TestSessionSurvey(t *testing.T) {
+	const cluster = 9
+	members := []raft.Member{{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 2}, {ID: 3, Incarnation: 3}}
+	reply := func(id raft.NodeID, byAll bool, listed []raft.Member) sessionReply {
+		return sessionReply{
+			from:    peerquery.Lookup{Cluster: cluster, Member: id},
+			support: peerquery.SessionSupport{ByAll: byAll, Members: hashOfMembers(listed)},
+		}
+	}
+	two, twoKnows, three := reply(2, false, members), reply(2, true, members), reply(3, false, members)
+	silent := sessionReply{err: io.EOF}
+	old := sessionReply{from: peerquery.Lookup{Cluster: cluster, Version: 7}}
+	empty := sessionReply{from: peerquery.Lookup{Cluster: cluster}}
+	oldStranger, stranger := old, reply(3, true, members)
+	oldStranger.from.Cluster, stranger.from.Cluster = 8, 8
+	for _, test := range []struct {
+		name                    string
+		two, three              sessionReply
+		neverStarted, isCurrent bool // neverStarted is about member 3
+		confirms, revokes       bool
+	}{
+		{name: "all support them", two: two, three: three, confirms: true},
+		{name: "one is old", two: two, three: old, revokes: true},
+		{name: "one has been rolled back", two: twoKnows, three: old, revokes: true},
+		{name: "one is down", two: two, three: silent, isCurrent: true},
+		{name: "the first is down", two: silent, three: three, isCurrent: true},
+		{name: "one is down, and has confirmed it to another", two: twoKnows, three: silent, confirms: true},
+		{name: "one has never started", two: two, three: silent, neverStarted: true, isCurrent: true, confirms: true},
+		{name: "one may have started since", two: two, three: silent, neverStarted: true},
+		{name: "one has just started", two: two, three: empty, neverStarted: true, isCurrent: true},
+		{name: "one waits for its replacement", two: two, three: empty},
+		{name: "an old member of another cluster responds", two: two, three: oldStranger},
+		{name: "a new member of another cluster responds", two: two, three: stranger},
+		{name: "another member responds", two: two, three: two},
+		{name: "one lists other members", two: reply(2, false, append(members[:2:2], raft.Member{ID: 4})), three: three},
+	} {
+		s := sessionSurvey{
+			cluster: cluster, self: 1, members: append(members[:2:2], members[2]), isCurrent: test.isCurrent,
+			replies: []sessionReply{{}, test.two, test.three},
+		}
+		if test.neverStarted {
+			s.members[2].Incarnation = 0
+		}
+		confirms, revokes := s.allowsRandomIDs(false), !s.allowsRandomIDs(true)
+		if confirms != test.confirms || revokes != test.revokes {
+			t.Errorf("%s: confirms %t, revokes %t", test.name, confirms, revokes)
+		}
+	}
+	if (sessionSurvey{self: 1}).allowsRandomIDs(false) {
+		t.Error("a member without a configuration allows random IDs")
+	}
+}
