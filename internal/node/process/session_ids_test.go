@@ -43,7 +43,7 @@ func TestSessionSurvey(t *testing.T) {
 		{name: "an old member of another cluster responds", two: two, three: oldStranger},
 		{name: "a new member of another cluster responds", two: two, three: stranger},
 		{name: "another member responds", two: two, three: two},
-		{name: "one lists other members", two: reply(2, false, append(members[:2:2], raft.Member{ID: 4})), three: three},
+		{name: "one has another list", two: reply(2, false, append(members[:2:2], raft.Member{ID: 4})), three: three},
 	} {
 		s := sessionSurvey{
 			cluster: cluster, self: 1, members: append(members[:2:2], members[2]), isCurrent: test.isCurrent,

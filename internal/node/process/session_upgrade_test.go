@@ -2,6 +2,7 @@ package process_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"testing"
 	"testing/synctest"
@@ -166,6 +167,39 @@ func TestRegistrationWithAnUnreachableOldMember(t *testing.T) {
 		}
 		if failures == 0 || failures > 8 {
 			t.Errorf("%d registrations have timed out, want those during two checks at most, and some", failures)
+		}
+	})
+}
+
+// TestSessionSupportIsRecordedWithoutARegistration: another member may be down by the time of the first one.
+func TestSessionSupportIsRecordedWithoutARegistration(t *testing.T) {
+	withUpgradingCluster(t, func(t *testing.T, c *upgradingCluster) {
+		c.upgradeTwo()
+		time.Sleep(time.Minute)
+		if err := c.nodes[0].RemoveMember(t.Context(), 3); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if config := c.configs[0]; !datadir.AllowsRandomSessionIDs(config.FS, config.Dir) {
+			t.Error("the directory does not allow random session IDs")
+		} else if !datadir.RanThisRelease(config.FS, config.Dir) {
+			t.Error("the record has voided that of the release")
+		}
+	})
+}
+
+// TestNoSessionSupportWithoutALeader: only a current configuration shows that a member has never started.
+func TestNoSessionSupportWithoutALeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		config := configOf(memnet.New(), members[0])
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err := open(t, config).RegisterSession(ctx)
+		if !errors.Is(err, balsa.ErrNotCommitted) || !errors.Is(err, balsa.ErrNoLeader) || !balsa.Retryable(err) {
+			t.Errorf("a registration: %v", err)
+		}
+		if datadir.AllowsRandomSessionIDs(config.FS, config.Dir) {
+			t.Error("the directory allows random session IDs")
 		}
 	})
 }
