@@ -135,8 +135,9 @@ groups:
         annotations:
           summary: A member's disk is nearly full.
           description: >-
-            Cluster {{ $labels.job }}: {{ $labels.instance }} has {{ $value | humanize1024 }}B free. Writes stop below
-            balsa_disk_needed_bytes. Grow the disk, remove other files from it, or delete keys and compact.
+            Cluster {{ $labels.job }}: {{ $labels.instance }} has {{ $value | humanize1024 }}B free. Below
+            balsa_disk_needed_bytes, writes stop if the quorum needs this member. Grow the disk, remove other files from
+            it, or delete keys and compact.
       # A replica gets only the warning. A suspended member does not export its role, so the rule looks back.
       - alert: BalsaDiskFull
         expr: |
@@ -147,9 +148,9 @@ groups:
         annotations:
           summary: A member has less free disk space than it needs.
           description: >-
-            Cluster {{ $labels.job }}: {{ $labels.instance }} has {{ $value | humanize1024 }}B free, so it rejects
-            writes or suspends itself. Grow the disk, or take a backup, delete keys and compact. The member recovers by
-            itself.
+            Cluster {{ $labels.job }}: {{ $labels.instance }} has {{ $value | humanize1024 }}B free, so it will
+            suspend itself, or stop all writes if the quorum needs it. Grow the disk, or take a backup, delete keys and
+            compact. The member recovers by itself.
       - alert: BalsaInodesLow
         expr: |
           balsa_disk_free_inodes < clamp_max(balsa_disk_inodes / 10, 100000)

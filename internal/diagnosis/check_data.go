@@ -328,6 +328,15 @@ func (c *cluster) diskSpace(m *member) Finding {
 	case !d.isLow():
 		return Finding{}
 	}
+	if c.hasSpaceWithout(m) {
+		f.Severity = Warning
+		state := "is almost full"
+		if filling && d.Surplus >= 0 {
+			state = "will be full in about " + duration(left)
+		}
+		f.Problem = sprintf("The disk of %s %s. A quorum of other voters has space, so writes continue, and only %s "+
+			"stops when no space is left.", title, state, title)
+	}
 	if c.isApplication() { // the library rejects no write in advance
 		f.Problem = sprintf("The disk of %s is almost full. The member stops when its WAL cannot grow.", title)
 		f.Evidence[0] = sprintf("%s on %s has %s free of %s, and needs %s for its WAL and its next snapshot", d.Dir,
@@ -340,6 +349,18 @@ func (c *cluster) diskSpace(m *member) Finding {
 			"space is left.", title, outlook, title)
 	}
 	return f
+}
+
+// hasSpaceWithout reports whether a server's disk stops no writes, because the other voters are a quorum with space.
+// While m still has a surplus, disks that are filling up too do not count: they may be short by the time that it is.
+func (c *cluster) hasSpaceWithout(m *member) bool {
+	own := m.seen.Report
+	lacking := c.votersWith(func(r *Report) bool {
+		_, _, filling := forecast(r.Disk.Growth, r.Disk.Surplus)
+		isNext := own.Disk.Surplus >= 0 && (filling || r.Disk.isLow())
+		return r == own || r.Disk.Surplus < 0 || isNext
+	})
+	return !c.isApplication() && c.hasQuorumWithout(lacking) && !slices.Contains(c.alarms("NOSPACE"), m.ID)
 }
 
 func (c *cluster) freeSpaceCommands() (commands remedy.Remedy) {

@@ -74,7 +74,7 @@ func (c *testCluster) say(t *testing.T, code int, want string, args ...string) {
 	}
 }
 
-// TestFullDisk: one of three members has a small disk, and clients write all the time.
+// TestFullDisk: two of three members have small disks, and clients write all the time.
 func TestFullDisk(t *testing.T) {
 	long.Test(t)
 	if !ownMounts(t) {
@@ -83,6 +83,7 @@ func TestFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	small := filepath.Join(dir, "m2")
 	smallDisk(t, small, 256)
+	smallDisk(t, filepath.Join(dir, "m1"), 256)
 	c := startClusterIn(t, dir, binary(t))
 	m := c.processes[2]
 	defer func() {
@@ -95,8 +96,21 @@ func TestFullDisk(t *testing.T) {
 	defer l.stop()
 	l.awaitMore(t, 500)
 
-	// Another program fills the leader's disk. The member stops, and the others continue.
+	// Another program nearly fills the leader's disk. All members continue.
 	c.say(t, cli.ExitOK, "m2", "move-leader", m.Name)
+	log := filepath.Join(small, "other.log")
+	noError(t, os.WriteFile(log, make([]byte, int(m.gauge("balsa_disk_free_bytes"))-28<<20), 0o600))
+	await(t, "the transfer", func() bool { return strings.Contains(m.Log.String(), "transferred leadership") })
+	if _, err := pb.NewLeaseClient(c.conn(2)).LeaseGrant(t.Context(), &pb.LeaseGrantRequest{TTL: 5}); err != nil {
+		t.Errorf("a write through the member: %v", err)
+	}
+	c.doctor(t).first("space", "writes continue", "m2")
+	if strings.Contains(m.Log.String(), "the disk of this member is nearly full: the cluster rejects") {
+		t.Error("the member has raised an alarm")
+	}
+	noError(t, os.Remove(log))
+
+	// Another program fills its disk. The member stops, and the others continue.
 	empty := fillDisk(t, small)
 	await(t, "the member to wait for free space", func() bool {
 		return strings.Contains(m.answer("/readyz"), "the disk is full: ")
@@ -111,7 +125,7 @@ func TestFullDisk(t *testing.T) {
 	await(t, "the member to come back", func() bool { return m.answer("/readyz") == "ok\n" })
 	l.awaitMore(t, 500)
 
-	// The clients themselves fill it. No member stops, and deletes and a compaction free space.
+	// The clients themselves fill both. No member stops, and deletes and a compaction free space.
 	value := make([]byte, 1<<20)
 	rand.Read(value) // random bytes are incompressible
 	put := func(i int) error {
@@ -125,8 +139,11 @@ func TestFullDisk(t *testing.T) {
 	n := 0
 	await(t, "the disk to be full of data", func() bool { n++; return isFull(put(n)) })
 	t.Logf("full after %d MiB", n)
-	c.say(t, cli.ExitOK, "m2 is out of space", "status", "-w", "text")
-	if f := c.doctor(t).first("space", "NOSPACE", "m2"); !strings.Contains(f.Commands[0], "df -h "+small) {
+	await(t, "both alarms", func() bool {
+		return strings.Count(try(t, "", "alarm", "list", "--endpoints", m.Client).out, "NOSPACE") == 2
+	})
+	c.say(t, cli.ExitOK, "m1 and m2 are out of space", "status", "-w", "text")
+	if f := c.doctor(t).first("space", "NOSPACE", "m1", "m2"); !strings.Contains(f.Commands[0], "df -h "+dir) {
 		t.Errorf("%+v", f)
 	}
 	r, err := pb.NewKVClient(c.conn(1)).DeleteRange(t.Context(),

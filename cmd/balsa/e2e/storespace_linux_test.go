@@ -55,6 +55,7 @@ func TestPartOfAFullDiskComesBack(t *testing.T) {
 	// On a smaller one, the reserve for merges shrinks with the store, and is enough for the new keys.
 	smallDisk(t, filepath.Join(dir, "m2"), 1536)
 	c := startClusterIn(t, dir, binary(t))
+	c.processes[1].Kill() // otherwise the quorum does not need the small disk
 	f := newFiller(t, c, 256<<10)
 	n := 0
 	key := func(i int) string { return fmt.Sprintf("%06d", i) }

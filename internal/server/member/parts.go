@@ -66,7 +66,8 @@ func (s *Member) addWritePath(c Config, start func(func())) {
 	s.Alarms = alarms.New(alarms.Config{Settings: c.Settings, Node: s.Node, Store: s.Store, Levels: s.Levels})
 	s.Quota = quota.New(quota.Config{
 		Settings: c.Settings, ID: c.ID, Logger: c.Logger, Disk: c.Disk,
-		Node: s.Node, Store: s.Store, View: s.View, Metrics: s.Metrics, Health: c.Health, Alarms: s.Alarms,
+		Node: s.Node, Store: s.Store, View: s.View, Peers: s.Peers, Metrics: s.Metrics, Health: c.Health,
+		Alarms: s.Alarms,
 	})
 	s.Writes = writes.New(writes.Config{
 		Settings: c.Settings, Disk: c.Disk, IsRehearsal: lineage.IsRehearsal(s.Node.Status().Cluster),

@@ -109,14 +109,16 @@ func (s *snapshotter) sendHistory(
 	if err != nil {
 		return 0, err
 	}
-	isFull := func() bool { return slices.Contains(s.store.QuotaAlarms(), s.config.ID) }
+	isFull := func() bool {
+		return s.config.Disk.Status().IsInsufficient() || slices.Contains(s.store.QuotaAlarms(), s.config.ID)
+	}
 	wasFull := isFull()
 	w := &blobWriter{
 		ctx: stream.Context(), send: stream.Send, start: s.start, stopped: s.node.Done(),
 		remaining: file.Size, sum: sha256.New(),
 		urgent: func() bool {
 			_, compacted := s.store.Revision()
-			// An open iterator also keeps the files that the store has rewritten, which may have raised the alarm.
+			// An open iterator also keeps the files that the store has rewritten, which may have filled the disk.
 			return isFull() && (compacted > r.Compacted || !wasFull)
 		},
 	}

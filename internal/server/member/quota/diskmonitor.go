@@ -12,7 +12,7 @@ import (
 
 const (
 	// fullFor is how long a disk must be full before its member stops. By then, members whose disks fill at the same
-	// time have seen each other's alarms.
+	// time have seen that each other is short.
 	fullFor = time.Second
 	// earlySnapshotInterval is the minimum time between two snapshots that are taken to free disk space.
 	earlySnapshotInterval = 10 * time.Second
@@ -31,6 +31,8 @@ const (
 		"Free disk space, or delete keys and compact"
 	diskFullNoAlarmText = "the disk of this member is nearly full: this member rejects writes that add data, but " +
 		"failed to raise the NOSPACE alarm"
+	diskSpareText = "the disk of this member is nearly full: writes continue, because a quorum of other voters has " +
+		"space. This member suspends itself when the disk is full. Free disk space, or delete keys and compact"
 )
 
 // diskMonitor is the disk state of a monitor.
@@ -44,6 +46,12 @@ type diskMonitor struct {
 	transferAfter    time.Time
 	inodesWarnedAt   time.Time
 	fullSince        time.Time
+
+	// See checkPeers.
+	peers         survey    // of this check; zero while the disk has ample space
+	silentSince   time.Time // since when too few voters respond
+	freeAtSilence int64
+	loggedSpare   bool
 }
 
 // checkDisk measures the disk. If space is low it warns, and frees what it can.
@@ -54,7 +62,7 @@ func (k *monitor) checkDisk() {
 		k.disk.warned = k.disk.warned && r.Surplus() < 3*r.Reserve()
 	case !k.disk.warned:
 		k.disk.warned = true
-		consequence := "the cluster rejects writes that add data"
+		consequence := "this member stops, or the cluster rejects writes that add data if its quorum needs this member"
 		if k.View.Learner() {
 			consequence = "this member stops"
 		}
@@ -66,8 +74,8 @@ func (k *monitor) checkDisk() {
 		k.Logger.Warn("the disk is low on inodes, and this member stops when none is left. Delete other programs' "+
 			"files, or grow the file system", "directory", n.Dir, "free-inodes", n.Free, "inodes", n.Total)
 	}
-	// If another process fills the disk this fast, the flush of a compaction would fail. The member would stop with its
-	// alarm raised, and the cluster would reject writes for unreachableTimeout.
+	// If another process fills the disk this fast, the flush of a compaction would fail. The member would stop even if
+	// the quorum needs it.
 	if r.Known && k.disk.free < 2*r.Free {
 		k.compactLog(r)
 	}
@@ -117,9 +125,8 @@ func (k *monitor) transferLeadership(ctx context.Context) {
 	if st.Leader != st.ID {
 		return
 	}
-	alarmed := k.Store.QuotaAlarms()
 	for _, p := range st.Peers {
-		if !p.Active || slices.Contains(alarmed, uint64(p.ID)) || !isVoter(st.Members, p.ID) {
+		if !p.Active || !slices.Contains(k.disk.peers.withSpace, p.ID) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, k.Timeout)
@@ -138,18 +145,17 @@ func isVoter(members []node.Member, id balsa.NodeID) bool {
 	return slices.ContainsFunc(members, func(m node.Member) bool { return m.ID == id && !m.Learner && !m.Leaving })
 }
 
-// stopIfDiskFull stops this member if its disk is full and the others have a quorum without it. No member lets its data
-// grow that far, so another process has filled the disk, and the alarm would block the cluster until space is freed. A
-// member that is needed for quorum keeps running while its WAL can grow.
+// stopIfDiskFull stops this member if its disk is full and the other voters are a quorum with space. A member that
+// the quorum needs keeps running while its WAL can grow.
 func (k *monitor) stopIfDiskFull(ctx context.Context) bool {
-	if !k.Disk.Status().IsFull() || !k.hasQuorumWithoutSelf() {
+	if !k.Disk.Status().IsFull() || !k.disk.peers.hasQuorum() {
 		k.disk.fullSince = time.Time{}
 		return false
 	}
 	if k.disk.fullSince.IsZero() {
 		k.disk.fullSince = time.Now()
 	}
-	if time.Since(k.disk.fullSince) < fullFor || !k.catchUp(ctx) || !k.hasQuorumWithoutSelf() {
+	if time.Since(k.disk.fullSince) < fullFor || !k.catchUp(ctx) || !k.surveyVoters(ctx).hasQuorum() {
 		return false
 	}
 	if !k.View.Learner() {
@@ -158,27 +164,6 @@ func (k *monitor) stopIfDiskFull(ctx context.Context) bool {
 	k.Disk.Stopped.Store(&resources.DiskFullError{Status: k.Disk.Status()})
 	k.Node.Close()
 	return true
-}
-
-// hasQuorumWithoutSelf reports whether the other members are a quorum. Members with an alarm do not count, because they
-// may be about to stop too. While alarms cannot be raised such members cannot be identified, so it reports false.
-func (k *monitor) hasQuorumWithoutSelf() bool {
-	st, alarmed := k.Node.Status(), k.Store.QuotaAlarms()
-	if !slices.Contains(alarmed, k.ID) && !k.View.Learner() {
-		return false
-	}
-	voters, others := 0, 0
-	for _, m := range st.Members {
-		if isVoter(st.Members, m.ID) {
-			voters++
-		}
-	}
-	for _, c := range k.Node.Connections() {
-		if c.Connected && isVoter(st.Members, c.ID) && !slices.Contains(alarmed, uint64(c.ID)) {
-			others++
-		}
-	}
-	return others > voters/2
 }
 
 // releaseForever releases rejected writers after this member has stopped.

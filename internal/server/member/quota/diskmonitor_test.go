@@ -30,7 +30,10 @@ func inDiskTest(t *testing.T, test func(q *quotaTest, f *fakeDisk)) {
 	prepare := func(m *Enforcer) {
 		m.Disk = &resources.Disk{Dir: t.TempDir(), Measure: f.measure, NextSnapshotBytes: m.Store.Size}
 	}
-	inQuotaTestOf(t, prepare, func(q *quotaTest) { test(q, f) })
+	inQuotaTestOf(t, prepare, func(q *quotaTest) {
+		q.setPeers(isShort, isDown) // so the quorum needs this member
+		test(q, f)
+	})
 }
 
 func (q *quotaTest) mustLog(n int, text string) {
@@ -88,17 +91,15 @@ func TestDiskWithoutAlarm(t *testing.T) {
 	})
 }
 
-// TestPassLead: a leader whose disk is low on space transfers leadership to a voter that responds and has no alarm
-// itself.
+// TestPassLead: a leader whose disk is low on space transfers leadership to a voter that responds and has space.
 func TestPassLead(t *testing.T) {
 	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
-		q.setAlarm(2, false, true)
 		f.free.Store(fakeReserve - 1)
-		q.mustBe(time.Minute, 1, 2)
+		q.mustBe(time.Minute, 1)
 		if to := q.n.transferredTo.Load(); to != 0 {
 			q.Errorf("member %d leads, whose disk is full or which is silent", to)
 		}
-		q.setAlarm(2, true, true)
+		q.setPeers(hasSpace, isDown)
 		q.mustBe(transferRetryInterval+quotaCheckInterval, 1)
 		if to := q.n.transferredTo.Load(); to != 2 {
 			q.Errorf("member %d leads, want 2", to)
@@ -221,26 +222,25 @@ func (s sizedStore) Size() int64 { return s.size }
 // others are about to stop too, it keeps running.
 func TestLeave(t *testing.T) {
 	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
-		q.n.connect(2, 3)
-		f.free.Store(fakeReserve / 2)
-		q.mustBe(time.Minute, 1) // low on space, but not full
-		q.setAlarm(3, false, true)
+		q.setPeers(hasSpace, isShort)
 		f.free.Store(0)
-		q.mustBe(time.Minute, 1, 3)
-		q.setAlarm(3, true, true)
-		q.n.connect(2)
+		q.mustBe(time.Minute, 1)
+		q.setPeers(hasSpace, hasSpace) // for less than fullFor
+		q.mustBe(fullFor-quotaCheckInterval, 1)
+		q.setPeers(hasSpace, isDown)
 		q.mustBe(time.Minute, 1)
 		if err := q.n.Err(); err != nil {
 			q.Fatalf("the member has left, and the others needed it: %v", err)
 		}
-		q.n.connect(2, 3)
+		q.setPeers(hasSpace, hasSpace)
 		q.mustBe(fullFor-quotaCheckInterval, 1)
 		q.mustBe(3 * quotaCheckInterval)
 		if err := q.StopReason(); !errors.Is(err, resources.ErrDiskFull) {
 			q.Errorf("the member has stopped with %v", err)
 		}
 		q.mustBe(time.Hour) // the alarm does not come back
-		if err := q.Check(q.Context(), kv.Command{Put: &kv.PutRequest{}}); err != rpctypes.ErrGRPCNoSpace {
+		large := kv.Command{Put: &kv.PutRequest{Value: make([]byte, testQuota)}}
+		if err := q.Check(q.Context(), large); err != rpctypes.ErrGRPCNoSpace {
 			q.Errorf("after it has left: %v", err)
 		}
 	})

@@ -5,6 +5,9 @@ import (
 	"context"
 	"log/slog"
 	"math"
+	"sync/atomic"
+
+	"google.golang.org/grpc"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/health"
@@ -37,6 +40,11 @@ type Store interface {
 	Refuses(c kv.Command) error
 }
 
+// Peers is what the package needs of the other members.
+type Peers interface {
+	Conn(to balsa.NodeID) (grpc.ClientConnInterface, error)
+}
+
 // Config has the settings and the dependencies. member.Config and member.Member document them.
 type Config struct {
 	*settings.Settings
@@ -46,6 +54,7 @@ type Config struct {
 
 	Node    Node
 	Store   Store
+	Peers   Peers
 	View    *view.View
 	Metrics *metrics.Metrics
 	Health  *health.Signal
@@ -59,6 +68,8 @@ type Enforcer struct {
 	limit      int64 // in bytes, never 0
 	unlimited  bool
 	rejections chan chan struct{}
+	// isNeeded is set while this voter's disk lacks space, and the other voters are no quorum with space.
+	isNeeded atomic.Bool
 }
 
 // New returns an Enforcer.

@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -21,8 +22,14 @@ type monitor struct {
 	warned         int64 // the highest of quotaWarnings that was logged
 	recoveredSince time.Time
 	raiseAfter     time.Time
-	unreachable    map[uint64]time.Time // members with an alarm, and since when the leader has not heard from them
+	alarmed        map[uint64]alarmedPeer // only on the leader
 	disk           diskMonitor
+}
+
+// alarmedPeer is what the leader knows of a member with an alarm.
+type alarmedPeer struct {
+	unreachableSince time.Time // zero while it is reachable
+	quotaBytes       int64     // zero until it has responded
 }
 
 func (k *monitor) run(ctx context.Context) {
@@ -42,6 +49,7 @@ func (k *monitor) run(ctx context.Context) {
 			tick.Reset(wakeup.Until(quotaCheckInterval))
 			k.warn()
 			k.checkDisk()
+			k.checkPeers(ctx)
 			k.checkOwnAlarm(ctx)
 			k.disarmOthers(ctx)
 			k.transferLeadership(ctx)
@@ -101,14 +109,17 @@ func (k *monitor) ownAlarm() kv.AlarmRequest {
 	return kv.AlarmRequest{Alarm: kv.Alarm{Type: kv.AlarmNoSpace, Member: k.ID}, Quota: true}
 }
 
-// checkOwnAlarm raises the alarm if the store exceeds its limit, which writes through other members can cause, and
-// disarms it when space is available. A learner never raises it, because the cluster does not depend on a learner.
+// checkOwnAlarm raises the alarm if the store exceeds its limit, which writes through other members can cause, or
+// if the quorum needs a disk that lacks space. It disarms it when neither holds. A learner never raises it, because the
+// cluster does not depend on a learner.
 func (k *monitor) checkOwnAlarm(ctx context.Context) {
 	fits := func(disk resources.DiskStatus) bool {
-		return k.View.Learner() || k.fits(k.Store.Size()) && !disk.IsInsufficient()
+		lacksDisk := disk.IsInsufficient() && k.isNeeded.Load()
+		return k.View.Learner() || k.fits(k.Store.Size()) && !lacksDisk
 	}
 	hasSpace := func() bool {
-		return k.View.Learner() || k.hasRecovered(k.Store.Size()) && k.Disk.Refresh().IsAmple()
+		hasDisk := k.disk.peers.hasQuorum() || k.Disk.Refresh().IsAmple()
+		return k.View.Learner() || isWellBelow(k.Store.Size(), k.quotaBytes()) && hasDisk
 	}
 	raised := slices.Contains(k.Store.QuotaAlarms(), k.ID)
 	switch {
@@ -122,7 +133,7 @@ func (k *monitor) checkOwnAlarm(ctx context.Context) {
 	case k.recoveredSince.IsZero():
 		k.recoveredSince = time.Now()
 	case time.Since(k.recoveredSince) >= recoveredFor && k.catchUp(ctx) && hasSpace():
-		k.disarm(ctx, k.ID, "space is available again")
+		k.disarm(ctx, k.ID, "a quorum has space again")
 	}
 }
 
@@ -145,7 +156,7 @@ func (k *monitor) raise(ctx context.Context) {
 		"raise the NOSPACE alarm"
 	size := k.Store.Size()
 	details := []any{"size-bytes", size, "quota-bytes", k.Effective(size)}
-	if r := k.Disk.Status(); r.IsInsufficient() {
+	if r := k.Disk.Status(); r.IsInsufficient() && k.isNeeded.Load() {
 		text, noAlarmText, details = diskFullText, diskFullNoAlarmText, r.LogAttrs()
 	}
 	if err := k.Alarms.Set(ctx, alarm); err != nil {
@@ -167,33 +178,48 @@ func (k *monitor) disarm(ctx context.Context, member uint64, reason string) {
 	k.Logger.Info("disarmed NOSPACE alarm: "+reason, "member-id", etcdapi.HexID(member))
 }
 
-// disarmOthers disarms, on the leader, the quota alarms of members that are removed or long unreachable. If such a
-// member returns and is still full, it raises its alarm again.
+// disarmOthers disarms, on the leader, the quota alarms of members that are removed or unreachable. If such a member
+// returns and is still full, it raises its alarm again.
 func (k *monitor) disarmOthers(ctx context.Context) {
 	if len(k.Store.QuotaAlarms()) == 0 {
-		k.unreachable = nil
+		k.alarmed = nil
 		return
 	}
 	st := k.Node.Status()
-	unreachable := map[uint64]time.Time{}
-	if st.Leader == st.ID {
-		for _, id := range k.Store.QuotaAlarms() {
-			isMember := slices.ContainsFunc(st.Members, func(m node.Member) bool { return uint64(m.ID) == id })
-			isActive := func(p node.PeerStatus) bool { return uint64(p.ID) == id && p.Active }
-			isHeard := id == k.ID || slices.ContainsFunc(st.Peers, isActive)
-			since, known := k.unreachable[id]
-			switch {
-			case !isMember:
-				k.disarm(ctx, id, "its member was removed")
-			case isHeard:
-			case !known:
-				unreachable[id] = time.Now()
-			case time.Since(since) < unreachableTimeout:
-				unreachable[id] = since
-			default:
-				k.disarm(ctx, id, "its member is unreachable")
-			}
-		}
+	if st.Leader != st.ID {
+		k.alarmed = nil
+		return
 	}
-	k.unreachable = unreachable
+	alarmed := map[uint64]alarmedPeer{}
+	for _, id := range k.Store.QuotaAlarms() {
+		isMember := slices.ContainsFunc(st.Members, func(m node.Member) bool { return uint64(m.ID) == id })
+		isActive := func(p node.PeerStatus) bool { return uint64(p.ID) == id && p.Active }
+		peer := k.alarmed[id]
+		switch {
+		case id == k.ID:
+		case !isMember:
+			k.disarm(ctx, id, "its member was removed")
+		case slices.ContainsFunc(st.Peers, isActive):
+			peer.unreachableSince = time.Time{}
+			if peer.quotaBytes == 0 {
+				space, _ := k.askPeer(ctx, balsa.NodeID(id)) // the next check asks again
+				peer.quotaBytes = space.QuotaBytes
+			}
+		case peer.unreachableSince.IsZero():
+			peer.unreachableSince = time.Now()
+		case time.Since(peer.unreachableSince) >= k.disarmDelay(peer):
+			k.disarm(ctx, id, "its member is unreachable")
+		}
+		alarmed[id] = peer
+	}
+	k.alarmed = alarmed
+}
+
+// disarmDelay returns how long the alarm of an unreachable member stays. A quota must hold while its member restarts.
+// But a quorum runs without that member's disk, and each voter that is short of space raises an alarm of its own.
+func (k *monitor) disarmDelay(peer alarmedPeer) time.Duration {
+	if isWellBelow(k.Store.Size(), cmp.Or(peer.quotaBytes, k.quotaBytes())) {
+		return recoveredFor
+	}
+	return unreachableTimeout
 }

@@ -18,7 +18,9 @@ import (
 // otherwise members with more space would still fill this one. Feature level 1 has no alarms, so there each
 // member enforces only its own limit.
 //
-// The member disarms its alarm when space is available again. If the member is gone, the leader disarms it.
+// A voter's disk counts only if the quorum needs it: see peers.go.
+//
+// The member disarms its alarm when its cause is gone. If the member is gone, the leader disarms it.
 //
 // The cluster does not depend on a replica, so a replica raises no alarm, and the voters' limits decide on its clients'
 // writes. A voter raises its alarm as soon as those have filled it.
@@ -30,8 +32,8 @@ const (
 	// hysteresis it would flap with each write.
 	recoveredPercent = 90
 	recoveredFor     = 5 * time.Second
-	// unreachableTimeout is how long a member must be unreachable before the leader disarms its alarm. A restart takes
-	// less.
+	// unreachableTimeout is how long a member must be unreachable before the leader disarms an alarm that its quota
+	// may have raised. A restart takes less.
 	unreachableTimeout = time.Minute
 	// alarmRetryInterval is the pause after a failed attempt to raise the alarm. Rejected writers wait for each
 	// attempt.
@@ -55,9 +57,14 @@ func (s *Enforcer) Effective(size int64) int64 {
 
 func (s *Enforcer) fits(size int64) bool { return s.unlimited || size <= s.limit }
 
-func (s *Enforcer) hasRecovered(size int64) bool {
-	return s.unlimited || size <= s.limit/100*recoveredPercent
+func (s *Enforcer) quotaBytes() int64 {
+	if s.unlimited {
+		return math.MaxInt64
+	}
+	return s.limit
 }
+
+func isWellBelow(size, quota int64) bool { return size <= quota/100*recoveredPercent }
 
 // Check returns the client's error for a command that an alarm forbids or that does not fit, and so keeps it out
 // of the log. If an alarm is raised afterwards, the store rejects the command.
@@ -65,14 +72,15 @@ func (s *Enforcer) Check(ctx context.Context, command kv.Command) error {
 	kept := s.keptBytes(ctx, kv.Op{Put: command.Put, Txn: command.Txn})
 	growth := command.Growth() + kept
 	// The voters' reserves absorb writes of the size of a request, but not one that rewrites many values.
-	isLeftToVoters := s.View.Learner() && kept <= int64(s.MaxRequestBytes)
+	isLarge := kept > int64(s.MaxRequestBytes)
 	fits := func() bool {
-		if growth == 0 || isLeftToVoters {
+		if growth == 0 || s.View.Learner() && !isLarge {
 			return true
 		}
 		diskStatus := s.Disk.Status()
 		diskStatus.Needs += kept // the disk's reserve is for writes of the size of a request
-		return s.fits(s.Store.Size()+growth) && !diskStatus.IsInsufficient()
+		lacksDisk := diskStatus.IsInsufficient() && (isLarge || s.isNeeded.Load())
+		return s.fits(s.Store.Size()+growth) && !lacksDisk
 	}
 	if s.Store.Refuses(command) == nil && fits() {
 		return nil
@@ -89,7 +97,10 @@ func (s *Enforcer) Check(ctx context.Context, command kv.Command) error {
 	if fits() {
 		return nil
 	}
-	s.awaitAlarm(waiting)
+	// A large write that only this member's disk cannot take must not stop the writes at the other members.
+	if !s.fits(s.Store.Size()+growth) || s.isNeeded.Load() {
+		s.awaitAlarm(waiting)
+	}
 	return rpctypes.ErrGRPCNoSpace
 }
 

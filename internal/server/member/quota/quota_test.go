@@ -125,10 +125,12 @@ func inQuotaTestOf(t *testing.T, prepare func(*Enforcer), test func(q *quotaTest
 		said := &bytes.Buffer{}
 		gate := levels.New(levels.Config{Settings: &settings.Settings{}, Node: n, Store: n.st})
 		m := New(Config{
-			Settings: &settings.Settings{QuotaBackendBytes: testQuota, Timeout: testTimeout},
-			ID:       1, Logger: slog.New(slog.NewTextHandler(said, nil)),
+			Settings: &settings.Settings{
+				QuotaBackendBytes: testQuota, Timeout: testTimeout, ElectionTimeout: time.Second,
+			},
+			ID: 1, Logger: slog.New(slog.NewTextHandler(said, nil)),
 			Disk: &resources.Disk{}, Node: n, Store: n.st, View: view.New(n, false), Metrics: new(metrics.Metrics),
-			Health: &health.Signal{},
+			Health: &health.Signal{}, Peers: &fakePeers{},
 			Alarms: alarms.New(alarms.Config{
 				Settings: &settings.Settings{Timeout: testTimeout},
 				Node:     n, Store: n.st, Levels: gate,
@@ -244,6 +246,7 @@ func TestAlarmByHandStays(t *testing.T) {
 // forever. A reachable member disarms its own alarm.
 func TestLeaderEndsAlarmsOfOthers(t *testing.T) {
 	inQuotaTest(t, func(q *quotaTest) {
+		q.fill(95)
 		q.n.set(2, false)
 		q.setAlarm(2, false, true) // reachable
 		q.setAlarm(3, false, true) // unreachable

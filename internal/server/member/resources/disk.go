@@ -22,8 +22,8 @@ import (
 //	free bytes                      the member
 //	---------------------------------------------------------------------------------------------
 //	below Needs plus two reserves   warns, and compacts its log early
-//	below Needs                     raises the NOSPACE alarm and transfers leadership
-//	below FullBytes                 stops voluntarily, if the others have a quorum without it
+//	below Needs                     transfers leadership, and raises the NOSPACE alarm if the quorum needs it
+//	below FullBytes                 stops voluntarily, if the others are a quorum with space
 //	none, and the WAL must grow     stops, as after any failed write
 //
 // Needs is the reserve plus the next snapshot. Only a new snapshot lets the log and the old snapshot be deleted, and so
@@ -227,7 +227,7 @@ func (d *Disk) MaySnapshot(written int64) error {
 }
 
 // checkOutgoingSnapshot is MaySnapshot for the remaining bytes of a snapshot that only another member needs. No space
-// is reserved for it, and it frees none. So it must leave what this member needs, or the alarm would stop all writes.
+// is reserved for it, and it frees none. So it must leave what this member needs, or the alarm might stop all writes.
 func (d *Disk) checkOutgoingSnapshot(bytes int64) error {
 	if d.Measure == nil {
 		return nil
@@ -251,7 +251,8 @@ var (
 	DiskFreeGauge = DiskGauge{"balsa_disk_free_bytes", "Free space on the disk of the data directory.",
 		func(r DiskStatus) (int64, bool) { return r.Free, r.Known }}
 	DiskNeededGauge = DiskGauge{"balsa_disk_needed_bytes",
-		"Free space that the disk of the data directory needs. With less, the member raises NOSPACE.",
+		"Free space that the disk of the data directory needs. With less, the member raises NOSPACE " +
+			"if the quorum needs it.",
 		func(r DiskStatus) (int64, bool) { return r.Needs, r.Known }}
 	FreeInodesGauge = DiskGauge{"balsa_disk_free_inodes",
 		"Free inodes on the member's disk where they are scarcest; absent if no disk reports a limit.",

@@ -26,7 +26,7 @@ const DiskFullPrefix = "[-]disk failed: "
 
 // AwaitSpace serves the probes, and returns when a member that cause has stopped has enough free space to run again and
 // atLeast has passed. It fails only if ctx ends. Enough space is the member's disk reserve. A member that stopped
-// voluntarily waits for more, so that it does not raise the NOSPACE alarm as soon as it is back.
+// voluntarily waits for more, so that it is not short of space as soon as it is back.
 func (p *Ports) AwaitSpace(ctx context.Context, cause error, atLeast time.Duration) error {
 	w := newDiskWaiter(p.deps.Env.MonitorDisk(p.settings.Dir), p.deps.Logger, cause)
 	p.serve(w.probes())
