@@ -41,6 +41,24 @@ func TestRollbackCommand(t *testing.T) {
 	t.Parallel()
 	s := newMigration(t, "3.7", 3, true)
 	s.fill(t, 2)
+	_, err := s.members[0].lease.LeaseGrant(t.Context(), &pb.LeaseGrantRequest{ID: 1, TTL: 3600})
+	noError(t, err)
+	_, err = s.members[0].kv.Put(t.Context(), &pb.PutRequest{Key: []byte("leased"), Lease: 1})
+	noError(t, err)
+	expectLease := func(m *member, isKept bool) {
+		t.Helper()
+		s.eventually(t, "the lease", func(ctx context.Context) error {
+			old, err := m.lease.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: 1})
+			if err != nil {
+				return err
+			}
+			r, err := m.kv.Range(ctx, &pb.RangeRequest{Key: []byte("leased")})
+			if err == nil && (old.TTL > 0 != isKept || r.Kvs[0].Lease == 1 != isKept || r.Kvs[0].Lease == 0) {
+				t.Errorf("the lease has the TTL %d, and the key is %v", old.TTL, r.Kvs)
+			}
+			return err
+		})
+	}
 	file := filepath.Join(t.TempDir(), "before.db")
 	mustRun(t, etcdctlProgram("3.7"), "--endpoints", s.members[0].endpoint, "snapshot", "save", file)
 	swap := func(members ...*member) {
@@ -58,6 +76,7 @@ func TestRollbackCommand(t *testing.T) {
 	s.exitCode(t, absent)
 	s.rollBack(t, nil, present...)
 	s.awaitKeys(t, present[0], 5, revision+1)
+	expectLease(present[0], true)
 
 	swap(absent)
 	revision = s.fill(t, 7)
@@ -66,6 +85,7 @@ func TestRollbackCommand(t *testing.T) {
 
 	s.rollBack(t, []string{"--from", file, "--bump-revision=2000000000"}, s.members...)
 	s.awaitKeys(t, absent, 2, 1000)
+	expectLease(absent, false)
 }
 
 // TestMigrateAfterMissedRollback: a Balsa member that has missed a manual rollback must not undo etcd's later writes.

@@ -15,14 +15,19 @@ import (
 
 // WriteBackup writes a store as "balsa snapshot save" does. The file gets its name only when it is complete.
 func WriteBackup(store *kv.Store, path string) error {
+	history := store.Revisions()
+	defer history.Close()
+	return WriteRevisions(history, path)
+}
+
+// WriteRevisions is WriteBackup for a state that is pinned already.
+func WriteRevisions(history *kv.Revisions, path string) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".part-*")
 	if err != nil {
 		return err
 	}
 	defer osfile.Remove(f.Name())
 	defer f.Close()
-	history := store.Revisions()
-	defer history.Close()
 	if _, err := backup.WriteEtcd(f.Name(), history, nil); err != nil {
 		return err
 	}

@@ -1,6 +1,10 @@
 package kv
 
-import "fmt"
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+)
 
 // A cluster that is made from old data may lack keys that the holder of a lease has written, such as that of a lock.
 // All that a holder watches for is the end of its lease. So those leases are ended: clients are told that they do not
@@ -59,4 +63,27 @@ func (s *Store) IsEnding(id int64) bool {
 	l := s.visibleLease(id)
 	//mutant:false 2 kv-lease-outlives-a-recovery
 	return l != nil && l.Grant <= lastEnded
+}
+
+// RenameEndedLeases makes Leases and Each show each ended lease under an ID that no client knows. That is for etcd,
+// which has no ended leases: renewals of the old ID fail there, and the keys expire after one TTL. The new IDs depend
+// only on the leases, so equal stores get equal ones. Call it at most once.
+func (r *Revisions) RenameEndedLeases() (renamed int) {
+	all := r.Leases()
+	isTaken := map[int64]bool{0: true}
+	for _, l := range all {
+		isTaken[l.ID] = true
+	}
+	r.newIDs = map[int64]int64{}
+	for _, l := range all {
+		if l.Grant > r.leases.lastEnded() {
+			break
+		}
+		id := l.ID
+		for sum := sha256.Sum256(binary.BigEndian.AppendUint64(nil, uint64(id))); isTaken[id]; {
+			id, sum = int64(binary.BigEndian.Uint64(sum[:])>>1), sha256.Sum256(sum[:])
+		}
+		isTaken[id], r.newIDs[l.ID] = true, id
+	}
+	return len(r.newIDs)
 }

@@ -118,6 +118,32 @@ func TestNewHistory(t *testing.T) {
 	})
 }
 
+// TestRenameEndedLeases: an ended lease and its keys get one new ID, which is not in use. Other leases keep theirs.
+func TestRenameEndedLeases(t *testing.T) {
+	onEachDisk(t, func(t *testing.T, s *restartable) {
+		rename := func() (ids, ofKeys []int64) {
+			r := s.Revisions()
+			defer r.Close()
+			if n := r.RenameEndedLeases(); n != 1 {
+				t.Errorf("%d leases were renamed", n)
+			}
+			for _, l := range r.Leases() {
+				ids = append(ids, l.ID)
+			}
+			s.check(r.Each(func(c *Change) error { ofKeys = append(ofKeys, c.Now.Lease); return nil }))
+			return ids, ofKeys
+		}
+		s.expect(nil, grantOf(1), leased("a", 1), historyOf(7, 5000, true))
+		first, _ := rename()
+		s.expect(nil, grantOf(first[0]), leased("b", first[0]))
+		ids, ofKeys := rename()
+		if first[0] == 1 || ids[0] == 1 || ids[0] <= 0 || ids[0] == first[0] || ids[1] != first[0] ||
+			!slices.Equal(ids, ofKeys) {
+			t.Errorf("the leases were %v and are %v, and the keys have %v", first, ids, ofKeys)
+		}
+	})
+}
+
 // TestEndLeases: only the leases from before a new history have ended, for each command of a client. Their keys stay
 // until the lessor revokes them. An ID that is granted again after that is a new lease.
 func TestEndLeases(t *testing.T) {

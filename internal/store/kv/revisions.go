@@ -29,6 +29,8 @@ type Revisions struct {
 	leases  leaseTable
 	changes changeLog // as it was when Store.Revisions was called
 	batch   []Change  // the slice that is being visited
+
+	newIDs map[int64]int64 // see RenameEndedLeases
 }
 
 // Revisions pins the current state. It is fast regardless of the state's size. The caller must close the result.
@@ -55,7 +57,9 @@ func (r *Revisions) SetContext(ctx context.Context) { r.ctx = ctx }
 func (r *Revisions) Leases() []Lease {
 	all := make([]Lease, 0, r.leases.byGrant.Len())
 	r.leases.byGrant.Scan(func(_ uint64, l *lease) bool {
-		all = append(all, l.Lease)
+		lease := l.Lease
+		lease.ID = cmp.Or(r.newIDs[l.ID], l.ID)
+		all = append(all, lease)
 		return true
 	})
 	return all
@@ -71,6 +75,14 @@ func (r *Revisions) Each(visit func(*Change) error) error { return r.each(true, 
 func (r *Revisions) EachSize(visit func(*Change) error) error { return r.each(false, visit) }
 
 func (r *Revisions) each(values bool, visit func(*Change) error) error {
+	if plain := visit; len(r.newIDs) > 0 {
+		var renamed Change
+		visit = func(c *Change) error {
+			renamed = *c
+			renamed.Now.Lease = cmp.Or(r.newIDs[c.Now.Lease], c.Now.Lease)
+			return plain(&renamed)
+		}
+	}
 	if r.view.disk != nil {
 		r.view.s.mu.RLock()
 		defer r.view.s.mu.RUnlock()

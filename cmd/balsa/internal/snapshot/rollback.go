@@ -43,7 +43,10 @@ members, run this on each host with the member's flags, and start etcd.
 All writes are kept, and the revision is raised, so that clients list again.
 The etcd cluster gets a new ID, which follows from its data. So it rejects a
 member that has missed the rollback, or has other data. A member that has never
-served as Balsa gets etcd's own files back. Nothing is deleted.`,
+served as Balsa gets etcd's own files back. Nothing is deleted.
+
+With --from, the writes after the file are lost. So its leases end, as after a
+restore, and their keys expire after one TTL.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
 				return cli.InputError("usage: balsa migrate rollback [flags] [-- ETCD-FLAGS]")
@@ -69,6 +72,7 @@ served as Balsa gets etcd's own files back. Nothing is deleted.`,
 	cmd.Flags().String("data-dir", "", "the member's data directory")
 	cmd.Flags().String("wal-dir", "", "etcd's --wal-dir, if it has one")
 	cmd.Flags().StringVar(&r.from, "from", "", "use this snapshot `file` on all hosts, and --initial-cluster")
+	cmd.Flags().BoolVar(&r.keepLeases, "keep-leases", false, "with --from: "+keepLeasesUsage)
 	cmd.Flags().Int64Var(&r.bump, "bump-revision", revclock.Margin, "what to add to the revision")
 	cmd.Flags().StringVar(&r.etcdutl, "etcdutl", "etcdutl", "`path` of the etcdutl of the etcd that is to run")
 	return cmd
@@ -81,6 +85,7 @@ type rollback struct {
 	*cli.App
 	server        *loader.Server
 	from, etcdutl string
+	keepLeases    bool
 	bump          int64
 	reached       int64 // the directory's revision, if it is readable
 }
@@ -156,7 +161,11 @@ func (r *rollback) install(ctx context.Context, d *offline.Dir, state datadir.St
 	isUsable := state.Kind == datadir.Usable || state.Kind == datadir.Pending || state.Kind == datadir.Moving
 	switch intact := err == nil && isUsable && !state.Replacing; {
 	case r.from != "":
-		build = func(dir string) (string, error) { return r.buildFromFile(ctx, dir, report) }
+		var whole *kv.Store
+		if intact && s != nil && hasEveryWrite(report) {
+			whole = s.Store
+		}
+		build = func(dir string) (string, error) { return r.buildFromFile(ctx, dir, report, whole) }
 	case d == nil, intact && report.Migrated: // it has never served as Balsa
 	case intact && s != nil && len(s.Losses.Summary()) == 0:
 		build = func(dir string) (string, error) { return r.buildFromMember(ctx, dir, report, s.Store) }
@@ -194,7 +203,7 @@ func (r *rollback) buildFromMember(ctx context.Context, dir string, of recovery.
 		return "", cli.InputError(`pass this member's flags after "--", with --initial-advertise-peer-urls %s or the `+
 			"same with https", shell.Quote(self.urls[0]))
 	}
-	result, err := r.build(ctx, dir, s, self, all)
+	result, err := r.build(ctx, dir, s, false, self, all)
 	return result + "\n" + r.adviseOnTokens(of.Groups[0].Last, self, all), err
 }
 
@@ -212,10 +221,10 @@ func (r *rollback) adviseOnTokens(last recovery.Position, self etcdMember, all [
 }
 
 // commandFrom returns the command that rolls this member back again, from a file. It lists the current members: the
-// member's own --initial-cluster may be outdated.
+// member's own --initial-cluster may be outdated. The newest directory has every write, so its leases can stay.
 func (r *rollback) commandFrom(file string, self etcdMember, all []etcdMember) string {
 	words := []string{
-		r.Program, "migrate rollback --from", file, "--bump-revision", fmt.Sprint(2 * r.bump),
+		r.Program, "migrate rollback --from", file, "--keep-leases", "--bump-revision", fmt.Sprint(2 * r.bump),
 		"--etcdutl", shell.Quote(r.etcdutl), "--data-dir", shell.Path(r.server.Dir),
 	}
 	if wal := r.server.EtcdWALDir(); wal != "" {
@@ -235,7 +244,10 @@ func defaultCluster(name string, of recovery.Report) []settings.Member {
 	return []settings.Member{{Name: name, PeerURLs: []string{defaultPeerURL}}}
 }
 
-func (r *rollback) buildFromFile(ctx context.Context, dir string, of recovery.Report) (result string, err error) {
+// buildFromFile takes in whole the member's own state if that has every acknowledged write, and otherwise nil.
+func (r *rollback) buildFromFile(
+	ctx context.Context, dir string, of recovery.Report, whole *kv.Store,
+) (result string, err error) {
 	start := r.server.Settings
 	start.Existing, start.JoinEndpoints = false, nil
 	if len(start.InitialCluster) == 0 {
@@ -255,7 +267,9 @@ func (r *rollback) buildFromFile(ctx context.Context, dir string, of recovery.Re
 		WarnOfDoubts(r.App, r.from, info)
 		return store, err
 	}, func(store *kv.Store) (err error) {
-		result, err = r.build(ctx, dir, store, self, all)
+		// With several hosts, only the file and the flags may decide: a lagging member would get other data.
+		losesNothing := len(all) == 1 && whole != nil && hasSameLeases(store, whole)
+		result, err = r.build(ctx, dir, store, !losesNothing && !r.keepLeases, self, all)
 		return err
 	})
 	return result, err
@@ -263,7 +277,7 @@ func (r *rollback) buildFromFile(ctx context.Context, dir string, of recovery.Re
 
 // build has etcdutl create a data directory, in the format of its own version.
 func (r *rollback) build(
-	ctx context.Context, dir string, store *kv.Store, self etcdMember, all []etcdMember,
+	ctx context.Context, dir string, store *kv.Store, endsLeases bool, self etcdMember, all []etcdMember,
 ) (string, error) {
 	if self.name == "" {
 		return "", cli.InputError("this member is no voter: roll back the others, and add it to etcd as a new member")
@@ -272,7 +286,11 @@ func (r *rollback) build(
 		return "", cli.InputError("%w: install etcd's tools, or set --etcdutl (for etcd 3.4, to its etcdctl)", err)
 	}
 	store.Detach()
-	if err := store.Raise(r.bump); err != nil {
+	raise := store.Raise
+	if endsLeases {
+		raise = func(by int64) error { return store.RequireNewHistory(by, true) }
+	}
+	if err := raise(r.bump); err != nil {
 		return "", err
 	}
 	revision, _ := store.Revision()
@@ -281,7 +299,8 @@ func (r *rollback) build(
 			"--bump-revision on all hosts", revision, r.reached)
 	}
 	file, restored := filepath.Join(dir, "snapshot.db"), filepath.Join(dir, "restored")
-	if err := offline.WriteBackup(store, file); err != nil {
+	ended, err := writeForEtcd(store, file)
+	if err != nil {
 		return "", err
 	}
 	cluster := initialCluster(all)
@@ -305,6 +324,10 @@ func (r *rollback) build(
 	}
 	result := fmt.Sprintf("etcd starts at revision %d, with the token %s. All hosts must print the same token.",
 		revision, token)
+	if ended > 0 {
+		result += fmt.Sprintf("\nLeases that have ended: %d. Clients may have seen newer data, so they cannot renew "+
+			"them, and their keys expire after one TTL.", ended)
+	}
 	member := filepath.Join(dir, datadir.EtcdDir)
 	return result, errors.Join(osfile.Rename(filepath.Join(restored, datadir.EtcdDir), member), osfile.Remove(file),
 		vfs.OS().SyncDir(etcddata.SnapDir(dir)), vfs.OS().SyncDir(member))
