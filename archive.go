@@ -38,6 +38,10 @@ func DirStore(dir string) ObjectStore { return node.DirStore(dir) }
 //
 // Writes never wait for the archive. A full backup streams from StateMachine.Snapshot to the store: it needs no disk
 // space, but the member takes no other snapshot meanwhile. See docs/embed/backup-restore.md.
+//
+// Once a store has had a backup, the members write nothing to it while it has none of their cluster, and report an
+// error: its volume may not be mounted. Only for a DirStore can they tell that a store is a new one. After a change to
+// another ObjectStore of your own, call Node.ArchiveNow.
 type Archive struct {
 	Store ObjectStore
 	// FullInterval is the time between full backups. The default is 6 hours. One is also taken after 512 MiB of log, or
@@ -81,5 +85,6 @@ type ArchiveStatus struct {
 }
 
 // ArchiveNow takes a full backup into Config.Archive, and returns when it is complete. Only the leader can: any other
-// member fails with ErrNotLeader. It also fails if a restore would not take this cluster's history by default.
+// member fails with ErrNotLeader. It also fails if a restore would not take this cluster's history by default. It is
+// the only way to start again in a store that has lost all backups of this cluster.
 func (n *Node[C, R]) ArchiveNow(ctx context.Context) error { return n.internal().ArchiveNow(ctx) }

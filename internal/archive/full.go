@@ -21,6 +21,8 @@ const (
 // The reasons for a full backup that readers interpret.
 const reasonFirst, reasonGap, reasonRepair = "first", "gap", "repair"
 
+const reasonRequest = "request"
+
 // restartsLog reports whether the log before a full backup may have a gap.
 func (h *header) restartsLog() bool {
 	return h.Reason == reasonFirst || h.Reason == reasonGap || h.Reason == reasonRepair
@@ -64,7 +66,7 @@ func (f *fullTaker) dueReason(term raft.Term, addresses []string) string {
 	case found.corrupt != nil && (f.auditor.mayRepair() || isRequested):
 		return reasonRepair
 	case isRequested:
-		return "request"
+		return reasonRequest
 	case found.rekey && f.auditor.mayRepair():
 		return "keys"
 	// Only full backups record addresses. Without any in common, a restart would take this cluster for a clone.
@@ -111,6 +113,11 @@ func (f *fullTaker) takeFull(ctx context.Context, previous header, reason string
 		return errors.New("leadership has changed")
 	}
 	before := f.shipper.current()
+	// An idle leader notices an emptied bucket only at its next periodic listing.
+	if err := f.checkPresent(ctx, before); err != nil && reason != reasonRequest && reason != reasonRepair {
+		f.auditor.hasDoubts.Store(true)
+		return err
+	}
 	pinned, err := f.source.Pin(ctx)
 	if err != nil {
 		return fmt.Errorf("snapshot the state machine: %w", err)
@@ -145,8 +152,12 @@ func (f *fullTaker) takeFull(ctx context.Context, previous header, reason string
 	}
 	//mutant:earlier 2 archive-backup-complete-before-its-manifest
 	f.shipper.addFull(m)
+	f.markBackup()
 	f.options.Logger.Info("took a full backup", "history", m.History, "index", uint64(pinned.Index), "bytes", m.Bytes,
 		"reason", reason, "took", f.since(pinned.Time).Round(time.Millisecond).String())
+	if marker := f.options.Marker; marker != nil && reason == reasonFirst {
+		marker.AskPeers(ctx) // or only this member would know of the backup until the followers' next steps
+	}
 	return nil
 }
 

@@ -17,6 +17,8 @@ type locator struct {
 	shipper *shipper
 	owner   *owner
 
+	isFullRequested func() bool // see checkVanished
+
 	isStale   bool // the cursor must be checked against the store
 	locatedAt time.Time
 
@@ -60,6 +62,9 @@ func (l *locator) locate(ctx context.Context, term raft.Term) (cursor, conflict,
 		if err == nil {
 			c, err = l.findCursor(ctx, &cat, term)
 		}
+	}
+	if err == errNewlyMarked {
+		return l.locate(ctx, term)
 	}
 	var found conflict
 	if err == nil && term != 0 {
@@ -118,6 +123,11 @@ func (l *locator) cursorIn(ctx context.Context, cat *catalog, own []candidate, t
 		err = l.checkUnreadable(cat, own, term)
 	} else if term == 0 {
 		err = own[i].endErr
+	}
+	if len(own) > 0 {
+		l.markBackup()
+	} else if err == nil {
+		err = l.checkVanished(ctx, cat, term)
 	}
 	if err != nil {
 		return c, err

@@ -13,7 +13,8 @@ import (
 type Runner struct {
 	*Uploader
 	wake   chan struct{}
-	calls  chan func() // run between two steps
+	ask    chan struct{} // see AskPeersSoon
+	calls  chan func()   // run between two steps
 	cancel context.CancelFunc
 	done   chan struct{}
 
@@ -24,7 +25,8 @@ type Runner struct {
 // The uploader's archive must be from New.
 func Start(ctx context.Context, u *Uploader, fulls chan struct{}) *Runner {
 	r := &Runner{
-		Uploader: u, wake: make(chan struct{}, 1), calls: make(chan func()), done: make(chan struct{}),
+		Uploader: u, wake: make(chan struct{}, 1), ask: make(chan struct{}, 1), calls: make(chan func()),
+		done: make(chan struct{}),
 	}
 	ctx, r.cancel = context.WithCancel(ctx)
 	var steps context.Context
@@ -69,6 +71,8 @@ func (r *Runner) run(ctx, steps context.Context, fulls chan struct{}) {
 			step = r.StepLogWithBackoff
 		case <-r.wake:
 			step = r.StepLog
+		case <-r.ask:
+			step = r.askPeers
 		case <-polls:
 			step = r.stepPoll
 		case call := <-r.calls:
@@ -110,6 +114,20 @@ func (r *Runner) Wake() {
 	select {
 	case r.wake <- struct{}{}:
 	default:
+	}
+}
+
+// AskPeersSoon makes a member whose Marker is not set ask its peers now, and not at its next step.
+func (r *Runner) AskPeersSoon() {
+	select {
+	case r.ask <- struct{}{}:
+	default:
+	}
+}
+
+func (r *Runner) askPeers(ctx context.Context) {
+	if m := r.options.Marker; !m.IsSet() {
+		m.AskPeers(ctx)
 	}
 }
 
@@ -179,7 +197,8 @@ func (r *Runner) finishWithRetries(ctx context.Context) error {
 	for {
 		switch err := r.Finish(ctx); {
 		case err == nil, err == errNotContinued, err == errOtherRecipients, err == errNoRecipients,
-			errors.Is(err, fs.ErrPermission), errors.Is(err, ErrSourceStopped), !r.pause(ctx):
+			errors.Is(err, fs.ErrPermission), errors.Is(err, ErrSourceStopped), errors.Is(err, errVanished),
+			!r.pause(ctx):
 			return err
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
@@ -197,6 +198,13 @@ func (s *shipper) recordGap(ctx context.Context, history string, after, last raf
 
 // put uploads a segment, a part or a manifest. Its verification spares the auditor a download.
 func (s *shipper) put(ctx context.Context, to *Archive, name string, data []byte) error {
+	s.mu.Lock()
+	err := s.err
+	s.mu.Unlock()
+	// The manifest of a running full backup would make the empty store pass for the archive.
+	if errors.Is(err, errVanished) && !strings.HasPrefix(name, logsDir) {
+		return err
+	}
 	version, err := to.put(ctx, name, data)
 	if err != nil {
 		return err

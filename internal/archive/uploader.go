@@ -23,6 +23,8 @@ type Options struct {
 	IsWrite func(command []byte, sameRevision bool) bool
 	// AskLeader returns the result of the leader's Uploader.Progress, or zero. It may be nil.
 	AskLeader func(context.Context, ProgressQuery) Progress
+	// Marker may be nil. A store without a history of the cluster then always counts as a new archive.
+	Marker Marker
 
 	FullInterval, LogInterval, Retention time.Duration
 	// ScrubInterval is the age at which an unchanged object is downloaded again. It must be positive for that.
@@ -56,7 +58,9 @@ func NewUploader(a *Archive, source Source, t *Timeline, o Options) *Uploader {
 	u := &Uploader{shared: s}
 	u.shipper = &shipper{shared: s, uploads: uploads{verified: map[string]verification{}}}
 	u.owner = &owner{shared: s, shipper: u.shipper}
-	u.locator = &locator{shared: s, shipper: u.shipper, owner: u.owner, isStale: true}
+	u.locator = &locator{
+		shared: s, shipper: u.shipper, owner: u.owner, isFullRequested: u.isFullRequested, isStale: true,
+	}
 	u.follower = &follower{shared: s}
 	u.auditor = &auditor{
 		shared: s, shipper: u.shipper, isFullDue: u.isFullDue,
@@ -107,6 +111,15 @@ func (u *Uploader) isFullDue() bool {
 	reason, _ := u.due()
 	return reason != ""
 }
+
+func (u *Uploader) isFullRequested() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.fulls.requested > u.fulls.served
+}
+
+// Marker returns Options.Marker.
+func (u *Uploader) Marker() Marker { return u.options.Marker }
 
 // snapshot returns the cursor, and whether a full backup is running, as of one moment.
 func (u *Uploader) snapshot() (c cursor, isBackingUp bool) {

@@ -50,7 +50,7 @@ func (u *Uploader) newestRestorable() (raft.Index, time.Time) {
 	newest := u.shipper.restorable
 	takesOtherHistory := u.owner.conflict.displaced || u.auditor.result.choice != nil
 	isUnreadable := errors.Is(u.shipper.err, ErrUnreadable) || errors.Is(u.auditor.err, ErrUnreadable)
-	if takesOtherHistory || isUnreadable {
+	if takesOtherHistory || isUnreadable || errors.Is(u.shipper.err, errVanished) {
 		return newest.Index, time.Time{}
 	}
 	if until, ok := u.timeline.currentUntil(newest.Index); ok && until.After(newest.Time) {
@@ -106,6 +106,7 @@ func (u *Uploader) outcome(r fullRequest) (done bool, _ error) {
 	switch {
 	case u.fulls.served < r.number:
 		hasLogFailed := u.shipper.err != nil && u.counts.failures > r.failures
+		hasLogFailed = hasLogFailed && !errors.Is(u.shipper.err, errVanished) // that step preceded the request
 		return hasLogFailed && !u.fulls.isRunning, u.shipper.err
 	case u.fulls.err == nil && u.owner.conflict.displaced:
 		return true, fmt.Errorf("the backup is complete, but %w", u.owner.conflict.err)

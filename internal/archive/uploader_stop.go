@@ -41,6 +41,11 @@ func (u *Uploader) Finish(ctx context.Context) error {
 		return err
 	}
 	holder := all.holder(c.full.History)
+	if holder.kind == "" {
+		if err := u.checkPresent(ctx, c); err != nil {
+			return u.vanishedError()
+		}
+	}
 	local, _ := u.localPosition(c.shipped.Index)
 	continuesOwn := !u.owner.mayBeForeign(holder) && c.isRestorable() && local.isSame(c.shipped)
 	if c.term == 0 && !continuesOwn {

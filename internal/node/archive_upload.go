@@ -62,6 +62,7 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 	if group != 0 {
 		o.Logger = o.Logger.With("group", uint64(group))
 	}
+	o.Marker = n.loadBackupMarker(a, group, o.Logger)
 	u := archive.NewUploader(objects, n.group.ArchiveSource(awaitDone), n.machine.timeline, o)
 	u.Succeed(n.archiving.last)
 	n.archiving.last = u

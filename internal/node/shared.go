@@ -37,7 +37,7 @@ func openProcess(ctx context.Context, config Config) (p *shared, err error) {
 	p = &shared{config: config, feed: newFeed(), fullBackups: make(chan struct{}, fullBackupsMax)}
 	p.archiveReads = make(chan struct{}, archiveChecksMax)
 	processConfig, hostConfig := config.process(), config.host()
-	processConfig.OnPeer, processConfig.Archived = p.onPeer, p.archived
+	processConfig.OnPeer, processConfig.Archived, processConfig.KnowsBackup = p.onPeer, p.archived, p.knowsBackup
 	hostConfig.FS, hostConfig.Notify, hostConfig.Stray = config.Locked, p.onNotice, p.onStray
 	hostConfig.OnTransfer = p.observeTransfer
 	if config.checksBootstrap() {

@@ -21,6 +21,9 @@ func TestArchiveHeals(t *testing.T) {
 	for _, dir := range []string{"full/", "data/", "log/", "owner/", ""} {
 		for verb, corrupt := range map[string]func(*bucket, string){"remove": remove, "garble": garble} {
 			for _, which := range []string{"first", "middle", "last", "all"} {
+				if verb == "remove" && which == "all" && dir == "" { // see TestEmptiedBucket
+					continue
+				}
 				t.Run(verb+" "+which+" of "+dir, func(t *testing.T) {
 					const interval = 100 * time.Millisecond
 					withArchive(t, 1, balsa.Archive{LogInterval: interval}, func(t *testing.T, a *archived) {

@@ -230,35 +230,6 @@ func TestArchiveCorruption(t *testing.T) {
 	})
 }
 
-func TestArchiveIsRebuiltAfterDeletion(t *testing.T) {
-	withArchive(t, 1, balsa.Archive{}, func(t *testing.T, a *archived) {
-		a.write(5)
-		a.bucket.Remove(a.bucket.Names("")...)
-		expectRejected(t, a.archive, newestMoment, balsa.ErrArchiveEmpty, "")
-		time.Sleep(6 * time.Minute)
-		expectArchived(t, a.archive, newestMoment, 5)
-	})
-}
-
-// TestArchiveIsRebuiltAfterUnmount: uploads must not succeed in a recreated directory that has no full backup.
-func TestArchiveIsRebuiltAfterUnmount(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		dir := t.TempDir()
-		a := &archived{t: t, archive: &balsa.Archive{Store: balsa.DirStore(dir)}}
-		a.bootstrap(1)
-		a.write(10)
-		if err := os.RemoveAll(dir); err != nil {
-			t.Fatal(err)
-		}
-		a.write(10)
-		time.Sleep(3 * time.Second)
-		expectArchived(t, a.archive, newestMoment, 20)
-		if s := a.Leader().Node().Status().Archive; s.Failures != 1 || s.Error != "" {
-			t.Errorf("the status is %+v, want one failure that has ended", s)
-		}
-	})
-}
-
 func TestArchiveOfAnotherCluster(t *testing.T) {
 	withArchive(t, 1, balsa.Archive{}, func(t *testing.T, a *archived) {
 		a.write(5)

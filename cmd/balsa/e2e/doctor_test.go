@@ -415,6 +415,9 @@ func testDoctorBackup(t *testing.T) {
 	})
 	doctor.first("backup", "The backup archive is failing")
 	noError(t, os.Remove(archive))
+	await(t, "a new first backup", func() bool {
+		return try(t, "", "backup", "now", "--endpoints", m.Client).code == cli.ExitOK
+	})
 	doctor.awaitHealthy()
 	m.Args = m.Args[:len(m.Args)-2]
 	m.restart(t, "--backup-url", "none")

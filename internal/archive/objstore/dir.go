@@ -34,6 +34,14 @@ const readBytes, writeBytes = 32 << 10, 256 << 10
 // NewDir returns the Store in a directory, which the first Put creates.
 func NewDir(root string) *Dir { return &Dir{root: root, calls: newDirCalls()} }
 
+// DirOf returns the directory of a store that was exported from a Dir, and otherwise "".
+func DirOf(objects ObjectStore) string {
+	if d, ok := Adapt(objects).(*Dir); ok {
+		return d.root
+	}
+	return ""
+}
+
 // Put implements Store.
 func (d *Dir) Put(ctx context.Context, name string, data []byte) error {
 	data = bytes.Clone(data) // an abandoned call may still store it after the caller has reused the buffer

@@ -20,6 +20,8 @@ const (
 	releaseName          = "balsa-release"  // an application's own file may be called release
 	// ResultsDir has a ResultsFile for each group whose on-disk state machine has applied session commands.
 	ResultsDir = "session-results"
+	// BackupMarkersDir has a BackupMarker for each group whose archive has had a backup.
+	BackupMarkersDir = "backup-markers"
 	// EvidenceDir keeps corrupt files: the last segment and snapshot, the last WAL that was rebuilt, and the last
 	// directory that was replaced.
 	EvidenceDir = "corrupt"
@@ -93,7 +95,7 @@ var entries = []struct {
 	{HostName, 0}, {OutgoingDir, 0}, {ProxiedName, 0}, {RemovedDir, 0}, {ReplacingName, 0}, {SingleName, 0},
 	{TimelineName, 0}, {AppliedPlanName, 0}, {ServedName, 0}, {releaseName, 0}, {TokenKeysName, 0},
 	{peerKeyName, checksummed}, {forcedName, 0}, {originalName, 0}, {backupPolicyName, checksummed},
-	{fileListName, 0}, {ResultsDir, 0}, {revisionAgesName, 0},
+	{fileListName, 0}, {ResultsDir, 0}, {revisionAgesName, 0}, {BackupMarkersDir, 0},
 }
 
 // Entries returns the names of all entries that belong to a member.

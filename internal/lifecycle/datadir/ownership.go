@@ -44,6 +44,8 @@ var (
 		MirrorDir:    append(Checksummed(), RemovedDir, SnapshotsDir),
 		EvidenceDir:  append(patterns{"segment", "snapshot", "replaced", StoreDir}, oldLogDirs...),
 		Restore.Work: {"committed", "old", "manual", "partial", "prepared-*"},
+
+		BackupMarkersDir: {number},
 	}
 )
 

@@ -32,6 +32,7 @@ const (
 	joinerForm    = "+joiner"
 	doubtForm     = "+doubt"
 	archivedForm  = "+archived:%x.%x.%x"
+	backupForm    = "+backup:%x.%x.%t"
 	logForm       = "+log"
 	releaseForm   = "+release"
 	sessionsForm  = "+sessions"
@@ -101,6 +102,9 @@ func Serve(r Responder, form string) (member raft.NodeID, incarnation uint64, la
 	}
 	if group, q, is := parseArchived(form); is {
 		return serveArchived(r.Archived(group, q))
+	}
+	if group, q, is := parseBackup(form); is {
+		return memberIf(r.KnowsBackup(group, q), self.Member), 0, 0
 	}
 	return fieldsOf(r.FindAddress(form))
 }
@@ -210,6 +214,23 @@ func parseArchived(form string) (group raft.GroupID, q ArchivedQuery, ok bool) {
 func serveArchived(a Archived) (raft.NodeID, uint64, raft.Index) {
 	flags := memberIf(a.Index != 0, hasProgress) | memberIf(a.Deletes, deletesObjects)
 	return flags | raft.NodeID(a.Sum), a.Writer, a.Index
+}
+
+// BackupQuery asks whether an archive has had a backup of a group.
+type BackupQuery struct {
+	Archive uint64 // a hash of its location
+	IsKnown bool   // the sender knows that it has, so a peer that does not should ask in turn
+}
+
+// KnowsBackup reports whether a member of the cluster knows that the archive has had a backup. One of 0.8.0 never does.
+func (p Peer) KnowsBackup(cluster uint64, group raft.GroupID, q BackupQuery) bool {
+	a, _ := p(fmt.Sprintf(backupForm, uint64(group), q.Archive, q.IsKnown))
+	return a.ClusterID == cluster && a.Member != 0
+}
+
+func parseBackup(form string) (group raft.GroupID, q BackupQuery, ok bool) {
+	_, err := fmt.Sscanf(form, backupForm, (*uint64)(&group), &q.Archive, &q.IsKnown)
+	return group, q, err == nil
 }
 
 // Migration returns where the peer's cluster continues etcd's history, if it knows that. isMigrated is false unless its

@@ -68,6 +68,7 @@ type Responder interface {
 	Replace(Replace) Replacement
 	NextGroup(member raft.NodeID, after raft.GroupID) Group
 	Archived(raft.GroupID, ArchivedQuery) Archived
+	KnowsBackup(raft.GroupID, BackupQuery) bool
 	Migration() (_ lineage.Migration, isMigrated bool)
 }
 

@@ -48,6 +48,10 @@ func (member) NextGroup(id raft.NodeID, after raft.GroupID) Group {
 	return map[bool]Group{true: {0xb, 5}}[id == 0xa && after < 0xb]
 }
 
+func (member) KnowsBackup(g raft.GroupID, q BackupQuery) bool {
+	return g == 0xb && q == BackupQuery{0xc, true}
+}
+
 func (member) Archived(g raft.GroupID, q ArchivedQuery) Archived {
 	return map[bool]Archived{true: {4, 5, 6, true}}[g == 0xb && q == ArchivedQuery{2, 3}]
 }
@@ -99,6 +103,9 @@ func TestReleasedForms(t *testing.T) {
 		{"&a.b 0 0 0;", "{0 0}", "{0 0}", func(p Peer) string { return show(p.NextGroup(cluster, 0xa, 0xb)) }},
 		{"+origin 1 5 4;+origin.revision 1 6 4;", "{4 5 6} true", "{0 0 0} false", func(p Peer) string {
 			return show(p.Migration())
+		}},
+		{"+backup:b.c.true 1 0 0;", "true", "false", func(p Peer) string {
+			return show(p.KnowsBackup(cluster, 0xb, BackupQuery{0xc, true}))
 		}},
 		{"+archived:b.2.3 300000005 6 4;", "{4 5 6 true}", "{0 0 0 false}", func(p Peer) string {
 			return show(p.Archived(cluster, 0xb, ArchivedQuery{2, 3}))

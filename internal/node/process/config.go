@@ -41,6 +41,7 @@ type Config struct {
 	Bootstrap *BootstrapConfig
 	// OnPeer is called when a peer is down, and with a nil error when it is back.
 	OnPeer func(raft.NodeID, error)
-	// Archived responds to the peers' query of that name.
-	Archived func(raft.GroupID, peerquery.ArchivedQuery) peerquery.Archived
+	// Archived and KnowsBackup respond to the peers' queries of those names.
+	Archived    func(raft.GroupID, peerquery.ArchivedQuery) peerquery.Archived
+	KnowsBackup func(raft.GroupID, peerquery.BackupQuery) bool
 }

@@ -92,6 +92,10 @@ func (p responder) Archived(group raft.GroupID, q peerquery.ArchivedQuery) peerq
 	return p.config.Archived(group, q)
 }
 
+func (p responder) KnowsBackup(group raft.GroupID, q peerquery.BackupQuery) bool {
+	return p.config.KnowsBackup(group, q)
+}
+
 func (p responder) Migration() (_ lineage.Migration, isMigrated bool) {
 	s, _ := datadir.Inspect(p.config.FS, p.config.Dir)
 	return s.Record().Migration, s.BlocksEtcd

@@ -147,7 +147,7 @@ func TestResume(t *testing.T) {
 const goldenRecord = `{"policy":{"url":{"value":"/a","source":"flag","version":1,"clock":1},` +
 	`"retention":{"value":1000000000,"source":"flag","version":1,"clock":1}},` +
 	`"history":{"cluster":"1","incarnation":"3","forced":0},` +
-	`"place":{"peerAddress":"a:2380","dir":"/data","inode":"7"}}`
+	`"place":{"peerAddress":"a:2380","dir":"/data","inode":"7"},"markers":true}`
 
 func TestRecordBelongsToItsHistory(t *testing.T) {
 	original := datadir.Identity{ClusterID: 1, Member: 2, Incarnation: 3}

@@ -16,6 +16,8 @@ type Record struct {
 	Policy  Policy  `json:"policy"`
 	History History `json:"history"`
 	Place   Place   `json:"place"`
+	// HasMarkers is false in a record of 0.8.0, which writes no datadir.BackupMarker.
+	HasMarkers bool `json:"markers,omitzero"`
 }
 
 // History tells a member from one that was restored or forced from it. The cluster ID alone may be the same.
@@ -43,7 +45,7 @@ func Write(fsys vfs.FS, dir string, p Policy, place Place) error {
 	if err != nil {
 		return err
 	}
-	body, _ := json.Marshal(Record{p, history, place}) // no field can fail
+	body, _ := json.Marshal(Record{p, history, place, true}) // no field can fail
 	if len(body) > datadir.BackupPolicyFile.BodyBytes {
 		return errors.New("the backup settings are too long: use fewer recipients")
 	}

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"slices"
@@ -63,7 +64,7 @@ func LoadPolicy(c PolicyConfig) (*Policy, error) {
 		return nil, condition.Invalidf("cannot read the backup settings that this member has recorded: set "+
 			"--backup-url and --backup-retention, and --backup-recipients if the archive is encrypted (%v)", err)
 	}
-	saved := backuppolicy.Record{Policy: record.Policy, Place: record.Place}
+	saved := backuppolicy.Record{Policy: record.Policy, Place: record.Place, HasMarkers: record.HasMarkers}
 	if datadir.LastRelease(c.FS, c.Dir) == "" { // 0.7.0 may have run with other flags since, and updates no record
 		record.Policy = record.Policy.Outdated()
 	}
@@ -83,6 +84,12 @@ func LoadPolicy(c PolicyConfig) (*Policy, error) {
 	p.own.Store(&own)
 	p.setSchedule(own, nil, false)
 	p.open(targetOf(own, !c.Replica))
+	// Otherwise a mount that is missing at the first start after an upgrade would pass for a new archive.
+	if a := p.Archive(); a != nil && isOwn && !record.HasMarkers && record.Policy.URL.Value == p.target.url {
+		if err := (datadir.BackupMarker{FS: c.FS, Dir: c.Dir, Archive: a.Location()}).Write(); err != nil {
+			return nil, fmt.Errorf("record that the archive has had a backup: %w", err)
+		}
+	}
 	return p, nil
 }
 
@@ -163,7 +170,7 @@ func (p *Policy) open(t target) {
 // save writes the record if it has changed. A member that has never had a backup setting gets no file.
 func (p *Policy) save(isFirst bool) {
 	c := &p.config
-	record := backuppolicy.Record{Policy: p.current(), Place: c.Place}
+	record := backuppolicy.Record{Policy: p.current(), Place: c.Place, HasMarkers: true}
 	var err error
 	switch {
 	case record.Policy == backuppolicy.Policy{}:

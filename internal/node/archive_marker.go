@@ -1,0 +1,108 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"hash/fnv"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/archive/objstore"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/raft"
+)
+
+// Location returns a hash of the archive's URL or directory. All stores that an application implements have the same
+// one, because nothing tells another store from one that was emptied.
+func (a *Archive) Location() uint64 {
+	h := fnv.New64a()
+	h.Write([]byte(cmp.Or(a.Settings.URL, objstore.DirOf(a.Store))))
+	return h.Sum64()
+}
+
+// backupMarker implements archive.Marker.
+type backupMarker struct {
+	file   datadir.BackupMarker
+	logger *slog.Logger
+	ask    func(context.Context, peerquery.BackupQuery) bool
+
+	isSet, isDurable, isWriting, hasWarned atomic.Bool
+}
+
+func (n *Node[C, R]) loadBackupMarker(a *Archive, group GroupID, logger *slog.Logger) *backupMarker {
+	m := &backupMarker{logger: logger, ask: n.askForBackup}
+	m.file = datadir.BackupMarker{FS: n.config.FS, Dir: n.config.Dir, Archive: a.Location()}
+	if group != 0 {
+		m.file.Group = n.number
+	}
+	exists, err := m.file.Exists()
+	if err != nil {
+		logger.Warn("failed to read whether the archive has had a backup; assuming that it has", "error", err)
+	}
+	m.isSet.Store(exists || err != nil)
+	m.isDurable.Store(exists)
+	return m
+}
+
+func (m *backupMarker) IsSet() bool { return m.isSet.Load() }
+
+func (m *backupMarker) Set() {
+	m.isSet.Store(true)
+	if m.isDurable.Load() || m.isWriting.Swap(true) {
+		return
+	}
+	defer m.isWriting.Store(false)
+	err := m.file.Write()
+	m.isDurable.Store(err == nil)
+	if err != nil && !m.hasWarned.Swap(true) {
+		m.logger.Warn("failed to record that the archive has had a backup; will retry", "error", err)
+	}
+}
+
+func (m *backupMarker) AskPeers(ctx context.Context) {
+	if m.ask(ctx, peerquery.BackupQuery{Archive: m.file.Archive, IsKnown: m.IsSet()}) {
+		m.Set()
+	}
+}
+
+// askForBackup reports whether any connected member of the group knows of a backup.
+func (n *Node[C, R]) askForBackup(ctx context.Context, q peerquery.BackupQuery) bool {
+	ctx, cancel := context.WithTimeout(ctx, max(2*time.Second, 2*n.config.ElectionTimeout))
+	defer cancel()
+	var isKnown atomic.Bool
+	var asked sync.WaitGroup
+	members := n.group.Status().Configuration
+	for id, address := range n.runtime.Transport.ConnectedAt() {
+		if _, isMember := members.Member(id); !isMember {
+			continue
+		}
+		asked.Go(func() {
+			if n.runtime.PeerAt(ctx, address).KnowsBackup(n.cluster(), n.number, q) {
+				isKnown.Store(true)
+			}
+		})
+	}
+	asked.Wait()
+	return isKnown.Load()
+}
+
+// knowsBackup responds to askForBackup. Anyone can send a query, so this member believes only the responses to its own.
+func (p *shared) knowsBackup(group raft.GroupID, q peerquery.BackupQuery) bool {
+	stored, ok := p.uploaders.Load(group)
+	if !ok {
+		return false
+	}
+	u := stored.(*archive.Runner)
+	m := u.Marker().(*backupMarker)
+	if m.file.Archive != q.Archive {
+		return false
+	}
+	if q.IsKnown && !m.IsSet() {
+		u.AskPeersSoon()
+	}
+	return m.IsSet()
+}
