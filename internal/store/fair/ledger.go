@@ -2,7 +2,7 @@
 // holds the most of it waits or is refused first.
 //
 // A Ledger records what one client holds and has used. A Pool applies the rule to memory, which is charged under locks
-// and so cannot block. A Queue applies it to scan slots and to proposals, which wait for their turn.
+// and so cannot block. A Queue applies it to scan slots and to writes, which wait for their turn.
 package fair
 
 import "sync/atomic"
@@ -31,7 +31,7 @@ type Ledger struct {
 	Watchers Holding
 	Leases   atomic.Int64 // those that this member has granted to it
 
-	Scans, Writes Flows
+	Scans, Admissions, Writes Flows
 	// KeysPerWrite predicts how many keys the applier scans for the client's next write that has a range.
 	KeysPerWrite atomic.Int64
 

@@ -49,12 +49,9 @@ func ClassOf(work, small int64) int {
 
 // Queue is a weighted semaphore. It always admits one ticket, however large. It is safe for concurrent use.
 type Queue struct {
-	// AdmitsOneOfEachFlow lets a flow that holds nothing exceed the capacity, so that an occasional call never waits.
-	// Set it before the first use.
-	AdmitsOneOfEachFlow bool
-
 	mu       sync.Mutex
 	capacity int64
+	exemptTo int64 // see AdmitOneOfEachFlow
 	held     int64
 	turn     int64 // of the last waiter that was admitted
 	waiters  waiters
@@ -75,11 +72,27 @@ func (q *Queue) HasWaiters() bool {
 	return len(q.waiters) > 0
 }
 
+// IsIdle reports whether no ticket is held.
+func (q *Queue) IsIdle() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.held == 0
+}
+
 // SetCapacity changes the total size that may be held.
 func (q *Queue) SetCapacity(capacity int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.capacity = capacity
+	q.admitWaiters()
+}
+
+// AdmitOneOfEachFlow lets a flow that holds nothing exceed the capacity while less than limit is held, so that an
+// occasional call does not wait.
+func (q *Queue) AdmitOneOfEachFlow(limit int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.exemptTo = limit
 	q.admitWaiters()
 }
 
@@ -144,7 +157,7 @@ func (q *Queue) admitsAtOnce(t Ticket) bool {
 	return q.isExempt(t) && t.flow().waiters == 0 || len(q.waiters) == 0 && q.fits(t)
 }
 
-func (q *Queue) isExempt(t Ticket) bool { return q.AdmitsOneOfEachFlow && t.flow().held == 0 }
+func (q *Queue) isExempt(t Ticket) bool { return q.held < q.exemptTo && t.flow().held == 0 }
 
 func (q *Queue) fits(t Ticket) bool {
 	return q.held == 0 || q.held+t.Size <= q.capacity || q.isExempt(t)

@@ -2,6 +2,7 @@ package fair
 
 import (
 	"context"
+	"math"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -75,7 +76,8 @@ func TestCanceledWaitersCostNothing(t *testing.T) {
 }
 
 func TestOneOfEachFlow(t *testing.T) {
-	q := Queue{AdmitsOneOfEachFlow: true}
+	var q Queue
+	q.AdmitOneOfEachFlow(math.MaxInt64)
 	a, b := Ticket{Flows: new(Flows), Size: 9}, Ticket{Flows: new(Flows), Size: 9}
 	for i, want := range []bool{true, true, false, false} {
 		if _, got := q.TryAcquire([]Ticket{a, b}[i%2]); got != want {
@@ -117,7 +119,8 @@ func TestScansLeaveCPUsToOtherWork(t *testing.T) {
 // TestLargeWaiterDoesNotStarve: it exceeds the capacity, and the small tickets of other flows always overlap.
 func TestLargeWaiterDoesNotStarve(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, large := Queue{AdmitsOneOfEachFlow: true}, Ticket{Flows: new(Flows), Size: 100}
+		q, large := new(Queue), Ticket{Flows: new(Flows), Size: 100}
+		q.AdmitOneOfEachFlow(math.MaxInt64)
 		q.TryAcquire(large)
 		q.TryAcquire(Ticket{Flows: new(Flows), Size: 1})
 		time.AfterFunc(time.Second, func() { q.Release(large) })

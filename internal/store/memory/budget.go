@@ -33,12 +33,16 @@ type Budget struct {
 	allocated atomic.Int64 // the part of Held that is certain to be on the heap already
 	shortages atomic.Int64 // charges that failed only because of what others held
 
-	nobody  fair.Ledger // the member's own work, and other members' calls
-	holders holders
+	nobody    fair.Ledger // the member's own work, and other members' calls
+	holders   holders
+	admission admission
 }
 
 // SetCapacity sets the capacity in bytes. It may be less than what is held.
-func (b *Budget) SetCapacity(bytes int64) { b.capacity.Store(bytes) }
+func (b *Budget) SetCapacity(bytes int64) {
+	b.capacity.Store(bytes)
+	b.admission.setCapacity(bytes)
+}
 
 // Capacity returns the capacity in bytes.
 func (b *Budget) Capacity() int64 { return b.capacity.Load() }
@@ -88,13 +92,17 @@ func (b *Budget) Allocated() int64 { return b.allocated.Load() }
 
 // Await calls charge until it succeeds or fails permanently, for up to Wait. It returns the last error of charge.
 func Await(ctx context.Context, charge func() error) error {
+	return awaitFor(ctx, Wait, Temporary, charge)
+}
+
+func awaitFor(ctx context.Context, wait time.Duration, mayPass func(error) bool, charge func() error) error {
 	err := charge()
-	if !Temporary(err) {
+	if !mayPass(err) {
 		return err
 	}
 	start, timer := time.Now(), time.NewTimer(Retry)
 	defer timer.Stop()
-	for pause := Retry; Temporary(err) && time.Since(start) < Wait; timer.Reset(pause) {
+	for pause := Retry; mayPass(err) && time.Since(start) < wait; timer.Reset(pause) {
 		select {
 		case <-timer.C:
 			err, pause = charge(), min(2*pause, retryMax)
@@ -117,8 +125,9 @@ type Error struct {
 	Free     int64 // what other calls left for it
 	Capacity int64 // of the budget
 
-	Resource fair.Resource
-	Client   *fair.Ledger // whose charge it was
+	Resource  fair.Resource
+	IsBacklog bool         // the capacity is the backlog's
+	Client    *fair.Ledger // whose charge it was
 }
 
 // Temporary reports whether the charge can succeed once other calls have finished.
@@ -136,6 +145,9 @@ func (e *Error) Error() string {
 	if !e.Temporary() {
 		return fmt.Sprintf("the call needs at least %s of memory, and all calls together may have %s",
 			Text(e.Need), Text(e.Capacity))
+	}
+	if e.IsBacklog {
+		return fmt.Sprintf("requests that wait for their turn hold all of the %s for them", Text(e.Capacity))
 	}
 	return fmt.Sprintf("the call needs at least %s of memory, and %s of the %s for calls are free",
 		Text(e.Need), Text(e.Free), Text(e.Capacity))

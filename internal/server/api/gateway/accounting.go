@@ -69,6 +69,7 @@ type httpCall struct {
 	fixed    memory.Stream // httpStreamBytes, which replaces httpCallBytes
 	stream   atomic.Bool   // fixed is held
 	response int64         // charged for the response that is being written
+	write    largeWrite
 
 	headerSent chan struct{} // closed by the first flush; nil unless awaitHeader is needed
 	hasFlushed bool
@@ -138,6 +139,7 @@ func (c *httpCall) end() {
 	c.cancel(nil)
 	c.releaseResponse()
 	c.account.Close()
+	c.write.ticket.Release()
 	c.fixed.Release()
 }
 
@@ -241,6 +243,7 @@ func streamCharged(
 
 // startStream moves the fixed cost of a long-running call out of the budget for short calls.
 func (c *httpCall) startStream(method string) error {
+	c.write.ticket.Release() // a call that waits for a lock would keep it for hours
 	isVital := rpcinfo.Classes[method] == grpcmem.Vital
 	err := memory.Await(c.ctx, func() (err error) {
 		c.fixed, err = c.gateway.budget.Meter.Streams.Take(&c.client.Ledger, httpStreamBytes, isVital)
@@ -287,7 +290,8 @@ func (c *httpCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	}
 	arrived := 2 * int64(len(b))
 	c.account.Force(arrived)
-	err := membudget.AwaitResponse(c.ctx, c.streams, func() error { return c.account.Await(c.ctx, bytes-arrived) })
+	charge := func() error { return c.account.Await(c.ctx, bytes-arrived) }
+	err := membudget.AwaitResponse(c.ctx, c.streams || c.writes, charge)
 	if err != nil {
 		if err = c.gateway.budget.ClientError(err); c.writes { // see responses.Reserver.Dropped
 			err = status.Errorf(codes.Unavailable, "%s: the write was applied, but its response was dropped: %s",

@@ -50,6 +50,7 @@ func (b *chargedBody) Read(p []byte) (n int, err error) {
 		n, err = b.ReadCloser.Read(p[:min(len(p), bodyReadBytes)])
 		b.call.reading.Store(false)
 		b.call.transferred.Add(int64(n))
+		b.call.write.received.Add(int64(n))
 	}
 	b.timer.afterRead(p[:n], err)
 	limit := int64(b.call.gateway.BodyBytesMax)
@@ -61,21 +62,28 @@ func (b *chargedBody) Read(p []byte) (n int, err error) {
 		if b.contentLength >= b.read {
 			covered = min(limit, b.contentLength)
 		}
-		// The gRPC call copies the decoded bytes, which are three quarters the size of their base64.
-		if err := b.charge(bodyCopies*covered, grpcmem.RequestCopies*covered*3/4); err != nil {
+		if err := b.call.admit(covered, b.contentLength >= b.read); err != nil {
 			return 0, err
 		}
+		if err := b.charge(bodyCopies*covered, headroomOf(covered)); err != nil {
+			return 0, err
+		}
+		b.call.write.ticket.WatchUpload(&b.call.write.received, nil)
 		b.covered, b.contentLength = covered, -1
 	}
 	return n, err
 }
+
+// headroomOf returns what the gRPC call needs for a body. It copies the decoded bytes, which are three quarters the
+// size of their base64.
+func headroomOf(bodyBytes int64) int64 { return grpcmem.RequestCopies * bodyBytes * 3 / 4 }
 
 // charge sets the current request's charge to bytes, once the gRPC call also has headroom: see AwaitHeadroom.
 func (b *chargedBody) charge(bytes, headroom int64) error {
 	c := b.call
 	if bytes <= b.charged {
 		c.account.Give(b.charged - bytes)
-	} else if err := c.account.Await(c.ctx, bytes-b.charged+headroom); err != nil {
+	} else if err := c.awaitBody(bytes - b.charged + headroom); err != nil {
 		return c.reject(c.gateway.budget.ClientErrorAs(membudget.RejectedRequest, err))
 	} else {
 		c.account.Give(headroom)
@@ -138,6 +146,7 @@ func (b *chargedBody) readAll() ([]byte, error) {
 }
 
 func (j chargedJSON) unmarshal(b *chargedBody, text []byte, m proto.Message) error {
+	b.call.endUpload(int64(len(text)))
 	structs := max(0, decodedJSONBytes(text)-httpFreeBytes)
 	if err := b.charge(b.charged+structs, 0); err != nil {
 		return err

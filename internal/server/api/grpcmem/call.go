@@ -38,8 +38,10 @@ const (
 // Call is one call's memory account and context.
 type Call struct {
 	context.Context
-	conn  *Conn
-	class Class
+	conn   *Conn
+	id     uint32 // of the stream
+	method string
+	class  Class
 	// compresses is whether grpc-go compresses the responses, as it does if the client compresses its requests.
 	compresses bool
 	account    memory.Account
@@ -61,7 +63,7 @@ type callKey struct{}
 // Begin admits the call whose headers grpc-go has just read. It is called from the tap handle, which returns the call
 // as the context. client may be nil. The error is a *memory.Error.
 func (c *Conn) Begin(ctx context.Context, info *tap.Info, class Class, client *fair.Ledger) (*Call, error) {
-	call := &Call{Context: ctx, conn: c, class: class, open: true}
+	call := &Call{Context: ctx, conn: c, id: c.opening.stream, method: info.FullMethodName, class: class, open: true}
 	call.requests, call.responses = call.firstRequest[:0], call.firstResponse[:0]
 	call.halfClosed = c.opening.flags&flagEndStream != 0
 	call.single = !c.meter.ClientStreams[info.FullMethodName]
@@ -174,6 +176,7 @@ func (c *Call) Enter(stream grpc.ServerStream) bool {
 
 // Leave releases all that the handler has charged to the account. Responses stay charged until they are written.
 func (c *Call) Leave() {
+	defer c.ticket.Release() // last, so that the next write finds the memory free
 	c.conn.mu.Lock()
 	defer c.conn.mu.Unlock()
 	if c.serving = false; !c.open {
@@ -240,7 +243,8 @@ func (c *Call) close() {
 // checkWaiting returns the bytes that the call holds and has transferred, if it has waited for its client since the
 // previous check.
 func (c *Call) checkWaiting() (held, moved int64) {
-	waits := c.receiving || len(c.responses) > 0 || c.class == Short && !c.halfClosed
+	isSending := c.receiving || c.class == Short && !c.halfClosed
+	waits := isSending && !c.isHeldBack || len(c.responses) > 0
 	if waits && c.waited {
 		held, moved = c.account.Used(), int64(c.moved)
 	}

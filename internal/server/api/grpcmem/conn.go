@@ -16,8 +16,9 @@ import (
 // Conn is a connection whose frames are charged to their calls.
 type Conn struct {
 	net.Conn
-	meter  *Meter
-	shared bool // see WrapProxy
+	meter     *Meter
+	shared    bool // see WrapProxy
+	isGateway bool // see WrapGateway
 
 	// Owned by the goroutine that reads.
 	in        *bufio.Reader
@@ -26,6 +27,8 @@ type Conn struct {
 	headers   memory.Account // charged for a header block of several frames
 	continued bool           // such a block is being read
 	receiver  *Call          // the call that received the current frame
+
+	uploaded atomic.Int64 // the bytes that admitted writes have received; on a slow link they take turns
 
 	writing atomic.Bool    // a write to the socket is in progress
 	control memory.Account // charged for the control frames that arrive meanwhile
@@ -39,6 +42,7 @@ type Conn struct {
 	calls  map[uint32]*Call // those whose streams are open; nil before the first
 	closed bool
 	last   undecided
+	window window
 	// continuing is whether headers or control held memory at the previous EvictIfStalled.
 	continuing bool
 }
@@ -128,6 +132,12 @@ func (c *Conn) nextFrame() error {
 		c.mu.Lock()
 		c.endStream(f.stream)
 		c.mu.Unlock()
+	case f.kind == frameSettings && !c.isGateway: // from here on, grpc-go is certain to call Close
+		c.mu.Lock()
+		if c.window.state == windowFixed && !c.closed {
+			c.window.state = windowNew
+		}
+		c.mu.Unlock()
 	}
 	c.remaining = frameHeaderBytes + f.length
 	return nil
@@ -171,12 +181,19 @@ func (c *Conn) onData(f frame, data []byte) bool {
 // Write releases the memory that the frames in b held. grpc-go has copied them into its write buffer.
 func (c *Conn) Write(b []byte) (int, error) {
 	c.mu.Lock()
-	for rest := b; len(rest) > 0; {
-		rest = c.written(rest)
+	var own []byte
+	ownAt := -1
+	for rest := b; ; rest = c.written(rest) {
+		if ownAt < 0 && c.outHave == 0 && !c.outFrame.isContinued() {
+			own, ownAt = c.windowFrames(), len(b)-len(rest)
+		}
+		if len(rest) == 0 {
+			break
+		}
 	}
 	c.mu.Unlock()
 	c.writing.Store(true)
-	n, err := c.Conn.Write(b)
+	n, err := c.writeWith(b, own, ownAt)
 	c.writing.Store(false)
 	c.control.Keep(0)
 	return n, err
@@ -236,6 +253,7 @@ func (c *Conn) Close() error {
 	c.mu.Lock()
 	c.closed = true
 	c.last.decide()
+	c.setWindowState(windowFixed)
 	for id := range c.calls {
 		c.endStream(id)
 	}

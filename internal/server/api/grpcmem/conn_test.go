@@ -22,17 +22,19 @@ type wire struct {
 	meter   *Meter
 	conn    *Conn
 	calls   []*Call
+	written []byte
 	evicted bool
 }
 
 func (w *wire) Read(b []byte) (int, error)  { return w.Buffer.Read(b) }
-func (w *wire) Write(b []byte) (int, error) { return len(b), nil }
+func (w *wire) Write(b []byte) (int, error) { w.written = append(w.written, b...); return len(b), nil }
 func (w *wire) Close() error                { return nil }
 func (w *wire) RemoteAddr() net.Addr        { return &net.TCPAddr{Port: 1} }
 func (w *wire) SetDeadline(time.Time) error { w.evicted = true; return nil }
 
 func newWire(capacity int64) *wire {
 	w := &wire{meter: &Meter{Budget: &memory.Budget{}, MessageBytesMax: 2 << 20}}
+	w.meter.IsWrite = func(string) bool { return true }
 	w.meter.Budget.SetCapacity(capacity)
 	w.meter.Streams.SetCapacity(capacity)
 	w.conn = w.meter.Wrap(w, nil).(*Conn)
@@ -76,7 +78,7 @@ func (w *wire) deliver(sent []byte) (kept int) {
 }
 
 func (w *wire) held() int64 {
-	return w.meter.Budget.Held() + w.meter.Budget.Allocated() + w.meter.Streams.Held() + w.meter.queued.Held()
+	return w.meter.Budget.Held() + w.meter.Budget.Allocated() + w.meter.Streams.Held() + w.meter.Budget.Backlog()
 }
 
 // TestEveryEndReleases: a call holds nothing once its stream has ended, in whatever way, and its handler has returned.

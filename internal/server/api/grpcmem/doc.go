@@ -7,8 +7,9 @@
 //
 //	HEADERS in    Conn.Begin, from the tap handle, admits the call and opens its account.
 //	DATA in       The frame is charged. The length of a message is known from its first five bytes.
-//	Receive       Waits until the whole message fits, and only then lets grpc-go read it. Until then HTTP/2 flow
-//	              control stops the client after one window. Decoding is charged by the shape of the message.
+//	Receive       Waits until the whole message fits, and only then lets grpc-go read it. A large write first waits
+//	              for its turn. Meanwhile HTTP/2 flow control stops the client after one window, which Conn narrows
+//	              when many requests wait. Decoding is charged by the shape of the message.
 //	Encode        Charges a response before it is encoded.
 //	DATA out      The bytes that were written are released.
 //	end           Trailers, RST_STREAM in either direction, or the end of the connection.

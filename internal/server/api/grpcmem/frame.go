@@ -11,12 +11,16 @@ const (
 	frameData         = 0
 	frameHeaders      = 1
 	frameReset        = 3
+	frameSettings     = 4
 	frameGoAway       = 7
+	frameWindowUpdate = 8
 	frameContinuation = 9
 
 	flagEndStream  = 0x1
 	flagEndHeaders = 0x4
 	flagPadded     = 0x8
+
+	settingInitialWindow = 4
 )
 
 // frame is the header of an HTTP/2 frame.
@@ -31,6 +35,16 @@ func parseFrame(b []byte) frame {
 		length: int(b[0])<<16 | int(b[1])<<8 | int(b[2]), kind: b[3], flags: b[4],
 		stream: binary.BigEndian.Uint32(b[5:]) &^ (1 << 31),
 	}
+}
+
+func appendHeader(b []byte, f frame) []byte {
+	b = append(b, byte(f.length>>16), byte(f.length>>8), byte(f.length), f.kind, f.flags)
+	return binary.BigEndian.AppendUint32(b, f.stream)
+}
+
+// isContinued reports whether the next frame must be a CONTINUATION.
+func (f frame) isContinued() bool {
+	return (f.kind == frameHeaders || f.kind == frameContinuation) && f.flags&flagEndHeaders == 0
 }
 
 // unpadded returns the data in the payload of a DATA frame.

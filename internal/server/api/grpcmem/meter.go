@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"google.golang.org/grpc"
 
@@ -15,8 +16,9 @@ import (
 const (
 	// HeaderBytesMax bounds the headers of a call, as HTTP/2 counts them.
 	HeaderBytesMax = 128 << 10
-	// StreamWindowBytes is how much a client may send of a message before it is admitted. It is the least that grpc-go
-	// allows. grpc-go widens the window to the whole message when it starts to read one.
+	// StreamWindowBytes is how much a client may send of a message before it is admitted, unless window.go
+	// lowers it. It is the least that grpc-go allows. grpc-go widens the window to the whole message when it starts to
+	// read one.
 	StreamWindowBytes = 64 << 10
 	// ConnWindowBytes is how much may be in flight on a connection.
 	ConnWindowBytes = 1 << 20
@@ -32,14 +34,14 @@ type Meter struct {
 	MessageBytesMax int
 	// ClientStreams has the full names of the methods that take more than one request.
 	ClientStreams map[string]bool
+	// IsWrite reports whether a method can change something. Its large requests then wait for a memory.Ticket.
+	IsWrite func(method string) bool
 	// Received and Sent are called with the size of each message.
 	Received, Sent func(bytes int)
 	Logger         *slog.Logger
 
-	// queued is the budget for the frames of large requests that are not admitted yet. They may take half of Budget:
-	// with all of it, none of them could ever be admitted.
-	queued fair.Pool
-	conns  sync.Map // the set of each open *Conn that has had a call
+	conns     sync.Map     // the set of each open *Conn that has had a call
+	wideConns atomic.Int64 // see window.go
 
 	warnedOfNoTakeover sync.Once
 }
@@ -72,5 +74,13 @@ func (m *Meter) Wrap(conn net.Conn, client *fair.Ledger) net.Conn {
 func (m *Meter) WrapProxy(conn net.Conn, shared bool) net.Conn {
 	c := m.Wrap(conn, nil).(*Conn)
 	c.shared, c.last.noWait = shared, true
+	return c
+}
+
+// WrapGateway is WrapProxy for the JSON gateway. Its writes have their tickets already, and would deadlock if they
+// waited for second ones.
+func (m *Meter) WrapGateway(conn net.Conn) net.Conn {
+	c := m.WrapProxy(conn, true).(*Conn)
+	c.isGateway = true
 	return c
 }

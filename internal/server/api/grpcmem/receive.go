@@ -14,9 +14,7 @@ const (
 	// RequestCopies is the number of copies that a write has in memory: as frames, as a request, as a command, in the
 	// WAL's buffer, in flight to the other members, and in the store's batch.
 	RequestCopies = 8
-	// queuedFrom is the minimum size of a request that counts in Meter.queued.
-	queuedFrom = 4 << 10
-	// smallRequestBytes is the size up to which a request passes its client's larger ones there.
+	// smallRequestBytes is the size up to which a request passes its client's larger ones in the backlog.
 	smallRequestBytes = 32 << 10
 	// frameOverheadBytes and requestOverheadBytes are the queue overhead per element.
 	frameOverheadBytes, requestOverheadBytes = 96, 64
@@ -35,25 +33,31 @@ type inbox struct {
 	started      bool          // a request has started
 	halfClosed   bool          // the client has sent everything
 	receiving    bool          // grpc-go is reading the oldest request
+	isHeldBack   bool          // the call waits for this server, so its client cannot send and has not stalled
 	rejected     error         // a frame was discarded, so no later request can be read
 	wake         chan struct{} // Receive waits here
+	stopWaiting  func()        // ends the wait of a large write; may be nil
 
 	// Owned by the goroutine in Receive.
 	into       proto.Message
 	notDecoded error
+	write
 }
 
 // request is a message that is charged with the larger of frames and claim.
 type request struct {
 	frames     int64        // bytes that grpc-go holds for it
 	claim      int64        // bytes that Receive has reserved for it; zero until it is admitted
-	queued     int64        // its part of Meter.queued
+	queued     int64        // its part of the backlog
 	queuedBy   *fair.Ledger // who is charged for queued
 	length     uint32
 	compressed bool
 }
 
 func (r *request) held() int64 { return max(r.frames, r.claim) }
+
+// isLarge reports whether the request may need much more memory than its call's fixed cost.
+func (r *request) isLarge() bool { return r.length >= memory.QueuedFrom || r.compressed }
 
 // onData charges a DATA frame to the last request in it, which is the last to need its buffer. It reports whether the
 // frame fits. The caller holds conn.mu.
@@ -67,6 +71,9 @@ func (c *Call) onData(f frame, data []byte) bool {
 		return true
 	}
 	c.moved += len(data)
+	if c.receiving && c.single && c.requests[0].isLarge() {
+		c.conn.uploaded.Add(int64(len(data)))
+	}
 	bytes := bufferBytes(f.length) + frameOverheadBytes
 	for prefix := false; len(data) > 0; {
 		if c.in.have == 0 {
@@ -82,6 +89,9 @@ func (c *Call) onData(f frame, data []byte) bool {
 	}
 	if c.rejected = c.buffer(bytes); c.rejected != nil {
 		c.halfClosed = false
+		if c.stopWaiting != nil {
+			c.stopWaiting()
+		}
 		return c.receiving // the frame may have the end of a request that was admitted, and RecvMsg waits for that
 	}
 	return true
@@ -91,25 +101,39 @@ func (c *Call) buffer(bytes int64) error {
 	if len(c.requests) == 0 {
 		return nil // at most four bytes of a prefix, which the fixed cost covers
 	}
-	r, meter := &c.requests[len(c.requests)-1], c.conn.meter
-	if r.claim == 0 && r.length >= queuedFrom {
-		capacity := max(meter.Budget.Capacity()/2, 4*StreamWindowBytes)
-		if r.queuedBy == nil {
-			r.queuedBy = c.account.Client()
+	r := &c.requests[len(c.requests)-1]
+	if r.claim == 0 && r.isLarge() && !(c.conn.isGateway && c.single) {
+		if err := c.enqueue(r, bytes); err != nil {
+			return err
 		}
-		wanted := fair.Request{
-			Holding: &r.queuedBy.Queued, Bytes: bytes, Capacity: capacity, IsSmall: r.length <= smallRequestBytes,
-		}
-		if !meter.queued.Take(wanted) {
-			free := max(0, capacity-meter.queued.Held())
-			return &memory.Error{Need: r.frames + bytes, Free: free, Capacity: capacity, Client: r.queuedBy}
-		}
-		r.queued += bytes
 	}
 	if err := c.chargeRequest(max(r.frames+bytes, r.claim) - r.held()); err != nil {
 		return err
 	}
 	r.frames += bytes
+	return nil
+}
+
+// enqueue counts a frame in the backlog, along with a short call's fixed cost.
+func (c *Call) enqueue(r *request, bytes int64) error {
+	if r.queuedBy == nil {
+		r.queuedBy = c.account.Client()
+	}
+	total := r.frames + bytes
+	if c.class == Short {
+		// A whole narrow window counts at once, or a full backlog would also reject the calls that it has accepted.
+		const overhead = 2*frameOverheadBytes + requestOverheadBytes
+		total = shortCallBytes + max(total, min(int64(r.length), narrowWindowBytes)+overhead)
+	}
+	more := total - r.queued
+	if more <= 0 {
+		return nil
+	}
+	if err := c.conn.meter.Budget.EnterBacklog(r.queuedBy, more, r.length <= smallRequestBytes); err != nil {
+		return err
+	}
+	r.queued += more
+	c.conn.window.queued += more
 	return nil
 }
 
@@ -163,7 +187,8 @@ func (c *Call) dropRequests() {
 
 func (c *Call) unqueue(r *request) {
 	if r.queued > 0 {
-		c.conn.meter.queued.Give(&r.queuedBy.Queued, r.queued)
+		c.conn.meter.Budget.LeaveBacklog(r.queuedBy, r.queued)
+		c.conn.window.queued -= r.queued
 		r.queued = 0
 	}
 }
@@ -177,6 +202,7 @@ func (c *Call) Receive(stream grpc.ServerStream, into proto.Message) error {
 	c.into, c.notDecoded = into, nil
 	err := stream.RecvMsg(c)
 	c.into = nil
+	c.ticket.EndUpload()
 	c.conn.mu.Lock()
 	defer c.conn.mu.Unlock()
 	c.charge(-c.current)
@@ -212,6 +238,10 @@ func (c *Call) admit() error {
 		}
 		c.conn.mu.Lock()
 	}
+	if c.isLargeWrite() {
+		defer c.conn.mu.Unlock()
+		return c.admitWrite()
+	}
 	err := c.claimOldest()
 	waits := err != c.rejected && memory.Temporary(err)
 	c.conn.mu.Unlock()
@@ -236,15 +266,8 @@ func (c *Call) claimOldest() error {
 	if c.rejected != nil || len(c.requests) == 0 {
 		return c.rejected
 	}
-	r, limit := &c.requests[0], int64(c.conn.meter.MessageBytesMax)
-	claim := RequestCopies * int64(r.length)
-	switch {
-	case int64(r.length) > limit:
-		claim = 0 // grpc-go rejects it unread
-	case r.compressed:
-		claim = max(claim, 2*min(limit, inflation*int64(r.length))+inflaterBytes)
-	}
-	if err := c.claim(claim); err != nil {
+	r := &c.requests[0]
+	if err := c.claim(c.claimOf(r)); err != nil {
 		return err
 	}
 	c.unqueue(r)
@@ -252,10 +275,25 @@ func (c *Call) claimOldest() error {
 	return nil
 }
 
+func (c *Call) claimOf(r *request) int64 {
+	length, limit := int64(r.length), int64(c.conn.meter.MessageBytesMax)
+	switch {
+	case length > limit:
+		return 0 // grpc-go rejects it unread
+	case r.compressed:
+		return max(RequestCopies*length, 2*min(limit, inflation*length)+inflaterBytes)
+	}
+	return RequestCopies * length
+}
+
 func (c *Call) claim(bytes int64) error {
 	r := &c.requests[0]
-	if err := c.chargeRequest(max(r.frames, bytes) - r.held()); err != nil {
-		return err
+	more := max(r.frames, bytes) - r.held()
+	if err := c.chargeRequest(more); err != nil {
+		if !c.isWrite() || !memory.Temporary(err) || !c.conn.meter.Budget.FitsBesideBacklog(more) {
+			return err
+		}
+		c.force(more)
 	}
 	r.claim = bytes
 	return nil
@@ -276,13 +314,15 @@ func (c *Call) decode(data mem.BufferSlice) error {
 		b = whole.ReadOnlyData()
 	}
 	structs := DecodedBytes(c.into, b)
-	c.notDecoded = c.await(func() error {
+	claim := RequestCopies*int64(size) + structs
+	c.notDecoded = c.awaitDecoding(func() error {
 		if !c.receiving {
 			return memory.ErrClosed
 		}
 		c.kept = int64(size) + structs
-		return c.claim(RequestCopies*int64(size) + structs)
+		return c.claim(claim)
 	})
+	c.ticket.Shrink(claim) // that of a compressed request was for the largest size that it could have
 	if c.notDecoded != nil {
 		return nil
 	}

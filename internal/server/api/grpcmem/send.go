@@ -88,6 +88,9 @@ func (c *Call) Encode(m proto.Message, more Fields) (*Encoded, error) {
 	return e, nil
 }
 
+// EncodedBytes returns what Encode charges for a response of this size.
+func EncodedBytes(size int64) int64 { return responseBytes(int(size)) + responseOverheadBytes }
+
 // Adopt is Encode for a response that consists of head, parts and tail. Unless it fails, it moves the buffers out of
 // parts, and the call releases their charge once they are written.
 func (c *Call) Adopt(head []byte, parts *Parts, tail []byte) (*Encoded, error) {

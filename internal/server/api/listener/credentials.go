@@ -33,7 +33,10 @@ func (c transportCredentials) ServerHandshake(conn net.Conn) (net.Conn, credenti
 }
 
 func (c transportCredentials) wrap(conn net.Conn) net.Conn {
-	shared := rpcinfo.FromGateway(conn.RemoteAddr()) || rpcinfo.FromMember(conn.RemoteAddr())
+	if rpcinfo.FromGateway(conn.RemoteAddr()) {
+		return c.meter.WrapGateway(conn)
+	}
+	shared := rpcinfo.FromMember(conn.RemoteAddr())
 	if shared || fromRelay(conn) {
 		return c.meter.WrapProxy(conn, shared)
 	}

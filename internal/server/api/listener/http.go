@@ -44,7 +44,9 @@ func NewHTTP(h http.Handler, access AccessPolicy, rejections *Rejections) *http.
 	return &http.Server{
 		Protocols: protocols, HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: http2StreamsMax, MaxReadFrameSize: http2FrameBytes,
-			MaxReceiveBufferPerStream: http2WindowBytes, MaxReceiveBufferPerConnection: 2 * http2WindowBytes,
+			MaxReceiveBufferPerStream: http2WindowBytes,
+			// With less, the unread bodies of waiting writes would use up the window that all other requests need.
+			MaxReceiveBufferPerConnection: (http2StreamsMax + 1) * http2WindowBytes,
 		},
 		Handler: withConn(access.Guard(h)), ConnContext: RememberConn, ErrorLog: rejections.httpLog(),
 		ReadHeaderTimeout: HandshakeTimeout, IdleTimeout: httpIdleTimeout, MaxHeaderBytes: HeaderBytesMax,

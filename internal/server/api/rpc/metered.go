@@ -17,6 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/api/watchcall"
 	"github.com/balsa-raft/balsa/internal/server/member/membudget"
+	"github.com/balsa-raft/balsa/internal/store/fair"
 	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
@@ -55,7 +56,12 @@ func (s *Interceptor) unary(handle grpc.MethodHandler) grpc.StreamHandler {
 		defer func() { call.Encoded.Free() }()
 		response, err := handle(service, call, func(request any) error {
 			err := call.Memory.Receive(stream, request.(proto.Message))
-			if etcdapi.IsShortOfMemory(err) {
+			isLate := call.Memory.HasMissedTurn()
+			if isLate { // or nothing would tell the operator why writes time out
+				s.budget.CountRefusal(membudget.RejectedWrite, fair.Proposals, memory.Of(call).Client())
+			}
+			isStopped := err == rpctypes.ErrGRPCTimeout // see memory.Budget.RejectBacklog
+			if etcdapi.IsShortOfMemory(err) || isLate || isStopped {
 				// interceptUnary counts and audits it
 				call.Rejected, err = s.budget.ClientErrorAs(membudget.RejectedRequest, err), nil
 			}

@@ -221,6 +221,12 @@ func IsLoad(method string) bool {
 	return false
 }
 
+// MayWrite reports whether a method exists, and can change something.
+func MayWrite(method string) bool {
+	m := Methods[method]
+	return m != nil && m.Effect != Reads
+}
+
 func (m *Method) IsReadOnly(request any) bool {
 	r, isTxn := request.(*pb.TxnRequest)
 	return m.Effect == Reads || isTxn && IsReadOnlyTxn(r)

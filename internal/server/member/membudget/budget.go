@@ -22,6 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
 	"github.com/balsa-raft/balsa/internal/store/fair"
 	"github.com/balsa-raft/balsa/internal/store/memory"
@@ -73,8 +74,8 @@ var RejectionNames = [rejectionKinds]string{"answer", "request", "read", "write"
 const (
 	// measureInterval is how often the heap is sampled.
 	measureInterval = 50 * time.Millisecond
-	// collectAfter is how old the last garbage collection may be while calls are rejected. A member that rejects
-	// everything allocates nothing, and without a forced collection would never notice that memory is free again.
+	// collectAfter is how old the last garbage collection may be while calls are rejected or wait. Such a member
+	// allocates nothing, and without a forced collection would never notice that memory is free again.
 	collectAfter = time.Second
 	// gcPauseFactor is the minimum gap between forced collections, as a multiple of their duration, which is long for a
 	// large heap.
@@ -117,7 +118,7 @@ func New(c Config) *Budget {
 	}
 	b.Meter.Budget, b.Meter.MessageBytesMax = &b.Budget, c.MaxRequestBytes+etcdapi.GRPCOverheadBytes
 	b.Meter.Logger = c.Logger
-	b.Meter.ClientStreams = map[string]bool{}
+	b.Meter.ClientStreams, b.Meter.IsWrite = map[string]bool{}, rpcinfo.MayWrite
 	b.Meter.Received = func(n int) { c.Received.Add(float64(n)) }
 	b.Meter.Sent = func(n int) { c.Sent.Add(float64(n)) }
 	b.updateCapacity(b.read())
@@ -139,6 +140,11 @@ func (b *Budget) useEstimate(c Config) {
 // isOvercommitted reports whether requests and responses hold all the memory that the rest of the process leaves free.
 // That happens when the store grows, and through charges that cannot be rejected, such as watch events.
 func (b *Budget) isOvercommitted() bool { return b.Held() > 2*b.Capacity() }
+
+// isShort reports whether calls wait or fail until the next collection has raised the capacity.
+func (b *Budget) isShort() bool {
+	return b.isOvercommitted() || b.Shedding.Load() != 0 || b.HasWaitingWrite()
+}
 
 // CountRefusal records that a call was refused because a resource is short. client is the call's, and may be nil.
 func (b *Budget) CountRefusal(kind rejection, resource fair.Resource, client *fair.Ledger) {
@@ -172,6 +178,8 @@ func (b *Budget) ClientErrorAs(kind rejection, err error) error {
 	b.CountRefusal(kind, short.Lacks(), short.Client)
 	advice := "try again later"
 	switch {
+	case short.Temporary() && short.IsBacklog:
+		advice = "send fewer writes at a time"
 	case short.Temporary():
 	case kind == RejectedRequest:
 		advice = "send a smaller request"
@@ -239,7 +247,7 @@ func (b *Budget) Run(ctx context.Context, log *slog.Logger) {
 		if now.collections != last.collections || b.estimated && now != last {
 			last, collected = now, time.Now()
 			b.updateCapacity(now)
-		} else if (all > seen || b.isOvercommitted() || b.Shedding.Load() != 0) && time.Since(collected) >= pause {
+		} else if (all > seen || b.isShort()) && time.Since(collected) >= pause {
 			seen = all
 			started := time.Now()
 			b.collect()

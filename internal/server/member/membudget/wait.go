@@ -9,10 +9,11 @@ import (
 // streamWait is how long a stream waits for the memory of a response. Stalled clients are evicted well before that.
 const streamWait = 5 * stalledAfter
 
-// AwaitResponse calls charge, which waits for memory.Wait. For a stream it repeats that until streamWait has passed.
-func AwaitResponse(ctx context.Context, stream bool, charge func() error) error {
+// AwaitResponse calls charge, which waits for memory.Wait. If the client cannot simply repeat its call, as for a stream
+// or an applied write, isPatient repeats that until streamWait has passed.
+func AwaitResponse(ctx context.Context, isPatient bool, charge func() error) error {
 	err := charge()
-	for waited := memory.Wait; stream && waited < streamWait && memory.Temporary(err); waited += memory.Wait {
+	for waited := memory.Wait; isPatient && waited < streamWait && memory.Temporary(err); waited += memory.Wait {
 		if ctx.Err() != nil {
 			return memory.ErrClosed
 		}

@@ -46,14 +46,16 @@ func (s *Reserver) ReserveBytes(ctx context.Context, built, encoded int64) (done
 	if built+encoded <= ranges.SmallResponseBytes {
 		return NothingHeld, nil
 	}
-	if encoded <= ranges.PageBytes {
-		return NothingHeld, etcdapi.ClientError(memory.Of(ctx).Reserve(ctx, built+encoded))
-	}
 	if encoded > responseBytesMax {
 		return nil, s.rejectUnsendable(ctx)
 	}
+	// The buffer is larger than the response. Without the difference, an applied write could lose its response.
+	buffer := grpcmem.EncodedBytes(encoded)
+	if encoded <= ranges.PageBytes {
+		return NothingHeld, etcdapi.ClientError(memory.Of(ctx).Reserve(ctx, built+buffer))
+	}
 	encoded *= gateway.EncodedCopies(ctx)
-	return s.reserveLarge(ctx, built+encoded, encoded)
+	return s.reserveLarge(ctx, built+max(buffer, encoded), encoded)
 }
 
 // ReserveList is Reserve for a list with a known layout, of which the call has already charged some bytes.

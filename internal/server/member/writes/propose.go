@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
 	"github.com/balsa-raft/balsa/internal/server/api/callctx"
@@ -77,10 +79,8 @@ func (s *Proposer) Propose(ctx context.Context, request proto.Message, command k
 		return nil, err
 	}
 	defer proposed()
-	waiting, cancel := callctx.Deadline(ctx, s.Timeout)
-	defer cancel()
 	s.Metrics.Pending.Add(1)
-	result, err := s.proposeInTurn(waiting, command, size, shared.Tag)
+	result, err := s.proposeInTurn(ctx, command, size, shared.Tag)
 	s.Metrics.Pending.Add(-1)
 	if err != nil {
 		s.Metrics.Failed.Add(1)
@@ -113,7 +113,22 @@ func (s *Proposer) admit(ctx context.Context, op kv.Op) (done func(), err error)
 	if err := s.chargeTombstones(ctx, op); err != nil {
 		return nil, err
 	}
-	return s.Responses.Reserve(ctx, op)
+	return s.reserveResponse(ctx, op)
+}
+
+// responseWaitMax bounds reserveResponse for a call without a deadline: the memory may not be held by writes at all.
+const responseWaitMax = time.Minute
+
+// reserveResponse waits for as long as other writes are applied, because those release their responses.
+func (s *Proposer) reserveResponse(ctx context.Context, op kv.Op) (done func(), err error) {
+	for waited := memory.Wait; ; waited += memory.Wait {
+		before := s.window.completed.Load()
+		done, err = s.Responses.Reserve(ctx, op)
+		isMoving := memory.Temporary(err) && s.window.completed.Load() != before
+		if !isMoving || ctx.Err() != nil || waited >= responseWaitMax {
+			return done, err
+		}
+	}
 }
 
 func (s *Proposer) TxnLimits() kv.Limits { return kv.Limits{TxnOpsMax: s.MaxTxnOps} }
@@ -130,19 +145,49 @@ func (s *Proposer) proposeInTurn(
 		return result, balsa.ErrOverloaded
 	}
 	if err != nil {
+		s.rejectBacklogIfStopped(admitted)
 		return result, err
 	}
-	result, err = s.proposeForCaller(ctx, c, tag)
+	waiting, cancel := callctx.Deadline(ctx, admitted.timeout)
+	defer cancel()
+	result, err = s.proposeWhenAccepted(waiting, c, tag)
 	if errors.Is(err, balsa.ErrOverloaded) {
 		s.Budget.CountRefusal(membudget.RejectedWrite, fair.Proposals, account.Client())
 	}
 	if err != nil {
 		s.window.abandon(admitted)
+		s.rejectBacklogIfStopped(admitted)
 		return result, err
 	}
 	s.window.leave(admitted)
 	cost.learn()
 	return result, nil
+}
+
+// rejectBacklogIfStopped is called for a failed write. If no write was applied for the request timeout, those that wait
+// for memory time out with it, so that their clients can try another member.
+func (s *Proposer) rejectBacklogIfStopped(a admission) {
+	if s.window.timeLeft(a.since) <= 0 {
+		s.Budget.RejectBacklog(rpctypes.ErrGRPCTimeout)
+	}
+}
+
+// These are the first and the longest pause of proposeWhenAccepted.
+const overloadPause, overloadPauseMax = 5 * time.Millisecond, 200 * time.Millisecond
+
+// proposeWhenAccepted repeats a proposal while this member or the leader has too many pending ones. The window does not
+// prevent that: each client may exceed it by one write, and each member has its own.
+func (s *Proposer) proposeWhenAccepted(
+	ctx context.Context, c kv.Command, tag *proposaltag.Tag,
+) (node.Result[kv.Response], error) {
+	for pause := overloadPause; ; pause = min(2*pause, overloadPauseMax) {
+		result, err := s.proposeForCaller(ctx, c, tag)
+		// After any other error, the command may be in the log, and would be applied twice.
+		isRejected := errors.Is(err, balsa.ErrOverloaded) && errors.Is(err, balsa.ErrNotCommitted)
+		if !isRejected || !wakeup.Sleep(ctx, pause) {
+			return result, err
+		}
+	}
 }
 
 // proposeForCaller proposes a command on behalf of the call's client. If this member did not know at the start of the

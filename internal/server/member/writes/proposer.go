@@ -62,4 +62,6 @@ type Proposer struct {
 }
 
 // New returns a Proposer.
-func New(c Config) *Proposer { return &Proposer{Config: c, window: newWindow(&c.Budget.Budget)} }
+func New(c Config) *Proposer {
+	return &Proposer{Config: c, window: newWindow(&c.Budget.Budget, c.Timeout)}
+}

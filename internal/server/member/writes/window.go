@@ -3,10 +3,12 @@ package writes
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
 	"github.com/balsa-raft/balsa/internal/store/fair"
 	"github.com/balsa-raft/balsa/internal/store/memory"
@@ -43,8 +45,11 @@ const (
 // window is safe for concurrent use.
 type window struct {
 	budget         *memory.Budget
+	timeout        time.Duration // the request timeout
+	start          time.Time
 	queue          fair.Queue
 	completed      atomic.Int64 // the cost of all writes that have been applied
+	completedAt    atomic.Int64 // when the last one was, as the time since start
 	contendedUntil atomic.Int64 // in Unix nanoseconds
 
 	mu          sync.Mutex
@@ -57,9 +62,9 @@ type window struct {
 	completedBefore int64
 }
 
-func newWindow(budget *memory.Budget) *window {
-	w := &window{budget: budget, periodStart: time.Now()}
-	w.queue.AdmitsOneOfEachFlow = true
+func newWindow(budget *memory.Budget, timeout time.Duration) *window {
+	w := &window{budget: budget, timeout: timeout, start: time.Now(), periodStart: time.Now()}
+	w.queue.AdmitOneOfEachFlow(math.MaxInt64)
 	w.resize(windowMin)
 	return w
 }
@@ -69,9 +74,11 @@ type admission struct {
 	fair.Ticket
 	at      time.Time
 	isAlone bool
+	since   time.Time     // when it started to wait
+	timeout time.Duration // what is left of the request timeout
 }
 
-// errQueueFull means that the deadline has passed while other writes were applied.
+// errQueueFull means that the client's deadline has passed while other writes were applied.
 var errQueueFull = errors.New("too many writes are queued")
 
 // enter waits until a write may be proposed. size is that of its request. Unless it fails, the caller must call leave
@@ -81,22 +88,46 @@ func (w *window) enter(ctx context.Context, account *memory.Account, size, cost 
 	t := fair.Ticket{Flows: &client.Writes, Class: fair.ClassOf(cost, smallWriteBytes), Size: cost}
 	ahead, ok := w.queue.TryAcquire(t)
 	var err error
+	since := time.Now()
+	now, timeout := since, w.timeout
 	if !ok {
 		ahead, err = w.wait(ctx, t, account, size)
+		now, timeout = time.Now(), w.timeLeft(since)
 	}
-	now := time.Now()
 	isOccasional := client.Held(fair.Proposals) == cost
 	if ok && isOccasional && ahead > 0 && w.queue.HasWaiters() {
 		w.contendedUntil.Store(now.Add(contendedFor).UnixNano())
 	}
-	return admission{Ticket: t, at: now, isAlone: ahead <= unloadedBytes}, err
+	return admission{Ticket: t, at: now, isAlone: ahead <= unloadedBytes, since: since, timeout: timeout}, err
+}
+
+// timeLeft returns what is left of the request timeout for a write that has waited since the given time. The timeout
+// is for a cluster that has stopped, so it starts again with each write that is applied.
+func (w *window) timeLeft(since time.Time) time.Duration {
+	return w.timeout - min(time.Since(since), time.Since(w.start)-time.Duration(w.completedAt.Load()))
+}
+
+// untilStopped returns a child of ctx that is canceled once timeLeft is used up.
+func (w *window) untilStopped(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	since := time.Now()
+	timer := time.AfterFunc(w.timeout, func() {
+		for left := w.timeLeft(since); left > 0 && wakeup.Sleep(ctx, left); {
+			left = w.timeLeft(since)
+		}
+		cancel()
+	})
+	return ctx, func() {
+		timer.Stop()
+		cancel()
+	}
 }
 
 // waitingCopies is how many of its grpcmem.RequestCopies a write is charged while it waits. It has one.
 const waitingCopies = 2
 
-// wait lends the memory of the copies that do not exist yet to other calls. Otherwise most of an import would be
-// refused, although it could wait. It takes them back even if they are not free, because the waiters may hold all.
+// wait lends the memory of the copies that do not exist yet to other calls. Otherwise an import would leave
+// little for reads. It takes them back even if they are not free, because the waiters may hold all.
 func (w *window) wait(ctx context.Context, t fair.Ticket, account *memory.Account, size int64) (int64, error) {
 	if size > smallWriteBytes && account != nil {
 		lent := min((grpcmem.RequestCopies-waitingCopies)*size, account.Used())
@@ -106,8 +137,13 @@ func (w *window) wait(ctx context.Context, t fair.Ticket, account *memory.Accoun
 		defer w.budget.MarkAllocated(-size)
 	}
 	completedBefore := w.completed.Load()
-	ahead, err := w.queue.Acquire(ctx, t)
-	if errors.Is(err, context.DeadlineExceeded) && w.completed.Load() != completedBefore {
+	waiting, cancel := w.untilStopped(ctx)
+	defer cancel()
+	ahead, err := w.queue.Acquire(waiting, t)
+	switch {
+	case err != nil && ctx.Err() == nil:
+		return 0, context.DeadlineExceeded
+	case errors.Is(err, context.DeadlineExceeded) && w.completed.Load() != completedBefore:
 		return 0, errQueueFull
 	}
 	return ahead, err
@@ -128,10 +164,12 @@ func (w *window) abandon(a admission) {
 
 // leave is for a write that has been applied.
 func (w *window) leave(a admission) {
+	now := time.Now()
+	w.completedAt.Store(int64(now.Sub(w.start))) // before the next write is admitted, and calls timeLeft
 	hadWaiters := w.queue.Release(a.Ticket)
 	w.completed.Add(a.Size)
 	if w.mu.TryLock() { // a sample is enough
-		w.adapt(a, hadWaiters)
+		w.adapt(a, now, hadWaiters)
 		w.mu.Unlock()
 	}
 }
@@ -147,8 +185,7 @@ func (w *window) floor() int64 {
 	return windowMin
 }
 
-func (w *window) adapt(a admission, hadWaiters bool) {
-	now := time.Now()
+func (w *window) adapt(a admission, now time.Time, hadWaiters bool) {
 	latency := now.Sub(a.at)
 	// If even the smallest windows come near the target, the target is too low, as on a WAN after a start under load.
 	isTooLow := w.bytes < w.floor()*3/2 && latency > w.target()/2

@@ -37,10 +37,12 @@ func (l *simulatedLog) write(ctx context.Context, w *window, account *memory.Acc
 	return nil
 }
 
+const testTimeout = 7 * time.Second
+
 func newTestWindow() (w *window, open func(*fair.Ledger) *memory.Account) {
 	budget := &memory.Budget{}
 	budget.SetCapacity(1 << 30)
-	return newWindow(budget), func(client *fair.Ledger) *memory.Account {
+	return newWindow(budget, testTimeout), func(client *fair.Ledger) *memory.Account {
 		a := &memory.Account{}
 		a.Open(budget, client)
 		return a
