@@ -155,7 +155,8 @@ func (k *monitor) stopIfDiskFull(ctx context.Context) bool {
 	if k.disk.fullSince.IsZero() {
 		k.disk.fullSince = time.Now()
 	}
-	if time.Since(k.disk.fullSince) < fullFor || !k.catchUp(ctx) || !k.surveyVoters(ctx).hasQuorum() {
+	if time.Since(k.disk.fullSince) < fullFor || !k.catchUp(ctx) ||
+		!k.surveyVoters(ctx, k.Disk.Status().Free).hasQuorum() {
 		return false
 	}
 	if !k.View.Learner() {

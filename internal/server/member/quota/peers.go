@@ -71,7 +71,7 @@ func (s survey) hasQuorum() bool     { return len(s.withSpace) >= s.quorum }
 func (s survey) mayHaveQuorum() bool { return s.others-s.short >= s.quorum }
 
 // surveyVoters asks the other voters, until a quorum has space or all have responded.
-func (k *monitor) surveyVoters(ctx context.Context) (s survey) {
+func (k *monitor) surveyVoters(ctx context.Context, freeBefore int64) (s survey) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	st, connections := k.Node.Status(), k.Node.Connections()
@@ -97,16 +97,29 @@ func (k *monitor) surveyVoters(ctx context.Context) (s survey) {
 			}()
 		}
 	}
-	for s.quorum = voters/2 + 1; asked > 0 && !s.hasQuorum(); asked-- {
-		switch r := <-responses; {
-		case r.err != nil:
-		case r.space.IsShort:
-			s.short++
-		default:
-			s.withSpace = append(s.withSpace, r.id)
+	tick := time.NewTicker(quotaCheckInterval)
+	defer tick.Stop()
+	for s.quorum = voters/2 + 1; asked > 0 && !s.hasQuorum(); {
+		select {
+		case r := <-responses:
+			asked--
+			if r.err == nil && r.space.IsShort {
+				s.short++
+			} else if r.err == nil {
+				s.withSpace = append(s.withSpace, r.id)
+			}
+		case <-tick.C: // writes go on while a frozen voter is awaited, and could fill the disk before the alarm
+			if !k.isNeeded.Load() && usesReserve(freeBefore, k.Disk.Refresh()) {
+				return s
+			}
 		}
 	}
 	return s
+}
+
+// usesReserve reports whether a disk has lost more free space than a wait for other voters may cost.
+func usesReserve(freeBefore int64, disk resources.DiskStatus) bool {
+	return freeBefore-disk.Free > disk.Reserve()/8
 }
 
 // checkPeers decides whether the quorum needs this member's disk, while that lacks space.
@@ -114,13 +127,13 @@ func (k *monitor) checkPeers(ctx context.Context) {
 	disk := k.Disk.Status()
 	k.disk.peers = survey{}
 	if !disk.IsAmple() {
-		k.disk.peers = k.surveyVoters(ctx)
+		k.disk.peers = k.surveyVoters(ctx, disk.Free)
 	}
 	isNeeded := false
 	if disk.IsAmple() || k.disk.peers.hasQuorum() || k.View.Learner() {
 		k.disk.silentSince = time.Time{}
 	} else {
-		isNeeded = !k.disk.peers.mayHaveQuorum() || !k.mayAwaitPeers(disk)
+		isNeeded = !k.disk.peers.mayHaveQuorum() || !k.mayAwaitPeers(disk.Free)
 	}
 	k.isNeeded.Store(isNeeded)
 	if disk.IsInsufficient() && k.disk.peers.hasQuorum() && !k.disk.loggedSpare {
@@ -132,10 +145,10 @@ func (k *monitor) checkPeers(ctx context.Context) {
 
 // mayAwaitPeers reports whether voters that have not responded still count. Otherwise one late response, or a start of
 // the whole cluster, would stop all writes for recoveredFor. The wait must not use up the reserve.
-func (k *monitor) mayAwaitPeers(disk resources.DiskStatus) bool {
+func (k *monitor) mayAwaitPeers(freeBefore int64) bool {
 	if k.disk.silentSince.IsZero() {
-		k.disk.silentSince, k.disk.freeAtSilence = time.Now(), disk.Free
+		k.disk.silentSince, k.disk.freeAtSilence = time.Now(), freeBefore
 	}
-	isUsingReserve := disk.IsFull() || k.disk.freeAtSilence-disk.Free > disk.Reserve()/8
-	return time.Since(k.disk.silentSince) < k.Timeout && !isUsingReserve
+	disk := k.Disk.Status()
+	return time.Since(k.disk.silentSince) < k.Timeout && !disk.IsFull() && !usesReserve(k.disk.freeAtSilence, disk)
 }

@@ -167,6 +167,19 @@ func TestAlarmFollowsThePeers(t *testing.T) {
 	})
 }
 
+// TestFrozenVoterCostsNoReserve: the alarm does not wait for the timeout of a query while writes fill the disk.
+func TestFrozenVoterCostsNoReserve(t *testing.T) {
+	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
+		q.setPeers(hasSpace, hasSpace)
+		f.free.Store(fakeReserve / 2)
+		q.mustBe(time.Minute)
+		q.setPeers(hasSpace, isFrozen)
+		q.mustBe(quotaCheckInterval)
+		f.free.Add(-fakeReserve/8 - 1)
+		q.mustBe(2*quotaCheckInterval, 1)
+	})
+}
+
 // TestQuotaOfAnUnneededVoter: the quota's alarm does not depend on the other members.
 func TestQuotaOfAnUnneededVoter(t *testing.T) {
 	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
