@@ -149,8 +149,8 @@ groups:
           summary: A member has less free disk space than it needs.
           description: >-
             Cluster {{ $labels.job }}: {{ $labels.instance }} has {{ $value | humanize1024 }}B free, so it will
-            suspend itself, or stop all writes if the quorum needs it. Grow the disk, or take a backup, delete keys and
-            compact. The member recovers by itself.
+            suspend itself, or stop all writes if the quorum needs it. Free or grow the disk, and the member recovers by
+            itself. Until it is suspended, you can also take a backup, delete keys and compact.
       - alert: BalsaInodesLow
         expr: |
           balsa_disk_free_inodes < clamp_max(balsa_disk_inodes / 10, 100000)

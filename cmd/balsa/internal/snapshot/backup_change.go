@@ -24,7 +24,10 @@ func backupNowCommand(a *cli.App) *cobra.Command {
 		Short: "Take a full backup, and wait for it",
 		Long: `Have the leader take a full backup into the archive of --backup-url. It has every
 write that was acknowledged before the command. The command fails if the backup
-does, or if a restore would take another history.`,
+does, or if a restore would take another history.
+
+If the archive has lost all backups of the cluster, this starts again in it. So
+check first that its volume is mounted.`,
 		Args: cli.ArgCount(0, 0, "backup now [flags]"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("command-timeout") {
