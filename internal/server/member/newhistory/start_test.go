@@ -1,0 +1,92 @@
+package newhistory
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/vfs/memfs"
+)
+
+// fixedMember applies nothing, and records the proposals.
+type fixedMember struct {
+	revision        int64
+	history         kv.History
+	raftErr, cmdErr error
+	proposed        []kv.NewHistoryRequest
+}
+
+func (m *fixedMember) Revision() (current, compacted int64) { return m.revision, 1 }
+func (m *fixedMember) History() kv.History                  { return m.history }
+
+func (m *fixedMember) Propose(_ context.Context, c kv.Command) (node.Result[kv.Response], error) {
+	m.proposed = append(m.proposed, *c.NewHistory)
+	return node.Result[kv.Response]{Value: kv.Response{Err: m.cmdErr}}, m.raftErr
+}
+
+// starter returns that of cluster 8.
+func (m *fixedMember) starter(t *testing.T, forced datadir.Forced) *Starter {
+	files := memfs.New()
+	if err := errors.Join(files.MkdirAll("member"), forced.Write(files, "member")); err != nil {
+		t.Fatal(err)
+	}
+	return New(Config{
+		Logger: slog.New(slog.DiscardHandler), Cluster: 8, Forced: forced, FS: files, Dir: "member", Node: m, Store: m,
+	})
+}
+
+func TestRequest(t *testing.T) {
+	const source, bumped = 1000, 1000 + revclock.Margin
+	for name, test := range map[string]struct {
+		history    kv.History
+		forced     datadir.Forced
+		source     int64 // zero if no history is due
+		endsLeases bool
+	}{
+		"an earlier restore":               {history: kv.History{Cluster: 8}},
+		"a member of a restored cluster":   {history: kv.History{Cluster: 7}},
+		"forced, and started by a peer":    {history: kv.History{Cluster: 8}, forced: datadir.Forced{From: 7}},
+		"forced after an earlier restore":  {kv.History{Cluster: 7}, datadir.Forced{From: 7}, bumped, true},
+		"restored with a bump":             {history: kv.History{DueFrom: source}, source: source},
+		"restored, and a force has failed": {kv.History{DueFrom: source}, datadir.Forced{From: 8}, source, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			time.Sleep(time.Until(time.Date(2026, time.January, 1, 1, 0, 0, 0, time.UTC))) // between source and bumped
+			m := &fixedMember{revision: bumped, history: test.history}
+			if err := m.starter(t, test.forced).Start(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			first, _ := revclock.First(time.Now(), test.source, bumped)
+			want := kv.NewHistoryRequest{Cluster: 8, Revision: first, EndLeases: test.endsLeases}
+			if len(m.proposed) != int(min(test.source, 1)) || test.source != 0 && m.proposed[0] != want {
+				t.Errorf("%s: it has proposed %+v", name, m.proposed)
+			}
+		})
+	}
+}
+
+// TestFailedStartKeepsTheRecord: without it, the next start would continue the old history.
+func TestFailedStartKeepsTheRecord(t *testing.T) {
+	failure, forced := errors.New("failed"), datadir.Forced{From: 7}
+	for _, m := range []*fixedMember{{raftErr: failure}, {cmdErr: failure}} {
+		s := m.starter(t, forced)
+		err := s.Start(t.Context())
+		if left, _ := datadir.ReadForced(s.FS, s.Dir); !errors.Is(err, failure) || left != forced || !s.IsDue() {
+			t.Errorf("got %v, and the record %+v", err, left)
+		}
+	}
+}
+
+func TestNilStarter(t *testing.T) {
+	var s *Starter
+	if err := s.Start(t.Context()); err != nil || s.IsDue() {
+		t.Errorf("got %v; a history is due: %t", err, s.IsDue())
+	}
+}
