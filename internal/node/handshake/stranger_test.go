@@ -1,0 +1,48 @@
+package handshake
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/balsa-raft/balsa/internal/network/transport"
+)
+
+// meet vets the peer, whose address has a server with or without a member's key.
+func (p *pair) meet(hasKey bool) error {
+	isMember := func() bool { return hasKey }
+	return p.guard.Vet(transport.Meeting{Peer: 2, Called: p.has("called"), Ask: p.ask, IsMember: isMember})
+}
+
+// TestOnlyAMemberStopsAMember: a server without a key gives the same responses as one that would.
+func TestOnlyAMemberStopsAMember(t *testing.T) {
+	for _, test := range [][3]string{
+		{"alone called", "a", "xb"},
+		{"", "a0c", "xby"},
+		{"leader", "a0c", "-by"},
+		{"rejected", "abc", "xbc"},
+		{"called leader", "a-cd", "xbyz"},
+		{"called empty initial", "0-00", "xbyz"},
+		{"called empty initial", "0-00", "-b--x"},
+	} {
+		member, stranger := newPair(test[0], test[1], test[2]), newPair(test[0], test[1], test[2])
+		memberErr, strangerErr := member.meet(true), stranger.meet(false)
+		if member.stoppedAs == "" || stranger.stoppedAs != "" || stranger.guard.isLost.Load() {
+			t.Errorf("%q: beside a member%s; beside a stranger%s", test, member.stoppedAs, stranger.stoppedAs)
+		}
+		if errors.Is(memberErr, transport.ErrRejected) && !errors.Is(strangerErr, transport.ErrRejected) {
+			t.Errorf("%q: a member is rejected, and a stranger gets %v", test, strangerErr)
+		}
+	}
+}
+
+// TestStrangerVerifiesNoVoter: otherwise the survivor of an earlier bootstrap would no longer stop this member.
+func TestStrangerVerifiesNoVoter(t *testing.T) {
+	for hasKey, want := range map[bool]string{true: "connects", false: "rejects, stops as a duplicate"} {
+		p := newPair("", "a0c", "000")
+		if err := p.meet(hasKey); err != nil {
+			t.Error(err)
+		}
+		p.theirs = membership(9, "xby")
+		p.expect(t, want)
+	}
+}
