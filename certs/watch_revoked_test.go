@@ -1,0 +1,67 @@
+package certs
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/base/certwatch"
+)
+
+// TestRevocationWithEachSetting: it closes the connection, also one that is opened after all others were closed.
+func TestRevocationWithEachSetting(t *testing.T) {
+	for name, test := range map[string]struct {
+		config Config
+		hosts  []string
+	}{
+		"a client's certificate": {},
+		"any issuer":             {config: Config{TrustAnybody: true}},
+		"a member's":             {config: Config{Members: true}, hosts: []string{"127.0.0.1"}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d, ca := newCertDir(t), newTestCA(t)
+			d.writePair("a", issue(t, ca, "one"))
+			d.write("ca.crt", ca.Cert)
+			d.write("crl", crlOf(t, ca))
+			test.config.CRL = d.path("crl")
+			f := d.load(test.config)
+			f.now, f.lastCheck = time.Now, time.Now()
+			var revoked []PEM
+			for range 2 {
+				peer, err := ca.Issue(Request{CommonName: "peer", Hosts: test.hosts, Valid: time.Hour})
+				if err != nil {
+					t.Fatal(err)
+				}
+				first := connect(t, f, peer, false, certwatch.CloseExpired)
+				second := connect(t, f, peer, false, certwatch.KeepExpired)
+				if !first.isOpen() || !second.isOpen() {
+					t.Errorf("%s: a valid connection was closed\n%s", name, &d.log)
+				}
+				revoked = append(revoked, peer)
+				if d.write("crl", crlOf(t, ca, revoked...)); first.isOpen() || second.isOpen() {
+					t.Errorf("%s: a revoked connection is open", name)
+				}
+			}
+		})
+	}
+}
+
+// TestExpiryWithoutAReload: no file changes when a certificate expires.
+func TestExpiryWithoutAReload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, ca := newCertDir(t), newTestCA(t)
+		d.writePair("a", issue(t, ca, "one"))
+		d.write("ca.crt", ca.Cert)
+		f := d.load(Config{})
+		f.now, f.lastCheck = time.Now, time.Now()
+		peer, err := ca.Issue(Request{CommonName: "peer", Valid: time.Minute})
+		if err != nil {
+			t.Fatal(err)
+		}
+		client := connect(t, f, peer, false, certwatch.CloseExpired)
+		wasOpen := client.isOpen()
+		if time.Sleep(time.Minute); !wasOpen || client.isOpen() {
+			t.Errorf("open before it has expired: %t, and after: %t", wasOpen, client.isOpen())
+		}
+	})
+}
