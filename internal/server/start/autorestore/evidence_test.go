@@ -1,0 +1,79 @@
+package autorestore
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/storemachine"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport/memnet"
+	"github.com/balsa-raft/balsa/vfs/memfs"
+)
+
+func TestArchiveWithABackupIsNotEmpty(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		a := &node.Archive{Store: node.DirStore(dir)}
+		n, err := node.Open(t.Context(), node.Config{
+			ID: 1, Members: []node.Member{{ID: 1, Address: "a:1"}}, Dir: "data", FS: memfs.New(), Archive: a,
+			Network: memnet.New().Host("a"), Logger: slog.New(slog.DiscardHandler),
+		}, storemachine.InMemory(kv.New()))
+		check(t, err)
+		defer n.Close()
+		time.Sleep(10 * time.Second)
+	})
+	a := &node.Archive{Store: node.DirStore(dir)}
+	if err := CheckEmpty(t.Context(), a, "/backups"); err == nil || !strings.Contains(err.Error(), "has history") {
+		t.Errorf("got %v", err)
+	}
+}
+
+// TestWhoConfirmsAnEmptyArchive: the server at the address of member 2 responds as an empty one.
+func TestWhoConfirmsAnEmptyArchive(t *testing.T) {
+	for name, test := range map[string]struct {
+		member  raft.NodeID // zero if it is down
+		archive peerquery.ArchiveState
+		want    bool
+	}{
+		"the member":          {2, peerquery.ArchiveEmpty, true},
+		"another member":      {3, peerquery.ArchiveEmpty, false},
+		"this member":         {1, peerquery.ArchiveEmpty, false},
+		"it sees a backup":    {2, peerquery.ArchiveHasBackup, false},
+		"it has not read any": {2, 0, false},
+		"nobody":              {},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			network := memnet.New()
+			l, err := network.Host("b").Listen(t.Context(), "tcp", "b:1")
+			check(t, err)
+			defer l.Close()
+			if test.member == 0 {
+				l.Close()
+			}
+			go func() {
+				if conn, err := l.Accept(); err == nil {
+					h, _ := wire.ReadHello(conn)
+					state := peerquery.Restore{Member: test.member, Archive: test.archive}
+					peerquery.ServeRestore(conn, h.Address, state)
+					conn.Close()
+				}
+			}()
+			r := &restorer{waiter: newWaiter(t), log: slog.New(slog.DiscardHandler)}
+			defer r.waiter.ClosePeers()
+			r.Settings, r.Env.Network = settings.Settings{}.WithDefaults(), network.Host("a")
+			r.self = node.Config{ID: 1, Members: []node.Member{{ID: 1, Address: "a:1"}, {ID: 2, Address: "b:1"}}}
+			peers := r.queryAll(t.Context())
+			if got := r.isEmptyForAll(peers); got != test.want || peers[0].mayHaveData() == (test.member == 2) {
+				t.Errorf("%s: got %t, for %+v", name, got, peers)
+			}
+		})
+	}
+}
