@@ -238,7 +238,11 @@ func streamCharged(
 	if err := c.startStream(method); err != nil {
 		return nil, err
 	}
-	return open(ctx, d, conn, method, append(options, grpc.ForceCodecV2(&httpCodec{httpCall: c, streams: true}))...)
+	s, err := open(ctx, d, conn, method, append(options, grpc.ForceCodecV2(&httpCodec{httpCall: c, streams: true}))...)
+	if err != nil {
+		return nil, err
+	}
+	return cancelableStream{s, ctx}, nil
 }
 
 // startStream moves the fixed cost of a long-running call out of the budget for short calls.
