@@ -69,3 +69,6 @@ func (p FakePeer) FindID(id raft.NodeID) peerquery.Lookup {
 func (p FakePeer) DoubtsBootstrap() bool                         { return p.Doubts }
 func (p FakePeer) FindAddress(string) peerquery.Lookup           { return peerquery.Lookup{Version: p.Index} }
 func (FakePeer) Replace(peerquery.Replace) peerquery.Replacement { return peerquery.Replacement{} }
+
+// SessionSupport confirms nothing. A member asks for it in any test that runs for sessionCheckInterval.
+func (FakePeer) SessionSupport() peerquery.SessionSupport { return peerquery.SessionSupport{} }
