@@ -1,13 +1,18 @@
 package host
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/host/session"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
+
+var firstKey = session.Key{Session: firstCommand.Session, Serial: 1, Index: 3}
 
 // recordOf returns the record of a response at an index.
 func recordOf(i raft.Index, response string) []byte {
@@ -27,7 +32,7 @@ func lookingUp(t *testing.T) (*member, *Proposal) {
 
 // TestWhichReplyEndsALookup: any other would give the client another command's result, or lose its own too early.
 func TestWhichReplyEndsALookup(t *testing.T) {
-	key := session.Key{Session: firstCommand.Session, Serial: 1, Index: 3}
+	key := firstKey
 	for name, test := range map[string]struct {
 		from     raft.NodeID
 		key      session.Key
@@ -172,15 +177,139 @@ func TestStoredResultsOutlastTheirSnapshot(t *testing.T) {
 	}
 }
 
+// markForked makes it seem that a peer has committed other commands than this member.
+func (m *member) markForked(peer raft.NodeID) {
+	m.c.t.Helper()
+	prints := m.host.Stamps().Fingerprints()
+	for i := range prints {
+		if prints[i].Sum >= lineage.SumCommand {
+			prints[i].Sum ^= 1
+		}
+	}
+	if m.host.Stamps().Compare(peer, prints); !m.group.onShard().history.IsForkedFrom(peer) {
+		m.c.t.Fatalf("n%d has not forked: this proves nothing", peer)
+	}
+}
+
 // TestReplyOfAnotherHistory: it has other responses at the same indexes.
 func TestReplyOfAnotherHistory(t *testing.T) {
-	m, p := lookingUp(t)
-	other := newCluster(t, 3).startAll()
-	other.fill(other.elect(1), 0, 5)
-	m.host.Stamps().Compare(3, other.member(1).host.Stamps().Fingerprints())
-	reply := session.Message{Key: session.Key{Session: firstCommand.Session, Serial: 1, Index: 3}, IsReply: true}
-	reply.Response, _ = session.DecodeRecord(recordOf(3, "sent"))
-	m.receive(3, raft.Digests{Group: testGroup, Report: reply.Encode()})
-	m.c.settle()
-	expect(t, "the retry", m.reply(p), "waits")
+	for forked, want := range map[raft.NodeID]string{3: "waits", 2: "applied at 3: sent"} {
+		m, p := lookingUp(t)
+		m.markForked(forked)
+		reply := session.Message{Key: firstKey, IsReply: true}
+		reply.Response, _ = session.DecodeRecord(recordOf(3, "sent"))
+		m.receive(3, raft.Digests{Group: testGroup, Report: reply.Encode()})
+		m.work()
+		expect(t, "the retry", m.reply(p), want)
+	}
+}
+
+// TestWhichQueryGetsAReply: a member that declines is not asked again, so one that may yet get the response is silent.
+func TestWhichQueryGetsAReply(t *testing.T) {
+	const silent, declines, found = "silent", "declines", "a was number 1"
+	for name, test := range map[string]struct {
+		from raft.NodeID
+		key  session.Key
+		edit func(*member)
+		want string
+	}{
+		"a member's":          {2, firstKey, nil, found},
+		"a stranger's":        {9, firstKey, nil, silent},
+		"another history's":   {2, firstKey, func(m *member) { m.markForked(2) }, silent},
+		"for another session": {2, session.Key{Session: 1, Serial: 1, Index: 3}, nil, declines},
+		"for another serial":  {2, session.Key{Session: 2, Serial: 2, Index: 3}, nil, declines},
+		"for an older entry":  {2, session.Key{Session: 2, Serial: 1, Index: 2}, nil, declines},
+		"for a later entry":   {2, session.Key{Session: 2, Serial: 2, Index: 4}, nil, silent},
+		"during the replay":   {2, firstKey, func(m *member) { m.group.onApplier().resumeIndex = 4 }, silent},
+		"after the replay":    {2, firstKey, func(m *member) { m.group.onApplier().resumeIndex = 3 }, found},
+		"it is only in the file": {2, firstKey, func(m *member) {
+			m.stopCleanly()
+			m.start()
+			m.c.pass(100)
+			g := m.group.onApplier() // as after a snapshot that lacks it
+			g.sessions.Find(firstKey).Lose()
+			g.results.isDue = true
+		}, found},
+		"without a state": {2, firstKey, func(m *member) { m.group.recovery.stateLost.Store(true) }, silent},
+	} {
+		m := clusterWithResult(t, 3).member(1)
+		if test.edit != nil {
+			test.edit(m)
+		}
+		m.receive(test.from, raft.Digests{Group: testGroup, Report: session.Message{Key: test.key}.Encode()})
+		m.work()
+		got := silent
+		for _, sent := range take[raft.Digests](m.c, test.from) {
+			reply, _ := session.DecodeMessage(sent.message(t).(raft.Digests).Report)
+			if !reply.IsReply || reply.Key != test.key {
+				t.Fatalf("%s: the reply is %+v", name, reply)
+			}
+			response, _ := reply.Response.Stored()
+			got = cmp.Or(string(response), declines)
+		}
+		expect(t, name, got, test.want)
+		expect(t, name+": the queued bytes", m.group.lookups.queuedBytes.Load(), 0)
+	}
+}
+
+// clusterWithResults is clusterWithResult with the serials 1 to n, all of which are still wanted.
+func clusterWithResults(t *testing.T, n uint64) *cluster {
+	c := clusterWithResult(t, 3)
+	for serial := uint64(2); serial <= n; serial++ {
+		c.member(1).run(of(2, serial, 1), "a")
+	}
+	c.pass(5)
+	return c
+}
+
+func resultOf(serial uint64) string {
+	return fmt.Sprintf("applied at %d: a was number %d", serial+2, serial)
+}
+
+// TestConcurrentLookups: each retry gets the outcome of its own command, also if several wait for the same one.
+func TestConcurrentLookups(t *testing.T) {
+	for _, returns := range []bool{true, false} {
+		c := clusterWithResults(t, 3)
+		c.member(3).stopCleanly()
+		c.crashAndStart(1, 2)
+		m, serials := c.elect(1), []uint64{3, 2, 1, 2, 3, 3}
+		var retries []*Proposal
+		for _, serial := range serials {
+			retries = append(retries, m.try(of(2, serial, 1), "a"))
+		}
+		c.settle()
+		m.group.Abandon(retries[0])
+		if returns {
+			c.member(3).start()
+		}
+		c.pass(100)
+		for i, serial := range serials[1:] {
+			want := resultOf(serial)
+			if !returns {
+				want = fmt.Sprint("response lost, applied at ", serial+2)
+			}
+			expect(t, "a retry", m.reply(retries[i+1]), want)
+		}
+	}
+}
+
+// TestWholeBacklogIsRecovered: more results are lost than are looked up at once, and then their other copies go.
+func TestWholeBacklogIsRecovered(t *testing.T) {
+	const n = backgroundLookupsMax + 3
+	c := clusterWithResults(t, n)
+	c.crashAndStart(2)
+	c.pass(4) // less than the time between two rounds
+	c.crashAndStart(1, 3)
+	m := c.elect(2)
+	for serial := uint64(1); serial <= n; serial++ {
+		expect(t, "a retry", m.run(of(2, serial, 1), "a"), resultOf(serial))
+	}
+}
+
+// TestOutdatedBacklog: a response may be released, or recovered, before its lookup starts.
+func TestOutdatedBacklog(t *testing.T) {
+	g := clusterWithResult(t, 3).member(1).group.onApplier()
+	g.results.backlog = []session.Key{{Session: 9, Serial: 1, Index: 3}, firstKey}
+	g.continueBacklog()
+	expect(t, "lookups", g.shared.lookups.isActive.Load(), false)
 }

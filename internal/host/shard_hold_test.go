@@ -115,3 +115,35 @@ func TestHeldMemberThatHasLostItsDirectory(t *testing.T) {
 		t.Errorf("got %+v", s)
 	}
 }
+
+// TestWhichMessageReachesAHeldCore: the one that ends the hold does. No earlier one may take effect later.
+func TestWhichMessageReachesAHeldCore(t *testing.T) {
+	for name, test := range map[string]struct {
+		hold bootstrapHold
+		want raft.Term
+	}{
+		"the hold stays":       {bootstrapHold{false, errHeld}, 0},
+		"it yields to the log": {bootstrapHold{true, errHeld}, 7},
+		"its cause is gone":    {bootstrapHold{}, 7},
+	} {
+		m, hold := newCluster(t, 3).member(1), &bootstrapHold{cause: errHeld}
+		m.startHeld(hold)
+		*hold = test.hold
+		m.receive(2, raft.AppendEntries{Term: 7, LeaderID: 2})
+		m.work()
+		hold.cause = nil
+		m.tick()
+		m.work()
+		expect(t, name+": the term", m.term(), test.want)
+		expect(t, name+": the hold", m.group.Status().Hold, nil)
+	}
+}
+
+// TestJoinerIsNotHeld: it cannot bootstrap, and must accept the leader's log.
+func TestJoinerIsNotHeld(t *testing.T) {
+	c := newCluster(t, 3)
+	c.raft.Configuration = raft.Configuration{}
+	m := c.member(1)
+	m.startHeld(&bootstrapHold{cause: errHeld})
+	expect(t, "the hold", m.group.Status().Hold, nil)
+}
