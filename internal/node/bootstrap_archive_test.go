@@ -136,3 +136,39 @@ func TestArchiveHoldsOnlyItsGroup(t *testing.T) {
 		run(map[GroupID]error{7: errArchiveUnreadable, 8: nil})
 	})
 }
+
+// TestWhichHoldYieldsToALog: backups may be those of the running group. But a log does not show that this member has
+// never voted, so the wait for the other initial members goes on.
+func TestWhichHoldYieldsToALog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := soleConfig()
+		c.Members = append(c.Members, Member{ID: 2, Address: "b:1"})
+		n, err := Open(t.Context(), c, NewStateMachine(echoMachine{}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Close()
+		time.Sleep(archiveCheckInterval)
+		if yields, cause := n.holdBootstrap(n.number); yields || cause == nil || n.group.Status().Hold == nil {
+			t.Errorf("without its peer: it yields: %t, and waits because of %v", yields, cause)
+		}
+	})
+	synctest.Test(t, func(t *testing.T) {
+		c := soleConfig()
+		h, err := OpenHost(t.Context(), c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer h.Close()
+		a, _ := archiveIn(archive.GroupPrefix(7))
+		config := GroupConfig{ID: 7, Members: c.Members, Archive: a}
+		n, err := StartGroup(t.Context(), h, config, NewStateMachine(echoMachine{}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(archiveCheckInterval)
+		if yields, cause := n.holdBootstrap(n.number); !yields || cause != errGroupHasBackups {
+			t.Errorf("beside backups: it yields: %t, and waits because of %v", yields, cause)
+		}
+	})
+}
