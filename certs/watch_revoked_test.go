@@ -1,6 +1,9 @@
 package certs
 
 import (
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -64,4 +67,29 @@ func TestExpiryWithoutAReload(t *testing.T) {
 			t.Errorf("open before it has expired: %t, and after: %t", wasOpen, client.isOpen())
 		}
 	})
+}
+
+// TestCARestrictedToClients: after the reload, the certificates that it has issued are no longer those of members.
+func TestCARestrictedToClients(t *testing.T) {
+	for _, needsMembers := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			d, ca := newCertDir(t), newTestCA(t)
+			d.writePair("a", issue(t, ca, "one"))
+			d.write("ca.crt", ca.Cert)
+			f := d.load(Config{Members: needsMembers})
+			f.now, f.lastCheck = time.Now, time.Now()
+			peer := connect(t, f, issue(t, ca, "peer"), false, certwatch.KeepExpired)
+			wasOpen := peer.isOpen()
+			restricted := *ca.cert
+			restricted.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+			der, err := x509.CreateCertificate(rand.Reader, &restricted, &restricted, ca.cert.PublicKey, ca.key)
+			if err != nil {
+				t.Fatal(err)
+			}
+			d.write("ca.crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+			if isOpen := peer.isOpen(); !wasOpen || isOpen == needsMembers {
+				t.Errorf("Members is %t; open before: %t, and after: %t\n%s", needsMembers, wasOpen, isOpen, &d.log)
+			}
+		})
+	}
 }
