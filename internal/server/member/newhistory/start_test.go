@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
 	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -88,5 +92,39 @@ func TestNilStarter(t *testing.T) {
 	var s *Starter
 	if err := s.Start(t.Context()); err != nil || s.IsDue() {
 		t.Errorf("got %v; a history is due: %t", err, s.IsDue())
+	}
+}
+
+// TestWhenACopyBecomesTheOriginal: a recovery from the original keeps the leases, so it must have every write.
+func TestWhenACopyBecomesTheOriginal(t *testing.T) {
+	if runtime.GOOS != "linux" && runtime.GOOS != "darwin" {
+		t.Skip("no directory is known to be the original")
+	}
+	start := func(m *fixedMember, dir string) datadir.Provenance {
+		s := New(Config{Logger: slog.New(slog.DiscardHandler), Cluster: 8, FS: vfs.OS(), Dir: dir, Node: m, Store: m})
+		if err := s.Start(t.Context()); !errors.Is(err, m.raftErr) {
+			t.Fatal(err)
+		}
+		return datadir.ProvenanceOf(s.FS, dir)
+	}
+	original := t.TempDir()
+	if _, err := datadir.NextEpoch(vfs.OS(), original, 1); err != nil {
+		t.Fatal(err)
+	}
+	if got := start(&fixedMember{}, original); got != datadir.IsOriginal {
+		t.Fatalf("after its first start, the provenance is %d", got)
+	}
+	due := kv.History{DueFrom: 5}
+	for m, want := range map[*fixedMember]datadir.Provenance{
+		{}: datadir.IsOriginal, {history: due}: datadir.IsOriginal,
+		{history: due, raftErr: errors.New("failed")}: datadir.IsCopy,
+	} {
+		copied := filepath.Join(t.TempDir(), "copy")
+		if err := os.CopyFS(copied, os.DirFS(original)); err != nil {
+			t.Fatal(err)
+		}
+		if got := start(m, copied); got != want {
+			t.Errorf("%+v: the provenance is %d, want %d", m, got, want)
+		}
 	}
 }
