@@ -55,3 +55,30 @@ func TestWithoutTheClock(t *testing.T) {
 		}
 	}
 }
+
+func TestCovers(t *testing.T) {
+	last := epoch.Add(FloorMax / perMillisecond * time.Millisecond)
+	for _, test := range []struct {
+		now      time.Time
+		revision int64
+		want     bool
+	}{
+		{epoch.Add(time.Second), 99_999, true},
+		{epoch.Add(time.Second), 100_000, false}, // a client may have seen that one
+		{epoch.Add(-time.Second), 1, false},
+		{last, 1, true},
+		{last.Add(time.Millisecond), 1, false},
+	} {
+		if Covers(test.now, test.revision) != test.want {
+			t.Errorf("%+v: got %t", test, !test.want)
+		}
+	}
+}
+
+// TestFloorBelowTheSource: a revision that the source has used must not be used again.
+func TestFloorBelowTheSource(t *testing.T) {
+	source := at(today) + 5*Margin
+	if first, isSure := First(today, source, 1); isSure || first < source+Margin {
+		t.Errorf("got %d (sure: %v)", first, isSure)
+	}
+}
