@@ -9,6 +9,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"golang.org/x/crypto/bcrypt"
+
+	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
 // TestStoredHashIsTooCostly: a check that would take days does not start, unless the server's own cost is as high.
@@ -79,4 +82,100 @@ func TestUsersOfOneAddressTakeTurns(t *testing.T) {
 			t.Errorf("bob was number %d of %d", at, len(order))
 		}
 	})
+}
+
+func hashOf(t *testing.T, password string) []byte {
+	t.Helper()
+	hash, err := NewPasswords(bcrypt.MinCost).Hash(t.Context(), password)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return hash
+}
+
+// TestWhichLoginSucceeds: ann has logged in with the password "old" before, so that one is cached.
+func TestWhichLoginSucceeds(t *testing.T) {
+	old, changed, empty := hashOf(t, "old"), hashOf(t, "new"), hashOf(t, "")
+	verified := func(hash []byte, isFromMember bool) context.Context {
+		return withOrigin(t.Context(), rpcinfo.Origin{PasswordHash: hash}, isFromMember)
+	}
+	direct := t.Context()
+	for name, test := range map[string]struct {
+		ctx               context.Context
+		hash              []byte
+		password          string
+		succeeds, isKnown bool
+	}{
+		"again":                         {direct, old, "old", true, true},
+		"a wrong password":              {direct, old, "new", false, false},
+		"the password before a change":  {direct, changed, "old", false, false},
+		"the password after a change":   {direct, changed, "new", true, true},
+		"a deleted user":                {direct, nil, "old", false, false},
+		"a user without a password":     {direct, []byte{}, "old", false, false},
+		"an invalid hash":               {direct, []byte("old"), "old", false, false},
+		"the empty password":            {direct, empty, "", false, false},
+		"zero bytes":                    {direct, empty, "\x00\x00", false, false},
+		"a member has verified it":      {verified(changed, true), changed, "any", true, false},
+		"a client says so":              {verified(changed, false), changed, "any", false, false},
+		"verified before a change":      {verified(old, true), changed, "old", false, false},
+		"forwarded, for a deleted user": {verified(nil, true), nil, "old", false, false},
+		"forwarded, and empty":          {verified(empty, true), empty, "", false, false},
+	} {
+		p := NewPasswords(bcrypt.MinCost)
+		if err := p.Check(direct, "ann", old, "old"); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // a failure must not be cached as a success
+			err := p.Check(test.ctx, "ann", test.hash, test.password)
+			if test.succeeds && err != nil || !test.succeeds && err != auth.ErrAuthFailed {
+				t.Errorf("%s: got %v", name, err)
+			}
+		}
+		if p.IsKnown("ann", test.hash, test.password) != test.isKnown || p.IsKnown("bob", test.hash, test.password) {
+			t.Errorf("%s: the cache is %v", name, p.cache)
+		}
+	}
+}
+
+// TestDummyHashMatchesNoUser: even if a password were found for it.
+func TestDummyHashMatchesNoUser(t *testing.T) {
+	p := NewPasswords(bcrypt.MinCost)
+	checks := 0
+	p.dummyHash = func() []byte { checks++; return hashOf(t, "found") }
+	if err := p.Check(t.Context(), "nobody", nil, "found"); err != auth.ErrAuthFailed || checks != 1 {
+		t.Errorf("got %v after %d checks", err, checks)
+	}
+}
+
+func TestEmptyPasswordsAndHashes(t *testing.T) {
+	zeros := strings.Repeat("\x00", bcryptKeyBytes)
+	for password, want := range map[string]bool{
+		"": true, "\x00": true, zeros + "a": true, zeros[1:] + "a": false, "a": false, " ": false,
+	} {
+		if IsEmptyPassword(password) != want {
+			t.Errorf("%q is empty: %t", password, !want)
+		}
+	}
+	p := NewPasswords(bcrypt.MinCost)
+	for hash, want := range map[string]bool{
+		"": true, string(hashOf(t, "")): true, string(hashOf(t, "a")): false, "invalid": false,
+	} {
+		if got, err := p.IsEmptyHash(t.Context(), []byte(hash)); got != want || err != nil {
+			t.Errorf("%q: got %t, %v", hash, got, err)
+		}
+	}
+	left, cancel := context.WithCancel(t.Context())
+	cancel()
+	for cost, isRejected := range map[string]bool{"16": false, "17": true} {
+		_, err := p.IsEmptyHash(left, []byte("$2a$"+cost+"$"+strings.Repeat("a", 53)))
+		if err == nil || (err != rpctypes.ErrGRPCCanceled) != isRejected {
+			t.Errorf("with the cost %s: %v", cost, err)
+		}
+	}
+	if hash, err := p.Hash(left, "a"); err == nil {
+		t.Errorf("a canceled call has the hash %q", hash)
+	}
+	if hash, err := p.Hash(t.Context(), zeros+"a"); err == nil {
+		t.Errorf("a password that is too long has the hash %q", hash)
+	}
 }
