@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,6 +92,65 @@ func TestAccess(t *testing.T) {
 		h.ServeHTTP(w, r)
 		if got := w.Header().Get("Access-Control-Allow-Origin"); w.Code != test.code || got != test.allowed {
 			t.Errorf("%+v: %d %q", test, w.Code, got)
+		}
+	}
+}
+
+// TestWhichRequestIsServed: a status alone does not show that a rejected write has no effect.
+func TestWhichRequestIsServed(t *testing.T) {
+	const browser, foreign, listed = "User-Agent: Mozilla/5.0", "Origin: http://other", "Origin: http://ui"
+	policy := func(s settings.Settings) AccessPolicy { return NewAccessPolicy(&s) }
+	byDefault, all := policy(settings.Settings{}), []string{"*"}
+	onlyDB := policy(settings.Settings{HostWhitelist: []string{"db"}})
+	anyHost := policy(settings.Settings{HostWhitelist: []string{"db", "*"}})
+	forUI, forAll := policy(settings.Settings{CORS: []string{"http://ui"}}), policy(settings.Settings{CORS: all})
+	named := policy(settings.Settings{
+		AdvertiseClientURLs: []string{"http://a:1"}, ListenClients: []string{"b:1"}, ListenClientHTTP: []string{"c:1"},
+		ListenHTTP: []string{"d:1"},
+	})
+	for _, test := range []struct {
+		policy             AccessPolicy
+		line, header, want string
+	}{
+		{byDefault, "POST http://any/", "", "200 served same-origin"},
+		{byDefault, "GET http://any/", browser, "421"},
+		{byDefault, "GET https://any/", browser, "200 served same-origin"},
+		{byDefault, "POST http://localhost/", foreign, "403"},
+		{byDefault, "OPTIONS http://localhost/", foreign, "403"},
+		{byDefault, "GET http://localhost/v3", "Sec-Fetch-Site: cross-site|Sec-Fetch-Dest: document", "403"},
+		{byDefault, "GET http://localhost/", "Sec-Fetch-Site: cross-site|Sec-Fetch-Dest: document",
+			"200 served same-origin"},
+		{onlyDB, "POST http://any/", "", "421"},
+		{onlyDB, "POST https://any/", "", "200 served same-origin"},
+		{onlyDB, "GET http://db/", browser, "200 served same-origin"},
+		{onlyDB.OnlyForBrowsers(), "GET http://any/", "", "200 served same-origin"},
+		{onlyDB.OnlyForBrowsers(), "GET http://any/", browser, "421"},
+		{onlyDB.OnlyForBrowsers(), "GET http://db/", browser, "200 served same-origin"},
+		{anyHost, "POST http://any/", "", "200 served same-origin"},
+		{anyHost, "GET http://any/", browser, "421"},
+		{named, "GET http://a/", browser, "200 served same-origin"},
+		{named, "GET http://b/", browser, "200 served same-origin"},
+		{named, "GET http://c/", browser, "200 served same-origin"},
+		{named, "GET http://d/", browser, "200 served same-origin"},
+		{forUI, "POST http://localhost/", listed, "200 served http://ui Origin"},
+		{forUI, "OPTIONS http://localhost/", listed, "200 http://ui Origin"},
+		{forUI, "POST http://localhost/", foreign, "403"},
+		{forUI, "GET http://localhost/", "Referer: http://ui/page", "200 served"},
+		{forAll, "POST http://localhost/", foreign, "200 served *"},
+	} {
+		method, url, _ := strings.Cut(test.line, " ")
+		r, w := httptest.NewRequest(method, url, nil), httptest.NewRecorder()
+		for header := range strings.SplitSeq(test.header, "|") {
+			name, value, _ := strings.Cut(header, ": ")
+			r.Header.Set(name, value)
+		}
+		served := ""
+		serve := func(http.ResponseWriter, *http.Request) { served = "served" }
+		test.policy.Guard(http.HandlerFunc(serve)).ServeHTTP(w, r)
+		got := fmt.Sprintln(w.Code, served, w.Header().Get("Access-Control-Allow-Origin"), w.Header().Get("Vary"),
+			w.Header().Get("Cross-Origin-Resource-Policy"))
+		if got = strings.Join(strings.Fields(got), " "); got != test.want {
+			t.Errorf("%s with %s under %+v: got %q, want %q", test.line, test.header, test.policy, got, test.want)
 		}
 	}
 }
