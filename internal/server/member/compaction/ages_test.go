@@ -2,7 +2,9 @@ package compaction
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -57,4 +59,45 @@ func TestAgesSurviveRestarts(t *testing.T) {
 			t.Errorf("%s: compacted at %d within the hour, and then at %d", name, early, got)
 		}
 	}
+}
+
+// TestRestoredAges: no revision may seem older than it is, or the compaction would take history that was promised.
+func TestRestoredAges(t *testing.T) {
+	type ages = []datadir.RevisionAge
+	at := func(revision int64, minutes time.Duration) datadir.RevisionAge {
+		return datadir.RevisionAge{Revision: revision, Age: minutes * time.Minute}
+	}
+	stored := ages{at(3, 90), at(5, 40), at(7, 10)}
+	for name, test := range map[string]struct {
+		current, compacted int64
+		want               ages
+	}{
+		"all":              {7, -1, ages{at(3, 60), at(5, 40), at(7, 10)}},
+		"the last is lost": {6, -1, ages{at(3, 60), at(5, 40)}},
+		"all are lost":     {2, -1, nil},
+		"one is compacted": {7, 3, ages{at(5, 40), at(7, 10)}},
+		"all compacted":    {7, 7, nil},
+	} {
+		c := &compactor{period: time.Hour}
+		if c.restore(stored, test.current); !slices.Equal(c.ages(test.compacted), test.want) {
+			t.Errorf("%s: got %v", name, c.ages(test.compacted))
+		}
+	}
+}
+
+// TestStalledAgesFile: neither the compaction nor a shutdown waits for the disk.
+func TestStalledAgesFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &agesFile{next: make(chan []datadir.RevisionAge, 1), written: make(chan struct{})}
+		if f.save(nil); len(f.next) > 0 {
+			t.Error("an idle member writes")
+		}
+		for range 3 {
+			f.save([]datadir.RevisionAge{{Revision: 1}})
+		}
+		since := time.Now()
+		if f.close(); time.Since(since) != closeTimeout || len(f.next) != 1 {
+			t.Errorf("it has waited for %v, with %d writes", time.Since(since), len(f.next))
+		}
+	})
 }
