@@ -4,8 +4,14 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/hex"
+	"hash/fnv"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 const unusedRoot = 4 * 4096
@@ -57,6 +63,59 @@ func TestOnlyUnusedDBIsRemoved(t *testing.T) {
 		check(t, err, StampPlaceholder(disk, dir, false))
 		if isKept := IsPresent(disk, DBPath("data")); s.Kind != want || isKept != (want == Mixed) {
 			t.Errorf("%s: got %s, and kept is %t", name, s.Kind, isKept)
+		}
+	}
+}
+
+// TestBothTransactionsOfAnUnusedDB: either meta may be the newer one. Each case has valid checksums.
+func TestBothTransactionsOfAnUnusedDB(t *testing.T) {
+	if binary.NativeEndian.Uint16([]byte{1, 0}) != 1 {
+		t.Skip("the db is little-endian")
+	}
+	const withKeys, withoutBuckets, withOffset = 2, 3, 5 // pages
+	for name, test := range map[string]struct {
+		offset   int // in the meta
+		value    byte
+		isUnused bool
+	}{
+		"unchanged":           {16, 4, true},
+		"no bucket":           {16, withoutBuckets, true},
+		"a bucket with keys":  {16, withKeys, false},
+		"a name elsewhere":    {16, withOffset, false},
+		"a root past the end": {16, 9, false},
+		"another magic":       {0, 0, false},
+		"another version":     {4, 3, false},
+	} {
+		for _, page := range []int{0, 4096} {
+			db := unusedDB()
+			db = append(db, db[unusedRoot:]...)
+			db[withOffset*4096+20]++
+			copy(db[withKeys*4096:], db[unusedRoot:unusedRoot+32])
+			copy(db[withKeys*4096+32:], "auth")
+			db[withoutBuckets*4096+8] = boltLeafFlag
+			meta, sum := db[page+boltHeaderBytes:][:boltMetaBytes], fnv.New64a()
+			meta[test.offset] = test.value
+			sum.Write(meta[:boltMetaBytes-8])
+			binary.LittleEndian.PutUint64(meta[boltMetaBytes-8:], sum.Sum64())
+			if isUnusedDB(bytes.NewReader(db)) != test.isUnused {
+				t.Errorf("%s, in the meta at %d: it is unused: %t", name, page, !test.isUnused)
+			}
+		}
+	}
+}
+
+// unopenable is a file system on which the files belong to another user.
+type unopenable struct{ vfs.FS }
+
+func (unopenable) Open(string) (vfs.File, error) { return nil, fs.ErrPermission }
+
+// TestUnreadableDBMayHaveKeys: only its size can show that it has none.
+func TestUnreadableDBMayHaveKeys(t *testing.T) {
+	db := filepath.Join(t.TempDir(), "db")
+	for size, want := range map[int]bool{0: false, dbBytesMin - 1: false, dbBytesMin: true} {
+		check(t, os.WriteFile(db, make([]byte, size), 0o600))
+		if MayHaveKeys(unopenable{vfs.OS()}, db) != want {
+			t.Errorf("with %d bytes, it may have keys: %t", size, !want)
 		}
 	}
 }

@@ -61,6 +61,14 @@ func TestReusedInodeNumbers(t *testing.T) {
 		{at(20, 0), at(20, 0), IsOriginal},
 		{at(20, 0), at(40, 0), MayBeCopy},
 		{at(20, 0), fingerprint{9, 40, 0, 2, 3}, IsCopy},
+		{at(20, 0), at(40, 20), IsOriginal},
+		{at(20, 10), at(40, 15), IsCopy},
+		{at(20, 10), at(40, 0), MayBeCopy},
+		{at(20, 10), fingerprint{9, 20, 10, 2, 3}, IsCopy},
+		{at(20, 10), fingerprint{1, 20, 10, 9, 3}, IsCopy},
+		{at(20, 10), fingerprint{1, 20, 10, 2, 9}, IsCopy},
+		{at(20, 10), fingerprint{1, 20, 10, 0, 0}, IsOriginal},
+		{fingerprint{1, 20, 10, 0, 0}, at(20, 10), IsOriginal},
 	} {
 		if got := c.found.compare(parseFingerprint(c.recorded.body())); got != c.want {
 			t.Errorf("%+v: got %d", c, got)
