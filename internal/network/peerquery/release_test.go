@@ -35,6 +35,7 @@ func oldRelease(self raft.NodeID, index raft.Index) Peer {
 func TestRelease(t *testing.T) {
 	replacing := func(string) (wire.Answer, error) { return wire.Answer{ClusterID: cluster}, nil }
 	silent := func(string) (wire.Answer, error) { return wire.Answer{}, io.EOF }
+	unadded := func(string) (wire.Answer, error) { return wire.Answer{At: 7}, nil }
 	for name, test := range map[string]struct {
 		peer phases
 		want error
@@ -44,6 +45,7 @@ func TestRelease(t *testing.T) {
 		"0.7.0 without a log":        {phases{oldRelease(1, 0)}, ErrTooOld},
 		"0.1.0":                      {phases{oldRelease(0, 7)}, ErrTooOld},
 		"it waits for a replacement": {phases{replacing}, ErrUndecided},
+		"it has no cluster yet":      {phases{unadded}, ErrUndecided},
 		"its replacement ends":       {phases{replacing, current}, nil},
 		"that of 0.7.0 ends":         {phases{replacing, oldRelease(1, 0)}, ErrTooOld},
 		"it is down":                 {phases{silent}, io.EOF},
@@ -57,6 +59,23 @@ func TestRelease(t *testing.T) {
 		}
 		if !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", name, err, test.want)
+		}
+	}
+}
+
+// TestReleaseNamesItsServer: the caller ignores the verdict of any server but its peer.
+func TestReleaseNamesItsServer(t *testing.T) {
+	for name, test := range map[string]struct {
+		peer   phases
+		member raft.NodeID
+	}{
+		"today":           {phases{current}, 1},
+		"0.7.0":           {phases{oldRelease(2, 7)}, 2},
+		"another follows": {phases{oldRelease(2, 7), oldRelease(2, 7), current}, 1},
+	} {
+		r, err := ReleaseQuery{&test.peer, time.Minute}.Run(t.Context(), "peer:1")
+		if err != nil || r.Cluster != cluster || r.Member != test.member {
+			t.Errorf("%s: got %+v, %v", name, r, err)
 		}
 	}
 }
