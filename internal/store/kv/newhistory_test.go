@@ -192,3 +192,71 @@ func TestLeaseEndedBelowLevel4(t *testing.T) {
 		s.expect(nil, leased("a", 1), Command{LeaseRevoke: &LeaseRevokeRequest{ID: 1}})
 	})
 }
+
+// TestLastEpoch: the next one would overflow the grant numbers, so the command must change nothing.
+func TestLastEpoch(t *testing.T) {
+	onEachDisk(t, func(t *testing.T, s *restartable) {
+		s.expect(nil, grantOf(1))
+		s.leases.granted = (numberMax/grantsPerEpoch - 2) * grantsPerEpoch
+		s.expect(nil, historyOf(7, 5000, true))
+		var got error
+		entry := balsa.NewEntry(s.index+1, 1, historyOf(8, 9000, true), func(r Response) { got = r.Err })
+		s.check(s.Apply(slices.Values([]balsa.Entry[Command, Response]{entry})))
+		if revision, _ := s.Revision(); got == nil || revision != 5000 || s.History().Cluster != 7 {
+			t.Errorf("got %v, revision %d, and %+v", got, revision, s.History())
+		}
+		if s.RequireNewHistory(0, true) == nil {
+			t.Error("a restore keeps the leases")
+		}
+	})
+}
+
+// TestRestoreKeepsOrEndsLeases: the decision is durable before the new history starts.
+func TestRestoreKeepsOrEndsLeases(t *testing.T) {
+	for _, ends := range []bool{true, false} {
+		onEachDisk(t, func(t *testing.T, s *restartable) {
+			s.expect(nil, grantOf(1), grantOf(2), leased("a", 2))
+			s.check(s.RequireNewHistory(0, ends))
+			s.restart()
+			r := s.Revisions()
+			defer r.Close()
+			if renamed := r.RenameEndedLeases(); s.IsEnding(2) != ends || (renamed == 2) != ends || s.IsEnding(3) {
+				t.Errorf("they should end: %t; one has: %t, and %d were renamed", ends, s.IsEnding(2), renamed)
+			}
+			if !s.History().IsDue() {
+				t.Error("no history is due")
+			}
+		})
+	}
+}
+
+// TestRenamedLeasesOfEqualStores: each host converts its own copy, and no two leases may share an ID.
+func TestRenamedLeasesOfEqualStores(t *testing.T) {
+	onEachDisk(t, func(t *testing.T, s *restartable) {
+		s.expect(nil, grantOf(3), grantOf(1), grantOf(2), historyOf(7, 5000, true), grantOf(4))
+		idsOf := func(store *Store) (ids []int64) {
+			r := store.Revisions()
+			defer r.Close()
+			r.RenameEndedLeases()
+			for _, l := range r.Leases() {
+				ids = append(ids, l.ID)
+			}
+			return ids
+		}
+		ids := idsOf(s.Store)
+		distinct := slices.Compact(slices.Sorted(slices.Values(ids)))
+		if !slices.Equal(ids, idsOf(s.peer())) || len(distinct) != 4 || distinct[0] != 4 {
+			t.Errorf("the IDs are %v, and at a peer %v", ids, idsOf(s.peer()))
+		}
+	})
+}
+
+func TestLimitsOfANewHistory(t *testing.T) {
+	onEachDisk(t, func(t *testing.T, s *restartable) {
+		s.expect(ErrInvalidCommand, historyOf(7, -1, false))
+		s.expect(nil, historyOf(7, 0, false), historyOf(8, numberMax, false), historyOf(9, 0, false))
+		if revision, _ := s.Revision(); revision != numberMax {
+			t.Errorf("the revision is %d", revision)
+		}
+	})
+}
