@@ -162,3 +162,45 @@ func TestOnlyAnotherClustersHistory(t *testing.T) {
 		t.Errorf("a new cluster has taken no backup: %+v", m.u.Status())
 	}
 }
+
+// TestWhatIsATraceOfTheArchive: the marker is set, and the member of cluster 8 has found no history of its own. An
+// archive with a trace has not vanished, and a full backup repairs it.
+func TestWhatIsATraceOfTheArchive(t *testing.T) {
+	of := func(cluster uint64) []*history {
+		return []*history{{id: "a", fulls: []object{{header: header{Cluster: cluster}}}}}
+	}
+	withoutManifest, retired := []*history{{id: "a"}}, header{Others: []claimEntry{{History: "a"}}}
+	for name, test := range map[string]struct {
+		catalog              catalog
+		isRequested          bool
+		atLeader, atFollower bool // whether it has vanished
+	}{
+		"nothing":              {catalog{}, false, true, true},
+		"a requested backup":   {catalog{}, true, false, true},
+		"its own claim":        {catalog{claimed: []string{"held"}}, false, false, false},
+		"another claim":        {catalog{claimed: []string{"b"}}, false, true, true},
+		"a log":                {catalog{all: withoutManifest}, false, false, false},
+		"a retired log":        {catalog{all: withoutManifest, claim: retired}, false, true, true},
+		"another cluster":      {catalog{all: of(7)}, false, true, true},
+		"an unknown directory": {catalog{all: of(8)}, false, true, false},
+	} {
+		l := newFixture(t).markedMember(1, 1, &testMarker{isSet: true}).u.locator
+		l.options.Cluster, l.owner.holds = 8, "held"
+		l.isFullRequested = func() bool { return test.isRequested }
+		for term, want := range map[raft.Term]bool{1: test.atLeader, 0: test.atFollower} {
+			if err := l.checkVanished(t.Context(), &test.catalog, term); errors.Is(err, errVanished) != want {
+				t.Errorf("%s, in term %d: got %v", name, term, err)
+			}
+		}
+	}
+}
+
+// TestMarkerFromAPeer: the listing may predate the peer's backup, so the member lists again before it decides.
+func TestMarkerFromAPeer(t *testing.T) {
+	for peerKnows, want := range map[bool]error{true: errNewlyMarked, false: nil} {
+		l := newFixture(t).markedMember(1, 1, &testMarker{peerKnows: peerKnows}).u.locator
+		if err := l.checkVanished(t.Context(), &catalog{}, 1); err != want {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}
