@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
@@ -30,6 +31,8 @@ const (
 	isDown        peerState = "is down"
 	isFrozen      peerState = "is connected, and does not respond"
 	isReleased    peerState = "runs 0.8.0"
+	isSlow        peerState = "has space, and responds after a second"
+	isUnknown     peerState = "is connected, and has no address"
 	isLearner     peerState = "is a learner with space"
 )
 
@@ -38,6 +41,9 @@ type fakePeers struct{ states sync.Map }
 
 func (p *fakePeers) Conn(to balsa.NodeID) (grpc.ClientConnInterface, error) {
 	state, _ := p.states.LoadOrStore(to, hasSpace)
+	if state == isUnknown {
+		return nil, errors.New("no address")
+	}
 	return fakeConn{state: state.(peerState)}, nil
 }
 
@@ -55,6 +61,10 @@ func (c fakeConn) Invoke(ctx context.Context, _ string, _, out any, _ ...grpc.Ca
 		return ctx.Err()
 	case isReleased:
 		return status.Error(codes.Unimplemented, "unknown service")
+	case isSlow:
+		if !wakeup.Sleep(ctx, time.Second) {
+			return ctx.Err()
+		}
 	case isShort:
 		f.free.Store(fakeReserve - 1)
 	case hasSmallQuota:
@@ -108,6 +118,9 @@ func TestAlarmOnlyIfNeeded(t *testing.T) {
 		{[]peerState{hasSpace, isDown}, true},
 		{[]peerState{hasSpace, isFrozen}, true},
 		{[]peerState{hasSpace, isLearner}, true},
+		{[]peerState{hasSpace, isUnknown}, true},
+		{[]peerState{hasSpace, isSlow}, false},
+		{[]peerState{isLearner, hasSpace, hasSpace}, false},
 		{[]peerState{hasSpace, hasSpace, isShort}, true},
 		{[]peerState{hasSpace, hasSpace, hasSpace, isShort}, false},
 		{[]peerState{isFrozen, hasSpace, hasSpace, hasSpace}, false},
@@ -207,4 +220,38 @@ func TestAlarmOfAStoppedMember(t *testing.T) {
 			q.mustBe(3 * quotaCheckInterval)
 		})
 	}
+}
+
+// TestWhenSilentVotersAreAwaited: only while they could complete a quorum, and the member's disk is not full.
+func TestWhenSilentVotersAreAwaited(t *testing.T) {
+	for _, test := range []struct {
+		peers []peerState
+		free  int64
+		waits bool
+	}{
+		{[]peerState{hasSpace, hasSpace, isShort, isDown}, fakeReserve / 2, true},
+		{[]peerState{hasSpace, isShort, isShort, isDown}, fakeReserve / 2, false},
+		{[]peerState{hasSpace, isDown}, 0, false},
+	} {
+		inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
+			q.Log(test)
+			q.setPeers(test.peers...)
+			if f.free.Store(test.free); test.waits {
+				q.mustBe(testTimeout - quotaCheckInterval)
+			}
+			q.mustBe(3*quotaCheckInterval, 1)
+		})
+	}
+}
+
+// TestSurveyEndsWithAQuorum: a frozen voter must not delay the next measurement of the disk.
+func TestSurveyEndsWithAQuorum(t *testing.T) {
+	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
+		q.setPeers(isFrozen, hasSpace, hasSpace, hasSpace)
+		since := time.Now()
+		s := (&monitor{Enforcer: q.Enforcer}).surveyVoters(q.Context(), f.free.Load())
+		if !s.hasQuorum() || time.Since(since) > 0 {
+			q.Errorf("got %+v after %v", s, time.Since(since))
+		}
+	})
 }
