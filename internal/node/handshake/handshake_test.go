@@ -156,6 +156,8 @@ func TestVet(t *testing.T) {
 		{"migrated silent", "000", "000", "connects"},
 
 		{"rejected", "axy", "0bc", "rejects"},
+		{"rejected hangs-up", "axy", "0bc", "connects"},
+		{"rejected other-cluster", "abc", "xbc", "connects"},
 		{"rejected other-member", "axy", "0bc", "connects"},
 		{"rejected", "abc", "xbc", "connects, stops as superseded"},
 		{"rejected", "abc", "abc", "connects"},
@@ -181,6 +183,10 @@ func TestChangeDuringQuery(t *testing.T) {
 	p.onQuery = p.guard.NotAlone
 	p.expect(t, "rejects")
 
+	p = newPair("", "a0c", "xby")
+	p.facts = []string{"replacing"} // since the guard was created
+	p.expect(t, "connects")
+
 	p = newPair("", "000", "xby")
 	p.onQuery = func() { p.own = membership(5, "abc") } // its cluster bootstraps, and records the survivor
 	p.expect(t, "rejects, stops as a duplicate")
@@ -197,4 +203,12 @@ func TestVerifiedOnce(t *testing.T) {
 		p.facts, p.theirs = nil, membership(9, "xby")
 		p.expect(t, want)
 	}
+}
+
+// TestOnlyInitialVotersAreVerified: a learner that has never started cannot be the survivor of a quorum.
+func TestOnlyInitialVotersAreVerified(t *testing.T) {
+	p := newPair("", "a0c", "xby")
+	p.own.Members[1].Suffrage = raft.Learner
+	p.guard = NewGuard(p, lineage.Record{Membership: p.own})
+	p.expect(t, "connects")
 }

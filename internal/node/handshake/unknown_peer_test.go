@@ -1,12 +1,14 @@
 package handshake
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/raft"
 )
 
 // In these tests the own cluster has the members 1, 3 and 4, and so does not know the peer.
@@ -25,6 +27,7 @@ func TestUnknownPeer(t *testing.T) {
 		{"called leader", "a-cd", "-b", "connects"},
 		{"called leader", "x-cd", "abyz", "connects"},
 		{"leader", "a-cd", "xbyz", "connects"},
+		{"called leader failed", "a-cd", "xbyz", "connects"},
 		{"called leader restored", "a-cd", "xbyz", "connects"},
 		{"called leader migrated", "a-cd", "xbyz", "connects"},
 		{"called leader other-member", "a-cd", "xbyz", "connects"},
@@ -34,6 +37,7 @@ func TestUnknownPeer(t *testing.T) {
 
 		{"called empty initial peer-leaderless", "0-00", "xbyz", "connects, stops as lost"},
 		{"called empty initial peer-leaderless", "0-00", "-b--x", "rejects, stops as a duplicate"},
+		{"called empty initial other-member", "0-00", "xbyz", "connects"},
 		{"called empty initial", "0-00", "0byz", "connects"},
 		{"called empty initial", "0-00", "-byzx", "connects"},
 		{"called leader initial replacing", "0-00", "xb", "connects"},
@@ -65,6 +69,10 @@ func TestReview(t *testing.T) {
 		t.Error("it serves until the next dial")
 	}
 
+	p = newPair("called", "a-cd", "xbyz") // it has never had a leader
+	p.guard.Review()
+	p.expect(t, "rejects")
+
 	p = newPair("leader", "a-cd", "xbyz")
 	p.guard.Review()
 	p.facts = []string{"called"}
@@ -82,6 +90,36 @@ func TestLostMemberAvoidsABootstrap(t *testing.T) {
 			t.Errorf("beside %s: %v", theirs, err)
 		}
 	}
+}
+
+// TestWhomALostMemberAsks: a member with a log, and a peer that is unknown or silent, are left to the handshake.
+func TestWhomALostMemberAsks(t *testing.T) {
+	for _, test := range []struct {
+		facts string
+		peer  raft.NodeID
+	}{{"replacing", 3}, {"empty replacing", 2}, {"empty replacing silent", 3}} {
+		p := newPair("called empty initial", "0-00", "xbyz")
+		p.expect(t, "connects, stops as lost")
+		p.facts, p.theirs = strings.Fields(test.facts), membership(9, "0-00")
+		if err := p.guard.Vet(transport.Meeting{Peer: test.peer, Ask: p.ask}); err != nil {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}
+
+// TestMisdirectedHello: the real cluster dials the address for another member, so the transport rejects its hello.
+func TestMisdirectedHello(t *testing.T) {
+	p := newPair("leader", "a-cd", "-b--x")
+	if p.guard.VetMisdirected(transport.Meeting{Peer: 2, Called: true, Ask: p.ask}); p.stoppedAs == "" {
+		t.Error("the second cluster keeps serving")
+	}
+}
+
+// TestStateAfterAnUnknownPeerResponds: the member has got a log meanwhile, so it has not lost its directory.
+func TestStateAfterAnUnknownPeerResponds(t *testing.T) {
+	p := newPair("called empty initial", "0-00", "xbyz")
+	p.onQuery = func() { p.facts, p.own = []string{"called"}, membership(5, "a-cd") }
+	p.expect(t, "rejects, stops as a duplicate")
 }
 
 // FindAddress prefers a later member at the address.
