@@ -255,6 +255,7 @@ func TestEachRoundHasItsOwnNewest(t *testing.T) {
 func TestDoubtsFromTheStart(t *testing.T) {
 	slowly := func(c *balsa.Config) {
 		network := memnet.New()
+		network.Host("b") // or the dial would fail at once, for an unknown name
 		network.BothWays("a", "b", memnet.Link{Down: true})
 		c.Network = network.Host("a")
 	}
@@ -371,4 +372,57 @@ func TestArchiveInDoubt(t *testing.T) {
 			m.expect(listened, want)
 		})
 	}
+}
+
+// TestHeldMemberSeeksItsPeers: the cluster has moved to w:1, which discovery returns only after a while.
+func TestHeldMemberSeeksItsPeers(t *testing.T) {
+	var found atomic.Pointer[[]string]
+	var calls atomic.Int64
+	found.Store(new([]string))
+	seeks := func(c *balsa.Config) {
+		c.Seek = func(context.Context) []string { calls.Add(1); return *found.Load() }
+	}
+	withEmptyMember(t, "later", 3, seeks, func(m *emptyMember) {
+		m.fake("2 log lost").Listen(m.T, m.network, "w")
+		m.expect(listened, waitsConfirmed)
+		if n := calls.Load(); n > 10 {
+			m.Errorf("it has called Seek %d times in %v", n, listened)
+		}
+		found.Store(&[]string{"w:1"})
+		m.expect(2*time.Second, stopsAsLost)
+	})
+}
+
+// TestHeldMemberAsksAtMovedAddresses: the listed address of the member with the log is outdated.
+func TestHeldMemberAsksAtMovedAddresses(t *testing.T) {
+	moved := func(c *balsa.Config) { c.Addresses = map[balsa.NodeID]string{2: "w:1"} }
+	withEmptyMember(t, "moved", 3, moved, func(m *emptyMember) {
+		m.fake("2 log lost").Listen(m.T, m.network, "w")
+		m.expect(listened, stopsAsLost)
+	})
+}
+
+// TestAloneUntilAnotherVoter: until then the member may have lost the disk of an earlier bootstrap. After that, a
+// server of another bootstrap must not stop it.
+func TestAloneUntilAnotherVoter(t *testing.T) {
+	withEmptyMember(t, "sole", 1, nil, func(m *emptyMember) {
+		expect := func(when string, isAlone bool) {
+			m.Helper()
+			time.Sleep(listened)
+			if _, err := datadir.AloneFile.Read(m.config.FS, m.config.Dir); (err == nil) != isAlone {
+				m.Errorf("%s, the marker has the error %v", when, err)
+			}
+		}
+		expect("at first", true)
+		config := configOf(m.network, members[1])
+		config.Members, config.Listen = nil, members[1].Address
+		open(m.T, config)
+		added := members[1]
+		for _, added.Learner = range []bool{true, false} {
+			if err := m.node.AddMember(m.Context(), added); err != nil {
+				m.Fatal(err)
+			}
+			expect(fmt.Sprintf("with %+v", added), added.Learner)
+		}
+	})
 }

@@ -1,11 +1,19 @@
 package process
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/raft"
+	"github.com/balsa-raft/balsa/transport/memnet"
+	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
 // TestSessionSurvey: member 1 evaluates the replies of members 2 and 3.
@@ -24,6 +32,8 @@ func TestSessionSurvey(t *testing.T) {
 	empty := sessionReply{from: peerquery.Lookup{Cluster: cluster}}
 	oldStranger, stranger := old, reply(3, true, members)
 	oldStranger.from.Cluster, stranger.from.Cluster = 8, 8
+	configured := two
+	configured.from.Version = 7
 	for _, test := range []struct {
 		name                    string
 		two, three              sessionReply
@@ -43,6 +53,9 @@ func TestSessionSurvey(t *testing.T) {
 		{name: "an old member of another cluster responds", two: two, three: oldStranger},
 		{name: "a new member of another cluster responds", two: two, three: stranger},
 		{name: "another member responds", two: two, three: two},
+		{name: "another member responds, with a log", two: two, three: configured},
+		{name: "one has never started, and another member responds", two: three, three: silent, neverStarted: true,
+			isCurrent: true},
 		{name: "one has another list", two: reply(2, false, append(members[:2:2], raft.Member{ID: 4})), three: three},
 	} {
 		s := sessionSurvey{
@@ -59,5 +72,36 @@ func TestSessionSurvey(t *testing.T) {
 	}
 	if (sessionSurvey{self: 1}).allowsRandomIDs(false) {
 		t.Error("a member without a configuration allows random IDs")
+	}
+}
+
+// TestAwaitedCheck: member 2 drops all packets, and no member has ever started.
+func TestAwaitedCheck(t *testing.T) {
+	for _, stops := range []bool{false, true} {
+		withRecovered(t, fmt.Sprint(stops), func(t *testing.T, p *Process, network *memnet.Network) {
+			network.Host("b") // or the dial would fail at once, for an unknown name
+			network.BothWays("a", "b", memnet.Link{Down: true})
+			running, stop := context.WithCancel(t.Context())
+			defer stop()
+			p.Ctx, p.stage = running, stagefs.New(memfs.New())
+			p.sessionIDs.init(false)
+			go p.WatchSessionSupport()
+			short, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			defer cancel()
+			if err := p.AwaitSessionSupportCheck(short); err != context.DeadlineExceeded {
+				t.Errorf("during the check: %v", err)
+			}
+			var want error
+			if stops {
+				want = host.ErrClosed
+				stop()
+				synctest.Wait()
+			}
+			for range 20 { // a select may choose any case that is ready
+				if err := p.AwaitSessionSupportCheck(t.Context()); err != want || p.AllowsRandomSessionIDs() == stops {
+					t.Fatalf("got %v; random IDs are allowed: %t", err, p.AllowsRandomSessionIDs())
+				}
+			}
+		})
 	}
 }
