@@ -86,4 +86,13 @@ func TestUnreadableBackupMarker(t *testing.T) {
 			check(t, m.Write())
 		}
 	}
+	fsys.SetHook(func(_ memfs.Op, path string) error {
+		if strings.Contains(path, m.file().Name) {
+			return syscall.EIO
+		}
+		return nil
+	})
+	if m.Write() == nil {
+		t.Error("a failed write has succeeded")
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
 const unusedRoot = 4 * 4096
@@ -99,6 +100,34 @@ func TestBothTransactionsOfAnUnusedDB(t *testing.T) {
 			binary.LittleEndian.PutUint64(meta[boltMetaBytes-8:], sum.Sum64())
 			if isUnusedDB(bytes.NewReader(db)) != test.isUnused {
 				t.Errorf("%s, in the meta at %d: it is unused: %t", name, page, !test.isUnused)
+			}
+		}
+	}
+}
+
+// TestHasEtcdDB: without a sign of Balsa, even a missing or unused db is etcd's, whose WAL may have the data.
+func TestHasEtcdDB(t *testing.T) {
+	for name, test := range map[string]struct {
+		db              []byte
+		alone, atMember bool
+	}{
+		"a lost db":     {nil, true, false},
+		"a small db":    {[]byte("x"), true, false},
+		"one page":      {make([]byte, dbBytesMin), true, true},
+		"a placeholder": {[]byte(placeholderText), false, false},
+	} {
+		for isMember, want := range map[bool]bool{false: test.alone, true: test.atMember} {
+			disk := memfs.New()
+			check(t, disk.MkdirAll("data/member/"+SnapDir))
+			if isMember {
+				_, err := Open(disk, "data/member", Identity{1, 1, 7})
+				check(t, err)
+			}
+			if test.db != nil {
+				check(t, WriteFile(disk, DBPath("data"), bytes.NewReader(test.db)))
+			}
+			if HasEtcdDB(disk, "data") != want {
+				t.Errorf("%s, beside a member: %t: got %t", name, isMember, !want)
 			}
 		}
 	}
