@@ -19,10 +19,15 @@ var ErrExplained = errors.New("the store has explained the error")
 type Advice struct {
 	UnsetHistory bool `json:"unsetHistory,omitzero"`
 	Retrieve     bool `json:"retrieve,omitzero"`
+	// Vanished is not in Remedy, because its step needs the flags of the doctor.
+	Vanished bool `json:"vanished,omitzero"`
 }
 
 func adviceIn(err error) Advice {
-	return Advice{UnsetHistory: errors.Is(err, errUnsetHistory), Retrieve: errors.Is(err, ErrRetrieve)}
+	return Advice{
+		UnsetHistory: errors.Is(err, errUnsetHistory), Retrieve: errors.Is(err, ErrRetrieve),
+		Vanished: errors.Is(err, errVanished),
+	}
 }
 
 // Remedy returns the steps.

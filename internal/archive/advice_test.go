@@ -12,6 +12,7 @@ func TestAdvice(t *testing.T) {
 	for err, want := range map[error]Advice{
 		errors.New("denied"):               {},
 		cold:                               {Retrieve: true},
+		errVanished:                        {Vanished: true},
 		errors.Join(cold, errUnsetHistory): {Retrieve: true, UnsetHistory: true},
 	} {
 		if got := adviceIn(err); got != want {

@@ -121,6 +121,7 @@ var commands = map[Action]string{
 	PromoteHistory:   "balsa backup promote {archive} {history}",
 	RecoverLastCopy:  "balsa recover plan",
 	RecoverReadable:  "balsa recover report {dir} report.json",
+	RestartArchive:   "balsa backup now {flags}",
 	RestoreBackup:    "balsa backup restore",
 	Salvage:          "balsa data salvage {dir} FILE",
 	SalvageSuccessor: "balsa data salvage {dir} FILE",

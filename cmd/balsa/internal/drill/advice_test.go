@@ -64,6 +64,7 @@ var procedures = map[remedy.Action]func(*drill, advice) bool{
 	remedy.ChooseNewHistory:   (*drill).promoteNamed,
 	remedy.NameHistory:        (*drill).nameHistory,
 	remedy.FixArchive:         anywhere((*drill).fixS3),
+	remedy.RestartArchive:     (*drill).restartArchive,
 	remedy.UnsetHistory:       (*drill).unnameHistory,
 	remedy.RetrieveObject:     (*drill).retrieveIfUnclaimed,
 	remedy.EmptyForRestore:    (*drill).emptyForRestore,
@@ -399,6 +400,11 @@ func (d *drill) restoreIfMissing(a advice) bool {
 func (d *drill) promote(a advice) bool {
 	fill := values{"BACKUP-URL": {archiveURL}, "HISTORY": {a.History}}
 	return a.History != "" && a.Command != "" && d.run(d.shell, d.parse(a.Command, fill)...).code == 0
+}
+
+// restartArchive follows FixArchive, so the members reach the real archive.
+func (d *drill) restartArchive(a advice) bool {
+	return a.hasLeader && a.Command != "" && d.run(d.shell, d.parse(a.Command, nil)...).code == 0
 }
 
 // promoteNamed keeps the history in --backup-history, if that is production's.
