@@ -72,7 +72,9 @@ func TestWhenAForceIsRepeated(t *testing.T) {
 func TestForceAfterADoubt(t *testing.T) {
 	for name, doubt := range map[string]func(dir string) error{
 		"recorded": func(dir string) error { return datadir.Forced{From: 7}.Write(vfs.OS(), dir) },
-		"corrupt":  func(dir string) error { return os.WriteFile(filepath.Join(dir, "new-history"), []byte("x"), 0o600) },
+		"corrupt": func(dir string) error {
+			return os.WriteFile(filepath.Join(dir, "new-history"), []byte("x"), 0o600)
+		},
 	} {
 		dir := survivor(t, 1, 2)
 		done, err := ForceNewCluster(vfs.OS(), dir, 8, func(DataDir) error { return doubt(dir) })
