@@ -109,6 +109,7 @@ func TestWhatAChangeSubmits(t *testing.T) {
 		{promote, 4, "", "", conflict, ""},
 		{promote, 6, "", "", conflict, ""},
 		{adminapi.MoveLeader, 6, "", "", conflict, ""},
+		{"demote", 4, "", "", invalid, ""},
 		{"demote", 2, "", "", invalid, ""},
 	} {
 		c := adminapi.Change{
@@ -219,7 +220,11 @@ func TestRemovalOfAHost(t *testing.T) {
 		expect(`"member": "4"`, "may be a member")
 		expect(`"member": "5"`, "may be a member")
 		expect(`"member": "2", "force": true`, `{"member":"2"}`)
-		expect(`"member": "5"`, `{"member":"5"}`)
+		c.change(h, "", `"action": "add", "member": "9", "address": "n9:1", "learner": true`, http.StatusOK)
+		expect(`"member": "5"`, `{"member":"5"}`) // host 9 has never started, so it runs no group
+		if got := fmt.Sprintf("%d", idsOf(h.(*handler).member.first().Status().Members)); got != "[1 3 4 9]" {
+			c.Errorf("the hosts are %s", got)
+		}
 		c.change(h, "?group=0", `"action": "remove", "member": "3"`, http.StatusBadRequest)
 		c.change(h, "?group=x", `"action": "remove", "member": "3"`, http.StatusBadRequest)
 	})
