@@ -93,3 +93,17 @@ func TestCARestrictedToClients(t *testing.T) {
 		})
 	}
 }
+
+// TestSweepKeepsAnyIssuer: with TrustAnybody, the sweep must not reject what the handshake has accepted.
+func TestSweepKeepsAnyIssuer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, ca := newCertDir(t), newTestCA(t)
+		d.writePair("a", issue(t, ca, "one"))
+		d.write("ca.crt", ca.Cert)
+		f := d.load(Config{TrustAnybody: true})
+		f.now, f.lastCheck = time.Now, time.Now()
+		if !connect(t, f, issue(t, newTestCA(t), "peer"), true, certwatch.KeepExpired).isOpen() {
+			t.Errorf("the connection was closed\n%s", &d.log)
+		}
+	})
+}
