@@ -170,5 +170,8 @@ func TestWhichHoldYieldsToALog(t *testing.T) {
 		if yields, cause := n.holdBootstrap(n.number); !yields || cause != errGroupHasBackups {
 			t.Errorf("beside backups: it yields: %t, and waits because of %v", yields, cause)
 		}
+		if synctest.Wait(); len(n.archiveReads) > 0 {
+			t.Error("a held group keeps the others from reading their archives")
+		}
 	})
 }
