@@ -46,6 +46,7 @@ func TestWithoutTheClock(t *testing.T) {
 		"clock after 2057": {today.AddDate(100, 0, 0), 1041, 1041},
 		"source is ahead":  {today, at(today) + 5*Margin, at(today) + 5*Margin},
 		"highest floor":    {today.Add(-time.Second), FloorMax, FloorMax},
+		"bump, no clock":   {time.Unix(0, 0), 1041, 5 * Margin},
 		"large bump":       {today, 1041, Limit / 2},
 	} {
 		first, isSure := First(test.now, test.source, test.floor)
