@@ -142,6 +142,7 @@ func TestWhenACallGoesToThePeerPort(t *testing.T) {
 		"no login is needed":     {nil, true, "b:2380", wire.Told, client},
 		"a login is needed":      {noLogin, true, "b:2380", wire.Told, peer},
 		"another failure":        {rpctypes.ErrGRPCTimeout, true, "b:2380", wire.Told, retried},
+		"the peer port fails":    {noLogin, true, "b:2382", wire.Told, retried},
 		"no certificate":         {noLogin, false, "b:2380", wire.Told, rejected},
 		"no peer address":        {noLogin, true, "", wire.Told, rejected},
 		"the peer port is down":  {noLogin, true, "b:2381", wire.Told, retried},
@@ -151,6 +152,7 @@ func TestWhenACallGoesToThePeerPort(t *testing.T) {
 			a.servePort(&scriptedPort{cluster: 1, peerAddress: test.address, listErr: test.clientErr},
 				a.listenAtB("2379"))
 			a.servePort(&scriptedPort{cluster: 2}, joinerListener{a.listenAtB("2380"), test.verdict})
+			a.servePort(&scriptedPort{listErr: rpctypes.ErrGRPCTimeout}, joinerListener{a.listenAtB("2382"), wire.Told})
 			c := a.s.toJoin(time.Minute)
 			if test.isCertified {
 				c.certified = &transport.Config{Network: a.network.Host("a")}

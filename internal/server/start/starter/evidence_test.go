@@ -101,6 +101,9 @@ func (p scripted) FindKey(peerkey.Key) peerquery.Pin {
 func (p scripted) serve(conn net.Conn) {
 	defer conn.Close()
 	h, _ := wire.ReadHello(conn)
+	if p.is("slowly") {
+		time.Sleep(100 * time.Millisecond)
+	}
 	cluster, isIdentify := p.s.Cluster(), h.Address == ""
 	if p.is("foreign") || p.is("foreign-later") && isIdentify || p.is("foreign-first") && !isIdentify {
 		cluster++
@@ -330,6 +333,7 @@ func TestPeersRequireKeys(t *testing.T) {
 	for list, want := range map[string]bool{
 		"-, -": false, "runs b, runs c": false, "runs b secured foreign, runs c": false,
 		"runs b, runs c secured": true, "hangs b, runs c secured": true,
+		"runs b, runs c secured slowly": true, "runs b secured foreign, runs c secured slowly": true,
 	} {
 		whileAsking(t, list, nil, func(a asking) {
 			a.script(list)
@@ -359,6 +363,11 @@ func TestLoginEndpoints(t *testing.T) {
 		}
 		if err := a.s.authorizeKey(a.Context(), 1, "", []string{"d:2380"}); !errors.Is(err, errNoEndpoint) {
 			a.Errorf("without a named peer: %v", err)
+		}
+		port := &scriptedPort{}
+		a.servePort(port, a.listenAtB("2379"))
+		if err := a.s.authorizeKey(a.Context(), 1, "new", []string{"b:2380"}); err != nil || len(port.recorded()) != 2 {
+			a.Errorf("with a named peer: %v, after %q", err, port.recorded())
 		}
 	})
 }
