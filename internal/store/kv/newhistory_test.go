@@ -260,3 +260,23 @@ func TestLimitsOfANewHistory(t *testing.T) {
 		}
 	})
 }
+
+// TestEncodingOfAHistory: a cluster's ID may have all 64 bits, and a store is either due or started.
+func TestEncodingOfAHistory(t *testing.T) {
+	for h, isValid := range map[History]bool{
+		{Cluster: 1<<64 - 1}: true, {DueFrom: numberMax}: true,
+		{DueFrom: numberMax + 1}: false, {Cluster: 1, DueFrom: 1}: false,
+	} {
+		d := decoder{rest: appendHistory(nil, &h)}
+		if got := d.history(); (d.err == nil) != isValid || isValid && *got != h {
+			t.Errorf("%+v: got %+v, %v", h, got, d.err)
+		}
+	}
+	for _, endsLeases := range []bool{true, false} {
+		r := historyOf(7, 5000, endsLeases).NewHistory
+		d := decoder{rest: appendNewHistory(nil, r)}
+		if got := d.newHistory(); d.err != nil || *got != *r {
+			t.Errorf("%+v: got %+v, %v", r, got, d.err)
+		}
+	}
+}
