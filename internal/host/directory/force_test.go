@@ -113,6 +113,7 @@ func TestIsInEveryQuorum(t *testing.T) {
 		"removed":                  {nil, []raft.Suffrage{no, v}, false},
 		"from one to two":          {[]raft.Suffrage{v, l}, []raft.Suffrage{v, v}, true},
 		"promoted":                 {[]raft.Suffrage{l, v}, []raft.Suffrage{v, v}, false},
+		"two remove a learner":     {[]raft.Suffrage{v, v, l}, []raft.Suffrage{v, v, no}, true},
 		"from three to two":        {[]raft.Suffrage{v, v, v}, []raft.Suffrage{v, v, no}, false},
 		"from two to three":        {[]raft.Suffrage{v, v, l}, []raft.Suffrage{v, v, v}, false},
 	} {
