@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -14,12 +15,16 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 )
 
-// TestLatestManualPrograms is TestPrograms for the manual of the latest release, with the current library.
+// TestLatestManualPrograms is TestPrograms for the manual of the latest release, with the current library. It
+// leaves out the programs that have not changed, which TestPrograms runs.
 func TestLatestManualPrograms(t *testing.T) {
 	long.Test(t)
 	var mu sync.Mutex
 	var breaks []string
-	all := programs(t, released.LatestSource(t))
+	current := programs(t, root)
+	all := slices.DeleteFunc(programs(t, released.LatestSource(t)), func(p program) bool {
+		return slices.ContainsFunc(current, p.hasSameFiles)
+	})
 	t.Cleanup(func() { released.Report(t, released.Programs, breaks) }) // after the parallel subtests
 	for _, p := range all {
 		t.Run(p.file.Page, func(t *testing.T) {
@@ -31,6 +36,11 @@ func TestLatestManualPrograms(t *testing.T) {
 			}
 		})
 	}
+}
+
+func (p program) hasSameFiles(other program) bool {
+	return p.file.Text == other.file.Text &&
+		slices.EqualFunc(p.shared, other.shared, func(a, b Block) bool { return a.Text == b.Text })
 }
 
 // TestLatestManualExamples: the examples of the latest release build with the current library, and pass their tests.
