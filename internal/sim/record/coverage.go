@@ -360,7 +360,7 @@ func (c *Coverage) Empty(runs int) (names []string) {
 // runsElsewhere marks states that a dedicated test requires.
 const runsElsewhere = math.MaxInt
 
-// runsUsual is the number of runs that reach everything that is not rare. That many are run before each merge.
+// runsUsual is the number of runs that reach everything that is not rare. That many are run each night.
 const runsUsual = 800
 
 // each calls f with every state and possible pair, its count, and the number of runs that must reach it.
