@@ -43,9 +43,11 @@ type admission struct {
 // setCapacity leaves an eighth of the budget beside the backlog and the tickets. A client without a ticket may use it,
 // so that an occasional write does not wait for an import.
 func (a *admission) setCapacity(budget int64) {
-	a.tickets.SetCapacity(budget / 8 * 3)
+	a.tickets.SetCapacity(ticketCapacity(budget))
 	a.tickets.AdmitOneOfEachFlow(budget / 2)
 }
+
+func ticketCapacity(budget int64) int64 { return budget / 8 * 3 }
 
 // BacklogCapacity returns the bytes that the requests in the backlog may hold.
 func (b *Budget) BacklogCapacity() int64 { return max(b.Capacity()/2, backlogMin) }
@@ -130,7 +132,9 @@ type Ticket struct {
 // The caller calls Release.
 func (b *Budget) Admit(ctx context.Context, client *fair.Ledger, bytes int64) (*Ticket, error) {
 	a := &b.admission
-	wanted := fair.Ticket{Flows: &client.Admissions, Class: fair.ClassOf(bytes, smallTicketBytes), Size: bytes}
+	// A larger ticket would also take the part of the clients without one, for as long as its upload lasts.
+	size := min(bytes, ticketCapacity(b.Capacity()))
+	wanted := fair.Ticket{Flows: &client.Admissions, Class: fair.ClassOf(bytes, smallTicketBytes), Size: size}
 	before := a.rejection.Load()
 	if _, err := a.tickets.Acquire(ctx, wanted); err != nil {
 		return nil, err
