@@ -11,6 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
@@ -27,6 +28,7 @@ type Node interface {
 	Status() node.Status
 	CompactSoon()
 	Connections() []node.Connection
+	RTT(to balsa.NodeID) rtt.Estimate
 	Err() error
 	Close() error
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
@@ -81,6 +82,7 @@ func (k *monitor) surveyVoters(ctx context.Context, freeBefore int64) (s survey)
 		err   error
 	}
 	responses, voters, asked := make(chan response, len(st.Members)), 0, 0
+	started, usual := time.Now(), time.Duration(0) // how long a healthy voter may take
 	for _, m := range st.Members {
 		if !isVoter(st.Members, m.ID) {
 			continue
@@ -91,6 +93,7 @@ func (k *monitor) surveyVoters(ctx context.Context, freeBefore int64) (s survey)
 		s.others++
 		if slices.ContainsFunc(connections, func(c node.Connection) bool { return c.ID == m.ID && c.Connected }) {
 			asked++
+			usual = k.Node.RTT(m.ID).Timeout(usual, rtt.Call)
 			go func() {
 				space, err := k.askPeer(ctx, m.ID)
 				responses <- response{m.ID, space, err}
@@ -109,7 +112,7 @@ func (k *monitor) surveyVoters(ctx context.Context, freeBefore int64) (s survey)
 				s.withSpace = append(s.withSpace, r.id)
 			}
 		case <-tick.C: // writes go on while a frozen voter is awaited, and could fill the disk before the alarm
-			if !k.isNeeded.Load() && usesReserve(freeBefore, k.Disk.Refresh()) {
+			if time.Since(started) > usual && !k.isNeeded.Load() && usesReserve(freeBefore, k.Disk.Refresh()) {
 				return s
 			}
 		}

@@ -193,6 +193,21 @@ func TestFrozenVoterCostsNoReserve(t *testing.T) {
 	})
 }
 
+// TestDistantVoterIsAwaited: another program fills the disk faster than healthy voters respond.
+func TestDistantVoterIsAwaited(t *testing.T) {
+	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {
+		q.n.rtt.Store(int64(300 * time.Millisecond))
+		q.setPeers(isSlow, isSlow)
+		f.free.Store(fakeReserve - 1)
+		for range 5 {
+			q.mustBe(2 * quotaCheckInterval)
+			f.free.Add(-fakeReserve/8 - 1)
+		}
+		q.mustBe(time.Minute)
+		q.mustLog(0, diskFullText)
+	})
+}
+
 // TestQuotaOfAnUnneededVoter: the quota's alarm does not depend on the other members.
 func TestQuotaOfAnUnneededVoter(t *testing.T) {
 	inDiskTest(t, func(q *quotaTest, f *fakeDisk) {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/health"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
@@ -40,7 +41,10 @@ type localNode struct {
 	transferredTo atomic.Uint64 // the target of the leadership transfer
 	compacted     atomic.Int64  // calls of CompactSoon
 	closed        atomic.Bool
+	rtt           atomic.Int64
 }
+
+func (n *localNode) RTT(balsa.NodeID) rtt.Estimate { return rtt.Estimate(n.rtt.Load()) }
 
 func (n *localNode) Read(context.Context, balsa.ReadConsistency) (balsa.Index, error) { return 1, nil }
 func (n *localNode) Status() node.Status                                              { return *n.status.Load() }
