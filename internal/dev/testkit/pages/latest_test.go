@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,6 +45,7 @@ func (p program) hasSameFiles(other program) bool {
 }
 
 // TestLatestManualExamples: the examples of the latest release build with the current library, and pass their tests.
+// It leaves out those that have not changed, which go test ./... runs.
 func TestLatestManualExamples(t *testing.T) {
 	long.Test(t)
 	source := released.LatestSource(t)
@@ -63,11 +65,32 @@ func TestLatestManualExamples(t *testing.T) {
 		t.Fatal("the release has no examples")
 	}
 	for _, example := range examples {
+		if maps.Equal(readTree(t, source, example), readTree(t, root, example)) {
+			continue
+		}
 		if out, err := run(module, "go", "test", "-count=1", "-vet=off", "./"+example); err != nil {
 			breaks = append(breaks, fmt.Sprintf("%s: %v\n%s", example, err, out))
 		}
 	}
 	released.Report(t, released.Examples, breaks)
+}
+
+// readTree returns the files below a directory of a module, by their names. It returns none for a missing directory.
+func readTree(t *testing.T, module, dir string) map[string]string {
+	t.Helper()
+	all, files := map[string]string{}, os.DirFS(module)
+	err := fs.WalkDir(files, dir, func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		text, err := fs.ReadFile(files, name)
+		all[name] = string(text)
+		return err
+	})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		t.Fatal(err)
+	}
+	return all
 }
 
 // examplesModule copies a release's examples to a module of their own, in a workspace with the current source. Their
