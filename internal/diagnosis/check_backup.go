@@ -113,7 +113,7 @@ func (c *cluster) failingBackup(with []*member, uploader *member) Finding {
 		f.Problem = "The backup archive has lost all backups of this cluster, so nothing is written to it."
 		f.advice = remedy.Join(
 			remedy.Do(remedy.FixArchive, "Mount its volume, or bring its objects back, and backups resume. "),
-			remedy.Do(remedy.RestartArchive, "Only if they are gone for good, start again with a full backup."))
+			remedy.Do(remedy.RestartArchive, "Only if they are permanently lost, start again with a full backup."))
 		f.commands = remedy.Join(b.listCommand(), c.command(remedy.RestartArchive))
 	case len(f.Members) > 0 && uploader == c.leader && r.isArchiving():
 		f.Problem = sprintf("The backup archive is failing on %s, so backups would stop if %s became the leader.",

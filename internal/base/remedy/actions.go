@@ -110,7 +110,7 @@ const (
 	PromoteHistory     Action = "promote-history"      // if it has the right data
 	RecoverLastCopy    Action = "recover-last-copy"    // if only this member has the data
 	RecoverReadable    Action = "recover-readable"     // if no member can repair its store
-	RestartArchive     Action = "restart-archive"      // if its backups are gone for good
+	RestartArchive     Action = "restart-archive"      // if its backups are permanently lost
 	RestoreBackup      Action = "restore-backup"
 	RestoreHistory     Action = "restore-history"   // if this cluster lacks data that another history has
 	Salvage            Action = "salvage"           // if this is the last copy

@@ -114,7 +114,7 @@ func TestOnlyTheLeaderPinsAndRetries(t *testing.T) {
 	})
 }
 
-// TestRemovalNeedsProof: a member that believes this stops for good.
+// TestRemovalNeedsProof: a member that believes this stops permanently.
 func TestRemovalNeedsProof(t *testing.T) {
 	own, without := configuration(5, 1, 2, 3), configuration(8, 2, 3)
 	replaced := withKey(configuration(8, 1, 2, 3), 1, 5)

@@ -54,7 +54,7 @@ func withRecovered(t *testing.T, name string, test func(*testing.T, *Process, *m
 
 var recovered, rival = lineage.RecoveredID(7, 1), lineage.RecoveredID(7, 2)
 
-// TestYieldingNeedsProof: a member that yields stops for good.
+// TestYieldingNeedsProof: a member that yields stops permanently.
 func TestYieldingNeedsProof(t *testing.T) {
 	listed := map[raft.NodeID]uint64{1: 0}
 	for name, test := range map[string]struct {
