@@ -35,7 +35,8 @@ func IsSystemFile(name string) bool {
 func Contents(fsys vfs.FS, dir string) ([]string, error) {
 	names, err := List(fsys, dir)
 	names = slices.DeleteFunc(names, IsSystemFile)
-	unused := []string{LockName, IdentityName + ".new"}
+	// 0.8.0 leaves the facts when it moves a member aside. They are void under the next identity.
+	unused := []string{LockName, IdentityName + ".new", factsName, factsName + copySuffix}
 	for _, name := range Volumes() {
 		if !slices.Contains(names, name) {
 			continue

@@ -41,6 +41,15 @@ func NextEpoch(fsys vfs.FS, dir string, clock uint64) (uint64, error) {
 	return epoch, epochFile.Write(fsys, dir, binary.LittleEndian.AppendUint64(nil, epoch))
 }
 
+// readEpoch returns the epoch of the last start, or zero if there was none.
+func readEpoch(fsys vfs.FS, dir string) (uint64, error) {
+	body, err := epochFile.Read(fsys, dir)
+	if err != nil {
+		return 0, ioError(err)
+	}
+	return binary.LittleEndian.Uint64(body), nil
+}
+
 // EpochPath returns the file that each start in a member directory writes.
 func EpochPath(dir string) string { return fspath.Join(dir, epochFile.Name) }
 

@@ -25,6 +25,8 @@ type File struct {
 	BodyBytes int
 	Varies    bool   // BodyBytes is the maximum size of the body, not the exact one
 	Mirror    string // the directory of its copy, relative to its own directory; empty: no copy
+
+	copySuffix string // follows Name in the name of the copy
 }
 
 // Encode returns the content of the file with the given body.

@@ -19,6 +19,13 @@ const MirrorDir = "mirror"
 
 func (f *File) mirrorDir(dir string) string { return fspath.Join(dir, f.Mirror) }
 
+// asCopy describes the file's copy, which is in mirrorDir.
+func (f *File) asCopy() *File {
+	copied := *f
+	copied.Name += f.copySuffix
+	return &copied
+}
+
 // isValid reports whether content ends with its checksum. A file of a later version is valid too.
 func isValid(content []byte) bool {
 	n := len(content) - 4
@@ -39,7 +46,7 @@ func (f *File) ReadContent(fsys vfs.FS, dir string) ([]byte, error) {
 	if f.Mirror == "" || isValid(content) || ioError(err) != nil {
 		return content, err
 	}
-	switch copied, errCopy := f.readIn(fsys, f.mirrorDir(dir)); {
+	switch copied, errCopy := f.asCopy().readIn(fsys, f.mirrorDir(dir)); {
 	case isValid(copied):
 		return copied, nil
 	case ioError(errCopy) != nil:
@@ -67,7 +74,7 @@ func (f *File) Unmirror(fsys vfs.FS, dir string) error {
 
 // DropCopy is Unmirror for a copy that may be stale.
 func (f *File) DropCopy(fsys vfs.FS, dir string) error {
-	err := fsys.Remove(fspath.Join(f.mirrorDir(dir), f.Name))
+	err := fsys.Remove(fspath.Join(f.mirrorDir(dir), f.asCopy().Name))
 	//mutant:replace ioError(err) err mirror-removal-not-synced-again
 	if ioError(err) == nil { // a process may have been killed before its fsync
 		err = fsys.SyncDir(f.mirrorDir(dir))
@@ -96,7 +103,7 @@ func (f *File) writeIn(fsys vfs.FS, dir string, content []byte) error {
 
 // writeCopy does not fail on a full disk, where the member must still start. Heal retries it.
 func (f *File) writeCopy(fsys vfs.FS, dir string, content []byte) error {
-	if err := f.writeIn(fsys, f.mirrorDir(dir), content); !oserr.Is(err, syscall.ENOSPC) {
+	if err := f.asCopy().writeIn(fsys, f.mirrorDir(dir), content); !oserr.Is(err, syscall.ENOSPC) {
 		return err
 	}
 	return nil
@@ -106,14 +113,14 @@ func (f *File) writeCopy(fsys vfs.FS, dir string, content []byte) error {
 // neither is valid.
 func (f *File) Heal(fsys vfs.FS, dir string, report func(error)) error {
 	content, err := f.readIn(fsys, dir)
-	copied, errCopy := f.readIn(fsys, f.mirrorDir(dir))
+	copied, errCopy := f.asCopy().readIn(fsys, f.mirrorDir(dir))
 	switch failed := errors.Join(ioError(err), ioError(errCopy)); {
 	case failed != nil:
 		return failed
 	case isValid(content) && bytes.Equal(content, copied):
 	case isValid(content):
 		if errCopy == nil && !isValid(copied) { // a missing copy may just not have been written yet
-			report(errorf("%s: %w", fspath.Join(f.mirrorDir(dir), f.Name), ErrChecksum))
+			report(errorf("%s: %w", fspath.Join(f.mirrorDir(dir), f.asCopy().Name), ErrChecksum))
 		}
 		// A process may have been killed before the original was durable.
 		//mutant:later mirror-durable-before-the-file

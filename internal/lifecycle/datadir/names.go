@@ -12,12 +12,13 @@ const (
 	RemovedDir                           = "removed"   // the tombstones of groups
 	ReplacingName                        = "replacing" // empty; the log does not record this incarnation yet
 	// SingleName and HostName are empty. They say whether the directory is of Open or of OpenHost, until it has groups.
-	SingleName, HostName = "single", "host"
-	ProxiedName          = "proxied"
-	OriginName           = "origin"
-	forcedName           = "new-history"
-	archiveOriginName    = "archive-origin" // written up to 0.7.0: see ReadOrigin
-	releaseName          = "balsa-release"  // an application's own file may be called release
+	SingleName, HostName  = "single", "host"
+	ProxiedName           = "proxied"
+	OriginName            = "origin"
+	forcedName            = "new-history"
+	archiveOriginName     = "archive-origin" // written up to 0.7.0: see ReadOrigin
+	releaseName           = "balsa-release"  // an application's own file may be called release
+	factsName, copySuffix = "balsa-facts", ".copy"
 	// ResultsDir has a ResultsFile for each group whose on-disk state machine has applied session commands.
 	ResultsDir = "session-results"
 	// BackupMarkersDir has a BackupMarker for each group whose archive has had a backup.
@@ -96,6 +97,7 @@ var entries = []struct {
 	{TimelineName, 0}, {AppliedPlanName, 0}, {ServedName, 0}, {releaseName, 0}, {TokenKeysName, 0},
 	{peerKeyName, checksummed}, {forcedName, 0}, {originalName, 0}, {backupPolicyName, checksummed},
 	{fileListName, 0}, {ResultsDir, 0}, {revisionAgesName, 0}, {BackupMarkersDir, 0},
+	{factsName, 0}, {factsName + copySuffix, 0},
 }
 
 // Entries returns the names of all entries that belong to a member.
