@@ -4,7 +4,6 @@ import (
 	"errors"
 	"flag"
 	"slices"
-	"strconv"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
@@ -52,22 +51,7 @@ func (g *guarded) Supersede(raft.NodeID)         { g.stops = true }
 
 func (g *guarded) Lost(raft.NodeID) { g.stops = g.stops || !g.State().IsReplacing }
 
-func (g *guarded) Identify() peerquery.Lookup {
-	s := g.State()
-	return peerquery.Lookup{Member: s.Member, Incarnation: s.Incarnation, Version: s.Membership.Index}
-}
-
-func (g *guarded) FindID(id raft.NodeID) peerquery.Lookup {
-	c := g.m.Group.Configuration()
-	m, _ := c.Member(id)
-	return peerquery.Lookup{Member: m.ID, Incarnation: m.Incarnation, Version: c.Index}
-}
-
-// FindAddress relies on withAddresses.
-func (g *guarded) FindAddress(address string) peerquery.Lookup {
-	id, _ := strconv.ParseUint(address, 16, 64)
-	return g.FindID(raft.NodeID(id))
-}
+func (g *guarded) Describe() lineage.Description { return g.State().Description() }
 
 // withAddresses gives each member its ID as its address.
 func withAddresses(members []raft.Member) []raft.Member {
@@ -79,18 +63,17 @@ func withAddresses(members []raft.Member) []raft.Member {
 }
 
 func (g *guarded) Replace(q peerquery.Replace) peerquery.Replacement {
-	if s := g.State(); !s.HasLeader || g.FindID(s.Member).Incarnation != s.Incarnation {
+	if s := g.State(); !s.HasLeader || g.Describe().FindID(s.Member).Incarnation != s.Incarnation {
 		return peerquery.Replacement{}
 	}
-	return peerquery.Replacement{State: peerquery.Pending, Incarnation: g.FindID(q.Member).Incarnation}
+	return peerquery.Replacement{State: peerquery.Pending, Incarnation: g.Describe().FindID(q.Member).Incarnation}
 }
 
 func (g *guarded) dial(peer *guarded) error { return g.vet(peer, false) }
 
 func (g *guarded) vet(peer *guarded, isCalled bool) error {
 	ask := func(form string) (wire.Answer, error) {
-		a := wire.Answer{ClusterID: peer.State().Cluster}
-		a.Member, a.Incarnation, a.At = peerquery.Serve(peer, form)
+		a, _ := peerquery.Serve(peer, form)
 		return a, nil
 	}
 	return g.guard.Vet(transport.Meeting{Peer: peer.m.ID, Called: isCalled, Ask: ask})

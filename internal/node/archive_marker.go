@@ -13,6 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -71,7 +72,7 @@ func (m *backupMarker) AskPeers(ctx context.Context) {
 
 // askForBackup reports whether any connected member of the group knows of a backup.
 func (n *Node[C, R]) askForBackup(ctx context.Context, q peerquery.BackupQuery) bool {
-	ctx, cancel := context.WithTimeout(ctx, max(2*time.Second, 2*n.config.ElectionTimeout))
+	ctx, cancel := context.WithTimeout(ctx, n.config.rtt().Timeout(2*time.Second, rtt.Query))
 	defer cancel()
 	var isKnown atomic.Bool
 	var asked sync.WaitGroup

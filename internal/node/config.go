@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/trace"
@@ -68,6 +69,8 @@ type Config struct {
 	OnTransfer   func(Term)
 	// PeerKeys, if not nil, gives the member a peer key.
 	PeerKeys *peerkey.Settings
+	// List is a server's initial cluster, which need not be that of the directory. By default it is Members.
+	List *survey.List
 	// SetsArchive prepares for Node.SetArchive.
 	SetsArchive bool
 

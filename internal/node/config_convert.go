@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node/process"
@@ -122,8 +123,19 @@ func (c Config) process() process.Config {
 		Config: c.transport(), FS: c.FS, Dir: c.Dir, InitialMembers: c.memberIDs(), Addresses: c.Addresses,
 		ElectionTimeout: c.ElectionTimeout, AutoReplace: c.AutoReplace, ManyGroups: c.manyGroups,
 		IsTraced: c.Tracer != nil, Progress: c.Progress,
-		PeerKeys: c.PeerKeys,
+		PeerKeys: c.PeerKeys, List: c.list(),
 	}
+}
+
+func (c Config) list() survey.List {
+	if c.List != nil {
+		return *c.List
+	}
+	list := survey.List{Clusters: []uint64{c.Cluster()}}
+	for _, m := range c.Members {
+		list.Initial = append(list.Initial, survey.Initial{ID: m.ID, Addresses: []string{m.Address}})
+	}
+	return list
 }
 
 // transport returns a configuration without peers: the host sets them later.

@@ -22,10 +22,10 @@ func TestPeersAreCheckedFirst(t *testing.T) {
 		checkErr          error
 		want              string
 	}{
-		"an upgrade":       {hasMember: true, want: "check open"},
+		"an upgrade":       {hasMember: true, want: "check ask open"},
 		"an old peer":      {hasMember: true, checkErr: errTooOld, want: "check"},
-		"a restart":        {hasMember: true, hasRun: true, checkErr: errTooOld, want: "open"},
-		"a second attempt": {hasMember: true, settings: Settings{WasMember: true}, checkErr: errTooOld, want: "open"},
+		"a restart":        {hasMember: true, hasRun: true, checkErr: errTooOld, want: "ask open"},
+		"a second attempt": {hasMember: true, settings: Settings{WasMember: true}, checkErr: errTooOld, want: "ask open"},
 		"a new member":     {responses: []Peers{Expected}, want: "check ask open"},
 		"one that waits":   {responses: []Peers{Unconfirmed, Expected}, want: "check ask wait check ask open"},
 		"an unsafe one": {
@@ -48,6 +48,9 @@ func TestPeersAreCheckedFirst(t *testing.T) {
 			Logger:     slog.New(slog.DiscardHandler),
 			CheckPeers: func(context.Context, vfs.FS, datadir.State) error { return did("check", test.checkErr) },
 			AskPeers: func(_ context.Context, step Step) (Response, error) {
+				if test.hasMember {
+					return Response{Peers: Silent}, did("ask", nil)
+				}
 				if !step.IsFirstStart {
 					t.Errorf("%s: the cluster to join would not be checked", name)
 				}

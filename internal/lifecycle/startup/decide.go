@@ -140,8 +140,6 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 		return decideDuplicate(peers)
 	case stopped && !(stop.Replaceable() && s.AutoReplace):
 		return exit(stop)
-	case dir == datadir.Usable && s.Mode != ModeJoin:
-		return Decision{Action: Run}
 	case peers == Unasked:
 		return Decision{Action: Ask}
 	case stopped:

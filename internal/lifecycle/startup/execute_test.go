@@ -84,6 +84,9 @@ func (s *script) run(settings Settings, want error, steps ...expected) {
 	act := func(_ context.Context, step Step) error { return s.next(step).err }
 	err := Execute(s.Context(), vfs.OS(), s.dir, settings, Actions{
 		AskPeers: func(_ context.Context, step Step) (Response, error) {
+			if step.State.Kind == datadir.Usable && step.Settings.Mode != ModeJoin { // it has no rival
+				return Response{Peers: Silent}, nil
+			}
 			return Response{Peers: s.next(step).peers}, nil
 		},
 		Wait:    func(ctx context.Context, step Step, _ error) error { return act(ctx, step) },

@@ -1,73 +1,100 @@
 package peerquery
 
 import (
-	"errors"
+	"fmt"
 
+	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// Describe returns the record of a running peer, as far as it concerns the asking member. After an error it has what
-// the peer had reported until then.
-func (p Peer) Describe(own lineage.Record) (lineage.Record, error) {
-	identity, err := p.Identify()
-	var listed Lookup
-	// Without a configuration, the second query would only delay the first handshakes of every cluster.
-	if identity.Cluster == own.Cluster && identity.Version > 0 {
-		listed, err = p.FindID(own.Member)
-	}
-	return RecordOf(identity, own.Member, listed), err
+var describeMethod = method[struct{}, lineage.Description]{
+	"describe", func(r Responder, _ struct{}) lineage.Description { return withRelease(r.Describe()) },
 }
 
-// RecordOf combines the responses to Identify, and to FindID for a member.
-func RecordOf(identity Lookup, member raft.NodeID, listed Lookup) lineage.Record {
-	r := lineage.Record{Cluster: identity.Cluster, Member: identity.Member, Incarnation: identity.Incarnation}
-	if listed.Cluster != identity.Cluster { // it was not asked, or another server has taken its address since
-		return r
-	}
-	r.Membership.Index = listed.Version
-	if listed.Member == member {
-		r.Membership.Members = []raft.Member{{ID: member, Incarnation: listed.Incarnation}}
-	} else if identity.Member != 0 { // 0.1.0 finds no member by its ID, which must not stop this one
-		r.Membership.Absent = member
-	}
-	return r
+func withRelease(d lineage.Description) lineage.Description {
+	major, minor := ownRelease()
+	d.Release = fmt.Sprintf("%d.%d", major, minor)
+	return d
 }
 
-// errChanged means that several responses of a peer do not describe one configuration.
-var errChanged = errors.New("the peer's configuration has changed between two queries")
+func ownRelease() (major, minor uint64) {
+	fmt.Sscanf(buildinfo.Release(), "%d.%d", &major, &minor) // a test checks the constant
+	return major, minor
+}
 
-// DescribeMembers returns the record of a running peer, with the members that concern the asking one: the member at its
-// address, and those of its own configuration. The record of a peer without a log or an ID has no members.
-func (p Peer) DescribeMembers(own lineage.Record) (lineage.Record, error) {
-	identity, err := p.Identify()
-	r := lineage.Record{Cluster: identity.Cluster, Member: identity.Member, Incarnation: identity.Incarnation}
-	if err != nil || identity.Version == 0 || identity.Member == 0 || own.Address() == "" {
-		return r, err
+// Describe returns what the server says about itself, in any phase.
+//
+// A member of 0.8.0 cannot list its configuration. Its description has the members of own, and those at own's address
+// and at the given ones.
+func (p Peer) Describe(own lineage.Record, addresses ...string) (lineage.Description, error) {
+	d, err := p.describe()
+	switch {
+	case err == errRelease08:
+		return release08(p).describe(own, addresses, true)
+	case IsWaiting(err):
+		return release08(p).describeWaiting(err)
 	}
-	rival, err := p.FindAddress(own.Address())
-	if err != nil {
-		return r, err
+	return d, err
+}
+
+func (p Peer) describe() (lineage.Description, error) {
+	d, _, err := describeMethod.call(p, struct{}{})
+	if len(d.Members) > raft.MembersMax {
+		return lineage.Description{}, fmt.Errorf("%w: a description with %d members", wire.ErrMalformed, len(d.Members))
 	}
-	wanted := []raft.Member{{ID: rival.Member, Address: own.Address()}}
-	for _, m := range own.Membership.Members {
-		wanted = append(wanted, raft.Member{ID: m.ID})
-	}
-	r.Membership.Index = identity.Version
-	for _, m := range wanted {
-		if m.ID == 0 || r.Lists(m.ID) {
-			continue
-		}
-		found, err := p.FindID(m.ID)
-		switch {
-		case err != nil:
-			return r, err
-		case found.Cluster != identity.Cluster || found.Version != identity.Version:
-			return r, errChanged
-		case found.Member == m.ID:
-			m.Incarnation = found.Incarnation
-			r.Membership.Members = append(r.Membership.Members, m)
+	for _, m := range d.Members { // errors and logs quote the addresses
+		if err := wire.CheckAddress(m.Address); err != nil {
+			return lineage.Description{}, fmt.Errorf("%w: %v", wire.ErrMalformed, err)
 		}
 	}
-	return r, nil
+	return d, err
+}
+
+// describeRunning is describe, but fails for a server that waits.
+func (p Peer) describeRunning() (lineage.Description, error) {
+	d, err := p.describe()
+	if err == nil && !d.IsRunning() {
+		return lineage.Description{}, ErrWaiting
+	}
+	return d, err
+}
+
+// These methods return a part of a running member's description. They spare a peer of 0.8.0 the other queries.
+
+// RecordFor returns lineage.Description.RecordFor.
+func (p Peer) RecordFor(own lineage.Record) (lineage.Record, error) {
+	d, err := p.describeRunning()
+	if err == errRelease08 {
+		d, err = release08(p).describe(own, nil, false)
+	}
+	return d.RecordFor(own), err
+}
+
+// Identify returns the peer itself, with the incarnation of its directory.
+func (p Peer) Identify() (Lookup, error) {
+	d, err := p.describeRunning()
+	if err == errRelease08 {
+		return release08(p).identify()
+	}
+	return d.Self(), err
+}
+
+// FindID looks up a member by its ID.
+func (p Peer) FindID(id raft.NodeID) (Lookup, error) {
+	d, err := p.describeRunning()
+	if err == errRelease08 {
+		return release08(p).findID(id)
+	}
+	return d.FindID(id), err
+}
+
+// Migration returns the fields Migration and IsMigrated.
+func (p Peer) Migration() (_ lineage.Migration, isMigrated bool, _ error) {
+	d, err := p.describeRunning()
+	if err == errRelease08 {
+		return release08(p).migration()
+	}
+	return d.Migration, d.IsMigrated, err
 }

@@ -4,53 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"strings"
 
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
-	"github.com/balsa-raft/balsa/raft"
 )
-
-// Pin is what a peer knows about a key.
-type Pin struct {
-	Cluster uint64
-	Member  raft.NodeID // for which its configuration pins the key, or zero
-	Version raft.Index  // the index of that configuration
-
-	HasKeys    bool // false for a library; 0.8.0 pins no key for such a peer
-	IsRequired bool // it requires keys of peers that have no verified certificate
-	IsPinned   bool // its configuration pins its own key, so it is not replaying an ancient one
-	HasLeader  bool
-}
-
-// flags lists the fields in the order of their bits.
-func (p *Pin) flags() []*bool { return []*bool{&p.HasKeys, &p.IsRequired, &p.IsPinned, &p.HasLeader} }
-
-// FindKey looks up a key, which may be zero.
-func (p Peer) FindKey(key peerkey.Key) (Pin, error) {
-	a, err := p(keyForm + string(key))
-	pin := Pin{Cluster: a.ClusterID, Member: a.Member, Version: a.At}
-	for bit, flag := range pin.flags() {
-		*flag = a.Incarnation&(1<<bit) != 0
-	}
-	return pin, err
-}
-
-func servePin(r Responder, form string) (member raft.NodeID, flags uint64, version raft.Index) {
-	pin := r.FindKey(peerkey.Parse(strings.TrimPrefix(form, keyForm)))
-	for bit, flag := range pin.flags() {
-		if *flag {
-			flags |= 1 << bit
-		}
-	}
-	return pin.Member, flags, pin.Version
-}
-
-// ChangesMembers reports whether a query can change the cluster. Only its Sender may send it.
-func ChangesMembers(form string) bool {
-	q, is := parseReplace(form)
-	return is && q.Incarnation != 0
-}
 
 // KeyHolder returns the peer at an address, which must prove a key in each query. That key is stored in *proved.
 func KeyHolder(ctx context.Context, d Dialer, own *peerkey.Secret, address string, proved *peerkey.Key) Peer {
@@ -66,7 +23,7 @@ func KeyHolder(ctx context.Context, d Dialer, own *peerkey.Secret, address strin
 		switch {
 		case err != nil:
 			return wire.Answer{}, err
-		case a.Verdict != wire.Told || *proved == "":
+		case !a.IsResponse() || *proved == "":
 			return wire.Answer{}, fmt.Errorf("the server at %s has not responded with a peer key", address)
 		}
 		return a, nil

@@ -77,7 +77,8 @@ func TestResponseOfAKeyHolder(t *testing.T) {
 // TestWhichQueriesChangeMembers: the others need no key.
 func TestWhichQueriesChangeMembers(t *testing.T) {
 	for form, want := range map[string]bool{
-		Replace{Member: 1, Cluster: 2, Incarnation: 3}.form(): true, Replace{Member: 1, Cluster: 2}.form(): false,
+		Replace{1, 2, 3}.form08(): true, Replace{1, 2, 0}.form08(): false,
+		replaceMethod.form(Replace{1, 2, 3}): true, replaceMethod.form(Replace{1, 2, 0}): false,
 		selfForm: false, keyForm: false, joinForm: false,
 	} {
 		if ChangesMembers(form) != want {

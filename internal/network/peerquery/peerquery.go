@@ -1,5 +1,9 @@
-// Package peerquery has the queries that servers send to a peer port, outside Raft. Peer is the asking side, and
-// Responder the other. forms.go has the encoding of both, which all releases share.
+// Package peerquery has the calls that servers make at a peer port, outside Raft. Peer is the calling side, and
+// Responder the other.
+//
+// Describe says what a server is, and every server responds to it, also while it waits. To tell peers a new fact, add a
+// field to lineage.Description. The other calls have arguments, and need a running member: methods.go lists them.
+// call.go has the encoding, and release08.go translates for peers that run 0.8.0.
 package peerquery
 
 import (
@@ -7,10 +11,8 @@ import (
 	"errors"
 	"io"
 
-	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
-	"github.com/balsa-raft/balsa/raft"
 )
 
 // Peer sends an encoded query to one address. Any server may respond there. After an error, its methods return zero.
@@ -48,79 +50,12 @@ func AskAll[T any](addresses []string, ask func(address string) (T, error)) (all
 	return all
 }
 
-// IsWaiting reports whether a query failed because the server has not started its member. Such a server closes the
-// connection, because all releases would mistake a response for a running member's. A TCP proxy in front of a stopped
-// server does the same.
-func IsWaiting(err error) bool { return errors.Is(err, io.EOF) }
+// ErrWaiting is the error of a call that needs a running member, at a server that has not started its member.
+var ErrWaiting = errors.New("its member is not running: see its log")
 
-// Responder is a running member. Its methods serve those of Peer with the same names. It leaves the cluster ID to the
-// transport.
-type Responder interface {
-	Identify() Lookup
-	FindID(raft.NodeID) Lookup
-	FindAddress(string) Lookup
-	FindConnected(address string) Lookup
-	FindKey(peerkey.Key) Pin
-	CommandVersion(raft.GroupID) (version uint32, isStarted bool)
-	HasEntries(raft.GroupID) bool
-	DoubtsBootstrap() bool
-	SessionSupport() SessionSupport
-	Replace(Replace) Replacement
-	NextGroup(member raft.NodeID, after raft.GroupID) Group
-	Archived(raft.GroupID, ArchivedQuery) Archived
-	KnowsBackup(raft.GroupID, BackupQuery) bool
-	Migration() (_ lineage.Migration, isMigrated bool)
-}
+// IsWaiting reports whether a call has failed for that reason. A server of 0.8.0 closes the connection instead, and so
+// does a TCP proxy in front of a stopped server.
+func IsWaiting(err error) bool { return errors.Is(err, ErrWaiting) || errors.Is(err, io.EOF) }
 
 // Lookup is a member, according to the peer's configuration.
 type Lookup = lineage.Lookup
-
-// Replace asks the leader to give a member a new incarnation. With incarnation zero it changes nothing.
-type Replace struct {
-	Member               raft.NodeID
-	Cluster, Incarnation uint64
-}
-
-// Replacement is the response to Replace.
-type Replacement struct {
-	State       ReplacementState
-	Incarnation uint64 // with which the peer lists the member
-}
-
-// ReplacementState is how far a replacement has got.
-type ReplacementState uint64
-
-// HasQuorum reports whether the peer has a leader, or is connected to the directory that a leader has recorded.
-func (s ReplacementState) HasQuorum() bool { return s > NoLeader }
-
-// Group is a group that lists a member.
-type Group struct {
-	Group     raft.GroupID // zero if there is none
-	LearnerAt raft.Index   // the index of its configuration, if the member is a learner
-}
-
-// ArchivedQuery is as archive.ProgressQuery.
-type ArchivedQuery struct {
-	History    uint64
-	FullMicros int64
-}
-
-// Archived is as archive.Progress.
-type Archived struct {
-	Index   raft.Index
-	Sum     uint32
-	Writer  uint64
-	Deletes bool
-}
-
-// Restore is the state of an empty server that waits for an automatic restore, or for a bootstrap.
-type Restore struct {
-	Member   raft.NodeID
-	Prepared uint64 // the cluster ID that it has staged, or zero
-	Archive  ArchiveState
-	// Bootstraps is the ID of the cluster that it is ready to bootstrap, or zero if it may yet restore.
-	Bootstraps uint64
-}
-
-// ArchiveState is what a server has found in the backup archive.
-type ArchiveState uint64

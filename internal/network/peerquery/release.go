@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/buildinfo"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
 
 // A member has no fallbacks for old releases, so it must not exchange messages with them (ADR 46). The handshake names
-// no release. Those that are too old are the ones that do not know releaseForm.
+// no release, so a member asks for it.
 
 // ErrTooOld is wrapped by the error of Release.Check for a peer that must be rejected.
 var ErrTooOld = errors.New("too old for a cluster with this release")
@@ -57,30 +58,15 @@ func (r Release) Check() error {
 // Run queries the member at an address. An error is no evidence of age: a server that is down, is waiting, or is etcd
 // does not respond.
 func (q ReleaseQuery) Run(ctx context.Context, address string) (Release, error) {
-	ask := func(form string) (Lookup, error) {
+	peer := Peer(func(form string) (wire.Answer, error) {
 		ctx, cancel := context.WithTimeout(ctx, q.Timeout)
 		defer cancel()
-		return At(ctx, q.Dialer, address).FindAddress(form)
+		return q.Dialer.Ask(ctx, address, form)
+	})
+	d, err := peer.describeRunning()
+	if err == errRelease08 {
+		l, verdict, err := release08(peer).release()
+		return Release{l.Cluster, l.Member, address, verdict}, err
 	}
-	result := func(l Lookup, verdict error) Release { return Release{l.Cluster, l.Member, address, verdict} }
-	named, err := ask(releaseForm)
-	if err != nil || named.Member != 0 {
-		return result(named, nil), err
-	}
-	self, err := ask(selfForm)
-	// Any release responds with zeros while it waits for its replacement.
-	if err != nil || self.Cluster == 0 || self.Member == 0 && self.Version == 0 {
-		return result(self, ErrUndecided), err
-	}
-	// That wait may have ended between the two queries, and the peer would be rejected until its next restart.
-	if named, err = ask(releaseForm); err != nil || named.Member != 0 {
-		return result(named, nil), err
-	}
-	return result(self, ErrTooOld), nil
-}
-
-// serveRelease returns the fields of the response to releaseForm: the member, and the release's major and minor number.
-func serveRelease(self Lookup) (member raft.NodeID, major uint64, minor raft.Index) {
-	fmt.Sscanf(buildinfo.Release(), "%d.%d", &major, (*uint64)(&minor)) // a test checks the constant
-	return self.Member, major, minor
+	return Release{d.Cluster, d.Member, address, nil}, err
 }

@@ -41,17 +41,18 @@ func TestRelease(t *testing.T) {
 		want error
 	}{
 		"today, with one query":      {phases{current, silent}, nil},
-		"0.7.0":                      {phases{oldRelease(1, 7)}, ErrTooOld},
-		"0.7.0 without a log":        {phases{oldRelease(1, 0)}, ErrTooOld},
-		"0.1.0":                      {phases{oldRelease(0, 7)}, ErrTooOld},
-		"it waits for a replacement": {phases{replacing}, ErrUndecided},
-		"it has no cluster yet":      {phases{unadded}, ErrUndecided},
-		"its replacement ends":       {phases{replacing, current}, nil},
-		"that of 0.7.0 ends":         {phases{replacing, oldRelease(1, 0)}, ErrTooOld},
+		"0.8.0":                      {phases{old}, nil},
+		"0.7.0":                      {phases{first, oldRelease(1, 7)}, ErrTooOld},
+		"0.7.0 without a log":        {phases{first, oldRelease(1, 0)}, ErrTooOld},
+		"0.1.0":                      {phases{first, oldRelease(0, 7)}, ErrTooOld},
+		"it waits for a replacement": {phases{first, replacing}, ErrUndecided},
+		"it has no cluster yet":      {phases{first, unadded}, ErrUndecided},
+		"its replacement ends":       {phases{first, replacing, old}, nil},
+		"that of 0.7.0 ends":         {phases{first, replacing, oldRelease(1, 0)}, ErrTooOld},
 		"it is down":                 {phases{silent}, io.EOF},
-		"it stops after one query":   {phases{oldRelease(1, 7), silent}, io.EOF},
-		"it stops after two queries": {phases{oldRelease(1, 7), oldRelease(1, 7), silent}, io.EOF},
-		"it is upgraded in between":  {phases{oldRelease(1, 7), oldRelease(1, 7), current}, nil},
+		"it stops after one query":   {phases{first, oldRelease(1, 7), silent}, io.EOF},
+		"it stops after two queries": {phases{first, oldRelease(1, 7), oldRelease(1, 7), silent}, io.EOF},
+		"it is upgraded in between":  {phases{first, oldRelease(1, 7), oldRelease(1, 7), old}, nil},
 	} {
 		r, err := ReleaseQuery{&test.peer, time.Minute}.Run(t.Context(), "peer:1")
 		if err == nil {
@@ -70,8 +71,8 @@ func TestReleaseNamesItsServer(t *testing.T) {
 		member raft.NodeID
 	}{
 		"today":           {phases{current}, 1},
-		"0.7.0":           {phases{oldRelease(2, 7)}, 2},
-		"another follows": {phases{oldRelease(2, 7), oldRelease(2, 7), current}, 1},
+		"0.7.0":           {phases{first, oldRelease(2, 7)}, 2},
+		"another follows": {phases{first, oldRelease(2, 7), oldRelease(2, 7), old}, 1},
 	} {
 		r, err := ReleaseQuery{&test.peer, time.Minute}.Run(t.Context(), "peer:1")
 		if err != nil || r.Cluster != cluster || r.Member != test.member {

@@ -17,12 +17,7 @@ func (n *memory) start(t *testing.T, id raft.NodeID, address string, change func
 	t.Helper()
 	m, err := tryStart(t, id, func(c *Config) {
 		c.Listen = address
-		c.Find = func(about string) (raft.NodeID, uint64, raft.Index) {
-			if about == "" {
-				return id, 0, 1
-			}
-			return 0, 0, 1
-		}
+		c.Serve = describes(id)
 		change(c)
 	}, network{listen: n.listen, dial: n.dial})
 	if err != nil {
@@ -162,8 +157,9 @@ func TestCloseInterruptsSeek(t *testing.T) {
 			}
 			return conn, hello
 		}
-		query, _ := acceptHello()
-		query.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: 2}))
+		query, h := acceptHello()
+		description, _ := describes(2)(h.Address)
+		query.Write(wire.AppendAnswer(nil, description))
 		if _, hello := acceptHello(); hello.To != 2 {
 			t.Fatalf("got %+v, want a hello for member 2", hello)
 		}
@@ -172,22 +168,6 @@ func TestCloseInterruptsSeek(t *testing.T) {
 		if took := time.Since(started); took > 0 {
 			t.Errorf("Close took %v", took)
 		}
-	})
-}
-
-// An older member does not know that a query with an empty address refers to itself.
-func TestSeekFindsOlderMembers(t *testing.T) {
-	inMemory(t, func(t *testing.T, n *memory) {
-		n.start(t, 2, "n2:1", func(c *Config) {
-			c.Find = func(about string) (raft.NodeID, uint64, raft.Index) {
-				return map[string]raft.NodeID{"n2:1": 2}[about], 0, 1
-			}
-		})
-		one := n.start(t, 1, "n1:1", func(c *Config) {
-			c.Peers = map[raft.NodeID]string{2: "old:1"}
-			c.Seek = func(context.Context) []string { return []string{"n2:1"} }
-		})
-		one.waitConnected(t, 2)
 	})
 }
 

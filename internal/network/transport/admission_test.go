@@ -222,6 +222,9 @@ func TestHandlerIsNotifiedOfRejections(t *testing.T) {
 			if i >= int(wire.Told) {
 				i++
 			}
+			if i >= int(wire.Result) {
+				i++
+			}
 			return wire.Verdict(i)
 		}
 		for range 10 {

@@ -12,8 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 )
 
-// Ask queries the member at peer (host:port) for its cluster ID, and for the member that is registered at the address
-// about. The response's Verdict is Told. It reflects that member's view, which may be stale.
+// Ask sends an encoded query to the server at peer (host:port): see package peerquery. A rejection is an error.
 func Ask(ctx context.Context, peer, about string) (wire.Answer, error) {
 	return (*TLS)(nil).Ask(ctx, peer, about)
 }
@@ -48,7 +47,7 @@ func (t *Transport) Ask(ctx context.Context, peer, about string) (wire.Answer, e
 	defer cancel()
 	return t.net.askMember(ctx, peer, about, func(conn net.Conn, h wire.Hello) (net.Conn, wire.Answer, error) {
 		conn, a, err := t.exchange(conn, h)
-		if err == nil && a.Verdict == wire.Told {
+		if err == nil && a.IsResponse() {
 			//mutant:skip any-server-responds-for-a-member
 			err = t.verifyKey(ctx, conn, dialedAt(peer, 0))
 		}
@@ -66,10 +65,10 @@ func (t *Transport) askAnybody(ctx context.Context, peer, about string) (wire.An
 // exchanger sends a query, and reads the response: see Transport.exchange.
 type exchanger func(net.Conn, wire.Hello) (net.Conn, wire.Answer, error)
 
-// askMember is ask, but returns an error if the verdict is not wire.Told.
+// askMember is ask, but returns an error for a rejection.
 func (n network) askMember(ctx context.Context, peer, about string, exchange exchanger) (wire.Answer, error) {
 	a, err := n.ask(ctx, peer, about, exchange)
-	if err == nil && a.Verdict != wire.Told {
+	if err == nil && !a.IsResponse() {
 		err = rejection{fmt.Errorf("the peer rejected the query: %v: %s", a.Verdict, a.Reason)}
 	}
 	if err != nil {
@@ -116,10 +115,12 @@ func (t *Transport) serveQuery(conn net.Conn, h wire.Hello) error {
 		conn.Write(t.tracker.LogReport()) // if that fails, the peer asks again
 		return errQueryServed
 	}
-	a := wire.Answer{Verdict: wire.Told, ClusterID: t.cluster.Load()}
-	if t.config.Find != nil {
-		a.Member, a.Incarnation, a.At = t.config.Find(h.Address)
+	a, responds := wire.Answer{Verdict: wire.Told, ClusterID: t.cluster.Load()}, true
+	if t.config.Serve != nil {
+		a, responds = t.config.Serve(h.Address)
 	}
-	conn.Write(wire.AppendAnswer(nil, a)) // a write error cannot be reported to anyone
+	if responds {
+		conn.Write(wire.AppendAnswer(nil, a)) // a write error cannot be reported to anyone
+	}
 	return errQueryServed
 }

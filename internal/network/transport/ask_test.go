@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport/memnet"
@@ -16,11 +18,12 @@ import (
 func TestAsk(t *testing.T) {
 	t.Parallel()
 	m := start1(t, 2, func(c *Config) {
-		c.Find = func(address string) (raft.NodeID, uint64, raft.Index) {
+		c.Serve = func(address string) (wire.Answer, bool) {
+			a := wire.Answer{Verdict: wire.Told, ClusterID: cluster, At: 77}
 			if address == "n9:1" {
-				return 9, 5, 77
+				a.Member, a.Incarnation = 9, 5
 			}
-			return 0, 0, 77
+			return a, true
 		}
 	})
 	for about, want := range map[string]wire.Answer{"n9:1": {Member: 9, Incarnation: 5}, "n8:1": {}, "": {}} {
@@ -36,7 +39,7 @@ func TestAsk(t *testing.T) {
 	blank := start1(t, 3, nil)
 	a, err := Ask(t.Context(), blank.Addr(), "n9:1")
 	if err != nil || a != (wire.Answer{Verdict: wire.Told, ClusterID: cluster}) {
-		t.Errorf("without Find: %+v, %v", a, err)
+		t.Errorf("without Serve: %+v, %v", a, err)
 	}
 }
 
@@ -69,4 +72,11 @@ func TestAskInVain(t *testing.T) {
 			}
 		}
 	})
+}
+
+// describes returns the Config.Serve of a member that responds only to Describe.
+func describes(id raft.NodeID) func(string) (wire.Answer, bool) {
+	return func(form string) (wire.Answer, bool) {
+		return peerquery.ServeWaiting(lineage.Description{Phase: lineage.PhaseRunning, Cluster: cluster, Member: id}, form)
+	}
 }

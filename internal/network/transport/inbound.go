@@ -251,7 +251,7 @@ func (t *Transport) acceptHello(conn net.Conn, h wire.Hello) error {
 	}
 	if err != nil {
 		t.vetMisdirected(conn, h)
-		t.reportOtherCluster(conn, h)
+		t.reportStranger(conn, h)
 		return err
 	}
 	if err := t.vetInbound(h); err != nil {

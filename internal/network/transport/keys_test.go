@@ -89,7 +89,9 @@ func startWithKeys(t *testing.T, n *memory, first, second *pinnedKeys, change fu
 		return n.start(t, id, fmt.Sprintf("n%d:1", id), func(c *Config) {
 			c.Advertise, c.Peers = fmt.Sprintf("n%d:1", id), map[raft.NodeID]string{other: fmt.Sprintf("n%d:1", other)}
 			c.Admit = func(raft.NodeID, uint64) error { return nil }
-			c.Find = func(string) (raft.NodeID, uint64, raft.Index) { return id, 0, 0 }
+			c.Serve = func(string) (wire.Answer, bool) {
+				return wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: id}, true
+			}
 			if keys != nil {
 				c.Keys = keys
 			}
@@ -289,10 +291,10 @@ func TestOnlyAVerifiedCertificateReplacesAKey(t *testing.T) {
 func TestRejectedHellosAreReported(t *testing.T) {
 	for h, want := range map[wire.Hello]string{
 		{ClusterID: cluster, To: 1}:                         "",
-		{ClusterID: cluster + 1, To: 1}:                     "other cluster",
-		{ClusterID: cluster + 1, To: 3}:                     "",
-		{ClusterID: cluster, To: 3}:                         "misdirected",
-		{ClusterID: lineage.RecoveredID(cluster, 1), To: 3}: "misdirected",
+		{ClusterID: cluster + 1, To: 1}:                     "stranger",
+		{ClusterID: cluster + 1, To: 3}:                     "stranger",
+		{ClusterID: cluster, To: 3}:                         "misdirected,stranger",
+		{ClusterID: lineage.RecoveredID(cluster, 1), To: 3}: "misdirected,stranger",
 	} {
 		inMemory(t, func(t *testing.T, n *memory) {
 			reports := make(chan string, 2)
@@ -304,7 +306,7 @@ func TestRejectedHellosAreReported(t *testing.T) {
 				}
 			}
 			m := n.start(t, 1, "n1:1", func(c *Config) {
-				c.OtherCluster, c.Misdirected = report("other cluster"), report("misdirected")
+				c.Stranger, c.Misdirected = report("stranger"), report("misdirected,")
 			})
 			h.From, h.Address = 2, "n2:1"
 			n.dialAs(t, m, h).readResponse()

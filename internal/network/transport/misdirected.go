@@ -22,12 +22,15 @@ func (t *Transport) vetMisdirected(conn net.Conn, h wire.Hello) {
 	vet(t.meeting(t.ctx, h.From, h.Address, true))
 }
 
-// reportOtherCluster reports a rejected hello for this member's ID from another cluster. That may be a restore of this
-// member's cluster, in which it has lost its disk.
-func (t *Transport) reportOtherCluster(conn net.Conn, h wire.Hello) {
-	report := t.config.OtherCluster
-	isForThisMember := h.To == t.config.ID && h.ClusterID != t.cluster.Load()
-	if report != nil && isForThisMember && t.verify(conn, h.From) == nil {
-		report(t.meeting(t.ctx, h.From, h.Address, true))
+// reportStranger reports a rejected hello for another cluster or member. That may be for this member's own earlier
+// self: its cluster may have been restored, or it may have drawn a new ID when it lost its disk.
+func (t *Transport) reportStranger(conn net.Conn, h wire.Hello) {
+	report := t.config.Stranger
+	isForAnother := h.To != t.config.ID || h.ClusterID != t.cluster.Load()
+	//mutant:false 2 founder-with-a-new-id-bootstraps
+	if report != nil && isForAnother && t.verify(conn, h.From) == nil {
+		m := t.meeting(t.ctx, h.From, h.Address, true)
+		m.IsOtherCluster = h.ClusterID != t.cluster.Load()
+		report(m)
 	}
 }

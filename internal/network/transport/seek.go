@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -100,19 +101,13 @@ func (t *Transport) ownAddresses() (all []string) {
 
 // memberAt returns the member of this cluster that responds at an address, or zero.
 func (t *Transport) memberAt(address string) raft.NodeID {
-	// A member that does not understand the first query may still recognize its own address.
-	for _, about := range []string{"", address} {
-		ctx, cancel := context.WithTimeout(t.ctx, t.config.HandshakeTimeout)
-		a, err := t.net.ask(ctx, address, about, t.config.secret().Exchange)
-		cancel()
-		if err != nil || a.Verdict != wire.Told || a.ClusterID != t.cluster.Load() {
-			return 0
-		}
-		if a.Member != 0 {
-			return a.Member
-		}
+	found, err := peerquery.Peer(func(form string) (wire.Answer, error) {
+		return t.askAnybody(t.ctx, address, form)
+	}).Identify()
+	if err != nil || found.Cluster != t.cluster.Load() {
+		return 0
 	}
-	return 0
+	return found.Member
 }
 
 // handshakeOnce sends a member a hello, only so that it learns this member's address.

@@ -77,17 +77,15 @@ type Config struct {
 	// Misdirected, if it is set, is called for a rejected hello to another member of this cluster, or of one that was
 	// recovered from it.
 	Misdirected func(Meeting)
-	// OtherCluster, if it is set, is called for a rejected hello to this member's ID from another cluster.
-	OtherCluster func(Meeting)
+	// Stranger, if it is set, is called for a rejected hello to another member or cluster.
+	Stranger func(Meeting)
 	// CheckRelease, if it is set, returns the result of peerquery.Release.Check for the member that is expected at an
 	// address.
 	CheckRelease func(_ context.Context, cluster uint64, member raft.NodeID, address string) error
 	// Keys is nil unless this is a server's transport.
 	Keys peerkey.Policy
-	// Find, if it is set, serves queries to this member (see Ask). It returns the member that is registered at address,
-	// or zero; the incarnation of its data directory, or zero if it has not reported one; and the log index of the
-	// configuration that this is based on. It is called concurrently.
-	Find func(address string) (member raft.NodeID, incarnation uint64, at raft.Index)
+	// Serve, if it is set, responds to queries: see peerquery.Serve. It is called concurrently.
+	Serve func(form string) (_ wire.Answer, responds bool)
 	// Track, if it is set, is called with each packet that is queued for a peer. If it returns a function, that is
 	// called when the connection starts to write the packet. Neither may block, call the transport, or retain any part
 	// of the packet.

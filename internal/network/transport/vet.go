@@ -14,6 +14,8 @@ type Meeting struct {
 	Peer raft.NodeID
 	// Called is true for an inbound connection: the peer dialed this member.
 	Called bool
+	// IsOtherCluster can be true only for Config.Stranger.
+	IsOtherCluster bool
 	// Address is the peer's presumed address. It is empty if the peer dialed and advertises none.
 	Address string
 	// Ask sends a query to the peer's presumed address: see the function Ask. Another server may respond there.

@@ -126,7 +126,7 @@ func (g *Guard) state() State {
 // gather returns both sides' records. It reads its own last: an earlier state could lack a configuration that the peer
 // has received from this very member.
 func (g *Guard) gather(m transport.Meeting) (own State, peer lineage.Record, err error) {
-	peer, err = peerquery.Peer(m.Ask).Describe(g.member.State().Record)
+	peer, err = peerquery.Peer(m.Ask).RecordFor(g.member.State().Record)
 	//mutant:earlier handshake-reads-own-state-first
 	own = g.member.State()
 	return own, peer, err

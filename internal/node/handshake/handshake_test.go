@@ -72,21 +72,24 @@ func (p *pair) BegunTwice(raft.NodeID)        { p.stoppedAs = ", stops as a dupl
 func (p *pair) Lost(raft.NodeID)              { p.stoppedAs = ", stops as lost" }
 func (p *pair) Supersede(raft.NodeID)         { p.stoppedAs = ", stops as superseded" }
 
-func (p *pair) Identify() peerquery.Lookup {
-	l := peerquery.Lookup{Member: 2, Incarnation: 'b' - '0', Version: p.theirs.Index}
-	if p.has("other-member") {
-		l.Member = 3
+func (p *pair) Describe() lineage.Description {
+	r := lineage.Record{
+		Cluster: 7, Member: 2, Incarnation: 'b' - '0', Membership: p.theirs, HasLeader: !p.has("peer-leaderless"),
 	}
-	return l
-}
-
-func (p *pair) FindID(id raft.NodeID) peerquery.Lookup {
-	m, _ := p.theirs.Member(id)
-	return peerquery.Lookup{Member: m.ID, Incarnation: m.Incarnation, Version: p.theirs.Index}
+	if p.has("other-member") {
+		r.Member = 3
+	}
+	if p.has("other-cluster") {
+		r.Cluster = 8
+	}
+	if p.has("other-migration") {
+		r.Migration.Index = 2
+	}
+	return r.Description()
 }
 
 func (p *pair) Replace(q peerquery.Replace) peerquery.Replacement {
-	r := peerquery.Replacement{State: peerquery.Pending, Incarnation: p.FindID(q.Member).Incarnation}
+	r := peerquery.Replacement{State: peerquery.Pending, Incarnation: p.Describe().FindID(q.Member).Incarnation}
 	if p.has("peer-leaderless") {
 		r.State = peerquery.NoLeader
 	}
@@ -96,17 +99,12 @@ func (p *pair) Replace(q peerquery.Replace) peerquery.Replacement {
 	return r
 }
 
-func (p *pair) Migration() (lineage.Migration, bool) {
-	return lineage.Migration{Index: 2}, p.has("other-migration")
-}
-
 func (p *pair) ask(form string) (a wire.Answer, _ error) {
-	if p.has("silent") || p.has("hangs-up") && form != "" {
+	if p.has("silent") || p.has("hangs-up") {
 		return a, io.EOF
 	}
 	p.onQuery()
-	a.ClusterID = map[bool]uint64{false: 7, true: 8}[p.has("other-cluster")]
-	a.Member, a.Incarnation, a.At = peerquery.Serve(p, form)
+	a, _ = peerquery.Serve(p, form)
 	return a, nil
 }
 

@@ -42,7 +42,7 @@ func (g *Guard) vetUnknownPeer(m transport.Meeting) error {
 		return nil
 	}
 	g.unknownPeer.Store(&m)
-	peer, err := peerquery.Peer(m.Ask).DescribeMembers(own.Record)
+	peer, err := peerquery.Peer(m.Ask).RecordFor(own.Record)
 	if err != nil || peer.Member != m.Peer {
 		return nil // a peer that lists another directory closes the connection, and dials again
 	}

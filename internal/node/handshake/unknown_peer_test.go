@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -120,14 +119,4 @@ func TestStateAfterAnUnknownPeerResponds(t *testing.T) {
 	p := newPair("called empty initial", "0-00", "xbyz")
 	p.onQuery = func() { p.facts, p.own = []string{"called"}, membership(5, "a-cd") }
 	p.expect(t, "rejects, stops as a duplicate")
-}
-
-// FindAddress prefers a later member at the address.
-func (p *pair) FindAddress(address string) (l peerquery.Lookup) {
-	for _, m := range p.theirs.Members {
-		if m.Address == address {
-			l = p.FindID(m.ID)
-		}
-	}
-	return l
 }

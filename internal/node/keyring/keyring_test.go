@@ -12,6 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -103,8 +104,7 @@ func (w *world) Connect(_ context.Context, address string) (net.Conn, error) {
 			return
 		}
 		conn, h, _ := s.secret.Challenge(accepted)
-		a := wire.Answer{Verdict: wire.Told, ClusterID: 9}
-		a.Member, a.Incarnation, a.At = peerquery.Serve(responder{server: s}, h.Address)
+		a, _ := peerquery.Serve(responder{server: s}, h.Address)
 		conn.Write(wire.AppendAnswer(nil, a))
 	}()
 	return dialed, nil
@@ -115,7 +115,7 @@ type responder struct {
 	server
 }
 
-func (r responder) Identify() peerquery.Lookup { return peerquery.Lookup{} }
+func (r responder) Describe() lineage.Description { return lineage.Description{Cluster: 9} }
 
 func (r responder) FindKey(key peerkey.Key) peerquery.Pin {
 	return peerquery.Pin{Member: holderOf(r.knows, key).ID, Version: r.knows.Index, IsRequired: true, IsPinned: true}

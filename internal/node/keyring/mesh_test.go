@@ -12,6 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -96,11 +97,7 @@ func (m *mesh) Connect(_ context.Context, address string) (net.Conn, error) {
 }
 
 func (p fakePeer) respond(form string) wire.Answer {
-	a := wire.Answer{Verdict: wire.Told, ClusterID: 9}
-	if p.isForeign {
-		a.ClusterID++
-	}
-	a.Member, a.Incarnation, a.At = peerquery.Serve(p, form)
+	a, _ := peerquery.Serve(p, form)
 	return a
 }
 
@@ -113,16 +110,15 @@ func (p fakePeer) logReport() []byte {
 	return resume.Report{Configuration: raft.AppendConfiguration(nil, voters)}.Encode()
 }
 
-func (p fakePeer) Identify() peerquery.Lookup {
+func (p fakePeer) Describe() lineage.Description {
+	r := lineage.Record{Cluster: 9, Member: p.key, Incarnation: uint64(p.key), Membership: lineage.MembershipOf(p.knows)}
 	if p.self != (peerquery.Lookup{}) {
-		return p.self
+		r.Member, r.Incarnation = p.self.Member, p.self.Incarnation
 	}
-	return peerquery.Lookup{Member: p.key, Incarnation: uint64(p.key)}
-}
-
-func (p fakePeer) FindID(id raft.NodeID) peerquery.Lookup {
-	m, _ := p.knows.Member(id)
-	return peerquery.Lookup{Member: m.ID, Incarnation: m.Incarnation, Version: p.knows.Index}
+	if p.isForeign {
+		r.Cluster++
+	}
+	return r.Description()
 }
 
 func (p fakePeer) FindKey(key peerkey.Key) peerquery.Pin {

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,13 +13,17 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/transport"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
 
 // An initial member without a log cannot tell a first start from a lost disk. So it runs, but holds its groups until
-// startup.Evidence allows a bootstrap, or a peer shows that the cluster exists (ADR 49).
+// survey.Judge allows a bootstrap, or a peer shows that the cluster exists (ADR 49).
 
 // BootstrapConfig enables that rule.
 type BootstrapConfig struct {
@@ -45,14 +50,14 @@ type bootstrap struct {
 	done   chan struct{}         // closed when awaitEvidence has returned
 
 	mu sync.Mutex
-	// witnesses are the servers that have dialed this member, and are not initial members of its cluster, by their
-	// addresses. Each may have data, until the server at its address responds without a log.
-	witnesses map[string]raft.NodeID
+	// witnesses are the callers that may have data, by their addresses: see survey.Own.IsWitness. Each stays until the
+	// server at its address responds without a log.
+	witnesses map[string]survey.Caller
 }
 
 // holdBootstrap precedes the first Join, which decides whether the hold applies.
 func (p *Process) holdBootstrap() {
-	p.bootstrap.done, p.bootstrap.witnesses = make(chan struct{}), map[string]raft.NodeID{}
+	p.bootstrap.done, p.bootstrap.witnesses = make(chan struct{}), map[string]survey.Caller{}
 	if p.config.Bootstrap != nil {
 		p.bootstrap.hold.Store(&errListening)
 		p.bootstrap.doubts.Store(true)
@@ -73,29 +78,39 @@ func (p *Process) BootstrapHold() error {
 	return nil
 }
 
-// noteWitness records a server that has dialed, and is of another cluster or no initial member.
+// noteWitness records a server that has dialed, and is no initial member of this cluster.
 func (p *Process) noteWitness(m transport.Meeting) {
+	// Otherwise two initial members that have dialed each other through a stale DNS record would wait for each other.
+	if _, isInitial := p.Members.Configuration().Member(m.Peer); isInitial && !m.IsOtherCluster {
+		return
+	}
 	b := &p.bootstrap
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	// Without a PeerWait no earlier cluster knows the address, so the dial is meant for the port's previous user.
 	if p.BootstrapHold() != nil && p.config.Bootstrap.PeerWait > 0 && len(b.witnesses) < raft.MembersMax {
-		b.witnesses[m.Address] = m.Peer
+		b.witnesses[m.Address] = survey.Caller{Address: m.Address, From: m.Peer}
 	}
 }
 
-// awaitEvidence asks the peers until the hold ends, or the member stops.
+// seekInterval is the time between two calls of Config.Seek while a member is held.
+const seekInterval = time.Second
+
+// awaitEvidence takes surveys until the hold ends, or the member stops.
 func (p *Process) awaitEvidence() {
 	defer close(p.bootstrap.done)
-	s := newSurvey(p)
+	own := p.surveyed(datadir.Empty)
+	own.Initial = initialMembers(own.Membership.Members) // they may be those of an earlier start's settings
+	own.Clusters = []uint64{own.Cluster}
 	var logged string
+	var configured []string
+	var soughtAt time.Time
 	for start := time.Now(); p.Members.Err() == nil; {
-		hasListened := time.Since(start) >= p.config.Bootstrap.PeerWait
-		s.ask()
-		if s.actOnOlderCluster() {
-			return
+		own.IsListening = time.Since(start) < p.config.Bootstrap.PeerWait
+		if soughtAt.IsZero() || time.Since(soughtAt) >= seekInterval {
+			configured, soughtAt = p.config.configuredPeers(p.Ctx), time.Now()
 		}
-		cause := p.decideBootstrap(s, hasListened)
+		cause := p.judgeBootstrap(&own, p.survey(own, slices.Concat(configured, p.peersOfHeld(own))))
 		if cause == nil {
 			return
 		}
@@ -104,7 +119,7 @@ func (p *Process) awaitEvidence() {
 			level, pause = slog.LevelWarn, slowBootstrapPause
 		}
 		// While the member listens, the cause changes with each peer that starts.
-		if logged == "" || hasListened && logged != level.String()+cause.Error() {
+		if logged == "" || !own.IsListening && logged != level.String()+cause.Error() {
 			logged = level.String() + cause.Error()
 			p.config.Logger.Log(p.Ctx, level, "waiting to bootstrap the cluster", "cause", cause)
 		}
@@ -114,40 +129,111 @@ func (p *Process) awaitEvidence() {
 	}
 }
 
-// decideBootstrap ends the hold, or publishes and returns its cause. It holds the lock, so that no witness is missed.
-func (p *Process) decideBootstrap(s *survey, hasListened bool) error {
+// peersOfHeld returns the addresses of the other initial members, and of all servers that have dialed.
+func (p *Process) peersOfHeld(own survey.Own) []string {
+	all := slices.AppendSeq(p.replacer.inboundAddresses(), maps.Values(p.Transport.ConnectedAt()))
+	for _, m := range own.Initial {
+		if m.ID != own.Member {
+			all = append(all, m.Addresses...)
+		}
+	}
+	p.bootstrap.mu.Lock()
+	defer p.bootstrap.mu.Unlock()
+	return slices.AppendSeq(all, maps.Keys(p.bootstrap.witnesses))
+}
+
+// judgeBootstrap acts on a survey. It returns the cause of the hold, or nil once the member runs or has stopped.
+func (p *Process) judgeBootstrap(own *survey.Own, s survey.Survey) error {
+	v, cause := p.updateHold(own, s)
+	isOwnCluster := v.By.Cluster == own.Cluster
+	isLost := v.Peers == startup.Known && isOwnCluster
+	switch {
+	case p.Host.Replacing(), isLost && p.config.AutoReplace, v.HasOtherMembers: // a peer's rejection may have been first
+		p.rejoin()
+	case isLost:
+		p.Host.Refused(v.By.Member, wire.WrongIncarnation, "it lists another data directory")
+	case v.Peers == startup.Unlisted:
+		p.Members.Fail(host.RemovedWhileEmpty(v.By.Member))
+	default:
+		return cause
+	}
+	return nil
+}
+
+// updateHold ends the hold, or publishes and returns its cause. It holds the lock, so that no witness is missed.
+func (p *Process) updateHold(own *survey.Own, s survey.Survey) (survey.Verdict, error) {
 	b := &p.bootstrap
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	maps.DeleteFunc(b.witnesses, func(address string, _ survey.Caller) bool { return s.At(address).IsCleared() })
+	for _, address := range slices.Sorted(maps.Keys(b.witnesses)) {
+		s.Callers = append(s.Callers, b.witnesses[address])
+	}
 	archiveErr := p.config.Bootstrap.ArchiveHold()
-	evidence, missing := s.evidence()
-	evidence.IsArchiveEmpty = archiveErr == nil
-	// Once an initial member has a log, that shows what became of the cluster.
-	isUnopposed := !evidence.NeedsArchive() || hasListened && len(b.witnesses) == 0
-	b.doubts.Store(!isUnopposed || !evidence.MayConfirm())
+	own.IsArchiveEmpty = archiveErr == nil
+	v := survey.Judge(*own, s)
+	own.Reports = v.Reports
+	b.doubts.Store(!v.MayConfirm || v.HasOtherMembers)
 	var cause error
 	switch {
-	//mutant:false recorded-member-stays-held
-	case s.isRecorded():
+	case p.Host.Replacing(), v.HasOtherMembers, v.By.Cluster == own.Cluster && v.Peers == startup.Known,
+		v.Peers == startup.Unlisted: // the caller acts
+		return v, nil
+	case v.Peers == startup.None, v.Peers == startup.Expected:
 		p.endBootstrapHold()
-		return nil
-	//mutant:true 1 library-bootstraps-beside-a-witness
-	case isUnopposed && evidence.MayBootstrap():
-		p.endBootstrapHold()
-		return nil
-	case !isUnopposed && len(b.witnesses) > 0:
-		cause = s.witnessError(slices.Min(slices.Collect(maps.Keys(b.witnesses))))
-	case !evidence.MayConfirm():
+		return v, nil
+	case v.Reason == survey.Witnessed:
+		cause = witnessError(v.Witness, s.At(v.Witness.Address).Cluster, own.Cluster)
+	case v.Reason == survey.Archived:
 		cause = archiveErr
-	case !isUnopposed:
+	case v.Reason == survey.Listening:
 		cause = errListening
+	case v.By.HasLog() && b.witnesses[v.By.Address].From != 0:
+		cause = witnessError(b.witnesses[v.By.Address], v.By.Cluster, own.Cluster)
 	default:
-		cause = fmt.Errorf("this member has no data, and other initial members may have the cluster's: waiting "+
-			"for %s. Start all of Config.Members; only if no data is needed from them, set Config.UnsafeBootstrap",
-			strings.Join(missing, ", "))
+		cause = missingError(v.Missing)
 	}
 	b.hold.Store(&cause)
-	return cause
+	return v, cause
+}
+
+// rejoin ends the hold of a member that must not act as an initial one. ReplaceSelf continues from there.
+func (p *Process) rejoin() {
+	var err error
+	if p.beganAlone { // first: with that marker, a start would take the cluster's log for another bootstrap's
+		p.guard.NotAlone()
+		err = p.Host.NotAlone()
+	}
+	if err == nil {
+		err = p.Host.SetReplacing(true)
+	}
+	if err != nil {
+		p.Members.Fail(err)
+		return
+	}
+	p.endBootstrapHold()
+}
+
+func missingError(missing []survey.Initial) error {
+	var names []string
+	for _, m := range missing {
+		names = append(names, fmt.Sprintf("member %s at %s", m.ID.Hex(), strings.Join(m.Addresses, ",")))
+	}
+	return fmt.Errorf("this member has no data, and other initial members may have the cluster's: waiting for %s. "+
+		"Start all of Config.Members; only if no data is needed from them, set Config.UnsafeBootstrap",
+		strings.Join(names, ", "))
+}
+
+// witnessError is the cause of a hold because of a witness. cluster is zero unless that has responded.
+func witnessError(witness survey.Caller, cluster, own uint64) error {
+	way := "Make it reachable. To start over, stop it, and restart this member"
+	if cluster != 0 && cluster != own {
+		way = fmt.Sprintf("It is in cluster %x, as after a restore. To rejoin that, start with an empty directory, "+
+			"and with Config.Join = %#[1]x instead of Config.Members. To start over, stop that cluster, and restart "+
+			"this member", cluster)
+	}
+	return fmt.Errorf("this member has no data, but member %s at %s has dialed it, and may have data. %s",
+		witness.From.Hex(), cmp.Or(witness.Address, "an unknown address"), way)
 }
 
 // awaitBootstrap returns false if the member stops while it is held.

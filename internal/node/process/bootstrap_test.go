@@ -16,6 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node/process"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport/memnet"
@@ -37,6 +38,8 @@ type emptyMember struct {
 	network *memnet.Network
 	config  balsa.Config
 	node    *balsa.Node[int, int]
+	// hasOldPeers makes the fakes respond as 0.8.0 does.
+	hasOldPeers bool
 }
 
 func withEmptyMember(t *testing.T, name string, size int, edit func(*balsa.Config), test func(*emptyMember)) {
@@ -65,7 +68,7 @@ func (m *emptyMember) peer() peerquery.Peer {
 
 // fake returns the server that a text such as "2 log" describes: its ID, and how it differs from an empty member.
 func (m *emptyMember) fake(text string) process.FakePeer {
-	p := process.FakePeer{Cluster: m.config.Cluster(), Incarnations: map[raft.NodeID]uint64{}}
+	p := process.FakePeer{Cluster: m.config.Cluster(), Incarnations: map[raft.NodeID]uint64{}, IsOld: m.hasOldPeers}
 	for _, initial := range m.config.Members {
 		p.Incarnations[initial.ID] = 0
 	}
@@ -118,13 +121,15 @@ func (m *emptyMember) start(list string) {
 }
 
 // dial connects to the member as a server at w:1.
-func (m *emptyMember) dial(cluster uint64, from raft.NodeID) {
+func (m *emptyMember) dial(cluster uint64, from raft.NodeID) { m.dialFor(1, cluster, from) }
+
+func (m *emptyMember) dialFor(to raft.NodeID, cluster uint64, from raft.NodeID) {
 	conn, err := m.network.Host("w").DialContext(m.Context(), "tcp", "a:1")
 	if err != nil {
 		m.Fatal(err)
 	}
 	defer conn.Close()
-	h := wire.Hello{ClusterID: cluster, From: from, To: 1, Incarnation: 9, Boot: 9, Address: "w:1"}
+	h := wire.Hello{ClusterID: cluster, From: from, To: to, Incarnation: 9, Boot: 9, Address: "w:1"}
 	conn.Write(wire.AppendHello(nil, h))
 	wire.ReadAnswer(conn)
 }
@@ -132,7 +137,8 @@ func (m *emptyMember) dial(cluster uint64, from raft.NodeID) {
 func (m *emptyMember) expect(after time.Duration, want string) {
 	m.Helper()
 	time.Sleep(after)
-	_, doubts, queryErr := m.peer().DoubtsBootstrap()
+	d, queryErr := m.peer().Describe(lineage.Record{})
+	doubts := d.Phase == lineage.PhaseHeld
 	got, waiting := bootstraps, m.node.Status().Waiting
 	switch err := m.node.Err(); {
 	case err != nil && queryErr == nil && !doubts:
@@ -191,9 +197,9 @@ func TestEvidenceOfPeers(t *testing.T) {
 		"2 newer lost, 3 log recorded":       stopsAsLost,
 		"2 log recorded, 3 newer lost":       stopsAsLost,
 		"2 log without-1, 3 newer":           bootstraps,
-		"2, 3 foreign log lost":              waitsConfirmed,
+		"2, 3 foreign log lost":              waitsInDoubt,
 		"2, 3 foreign log without-1":         waitsConfirmed,
-		"2, 3 foreign log recorded":          waitsConfirmed,
+		"2, 3 foreign log recorded":          waitsInDoubt,
 		"2 log without-3, -":                 rejoins,
 		"2 log without-3 drops-#3, -":        waitsConfirmed,
 		"2 log without-3 then-foreign, -":    waitsConfirmed,
@@ -201,10 +207,13 @@ func TestEvidenceOfPeers(t *testing.T) {
 		"2, 9 log":                           rejoins,
 		"2 log, 3 log, 4 newer without-3, -": bootstraps,
 	} {
-		withEmptyMember(t, list, strings.Count(list, ",")+2, nil, func(m *emptyMember) {
-			m.start(list)
-			m.expect(listened, want)
-		})
+		for _, isOld := range []bool{false, true} {
+			withEmptyMember(t, fmt.Sprint(list, isOld), strings.Count(list, ",")+2, nil, func(m *emptyMember) {
+				m.hasOldPeers = isOld
+				m.start(list)
+				m.expect(listened, want)
+			})
+		}
 	}
 }
 
@@ -261,7 +270,7 @@ func TestDoubtsFromTheStart(t *testing.T) {
 	}
 	withEmptyMember(t, "b drops packets", 3, slowly, func(m *emptyMember) {
 		own := peerquery.At(m.Context(), transport.Config{Network: m.config.Network}, "a:1")
-		if _, doubts, err := own.DoubtsBootstrap(); !doubts {
+		if d, err := own.Describe(lineage.Record{}); d.Phase != lineage.PhaseHeld {
 			m.Errorf("it confirms: %v", err)
 		}
 	})
@@ -291,6 +300,21 @@ func TestMemberListensFirst(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestDialForAnotherMember: a founder may have drawn a new ID after the loss of its disk.
+func TestDialForAnotherMember(t *testing.T) {
+	withEmptyMember(t, "its former peer", 1, nil, func(m *emptyMember) {
+		m.dialFor(5, m.config.Cluster()+1, 9)
+		m.fake("9 foreign log without-1").Listen(m.T, m.network, "w")
+		m.expect(listened, waitsInDoubt)
+		m.expectCause("Config.Join")
+	})
+	withEmptyMember(t, "an initial member with a stale DNS record", 3, nil, func(m *emptyMember) {
+		m.dialFor(3, m.config.Cluster(), 2)
+		m.start("2, 3")
+		m.expect(listened, bootstraps)
+	})
 }
 
 // TestWitness: a server has dialed the member. It may have data, until its address responds that it has none.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
@@ -30,6 +31,7 @@ type Config struct {
 	FS              vfs.FS
 	Dir             string
 	InitialMembers  []raft.NodeID
+	List            survey.List
 	Addresses       map[raft.NodeID]string
 	ElectionTimeout time.Duration
 	AutoReplace     bool

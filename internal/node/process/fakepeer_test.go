@@ -3,10 +3,13 @@ package process
 import (
 	"context"
 	"net"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport/memnet"
@@ -21,7 +24,9 @@ type FakePeer struct {
 	Index        raft.Index
 	Incarnations map[raft.NodeID]uint64
 	Doubts       bool
-	// Edit, if not nil, may change a response. If it returns false, the server closes the connection instead.
+	// IsOld makes it take a call for an address, as 0.8.0 does.
+	IsOld bool
+	// Edit implies IsOld, and may change a response. If it returns false, the server closes the connection instead.
 	Edit func(form string, a *wire.Answer) bool
 }
 
@@ -43,8 +48,10 @@ func (p FakePeer) Listen(t *testing.T, network *memnet.Network, host string) net
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			context.AfterFunc(t.Context(), func() { conn.Close() }) // the clock stops with the test
 			if h, err := wire.ReadHello(conn); err == nil && h.Question() {
-				a := wire.Answer{Verdict: wire.Told, ClusterID: p.Cluster}
-				a.Member, a.Incarnation, a.At = peerquery.Serve(p, h.Address)
+				if (p.IsOld || p.Edit != nil) && strings.HasPrefix(h.Address, "+call:") {
+					h.Address = "unknown:1"
+				}
+				a, _ := peerquery.Serve(p, h.Address)
 				if p.Edit == nil || p.Edit(h.Address, &a) {
 					conn.Write(wire.AppendAnswer(nil, a))
 				}
@@ -55,20 +62,19 @@ func (p FakePeer) Listen(t *testing.T, network *memnet.Network, host string) net
 	return l
 }
 
-func (p FakePeer) Identify() peerquery.Lookup {
-	return peerquery.Lookup{Member: p.ID, Incarnation: uint64(p.ID), Version: p.Index}
-}
-
-func (p FakePeer) FindID(id raft.NodeID) peerquery.Lookup {
-	if incarnation, isListed := p.Incarnations[id]; isListed {
-		return peerquery.Lookup{Member: id, Incarnation: incarnation, Version: p.Index}
+func (p FakePeer) Describe() lineage.Description {
+	d := lineage.Description{
+		Phase: lineage.PhaseRunning, Cluster: p.Cluster, Member: p.ID, Incarnation: uint64(p.ID), Index: p.Index,
 	}
-	return peerquery.Lookup{Version: p.Index}
+	if p.Doubts {
+		d.Phase = lineage.PhaseHeld
+	}
+	for id, incarnation := range p.Incarnations {
+		d.Members = append(d.Members, lineage.Listed{ID: id, Incarnation: incarnation})
+	}
+	return d
 }
 
-func (p FakePeer) DoubtsBootstrap() bool                         { return p.Doubts }
 func (p FakePeer) FindAddress(string) peerquery.Lookup           { return peerquery.Lookup{Version: p.Index} }
+func (FakePeer) FindKey(peerkey.Key) peerquery.Pin               { return peerquery.Pin{} }
 func (FakePeer) Replace(peerquery.Replace) peerquery.Replacement { return peerquery.Replacement{} }
-
-// SessionSupport confirms nothing. A member asks for it in any test that runs for sessionCheckInterval.
-func (FakePeer) SessionSupport() peerquery.SessionSupport { return peerquery.SessionSupport{} }

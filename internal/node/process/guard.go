@@ -41,8 +41,10 @@ func (p *Process) Directories() stamp.Directories { return p.Host.Directories() 
 
 func (p *Process) newGuard() *handshake.Guard {
 	dir, _ := datadir.Inspect(p.stage, p.config.Dir) // the host has already inspected it successfully
+	p.migration = dir.Record().Migration
+	p.isMigrated = dir.BlocksEtcd || p.migration.Index != 0
 	return handshake.NewGuard(guarded{p}, lineage.Record{
-		Previous: p.Host.Former(), Migration: dir.Record().Migration, Alone: p.beganAlone,
+		Previous: p.Host.Former(), Migration: p.migration, Alone: p.beganAlone,
 		Membership: lineage.MembershipOf(p.Members.Configuration()),
 	})
 }
@@ -53,9 +55,7 @@ func (p *Process) vet(m transport.Meeting) error {
 	if p.BootstrapHold() == nil {
 		return p.guard.Vet(m)
 	}
-	if _, isInitial := p.Members.Configuration().Member(m.Peer); !isInitial {
-		p.noteWitness(m)
-	}
+	p.noteWitness(m)
 	if p.beganAlone && p.BootstrapHold() != nil { // the guard would stop it for good, although it has not bootstrapped
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node/handshake"
 	"github.com/balsa-raft/balsa/internal/node/keyring"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/raft"
@@ -36,6 +39,11 @@ type Process struct {
 	previousAddress string
 	// bootstrapAddress is this member's address in Config.Members, if this start has stored the initial members.
 	bootstrapAddress string
+
+	// nonce, migration and isMigrated are for the member's description.
+	nonce      uint64
+	migration  lineage.Migration
+	isMigrated bool
 
 	hasRun         bool // an earlier start has used the data directory
 	beganAlone     bool
@@ -63,7 +71,7 @@ func Open(ctx context.Context, config Config, hostConfig host.Config) (*Process,
 		return nil, err
 	}
 	files, notify := cancelfs.New(ctx, hostConfig.FS), hostConfig.Notify
-	p := &Process{config: config, stage: stagefs.New(files), bound: bound}
+	p := &Process{config: config, stage: stagefs.New(files), bound: bound, nonce: rand.Uint64() | 1}
 	p.hasRun = datadir.HasRun(files, config.Dir)
 	p.sessionIDs.init(datadir.AllowsRandomSessionIDs(files, config.Dir))
 	p.membersChanged, p.reviewDue = make(chan struct{}, 1), make(chan struct{}, 1)
@@ -150,6 +158,7 @@ func (p *Process) Start(members *host.Group, editor AddressEditor) error {
 		p.Go(p.awaitEvidence)
 	}
 	p.Go(p.watchPeers)
+	p.Go(p.watchForRivals)
 	p.Go(func() { p.publishAddress(p.Ctx, editor) })
 	p.Go(p.reviewBootstrap)
 	p.runKeys()
@@ -171,9 +180,9 @@ func (p *Process) listen() (err error) {
 	t.Admit, t.Vet, t.Bind = p.admit, p.vet, p.bindCluster
 	t.MeetCluster = p.meetCluster
 	t.Misdirected, t.CheckRelease = p.guard.VetMisdirected, p.checkRelease
-	t.OtherCluster = p.noteWitness
+	t.Stranger = p.noteWitness
 	listening := make(chan struct{})
-	t.Find = func(query string) (raft.NodeID, uint64, raft.Index) {
+	t.Serve = func(query string) (wire.Answer, bool) {
 		// A query may arrive before Listen has returned.
 		<-listening
 		return peerquery.Serve(responder{p}, query)

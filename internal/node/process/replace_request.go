@@ -18,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node/keyring"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
@@ -191,6 +192,9 @@ func RequestReplacement(ctx context.Context, c Config, self host.Identity) error
 	t, err := transport.Listen(transport.Config{
 		ID: c.ID, ClusterID: r.self.ClusterID, Incarnation: r.self.Incarnation, Logger: slog.New(slog.DiscardHandler),
 		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise, Network: c.Network, TLS: c.TLS, RTT: c.RTT,
+		Serve: func(form string) (wire.Answer, bool) {
+			return peerquery.ServeWaiting(lineage.Description{Phase: lineage.PhaseWaiting}, form)
+		},
 		Vet: func(m transport.Meeting) error {
 			r.recordInbound(m)
 			return errors.New("it has lost its data directory, and waits to be replaced")

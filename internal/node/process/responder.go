@@ -2,9 +2,9 @@ package process
 
 import (
 	"github.com/balsa-raft/balsa/internal/host/discovery"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/node/handshake"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -12,15 +12,18 @@ import (
 // responder implements peerquery.Responder.
 type responder struct{ *Process }
 
-func (p responder) Identify() peerquery.Lookup {
-	id := p.Host.Identity()
-	return peerquery.Lookup{Member: id.Member, Incarnation: id.Incarnation, Version: p.Members.Configuration().Index}
-}
-
-func (p responder) FindID(id raft.NodeID) peerquery.Lookup {
-	c := p.Members.Configuration()
-	m, _ := c.Member(id)
-	return peerquery.Lookup{Member: m.ID, Incarnation: m.Incarnation, Version: c.Index}
+func (p responder) Describe() lineage.Description {
+	// First: a hold that ends because a log has arrived must not look like a confirmation without a log.
+	isHeld := p.bootstrap.doubts.Load() || p.Host.Replacing()
+	d := handshake.StateOf(p.Host, p.Members).Description()
+	if isHeld {
+		d.Phase = lineage.PhaseHeld
+	}
+	d.Process, d.MemberList = p.nonce, p.config.List.Hash()
+	d.Migration, d.IsMigrated = p.migration, p.isMigrated
+	d.RequiresKeys = p.keys != nil && p.keys.IsRequired()
+	d.RandomSessionIDs = p.AllowsRandomSessionIDs()
+	return d
 }
 
 func (p responder) FindAddress(address string) (l peerquery.Lookup) {
@@ -29,12 +32,13 @@ func (p responder) FindAddress(address string) (l peerquery.Lookup) {
 }
 
 func (p responder) FindConnected(address string) peerquery.Lookup {
+	c := p.Members.Configuration()
 	for id, at := range p.Transport.ConnectedAt() {
-		if at == address {
-			return p.FindID(id)
+		if m, _ := c.Member(id); at == address {
+			return peerquery.Lookup{Member: m.ID, Incarnation: m.Incarnation, Version: c.Index}
 		}
 	}
-	return peerquery.Lookup{Version: p.Members.Configuration().Index}
+	return peerquery.Lookup{Version: c.Index}
 }
 
 func (p responder) FindKey(key peerkey.Key) peerquery.Pin {
@@ -53,14 +57,6 @@ func (p responder) CommandVersion(group raft.GroupID) (version uint32, isStarted
 func (p responder) HasEntries(group raft.GroupID) bool {
 	entries, _, _, err := p.Host.Inspect(group)
 	return entries || err != nil
-}
-
-func (p responder) DoubtsBootstrap() bool { return p.bootstrap.doubts.Load() || p.Host.Replacing() }
-
-func (p responder) SessionSupport() peerquery.SessionSupport {
-	return peerquery.SessionSupport{
-		ByAll: p.AllowsRandomSessionIDs(), Members: hashOfMembers(p.Members.Configuration().Members),
-	}
 }
 
 func (p responder) Replace(q peerquery.Replace) peerquery.Replacement {
@@ -94,9 +90,4 @@ func (p responder) Archived(group raft.GroupID, q peerquery.ArchivedQuery) peerq
 
 func (p responder) KnowsBackup(group raft.GroupID, q peerquery.BackupQuery) bool {
 	return p.config.KnowsBackup(group, q)
-}
-
-func (p responder) Migration() (_ lineage.Migration, isMigrated bool) {
-	s, _ := datadir.Inspect(p.config.FS, p.config.Dir)
-	return s.Record().Migration, s.BlocksEtcd
 }

@@ -3,14 +3,15 @@ package process
 import (
 	"cmp"
 	"context"
-	"hash/fnv"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -99,23 +100,20 @@ func (p *Process) WatchSessionSupport() {
 
 // checkSessionSupport asks all other members. isCurrent says that this member's configuration is up to date.
 func (p *Process) checkSessionSupport(isCurrent bool) {
-	ctx, cancel := context.WithTimeout(p.Ctx, max(runningTimeout, 2*p.config.ElectionTimeout))
-	defer cancel()
 	members, connectedAt := p.Members.Configuration().Members, p.Transport.ConnectedAt()
-	survey := sessionSurvey{
-		cluster: p.Host.Identity().ClusterID, self: p.config.ID, members: members, isCurrent: isCurrent,
-		replies: make([]sessionReply, len(members)),
-	}
-	var queries sync.WaitGroup
+	check := sessionSurvey{cluster: p.Host.Identity().ClusterID, self: p.config.ID, members: members, isCurrent: isCurrent}
+	addresses := make([]string, len(members))
 	for i, m := range members {
-		if r := &survey.replies[i]; m.ID != p.config.ID {
-			peer := p.PeerAt(ctx, cmp.Or(connectedAt[m.ID], p.config.Addresses[m.ID], m.Address))
-			queries.Go(func() { r.from, r.support, r.err = peer.SessionSupport() })
+		if m.ID != p.config.ID {
+			addresses[i] = cmp.Or(connectedAt[m.ID], p.config.Addresses[m.ID], m.Address)
 		}
 	}
-	queries.Wait()
+	taken := survey.Take(p.Ctx, survey.Config{Transport: p.Transport, RTT: p.config.RTT}, survey.Own{}, addresses)
+	for _, address := range addresses {
+		check.replies = append(check.replies, taken.At(address))
+	}
 	before := p.AllowsRandomSessionIDs()
-	now := survey.allowsRandomIDs(before)
+	now := check.allowsRandomIDs(before)
 	if now == before || p.Ctx.Err() != nil {
 		return
 	}
@@ -131,14 +129,8 @@ type sessionSurvey struct {
 	cluster   uint64
 	self      raft.NodeID
 	members   []raft.Member
-	replies   []sessionReply // in the order of members
+	replies   []survey.Reply // in the order of members
 	isCurrent bool
-}
-
-type sessionReply struct {
-	from    peerquery.Lookup
-	support peerquery.SessionSupport
-	err     error
 }
 
 // allowsRandomIDs returns the new state. Silence is no evidence of an old member, so it keeps an earlier confirmation.
@@ -147,29 +139,23 @@ func (s sessionSurvey) allowsRandomIDs(wasConfirmed bool) bool {
 	for i, m := range s.members {
 		switch r := s.replies[i]; {
 		case m.ID == s.self:
-		case r.err != nil:
+		case r.Phase == "": // it has not responded
 			hasNeverStarted := s.isCurrent && m.Incarnation == 0
 			allConfirm = allConfirm && hasNeverStarted
-		case r.from.Cluster != s.cluster:
+		case !r.IsRunning() || r.Cluster != s.cluster:
 			allConfirm = false
 		// Without a configuration, it may be a member of any release that waits for its replacement.
-		case r.from.Member == 0 && r.from.Version > 0:
+		case r.Release == "" && r.HasLog():
 			return false
-		case r.from.Member != m.ID:
+		case r.Release == "" || r.Member != m.ID:
 			allConfirm = false
 		default:
-			wasConfirmed = wasConfirmed || r.support.ByAll
+			wasConfirmed = wasConfirmed || r.RandomSessionIDs
 			// If the lists differ, this member may not have learned yet that an old one was added.
-			allConfirm = allConfirm && r.support.Members == hashOfMembers(s.members)
+			allConfirm = allConfirm && slices.EqualFunc(s.members, r.Members, isSameMember)
 		}
 	}
 	return wasConfirmed || allConfirm
 }
 
-func hashOfMembers(members []raft.Member) uint64 {
-	h := fnv.New64a()
-	for _, m := range members {
-		h.Write([]byte(m.ID.Hex() + ","))
-	}
-	return h.Sum64()
-}
+func isSameMember(own raft.Member, theirs lineage.Listed) bool { return own.ID == theirs.ID }

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/host"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/storage/stagefs"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport/memnet"
@@ -20,23 +21,22 @@ import (
 func TestSessionSurvey(t *testing.T) {
 	const cluster = 9
 	members := []raft.Member{{ID: 1, Incarnation: 1}, {ID: 2, Incarnation: 2}, {ID: 3, Incarnation: 3}}
-	reply := func(id raft.NodeID, byAll bool, listed []raft.Member) sessionReply {
-		return sessionReply{
-			from:    peerquery.Lookup{Cluster: cluster, Member: id},
-			support: peerquery.SessionSupport{ByAll: byAll, Members: hashOfMembers(listed)},
-		}
+	reply := func(id raft.NodeID, byAll bool, listed []raft.Member) survey.Reply {
+		d := lineage.Record{Cluster: cluster, Member: id}.WithMembers(raft.Configuration{Members: listed}).Description()
+		d.Release, d.RandomSessionIDs = "0.9", byAll
+		return survey.Reply{Description: d}
 	}
 	two, twoKnows, three := reply(2, false, members), reply(2, true, members), reply(3, false, members)
-	silent := sessionReply{err: io.EOF}
-	old := sessionReply{from: peerquery.Lookup{Cluster: cluster, Version: 7}}
-	empty := sessionReply{from: peerquery.Lookup{Cluster: cluster}}
+	silent := survey.Reply{Err: io.EOF}
+	old, empty := three, three
+	old.Release, old.Index, empty.Release = "", 7, ""
 	oldStranger, stranger := old, reply(3, true, members)
-	oldStranger.from.Cluster, stranger.from.Cluster = 8, 8
+	oldStranger.Cluster, stranger.Cluster = 8, 8
 	configured := two
-	configured.from.Version = 7
+	configured.Index = 7
 	for _, test := range []struct {
 		name                    string
-		two, three              sessionReply
+		two, three              survey.Reply
 		neverStarted, isCurrent bool // neverStarted is about member 3
 		confirms, revokes       bool
 	}{
@@ -60,7 +60,7 @@ func TestSessionSurvey(t *testing.T) {
 	} {
 		s := sessionSurvey{
 			cluster: cluster, self: 1, members: append(members[:2:2], members[2]), isCurrent: test.isCurrent,
-			replies: []sessionReply{{}, test.two, test.three},
+			replies: []survey.Reply{{}, test.two, test.three},
 		}
 		if test.neverStarted {
 			s.members[2].Incarnation = 0

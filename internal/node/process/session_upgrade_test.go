@@ -71,11 +71,12 @@ func (c *upgradingCluster) startOldThird() *transport.Transport {
 	old, err := transport.Listen(transport.Config{
 		ID: 3, ClusterID: c.configs[0].Cluster(), Incarnation: c.nodes[0].Status().Members[2].Incarnation,
 		Listen: "c:1", Network: c.network.Host("c"), Logger: slog.New(slog.DiscardHandler),
-		Find: func(form string) (raft.NodeID, uint64, raft.Index) {
-			if form == "+release" {
-				return 3, 0, 8
+		Serve: func(form string) (wire.Answer, bool) {
+			a := wire.Answer{Verdict: wire.Told, ClusterID: c.configs[0].Cluster(), At: 7}
+			if form == "+release" || form == "" {
+				a.Member = 3
 			}
-			return 0, 0, 7
+			return a, true
 		},
 	}, ignorePackets{})
 	if err != nil {

@@ -17,9 +17,8 @@ const Version = 1
 // Hello is the first handshake message, sent by the dialer of a connection. The acceptor replies with an Answer. If
 // that accepts the connection, the dialer then sends frames.
 //
-// A Hello whose ClusterID and From are zero is a membership query: it asks for the cluster ID, and for the member at
-// Address. A joining server that knows only addresses sends it. The response has the verdict Told, and the connection
-// is closed. See also AboutConversations.
+// A Hello whose ClusterID and From are zero is a query, which Address encodes: see package peerquery. The response has
+// the verdict Result or Told, and the connection is closed. See also AboutConversations.
 type Hello struct {
 	ClusterID   uint64
 	From, To    raft.NodeID
@@ -107,6 +106,7 @@ const (
 	Told                     // the hello was a query, and this is its result, not a rejection
 	NotTaken                 // the acceptor's application accepts no peer streams, or no more for now
 	ProveKey                 // a TLS handshake with the members' keys follows, and then the hello again
+	Result                   // the hello was a call of package peerquery, and Answer.Body has its result
 )
 
 var verdicts = [...]string{
@@ -119,6 +119,7 @@ var verdicts = [...]string{
 	Told:             "told",
 	NotTaken:         "not taken",
 	ProveKey:         "key required",
+	Result:           "result",
 }
 
 func (v Verdict) String() string {
@@ -141,8 +142,25 @@ type Answer struct {
 	ClusterID uint64
 	Member    raft.NodeID
 	At        raft.Index
+	// With Result: at most ResultBytesMax bytes.
+	Body string
+
 	// With any other verdict: a human-readable reason. At most reasonBytesMax bytes are sent.
 	Reason string
+}
+
+// ResultBytesMax bounds Answer.Body. Only the sender of a call reads that much.
+const ResultBytesMax = 1<<16 - 1
+
+// IsResponse reports whether a responds to a query, and is no rejection.
+func (a Answer) IsResponse() bool { return a.Verdict == Told || a.Verdict == Result }
+
+// bodyBytesMax returns the limit of a handshake message.
+func bodyBytesMax(magic string, v Verdict) int {
+	if magic == answerMagic && v == Result {
+		return ResultBytesMax
+	}
+	return handshakeBodyMax
 }
 
 // Question reports whether h is a query rather than a handshake.
@@ -203,6 +221,8 @@ func AppendAnswer(b []byte, a Answer) []byte {
 		for _, v := range [...]uint64{a.ClusterID, uint64(a.Member), a.Incarnation, uint64(a.At)} {
 			b = binary.LittleEndian.AppendUint64(b, v)
 		}
+	case Result:
+		b = append(handshakeHead(b, answerMagic, Result, len(a.Body)), a.Body...)
 	default:
 		reason := a.Reason[:min(len(a.Reason), reasonBytesMax)]
 		b = append(handshakeHead(b, answerMagic, a.Verdict, len(reason)), reason...)
@@ -211,7 +231,7 @@ func AppendAnswer(b []byte, a Answer) []byte {
 }
 
 func handshakeHead(b []byte, magic string, v Verdict, bodyBytes int) []byte {
-	must.Be(bodyBytes <= handshakeBodyMax, "a handshake body is within the limit: %d bytes", bodyBytes)
+	must.Be(bodyBytes <= bodyBytesMax(magic, v), "a handshake body is within the limit: %d bytes", bodyBytes)
 	b = append(b, magic...)
 	b = append(b, Version, byte(v))
 	return binary.LittleEndian.AppendUint16(b, uint16(bodyBytes))
@@ -263,7 +283,7 @@ func ReadAnswer(r io.Reader) (Answer, error) {
 	if err != nil {
 		return Answer{}, err
 	}
-	if g.verdict != Accepted && g.verdict != Told {
+	if g.verdict != Accepted && g.verdict != Told && g.verdict != Result {
 		if len(g.body) > reasonBytesMax {
 			return Answer{}, fmt.Errorf("%w: rejection with a reason of %d bytes", ErrMalformed, len(g.body))
 		}
@@ -271,6 +291,9 @@ func ReadAnswer(r io.Reader) (Answer, error) {
 	}
 	if g.version != Version {
 		return Answer{}, fmt.Errorf("%w: %d, this member speaks %d", ErrVersion, g.version, Version)
+	}
+	if g.verdict == Result {
+		return Answer{Verdict: Result, Body: string(g.body)}, nil
 	}
 	if want := map[Verdict]int{Accepted: acceptedBodyBytes, Told: toldBodyBytes}[g.verdict]; len(g.body) != want {
 		return Answer{}, fmt.Errorf("%w: handshake response with a body of %d bytes", ErrMalformed, len(g.body))
@@ -308,7 +331,7 @@ func readHandshake(r io.Reader, magic, what string) (handshakeMessage, error) {
 	}
 	g := handshakeMessage{version: b[4], verdict: Verdict(b[5])}
 	n := int(binary.LittleEndian.Uint16(b[6:]))
-	if n > handshakeBodyMax {
+	if n > bodyBytesMax(magic, g.verdict) {
 		return handshakeMessage{}, fmt.Errorf("%w: %s of %d bytes", ErrMalformed, what, n)
 	}
 	b = append(b, make([]byte, n+handshakeCRCBytes)...)

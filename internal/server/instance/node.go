@@ -68,7 +68,7 @@ func (r *run) nodeConfig(st raftnode.Store) node.Config {
 		PendingBytesMax: r.pendingBytes(),
 		Logger:          r.Logger, Progress: r.progress, Meter: r.Metrics, OnTransfer: r.Metrics.ObserveTransfer,
 		AutoReplace: r.AutoReplace, AutoTransfer: true, Archive: r.BackupPolicy.Archive(),
-		MaySnapshot: r.Disk.MaySnapshot, ScrubInterval: r.ScrubInterval,
+		MaySnapshot: r.Disk.MaySnapshot, ScrubInterval: r.ScrubInterval, List: new(r.MemberList()),
 		UnsafeBootstrap:  true, // package starter has decided
 		SnapshotLogBytes: r.Env.LogBytes, LogTailBytes: r.Env.LogBytes,
 	}

@@ -24,13 +24,13 @@ func Start(t testing.TB, config transport.Config) *Peer {
 	t.Helper()
 	const configurationIndex = 7
 	config.Logger = slog.New(slog.DiscardHandler)
-	config.Find = func(form string) (raft.NodeID, uint64, raft.Index) {
+	config.Serve = func(form string) (wire.Answer, bool) {
+		a := wire.Answer{Verdict: wire.Told, ClusterID: config.ClusterID, At: configurationIndex}
 		if form == "" {
-			return config.ID, config.Incarnation, configurationIndex
+			a.Member, a.Incarnation = config.ID, config.Incarnation
 		}
-		var listed raft.NodeID
-		fmt.Sscanf(form, "#%x", (*uint64)(&listed)) // it lists every ID; any other form finds no member
-		return listed, 0, configurationIndex
+		fmt.Sscanf(form, "#%x", (*uint64)(&a.Member)) // it lists every ID; any other form finds no member
+		return a, true
 	}
 	p := &Peer{}
 	var err error

@@ -7,10 +7,12 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/raft"
 )
 
 // Joins reports whether the settings name a cluster that exists already.
@@ -179,4 +181,16 @@ func (s *Settings) OtherPeerURLs() (others []string) {
 		}
 	}
 	return others
+}
+
+// MemberList returns InitialCluster for a survey of the peers.
+func (s *Settings) MemberList() survey.List {
+	id := s.InitialIdentity()
+	list := survey.List{Clusters: []uint64{id.Cluster(), id.ClusterID}, Addresses: etcdapi.PeerAddresses(s.PeerURLs)}
+	for _, m := range id.Members {
+		list.Initial = append(list.Initial, survey.Initial{
+			ID: raft.NodeID(m.ID), Name: m.Name, Addresses: etcdapi.PeerAddresses(m.PeerURLs),
+		})
+	}
+	return list
 }

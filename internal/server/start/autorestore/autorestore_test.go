@@ -14,8 +14,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
@@ -25,10 +26,8 @@ import (
 
 func TestMayCommit(t *testing.T) {
 	at := func(state peerState, cluster uint64) peer {
-		if state == running {
-			return peer{state: state, lookup: peerquery.Lookup{Cluster: cluster}}
-		}
-		return peer{state: state, restore: peerquery.Restore{Prepared: cluster}}
+		phase := map[peerState]lineage.Phase{running: lineage.PhaseRunning, empty: lineage.PhaseRestoring}[state]
+		return peerOf(survey.Reply{Description: lineage.Description{Phase: phase, Cluster: cluster}})
 	}
 	for name, c := range map[string]struct {
 		staged, reported uint64
@@ -67,11 +66,11 @@ func TestWaitingPeer(t *testing.T) {
 		}
 	}()
 	asker := &restorer{Config: Config{Settings: &settings.Settings{}}, waiter: newWaiter(t)}
-	starting := asker.query(t.Context(), socket.Addr().String())
-	down := peer{address: "a:1", state: unreachable, err: errors.New("connection refused")}
+	starting := peerOf(asker.survey(t.Context(), socket.Addr().String()).Replies[0])
+	down := peerOf(survey.Reply{Address: "a:1", Err: errors.New("connection refused")})
 
 	withBackup := func(r *restorer, peers []peer) {
-		r.archiveState.Store(uint64(peerquery.ArchiveHasBackup))
+		r.archiveState.Store(uint64(lineage.ArchiveHasBackup))
 		if err := r.step(t.Context(), peers); err != nil {
 			t.Fatal(err)
 		}

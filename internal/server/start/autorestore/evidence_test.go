@@ -7,9 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/protocol/wire"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -40,13 +39,13 @@ func TestArchiveWithABackupIsNotEmpty(t *testing.T) {
 func TestWhoConfirmsAnEmptyArchive(t *testing.T) {
 	for name, test := range map[string]struct {
 		member  raft.NodeID // zero if it is down
-		archive peerquery.ArchiveState
+		archive lineage.ArchiveState
 		want    bool
 	}{
-		"the member":          {2, peerquery.ArchiveEmpty, true},
-		"another member":      {3, peerquery.ArchiveEmpty, false},
-		"this member":         {1, peerquery.ArchiveEmpty, false},
-		"it sees a backup":    {2, peerquery.ArchiveHasBackup, false},
+		"the member":          {2, lineage.ArchiveEmpty, true},
+		"another member":      {3, lineage.ArchiveEmpty, false},
+		"this member":         {1, lineage.ArchiveEmpty, false},
+		"it sees a backup":    {2, lineage.ArchiveHasBackup, false},
 		"it has not read any": {2, 0, false},
 		"nobody":              {},
 	} {
@@ -60,9 +59,7 @@ func TestWhoConfirmsAnEmptyArchive(t *testing.T) {
 			}
 			go func() {
 				if conn, err := l.Accept(); err == nil {
-					h, _ := wire.ReadHello(conn)
-					state := peerquery.Restore{Member: test.member, Archive: test.archive}
-					peerquery.ServeRestore(conn, h.Address, state)
+					waitsAs(test.member, test.archive)(conn)
 					conn.Close()
 				}
 			}()

@@ -16,9 +16,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -47,7 +47,7 @@ func (r *restorer) prepare(ctx context.Context) error {
 	}
 	if r.plan(newest) == plan {
 		r.prepared.Store(r.staging.cluster())
-	} else if !slices.ContainsFunc(r.queryAll(ctx), peer.hasLog) { // otherwise the next round joins that cluster
+	} else if !slices.ContainsFunc(r.queryAll(ctx), peer.HasLog) { // otherwise the next round joins that cluster
 		err := errors.New("a running cluster still writes to the archive: join it, or use another --backup-url")
 		return errors.Join(err, r.staging.discard())
 	}
@@ -69,17 +69,17 @@ func (r *restorer) newest(ctx context.Context) (archive.Choice, error) {
 	})
 	switch {
 	case err == nil:
-		r.archiveState.Store(uint64(peerquery.ArchiveHasBackup))
+		r.archiveState.Store(uint64(lineage.ArchiveHasBackup))
 	case errors.Is(err, balsa.ErrAmbiguousHistory):
 		err = fmt.Errorf("%w; %w", err, remedy.Join(
 			remedy.Do(remedy.NameHistory, "choose with --backup-history, "),
 			remedy.Do(remedy.PromoteHistory, `or with "{command}"`)).Err())
 	case errors.Is(err, balsa.ErrArchiveEmpty) && r.History != "":
 		err = remedy.Do(remedy.NameHistory, "--backup-history is set, but the archive is empty").Err()
-	case errors.Is(err, balsa.ErrArchiveEmpty) && r.archiveState.Load() == uint64(peerquery.ArchiveHasBackup):
+	case errors.Is(err, balsa.ErrArchiveEmpty) && r.archiveState.Load() == uint64(lineage.ArchiveHasBackup):
 		err = errors.New("the archive had a backup, and is empty now: check its mount")
 	case errors.Is(err, balsa.ErrArchiveEmpty):
-		r.archiveState.Store(uint64(peerquery.ArchiveEmpty))
+		r.archiveState.Store(uint64(lineage.ArchiveEmpty))
 	case errors.Is(err, fs.ErrNotExist):
 		err = fmt.Errorf("%w: mount the archive's directory, or create it", err)
 	}

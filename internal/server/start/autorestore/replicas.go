@@ -9,7 +9,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -38,8 +38,9 @@ func (r *restorer) checkUnlisted(ctx context.Context, history string, archived [
 		return errUnlisted(unlisted)
 	}
 	isEmpty := func(a kv.MemberAttributes) bool {
-		peer := peerquery.At(ctx, r.PeerDialer(r.RTT()), memberOf(a).Address)
-		return peer.IsEmptyJoiner(a.Name)
+		address := memberOf(a).Address
+		reply := r.survey(ctx, address).At(address)
+		return reply.Phase == lineage.PhaseJoining && reply.Name == lineage.HashOfName(a.Name)
 	}
 	for end := time.Now().Add(replicaWait); time.Now().Before(end); {
 		unlisted = slices.DeleteFunc(unlisted, isEmpty)

@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
@@ -82,9 +82,9 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 		if err := restore.CheckNoManual(r.self.Dir); err != nil {
 			return nil, err
 		}
-		hasOtherData := func(p peer) bool { return p.hasLog() && p.lookup.Cluster != staged }
+		hasOtherData := func(p peer) bool { return p.HasLog() && p.Cluster != staged }
 		if i := slices.IndexFunc(peers, hasOtherData); i >= 0 {
-			r.log.Info("skipped the automatic restore: another member has data", "peer", peers[i].address)
+			r.log.Info("skipped the automatic restore: another member has data", "peer", peers[i].Address)
 			return &peers[i], r.staging.discard()
 		}
 		if r.mayCommit(peers, staged) {
@@ -114,7 +114,7 @@ func (r *restorer) run(ctx context.Context) (survivor *peer, err error) {
 
 // hasBootstrappedSince queries the peers again, and reports whether one has a log now, and none had before.
 func (r *restorer) hasBootstrappedSince(ctx context.Context, before []peer) bool {
-	return !slices.ContainsFunc(before, peer.hasLog) && slices.ContainsFunc(r.queryAll(ctx), peer.hasLog)
+	return !slices.ContainsFunc(before, peer.HasLog) && slices.ContainsFunc(r.queryAll(ctx), peer.HasLog)
 }
 
 func (r *restorer) checkEmpty() error {
@@ -149,14 +149,14 @@ func (r *restorer) isEmptyForAll(peers []peer) bool {
 	case p == nil:
 		return true
 	case p.isWaiting(): // with that advice, the empty members would bootstrap beside its data
-		r.wait(p.blocker(), p.err)
-	case p.state == empty && p.restore.Archive == peerquery.ArchiveHasBackup:
+		r.wait(p.blocker(), p.Err)
+	case p.state == empty && p.Archive == lineage.ArchiveHasBackup:
 		r.wait(p.otherArchive(), nil)
 	default:
 		r.wait(remedy.Join(
-			remedy.Text("the archive is empty, and %s has yet to confirm that: ", p.address),
+			remedy.Text("the archive is empty, and %s has yet to confirm that: ", p.Address),
 			remedy.Do(remedy.StartMembers, "start all members "),
-			remedy.Do(remedy.DisableAutoRestore, "or, if none has data, "+startEmpty)), p.err)
+			remedy.Do(remedy.DisableAutoRestore, "or, if none has data, "+startEmpty)), p.Err)
 	}
 	return false
 }
@@ -164,8 +164,8 @@ func (r *restorer) isEmptyForAll(peers []peer) bool {
 // mayCommit reports whether all members have prepared the staged cluster. A member that already runs in it proves that
 // they have.
 func (r *restorer) mayCommit(peers []peer, staged uint64) bool {
-	committed := func(p peer) bool { return p.state == running && p.lookup.Cluster == staged }
-	unprepared := func(p peer) bool { return p.state != empty || p.restore.Prepared != staged }
+	committed := func(p peer) bool { return p.state == running && p.Cluster == staged }
+	unprepared := func(p peer) bool { return p.state != empty || p.prepared() != staged }
 	allPrepared := r.prepared.Load() == staged && !slices.ContainsFunc(peers, unprepared)
 	return staged != 0 && (allPrepared || slices.ContainsFunc(peers, committed))
 }
@@ -181,33 +181,33 @@ func (r *restorer) commit(cluster uint64) error {
 
 // step prepares the restore if all peers are empty, and otherwise reports what it waits for.
 func (r *restorer) step(ctx context.Context, peers []peer) error {
-	prepared, state := r.prepared.Load(), peerquery.ArchiveState(r.archiveState.Load())
-	if state == peerquery.ArchiveEmpty && time.Since(r.archiveReadAt) < recheckInterval {
+	prepared, state := r.prepared.Load(), lineage.ArchiveState(r.archiveState.Load())
+	if state == lineage.ArchiveEmpty && time.Since(r.archiveReadAt) < recheckInterval {
 		return balsa.ErrArchiveEmpty
 	}
-	if state != peerquery.ArchiveHasBackup { // report an unusable archive without waiting for the peers
+	if state != lineage.ArchiveHasBackup { // report an unusable archive without waiting for the peers
 		if _, err := r.newest(ctx); err != nil {
 			return err
 		}
 	}
 	if p := findBlocker(peers, peer.mayHaveData); p != nil {
-		r.wait(p.blocker(), p.err)
+		r.wait(p.blocker(), p.Err)
 		return nil
 	}
-	if i := slices.IndexFunc(peers, func(p peer) bool { return p.restore.Archive == peerquery.ArchiveEmpty }); i >= 0 {
+	if i := slices.IndexFunc(peers, func(p peer) bool { return p.Archive == lineage.ArchiveEmpty }); i >= 0 {
 		r.wait(peers[i].otherArchive(), nil)
 		return nil
 	}
 	if prepared == 0 {
 		return r.whileLocked(func() error { return r.prepare(ctx) })
 	}
-	i := slices.IndexFunc(peers, func(p peer) bool { return p.restore.Prepared != 0 && p.restore.Prepared != prepared })
+	i := slices.IndexFunc(peers, func(p peer) bool { return p.prepared() != 0 && p.prepared() != prepared })
 	if i < 0 {
 		r.wait(remedy.Text("other members are still restoring"), nil)
 		return nil
 	}
 	r.wait(remedy.Do(remedy.FixArchive, "%s has restored a different cluster: give all members the same version, "+
-		"--initial-cluster, --initial-cluster-token and backup settings", peers[i].address), nil)
+		"--initial-cluster, --initial-cluster-token and backup settings", peers[i].Address), nil)
 	if time.Since(r.archiveReadAt) < recheckInterval {
 		return nil
 	}

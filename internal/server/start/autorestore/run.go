@@ -28,10 +28,10 @@ func Run(ctx context.Context, c Config) (*startup.Survivor, error) {
 	if p == nil || err != nil {
 		return nil, err
 	}
-	self := p.lookup
+	self := p.FindAddress(r.MemberList().Addresses...)
 	return &startup.Survivor{
-		Address:         p.address,
+		Address:         p.Address,
 		AwaitsBootstrap: self.Cluster == r.self.Cluster() && self.Member == r.self.ID && self.Incarnation == 0,
-		IsRunning:       func(ctx context.Context) bool { return r.query(ctx, p.address).state == running },
+		IsRunning:       func(ctx context.Context) bool { return r.survey(ctx, p.Address).At(p.Address).IsRunning() },
 	}, nil
 }

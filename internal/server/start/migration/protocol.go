@@ -10,7 +10,10 @@ import (
 	"net"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
+	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
 )
 
@@ -66,7 +69,11 @@ var errCannotCatchUp = errors.New("cannot catch up")
 
 // serve serves another swapped member. It closes any other connection, such as etcd's.
 func (m *member) serve(ctx context.Context, conn net.Conn) error {
-	r, err := readRequest(conn)
+	in := bufio.NewReader(conn)
+	if b, _ := in.Peek(len(magic)); string(b) != magic {
+		return serveQuery(in, conn)
+	}
+	r, err := readRequest(in)
 	if err != nil || r.Cluster != m.log.Cluster || r.To != m.log.Member {
 		return err
 	}
@@ -169,4 +176,16 @@ func receiveEntries(conn net.Conn, limit *io.LimitedReader, in *gob.Decoder, vis
 			return nil
 		}
 	}
+}
+
+// serveQuery says that this server waits. A member's hello gets no response, as from a server that is starting.
+func serveQuery(in io.Reader, out io.Writer) error {
+	h, err := wire.ReadHello(in)
+	if err != nil || !h.Question() {
+		return err
+	}
+	if a, responds := peerquery.ServeWaiting(lineage.Description{Phase: lineage.PhaseWaiting}, h.Address); responds {
+		_, err = out.Write(wire.AppendAnswer(nil, a))
+	}
+	return err
 }

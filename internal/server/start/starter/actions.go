@@ -48,8 +48,7 @@ type starter struct {
 	reverted   atomic.Pointer[reverted] // the peer port reads it
 	failedRead failedRead
 	silence    silence
-	secret     *peerkey.Secret       // see peerKeys
-	probe      atomic.Pointer[probe] // the peer port reads it
+	secret     *peerkey.Secret // see peerKeys
 	// isEmptyJoiner means that the directory was empty at the last step, and Settings.Joins. The peer port reads it.
 	isEmptyJoiner atomic.Bool
 	// isDuplicate means that another server has responded at this one's peer URL, as its member.
@@ -193,7 +192,7 @@ func (s *starter) open(ctx context.Context, step startup.Step) (err error) {
 	}
 	s.running, err = instance.Open(ctx, params)
 	if err == nil && step.Action == startup.Run && !step.State.Replacing {
-		s.warnIfAlone(s.running.Status())
+		s.warnIfEmpty(s.running.Status())
 	}
 	return err
 }
@@ -209,16 +208,12 @@ func (s *starter) configureRestart(dir datadir.State) {
 	}
 }
 
-func (s *starter) warnIfAlone(st node.Status) {
+func (s *starter) warnIfEmpty(st node.Status) {
 	if st.LastIndex == 0 && st.Term == 0 { // a migrated member has a term
 		s.Logger.Warn("the data directory is still empty, and this member is waiting for its initial cluster to "+
 			"bootstrap. If the initial members were given other addresses, that will never happen", "data-dir",
 			s.Dir, "advice", `if it keeps waiting, run "balsa doctor" with the endpoints of all members; only `+
 				"if none of them has ever had a leader, correct --initial-cluster, and start them in new directories")
-	}
-	if len(s.JoinEndpoints) == 0 && len(st.Members) == 1 && len(s.others()) > 0 {
-		s.Logger.Warn("this server is the only member of its cluster, but --initial-cluster lists others",
-			"advice", `if they should be one cluster, run "balsa doctor" with the endpoints of all of them`)
 	}
 }
 

@@ -1,21 +1,17 @@
 package starter
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
-
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc/metadata"
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
@@ -113,80 +109,39 @@ func (s *starter) stopHoldingIfJoining() {
 	}
 }
 
-// compareInitial compares the settings with how some servers list this one.
-func (s *starter) compareInitial(replies []peerReply) response {
-	known, ok := newest(replies)
-	p, self := known.Value, s.ID
-	member := uint64(p.Member)
-	mayBeRestored := s.AutoReplace && member == self // a restored cluster has another ID, but the same members
-	isRecovered := s.AutoReplace && isSameOrRecovered(p.Cluster, s.Cluster())
-	switch {
-	case !ok:
-		return response{peers: startup.Silent}
-	case p.Incarnation != 0 && (s.isOwnCluster(p.Cluster) || mayBeRestored || isRecovered):
-		r := s.listed(p.Cluster, member, true)
-		r.responded = []string{known.Address}
-		return r
-	case p.Cluster != s.Cluster() && p.Version == 0:
-		return otherInitialCluster(known.Address)
-	case p.Cluster != s.Cluster():
-		return negative(startup.OtherCluster, "the member at %s already belongs to cluster %x, but these settings "+
-			"bootstrap a different one: to add this server to that cluster, %w, or add it with \"balsa "+
-			"members add\" and set --initial-cluster-state existing; to bootstrap a new one, first stop all members "+
-			"of the old one, then start the new ones with the same --initial-cluster and --initial-cluster-token, "+
-			"and empty data directories. If the others were restored, restore the same backup here too",
-			known.Address, p.Cluster, useJoin())
-	case p.Version > 0 && member == 0:
-		return negative(startup.Unlisted, "the cluster of --initial-cluster already exists and has no member at %s: "+
-			"this server was removed or never added", strings.Join(s.PeerURLs, ","))
-	case p.Version > 0 && member != self:
-		return negative(startup.Unlisted, "the cluster of --initial-cluster already exists, and a new member, %x, has "+
-			"replaced this server at %s. To run this server as that member, start it with --initial-cluster-state "+
-			"existing", member, strings.Join(s.PeerURLs, ","))
-	}
-	return response{peers: startup.Expected, responded: []string{known.Address}}
-}
-
-func otherInitialCluster(address string) response {
-	return negative(startup.OtherCluster, "the member at %s was started with a different member list or token, and "+
-		"its cluster has not bootstrapped: give all initial members exactly the same --initial-cluster and "+
-		"--initial-cluster-token", address)
-}
-
-// isOwnCluster reports whether these settings have bootstrapped a cluster: with Balsa, or with etcd before a migration.
-func (s *starter) isOwnCluster(id uint64) bool {
-	return id == s.Cluster() || id == s.ClusterID
-}
-
 // askExisting looks up this server in the membership that the other members of InitialCluster report.
 func (s *starter) askExisting(ctx context.Context) response {
-	if len(s.others()) == 0 {
-		return negative(startup.None, "--initial-cluster-state existing needs --initial-cluster with the current "+
-			"members; or %w", useJoin())
-	}
-	replies := s.askAt(ctx, s.others(), s.joinTimeout())
-	best, ok := newest(replies)
-	var failures []string
-	for _, a := range replies {
-		if a.Err != nil {
-			failures = append(failures, a.Err.Error())
-		} else if a.Value.Cluster != best.Value.Cluster {
-			return negative(startup.OtherCluster, "--initial-cluster names members of two clusters: %s is in %x, %s "+
-				"in %x", best.Address, best.Value.Cluster, a.Address, a.Value.Cluster)
+	own := s.own()
+	taken := s.survey(ctx, survey.Config{Patience: survey.Long}, own, s.others())
+	switch v := survey.Judge(own, taken); v.Peers {
+	case startup.None:
+		return negative(v.Peers, "--initial-cluster-state existing needs --initial-cluster with the current members; "+
+			"or %w", useJoin())
+	case startup.Silent:
+		var failures []string
+		for _, r := range taken.Replies {
+			failures = append(failures, failureAt(r))
 		}
+		return negative(v.Peers, "no other member of --initial-cluster is reachable: %s", strings.Join(failures, "; "))
+	case startup.OtherCluster:
+		other, _ := taken.Newest(func(r survey.Reply) bool { return r.Cluster != v.By.Cluster })
+		return negative(v.Peers, "--initial-cluster names members of two clusters: %s is in %x, %s in %x",
+			v.By.Address, v.By.Cluster, other.Address, other.Cluster)
+	case startup.Unlisted:
+		return negative(v.Peers, "cluster %x has no member at %s: add it with \"balsa members add\" or \"etcdctl "+
+			"member add\" first, or %w, which does that too", v.By.Cluster, strings.Join(s.PeerURLs, ","), useJoin())
+	default:
+		r := s.listed(v.By.Cluster, uint64(v.Listed.Member), v.Peers == startup.Known)
+		r.responded = []string{v.By.Address}
+		return r
 	}
-	if slices.Sort(failures); !ok {
-		return negative(startup.Silent, "no other member of --initial-cluster is reachable: %s",
-			strings.Join(failures, "; "))
+}
+
+func failureAt(r survey.Reply) string {
+	if r.Err != nil {
+		return r.Err.Error() // it has the address
 	}
-	if best.Value.Member == 0 {
-		return negative(startup.Unlisted, "cluster %x has no member at %s: add it with \"balsa members add\" or "+
-			"\"etcdctl member add\" first, or %w, which does that too", best.Value.Cluster,
-			strings.Join(s.PeerURLs, ","), useJoin())
-	}
-	r := s.listed(best.Value.Cluster, uint64(best.Value.Member), best.Value.Incarnation != 0)
-	r.responded = []string{best.Address}
-	return r
+	return fmt.Sprintf("%s: %v", r.Address, r.Failure())
 }
 
 // askByClient looks up this server in the cluster to join, through its client API. A startup that was interrupted after
@@ -209,8 +164,8 @@ func (s *starter) askByClient(ctx context.Context) (response, error) {
 	case m != nil && m.Name != "":
 		return s.listed(all.Cluster, m.ID, true), nil
 	case m != nil: // it may have run too briefly to publish its name
-		known, _ := newest(s.askAt(ctx, s.seek(ctx), s.askTimeout()))
-		return s.listed(all.Cluster, m.ID, uint64(known.Value.Member) == m.ID && known.Value.Incarnation != 0), nil
+		v := survey.Judge(s.own(), s.describeAt(ctx, s.seek(ctx)))
+		return s.listed(all.Cluster, m.ID, uint64(v.Listed.Member) == m.ID && v.Listed.Incarnation != 0), nil
 	}
 	r := s.askAboutNamesakes(ctx, all, endpoint)
 	r.addAt = endpoint
@@ -251,92 +206,4 @@ func (s *starter) failedCall(err error) (response, error) {
 // compareCluster returns the relation of the data directory to a cluster of which only the ID is known.
 func (s *starter) compareCluster(other uint64) lineage.Result {
 	return lineage.Compare(s.step.State.Record(), lineage.Record{Cluster: other})
-}
-
-// askAboutDirectory compares a usable data directory with the cluster to join.
-func (s *starter) askAboutDirectory(ctx context.Context) response {
-	// Without this, the query waits for an election. After a restore of all volumes, this directory may be the newest,
-	// and the older ones would elect a leader without it.
-	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
-	all, _, err := s.toJoin(s.askTimeout()).members(ctx)
-	switch own, relation := s.step.State.ClusterID, s.compareCluster(all.Cluster); {
-	case err != nil:
-		s.Logger.Info("failed to query the cluster to join; starting from the data directory", "cause", err.Error())
-		return response{peers: startup.Silent}
-	case relation.Is(lineage.Successor): // its members may be running, which must not stop this one
-		s.Logger.Warn("--join names the cluster that this data directory belonged to before it was forced into a new " +
-			"one; starting from the data directory")
-		return response{peers: startup.Silent}
-	case relation.Is(lineage.Fenced):
-		return response{peers: startup.Successor, cluster: all.Cluster}
-	case all.Cluster != own:
-		return negative(startup.OtherCluster, "%s belongs to cluster %x, but --join names cluster %x. %w", s.Dir,
-			own, all.Cluster, s.adviseOnOtherCluster())
-	case !all.has(s.ID) && s.isOtherBootstrap(ctx, all): // they stop once this member has a leader, and dials
-		s.Logger.Warn("the members in --join have other data directories than this member knows, and do not list it; " +
-			"starting from the data directory")
-		return response{peers: startup.Silent}
-	case !all.has(s.ID):
-		return response{peers: startup.Unlisted, cause: s.removed(), endpoints: all.ClientURLs(s.ID)}
-	}
-	return response{peers: startup.Known, responded: all.peerAddresses(s.ID)}
-}
-
-// askForReplacement checks whether this server is the member that owns its data directory. If the directory has lost
-// its identity, the server is the member with its peer URL. also are further addresses to ask at.
-func (s *starter) askForReplacement(ctx context.Context, also []string) response {
-	own, peers := s.step.State.Identity, slices.Concat(s.seek(ctx), s.callers(), also)
-	if len(s.PeerURLs) == 0 && own.Member != 0 {
-		return response{peers: startup.Known}
-	}
-	replies := s.askAt(ctx, peers, s.askTimeout())
-	for _, a := range replies {
-		if s.compareCluster(a.Value.Cluster).Is(lineage.Fenced) {
-			return response{peers: startup.Successor, cluster: a.Value.Cluster}
-		}
-	}
-	ofAnyCluster, _ := newest(replies)
-	known, ok := newest(slices.DeleteFunc(replies, func(a peerReply) bool {
-		return a.Value.Version == 0 || a.Value.Cluster != cmp.Or(own.ClusterID, a.Value.Cluster)
-	}))
-	switch p := known.Value; {
-	case len(peers)+len(s.JoinEndpoints) == 0:
-		return response{peers: startup.None}
-	case !ok && s.compareCluster(ofAnyCluster.Value.Cluster).Is(lineage.Successor):
-		return negative(startup.Silent, "no other member of its cluster responds, and %s is in the cluster that this "+
-			"one has replaced. %w", ofAnyCluster.Address, s.salvageSuccessor())
-	case !ok && ofAnyCluster.Value.Version > 0:
-		return unlisted("no other member of its cluster responds, and %s is in cluster %x", ofAnyCluster.Address,
-			ofAnyCluster.Value.Cluster)
-	case !ok:
-		return negative(startup.Silent, "no other member of its cluster responds")
-	//mutant:false clone-replaces-its-original
-	case p.Member == 0 || p.Member != cmp.Or(own.Member, p.Member):
-		// That peer may have missed this member's addition.
-		if listed, _ := s.findSelf(ctx, known.Address); own.Member == 0 || listed.Member != own.Member {
-			return unlisted("%s does not list this member", known.Address)
-		}
-		return s.listedElsewhere()
-	// The listed URL is updated late, and a host name never becomes an IP address. If this server waited instead, it
-	// would evict its successor at that one's next reboot.
-	case s.step.State.Kind == datadir.Superseded && s.isConnectedElsewhere(ctx, known.Address):
-		return s.listedElsewhere()
-	default:
-		return response{
-			peers: startup.Known, cluster: p.Cluster, member: uint64(p.Member), responded: []string{known.Address},
-		}
-	}
-}
-
-// listedElsewhere is the response for a directory whose member is at another address than this server.
-func (s *starter) listedElsewhere() response {
-	id := uint64(s.step.State.Member)
-	if s.step.State.Kind == datadir.Superseded {
-		return negative(startup.Unlisted, "%s is superseded: member %x has a newer data directory, and is not at the "+
-			"peer URL of this server, %s. If a server with the same --name has replaced this one, leave this one "+
-			"stopped", s.Dir, id, s.firstURL())
-	}
-	return negative(startup.Unlisted, "%s is an outdated copy of the data directory of member %x, but the cluster "+
-		"does not list that member at the peer URL of this server, %s at %s. It was not replaced", s.Dir, id,
-		s.Name, s.firstURL())
 }

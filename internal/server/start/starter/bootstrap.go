@@ -1,13 +1,11 @@
 package starter
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,12 +13,13 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// An empty server gathers startup.Evidence before it starts as an initial member. It stores nothing meanwhile, so after
+// An empty server takes surveys before it starts as an initial member. It stores nothing meanwhile, so after
 // a crash it simply asks again.
 
 const (
@@ -40,21 +39,17 @@ type bootstrap struct {
 	since time.Time // of the first wait; zero before it
 	doubt error     // why the last response was Unconfirmed
 	// confirmation is set while the server may tell its peers that it knows of no data. The peer port reads it.
-	confirmation atomic.Pointer[peerquery.Restore]
-}
-
-// timeout is short at first, because the probes are not served until the server waits. Later it allows for slow links.
-func (b *bootstrap) timeout(first, later time.Duration) time.Duration {
-	if b.since.IsZero() {
-		return first
-	}
-	return later
+	confirmation atomic.Pointer[lineage.Description]
 }
 
 // readArchive returns nil if the archive is empty.
 func (b *bootstrap) readArchive(ctx context.Context) error {
 	if b.checkArchive != nil && time.Since(b.archiveAt) >= archiveInterval {
-		ctx, cancel := context.WithTimeout(ctx, b.timeout(archiveTimeoutFirst, archiveTimeout))
+		timeout := archiveTimeout
+		if b.since.IsZero() {
+			timeout = archiveTimeoutFirst
+		}
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		b.archiveErr = b.checkArchive(ctx)
 		b.archiveAt = time.Now()
@@ -64,140 +59,127 @@ func (b *bootstrap) readArchive(ctx context.Context) error {
 
 // askBeforeBootstrap finds out whether the cluster that this server is about to bootstrap exists already.
 func (s *starter) askBeforeBootstrap(ctx context.Context) response {
-	timeout, isFirst := s.bootstrap.timeout(s.askTimeout(), s.joinTimeout()), s.bootstrap.since.IsZero()
-	replies := s.askAt(ctx, s.others(), timeout)
-	r := s.compareInitial(replies)
+	own, isFirst := s.own(), s.bootstrap.since.IsZero()
+	own.Membership = initialMembership(own.Initial)
+	config := survey.Config{Patience: survey.Long}
+	if isFirst { // the probes are not served until the server waits
+		config.Patience = survey.Usual
+	}
+	take := func() survey.Survey {
+		return s.survey(ctx, config, own, append(s.others(), s.callersWith(own.IsWitness)...))
+	}
+	taken := take()
 	// An initial member that runs has either listened for an existing cluster too, or is in it.
-	if r.peers == startup.Silent {
-		r = s.listenForPeers(ctx)
-		if r.peers == startup.None && isFirst { // they may have started meanwhile
-			replies = s.askAt(ctx, s.others(), timeout)
-			r = s.compareInitial(replies)
-		}
+	if _, hasPeer := taken.Find(survey.Reply.IsRunning); !hasPeer && isFirst && !s.step.Settings.WasMember {
+		s.listenForPeers(ctx, own)
+		taken = take() // the others may have started meanwhile
 	}
-	mayBeNew := slices.Contains([]startup.Peers{startup.None, startup.Silent, startup.Expected}, r.peers)
-	if !mayBeNew || s.step.Settings.WasMember || s.step.Settings.HasPlaceholder {
-		s.bootstrap.confirmation.Store(nil) // it may have confirmed before it learned of the cluster
-		return r
-	}
-	return s.confirmBootstrap(ctx, replies, r)
-}
-
-// confirmBootstrap returns unopposed if the other initial members and the archive allow a bootstrap. replies say how
-// the members list this server.
-func (s *starter) confirmBootstrap(ctx context.Context, replies []peerReply, unopposed response) response {
-	var evidence startup.Evidence
-	var missing, failures []string
-	for _, r := range s.gatherReports(ctx, replies) {
-		if r.otherClusterAt != "" {
-			return otherInitialCluster(r.otherClusterAt)
-		}
-		evidence.Others = append(evidence.Others, r.Report)
-		if r.Report == startup.NoReport {
-			name := escape.Line(r.member.Name)
-			missing = append(missing, fmt.Sprintf("%s (%s)", name, strings.Join(r.member.PeerURLs, ",")))
-			failures = append(failures, fmt.Sprintf("%s: %v", name, r.err))
-		}
-	}
+	mayBeNew := !s.step.Settings.WasMember && !s.step.Settings.HasPlaceholder
+	v := survey.Judge(own, taken)
 	var archiveErr error
-	if evidence.NeedsArchive() {
+	if v.Reason == survey.Archived && mayBeNew { // only then, because an object store bills each request
 		archiveErr = s.bootstrap.readArchive(ctx)
-		evidence.IsArchiveEmpty = archiveErr == nil
+		own.IsArchiveEmpty = archiveErr == nil
+		v = survey.Judge(own, taken)
 	}
-	var confirmation *peerquery.Restore
-	if evidence.MayConfirm() {
-		confirmation = &peerquery.Restore{
-			Member: raft.NodeID(s.ID), Archive: peerquery.ArchiveEmpty, Bootstraps: s.Cluster(),
-		}
+	s.bootstrap.confirmation.Store(nil)
+	if v.MayConfirm && mayBeNew && v.Peers != startup.OtherCluster {
+		s.bootstrap.confirmation.Store(&lineage.Description{
+			Phase: lineage.PhaseEmpty, Cluster: own.Cluster, Member: own.Member, Archive: lineage.ArchiveEmpty,
+		})
 	}
-	s.bootstrap.confirmation.Store(confirmation)
-	if evidence.MayBootstrap() {
-		return unopposed
+	r := s.explainInitial(v)
+	if v.Peers == startup.Unconfirmed && mayBeNew {
+		r.cause, r.failures = s.explainDoubt(v, archiveErr), failuresOf(v.Missing, taken)
+	} else if v.Peers == startup.Unconfirmed { // the directory rules out a bootstrap, whoever confirms
+		r.peers = startup.None
 	}
-	s.bootstrap.doubt = fmt.Errorf("the data directory is empty, and other initial members may have the cluster's "+
-		"data: waiting for %s", strings.Join(missing, ", "))
-	wayOut := "Start all members; only if no data is needed from them, use --unsafe-bootstrap"
-	if archiveErr != nil {
-		// Without %w, a remedy or a kind in the archive's error cannot replace those of the wait.
-		s.bootstrap.doubt = fmt.Errorf("the data directory is empty, but %w: %v", condition.ErrArchived, archiveErr)
-		wayOut = "Restore the backups with --backup-auto-restore; only to start over, use --unsafe-bootstrap"
+	if v.By.Address != "" || v.Witness.Address != "" {
+		r.responded = []string{cmp.Or(v.By.Address, v.Witness.Address)}
 	}
-	r := negative(startup.Unconfirmed, "%w. %s", s.bootstrap.doubt, wayOut)
-	r.responded, r.failures = unopposed.responded, failures
 	return r
 }
 
-// memberReport is the result of the queries of one initial member.
-type memberReport struct {
-	startup.Report
-	member         settings.Member
-	err            error  // why there is no report
-	otherClusterAt string // the address of a server that waits to bootstrap another cluster
-}
-
-// gatherReports returns a report for each other initial member.
-func (s *starter) gatherReports(ctx context.Context, replies []peerReply) []memberReport {
-	ctx, cancel := context.WithTimeout(ctx, s.bootstrap.timeout(s.askTimeout(), s.joinTimeout()))
-	defer cancel()
-	others := slices.DeleteFunc(slices.Clone(s.Members), func(m settings.Member) bool { return m.ID == s.ID })
-	reports := make([]memberReport, len(others))
-	var queries sync.WaitGroup
-	for i, m := range others {
-		reports[i].member = m
-		queries.Go(func() {
-			for _, reply := range replies {
-				if reports[i].Report == startup.NoReport && slices.Contains(addressesOf(m.PeerURLs), reply.Address) {
-					reports[i] = s.askForConfirmation(ctx, m, reply)
-				}
-			}
-		})
+// initialMembership names the members about which a peer of 0.8.0 is asked.
+func initialMembership(initial []survey.Initial) (m lineage.Membership) {
+	for _, member := range initial {
+		m.Members = append(m.Members, raft.Member{ID: member.ID})
 	}
-	queries.Wait()
-	return reports
+	return m
 }
 
-// askForConfirmation queries the server that has sent a reply, or has closed the connection instead. It checks which
-// member that is: a stale DNS record must not count one server twice.
-func (s *starter) askForConfirmation(ctx context.Context, m settings.Member, reply peerReply) memberReport {
-	r, peer := memberReport{member: m, err: reply.Err}, s.peerAt(ctx, reply.Address)
-	var responder raft.NodeID
-	report := startup.NoLog
+// explainInitial returns the response for a verdict on an empty initial member.
+func (s *starter) explainInitial(v survey.Verdict) response {
+	urls := strings.Join(s.PeerURLs, ",")
 	switch {
-	case reply.Err == nil:
-		identity, err := peer.Identify()
-		if err != nil || identity.Cluster != s.Cluster() || reply.Value.Cluster != s.Cluster() {
-			r.err = fmt.Errorf("it is not in cluster %x, or has stopped", s.Cluster())
-			return r
-		}
-		responder = identity.Member
-		if reply.Value.Version > 0 {
-			report = startup.HasLog
-		}
-	case !peerquery.IsWaiting(reply.Err):
-		return r
-	default:
-		state, _, _ := peer.Restore()
-		switch {
-		case state.Bootstraps == s.Cluster():
-			responder = state.Member
-		case state.Bootstraps != 0:
-			r.otherClusterAt = reply.Address
-			return r
-		case peer.IsEmptyJoiner(m.Name): // it joins once the others run
-			responder = raft.NodeID(m.ID)
-		default:
-			r.err = errNotConfirmed
-			return r
-		}
+	case v.Peers == startup.Known:
+		return s.listed(v.Listed.Cluster, uint64(v.Listed.Member), true)
+	case v.Reason == survey.OtherList:
+		return negative(v.Peers, "the member at %s was started with a different member list or token, and its cluster "+
+			"has not bootstrapped: give all initial members exactly the same --initial-cluster and "+
+			"--initial-cluster-token", v.By.Address)
+	case v.Peers == startup.OtherCluster:
+		return negative(v.Peers, "the member at %s already belongs to cluster %x, but these settings bootstrap a "+
+			"different one: to add this server to that cluster, %w, or add it with \"balsa members add\" and set "+
+			"--initial-cluster-state existing; to bootstrap a new one, first stop all members of the old one, then "+
+			"start the new ones with the same --initial-cluster and --initial-cluster-token, and empty data "+
+			"directories. If the others were restored, restore the same backup here too",
+			v.By.Address, v.By.Cluster, useJoin())
+	case v.Reason == survey.Displaced:
+		return negative(v.Peers, "the cluster of --initial-cluster already exists, and a new member, %x, has replaced "+
+			"this server at %s. To run this server as that member, start it with --initial-cluster-state existing",
+			uint64(v.Listed.Member), urls)
+	case v.Peers == startup.Unlisted:
+		return negative(v.Peers, "the cluster of --initial-cluster already exists and has no member at %s: this server "+
+			"was removed or never added", urls)
 	}
-	if uint64(responder) != m.ID {
-		r.err = fmt.Errorf("member %s responds at its address", responder.Hex())
-		return r
-	}
-	return memberReport{Report: report, member: m}
+	return response{peers: v.Peers}
 }
 
-var errNotConfirmed = errors.New("it is starting, or waits for another reason: see its log")
+// explainDoubt returns why the server does not bootstrap yet, and what to do.
+func (s *starter) explainDoubt(v survey.Verdict, archiveErr error) error {
+	var wayOut string
+	switch v.Reason {
+	case survey.Witnessed:
+		s.bootstrap.doubt = fmt.Errorf("the data directory is empty, but member %s of cluster %x, at %s, has dialed "+
+			"this address, and may have data", v.Witness.From.Hex(), v.Witness.Cluster,
+			cmp.Or(v.Witness.Address, "an unknown address"))
+		wayOut = "To rejoin that cluster, use --join; only if this address has left it, use --unsafe-bootstrap"
+	case survey.Archived:
+		// Without %w, a remedy or a kind in the archive's error cannot replace those of the wait.
+		s.bootstrap.doubt = fmt.Errorf("the data directory is empty, but %w: %v", condition.ErrArchived, archiveErr)
+		wayOut = "Restore the backups with --backup-auto-restore; only to start over, use --unsafe-bootstrap"
+	default:
+		var missing []string
+		for _, m := range v.Missing {
+			member, _ := s.Initial(uint64(m.ID))
+			missing = append(missing, fmt.Sprintf("%s (%s)", escape.Line(m.Name), strings.Join(member.PeerURLs, ",")))
+		}
+		s.bootstrap.doubt = fmt.Errorf("the data directory is empty, and other initial members may have the "+
+			"cluster's data: waiting for %s", strings.Join(missing, ", "))
+		wayOut = "Start all members; only if no data is needed from them, use --unsafe-bootstrap"
+	}
+	return fmt.Errorf("%w. %s", s.bootstrap.doubt, wayOut)
+}
+
+// failuresOf says why each of some members has not confirmed.
+func failuresOf(missing []survey.Initial, taken survey.Survey) (failures []string) {
+	for _, m := range missing {
+		var why string
+		switch r := taken.At(m.Addresses[0]); {
+		case r.Err != nil && !peerquery.IsWaiting(r.Err):
+			why = r.Err.Error()
+		case r.Member != 0 && r.Member != m.ID && r.Phase != lineage.PhaseRestoring:
+			why = fmt.Sprintf("member %s responds at its address", r.Member.Hex())
+		case r.Phase == lineage.PhaseRunning:
+			why = fmt.Sprintf("it is in cluster %x", r.Cluster)
+		default:
+			why = "it is starting, or waits for another reason: see its log"
+		}
+		failures = append(failures, escape.Line(m.Name)+": "+why)
+	}
+	return failures
+}
 
 // waitForBootstrap publishes whom the server waits for, and pauses.
 func (s *starter) waitForBootstrap(ctx context.Context, cause error) error {

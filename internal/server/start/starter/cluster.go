@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
@@ -99,6 +100,27 @@ func (c cluster) members(ctx context.Context) (_ Roster, endpoint string, _ erro
 		return Roster{}, "", notSupported
 	}
 	return Roster{}, "", &unreachableError{failures}
+}
+
+// anyMembers is members for a restart. The first list of the expected cluster ends it, so that an endpoint that is
+// silent delays nothing.
+func (c cluster) anyMembers(ctx context.Context, expected uint64) (Roster, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	replies := peerquery.AskAll(c.endpoints, func(endpoint string) (Roster, error) {
+		l := c.membersAt(ctx, endpoint)
+		if l.err == nil && l.Cluster == expected {
+			cancel()
+		}
+		return l.Roster, l.err
+	})
+	best := replies[0]
+	for _, r := range replies {
+		if r.Err == nil && (best.Err != nil || r.Value.Cluster == expected) {
+			best = r
+		}
+	}
+	return best.Value, best.Err
 }
 
 func (c cluster) membersAt(ctx context.Context, endpoint string) (l listing) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -42,6 +43,7 @@ func whileAsking(t *testing.T, name string, edit func(*Config), test func(asking
 			defer s.ports.Close()
 			defer s.waiter.ClosePeers()
 			s.configureInitial()
+			s.step.State.Kind, s.step.Settings.Mode = datadir.Empty, startup.ModeNew
 			test(asking{p, s})
 		})
 	})
@@ -76,22 +78,29 @@ func (p scripted) version() raft.Index {
 	return 0
 }
 
-func (p scripted) Identify() peerquery.Lookup {
-	return peerquery.Lookup{Member: p.idOf(p.words[1]), Incarnation: 1, Version: p.version()}
-}
-
-func (p scripted) FindAddress(string) peerquery.Lookup {
-	l := peerquery.Lookup{Member: p.idOf("a"), Version: p.version()}
-	if p.is("lost") {
-		l.Incarnation = 77
+func (p scripted) Describe() lineage.Description {
+	d := lineage.Description{
+		Phase: lineage.PhaseRunning, Cluster: p.s.Cluster(), Member: p.idOf(p.words[1]), Incarnation: 1,
+		Index: p.version(), RequiresKeys: p.is("secured"),
 	}
-	if p.is("removed") {
-		l.Member = 0
+	self := lineage.Listed{ID: p.idOf("a"), Address: "a:2380"}
+	if p.is("lost") {
+		self.Incarnation = 77
 	}
 	if p.is("replaced") {
-		l.Member = 9
+		self.ID = 9
 	}
-	return l
+	if !p.is("removed") {
+		d.Members = []lineage.Listed{self}
+	}
+	if p.is("foreign") {
+		d.Cluster++
+	}
+	return d
+}
+
+func (p scripted) FindAddress(address string) peerquery.Lookup {
+	return p.Describe().FindAddress(address)
 }
 
 func (p scripted) FindKey(peerkey.Key) peerquery.Pin {
@@ -104,24 +113,39 @@ func (p scripted) serve(conn net.Conn) {
 	if p.is("slowly") {
 		time.Sleep(100 * time.Millisecond)
 	}
-	cluster, isIdentify := p.s.Cluster(), h.Address == ""
-	if p.is("foreign") || p.is("foreign-later") && isIdentify || p.is("foreign-first") && !isIdentify {
-		cluster++
+	d, form := p.Describe(), h.Address
+	// These words concern the several queries of 0.8.0, which takes a call for an address.
+	isOld := p.is("old") || p.is("stops") || p.is("foreign-later") || p.is("foreign-first")
+	if isOld && strings.HasPrefix(form, "+call:") {
+		form = "unknown:1"
 	}
-	switch p.words[0] {
+	var a wire.Answer
+	var responds bool
+	waitsAs := func(phase lineage.Phase) {
+		a, responds = peerquery.ServeWaiting(lineage.Description{
+			Phase: phase, Cluster: d.Cluster, Member: d.Member, Name: lineage.HashOfName(p.words[1]),
+		}, form)
+	}
+	switch isIdentify := form == ""; p.words[0] {
 	case "runs":
-		if a := (wire.Answer{Verdict: wire.Told, ClusterID: cluster}); !p.is("stops") || !isIdentify {
-			a.Member, a.Incarnation, a.At = peerquery.Serve(p, h.Address)
-			conn.Write(wire.AppendAnswer(nil, a))
+		a, _ = peerquery.Serve(p, form)
+		responds = !p.is("stops") || !isIdentify
+		if p.is("foreign-later") && isIdentify || p.is("foreign-first") && !isIdentify {
+			a.ClusterID++
 		}
 	case "confirms":
-		peerquery.ServeRestore(conn, h.Address, peerquery.Restore{Member: p.idOf(p.words[1]), Bootstraps: cluster})
+		waitsAs(lineage.PhaseEmpty)
 	case "restores":
-		peerquery.ServeRestore(conn, h.Address, peerquery.Restore{Member: p.idOf(p.words[1]), Prepared: cluster})
+		waitsAs(lineage.PhaseRestoring)
 	case "joins":
-		peerquery.ServeEmptyJoiner(conn, h.Address, p.words[1])
+		waitsAs(lineage.PhaseJoining)
+	case "starts":
+		waitsAs(lineage.PhaseWaiting)
 	case "hangs":
 		io.Copy(io.Discard, conn)
+	}
+	if responds {
+		conn.Write(wire.AppendAnswer(nil, a))
 	}
 }
 
@@ -157,7 +181,7 @@ func (a asking) expectPeers(want startup.Peers, confirms bool) {
 	if got != want || (confirmation != nil) != confirms {
 		a.Errorf("got %s (%v), and the confirmation %+v; want %s", r.peers, r.cause, confirmation, want)
 	}
-	if c := confirmation; c != nil && (c.Member != a.idOf("a") || c.Bootstraps != a.s.Cluster() || c.Prepared != 0) {
+	if c := confirmation; c != nil && (c.Member != a.idOf("a") || c.Cluster != a.s.Cluster() || c.Phase != lineage.PhaseEmpty) {
 		a.Errorf("the confirmation is %+v", c)
 	}
 }
@@ -180,15 +204,20 @@ func TestEvidenceOfInitialMembers(t *testing.T) {
 			"runs b newer, runs c log foreign", "confirms b, runs c stops", "confirms b, runs c foreign-later",
 			"runs b log, runs c foreign-first",
 		},
-		startup.Known:        {"confirms b, runs c log lost", "runs b log, runs c newer lost", "runs b newer lost, -"},
+		startup.Known: {
+			"confirms b, runs c log lost", "runs b log, runs c newer lost", "runs b newer lost, -",
+			"-, runs c foreign log lost",
+		},
 		startup.Unlisted:     {"confirms b, runs c log removed", "confirms b, runs c log replaced"},
-		startup.OtherCluster: {"confirms b, confirms c foreign", "-, runs c foreign", "-, runs c foreign log lost"},
+		startup.OtherCluster: {"confirms b, confirms c foreign", "-, runs c foreign", "-, runs c foreign log"},
 	} {
 		for _, list := range lists {
-			whileAsking(t, list, nil, func(a asking) {
-				a.script(list)
-				a.expectPeers(want, want == unopposed || want == startup.Unconfirmed)
-			})
+			for _, list := range []string{list, regexp.MustCompile(`(\w+ \w)\b`).ReplaceAllString(list, "$1 old")} {
+				whileAsking(t, list, nil, func(a asking) {
+					a.script(list)
+					a.expectPeers(want, want == unopposed || want == startup.Unconfirmed)
+				})
+			}
 		}
 	}
 }
@@ -261,7 +290,7 @@ func TestConfirmationEnds(t *testing.T) {
 		step            startup.Step
 		confirms, joins bool
 	}{
-		"still empty":     {startup.Step{State: datadir.State{Kind: datadir.Empty}}, true, true},
+		"still empty":     {emptyWith(startup.Settings{}), true, true},
 		"mounted":         {startup.Step{State: datadir.State{Kind: datadir.Usable}}, false, false},
 		"unmounted again": {emptyWith(startup.Settings{WasMember: true}), false, false},
 		"a placeholder":   {emptyWith(startup.Settings{HasPlaceholder: true}), false, true},
@@ -286,12 +315,14 @@ func TestConfirmationEnds(t *testing.T) {
 }
 
 func emptyWith(s startup.Settings) startup.Step {
+	s.Mode = startup.ModeNew
 	return startup.Step{State: datadir.State{Kind: datadir.Empty}, Settings: s}
 }
 
 // TestPreviousPeer: the initial members are all empty, and the server on host d dials while a listens.
 func TestPreviousPeer(t *testing.T) {
 	same := func(cluster uint64) uint64 { return cluster }
+	other := func(cluster uint64) uint64 { return cluster + 1 }
 	for name, test := range map[string]struct {
 		cluster         func(uint64) uint64
 		from, to, there string
@@ -301,9 +332,11 @@ func TestPreviousPeer(t *testing.T) {
 		"it knows the directory": {same, "x", "a", "runs x log lost", startup.Known},
 		"it awaits this server":  {same, "x", "a", "runs x log", unopposed},
 		"an initial member":      {same, "b", "a", "-", unopposed},
-		"for another member":     {same, "x", "b", "-", unopposed},
+		"for another member":     {same, "x", "b", "-", startup.Unconfirmed},
 		"it has removed this":    {same, "x", "b", "runs x log removed", startup.Unlisted},
-		"an unrelated cluster":   {func(c uint64) uint64 { return c + 1 }, "x", "a", "runs x log foreign", unopposed},
+		"an unrelated cluster":   {other, "x", "x", "runs x log foreign replaced lost", startup.Unconfirmed},
+		"that has no data":       {other, "x", "x", "runs x foreign", unopposed},
+		"a restored cluster":     {other, "x", "a", "runs x log foreign lost", startup.Known},
 		"a recovered cluster": {
 			func(c uint64) uint64 { return lineage.RecoveredID(c, 1) }, "x", "a", "runs x log foreign",
 			startup.OtherCluster,

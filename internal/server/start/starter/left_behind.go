@@ -8,6 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 )
@@ -28,7 +29,7 @@ func (m *Member) warnWhileLeftBehind(ctx context.Context) {
 		pause = leftBehindInterval
 		if other := m.findOtherCluster(ctx, m.Status()); other != nil {
 			m.start.Logger.Warn("this replica has no leader, and another cluster runs at the address of a voter",
-				"address", other.Address, "other-cluster-id", hex(other.Value.Cluster),
+				"address", other.Address, "other-cluster-id", hex(other.Cluster),
 				"advice", condition.RestoredWithoutReplica().String())
 			pause = leftBehindReminder
 		}
@@ -36,7 +37,7 @@ func (m *Member) warnWhileLeftBehind(ctx context.Context) {
 }
 
 // findOtherCluster returns nil unless this is a learner without a leader, and a voter's address has such a cluster.
-func (m *Member) findOtherCluster(ctx context.Context, st node.Status) *peerReply {
+func (m *Member) findOtherCluster(ctx context.Context, st node.Status) *survey.Reply {
 	isOwnLearner := func(o node.Member) bool { return o.ID == st.ID && o.Learner }
 	if st.Leader != 0 || !slices.ContainsFunc(st.Members, isOwnLearner) {
 		return nil
@@ -47,9 +48,9 @@ func (m *Member) findOtherCluster(ctx context.Context, st node.Status) *peerRepl
 			voters = append(voters, o.Address)
 		}
 	}
-	for _, reply := range askAll(ctx, voters, m.start.askTimeout(), m.start.identify) {
-		relation := lineage.Compare(lineage.Record{Cluster: st.Cluster}, lineage.Record{Cluster: reply.Value.Cluster})
-		if relation.Is(lineage.Unrelated) {
+	for _, reply := range m.start.describeAt(ctx, voters).Replies {
+		relation := lineage.Compare(lineage.Record{Cluster: st.Cluster}, lineage.Record{Cluster: reply.Cluster})
+		if reply.IsRunning() && relation.Is(lineage.Unrelated) {
 			return &reply
 		}
 	}

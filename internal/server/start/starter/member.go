@@ -10,7 +10,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/server/instance"
 )
 
@@ -101,9 +103,9 @@ func (m *Member) majoritySaysRemoved(ctx context.Context, st node.Status) bool {
 		}
 	}
 	removed := 0
-	for _, a := range askAll(ctx, peers, m.start.askTimeout(), m.start.findSelf) {
-		knowsMembers := a.Err == nil && a.Value.Cluster == st.Cluster && a.Value.Version > 0
-		if knowsMembers && a.Value.Member != st.ID {
+	own := survey.Own{Record: lineage.Record{Cluster: st.Cluster, Member: st.ID}}
+	for _, r := range m.start.survey(ctx, survey.Config{}, own, peers).Replies {
+		if r.HasLog() && r.Cluster == st.Cluster && r.FindID(st.ID).Member == 0 {
 			removed++
 		}
 	}

@@ -6,12 +6,14 @@ import (
 	"strings"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/observe/surveyor"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // A namesake is a member that has the name of a joining server, at another peer URL (ADR 25).
@@ -130,10 +132,9 @@ func (s *starter) inPlaceOf(all Roster, m *pb.Member) response {
 // mayBeRunning reports whether anything but another member listens at a member's peer URLs. A member that is starting,
 // waiting or paused responds to no query.
 func (s *starter) mayBeRunning(ctx context.Context, cluster uint64, m *pb.Member) bool {
-	replies := askAll(ctx, addressesOf(m.PeerURLs), s.askTimeout(), s.identify)
-	return slices.ContainsFunc(replies, func(a peerReply) bool {
-		if a.Err == nil && a.Value.Member != 0 {
-			return a.Value.Cluster == cluster && uint64(a.Value.Member) == m.ID
+	return slices.ContainsFunc(s.describeAt(ctx, addressesOf(m.PeerURLs)).Replies, func(a survey.Reply) bool {
+		if a.IsRunning() && a.Member != 0 {
+			return a.Cluster == cluster && uint64(a.Member) == m.ID
 		}
 		ctx, cancel := context.WithTimeout(ctx, s.RTT().Timeout(dialTimeout, rtt.Step))
 		defer cancel()

@@ -6,12 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
-	"github.com/balsa-raft/balsa/internal/protocol/wire"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
 )
 
 // The members of a cluster may all be others than its initial ones: it has grown from one member, or its voters have
@@ -48,57 +46,21 @@ func (s *starter) previousPeerWait() (wait time.Duration) {
 	return wait
 }
 
-// listenForPeers listens for a member of the cluster that this server is about to bootstrap.
-func (s *starter) listenForPeers(ctx context.Context) response {
+// listenForPeers returns when a witness has dialed, or none can be expected any more. Later surveys need no such wait,
+// because the peer port is open between them.
+func (s *starter) listenForPeers(ctx context.Context, own survey.Own) {
 	wait, port := s.previousPeerWait(), s.ports.NewWaiter(ctx)
-	port.AcceptPlaintext() // a member that has no TLS yet is a member, too
-	isWaiting := s.step.Settings.WasMember || !s.bootstrap.since.IsZero()
-	if isWaiting { // the peer port is open between the queries
-		port, wait = s.waiter, 0
-	} else if wait == 0 || port.ServePeers(port.Reject) != nil { // opening the node reports the error
-		return response{peers: startup.None}
-	} else {
-		s.Logger.Info("about to bootstrap a new cluster; first listening for an existing cluster that has this member",
-			"for", wait.String())
+	port.AcceptPlaintext()                                // a member that has no TLS yet is a member, too
+	if wait == 0 || port.ServePeers(port.Reject) != nil { // opening the node reports the error
+		return
 	}
-	hasHeardPeer := func() bool { return slices.ContainsFunc(port.Callers(), s.isPreviousPeer) }
+	s.Logger.Info("about to bootstrap a new cluster; first listening for an existing cluster that has this member",
+		"for", wait.String())
 	step := time.NewTicker(peerWaitStep)
 	defer step.Stop()
-	for ; wait > 0 && ctx.Err() == nil && !hasHeardPeer(); wait -= peerWaitStep {
+	for ; wait > 0 && ctx.Err() == nil && !slices.ContainsFunc(port.Callers(), own.IsWitness); wait -= peerWaitStep {
 		<-step.C
 	}
-	if !isWaiting {
-		port.ClosePeers() // waits for the handshakes, or a slow one would hide a peer that dialed in time
-	}
-	callers := port.Callers()
-	if i := slices.IndexFunc(callers, s.isPreviousPeer); i >= 0 {
-		return s.askPreviousPeer(ctx, callers[i])
-	}
-	return response{peers: startup.None}
-}
-
-// isPreviousPeer reports whether a hello is from a member that was added to this server's cluster after its bootstrap,
-// or from a cluster that was recovered from it.
-func (s *starter) isPreviousPeer(h wire.Hello) bool {
-	isSender := func(m settings.Member) bool { return m.ID == uint64(h.From) }
-	isInitialMember := h.From == h.To || slices.ContainsFunc(s.Members, isSender)
-	isRelated := s.isOwnCluster(h.ClusterID) || isSameOrRecovered(h.ClusterID, s.Cluster())
-	return isRelated && !isInitialMember
-}
-
-// askPreviousPeer returns how the cluster of a previous peer lists this server.
-func (s *starter) askPreviousPeer(ctx context.Context, h wire.Hello) response {
-	isForThisMember := s.isOwnCluster(h.ClusterID) && uint64(h.To) == s.ID
-	// One of several initial members may be starting late, for the first time. A sole one has certainly run.
-	if !isForThisMember || len(s.others()) > 0 {
-		if r := s.compareInitial(s.askAt(ctx, []string{h.Address}, s.askTimeout())); r.peers != startup.Silent {
-			return r
-		}
-	}
-	if !isForThisMember {
-		return response{peers: startup.None}
-	}
-	r := s.listed(h.ClusterID, s.ID, true)
-	r.responded = []string{h.Address}
-	return r
+	port.ClosePeers() // waits for the handshakes, or a slow one would hide a peer that dialed in time
+	s.waiter.AddCallers(port)
 }

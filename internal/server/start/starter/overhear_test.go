@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
@@ -50,10 +50,13 @@ func testOverhearSlowHandshake(t *testing.T) {
 	c := testConfig(t, "a")
 	host := c.Env.Network
 	s := &starter{Settings: &c.Settings, Deps: c.Deps, ports: waiting.NewPorts(&c.Settings, c.Deps, nil)}
-	s.ID = 1
+	s.ID, s.waiter = 1, s.ports.NewWaiter(t.Context())
 	hello := wire.AppendHello(nil, wire.Hello{ClusterID: s.Cluster(), From: 2, To: raft.NodeID(s.ID)})
-	result := make(chan response, 1)
-	go func() { result <- s.listenForPeers(t.Context()) }()
+	result := make(chan []survey.Caller, 1)
+	go func() {
+		s.listenForPeers(t.Context(), survey.Own{})
+		result <- s.waiter.Callers()
+	}()
 	time.Sleep(peerWaitLocal - peerWaitStep)
 	conn, err := host.DialContext(t.Context(), "tcp", c.ListenPeer)
 	if err != nil {
@@ -62,7 +65,7 @@ func testOverhearSlowHandshake(t *testing.T) {
 	defer conn.Close()
 	time.Sleep(5 * peerWaitLocal)
 	conn.Write(hello)
-	if r := <-result; r.peers != startup.Known {
+	if r := <-result; len(r) != 1 || r[0].From != 2 {
 		t.Errorf("the peer was not detected: %+v", r)
 	}
 }

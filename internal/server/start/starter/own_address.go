@@ -4,48 +4,29 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/internal/protocol/wire"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 )
 
 // A server that has a member's peer address is evidence that the member is gone from there. Advertising that address
 // is not: the settings may be a copy.
-
-// probe is a nonce that a waiting server sends to itself.
-type probe struct {
-	nonce      peerquery.Nonce
-	hasArrived atomic.Bool
-}
-
-// observe is called with each query at the peer port. p may be nil.
-func (p *probe) observe(query string) {
-	if p != nil && p.nonce.Is(query) {
-		p.hasArrived.Store(true)
-	}
-}
 
 // listensAt reports whether a connection to one of the addresses reaches this server.
 func (s *starter) listensAt(ctx context.Context, addresses []string) bool {
 	if s.waiter.ServePeers(s.servePeer) != nil { // the next wait returns that error
 		return false
 	}
-	p := &probe{nonce: peerquery.NewNonce()}
-	s.probe.Store(p)
-	askAll(ctx, addresses, s.askTimeout(), func(ctx context.Context, address string) (peerquery.Lookup, error) {
-		return s.peerAt(ctx, address).SendNonce(p.nonce)
-	})
-	return p.hasArrived.Load()
+	_, isSelf := s.describeAt(ctx, addresses).Find(func(r survey.Reply) bool { return s.waiter.IsSelf(r.Description) })
+	return isSelf
 }
 
 // isDialedAsMember reports whether another member has reached this server when it dialed this server's member. Behind a
 // NAT, a server may be unable to reach its own address.
 func (s *starter) isDialedAsMember() bool {
-	return slices.ContainsFunc(s.waiter.Callers(), func(h wire.Hello) bool {
-		return h.ClusterID == s.Join && uint64(h.To) == s.ID
+	return slices.ContainsFunc(s.waiter.Callers(), func(c survey.Caller) bool {
+		return c.Cluster == s.Join && uint64(c.To) == s.ID
 	})
 }
 
@@ -53,11 +34,9 @@ func (s *starter) isDialedAsMember() bool {
 // alone would let a duplicate replace the member during a reboot.
 func (s *starter) checkOwnAddress(ctx context.Context, dir datadir.Kind) error {
 	own := addressesOf(s.PeerURLs)
-	isMember := func(a peerReply) bool {
-		return a.Err == nil && a.Value.Cluster == s.Join && uint64(a.Value.Member) == s.ID
-	}
+	isMember := func(r survey.Reply) bool { return r.IsRunning() && r.Cluster == s.Join && uint64(r.Member) == s.ID }
 	switch {
-	case slices.ContainsFunc(askAll(ctx, own, s.askTimeout(), s.identify), isMember):
+	case slices.ContainsFunc(s.describeAt(ctx, own).Replies, isMember):
 		s.isDuplicate = true
 	case dir != datadir.Empty && !s.isDuplicate: // it has the member's volume, perhaps at a new address
 		return nil

@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
-	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -39,18 +39,9 @@ func (s *starter) peerKeys(dir *datadir.Locked) instance.PeerKeys {
 // peersRequireKeys reports whether a server at one of the addresses does. An empty member would otherwise take its log
 // from the first process that dials it.
 func (s *starter) peersRequireKeys(ctx context.Context, addresses []string) bool {
-	ctx, cancel := context.WithTimeout(ctx, s.askTimeout())
-	defer cancel()
-	replies := peerquery.AskAll(addresses, func(address string) (peerquery.Pin, error) {
-		pin, err := s.peerAt(ctx, address).FindKey("")
-		if pin.IsRequired && pin.Cluster == s.Cluster() {
-			cancel()
-		}
-		return pin, err
-	})
-	return slices.ContainsFunc(replies, func(r peerquery.Reply[peerquery.Pin]) bool {
-		return r.Value.IsRequired && r.Value.Cluster == s.Cluster()
-	})
+	requires := func(r survey.Reply) bool { return r.RequiresKeys && r.Cluster == s.Cluster() }
+	_, isRequired := s.survey(ctx, survey.Config{IsEnough: requires}, s.own(), addresses).Find(requires)
+	return isRequired
 }
 
 var errLoginRejected = errors.New("the cluster has rejected this server")

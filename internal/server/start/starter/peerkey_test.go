@@ -144,11 +144,12 @@ func (s *secured) impersonate(host string, cluster uint64, self node.Member, pee
 	for _, name := range peers {
 		c.Peers[s.members[name].Status().ID] = name + ":2380"
 	}
-	c.Find = func(form string) (raft.NodeID, uint64, raft.Index) {
+	c.Serve = func(form string) (wire.Answer, bool) {
+		a := wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: self.ID, Incarnation: self.Incarnation, At: 1 << 20}
 		if strings.HasPrefix(form, "+key:") { // it claims to be pinned, and to have a leader
-			return self.ID, 0b1111, 1 << 20
+			a.Incarnation = 0b1111
 		}
-		return self.ID, self.Incarnation, 1 << 20
+		return a, true
 	}
 	i := &impostor{}
 	var err error

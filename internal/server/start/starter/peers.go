@@ -2,29 +2,49 @@ package starter
 
 import (
 	"context"
+	"net"
 	"slices"
-	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
 
-// peerReply is a peer's response to a membership lookup for this server, or the error of that lookup.
-type peerReply = peerquery.Reply[peerquery.Lookup]
+// own returns what this server knows without its peers. It reads no log.
+func (s *starter) own() survey.Own {
+	dir := s.step.State
+	own := survey.Own{Dir: dir.Kind, Record: dir.Record(), List: s.MemberList()}
+	if dir.Kind == datadir.Empty {
+		own.Joins = s.step.Settings.Mode != startup.ModeNew
+	}
+	if dir.Kind == datadir.Empty && !own.Joins {
+		initial := s.InitialIdentity()
+		own.Cluster, own.Member = initial.Cluster(), raft.NodeID(initial.ID)
+		own.IgnoresOtherClusters = s.UnsafeBootstrap || s.previousPeerWait() == 0
+	}
+	return own
+}
 
-// askAt asks each peer which member has this server's peer URLs.
-func (s *starter) askAt(ctx context.Context, peers []string, timeout time.Duration) []peerReply {
-	return askAll(ctx, peers, timeout, func(ctx context.Context, peer string) (best peerquery.Lookup, err error) {
-		for i, about := range addressesOf(s.PeerURLs) {
-			lookup, failure := s.peerAt(ctx, peer).FindAddress(about)
-			if i == 0 || best.Member == 0 {
-				best, err = lookup, failure
-			}
+// survey asks the servers at some addresses, and adds those that have dialed this one while it waits.
+func (s *starter) survey(ctx context.Context, c survey.Config, own survey.Own, addresses []string) survey.Survey {
+	c.Transport, c.RTT = s.PeerDialer(s.RTT()), s.RTT()
+	taken := survey.Take(ctx, c, own, addresses)
+	if s.waiter != nil {
+		for _, r := range taken.Replies {
+			s.waiter.ObservePeerError(r.Err)
 		}
-		return best, err
-	})
+		taken.Callers = s.waiter.Callers()
+	}
+	return taken
+}
+
+// describeAt is survey with the usual patience.
+func (s *starter) describeAt(ctx context.Context, addresses []string) survey.Survey {
+	return s.survey(ctx, survey.Config{}, s.own(), addresses)
 }
 
 // peerAt returns the server at a peer address. The errors of its queries are also passed to the waiter.
@@ -34,37 +54,6 @@ func (s *starter) peerAt(ctx context.Context, address string) peerquery.Peer {
 		s.waiter.ObservePeerError(err)
 		return a, err
 	}
-}
-
-// identify asks a peer which member it is.
-func (s *starter) identify(ctx context.Context, peer string) (peerquery.Lookup, error) {
-	return s.peerAt(ctx, peer).Identify()
-}
-
-// findSelf asks a peer how it lists this member.
-func (s *starter) findSelf(ctx context.Context, peer string) (peerquery.Lookup, error) {
-	_, self, err := s.findPeerAndSelf(ctx, peer)
-	return self, err
-}
-
-// findPeerAndSelf asks a peer which member it is, and how it lists this one. Peer.Describe would not do: it skips the
-// second query for a peer without a log, and would miss a second bootstrap that has just started.
-func (s *starter) findPeerAndSelf(ctx context.Context, peer string) (other, self peerquery.Lookup, err error) {
-	other, err = s.identify(ctx, peer)
-	if err != nil {
-		return other, self, err
-	}
-	if other.Member == 0 && other.Version > 0 { // 0.1.0 would seem not to list this member
-		return other, self, peerquery.ErrTooOld
-	}
-	self, err = s.peerAt(ctx, peer).FindID(raft.NodeID(s.ID))
-	return other, self, err
-}
-
-// askReplaceState asks a peer what a replacement of the directory's member would wait for. It changes nothing.
-func askReplaceState(peer peerquery.Peer, own datadir.Identity) (peerquery.ReplacementState, error) {
-	a, err := peer.Replace(peerquery.Replace{Member: own.Member, Cluster: own.ClusterID})
-	return a.State, err
 }
 
 // isConnectedElsewhere reports whether a peer is connected to the directory's member at another server's address.
@@ -82,28 +71,8 @@ func isConnectedElsewhere(peer peerquery.Peer, own datadir.Identity, addresses [
 			return false
 		}
 	}
-	state, _ := askReplaceState(peer, own)
-	return state == peerquery.Connected
-}
-
-// askAll is peerquery.AskAll with a timeout.
-func askAll(
-	ctx context.Context, peers []string, timeout time.Duration,
-	ask func(ctx context.Context, peer string) (peerquery.Lookup, error),
-) []peerReply {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	return peerquery.AskAll(peers, func(peer string) (peerquery.Lookup, error) { return ask(ctx, peer) })
-}
-
-// newest returns the reply with the latest configuration, which is authoritative if members disagree.
-func newest(replies []peerReply) (best peerReply, ok bool) {
-	for _, a := range replies {
-		if a.Err == nil && (!ok || a.Value.Version > best.Value.Version) {
-			best, ok = a, true
-		}
-	}
-	return best, ok
+	a, _ := peer.Replace(peerquery.Replace{Member: own.Member, Cluster: own.ClusterID})
+	return a.State == peerquery.Connected
 }
 
 // others returns the addresses of the other members that are known without a query.
@@ -151,26 +120,45 @@ func (s *starter) respondedOrSeek(ctx context.Context) []string {
 
 // askOrigin reports whether the cluster was migrated from etcd, as far as some of its members know.
 func (s *starter) askOrigin(ctx context.Context, peers []string) (o datadir.Origin, migrated bool) {
-	for _, peer := range peers {
-		ask := func(query string) (wire.Answer, error) {
-			// The timeout is per query, or a dead member would use up the time.
-			ctx, cancel := context.WithTimeout(ctx, s.askTimeout())
-			defer cancel()
-			return s.PeerDialer(s.RTT()).Ask(ctx, peer, query)
-		}
-		if theirs, is, _ := peerquery.Peer(ask).Migration(); is && o.Index == 0 {
-			o, migrated = datadir.OriginOf(theirs), true
+	for _, r := range s.describeAt(ctx, peers).Replies {
+		if r.IsMigrated && o.Index == 0 {
+			o, migrated = datadir.OriginOf(r.Migration), true
 		}
 	}
 	return o, migrated
 }
 
 // callers returns the addresses of the members that have dialed this one while it waits.
-func (s *starter) callers() (addresses []string) {
-	for _, h := range s.waiter.Callers() {
-		if s.step.State.Member == 0 || h.ClusterID == s.step.State.ClusterID {
-			addresses = append(addresses, h.Address)
+func (s *starter) callers() []string {
+	return s.callersWith(func(c survey.Caller) bool {
+		return s.step.State.Member == 0 || c.Cluster == s.step.State.ClusterID
+	})
+}
+
+func (s *starter) callersWith(is func(survey.Caller) bool) (addresses []string) {
+	for _, c := range s.waiter.Callers() {
+		if is(c) {
+			addresses = append(addresses, c.Address)
 		}
 	}
 	return addresses
+}
+
+// servePeer serves the peer port of a waiting member.
+func (s *starter) servePeer(conn net.Conn) {
+	query := s.waiter.Greet(conn, s.description)
+	if v := s.reverted.Load(); v != nil && peerquery.IsLogReport(query) {
+		conn.Write(v.served.Load().Encode()) // if that fails, the peer asks again
+	}
+}
+
+// description is what this server says about itself while it waits.
+func (s *starter) description() lineage.Description {
+	if s.isEmptyJoiner.Load() {
+		return lineage.Description{Phase: lineage.PhaseJoining, Name: lineage.HashOfName(s.Name)}
+	}
+	if confirmation := s.bootstrap.confirmation.Load(); confirmation != nil {
+		return *confirmation
+	}
+	return lineage.Description{Phase: lineage.PhaseWaiting}
 }

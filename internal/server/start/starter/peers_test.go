@@ -5,6 +5,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 )
 
@@ -14,7 +15,7 @@ type connectedPeer struct {
 	address string
 }
 
-func (connectedPeer) Identify() peerquery.Lookup { return peerquery.Lookup{Member: 2} }
+func (connectedPeer) Describe() lineage.Description { return lineage.Description{Member: 2} }
 
 func (p connectedPeer) FindConnected(address string) (l peerquery.Lookup) {
 	if address == p.address {
@@ -35,7 +36,7 @@ func TestConnectionEndsBetweenQueries(t *testing.T) {
 	for addresses, want := range map[[2]string]bool{{"own:1", ""}: false, {"other:1", "other:1"}: true} {
 		state := connectedPeer{address: addresses[0]}
 		peer := func(form string) (a wire.Answer, _ error) {
-			a.Member, a.Incarnation, a.At = peerquery.Serve(state, form)
+			a, _ = peerquery.Serve(state, form)
 			state.address = addresses[1]
 			return a, nil
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -151,21 +150,6 @@ func (s *starter) readLog() (resume.Report, error) {
 		s.failedRead = failedRead{err, time.Now().Add(rereadInterval)}
 	}
 	return r, err
-}
-
-// servePeer serves the peer port of a waiting member.
-func (s *starter) servePeer(conn net.Conn) {
-	query := s.waiter.Greet(conn)
-	s.probe.Load().observe(query)
-	if s.isEmptyJoiner.Load() {
-		peerquery.ServeEmptyJoiner(conn, query, s.Name)
-	}
-	if confirmation := s.bootstrap.confirmation.Load(); confirmation != nil {
-		peerquery.ServeRestore(conn, query, *confirmation)
-	}
-	if v := s.reverted.Load(); v != nil && peerquery.IsLogReport(query) {
-		conn.Write(v.served.Load().Encode()) // if that fails, the peer asks again
-	}
 }
 
 // collectReports asks every member at its listed address. It also reports whether this server is at its own.

@@ -35,9 +35,9 @@ func (s *starter) checkPeers(ctx context.Context, files vfs.FS, dir datadir.Stat
 // checkNotAddedElsewhere fails if another cluster awaits this server, as after --force-new-cluster on a peer. etcd's
 // runbook deletes member/, which does not wipe a flat directory. The old members would accept writes beside the new.
 func (s *starter) checkNotAddedElsewhere(ctx context.Context, dir datadir.State) error {
-	for _, reply := range s.askAt(ctx, s.others(), s.askTimeout()) {
-		p := reply.Value
-		isAwaited := reply.Err == nil && p.Version > 0 && p.Member != 0 && p.Member != dir.Member && p.Incarnation == 0
+	for _, reply := range s.describeAt(ctx, s.others()).Replies {
+		p := reply.FindAddress(addressesOf(s.PeerURLs)...)
+		isAwaited := reply.HasLog() && p.Member != 0 && p.Member != dir.Member && p.Incarnation == 0
 		if isAwaited && lineage.Compare(dir.Record(), lineage.Record{Cluster: p.Cluster}).Is(lineage.Unrelated) {
 			return condition.Invalidf("%s still has a member of cluster %x, but %s is in cluster %x, which has added "+
 				"this server as a new member. To join that cluster, move all contents of %[1]s aside: the member's "+

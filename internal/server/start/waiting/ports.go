@@ -14,6 +14,7 @@ package waiting
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -28,6 +29,7 @@ type Ports struct {
 	settings  *settings.Settings
 	deps      settings.Deps
 	observe   func(reason error)
+	nonce     uint64      // for lineage.Description.Process
 	isLastRun atomic.Bool // see CloseOnReturn
 
 	mu      sync.Mutex
@@ -43,7 +45,7 @@ type socketKey struct {
 
 // NewPorts binds nothing yet. deps needs a Logger. observe, if not nil, gets each new reason for which a Waiter waits.
 func NewPorts(s *settings.Settings, deps settings.Deps, observe func(reason error)) *Ports {
-	return &Ports{settings: s, deps: deps, observe: observe, sockets: map[socketKey]*socket{}}
+	return &Ports{settings: s, deps: deps, observe: observe, nonce: rand.Uint64() | 1, sockets: map[socketKey]*socket{}}
 }
 
 // BindClients binds the client ports that are not bound yet. It fails, for example, if one is in use.

@@ -1,6 +1,7 @@
 package waiting
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,10 +13,12 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
+	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/tlserr"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -45,12 +48,12 @@ type Waiter struct {
 	reason      error
 	loggedAt    time.Time
 	untrustedAt time.Time // when a handshake last failed because of a certificate
-	callers     map[wire.Hello]time.Time
+	callers     map[survey.Caller]time.Time
 }
 
 // NewWaiter opens no port yet. The connections of peers are closed when ctx ends.
 func (p *Ports) NewWaiter(ctx context.Context) *Waiter {
-	return &Waiter{ctx: ctx, ports: p, peerTLS: p.deps.PeerTLS, callers: map[wire.Hello]time.Time{}}
+	return &Waiter{ctx: ctx, ports: p, peerTLS: p.deps.PeerTLS, callers: map[survey.Caller]time.Time{}}
 }
 
 // AcceptPlaintext also serves the peers that have no TLS yet. It must precede ServePeers.
@@ -177,18 +180,30 @@ func (w *Waiter) ObservePeerError(err error) {
 	}
 }
 
-// Reject serves a peer connection. It records the member that dialed, and rejects it with the reason. A query gets no
-// response, because its sender would mistake that for a running cluster'w.
-func (w *Waiter) Reject(conn net.Conn) { w.Greet(conn) }
+// Reject serves a peer connection. It records the member that dialed, and rejects it with the reason. To a query it
+// responds that this server waits.
+func (w *Waiter) Reject(conn net.Conn) {
+	w.Greet(conn, func() lineage.Description { return lineage.Description{Phase: lineage.PhaseWaiting} })
+}
 
-// Greet handles a peer handshake as Reject does, but returns the address in a query, to which the caller may respond.
-func (w *Waiter) Greet(conn net.Conn) (query string) {
+// Greet is Reject for a server that has more to say about itself. It returns a query that has had no response yet.
+func (w *Waiter) Greet(conn net.Conn, describe func() lineage.Description) (query string) {
 	h, err := wire.ReadHello(conn)
-	if err != nil || h.From == 0 {
-		return h.Address
+	if err != nil {
+		return ""
+	}
+	if h.From == 0 {
+		d := describe()
+		d.Process = w.ports.nonce
+		a, responds := peerquery.ServeWaiting(d, h.Address)
+		if !responds {
+			return h.Address
+		}
+		conn.Write(wire.AppendAnswer(nil, a)) // if that fails, the peer asks again
+		return ""
 	}
 	w.mu.Lock()
-	caller, reason := wire.Hello{ClusterID: h.ClusterID, From: h.From, To: h.To, Address: h.Address}, w.reason
+	caller, reason := survey.Caller{Cluster: h.ClusterID, From: h.From, To: h.To, Address: h.Address}, w.reason
 	if _, known := w.callers[caller]; known || len(w.callers) < raft.MembersMax {
 		w.callers[caller] = time.Now()
 	}
@@ -204,12 +219,24 @@ func (w *Waiter) Greet(conn net.Conn) (query string) {
 	return ""
 }
 
-// Callers returns the handshakes of the members that have dialed in the last minute.
-func (w *Waiter) Callers() []wire.Hello {
+// IsSelf reports whether a description is this server's, while it waits.
+func (w *Waiter) IsSelf(d lineage.Description) bool { return d.Process == w.ports.nonce }
+
+// Callers returns the members that have dialed in the last minute, ascending by address.
+func (w *Waiter) Callers() []survey.Caller {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	maps.DeleteFunc(w.callers, func(_ wire.Hello, at time.Time) bool { return time.Since(at) > callerTTL })
-	return slices.Collect(maps.Keys(w.callers))
+	maps.DeleteFunc(w.callers, func(_ survey.Caller, at time.Time) bool { return time.Since(at) > callerTTL })
+	return slices.SortedFunc(maps.Keys(w.callers), func(a, b survey.Caller) int {
+		return cmp.Or(cmp.Compare(a.Address, b.Address), cmp.Compare(a.From, b.From))
+	})
+}
+
+// AddCallers takes over the callers of another Waiter, whose peer port is closed.
+func (w *Waiter) AddCallers(of *Waiter) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.Copy(w.callers, of.callers)
 }
 
 // ClosePeers closes the peer port, and waits for the connections that it has accepted. The probes continue until the
