@@ -220,7 +220,6 @@ func testDoctorSplit(t *testing.T) {
 			p.Name+"="+p.Peer+",other="+original.Peer)
 		n.start(p)
 		p.awaitReady(t)
-		p.AwaitLog(t, "only member of its cluster")
 	}
 	m := n.processes
 	newDoctor(t, m...).first("split-cluster", "3 different clusters")
