@@ -11,7 +11,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/raft"
@@ -27,25 +26,23 @@ func (a *Archive) Location() uint64 {
 
 // backupMarker implements archive.Marker.
 type backupMarker struct {
-	file   datadir.BackupMarker
-	logger *slog.Logger
-	ask    func(context.Context, peerquery.BackupQuery) bool
-
-	isSet, isDurable, isWriting, hasWarned atomic.Bool
+	record  *backupRecord
+	group   raft.GroupID // zero, except in a host
+	archive uint64
+	ask     func(context.Context, peerquery.BackupQuery) bool
+	isSet   atomic.Bool
 }
 
 func (n *Node[C, R]) loadBackupMarker(a *Archive, group GroupID, logger *slog.Logger) *backupMarker {
-	m := &backupMarker{logger: logger, ask: n.askForBackup}
-	m.file = datadir.BackupMarker{FS: n.config.FS, Dir: n.config.Dir, Archive: a.Location()}
+	m := &backupMarker{record: n.backups, archive: a.Location(), ask: n.askForBackup}
 	if group != 0 {
-		m.file.Group = n.number
+		m.group = n.number
 	}
-	exists, err := m.file.Exists()
+	exists, err := m.record.has(m.group, m.archive)
 	if err != nil {
 		logger.Warn("failed to read whether the archive has had a backup; assuming that it has", "error", err)
 	}
 	m.isSet.Store(exists || err != nil)
-	m.isDurable.Store(exists)
 	return m
 }
 
@@ -53,19 +50,11 @@ func (m *backupMarker) IsSet() bool { return m.isSet.Load() }
 
 func (m *backupMarker) Set() {
 	m.isSet.Store(true)
-	if m.isDurable.Load() || m.isWriting.Swap(true) {
-		return
-	}
-	defer m.isWriting.Store(false)
-	err := m.file.Write()
-	m.isDurable.Store(err == nil)
-	if err != nil && !m.hasWarned.Swap(true) {
-		m.logger.Warn("failed to record that the archive has had a backup; will retry", "error", err)
-	}
+	m.record.set(m.group, m.archive)
 }
 
 func (m *backupMarker) AskPeers(ctx context.Context) {
-	if m.ask(ctx, peerquery.BackupQuery{Archive: m.file.Archive, IsKnown: m.IsSet()}) {
+	if m.ask(ctx, peerquery.BackupQuery{Archive: m.archive, IsKnown: m.IsSet()}) {
 		m.Set()
 	}
 }
@@ -99,7 +88,7 @@ func (p *shared) knowsBackup(group raft.GroupID, q peerquery.BackupQuery) bool {
 	}
 	u := stored.(*archive.Runner)
 	m := u.Marker().(*backupMarker)
-	if m.file.Archive != q.Archive {
+	if m.archive != q.Archive {
 		return false
 	}
 	if q.IsKnown && !m.IsSet() {

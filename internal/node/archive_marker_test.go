@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -21,7 +20,7 @@ func TestBackupMarkerOnAFailingDisk(t *testing.T) {
 		c.FS = files
 		var fails atomic.Bool
 		files.SetHook(func(_ memfs.Op, name string) error {
-			if fails.Load() && strings.Contains(name, datadir.BackupMarkersDir) {
+			if fails.Load() && strings.Contains(name, "facts") {
 				return syscall.EIO
 			}
 			return nil
@@ -32,6 +31,7 @@ func TestBackupMarkerOnAFailingDisk(t *testing.T) {
 		}
 		defer n.Close()
 		load := func(dir string, group GroupID) *backupMarker {
+			n.backups = &backupRecord{fs: files, dir: n.config.Dir, logger: n.config.Logger} // as after a restart
 			return n.loadBackupMarker(&Archive{Store: DirStore(dir)}, group, c.Logger)
 		}
 		m := load("a", 0)
@@ -73,7 +73,7 @@ func TestWhoKnowsOfABackup(t *testing.T) {
 		time.Sleep(2 * archiveCheckInterval)
 		markerOf := func(n *Node[string, string]) *backupMarker { return n.uploader.Load().Marker().(*backupMarker) }
 		n, own, peers := nodes[0], markerOf(nodes[0]), markerOf(nodes[1])
-		location := own.file.Archive
+		location := own.archive
 		n.knowsBackup(n.number, peerquery.BackupQuery{Archive: location, IsKnown: true})
 		own.AskPeers(t.Context())
 		if time.Sleep(time.Second); own.IsSet() || peers.IsSet() {

@@ -116,11 +116,11 @@ func (f DataDirInfo) recordDoubt(fsys vfs.FS) error {
 	if err != nil {
 		return err
 	}
-	forced, err := datadir.ReadForced(fsys, dir)
-	if err != nil {
+	state, err := datadir.Inspect(fsys, dir)
+	if err := cmp.Or(err, state.RecordErr); err != nil {
 		return err
 	}
-	return datadir.Forced{From: cmp.Or(forced.From, f.Cluster)}.Write(fsys, dir)
+	return datadir.Forced{From: cmp.Or(state.Force.From, f.Cluster)}.Write(fsys, dir)
 }
 
 var errPartnerRuns = errors.New("balsa: the other member is running")

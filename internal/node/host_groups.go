@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/host"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/raft"
 )
 
@@ -44,10 +43,7 @@ func (h *Host) delete(number raft.GroupID) error {
 		return err
 	}
 	h.hosts.runtime.ClearCommandVersion(number)
-	c := &h.hosts.config
-	if err := (datadir.BackupMarker{FS: c.FS, Dir: c.Dir, Group: number}).Remove(); err != nil {
-		c.Logger.Warn("failed to delete the backup marker of a removed group", "group", uint64(number), "error", err)
-	}
+	h.hosts.backups.remove(number)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.numbers[idOf(number)] == number { // otherwise a concurrent StartGroup has corrected the number

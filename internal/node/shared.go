@@ -22,6 +22,7 @@ type shared struct {
 
 	uploaders   sync.Map      // *archive.Runner by raft.GroupID
 	fullBackups chan struct{} // a semaphore
+	backups     *backupRecord
 
 	archiveChecks sync.Map      // *archiveCheck by raft.GroupID
 	archiveReads  chan struct{} // a semaphore
@@ -35,6 +36,7 @@ type shared struct {
 // openProcess reads the log of a locked data directory.
 func openProcess(ctx context.Context, config Config) (p *shared, err error) {
 	p = &shared{config: config, feed: newFeed(), fullBackups: make(chan struct{}, fullBackupsMax)}
+	p.backups = &backupRecord{fs: config.FS, dir: config.Dir, logger: config.Logger}
 	p.archiveReads = make(chan struct{}, archiveChecksMax)
 	processConfig, hostConfig := config.process(), config.host()
 	processConfig.OnPeer, processConfig.Archived, processConfig.KnowsBackup = p.onPeer, p.archived, p.knowsBackup
@@ -101,5 +103,6 @@ func (p *shared) close() error {
 	for _, u := range p.uploaders.Range {
 		u.(*archive.Runner).Stop()
 	}
+	p.backups.close() // while the directory is locked
 	return p.runtime.Close()
 }

@@ -96,7 +96,7 @@ func newTestCluster(t *testing.T) *testCluster {
 func (m *testCluster) open(config Config) *Node[string, string] {
 	m.t.Helper()
 	n := &Node[string, string]{
-		shared:  &shared{config: config, feed: newFeed()},
+		shared:  &shared{config: config, feed: newFeed(), backups: &backupRecord{}},
 		replica: replica{done: make(chan struct{})},
 		machine: newMachine(NewStateMachine(echoMachine{})),
 	}

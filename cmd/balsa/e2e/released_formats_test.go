@@ -127,8 +127,8 @@ func TestReleasedServed(t *testing.T) {
 	long.Test(t)
 	forFixtures(t, "served", func(t *testing.T, u unpacked) {
 		want := datadir.Served{Revision: 4, AuthRevision: 2}
-		if got := datadir.ReadServed(vfs.OS(), u.path("m0/member")); got != want {
-			t.Errorf("got %+v, want %+v", got, want)
+		if dir, err := datadir.Inspect(vfs.OS(), u.path("m0/member")); dir.LastStart.Served != want {
+			t.Errorf("got %+v, %v, want %+v", dir.LastStart.Served, err, want)
 		}
 		member := u.Start(t, u.fixture.Server(subject))
 		proctest.Await(t, "a serializable read of all keys", func() bool {
@@ -136,8 +136,9 @@ func TestReleasedServed(t *testing.T) {
 			return strings.Contains(response, `"count":"3"`)
 		})
 		member.Kill()
-		if got := datadir.ReadServed(vfs.OS(), u.path("m0/member")); got != (datadir.Served{}) {
-			t.Errorf("after a crash, the earlier record still counts: %+v", got)
+		dir, err := datadir.Inspect(vfs.OS(), u.path("m0/member"))
+		if got := dir.LastStart.Served; err != nil || got != (datadir.Served{}) {
+			t.Errorf("after a crash, the earlier record still counts: %+v, %v", got, err)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -19,19 +20,15 @@ type standing struct {
 }
 
 func standingIn(fsys vfs.FS, dir string) (standing, error) {
-	earlier, err := datadir.ReadForced(fsys, dir)
-	if errors.Is(err, datadir.ErrCorrupt) {
-		return standing{}, nil
-	}
-	s := standing{provenance: datadir.ProvenanceOf(fsys, dir), earlier: earlier}
-	if err != nil || s.provenance == datadir.MayBeCopy { // nothing else could make up for that
-		return s, err
-	}
 	state, err := datadir.Inspect(fsys, dir)
+	if errors.Is(state.RecordErr, datadir.ErrCorrupt) {
+		return standing{}, err
+	}
+	s := standing{provenance: state.LastStart.Provenance, earlier: state.Force}
 	// After a force whose history has never started, the log has a sole voter, and no longer shows what it may lack.
 	//mutant:true 2 second-force-forgets-the-loss
-	s.isIntact = state.Kind == datadir.Usable && !earlier.MayLackWrites()
-	return s, err
+	s.isIntact = state.Kind == datadir.Usable && !s.earlier.MayLackWrites()
+	return s, cmp.Or(err, state.RecordErr)
 }
 
 // hasEveryWrite reports whether the old cluster cannot have committed anything that the log lacks.

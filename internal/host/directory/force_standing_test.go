@@ -79,7 +79,7 @@ func TestForceAfterADoubt(t *testing.T) {
 		dir := survivor(t, 1, 2)
 		done, err := ForceNewCluster(vfs.OS(), dir, 8, func(DataDir) error { return doubt(dir) })
 		noError(t, err)
-		if forced, err := datadir.ReadForced(vfs.OS(), dir); !done || !forced.MayLackWrites() {
+		if forced, err := readForced(vfs.OS(), dir); !done || !forced.MayLackWrites() {
 			t.Errorf("%s: done: %t, with %+v, %v", name, done, forced, err)
 		}
 	}

@@ -42,12 +42,17 @@ func fenced(t *testing.T, dir string) string {
 	return dir
 }
 
+func readForced(fsys vfs.FS, dir string) (datadir.Forced, error) {
+	s, err := datadir.Inspect(fsys, dir)
+	return s.Force, errors.Join(err, s.RecordErr)
+}
+
 // forceInto reports whether it has forced the directory, and what that has recorded.
 func forceInto(t *testing.T, dir string, cluster uint64, check error) (bool, datadir.Forced) {
 	t.Helper()
 	done, err := ForceNewCluster(vfs.OS(), dir, cluster, func(DataDir) error { return check })
 	noError(t, err)
-	forced, err := datadir.ReadForced(vfs.OS(), dir)
+	forced, err := readForced(vfs.OS(), dir)
 	noError(t, err)
 	return done, forced
 }

@@ -83,7 +83,7 @@ func TestPowerFailureDuringForce(t *testing.T) {
 		if isNew != (len(members) == 1) || isNew != (origin.Kind == datadir.Recovered) {
 			t.Fatalf("crash %d: cluster %x has the members %v and the origin %+v", i, m.ClusterID, members, origin)
 		}
-		if forced, err := datadir.ReadForced(disk, "data"); err != nil || forced.Into(m.ClusterID) != isNew {
+		if forced, err := readForced(disk, "data"); err != nil || forced.Into(m.ClusterID) != isNew {
 			t.Fatalf("crash %d: cluster %x has %+v, %v", i, m.ClusterID, forced, err)
 		}
 	}

@@ -13,9 +13,6 @@ import (
 // ErrNotEmpty is wrapped by the error of a restore into a directory that has, or may have, data.
 var ErrNotEmpty = errors.New("the directory is not empty")
 
-// Volumes returns the subdirectories that may be mount points or symbolic links.
-func Volumes() []string { return []string{WALDir, SnapshotsDir, StoreDir} }
-
 // systemNames are in lower case. File managers create some, and the others are in the top directory of a volume.
 // Package hashicorp/importer has a copy.
 var systemNames = []string{

@@ -7,9 +7,6 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Bulky returns the entries whose size depends on the member's data.
-func Bulky() []string { return []string{WALDir, SnapshotsDir, StoreDir, OutgoingDir, CopiesDir} }
-
 // Discard deletes the Bulky entries of the member with the identity id, for a disk that has no space to keep them as
 // Replace does. The caller must know that other members have all of that data. Afterwards, and after a crash, the
 // directory is Discarding or unchanged.

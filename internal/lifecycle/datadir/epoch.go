@@ -10,7 +10,7 @@ import (
 )
 
 // epochFile has the epoch of the last start: u64.
-var epochFile = File{Name: "epoch", Noun: "an epoch", Magic: "BALSAEP1", BodyBytes: 8, Mirror: MirrorDir}
+var epochFile = File{Name: "epoch", Noun: "an epoch", Magic: "BALSAEP1", BodyBytes: 8}
 
 // EpochStep exceeds the number of requests that a member makes between two starts. Request numbers start at the epoch.
 const EpochStep = 1 << 40

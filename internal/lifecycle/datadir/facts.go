@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -22,6 +23,10 @@ type Facts struct {
 	// ThisStart is void once the next start has written its epoch, whatever its release. Until then, a starting process
 	// reads that of its predecessor here.
 	ThisStart StartFacts `json:"start,omitzero"`
+
+	// BackedUp has, for each group, a hash of the location of an archive that has had a backup of it. The group is
+	// zero, except in a host.
+	BackedUp map[raft.GroupID]uint64 `json:"backedUp,omitzero"`
 }
 
 // StartFacts hold only until the member starts again.
@@ -34,8 +39,7 @@ type StartFacts struct {
 // factsFile has a storedFacts as JSON. Its copy is beside it, because 0.8.0 would take a new name in MirrorDir for an
 // operator's file: it would warn of it, and leave that directory behind when it moves the member.
 var factsFile = File{
-	Name: factsName, Noun: "a facts", Magic: "BALSAFA1", BodyBytes: factsBytesMax, Varies: true,
-	Mirror: ".", copySuffix: copySuffix,
+	Name: factsName, Noun: "a facts", Magic: "BALSAFA1", BodyBytes: factsBytesMax, Varies: true, copySuffix: copySuffix,
 }
 
 // factsBytesMax bounds the encoded Facts. UpdateFacts fails for more, and changes nothing.

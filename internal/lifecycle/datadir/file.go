@@ -23,8 +23,9 @@ type File struct {
 	Noun      string // with its article, for errors
 	Magic     string
 	BodyBytes int
-	Varies    bool   // BodyBytes is the maximum size of the body, not the exact one
-	Mirror    string // the directory of its copy, relative to its own directory; empty: no copy
+	Varies    bool // BodyBytes is the maximum size of the body, not the exact one
+	// Mirror is the directory of its copy, relative to its own directory; empty: no copy. The table sets it.
+	Mirror string
 
 	copySuffix string // follows Name in the name of the copy
 }

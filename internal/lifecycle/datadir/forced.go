@@ -38,8 +38,8 @@ func (f Forced) Write(fsys vfs.FS, dir string) error {
 	return forcedFile.Write(fsys, dir, body)
 }
 
-// ReadForced returns the record in dir, or zero if there is none.
-func ReadForced(fsys vfs.FS, dir string) (Forced, error) {
+// readForced returns the record in dir, or zero if there is none.
+func readForced(fsys vfs.FS, dir string) (Forced, error) {
 	body, err := forcedFile.Read(fsys, dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Forced{}, nil

@@ -17,7 +17,7 @@ import (
 var (
 	historyFile = File{Name: "history", Noun: "a history", Magic: "BALSAHI1", BodyBytes: 4 << 20, Varies: true}
 	stoppedFile = File{
-		Name: "stopped", Noun: "a stop marker", Magic: "BALSAST1", BodyBytes: 4 << 20, Varies: true, Mirror: MirrorDir,
+		Name: "stopped", Noun: "a stop marker", Magic: "BALSAST1", BodyBytes: 4 << 20, Varies: true,
 	}
 )
 

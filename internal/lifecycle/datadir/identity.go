@@ -23,7 +23,7 @@ const IdentityName = "identity"
 
 // identityFile is version 1 of the identity file: cluster ID u64, member u64, incarnation u64.
 var identityFile = File{
-	Name: IdentityName, Noun: "an identity", Magic: "BALSAID1", BodyBytes: identityBytes, Mirror: MirrorDir,
+	Name: IdentityName, Noun: "an identity", Magic: "BALSAID1", BodyBytes: identityBytes,
 }
 
 const identityBytes = 3 * 8

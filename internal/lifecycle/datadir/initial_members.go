@@ -11,7 +11,7 @@ import (
 // FoundersFile has the cluster's initial configuration, encoded as in a log entry. No log has that configuration until
 // the first leader appends it. The file keeps it until then, so that a restart may omit it, or give other addresses.
 var FoundersFile = File{
-	Name: "founders", Noun: "a founders", Magic: "BALSAFO1", BodyBytes: 64 << 10, Varies: true, Mirror: MirrorDir,
+	Name: "founders", Noun: "a founders", Magic: "BALSAFO1", BodyBytes: 64 << 10, Varies: true,
 }
 
 // Founders returns the initial configuration: given or, if that is empty, the stored one, which may be empty too. It

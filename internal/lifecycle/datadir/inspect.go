@@ -2,20 +2,14 @@ package datadir
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"io/fs"
 	"path"
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/storage/fspath"
-	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
-
-// AloneFile marks a directory that has bootstrapped a cluster alone, until there is another voter. It has a member ID,
-// u64: zero, or the member of another cluster with the same ID that has connected.
-var AloneFile = File{Name: "alone", Noun: "a bootstrap marker", Magic: "BALSAAL1", BodyBytes: 8, Mirror: MirrorDir}
 
 // Kind is the state of a data directory. If several apply, it is the first.
 type Kind string
@@ -71,22 +65,37 @@ const (
 	Unusable, ForeignFiles Kind = "unusable", "foreign files"
 )
 
-// State is the result of Inspect.
+// State is what a member knows of itself, apart from its log and its secrets. Inspect reads it. Its invariants are:
+//
+//   - Kind follows from the other fields and from which entries exist. It is the first state that applies, so it may
+//     hide Stop.Reason.
+//   - Without a valid identity, Err is set, and Manifest, Stop and Facts are zero.
+//   - Stop, Origin and Facts are those of this identity, and LastStart is that of the directory's current epoch. A file
+//     that is left from another one reads as zero. The table says which events void each file.
+//   - Zero means "not recorded", and proves nothing: a release may not have known the file.
+//   - A failed read never reads as zero: Inspect fails. A corrupt file without a valid copy does, and then sets
+//     RecordErr if it is that of Force or Facts. The host itself rejects a corrupt epoch, promise, fence or AloneFile.
+//   - It is current only under the directory's lock, and until the host opens, which starts the next epoch.
 type State struct {
 	Dir  string // the member directory
 	Kind Kind
+	Err  error // from ReadManifest, or why it is Mixed, StrayEtcd, Unusable or ForeignFiles
+
 	Manifest
-	Stopped
-	Err       error       // from ReadManifest, or why it is Mixed, StrayEtcd, Unusable or ForeignFiles
-	Replacing bool        // see ReplacingName
-	Plan      string      // if Recovering: the path of the plan
-	Successor uint64      // if Fenced or Canceled: the cluster that serves in place of its own
-	Witness   raft.NodeID // if BootstrappedTwice: a member of the existing cluster
-	LacksWAL  bool        // as in NoWAL, whatever the Kind
-	Mirrored  bool        // it has MirrorDir, which 0.1.0 and 0.2.0 do not create; a full disk may leave it empty
+	Stop
+	LastStart LastStart
+	Origin    Origin // of its cluster
+	Force     Forced
+	Facts     Facts
+	// RecordErr is why Force or Facts cannot be read. A start without them could continue a history that must end.
+	RecordErr error
+
+	Replacing bool   // see ReplacingName
+	Plan      string // if Recovering: the path of the plan
+	LacksWAL  bool   // as in NoWAL, whatever the Kind
+	Mirrored  bool   // it has MirrorDir, which 0.1.0 and 0.2.0 do not create; a full disk may leave it empty
 
 	StoreOwner   Identity // see ClaimStore; zero if unknown
-	Origin       Origin   // its cluster's origin
 	BlocksEtcd   bool     // see BlockEtcd
 	HasEtcdDir   bool     // etcd has its data in EtcdDir
 	HasEtcdFiles bool     // in EtcdFilesDir
@@ -96,7 +105,7 @@ type State struct {
 }
 
 // Inspect reads the metadata of a data directory, which need not exist, and changes nothing. It fails only for an I/O
-// error. A corrupt marker counts as absent here; the code that reads it at startup decides what that means.
+// error.
 func Inspect(fsys vfs.FS, dir string) (State, error) { return inspectChecked(fsys, dir, inspect) }
 
 func inspect(fsys vfs.FS, dir string) (s State, _ error) {
@@ -108,9 +117,10 @@ func inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	s = State{Dir: dir, Replacing: has(ReplacingName), Mirrored: has(MirrorDir), HasEtcdFiles: has(EtcdFilesDir)}
 	s.Manifest, s.Err = ReadManifest(fsys, dir)
 	if s.Err == nil {
-		if err := s.readMarkers(fsys, dir, names); err != nil {
+		if s.Stop, err = readStop(fsys, dir, s.Manifest); err != nil {
 			return s, err
 		}
+		s.Plan = committedPlan(fsys, dir, names)
 		s.LacksWAL, err = LacksWAL(fsys, dir, s.Incarnation)
 		if err != nil {
 			return s, err
@@ -119,15 +129,13 @@ func inspect(fsys vfs.FS, dir string) (s State, _ error) {
 	if has(StoreDir) || has(EtcdDir) || fspath.Base(dir) == EtcdDir {
 		s.readServerFiles(fsys)
 	}
-	if has(originFile.Name) || has(archiveOriginName) {
-		s.Origin = ReadOrigin(fsys, dir, s.ClusterID)
-	}
+	s.readRecords(fsys, names)
 	switch {
 	case has(Rollback.Clearing):
 		s.Kind = RollingBack
 	case has(MoveName) && s.LacksIdentity() && !has(Replacement.Clearing):
 		s.Kind = Moving
-	case len(s.LostWrites) > 0:
+	case s.Reason() == Forked:
 		s.Kind = Forked
 	case has(Replacement.Clearing):
 		s.Kind = Discarding
@@ -185,19 +193,11 @@ func LacksWAL(fsys vfs.FS, dir string, incarnation uint64) (bool, error) {
 }
 
 func (s *State) kindWithIdentity(isPending bool) Kind {
-	switch {
-	case s.Successor != 0 && isPending:
+	switch reason := s.Reason(); {
+	case reason == Fenced && isPending:
 		return Canceled
-	case s.Successor != 0:
-		return Fenced
-	case s.Witness != 0:
-		return BootstrappedTwice
-	case len(s.Reverts) > 0 && s.Reverts[0].Position == 0:
-		return Superseded
-	case len(s.Reverts) > 0:
-		return Reverted
-	case len(s.Divergences) > 0:
-		return Diverged
+	case reason != "":
+		return reason
 	case s.HasForeignStore():
 		return ForeignStore
 	case s.LacksWAL:
@@ -223,31 +223,33 @@ func hasFile(fsys vfs.FS, dir, pattern string) (bool, error) {
 	}), err
 }
 
-func (s *State) readMarkers(fsys vfs.FS, dir string, names []string) (failed error) {
-	le := binary.LittleEndian
-	ok := func(err error) bool {
-		if !errors.Is(err, ErrCorrupt) {
-			failed = cmp.Or(failed, ioError(err))
-		}
-		return err == nil
+// readRecords reads the files that most directories lack, if they are among names.
+func (s *State) readRecords(fsys vfs.FS, names []string) {
+	if hasAny(names, releaseName, ServedName, originalName) {
+		s.LastStart = readLastStart(fsys, s.Dir)
 	}
-	if stopped, err := ReadStopped(fsys, dir, s.Identity); ok(err) {
-		s.Stopped = stopped
+	if hasAny(names, OriginName, archiveOriginName) {
+		s.Origin = ReadOrigin(fsys, s.Dir, s.ClusterID)
 	}
-	if body, err := FenceFile.Read(fsys, dir); ok(err) && le.Uint64(body) == s.ClusterID {
-		s.Successor = le.Uint64(body[8:])
+	if hasAny(names, forcedName) {
+		s.Force, s.RecordErr = readForced(fsys, s.Dir)
 	}
-	if body, err := AloneFile.Read(fsys, dir); ok(err) && len(s.Former) == 0 { // a new cluster has a unique ID
-		s.Witness = raft.NodeID(le.Uint64(body))
+	if s.Err == nil && hasAny(names, factsName, factsName+copySuffix) {
+		stored, err := readFacts(fsys, s.Dir, factsOwnerOf(s.Manifest))
+		s.Facts, s.RecordErr = stored.Facts, cmp.Or(s.RecordErr, err)
 	}
+}
+
+// committedPlan returns the path of the plan of a recovery that has not installed its identity, or "".
+func committedPlan(fsys vfs.FS, dir string, names []string) (plan string) {
 	for _, name := range names {
 		if committed, _ := path.Match("recovery-*.*", name); committed {
 			if waits, _ := exists(fsys, fspath.Join(dir, name, IdentityName)); waits {
-				s.Plan = fspath.Join(dir, name, PlanName)
+				plan = fspath.Join(dir, name, PlanName)
 			}
 		}
 	}
-	return failed
+	return plan
 }
 
 func kindWithoutIdentity(fsys vfs.FS, dir string, names []string) (Kind, error) {

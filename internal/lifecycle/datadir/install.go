@@ -236,7 +236,7 @@ func checkOwner(fsys vfs.FS, dir string, id Identity) error {
 // discard clears a directory that has a member's data. With all, unknown entries move too.
 func (in Install) discard(all bool) error {
 	names, err := in.FS.List(in.Dir)
-	isData := func(name string) bool { return slices.Contains(entriesOf(data), name) }
+	isData := func(name string) bool { return slices.Contains(dataEntries(), name) }
 	if err != nil || !slices.ContainsFunc(names, isData) {
 		return err
 	}

@@ -138,7 +138,7 @@ func HasFlatData(fsys vfs.FS, dataDir string) (bool, error) {
 // HasFlatMember reports whether the entries beside EtcdDir are a member's. Unlike HasFlatData, it is also true if
 // only metadata is left, as during a move.
 func HasFlatMember(fsys vfs.FS, dataDir string) (bool, error) {
-	return hasFlatFiles(fsys, dataDir, Checksummed()...)
+	return hasFlatFiles(fsys, dataDir, identifyingFiles()...)
 }
 
 // hasFlatFiles looks for a member's data, and for the given metadata files.

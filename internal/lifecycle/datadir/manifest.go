@@ -35,7 +35,6 @@ var ErrPartialRestore = errors.New("the directory is only partially restored, be
 // u32, their IDs u64 each.
 var manifestFile = File{
 	Name: IdentityName, Noun: "an identity", Magic: "BALSAID2", BodyBytes: manifestBytes + 8*FormerMax, Varies: true,
-	Mirror: MirrorDir,
 }
 
 const (

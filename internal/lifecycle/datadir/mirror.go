@@ -142,11 +142,6 @@ func (f *File) Heal(fsys vfs.FS, dir string, report func(error)) error {
 	return nil
 }
 
-// Files returns the mirrored files, with the epoch last.
-func Files() []*File {
-	return []*File{&AloneFile, &manifestFile, &FoundersFile, &promiseFile, &stoppedFile, &peerKeyFile, &epochFile}
-}
-
 // RanWithoutMirror reports whether 0.1.0 or 0.2.0 has started in dir after a later release. They update only originals.
 func RanWithoutMirror(fsys vfs.FS, dir string) (bool, error) {
 	content, err := epochFile.readIn(fsys, dir)

@@ -12,17 +12,16 @@ const (
 	RemovedDir                           = "removed"   // the tombstones of groups
 	ReplacingName                        = "replacing" // empty; the log does not record this incarnation yet
 	// SingleName and HostName are empty. They say whether the directory is of Open or of OpenHost, until it has groups.
-	SingleName, HostName  = "single", "host"
-	ProxiedName           = "proxied"
-	OriginName            = "origin"
-	forcedName            = "new-history"
-	archiveOriginName     = "archive-origin" // written up to 0.7.0: see ReadOrigin
-	releaseName           = "balsa-release"  // an application's own file may be called release
-	factsName, copySuffix = "balsa-facts", ".copy"
+	SingleName, HostName = "single", "host"
+	ProxiedName          = "proxied"
+	OriginName           = "origin"
+	forcedName           = "new-history"
+	archiveOriginName    = "archive-origin" // written up to 0.7.0: see ReadOrigin
+	releaseName          = "balsa-release"  // an application's own file may be called release
+	factsName            = "balsa-facts"
+	copySuffix           = ".copy"
 	// ResultsDir has a ResultsFile for each group whose on-disk state machine has applied session commands.
 	ResultsDir = "session-results"
-	// BackupMarkersDir has a BackupMarker for each group whose archive has had a backup.
-	BackupMarkersDir = "backup-markers"
 	// EvidenceDir keeps corrupt files: the last segment and snapshot, the last WAL that was rebuilt, and the last
 	// directory that was replaced.
 	EvidenceDir = "corrupt"
@@ -73,44 +72,3 @@ const (
 	Checkpoints  = SnapshotsDir + "/ckpt-*"
 	Stores       = StoreDir + "/store-*"
 )
-
-type kind uint8
-
-const (
-	data kind = 1 << iota // it shows that the directory has a member's data
-	checksummed
-)
-
-// entries belong to the member, and move aside when it is replaced. Add each new file here: otherwise it outlives the
-// member, and applies to the next one. Entries that are not listed, such as certificates and audit logs, are the
-// operator's. The lock file is not listed, because it must stay in place while the others move.
-var entries = []struct {
-	name string
-	kind kind
-}{
-	{MirrorDir, data}, {IdentityName, data | checksummed}, // first: once they have moved, no member starts on the rest
-	{WALDir, data}, {SummaryName, data}, {SnapshotsDir, data}, {StoreDir, data}, {Replacement.Clearing, data},
-	{"epoch", checksummed}, {"promise", checksummed}, {"founders", checksummed}, {"alone", checksummed},
-	{"fenced", checksummed}, {"history", checksummed}, {"stopped", checksummed}, {OriginName, checksummed},
-	{archiveOriginName, 0}, {ClientSnapshotName, 0}, {CopiesDir, 0}, {EvidenceDir, 0}, {downgradeName, 0},
-	{HostName, 0}, {OutgoingDir, 0}, {ProxiedName, 0}, {RemovedDir, 0}, {ReplacingName, 0}, {SingleName, 0},
-	{TimelineName, 0}, {AppliedPlanName, 0}, {ServedName, 0}, {releaseName, 0}, {TokenKeysName, 0},
-	{peerKeyName, checksummed}, {forcedName, 0}, {originalName, 0}, {backupPolicyName, checksummed},
-	{fileListName, 0}, {ResultsDir, 0}, {revisionAgesName, 0}, {BackupMarkersDir, 0},
-	{factsName, 0}, {factsName + copySuffix, 0},
-}
-
-// Entries returns the names of all entries that belong to a member.
-func Entries() []string { return entriesOf(0) }
-
-// Checksummed returns the metadata files that consist of a magic, a body and a checksum.
-func Checksummed() []string { return entriesOf(checksummed) }
-
-func entriesOf(k kind) (names []string) {
-	for _, e := range entries {
-		if e.kind&k == k {
-			names = append(names, e.name)
-		}
-	}
-	return names
-}

@@ -56,7 +56,8 @@ func MarkOriginal(fsys vfs.FS, dir string) error {
 	})
 }
 
-// ProvenanceOf compares a directory with what MarkOriginal has recorded.
+// ProvenanceOf compares a directory with what MarkOriginal has recorded. It is for a running member: a start has
+// State.LastStart.
 func ProvenanceOf(fsys vfs.FS, dir string) Provenance {
 	found, ok := fingerprintOf(dir)
 	if !ok {

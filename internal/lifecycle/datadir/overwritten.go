@@ -44,7 +44,7 @@ func (s *State) detectOverwrite(fsys vfs.FS, dataDir string) error {
 	}
 	//mutant:false own-writes-set-aside-for-a-restore
 	if lastRun == s.Incarnation {
-		if LastRelease(fsys, s.Dir) != "" { // that start has deleted the list
+		if s.LastStart.Release != "" { // that start has deleted the list
 			s.Kind = Mixed
 			s.Err = invalid("%s has a restore that has already run here, and was copied over it again: to return to "+
 				"the snapshot, move that directory away, and copy the restore once more; to keep the later writes, "+

@@ -32,21 +32,9 @@ var (
 	oldLogDirs  = patterns{"wal-" + strings.Repeat(digit, 8), "group-" + number}
 	oldLogNames = slices.Concat(segmentNames, snapshotNames,
 		patterns{"summary", "summary.moving", "summary.rebuilding"})
-	// ownNames matches what any release creates in each subdirectory of a member directory.
-	ownNames = map[string]patterns{
-		WALDir:       segmentNames,
-		SnapshotsDir: snapshotNames,
-		OutgoingDir:  snapshotNames,
-		CopiesDir:    snapshotNames,
-		StoreDir:     append(patterns{"current", "current.copy", LockName, ownerFile.Name, "scrub"}, storeNames...),
-		RemovedDir:   {number, number + ".joined"},
-		ResultsDir:   {number},
-		MirrorDir:    append(Checksummed(), RemovedDir, SnapshotsDir),
-		EvidenceDir:  append(patterns{"segment", "snapshot", "replaced", StoreDir}, oldLogDirs...),
-		Restore.Work: {"committed", "old", "manual", "partial", "prepared-*"},
-
-		BackupMarkersDir: {number},
-	}
+	storeDirNames = append(patterns{"current", "current.copy", LockName, ownerFile.Name, "scrub"}, storeNames...)
+	evidenceNames = append(patterns{"segment", "snapshot", "replaced", StoreDir}, oldLogDirs...)
+	restoreNames  = patterns{"committed", "old", "manual", "partial", "prepared-*"}
 )
 
 // patterns are for path.Match. Package regexp would add 100 KB to the playground's binary.
@@ -78,7 +66,7 @@ func withNumbers(prefix string) patterns {
 
 // IsForeign reports whether a file in one of a member's subdirectories was not created by Balsa.
 func IsForeign(dir, name string) bool {
-	own := ownNames[fspath.Base(dir)]
+	own := ownNames(fspath.Base(dir))
 	if oldLogDirs.match(fspath.Base(dir)) {
 		own = oldLogNames
 	}
@@ -108,7 +96,7 @@ func ListByOwner(fsys vfs.FS, dir string) (own, foreign []string, _ error) {
 // some of its files.
 func ownParts(fsys vfs.FS, entry string) ([]string, error) {
 	name := fspath.Base(entry)
-	if ownNames[name] == nil {
+	if ownNames(name) == nil {
 		isOwn, err := isFile(fsys, entry) // Balsa's entry with this name is a file
 		//mutant:false unlisted-directory-taken-for-own-file
 		if !isOwn {
@@ -153,7 +141,7 @@ func removeOwn(fsys vfs.FS, entry string) error {
 // hasOwnData reports whether a member's subdirectory has a log, a snapshot, a store or a restore.
 func hasOwnData(fsys vfs.FS, dir string) (bool, error) {
 	names, err := List(fsys, dir)
-	isData := ownNames[fspath.Base(dir)]
+	isData := ownNames(fspath.Base(dir))
 	if fspath.Base(dir) == StoreDir {
 		isData = storeNames
 	}
@@ -186,7 +174,7 @@ func ForeignEntries(fsys vfs.FS, dir string) (paths []string) {
 		case IsLink(entry), name == WALDir, !isDir(fsys, entry): // the WAL's directory has files of etcd too
 		case IsKept(name):
 			paths = append(paths, ForeignEntries(fsys, entry)...)
-		case ownNames[name] != nil:
+		case ownNames(name) != nil:
 			paths = append(paths, visibleForeignFiles(fsys, entry)...)
 		case slices.Contains(Entries(), name):
 			paths = append(paths, entry)

@@ -11,7 +11,7 @@ import (
 type PeerKey = [32]byte
 
 var peerKeyFile = File{
-	Name: peerKeyName, Noun: "a peer key", Magic: "BALSAPK1", BodyBytes: len(PeerKey{}), Mirror: MirrorDir,
+	Name: peerKeyName, Noun: "a peer key", Magic: "BALSAPK1", BodyBytes: len(PeerKey{}),
 }
 
 // ReadPeerKey returns the key in dir. It finds none if both copies are missing or corrupt.

@@ -225,7 +225,7 @@ func checkPlaceholder(fsys vfs.FS, dir string) error {
 // mayHaveStampedOnlyDB reports whether the last start may have been by a release up to 0.8.0. Without that, a copy that
 // has dropped its db would be rejected for the placeholder from before a rollback.
 func mayHaveStampedOnlyDB(fsys vfs.FS, dir string) bool {
-	last := LastRelease(fsys, dir)
+	last := lastRelease(fsys, dir)
 	return last == "" || last == "0.8.0"
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // promiseFile has the longest lease promise that the member may have made: nanoseconds u64.
-var promiseFile = File{Name: "promise", Noun: "a promise", Magic: "BALSAPR1", BodyBytes: 8, Mirror: MirrorDir}
+var promiseFile = File{Name: "promise", Noun: "a promise", Magic: "BALSAPR1", BodyBytes: 8}
 
 // LongestPromise returns the longest raft.Config.Promise of this start and all earlier ones, and stores it before it is
 // made. A member that restarts with a shorter one is still bound by the old one. The stored value never decreases,

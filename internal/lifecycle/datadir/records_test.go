@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/readfaults"
+	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -17,6 +18,16 @@ func diskWithDir(t *testing.T) *memfs.FS {
 	disk := memfs.New()
 	check(t, disk.MkdirAll("d"))
 	return disk
+}
+
+func inspectForced(fsys vfs.FS, dir string) (Forced, error) {
+	s, err := Inspect(fsys, dir)
+	return s.Force, errors.Join(err, s.RecordErr, ioError(s.Err))
+}
+
+func lastStartIn(fsys vfs.FS, dir string) LastStart {
+	s, _ := Inspect(fsys, dir)
+	return s.LastStart
 }
 
 // TestForcedRecord: one that cannot be read must not pass for a missing one, or the old history would go on.
@@ -31,7 +42,7 @@ func TestForcedRecord(t *testing.T) {
 		disk := diskWithDir(t)
 		check(t, f.Write(disk, "d"))
 		for fsys := range readfaults.Each(disk) {
-			if got, err := ReadForced(fsys, "d"); (err != nil) != fsys.HasFailed() || err == nil && got != f {
+			if got, err := inspectForced(fsys, "d"); (err != nil) != fsys.HasFailed() || err == nil && got != f {
 				t.Errorf("%v: %+v is read as %+v, %v", fsys, f, got, err)
 			}
 		}
@@ -41,7 +52,7 @@ func TestForcedRecord(t *testing.T) {
 		}
 		disk.SetHook(nil)
 		check(t, RemoveForced(disk, "d"), RemoveForced(disk, "d"))
-		if got, err := ReadForced(disk, "d"); got != (Forced{}) || err != nil {
+		if got, err := inspectForced(disk, "d"); got != (Forced{}) || err != nil {
 			t.Errorf("after its removal: %+v, %v", got, err)
 		}
 	}
@@ -52,7 +63,7 @@ func TestRanThisRelease(t *testing.T) {
 	expect := func(after string, want bool) {
 		t.Helper()
 		for fsys := range readfaults.Each(disk) {
-			if got := RanThisRelease(fsys, "d"); got && !want || !fsys.HasFailed() && got != want {
+			if got := lastStartIn(fsys, "d").IsThisRelease(); got && !want || !fsys.HasFailed() && got != want {
 				t.Errorf("after %s, %v: got %t", after, fsys, got)
 			}
 		}

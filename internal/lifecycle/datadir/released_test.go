@@ -33,13 +33,13 @@ func TestReleasedStoreOwner(t *testing.T) {
 func TestReleasedLastRelease(t *testing.T) {
 	for name, want := range map[string]string{"0.7.0": "", "0.8.0": "0.8.0"} {
 		dir := released.MemberDir(released.Named(t, name).Fixture(t, "sole-member").Unpack(t))
-		if got := LastRelease(vfs.OS(), dir); got != want || RanThisRelease(vfs.OS(), dir) {
-			t.Errorf("%s: got %q, or it counts as this release", name, got)
+		if got := lastStartIn(vfs.OS(), dir); got.Release != want || got.IsThisRelease() {
+			t.Errorf("%s: got %q, or it counts as this release", name, got.Release)
 		}
 		if _, err := NextEpoch(vfs.OS(), dir, 1); err != nil { // as after a rollback
 			t.Fatal(err)
 		}
-		if got := LastRelease(vfs.OS(), dir); got != "" {
+		if got := lastStartIn(vfs.OS(), dir).Release; got != "" {
 			t.Errorf("%s: after a start that records no release, got %q", name, got)
 		}
 	}

@@ -21,11 +21,11 @@ func TestServedLastsUntilTheNextStart(t *testing.T) {
 	if err := want.Write(fsys, "data"); err != nil {
 		t.Fatal(err)
 	}
-	if got := ReadServed(fsys, "data"); got != want {
+	if got := lastStartIn(fsys, "data").Served; got != want {
 		t.Errorf("after the stop: got %+v", got)
 	}
 	start()
-	if got := ReadServed(fsys, "data"); got != (Served{}) {
+	if got := lastStartIn(fsys, "data").Served; got != (Served{}) {
 		t.Errorf("after the next start: got %+v", got)
 	}
 }

@@ -126,7 +126,7 @@ func (e *executor) check(ctx context.Context) error {
 		files = e.locked
 	}
 	// A recovered member has left its cluster, whose dead hosts would only delay it.
-	e.isFirstStart = e.isFirstStart && state.Kind != datadir.Pending && !datadir.RanThisRelease(files, state.Dir)
+	e.isFirstStart = e.isFirstStart && state.Kind != datadir.Pending && !state.LastStart.IsThisRelease()
 	isDue := e.isFirstStart || state.Kind == datadir.Moving
 	if !isDue || e.arePeersChecked || e.actions.CheckPeers == nil {
 		return nil

@@ -73,7 +73,8 @@ func Open(ctx context.Context, config Config, hostConfig host.Config) (*Process,
 	files, notify := cancelfs.New(ctx, hostConfig.FS), hostConfig.Notify
 	p := &Process{config: config, stage: stagefs.New(files), bound: bound, nonce: rand.Uint64() | 1}
 	p.hasRun = datadir.HasRun(files, config.Dir)
-	p.sessionIDs.init(datadir.AllowsRandomSessionIDs(files, config.Dir))
+	facts, _ := datadir.ReadFacts(files, config.Dir) // before the host replaces the epoch; Start reports an error
+	p.sessionIDs.init(facts.ThisStart.RandomSessionIDs)
 	p.membersChanged, p.reviewDue = make(chan struct{}, 1), make(chan struct{}, 1)
 	hostConfig.FS, hostConfig.Progress = p.stage, newStartLog(config, time.Now).report
 	hostConfig.CommitStaged = p.stage.Commit
@@ -127,7 +128,10 @@ func (p *Process) Prepare(ctx context.Context, given raft.Configuration) (initia
 
 // Start starts the transport and the host. members is the first group.
 func (p *Process) Start(members *host.Group, editor AddressEditor) error {
-	if err := datadir.RecordReleaseWith(p.stage, p.config.Dir, p.AllowsRandomSessionIDs()); err != nil {
+	if err := datadir.RecordRelease(p.stage, p.config.Dir); err != nil {
+		return errprefix.Errorf("balsa: write to the data directory: %w", err)
+	}
+	if err := p.recordSessionSupport(); err != nil { // it also repairs the facts from their copy
 		return errprefix.Errorf("balsa: write to the data directory: %w", err)
 	}
 	// The member's identity must be durable before any peer learns of it.

@@ -118,10 +118,16 @@ func (p *Process) checkSessionSupport(isCurrent bool) {
 		return
 	}
 	p.sessionIDs.areRandom.Store(now)
-	if err := datadir.RecordReleaseWith(p.stage, p.config.Dir, now); err != nil {
+	if err := p.recordSessionSupport(); err != nil {
 		p.config.Logger.Warn("failed to record whether all members support random session IDs; "+
 			"the next start asks them again", "error", err)
 	}
+}
+
+func (p *Process) recordSessionSupport() error {
+	return datadir.UpdateFacts(p.stage, p.config.Dir, func(f *datadir.Facts) {
+		f.ThisStart.RandomSessionIDs = p.AllowsRandomSessionIDs()
+	})
 }
 
 // sessionSurvey is the result of one check.

@@ -181,9 +181,9 @@ func TestSessionSupportIsRecordedWithoutARegistration(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
-		if config := c.configs[0]; !datadir.AllowsRandomSessionIDs(config.FS, config.Dir) {
-			t.Error("the directory does not allow random session IDs")
-		} else if !datadir.RanThisRelease(config.FS, config.Dir) {
+		if dir, err := datadir.Inspect(c.configs[0].FS, c.configs[0].Dir); !dir.Facts.ThisStart.RandomSessionIDs {
+			t.Errorf("the directory does not allow random session IDs: %v", err)
+		} else if !dir.LastStart.IsThisRelease() {
 			t.Error("the record has voided that of the release")
 		}
 	})
@@ -199,8 +199,8 @@ func TestNoSessionSupportWithoutALeader(t *testing.T) {
 		if !errors.Is(err, balsa.ErrNotCommitted) || !errors.Is(err, balsa.ErrNoLeader) || !balsa.Retryable(err) {
 			t.Errorf("a registration: %v", err)
 		}
-		if datadir.AllowsRandomSessionIDs(config.FS, config.Dir) {
-			t.Error("the directory allows random session IDs")
+		if facts, err := datadir.ReadFacts(config.FS, config.Dir); err != nil || facts.ThisStart.RandomSessionIDs {
+			t.Errorf("the directory allows random session IDs: %v", err)
 		}
 	})
 }

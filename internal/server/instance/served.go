@@ -8,16 +8,6 @@ import (
 // A serializable read is never older than what its member has served, so a restarted member waits for a leader. A
 // replica may be cut off for long. So at a clean stop it records what it has served, and its next start need not wait.
 
-// readServed must precede the start of the node.
-func (r *run) readServed() datadir.Served {
-	files, dir := r.files, r.filesDir
-	dir, err := datadir.Find(files, dir)
-	if err != nil {
-		return datadir.Served{}
-	}
-	return datadir.ReadServed(files, dir)
-}
-
 // hasServedState reports whether a store that has just been opened has all that the last process has served.
 func (r *run) hasServedState(n raftnode.Node, st raftnode.Store) bool {
 	if r.served.Revision == 0 || n.Status().Repair != "" {

@@ -144,7 +144,7 @@ func checkSmall(path string) error {
 
 func (c *checker) smallFiles() {
 	paths := []string{c.join(datadir.IdentityName)}
-	for _, pattern := range append([]string{datadir.RemovedDir + "/*"}, datadir.Checksummed()...) {
+	for _, pattern := range append([]string{datadir.RemovedDir + "/*"}, datadir.Checksummed(c.Server)...) {
 		paths = append(paths, c.glob(pattern)...)
 		for _, copied := range c.glob(datadir.MirrorDir + "/" + pattern) { // so that a missing original is noticed
 			name, _ := filepath.Rel(c.join(datadir.MirrorDir), copied)

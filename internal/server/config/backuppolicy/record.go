@@ -16,7 +16,7 @@ type Record struct {
 	Policy  Policy  `json:"policy"`
 	History History `json:"history"`
 	Place   Place   `json:"place"`
-	// HasMarkers is false in a record of 0.8.0, which writes no datadir.BackupMarker.
+	// HasMarkers is false in a record of 0.8.0, which does not write datadir.Facts.BackedUp.
 	HasMarkers bool `json:"markers,omitzero"`
 }
 

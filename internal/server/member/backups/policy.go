@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
+	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -65,7 +66,8 @@ func LoadPolicy(c PolicyConfig) (*Policy, error) {
 			"--backup-url and --backup-retention, and --backup-recipients if the archive is encrypted (%v)", err)
 	}
 	saved := backuppolicy.Record{Policy: record.Policy, Place: record.Place, HasMarkers: record.HasMarkers}
-	if datadir.LastRelease(c.FS, c.Dir) == "" { // 0.7.0 may have run with other flags since, and updates no record
+	dir, _ := datadir.Inspect(c.FS, c.Dir) // the node reports an error
+	if dir.LastStart.Release == "" {       // 0.7.0 may have run with other flags since, and updates no record
 		record.Policy = record.Policy.Outdated()
 	}
 	own, dropped, err := record.Resume(isOwn, c.Place, c.Flags)
@@ -86,7 +88,8 @@ func LoadPolicy(c PolicyConfig) (*Policy, error) {
 	p.open(targetOf(own, !c.Replica))
 	// Otherwise a mount that is missing at the first start after an upgrade would pass for a new archive.
 	if a := p.Archive(); a != nil && isOwn && !record.HasMarkers && record.Policy.URL.Value == p.target.url {
-		if err := (datadir.BackupMarker{FS: c.FS, Dir: c.Dir, Archive: a.Location()}).Write(); err != nil {
+		mark := func(f *datadir.Facts) { f.BackedUp = map[raft.GroupID]uint64{0: a.Location()} }
+		if err := datadir.UpdateFacts(c.FS, c.Dir, mark); err != nil {
 			return nil, fmt.Errorf("record that the archive has had a backup: %w", err)
 		}
 	}

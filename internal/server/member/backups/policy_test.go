@@ -41,7 +41,8 @@ func TestMarkerAfterUpgrade(t *testing.T) {
 			Flags: backuppolicy.Flags{URL: test.url}, Archive: a, FS: fsys, Dir: "data",
 			Complete: func(a node.Archive) *node.Archive { return &a }, Logger: slog.New(slog.DiscardHandler),
 		})
-		marked, read := datadir.BackupMarker{FS: fsys, Dir: "data", Archive: a.Location()}.Exists()
+		facts, read := datadir.ReadFacts(fsys, "data")
+		marked := facts.BackedUp[0] == a.Location()
 		if err := errors.Join(err, loaded, read); err != nil || marked != test.marked {
 			t.Errorf("%+v: marked is %v: %v", test, marked, err)
 		}

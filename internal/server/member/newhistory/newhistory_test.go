@@ -63,8 +63,8 @@ func TestStart(t *testing.T) {
 			if revision > revclock.Margin != test.raises || node.Store.IsEnding(1) != test.endsLeases {
 				t.Errorf("revision %d; the lease has ended: %v", revision, node.Store.IsEnding(1))
 			}
-			if left, err := datadir.ReadForced(files, "member"); err != nil || left != (datadir.Forced{}) {
-				t.Errorf("the directory still has %+v, %v", left, err)
+			if left, err := datadir.Inspect(files, "member"); err != nil || left.Force != (datadir.Forced{}) {
+				t.Errorf("the directory still has %+v, %v", left.Force, err)
 			}
 			if New(config).IsDue() { // a power failure may bring the record back
 				t.Error("another history is due")

@@ -82,8 +82,8 @@ func TestFailedStartKeepsTheRecord(t *testing.T) {
 	for _, m := range []*fixedMember{{raftErr: failure}, {cmdErr: failure}} {
 		s := m.starter(t, forced)
 		err := s.Start(t.Context())
-		if left, _ := datadir.ReadForced(s.FS, s.Dir); !errors.Is(err, failure) || left != forced || !s.IsDue() {
-			t.Errorf("got %v, and the record %+v", err, left)
+		if left, _ := datadir.Inspect(s.FS, s.Dir); !errors.Is(err, failure) || left.Force != forced || !s.IsDue() {
+			t.Errorf("got %v, and the record %+v", err, left.Force)
 		}
 	}
 }
