@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/instance"
-	"github.com/balsa-raft/balsa/internal/server/start/embedded"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
 // Config configures one member. The zero value is a one-member cluster with etcd's default ports on localhost, and the
@@ -55,16 +55,16 @@ type Config struct {
 }
 
 // options converts the configuration.
-func (c Config) options() (embedded.Options, error) {
+func (c Config) options() (starter.Embedded, error) {
 	flags := map[string]string{}
 	if c.File != "" {
 		flags["config-file"] = c.File
 	}
 	maps.Copy(flags, c.Settings)
 	if c.File != "" && flags["config-file"] != c.File {
-		return embedded.Options{}, loader.Invalid("Config.File and the setting config-file differ: remove one of them")
+		return starter.Embedded{}, loader.Invalid("Config.File and the setting config-file differ: remove one of them")
 	}
-	return embedded.Options{
+	return starter.Embedded{
 		Flags: flags, JoinLogin: &dial.Login{User: c.JoinUser, Password: c.JoinPassword}, Logger: c.Logger,
 		Complete: c.addServices,
 	}, nil

@@ -5,14 +5,13 @@ import (
 	"net"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/start/embedded"
-	"github.com/balsa-raft/balsa/internal/server/start/supervisor"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
 // Server is one member. It restarts by itself after a full disk, to repair corruption and, with auto-replace, to
 // replace a lost data directory. It is safe for concurrent use.
 type Server struct {
-	service *supervisor.Service
+	service *starter.Service
 }
 
 // Start starts a member. It fails if a setting is invalid, a port is in use, or the data directory is locked or cannot
@@ -27,7 +26,7 @@ func Start(ctx context.Context, config Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	service, err := embedded.Start(ctx, options)
+	service, err := starter.StartEmbedded(ctx, options)
 	if err != nil {
 		return nil, err
 	}

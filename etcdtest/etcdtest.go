@@ -21,8 +21,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/start/embedded"
-	"github.com/balsa-raft/balsa/internal/server/start/supervisor"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
 // startTimeout is generous, so that tests do not fail on an overloaded host.
@@ -62,7 +61,7 @@ func StartWith(t testing.TB, settings map[string]string) string {
 
 // Server is a server that runs until Close. It is safe for concurrent use.
 type Server struct {
-	service *supervisor.Service
+	service *starter.Service
 	log     *logTail
 }
 
@@ -94,7 +93,7 @@ func (s *Server) start(chosen map[string]string) (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	logger := slog.New(slog.NewTextHandler(s.log, nil))
-	s.service, err = embedded.StartTemporary(ctx, embedded.Options{Flags: flags, Logger: logger, Complete: setID})
+	s.service, err = starter.StartTemporary(ctx, starter.Embedded{Flags: flags, Logger: logger, Complete: setID})
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/abspath"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/host"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
 	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
@@ -59,9 +58,7 @@ type Config struct {
 	MaySnapshot       func(written int64) error
 	FS                vfs.FS
 
-	// Locked, if set, is the data directory of a server that runs startup.Execute itself. Open then decides nothing.
-	Locked *datadir.Locked
-	// Resume has a Floor only for the action startup.Actions.Resume.
+	// Resume has a Floor only for the action startup.Resume.
 	Resume resume.Options
 	// These are as in host.Config.
 	DefersReplay bool

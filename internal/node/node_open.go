@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node/process"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/raft"
@@ -13,17 +14,40 @@ func Open[C, R any](ctx context.Context, config Config, user StateMachine[C, R])
 	if err != nil {
 		return nil, err
 	}
+	return n.serveAlone(ctx)
+}
+
+// OpenLocked is Open for a server, which has locked the member directory and has decided to run it.
+func OpenLocked[C, R any](
+	ctx context.Context, config Config, dir *datadir.Locked, user StateMachine[C, R],
+) (*Node[C, R], error) {
+	s := newStarter(config, process.SoleGroup, user)
+	err := s.validate(ctx)
+	if err == nil {
+		err = s.open(ctx, dir)
+	}
+	if err != nil {
+		s.config.flushLog()
+		return nil, err
+	}
+	return s.node.serveAlone(ctx)
+}
+
+// serveAlone completes the start of a node that is the only group of its process.
+func (n *Node[C, R]) serveAlone(ctx context.Context) (*Node[C, R], error) {
 	n.runtime.Go(func() { n.runtime.ReplaceSelf(func() error { return nil }) })
 	return n.awaitReplay(ctx)
 }
 
 // open starts a process and its first group, whose configuration is the cluster's membership.
-func open[C, R any](ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R]) (*Node[C, R], error) {
+func open[C, R any](
+	ctx context.Context, config Config, dir *datadir.Locked, id raft.GroupID, user StateMachine[C, R],
+) (*Node[C, R], error) {
 	m := newMachine(user)
 	if err := m.checkTypes(config); err != nil {
 		return nil, err
 	}
-	p, err := openProcess(ctx, config)
+	p, err := openProcess(ctx, config, dir)
 	if err != nil {
 		return nil, err
 	}

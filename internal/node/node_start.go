@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -22,42 +23,80 @@ func CheckPeers(
 	return process.CheckPeers(ctx, config.process(), dir, cluster, addresses)
 }
 
-// starter has the actions with which package startup starts a process and its first group.
+// starter is one start of a process and its first group.
 type starter[C, R any] struct {
 	config Config
 	id     raft.GroupID
 	user   StateMachine[C, R]
 	node   *Node[C, R]
+
+	hasWarnedOfEtcd bool
 }
 
-// startProcess puts a queue in front of config.Logger, which could otherwise block Raft, and starts the member.
+// newStarter puts a queue in front of config.Logger, which could otherwise block Raft.
+func newStarter[C, R any](config Config, id raft.GroupID, user StateMachine[C, R]) *starter[C, R] {
+	config = config.withAbsoluteDir()
+	config.Logger, config.flushLog = asynclog.Wrap(config.Logger)
+	return &starter[C, R]{config: config.withDefaults(), id: id, user: user}
+}
+
+// startProcess is the library's start. A server has its own loop, with more actions, in package starter.
 func startProcess[C, R any](
 	ctx context.Context, config Config, id raft.GroupID, user StateMachine[C, R],
 ) (*Node[C, R], error) {
-	config = config.withAbsoluteDir()
-	config.Logger, config.flushLog = asynclog.Wrap(config.Logger)
-	s := &starter[C, R]{config: config.withDefaults(), id: id, user: user}
-	if err := s.execute(ctx); err != nil {
-		config.flushLog()
+	s := newStarter(config, id, user)
+	settings := startup.Settings{Mode: startup.ModeNew, AutoReplace: config.AutoReplace, ManyGroups: config.manyGroups}
+	if !config.isInitialMember() {
+		settings.Mode = startup.ModeExisting
+	}
+	attempt := startup.NewAttempt(s.config.FS, settings)
+	err := s.validate(ctx)
+	for err == nil && s.node == nil {
+		err = s.advance(ctx, attempt)
+	}
+	if err != nil {
+		s.config.flushLog()
 		return nil, err
 	}
 	return s.node, nil
 }
 
-func (s *starter[C, R]) execute(ctx context.Context) error {
-	c := s.config
-	if err := s.validate(ctx); err != nil {
+// advance takes one step: it locates, locks and inspects the directory, decides, and acts.
+func (s *starter[C, R]) advance(ctx context.Context, attempt *startup.Attempt) error {
+	dir, err := datadir.Find(s.config.FS, s.config.Dir)
+	if err == nil {
+		err = attempt.Lock(dir)
+	}
+	if err != nil {
 		return err
 	}
-	if locked := c.Locked; locked != nil {
-		return s.open(ctx, startup.Step{Locked: locked})
+	defer attempt.Unlock()
+	state, err := s.inspect(attempt)
+	if err == nil && attempt.ShouldCheckPeers() {
+		err = s.checkPeers(ctx, attempt.Files(), state)
 	}
-	settings := startup.Settings{Mode: startup.ModeNew, AutoReplace: c.AutoReplace, ManyGroups: c.manyGroups}
-	if !c.isInitialMember() {
-		settings.Mode = startup.ModeExisting
+	if err != nil {
+		return err
 	}
-	actions := startup.Actions{Logger: c.Logger, CheckPeers: s.checkPeers, Replace: s.replace, Open: s.open}
-	return startup.Execute(ctx, c.FS, c.Dir, settings, actions)
+	attempt.Responded(startup.Response{Peers: startup.Expected}) // they check the member when it connects
+	step := attempt.Decide()
+	opens := step.Action == startup.Bootstrap || step.Action == startup.Join || step.Action == startup.Run
+	switch {
+	case step.Action == startup.Exit:
+		return attempt.ExitError(step)
+	case !opens && step.Action != startup.Replace: // only a server can wait, migrate, move or install
+		step.Condition = cmp.Or(step.Condition, condition.Invalid)
+		return attempt.ExitError(step)
+	case step.LacksLock(), ctx.Err() != nil:
+		return ctx.Err()
+	case step.Action == startup.Replace:
+		return s.replace(ctx, attempt, step)
+	case step.State.Kind == datadir.Empty:
+		if err := s.config.rejectBesideBackups(ctx); err != nil {
+			return err
+		}
+	}
+	return attempt.FailedToOpen(step, s.open(ctx, step.Locked))
 }
 
 // validate precedes all actions, or a call that is going to be rejected could replace the data directory.
@@ -90,18 +129,14 @@ func (s *starter[C, R]) checkPeers(ctx context.Context, files vfs.FS, dir datadi
 	return process.CheckPeers(ctx, c.process(), dir, c.Cluster(), addresses)
 }
 
-func (s *starter[C, R]) open(ctx context.Context, step startup.Step) (err error) {
-	if step.State.Kind == datadir.Empty {
-		if err := s.config.rejectBesideBackups(ctx); err != nil {
-			return err
-		}
-	}
-	s.config.Locked, s.config.Dir = step.Locked, step.Locked.Dir
-	s.node, err = open(ctx, s.config, s.id, s.user)
+func (s *starter[C, R]) open(ctx context.Context, dir *datadir.Locked) (err error) {
+	config := s.config
+	config.Dir = dir.Dir
+	s.node, err = open(ctx, config, dir, s.id, s.user)
 	return err
 }
 
-func (s *starter[C, R]) replace(ctx context.Context, step startup.Step) error {
+func (s *starter[C, R]) replace(ctx context.Context, attempt *startup.Attempt, step startup.Step) error {
 	cause := step.State.StartError()
 	if s.user.Features.Durable != nil { // its files are open, and would be ahead of the empty log
 		return condition.New(condition.Of(cause), cause,
@@ -112,5 +147,7 @@ func (s *starter[C, R]) replace(ctx context.Context, step startup.Step) error {
 	if err := replace(ctx, s.config, step.Locked, datadir.OfStateMachine); err != nil {
 		return errors.Join(cause, err)
 	}
-	return nil
+	_, err := s.inspect(attempt)
+	attempt.Replaced()
+	return err
 }

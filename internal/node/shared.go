@@ -7,6 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/host"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/volatile"
 	"github.com/balsa-raft/balsa/internal/node/process"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
@@ -34,13 +35,13 @@ type shared struct {
 }
 
 // openProcess reads the log of a locked data directory.
-func openProcess(ctx context.Context, config Config) (p *shared, err error) {
+func openProcess(ctx context.Context, config Config, dir *datadir.Locked) (p *shared, err error) {
 	p = &shared{config: config, feed: newFeed(), fullBackups: make(chan struct{}, fullBackupsMax)}
 	p.backups = &backupRecord{fs: config.FS, dir: config.Dir, logger: config.Logger}
 	p.archiveReads = make(chan struct{}, archiveChecksMax)
 	processConfig, hostConfig := config.process(), config.host()
 	processConfig.OnPeer, processConfig.Archived, processConfig.KnowsBackup = p.onPeer, p.archived, p.knowsBackup
-	hostConfig.FS, hostConfig.Notify, hostConfig.Stray = config.Locked, p.onNotice, p.onStray
+	hostConfig.FS, hostConfig.Notify, hostConfig.Stray = dir, p.onNotice, p.onStray
 	hostConfig.OnTransfer = p.observeTransfer
 	if config.checksBootstrap() {
 		hostConfig.HoldBootstrap = p.holdBootstrap

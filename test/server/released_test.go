@@ -23,7 +23,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testserver"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/start/starter"
+	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -35,7 +35,7 @@ type stored struct {
 	members []settings.Member
 	pprof   bool
 	metrics []string
-	servers []*starter.Member
+	servers []*instance.Server
 	conns   []*grpc.ClientConn
 }
 

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -22,7 +21,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/root"
 	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
+	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
 // TestDev does what a newcomer does: it starts a cluster, uses each member, stops the cluster, and finds the data
@@ -217,14 +217,8 @@ func TestStatusWithMemberDown(t *testing.T) {
 	d.stop()
 	// This is the same cluster, but one member does not come back.
 	one := &devcluster.Cluster{Dir: dir, Nodes: 3, ClientPort: d.port}
-	servers, err := devcluster.OpenAll(context.Background(), one.Configs(serverlog.New(io.Discard, slog.LevelError,
-		"console"))[:2])
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer devcluster.CloseAll(servers)
-	for _, s := range servers {
-		<-s.First.Ready()
+	for _, s := range startDevMembers(t, one.Configs(slog.New(slog.DiscardHandler))[:2]) {
+		<-s.Ready()
 	}
 	got := try(t, "", "status", "-w", "simple", "--endpoints", d.endpoints())
 	if got.code != cli.ExitFailure || !strings.Contains(got.out, "connection refused") || strings.Count(got.out,
@@ -235,6 +229,18 @@ func TestStatusWithMemberDown(t *testing.T) {
 	if got := try(t, "", "put", "k", "v", "--endpoints", d.endpoints()); got.code != cli.ExitOK {
 		t.Errorf("a majority must be enough: %+v", got)
 	}
+}
+
+// startDevMembers starts only some members of a development cluster.
+func startDevMembers(t *testing.T, configs []*loader.Server) (all []*starter.Service) {
+	for _, c := range configs {
+		noError(t, c.Validate())
+		s, err := starter.Start(t.Context(), starter.Options{Server: c})
+		noError(t, err)
+		t.Cleanup(func() { s.Close() })
+		all = append(all, s)
+	}
+	return all
 }
 
 // TestDevRemoved: if a member is removed, the others keep running, and start without it the next time.
@@ -272,10 +278,9 @@ func TestDevInterrupted(t *testing.T) {
 	if err := d.Prepare(); err != nil {
 		t.Fatal(err)
 	}
-	one, err := devcluster.OpenAll(t.Context(), d.Configs(slog.New(slog.DiscardHandler))[:1])
-	if err := cmp.Or(err, devcluster.CloseAll(one)); err != nil {
-		t.Fatal(err)
-	}
+	one := d.Configs(slog.New(slog.DiscardHandler))[:1]
+	one[0].UnsafeBootstrap = true // in place of the others' confirmation
+	noError(t, startDevMembers(t, one)[0].Close())
 	startDev(t, d.Dir, 3, nil).stop()
 }
 

@@ -32,7 +32,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testserver"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/start/starter"
+	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -203,7 +203,7 @@ func (s *stopped) start(t *testing.T, change func(*testserver.Config)) error {
 	return nil
 }
 
-func (s *stopped) readAll(t *testing.T, srv *starter.Member) error {
+func (s *stopped) readAll(t *testing.T, srv *instance.Server) error {
 	conn, err := grpc.NewClient(srv.Addrs()[0].String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	noError(t, err)
 	defer conn.Close()

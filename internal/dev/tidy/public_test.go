@@ -11,7 +11,7 @@ import (
 // publicPackages is all that users can import. The manual shows each of them, and the next release must keep them.
 var publicPackages = []string{
 	root, "admin", "balsaprom", "balsatest", "certs", "embed", "etcdtest", "hashicorp", "hashicorp/importer", "raft",
-	"recording", "server", "sim", "trace", "transport/memnet", "vfs", "vfs/memfs",
+	"recording", "sim", "trace", "transport/memnet", "vfs", "vfs/memfs",
 }
 
 func TestPublicPackages(t *testing.T) {

@@ -1,14 +1,11 @@
 package startup
 
 import (
-	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
@@ -44,22 +41,24 @@ func TestPeersAreCheckedFirst(t *testing.T) {
 		var steps []string
 		did := func(step string, err error) error { steps = append(steps, step); return err }
 		test.settings.Mode = ModeNew
-		err := Execute(t.Context(), disk, "data", test.settings, Actions{
-			Logger:     slog.New(slog.DiscardHandler),
-			CheckPeers: func(context.Context, vfs.FS, datadir.State) error { return did("check", test.checkErr) },
-			AskPeers: func(_ context.Context, step Step) (Response, error) {
+		check := func() error { return did("check", test.checkErr) }
+		err := drive(t.Context(), disk, "data", test.settings, check, func(step Step) (e expected) {
+			switch step.Action {
+			case Ask:
 				if test.hasMember {
-					return Response{Peers: Silent}, did("ask", nil)
+					return expected{peers: Silent, err: did("ask", nil)}
 				}
 				if !step.IsFirstStart {
 					t.Errorf("%s: the cluster to join would not be checked", name)
 				}
-				r := Response{Peers: test.responses[0], Cause: errors.New("the cause")}
-				test.responses = test.responses[1:]
-				return r, did("ask", nil)
-			},
-			Wait: func(context.Context, Step, error) error { return did("wait", nil) },
-			Open: func(context.Context, Step) error { return did("open", nil) },
+				e.peers, test.responses = test.responses[0], test.responses[1:]
+				e.err = did("ask", nil)
+			case Wait:
+				e.err = did("wait", nil)
+			default:
+				e.err = did("open", nil)
+			}
+			return e
 		})
 		if got := strings.Join(steps, " "); got != test.want || errors.Is(err, errTooOld) != (got == "check") {
 			t.Errorf("%s: %s, and %v", name, got, err)

@@ -1,5 +1,6 @@
-// Package startup starts every member: those of the binary, of embed, bootstrap and server, and of the library.
+// Package startup has the rules of a member's start. It carries out no action.
 //
-// Execute locks the data directory, inspects it, and carries out what Decide returns, until the member runs. The table
-// in docs/internals/startup.md specifies Decide, and is its test. Each caller supplies the Actions that it links.
+// Decide is the table in docs/internals/startup.md, which is also its test. An Attempt holds the lock of the data
+// directory, and remembers what the steps of one start have found. The loops that use both are starter.advance in
+// internal/server/start/starter for a server, and starter.advance in internal/node for the library.
 package startup

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 )
@@ -50,24 +51,27 @@ func newTestRun(t testing.TB, c Config) *run {
 	return r
 }
 
-// openTestNode lets the node lock the data directory itself.
+// openTestNode locks the data directory, as package starter would.
 func openTestNode(t testing.TB, r *run) (raftnode.Node, raftnode.Store) {
 	t.Helper()
-	n, st, err := r.openNode(context.Background(), nil)
+	dir, err := datadir.Find(r.files, r.filesDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	locked, err := datadir.Acquire(r.files, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer locked.Release()
+	n, st, err := r.openNode(context.Background(), locked)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return n, st
 }
 
-// OpenWithStarter is starter.Open. That package imports this one, so the external test package sets it.
-var OpenWithStarter func(context.Context, Params) (*Server, error)
+// OpenTestServer is testserver.Open. That package imports this one, so the external test package sets it.
+var OpenTestServer func(context.Context, Config) (*Server, error)
 
-// openPublic starts a member through package starter, as "balsa dev" does.
-func openPublic(t *testing.T, c Config) (*Server, error) {
-	p, err := c.params()
-	if err != nil {
-		return nil, err
-	}
-	return OpenWithStarter(t.Context(), p)
-}
+// openPublic starts a member through Open.
+func openPublic(t *testing.T, c Config) (*Server, error) { return OpenTestServer(t.Context(), c) }

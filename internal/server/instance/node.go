@@ -33,10 +33,10 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.No
 		r.Disk.FullSnapshotBytes = st.Size
 	}
 	config := r.nodeConfig(st)
-	config.Locked, config.PeerKeys = locked, r.peerKeySettings(st)
+	config.PeerKeys = r.peerKeySettings(st)
 	config.Resume, config.Health, config.DefersReplay = r.resume, r.Health, true
 	config.SetsArchive = r.BackupPolicy.MayInherit()
-	n, err := node.Open(ctx, config, r.describe(st, sm))
+	n, err := node.OpenLocked(ctx, config, locked, r.describe(st, sm))
 	err = r.explainLostState(n, err)
 	if err != nil {
 		return nil, nil, errors.Join(err, sm.Close())

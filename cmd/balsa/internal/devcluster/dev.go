@@ -31,7 +31,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
-	"github.com/balsa-raft/balsa/vfs"
 )
 
 const (
@@ -225,41 +224,27 @@ func (d *Cluster) findData() error {
 	return nil
 }
 
-// Config is the configuration of one member.
-type Config struct {
-	settings.Settings
-	settings.Identity
-	settings.Deps
-}
-
-// Configs returns the members' configurations.
-func (d *Cluster) Configs(logger *slog.Logger) []Config {
+// Configs returns the configurations of the members that have not been removed.
+func (d *Cluster) Configs(logger *slog.Logger) (configs []*loader.Server) {
 	var members []settings.Member
-	var ids []uint64
 	for i := range d.size() {
 		peerURL := d.scheme() + "://" + d.peerAddress(i)
 		members = append(members, settings.Member{ID: d.id(i), Name: d.name(i), PeerURLs: []string{peerURL}})
-		ids = append(ids, d.id(i))
 	}
-	clusterID := etcdapi.ClusterID(ids[:d.Nodes])
-	var configs []Config
 	for i, m := range members {
 		if d.removed(m.Name) {
 			continue // it stays in the list of initial members
 		}
-		dir, _ := datadir.MemberDir(vfs.OS(), filepath.Join(d.Dir, m.Name)) // the start reports an I/O error
-		c := Config{
+		c := &loader.Server{
 			Settings: settings.Settings{
-				Name: m.Name, ClusterName: "dev", Version: d.version, Dir: abspath.Of(dir), Moved: true,
-				ListenClients: []string{d.clientAddress(i)},
+				Name: m.Name, ClusterName: "dev", Version: d.version, Dir: abspath.Of(filepath.Join(d.Dir, m.Name)),
+				ListenClients: []string{d.clientAddress(i)}, PeerURLs: m.PeerURLs,
+				InitialCluster: members[:d.Nodes], Moved: true,
 			},
-			Identity: settings.Identity{ID: m.ID, ClusterID: clusterID, Members: members[:d.Nodes]},
-			Deps:     settings.Deps{Seek: d.peerAddresses, Logger: logger.With("member", m.Name)},
+			Deps: settings.Deps{Seek: d.peerAddresses, Logger: logger.With("member", m.Name)},
 		}
 		if i >= d.Nodes {
-			c.Identity = settings.Identity{ID: m.ID, Join: c.Cluster()}
-			c.Replica = true
-			c.PeerURLs, c.ListenPeer = m.PeerURLs, d.peerAddress(i)
+			c.InitialCluster, c.Existing, c.Replica = members, true, true
 		}
 		loader.UseDiskStore(&c.Settings, &c.Deps, cacheBytes, memtableBytes)
 		configs = append(configs, c)
@@ -302,20 +287,10 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 			return err
 		}
 	}
-	servers, err := OpenAll(ctx, configs)
-	if ctx.Err() != nil {
-		return CloseAll(servers) // stopped before it was ready, which is not an error
-	}
-	if err != nil {
-		return err
-	}
-	run := d.supervise(ctx, a.Stdout, servers)
+	run := newRunning(d, a.Stdout, len(configs))
 	defer run.stop()
-	if err := run.addReplicas(ctx, configs); err != nil || ctx.Err() != nil {
-		return err
-	}
-	if err := run.await(ctx, run.ready); err != nil || ctx.Err() != nil {
-		return err
+	if err := run.startAll(ctx, configs); err != nil || ctx.Err() != nil {
+		return err // to be stopped before it is ready is no error
 	}
 	threshold.Set(level)
 	page, endPage := d.serveWebUI(run)
@@ -329,7 +304,7 @@ func runDev(ctx context.Context, a *cli.App, d *Cluster) error {
 		ready = append(ready, "page-link-in", file)
 	}
 	if interactive {
-		printBanner(a, d, run.any().Status(), page)
+		printBanner(a, d, run.status(), page)
 	} else {
 		logger.Info("cluster is ready", ready...)
 	}

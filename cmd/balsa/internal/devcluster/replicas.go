@@ -2,8 +2,14 @@ package devcluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/vfs"
 )
 
 const (
@@ -21,22 +27,19 @@ func (d *Cluster) peerAddresses(context.Context) (all []string) {
 	return all
 }
 
-// addReplicas adds the replicas that have never been members.
-func (r *running) addReplicas(ctx context.Context, configs []Config) error {
-	for i, c := range configs {
-		if c.Replica && len(r.servers[i].Load().Status().Members) == 0 {
-			if err := r.addReplica(ctx, c); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+// isNewReplica reports whether a replica has never started.
+func isNewReplica(c *loader.Server) bool {
+	state, err := datadir.InspectWithEtcd(vfs.OS(), c.Dir)
+	return c.Replica && err == nil && state.Kind == datadir.Empty // the start reports an error
 }
 
-// addReplica retries, because the cluster may still be electing a leader.
-func (r *running) addReplica(ctx context.Context, c Config) error {
+// addReplica retries, because the cluster may still be starting, or electing a leader.
+func (r *running) addReplica(ctx context.Context, c *loader.Server) error {
 	for deadline := time.Now().Add(addTimeout); ; {
-		err := r.any().AddReplica(ctx, c.ID, c.ListenPeer)
+		err := errors.New("no member is running")
+		if s := r.any(); s != nil {
+			err = s.AddReplica(ctx, c.InitialIdentity().ID, etcdapi.PeerAddress(c.PeerURLs[0]))
+		}
 		if err == nil || ctx.Err() != nil {
 			return nil
 		}

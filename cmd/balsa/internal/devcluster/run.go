@@ -6,24 +6,23 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/internal/server/start/starter"
-	"github.com/balsa-raft/balsa/internal/server/start/supervisor"
 )
 
-// running is the set of running members, each under a supervisor.
+// running is the set of members that have been started.
 type running struct {
 	cluster   *Cluster
 	out       io.Writer
-	servers   []atomic.Pointer[instance.Server] // each member's latest server
-	ready     chan struct{}                     // closed once every member has become ready or exited
+	members   []*starter.Service // complete once startAll has returned
 	exits     chan memberExit
 	remaining int // members whose exit has not been received
-	cancel    context.CancelFunc
 }
 
 type memberExit struct {
@@ -31,51 +30,65 @@ type memberExit struct {
 	err  error
 }
 
-// supervise takes ownership of the members. They run until stop is called.
-func (d *Cluster) supervise(ctx context.Context, out io.Writer, members []*Member) *running {
-	r := &running{
-		cluster: d, out: out, servers: make([]atomic.Pointer[instance.Server], len(members)),
-		ready: make(chan struct{}), exits: make(chan memberExit, len(members)), remaining: len(members),
-	}
-	ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	var starting sync.WaitGroup
-	for i, m := range members {
-		starting.Add(1)
-		r.servers[i].Store(m.First.Server)
-		go r.run(ctx, m, &r.servers[i], sync.OnceFunc(starting.Done))
-	}
-	go func() {
-		starting.Wait()
-		close(r.ready)
-	}()
-	return r
+func newRunning(d *Cluster, out io.Writer, size int) *running {
+	return &running{cluster: d, out: out, exits: make(chan memberExit, size)}
 }
 
-// run supervises one member. It calls started once the member is ready, or has exited.
-func (r *running) run(ctx context.Context, m *Member, latest *atomic.Pointer[instance.Server], started func()) {
-	defer started()
-	start := func(ctx context.Context) (*starter.Member, error) {
-		s, err := m.next(ctx)
-		if err != nil {
-			return nil, err
+// startAll returns once each member is ready or has been removed, or when ctx is done.
+func (r *running) startAll(ctx context.Context, configs []*loader.Server) error {
+	// A new replica can start only once the others have added it.
+	if err := r.start(ctx, slices.DeleteFunc(slices.Clone(configs), isNewReplica)); err != nil || ctx.Err() != nil {
+		return err
+	}
+	for _, c := range configs {
+		if !isNewReplica(c) {
+			continue
 		}
-		latest.Store(s.Server)
-		go func() {
+		if err := r.addReplica(ctx, c); err != nil || ctx.Err() != nil {
+			return err
+		}
+		if err := r.start(ctx, []*loader.Server{c}); err != nil {
+			return err
+		}
+	}
+	ready := make(chan struct{})
+	go func() {
+		defer close(ready)
+		for _, m := range r.members {
 			select {
-			case <-s.Ready():
-				started()
-			case <-s.Done():
+			case <-m.Ready():
+			case <-m.Done():
 			}
-		}()
-		return s, nil
+		}
+	}()
+	return r.await(ctx, ready)
+}
+
+// start starts members concurrently, because those of a new cluster wait for each other.
+func (r *running) start(ctx context.Context, configs []*loader.Server) (failed error) {
+	started, errs := make([]*starter.Service, len(configs)), make([]error, len(configs))
+	var starting sync.WaitGroup
+	for i, c := range configs {
+		starting.Go(func() {
+			if errs[i] = c.Validate(); errs[i] == nil {
+				started[i], errs[i] = starter.Start(ctx, starter.Options{Server: c})
+			}
+		})
 	}
-	o := m.options
-	s := supervisor.Supervisor{
-		Settings: o.Settings, Logger: o.Deps.Logger, Ports: o.Ports, Notifier: supervisor.Discard{}, Start: start,
+	starting.Wait()
+	for i, m := range started {
+		name := configs[i].Name
+		if m == nil {
+			if failed == nil && ctx.Err() == nil {
+				failed = fmt.Errorf("member %s: %w", name, errs[i])
+			}
+			continue
+		}
+		r.members = append(r.members, m)
+		r.remaining++
+		go func() { r.exits <- memberExit{name, <-m.Err()} }()
 	}
-	err := s.Run(ctx)
-	o.Ports.Close()
-	r.exits <- memberExit{o.Settings.Name, err}
+	return failed
 }
 
 // await waits until ctx is done or until is closed. It fails if a member fails. A removed member is not restarted, and
@@ -84,16 +97,15 @@ func (r *running) await(ctx context.Context, until <-chan struct{}) error {
 	for {
 		select {
 		case e := <-r.exits:
-			if r.remaining--; !errors.Is(e.err, balsa.ErrRemoved) || r.remaining == 0 {
-				return fmt.Errorf("member %s has stopped: %v", e.name, e.err) // %v drops the server's exit code
-			}
-			fmt.Fprintf(r.out, "Member %s was removed. The others keep running.\n", e.name)
-			if err := os.WriteFile(r.cluster.removedMarker(e.name), nil, 0o600); err != nil {
+			if err := r.handleExit(e); err != nil {
 				return err
 			}
 		case <-until:
-			if len(r.exits) == 0 {
+			if r.countRunning() >= r.remaining { // otherwise an exit is on its way
 				return nil
+			}
+			if err := r.handleExit(<-r.exits); err != nil {
+				return err
 			}
 		case <-ctx.Done():
 			return nil
@@ -101,18 +113,49 @@ func (r *running) await(ctx context.Context, until <-chan struct{}) error {
 	}
 }
 
-// any returns a running server, or else the first.
+func (r *running) handleExit(e memberExit) error {
+	if r.remaining--; !errors.Is(e.err, balsa.ErrRemoved) || r.remaining == 0 {
+		return fmt.Errorf("member %s has stopped: %v", e.name, e.err) // %v drops the server's exit code
+	}
+	fmt.Fprintf(r.out, "Member %s was removed. The others keep running.\n", e.name)
+	return os.WriteFile(r.cluster.removedMarker(e.name), nil, 0o600)
+}
+
+// countRunning counts the members that have not stopped permanently.
+func (r *running) countRunning() (n int) {
+	for _, m := range r.members {
+		select {
+		case <-m.Done():
+		default:
+			n++
+		}
+	}
+	return n
+}
+
+// any returns a running server, or nil.
 func (r *running) any() *instance.Server {
-	for i := range r.servers {
-		if s := r.servers[i].Load(); s.Err() == nil {
+	for _, m := range r.members {
+		if s := m.Running(); s != nil && s.Err() == nil {
 			return s
 		}
 	}
-	return r.servers[0].Load()
+	return nil
 }
 
+func (r *running) status() node.Status {
+	if s := r.any(); s != nil {
+		return s.Status()
+	}
+	return node.Status{}
+}
+
+// stop closes the members concurrently: each waits for in-flight requests that may need the others.
 func (r *running) stop() (err error) {
-	for r.cancel(); r.remaining > 0; r.remaining-- {
+	for _, m := range r.members {
+		go m.Close() // its error arrives in exits
+	}
+	for ; r.remaining > 0; r.remaining-- {
 		err = errors.Join(err, (<-r.exits).err)
 	}
 	return err

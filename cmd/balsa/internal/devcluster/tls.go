@@ -7,6 +7,7 @@ import (
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/pki"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/server/config/loader"
 )
 
 // CertsDir is the directory of the certificates, next to the members' data directories.
@@ -16,7 +17,7 @@ func (d *Cluster) certsDir() string { return filepath.Join(d.Dir, CertsDir) }
 
 // configureTLS enables TLS for the members. On the first run it creates one certificate for all members, which share a
 // host, and one for clients.
-func (d *Cluster) configureTLS(configs []Config) error {
+func (d *Cluster) configureTLS(configs []*loader.Server) error {
 	made := &pki.Generator{Dir: d.certsDir(), Days: 3650, Overwrite: true}
 	path := func(name string) string { return filepath.Join(made.Dir, name) }
 	if !pki.Exists(path("client.crt")) {

@@ -50,7 +50,7 @@ func (d *Cluster) writeLink(url string) (file string, err error) {
 
 // ServeHTTP forwards a request to a running member.
 func (r *running) ServeHTTP(w http.ResponseWriter, request *http.Request) {
-	if s := r.any(); s.Err() == nil {
+	if s := r.any(); s != nil {
 		s.Calls().ServeHTTP(w, request)
 	} else {
 		http.Error(w, "No member is running.", http.StatusServiceUnavailable)

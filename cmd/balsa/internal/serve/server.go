@@ -1,4 +1,4 @@
-// Package serve implements "balsa server" and "balsa version". It adds to package supervisor what belongs to
+// Package serve implements "balsa server" and "balsa version". It adds to package starter what belongs to
 // the process: flags, the environment, signals, systemd and the garbage collector.
 package serve
 
@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
-	"github.com/balsa-raft/balsa/internal/server/start/supervisor"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
 // Command returns "balsa server".
@@ -79,7 +79,7 @@ func runServer(ctx context.Context, a *cli.App, c *loader.Server, warnings []str
 		return err
 	}
 	tuneRuntime(ctx, c, storeHeapBytes)
-	s, err := supervisor.Start(ctx, supervisor.Options{
+	s, err := starter.Start(ctx, starter.Options{
 		Server: c, Notifier: service, BoundShutdown: func(closed <-chan struct{}) { exitUnlessClosed(closed, log) },
 	})
 	if err != nil {
@@ -111,7 +111,7 @@ func tuneRuntime(ctx context.Context, c *loader.Server, storeHeapBytes int64) {
 	go tuneGC(ctx, storeHeapBytes)
 }
 
-// notifier is the binary's supervisor.Notifier.
+// notifier is the binary's starter.Notifier.
 type notifier struct{ *systemd.Notifier }
 
 func (n notifier) Waiting(reason error) {

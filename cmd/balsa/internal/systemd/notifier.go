@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/start/supervisor"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
@@ -95,7 +95,7 @@ func (s *Notifier) mayBeReady(serves bool) bool {
 }
 
 // Member is the part of a running server that the Notifier monitors.
-type Member = supervisor.Monitored
+type Member = starter.Monitored
 
 // Follow reports a running member's state to systemd, until Follow or Stopping is called.
 func (s *Notifier) Follow(m Member) {

@@ -1,12 +1,16 @@
-// Package testserver opens one run of a member whose IDs, store and settings a test chooses. No supervisor restarts the
-// member or moves its files, so the test sees what a single start does to a data directory.
+// Package testserver opens one run of a member whose IDs, store and settings a test chooses. It skips package starter,
+// so nothing asks the peers, restarts the member or moves its files.
 package testserver
 
 import (
 	"context"
 
+	"github.com/balsa-raft/balsa/internal/base/asynclog"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/start/starter"
+	"github.com/balsa-raft/balsa/internal/server/instance"
+	"github.com/balsa-raft/balsa/internal/server/start/waiting"
 )
 
 // Config is the configuration of a member. A copy shares no settings with its original.
@@ -16,11 +20,37 @@ type Config struct {
 	settings.Deps
 }
 
-// Open starts the member as "balsa dev" does. Without OpenStore, its keys are in memory.
-func Open(ctx context.Context, c Config) (*starter.Member, error) {
+// Open runs the member in its data directory, which is flat if it is new. Without OpenStore, its keys are in memory.
+func Open(ctx context.Context, c Config) (*instance.Server, error) {
 	c.OnDisk = c.OpenStore != nil
 	if err := c.ValidateFor(c.Identity); err != nil {
 		return nil, err
 	}
-	return starter.Open(ctx, starter.Options{Settings: &c.Settings, Identity: &c.Identity, Deps: c.Deps})
+	p := instance.Params{Settings: &c.Settings, Identity: c.Identity, Deps: c.Deps}
+	if err := instance.Check(p); err != nil { // a rejected start must create no data directory
+		return nil, err
+	}
+	files := c.Env.DataFiles(c.UnsafeNoFsync)
+	dir, err := datadir.Find(files, c.Dir)
+	if err == nil {
+		p.Locked, err = datadir.Acquire(files, dir)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer p.Locked.Release()
+	if seed, isFound, _ := datadir.ReadPeerKey(files, dir); isFound { // the node reports the error
+		p.PeerKeys.Secret = peerkey.NewSecret(seed)
+	}
+	p.Logger, p.FlushLog = asynclog.Wrap(p.Logger)
+	ports := waiting.NewPorts(p.Settings, p.Deps, nil)
+	p.Listen = ports.Lend
+	s, err := instance.Open(ctx, p)
+	if err != nil {
+		ports.Close()
+		p.FlushLog()
+		return nil, err
+	}
+	ports.CloseOnReturn()
+	return s, nil
 }

@@ -24,8 +24,7 @@ func (c *Server) configureStore() (heapBytes int64) {
 	if c.storeCache == 0 {
 		c.storeCache = defaultStoreCache(memory)
 	}
-	useDiskStore(&c.Settings, &c.Deps, c.storeCache, c.memtableBytes(),
-		func() (string, error) { return datadir.MemberDir(vfs.OS(), c.Dir) })
+	UseDiskStore(&c.Settings, &c.Deps, c.storeCache, c.memtableBytes())
 	return max(c.storeCache/2+memtables*c.memtableBytes()-c.OutsideBytes, 0)
 }
 
@@ -46,14 +45,6 @@ func (c *Server) openStoreAt(dir string) (kv.Disk, error) {
 // UseDiskStore configures a server for the disk store. cache and memtable are the sizes in bytes of the cache and of
 // each memtable.
 func UseDiskStore(s *settings.Settings, deps *settings.Deps, cache, memtable int64) {
-	dir := s.Dir
-	useDiskStore(s, deps, cache, memtable, func() (string, error) { return datadir.Find(vfs.OS(), dir) })
-}
-
-// useDiskStore calls memberDir at each start, because the member's files may have moved.
-func useDiskStore(
-	s *settings.Settings, deps *settings.Deps, cache, memtable int64, memberDir func() (string, error),
-) {
 	s.OnDisk = true
 	// The cache is split in half: cached keys give the fastest point reads, and cached blocks also serve ranges.
 	s.StoreCacheBytes = max(cache/2, 1)
@@ -62,7 +53,7 @@ func useDiskStore(
 	}
 	s.OutsideBytes = options.OutsideBytes()
 	deps.OpenStore = func() (kv.Disk, error) {
-		dir, err := memberDir()
+		dir, err := datadir.MemberDir(vfs.OS(), s.Dir) // the files may have moved since the last start
 		if err != nil {
 			return nil, err
 		}

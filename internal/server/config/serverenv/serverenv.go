@@ -2,8 +2,8 @@
 // so inside a testing/synctest bubble. A server gets its Env as one of its settings.Deps.
 //
 // The caller opens the store, so Deps.OpenStore must pass the same FS to internal/store/disk. The audit log and key
-// files are not part of the data directory, and are always the operating system's. A server that determines its
-// identity, and the commands, use only the network: for their files, see package simdisk.
+// files are not part of the data directory, and are always the operating system's. Package starter
+// and the commands use only the network: for their files, see package simdisk.
 package serverenv
 
 import (

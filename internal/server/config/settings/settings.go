@@ -26,7 +26,7 @@ type Settings struct {
 	OnDisk        bool   // Deps.OpenStore is set
 	UnsafeNoFsync bool   `shared:"unsafe-no-fsync"`
 
-	// These say how a server without a given Identity finds its cluster.
+	// These say how a server finds its cluster.
 	InitialCluster   []Member // by default this server alone; an ID of zero is derived
 	InitialClusterID uint64   // zero: derived from the members' IDs
 	Token            string   // distinguishes clusters whose members have the same addresses

@@ -24,7 +24,7 @@ func (s *Settings) Validate() error {
 	return nil
 }
 
-// ValidateFor is Validate for a server whose identity is given, as in "balsa dev".
+// ValidateFor is Validate for a server whose identity a test chooses.
 func (s *Settings) ValidateFor(id Identity) error {
 	*s = *s.WithDefaults()
 	if err := id.Check(s); err != nil {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/asynclog"
 	"github.com/balsa-raft/balsa/internal/base/bounded"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
@@ -19,6 +20,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
@@ -26,16 +28,21 @@ import (
 
 const waitPause = 250 * time.Millisecond
 
-// starter has the actions with which package startup starts a server.
+// starter is one start of a member. loop.go has its steps.
 type starter struct {
 	*settings.Settings
 	settings.Deps
 	settings.Identity // as far as the actions have determined it
 
+	config  *loader.Server // has the Settings, and what only some actions need
+	attempt *startup.Attempt
+	earlier *earlierStarts
+
+	notifier  Notifier
 	ports     *waiting.Ports
 	waiter    *waiting.Waiter
 	flushLog  func()
-	lostAfter time.Duration // see Options
+	lostAfter time.Duration // lostAfterDefault, except in tests
 
 	step    startup.Step // the one that is being carried out
 	last    response     // of the latest query
@@ -55,19 +62,30 @@ type starter struct {
 	isDuplicate bool
 }
 
-// addActions adds the settings and actions of a server that determines its identity.
-func (s *starter) addActions(settings *startup.Settings, actions *startup.Actions) {
-	settings.Mode = s.mode()
-	settings.AutoReplace = s.AutoReplace
-	settings.Replica = s.Replica
-	settings.UnsafeBootstrap = s.UnsafeBootstrap
-	actions.Begin = s.begin
-	actions.AskPeers = s.query(s.ask)
-	actions.Add = s.query(s.add)
-	actions.Wait = s.wait
-	actions.Install = install
-	actions.Replace = s.replace
-	actions.Open = s.open
+// earlierStarts is what a process remembers from one start of its member to the next.
+type earlierStarts struct {
+	hasRun    bool
+	hasForced bool // --force-new-cluster has been applied
+	staysFlat bool // the move into member/ is postponed to the next process
+}
+
+// newStarter prepares a start. The ports stay the caller's.
+func newStarter(
+	ctx context.Context, c *loader.Server, ports *waiting.Ports, notifier Notifier, earlier *earlierStarts,
+) *starter {
+	s := &starter{
+		Settings: &c.Settings, Deps: c.Deps, config: c, earlier: earlier,
+		notifier: notifier, ports: ports, waiter: ports.NewWaiter(ctx), lostAfter: lostAfterDefault,
+	}
+	s.Logger, s.flushLog = asynclog.Wrap(s.Logger)
+	s.bootstrap.checkArchive = s.checkArchive
+	onlyJoins := len(s.InitialCluster) == 0 && s.Joins()
+	s.attempt = startup.NewAttempt(s.Env.DataFiles(s.UnsafeNoFsync), startup.Settings{
+		Mode: s.mode(), Force: s.ForceNew && !earlier.hasForced, AutoRestore: c.Backup.AutoRestore && !onlyJoins,
+		AutoReplace: s.AutoReplace, Replica: s.Replica, UnsafeBootstrap: s.UnsafeBootstrap,
+		WasMember: earlier.hasRun, RTT: s.RTT(),
+	})
+	return s
 }
 
 func (s *starter) mode() startup.Mode {
@@ -80,17 +98,14 @@ func (s *starter) mode() startup.Mode {
 	return startup.ModeNew
 }
 
-// query returns the action that sends a query to the peers.
-func (s *starter) query(
-	send func(context.Context) (response, error),
-) func(context.Context, startup.Step) (startup.Response, error) {
-	return func(ctx context.Context, _ startup.Step) (_ startup.Response, err error) {
-		s.last, err = send(ctx)
-		if s.last.member != 0 {
-			s.configureExisting(s.last.cluster, s.last.member)
-		}
-		return startup.Response{Peers: s.last.peers, Cluster: s.last.cluster, Cause: s.last.cause}, err
+// record keeps the result of a query to the peers.
+func (s *starter) record(r response, err error) error {
+	s.last = r
+	if r.member != 0 {
+		s.configureExisting(r.cluster, r.member)
 	}
+	s.attempt.Responded(startup.Response{Peers: r.peers, Cause: r.cause})
+	return err
 }
 
 // begin prepares for an action.
@@ -116,10 +131,13 @@ func (s *starter) begin(step startup.Step) {
 	}
 }
 
-func install(_ context.Context, step startup.Step) error {
-	return datadir.Install{FS: step.Locked, Dir: step.Locked.Dir, Layout: datadir.Restore}.Finish()
+// pause is the action Wait.
+func (s *starter) pause(ctx context.Context, step startup.Step, cause error) error {
+	defer s.attempt.Waited(ctx)
+	return s.wait(ctx, step, cause)
 }
 
+// wait publishes the cause, and sleeps for a moment.
 func (s *starter) wait(ctx context.Context, step startup.Step, cause error) error {
 	if step.Condition == condition.Bootstrapping {
 		return s.waitForBootstrap(ctx, cause)
@@ -153,6 +171,11 @@ func (s *starter) wait(ctx context.Context, step startup.Step, cause error) erro
 
 // open starts the member: of a new cluster, of the peers' cluster, or of the data directory.
 func (s *starter) open(ctx context.Context, step startup.Step) (err error) {
+	if step.Action == startup.Run {
+		if err := s.prepare(ctx, step); err != nil {
+			return err
+		}
+	}
 	var running []string // peers of a member that has no log yet
 	switch {
 	case step.Action == startup.Bootstrap:
@@ -182,7 +205,9 @@ func (s *starter) open(ctx context.Context, step startup.Step) (err error) {
 	}
 	params := s.params(step.Locked)
 	params.Resume.AwaitVoters = true
-	params.Seek = s.seekOrResponded
+	if params.Seek == nil {
+		params.Seek = s.seekOrResponded
+	}
 	params.PeerKeys.IsDemanded = s.peersRequireKeys(ctx, running)
 	if step.Action == startup.Resume {
 		floor := s.reverted.Swap(nil).floor
@@ -195,6 +220,14 @@ func (s *starter) open(ctx context.Context, step startup.Step) (err error) {
 		s.warnIfEmpty(s.running.Status())
 	}
 	return err
+}
+
+// params returns the arguments of instance.Open, for the identity that the server has now.
+func (s *starter) params(locked *datadir.Locked) instance.Params {
+	return instance.Params{
+		Settings: s.Settings, Identity: s.Identity, Deps: s.Deps,
+		Locked: locked, Listen: s.ports.Lend, FlushLog: s.flushLog, PeerKeys: s.peerKeys(locked),
+	}
 }
 
 // configureRestart prefers the settings if they have created the directory: if its cluster has not bootstrapped yet,

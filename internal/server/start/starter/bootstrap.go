@@ -32,7 +32,7 @@ const (
 
 // bootstrap is the state of a server that is about to start as an initial member.
 type bootstrap struct {
-	checkArchive func(context.Context) error // see Options
+	checkArchive func(context.Context) error // fails unless the archive is empty, and names it
 	archiveErr   error
 	archiveAt    time.Time // when archiveErr was determined
 

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 )
 
-// Reason classifies an Error. Package bootstrap exports both, and documents the values.
+// Reason classifies an Error.
 type Reason int
 
 const (

@@ -19,7 +19,7 @@ import (
 // Member is a server that runs as a member of its cluster.
 type Member struct {
 	*instance.Server
-	start *starter // nil if the identity was given
+	start *starter
 
 	stop    context.CancelFunc // cancels the goroutines of watched
 	watched sync.WaitGroup
@@ -51,9 +51,6 @@ func (m *Member) Wait(ctx context.Context) error {
 		return nil
 	case <-m.Done():
 	}
-	if m.start == nil {
-		return m.Err()
-	}
 	if errors.Is(m.Err(), balsa.ErrRemoved) {
 		return m.start.explain(m.start.removed(), m.Others())
 	}
@@ -62,9 +59,7 @@ func (m *Member) Wait(ctx context.Context) error {
 
 // Close stops the member: see instance.Server.Close.
 func (m *Member) Close() error {
-	if m.stop != nil {
-		m.stop()
-	}
+	m.stop()
 	m.watched.Wait()
 	return m.Server.Close()
 }

@@ -1,6 +1,7 @@
 package starter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -10,12 +11,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/start/waiting"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
-// Config has the arguments of Open. A copy shares no settings with its original.
+// Config configures one start, without a supervisor. A copy shares no settings with its original.
 type Config struct {
 	settings.Settings
 	settings.Deps
@@ -27,7 +30,17 @@ func (c Config) open(ctx context.Context) (*Member, error) {
 	if err := c.Validate(); err != nil {
 		return nil, ExplainInvalid(err)
 	}
-	return Open(ctx, Options{Settings: &c.Settings, Deps: c.Deps, CheckArchive: c.checkArchive, lostAfter: c.lostAfter})
+	config := &loader.Server{Settings: c.Settings, Deps: c.Deps}
+	ports := waiting.NewPorts(&config.Settings, config.Deps, nil)
+	s := newStarter(ctx, config, ports, noNotifier{}, &earlierStarts{})
+	s.lostAfter, s.bootstrap.checkArchive = cmp.Or(c.lostAfter, s.lostAfter), c.checkArchive
+	m, err := s.run(ctx)
+	if err != nil {
+		ports.Close()
+		return nil, err
+	}
+	ports.CloseOnReturn()
+	return m, nil
 }
 
 // testConfig is the configuration of a server that bootstraps a cluster of its own, alone on a simulated network.
@@ -44,7 +57,7 @@ func testConfig(t *testing.T, name string) Config {
 	}
 }
 
-// TestJoinInVain: after the timeout, Open returns the reason itself. Meanwhile the server serves its ports.
+// TestJoinInVain: after the timeout, the start returns the reason itself. Meanwhile the server serves its ports.
 func TestJoinInVain(t *testing.T) { synctest.Test(t, testJoinInVain) }
 
 func testJoinInVain(t *testing.T) {

@@ -22,9 +22,9 @@ import (
 // A replica whose disk is full does not stop the cluster's writes, and cannot apply the deletions that would free its
 // space. Only a new copy is smaller.
 
-// DiscardOutgrown deletes the data of a stopped replica whose disk is full, so that its next start with AutoReplace
+// discardOutgrown deletes the data of a stopped replica whose disk is full, so that its next start with AutoReplace
 // copies the cluster's data again. Otherwise it returns why the data has to stay.
-func DiscardOutgrown(ctx context.Context, given *settings.Settings, deps settings.Deps, dir datadir.State) error {
+func discardOutgrown(ctx context.Context, given *settings.Settings, deps settings.Deps, dir datadir.State) error {
 	if dir.Kind != datadir.Usable {
 		return fmt.Errorf("the data directory is %s", dir.Kind)
 	}

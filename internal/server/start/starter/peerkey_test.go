@@ -237,11 +237,11 @@ func TestImpostorAfterARestart(t *testing.T) {
 func TestDirectoryWithoutItsKey(t *testing.T) {
 	onSecured(t, func(s *secured) {
 		s.members["c"].Close()
-		s.must(os.Remove(filepath.Join(s.root, "c", "peer-key")))
+		s.must(os.Remove(filepath.Join(s.root, "c", "member", "peer-key")))
 		s.start("c") // with the copy of the file
 		s.members["c"].Close()
-		s.must(os.RemoveAll(filepath.Join(s.root, "c", "peer-key")))
-		s.must(os.Remove(filepath.Join(s.root, "c", "mirror", "peer-key")))
+		s.must(os.RemoveAll(filepath.Join(s.root, "c", "member", "peer-key")))
+		s.must(os.Remove(filepath.Join(s.root, "c", "member", "mirror", "peer-key")))
 		if _, err := s.openWithin(10*time.Second, s.config("c", "c")); err == nil {
 			s.Fatal("the server is ready")
 		}

@@ -229,7 +229,7 @@ func TestStaggeredSnapshots(t *testing.T) {
 				p.Fatalf("%s, %d members serve", what, ready)
 			}
 		}
-		if s, _ := datadir.Inspect(vfs.OS(), elsewhere.Dir); s.Kind != datadir.Reverted {
+		if s, _ := datadir.InspectWithEtcd(vfs.OS(), elsewhere.Dir); s.Kind != datadir.Reverted {
 			p.Fatalf("the copy is %s", s.Kind)
 		}
 		_, err := p.openAll(a, b, c)

@@ -9,21 +9,14 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 // These checks precede every change to the data directory, so that the previous release can still start in it.
 
-// checkPeers implements startup.Actions.CheckPeers. askByClient checks the members of a cluster in --join.
+// checkPeers fails if a peer is too old. askByClient checks the members of a cluster in --join.
 func (s *starter) checkPeers(ctx context.Context, files vfs.FS, dir datadir.State) error {
-	addresses := s.others()
-	for _, m := range s.Members { // of a given identity
-		if m.ID != s.ID {
-			addresses = append(addresses, etcdapi.PeerAddresses(m.PeerURLs)...)
-		}
-	}
-	if err := s.checkPeersAt(ctx, files, dir, 0, addresses); err != nil {
+	if err := s.checkPeersAt(ctx, files, dir, 0, s.others()); err != nil {
 		return err
 	}
 	if dir.Kind == datadir.Moving && dir.Member != 0 && s.mode() == startup.ModeExisting {

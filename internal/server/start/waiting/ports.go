@@ -66,17 +66,6 @@ func (p *Ports) Bind() error {
 	return err
 }
 
-// ClientAddrs returns the addresses of Settings.ListenClients. It must follow a successful Bind.
-func (p *Ports) ClientAddrs() (addrs []net.Addr) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	all, _ := p.listenAll(never) // the ports are bound already
-	for _, l := range all.Clients {
-		addrs = append(addrs, l.Addr())
-	}
-	return addrs
-}
-
 // Lend ends the wait, and returns the listeners for a member that is about to run. When the member closes them, the
 // ports are held again.
 func (p *Ports) Lend() (listener.Set, error) {

@@ -2,9 +2,9 @@ package part
 
 import (
 	_ "github.com/balsa-raft/balsa/cmd/balsa"                 // want "may not import"
+	_ "github.com/balsa-raft/balsa/embed"                     // want "may not import"
 	_ "github.com/balsa-raft/balsa/internal/dev/testkit/long" // want "may not import"
 	_ "github.com/balsa-raft/balsa/internal/store/disk"
-	_ "github.com/balsa-raft/balsa/server" // want "may not import"
 	_ "go.etcd.io/etcd/api/v3/etcdserverpb"
 	_ "go.etcd.io/etcd/client/v3" // want "may not import"
 )

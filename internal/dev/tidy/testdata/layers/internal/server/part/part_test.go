@@ -2,5 +2,5 @@ package part
 
 import (
 	_ "github.com/balsa-raft/balsa/embed" // want "may not import"
-	_ "github.com/balsa-raft/balsa/server"
+	_ "github.com/balsa-raft/balsa/sim"
 )

@@ -1,6 +1,4 @@
-// Package embedded starts a member inside an application, for the packages embed, etcdtest and server. It takes the
-// steps of "balsa server": package loader reads the settings, and package supervisor runs the member.
-package embedded
+package starter
 
 import (
 	"context"
@@ -15,11 +13,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
-	"github.com/balsa-raft/balsa/internal/server/start/supervisor"
 )
 
-// Options are the arguments of Start.
-type Options struct {
+// Embedded configures a member inside an application, for the packages embed and etcdtest.
+type Embedded struct {
 	Flags     map[string]string // of "balsa server", by name
 	JoinLogin *dial.Login       // for the servers in the setting "join"
 	Logger    *slog.Logger      // if nil, the log settings apply
@@ -29,15 +26,15 @@ type Options struct {
 	tempDir string // is deleted once the member has stopped: see StartTemporary
 }
 
-// Start starts a member: see embed.Start.
-func Start(ctx context.Context, o Options) (*supervisor.Service, error) {
+// StartEmbedded loads the settings, as "balsa server" does, and calls Start. See embed.Start.
+func StartEmbedded(ctx context.Context, o Embedded) (*Service, error) {
 	s, closeLog, err := o.configure()
 	if err != nil {
-		return nil, explain(err)
+		return nil, explainToApplication(err)
 	}
 	finish := func(err error) error {
 		defer closeLog()
-		err = explain(err)
+		err = explainToApplication(err)
 		if err != nil { // an application may never read Err
 			logStop(s.Logger, err)
 		}
@@ -46,11 +43,11 @@ func Start(ctx context.Context, o Options) (*supervisor.Service, error) {
 		}
 		return err
 	}
-	return supervisor.Start(ctx, supervisor.Options{Server: s, BindsAtOnce: true, Finish: finish})
+	return Start(ctx, Options{Server: s, BindsAtOnce: true, Finish: finish})
 }
 
 // configure returns the member's configuration. closeLog must be called once the member has stopped.
-func (o Options) configure() (_ *loader.Server, closeLog func(), _ error) {
+func (o Embedded) configure() (_ *loader.Server, closeLog func(), _ error) {
 	s, warnings, err := o.load()
 	if err != nil {
 		return nil, nil, err
@@ -71,7 +68,7 @@ func (o Options) configure() (_ *loader.Server, closeLog func(), _ error) {
 	return s, closeLog, nil
 }
 
-func (o Options) load() (_ *loader.Server, warnings []string, _ error) {
+func (o Embedded) load() (_ *loader.Server, warnings []string, _ error) {
 	return loader.Load(loader.Input{
 		Flags: o.Flags, JoinLogin: o.JoinLogin, Version: buildinfo.Version(buildinfo.DevVersion),
 		Embedded: true, Temporary: o.tempDir != "",
@@ -79,7 +76,7 @@ func (o Options) load() (_ *loader.Server, warnings []string, _ error) {
 }
 
 // openLog sets the member's logger.
-func (o Options) openLog(s *loader.Server) (closeLog func(), err error) {
+func (o Embedded) openLog(s *loader.Server) (closeLog func(), err error) {
 	if o.Logger != nil {
 		s.Logger, closeLog = asynclog.Wrap(o.Logger)
 		return closeLog, nil

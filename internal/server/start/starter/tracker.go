@@ -1,4 +1,4 @@
-package supervisor
+package starter
 
 import (
 	"cmp"
@@ -10,7 +10,6 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/instance"
-	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
 // tracker is the Notifier that follows a member through its restarts.
@@ -31,7 +30,7 @@ type tracker struct {
 
 func newTracker(o Options) *tracker {
 	t := &tracker{
-		Notifier: cmp.Or[Notifier](o.Notifier, Discard{}), settings: o.Server,
+		Notifier: cmp.Or[Notifier](o.Notifier, noNotifier{}), settings: o.Server,
 		started: make(chan struct{}), ready: make(chan struct{}), nextStart: make(chan struct{}),
 	}
 	t.setStarted = sync.OnceFunc(func() { close(t.started) })
@@ -48,7 +47,7 @@ func (t *tracker) Waiting(reason error) {
 
 func (t *tracker) Follow(m Monitored) {
 	t.Notifier.Follow(m)
-	running := m.(*starter.Member).Server
+	running := m.(*Member).Server
 	status := running.Status()
 	t.mu.Lock()
 	defer t.mu.Unlock()

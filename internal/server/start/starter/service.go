@@ -1,4 +1,4 @@
-package supervisor
+package starter
 
 import (
 	"cmp"
@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"sync"
 
 	"github.com/balsa-raft/balsa"
@@ -31,10 +30,9 @@ type Options struct {
 	BoundShutdown func(closed <-chan struct{})
 }
 
-// Service is a supervised member that runs in the background. embed.Server and server.Server document its methods.
+// Service is a supervised member that runs in the background. embed.Server documents its methods.
 type Service struct {
 	member     *tracker
-	addrs      []net.Addr // of the client ports, with BindsAtOnce
 	stop       context.CancelFunc
 	beforeStop func()        // runs once, in Close
 	failed     chan error    // see Err
@@ -91,16 +89,14 @@ func (s *Service) supervise(ctx context.Context, o Options) error {
 		if err := ports.Bind(); err != nil {
 			return err
 		}
-		s.addrs = ports.ClientAddrs()
 	}
 	defer s.member.watching.Wait()
-	return newSupervisor(c, ports, s.member).Run(ctx)
+	return (&supervisor{Server: c, ports: ports, notifier: s.member}).run(ctx)
 }
 
 func (s *Service) Ready() <-chan struct{} { return s.member.ready }
 func (s *Service) Err() <-chan error      { return s.failed }
 func (s *Service) Done() <-chan struct{}  { return s.done }
-func (s *Service) Addrs() []net.Addr      { return slices.Clone(s.addrs) }
 func (s *Service) ClientURLs() []string   { return s.member.clientURLs() }
 func (s *Service) Status() balsa.Status   { return s.member.status() }
 

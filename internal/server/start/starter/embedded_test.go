@@ -1,4 +1,4 @@
-package embedded
+package starter
 
 import (
 	"log/slog"
@@ -19,7 +19,7 @@ func TestWorkingDirectoryMayChange(t *testing.T) {
 	}
 	const token = "jwt,sign-method=HS256,priv-key="
 	settings := map[string]string{"audit-log": "audit", "backup-url": "./archive", "auth-token": token + "key"}
-	s, _, err := Options{Flags: settings}.load()
+	s, _, err := Embedded{Flags: settings}.load()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestTemporaryRetriesATakenPeerPort(t *testing.T) {
 		}
 		return err
 	}
-	service, err := StartTemporary(t.Context(), Options{
+	service, err := StartTemporary(t.Context(), Embedded{
 		Flags: map[string]string{"listen-client-urls": ""}, Logger: slog.New(slog.DiscardHandler),
 		Complete: takeFirstPort,
 	})

@@ -1,4 +1,4 @@
-package supervisor
+package starter
 
 import (
 	"context"
@@ -19,16 +19,16 @@ const settleTime = 2 * time.Second
 
 // hasLostDirectory reports whether a new process would bootstrap a cluster in place of the member that has stopped.
 // Only this process knows that there was data, so it must not exit: a service manager would start that new process.
-func (s *Supervisor) hasLostDirectory(cause error) bool {
-	if cause == nil || !s.mayBootstrap || condition.Of(cause) == condition.Removed {
+func (s *supervisor) hasLostDirectory(cause error) bool {
+	if cause == nil || s.Joins() || condition.Of(cause) == condition.Removed {
 		return false
 	}
 	return !s.hasMember()
 }
 
 // hasMember is also true for a directory that cannot be inspected: a start reports that.
-func (s *Supervisor) hasMember() bool {
-	state, err := migration.Inspect(s.Settings.Dir, "")
+func (s *supervisor) hasMember() bool {
+	state, err := migration.Inspect(s.Dir, "")
 	isIncomplete := state.Kind == datadir.Empty || state.Kind == datadir.Restoring ||
 		state.Kind == datadir.Unidentified && state.LacksIdentity()
 	return err != nil || !isIncomplete
@@ -36,17 +36,17 @@ func (s *Supervisor) hasMember() bool {
 
 // awaitDirectory returns when the data directory has a member again. It creates nothing there, or "mv restored DIR"
 // would put the restore into a subdirectory.
-func (s *Supervisor) awaitDirectory(ctx context.Context, waiter *waiting.Waiter) error {
+func (s *supervisor) awaitDirectory(ctx context.Context, waiter *waiting.Waiter) error {
 	cause := fmt.Errorf("the data directory %s was moved, deleted or unmounted while the member was running",
-		s.Settings.Dir)
+		s.Dir)
 	for ctx.Err() == nil {
 		if waiter.WaitFor(condition.Lost, cause) {
 			s.Logger.Warn("waiting for the data directory to return", "cause", cause.Error(), "advice",
 				"put it back, or restore a snapshot there; to start without its data, restart this server")
 		}
-		before := sizeOf(s.Settings.Dir)
+		before := sizeOf(s.Dir)
 		wakeup.Sleep(ctx, settleTime)
-		if s.hasMember() && sizeOf(s.Settings.Dir) == before {
+		if s.hasMember() && sizeOf(s.Dir) == before {
 			break
 		}
 	}

@@ -1,44 +1,36 @@
-// Package supervisor runs one member for package embedded, "balsa server" and "balsa dev". It restarts the member
-// after each failure that a restart can fix, and serves its ports in the meantime.
-package supervisor
+package starter
 
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// Supervisor restarts one member. Call Run only once.
-type Supervisor struct {
-	Settings *settings.Settings
-	Logger   *slog.Logger
-	Ports    *waiting.Ports // those that Start lends to the member; they stay the caller's
-	Notifier Notifier
-	Start    func(context.Context) (*starter.Member, error)
-
-	rejoinsIfFenced  bool // see startup.Settings
-	mayBootstrap     bool // on an empty directory
-	refillsDirectory bool // a start gets a lost directory's data from the peers or from the archive
-	// discard deletes the data of a replica whose disk is full, or returns why not. It is nil for other members.
-	discard func(context.Context) error
+// supervisor restarts one member after each failure that a restart can fix, and serves its ports in the meantime.
+type supervisor struct {
+	*loader.Server
+	ports    *waiting.Ports
+	notifier *tracker
+	earlier  earlierStarts
 
 	pause       time.Duration // the last backoff delay
 	restartedAt time.Time
 	discardedAt time.Time
 }
 
-// Run runs the member until ctx is done, or until it needs an operator.
-func (s *Supervisor) Run(ctx context.Context) error {
+// run runs the member until ctx is done, or until it needs an operator.
+func (s *supervisor) run(ctx context.Context) error {
+	for _, w := range s.DataDirWarnings() {
+		s.Logger.Warn(w)
+	}
 	for {
 		restarts, err := s.runOnce(ctx)
 		// The fence is written while the member stops. Without it, the member would serve the old cluster again.
@@ -50,24 +42,24 @@ func (s *Supervisor) Run(ctx context.Context) error {
 		if s.await(ctx, err) != nil {
 			return nil
 		}
-		s.Notifier.Reopening()
+		s.notifier.Reopening()
 	}
 }
 
-func (s *Supervisor) runOnce(ctx context.Context) (restarts bool, _ error) {
-	m, err := s.Start(ctx)
+func (s *supervisor) runOnce(ctx context.Context) (restarts bool, _ error) {
+	m, err := newStarter(ctx, s.Server, s.ports, s.notifier, &s.earlier).run(ctx)
 	if err != nil {
 		restarts = ctx.Err() == nil && resources.IsDiskFull(err)
-		s.Notifier.Stopping(err, restarts)
+		s.notifier.Stopping(err, restarts)
 		if ctx.Err() != nil {
 			err = nil // stopped before it was open
 		}
 		return restarts, err
 	}
-	s.Notifier.Follow(m)
+	s.notifier.Follow(m)
 	err = m.Wait(ctx)
 	restarts = s.mayRestart(err) || s.hasLostDirectory(err)
-	s.Notifier.Stopping(err, restarts)
+	s.notifier.Stopping(err, restarts)
 	s.takeOverPorts(err, restarts)
 	if err != nil {
 		return restarts, errors.Join(err, m.Close())
@@ -79,16 +71,16 @@ func (s *Supervisor) runOnce(ctx context.Context) (restarts bool, _ error) {
 
 // takeOverPorts precedes the member's Close, which may be slow on a failing disk. Meanwhile new clients must fail over,
 // and not wait in the backlog.
-func (s *Supervisor) takeOverPorts(cause error, restarts bool) {
+func (s *supervisor) takeOverPorts(cause error, restarts bool) {
 	if !restarts {
-		s.Ports.CloseOnReturn()
+		s.ports.CloseOnReturn()
 		return
 	}
 	reason := condition.Waiting(condition.Restarting, errors.New(restartsToRepair))
 	if resources.IsDiskFull(cause) {
 		reason = condition.Waiting(condition.DiskFull, errors.New(waitsForSpace))
 	}
-	s.Ports.ServeProbes(func() error { return reason })
+	s.ports.ServeProbes(func() error { return reason })
 }
 
 // These are the reasons that a member reports between two runs.
@@ -99,25 +91,30 @@ const (
 
 // mayRestart reports whether a start can deal with the error that has stopped the member. A start repairs corruption
 // and replaces an unusable directory, and reports what it cannot fix.
-func (s *Supervisor) mayRestart(err error) bool {
+func (s *supervisor) mayRestart(err error) bool {
 	switch kind := condition.Of(err); {
 	case kind == condition.Reverted || kind == condition.Superseded:
 		// If the mark could not be written, the member would run, and vote.
-		return len(s.inspect().Reverts) > 0 && (kind == condition.Reverted || s.Settings.AutoReplace)
+		return len(s.inspect().Reverts) > 0 && (kind == condition.Reverted || s.AutoReplace)
 	case kind == condition.Fenced:
-		return s.rejoinsIfFenced
+		return s.rejoinsIfFenced()
 	case kind == condition.BootstrappedTwice:
-		return s.Settings.AutoReplace
+		return s.AutoReplace
 	case resources.IsDiskFull(err), kind == condition.Corrupt, kind == condition.Unusable:
 		return true
 	default:
-		return kind.Replaceable() && s.Settings.AutoReplace
+		return kind.Replaceable() && s.AutoReplace
 	}
 }
 
+// rejoinsIfFenced is startup.Settings.RejoinsIfFenced.
+func (s *supervisor) rejoinsIfFenced() bool {
+	return len(s.JoinEndpoints) > 0 && s.Replica && s.AutoReplace
+}
+
 // inspect returns what is readable of the data directory's state.
-func (s *Supervisor) inspect() datadir.State {
-	dir, err := datadir.Find(vfs.OS(), s.Settings.Dir)
+func (s *supervisor) inspect() datadir.State {
+	dir, err := datadir.Find(vfs.OS(), s.Dir)
 	if err != nil {
 		return datadir.State{}
 	}
@@ -126,8 +123,8 @@ func (s *Supervisor) inspect() datadir.State {
 }
 
 // await returns when the member can restart. After a full disk, only startup recovery can determine what was written.
-func (s *Supervisor) await(ctx context.Context, cause error) error {
-	waiter := s.Ports.NewWaiter(ctx)
+func (s *supervisor) await(ctx context.Context, cause error) error {
+	waiter := s.ports.NewWaiter(ctx)
 	defer waiter.ClosePeers()
 	_ = waiter.ServePeers(waiter.Reject) // the start reports a port that is in use
 	if resources.IsDiskFull(cause) {
@@ -135,7 +132,8 @@ func (s *Supervisor) await(ctx context.Context, cause error) error {
 		waiter.Wait(condition.DiskFull, waitsForSpace)
 		return s.awaitSpace(ctx, cause)
 	}
-	if !s.refillsDirectory && s.hasLostDirectory(cause) {
+	refillsDirectory := s.AutoReplace || s.Backup.AutoRestore // from the peers or from the archive
+	if !refillsDirectory && s.hasLostDirectory(cause) {
 		return s.awaitDirectory(ctx, waiter)
 	}
 	pause := s.backoff(20*time.Millisecond, 5*time.Second)
@@ -148,7 +146,7 @@ func (s *Supervisor) await(ctx context.Context, cause error) error {
 // backoffReset is how long a member must run for the backoff to be reset.
 const backoffReset = 2 * time.Minute
 
-func (s *Supervisor) backoff(minPause, maxPause time.Duration) time.Duration {
+func (s *supervisor) backoff(minPause, maxPause time.Duration) time.Duration {
 	if time.Since(s.restartedAt) > backoffReset {
 		s.pause = 0
 	}

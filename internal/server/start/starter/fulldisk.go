@@ -1,4 +1,4 @@
-package supervisor
+package starter
 
 import (
 	"context"
@@ -16,23 +16,32 @@ const (
 )
 
 // awaitSpace returns when the disk has space, or a replica has discarded its data to copy it again.
-func (s *Supervisor) awaitSpace(ctx context.Context, cause error) error {
+func (s *supervisor) awaitSpace(ctx context.Context, cause error) error {
 	waiting, stop := context.WithCancel(ctx)
 	var discarding sync.WaitGroup
-	if s.discard != nil {
+	if s.rejoinsIfFenced() { // a replica that can copy its data again
 		discarding.Go(func() {
 			defer stop()
 			s.awaitDiscard(waiting)
 		})
 	}
 	// There may be free bytes, but no inodes or no quota for this user. It fails only if its context ends.
-	_ = s.Ports.AwaitSpace(waiting, cause, s.backoff(time.Second, time.Minute))
+	_ = s.ports.AwaitSpace(waiting, cause, s.backoff(time.Second, time.Minute))
 	stop()
 	discarding.Wait()
 	return ctx.Err()
 }
 
-func (s *Supervisor) awaitDiscard(ctx context.Context) {
+// discard deletes the data of a replica whose disk is full, or returns why not.
+func (s *supervisor) discard(ctx context.Context) error {
+	dir, err := s.InspectDataDir()
+	if err != nil {
+		return err
+	}
+	return discardOutgrown(ctx, &s.Settings, s.Deps, dir)
+}
+
+func (s *supervisor) awaitDiscard(ctx context.Context) {
 	var logged string
 	for wakeup.Sleep(ctx, max(discardInterval, time.Until(s.discardedAt.Add(recopyInterval)))) {
 		err := s.discard(ctx)

@@ -1,4 +1,4 @@
-package embedded
+package starter
 
 import (
 	"context"
@@ -12,15 +12,14 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/server/start/supervisor"
 )
 
 // portAttempts bounds the starts that fail because another socket has taken the chosen peer port.
 const portAttempts = 10
 
-// StartTemporary is Start for tests. The member runs without fsync in a new temporary directory, which is deleted once
-// it has stopped. Unless the flags have peer URLs, it listens for peers on a free port.
-func StartTemporary(ctx context.Context, o Options) (*supervisor.Service, error) {
+// StartTemporary is StartEmbedded for tests. The member runs without fsync in a new temporary directory, which is
+// deleted once it has stopped. Unless the flags have peer URLs, it listens for peers on a free port.
+func StartTemporary(ctx context.Context, o Embedded) (*Service, error) {
 	_, listens := o.Flags["listen-peer-urls"]
 	_, advertises := o.Flags["initial-advertise-peer-urls"]
 	if listens || advertises {
@@ -39,7 +38,7 @@ func StartTemporary(ctx context.Context, o Options) (*supervisor.Service, error)
 	}
 }
 
-func startInTempDir(ctx context.Context, o Options, moreFlags map[string]string) (*supervisor.Service, error) {
+func startInTempDir(ctx context.Context, o Embedded, moreFlags map[string]string) (*Service, error) {
 	dir, err := os.MkdirTemp("", "balsa-test-")
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a data directory: %w; set TMPDIR to a writable directory", err)
@@ -48,7 +47,7 @@ func startInTempDir(ctx context.Context, o Options, moreFlags map[string]string)
 	maps.Copy(flags, moreFlags)
 	maps.Copy(flags, o.Flags)
 	o.Flags, o.tempDir = flags, dir
-	service, err := Start(ctx, o)
+	service, err := StartEmbedded(ctx, o)
 	if err != nil {
 		return nil, errors.Join(err, osfile.RemoveAll(dir))
 	}

@@ -1,4 +1,4 @@
-package supervisor
+package starter
 
 import "github.com/balsa-raft/balsa/internal/node"
 
@@ -21,10 +21,10 @@ type Monitored interface {
 	Status() node.Status
 }
 
-// Discard is a Notifier that reports nothing.
-type Discard struct{}
+// noNotifier is a Notifier that reports nothing.
+type noNotifier struct{}
 
-func (Discard) Waiting(error)        {}
-func (Discard) Follow(Monitored)     {}
-func (Discard) Stopping(error, bool) {}
-func (Discard) Reopening()           {}
+func (noNotifier) Waiting(error)        {}
+func (noNotifier) Follow(Monitored)     {}
+func (noNotifier) Stopping(error, bool) {}
+func (noNotifier) Reopening()           {}

@@ -1,16 +1,17 @@
 package startup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
+	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 
 var errUnusable = condition.Sentinel(condition.Unusable, "unusable")
@@ -78,20 +79,69 @@ func (s *script) next(step Step) expected {
 	return e
 }
 
+// drive is the loop of a server, with act in place of its actions, and check in place of its check of the peers.
+func drive(
+	ctx context.Context, fsys vfs.FS, dir string, settings Settings, check func() error, act func(Step) expected,
+) (err error) {
+	a, isOpen := NewAttempt(fsys, settings), false
+	inspect := func() error {
+		state, err := datadir.Inspect(fsys, dir)
+		a.Inspected(state)
+		return err
+	}
+	advance := func() error {
+		if err := a.Lock(dir); a.MayAwaitLock(err) {
+			defer a.Waited(ctx)
+			return act(Step{Decision: Decision{Action: Wait, Condition: condition.Restarting}}).err
+		} else if err := cmp.Or(err, inspect()); err != nil {
+			return err
+		}
+		if a.ShouldCheckPeers() && check != nil {
+			if err := check(); err != nil {
+				return err
+			}
+		}
+		step := a.Decide()
+		if step.LacksLock() {
+			return nil
+		} else if step.Action == Exit {
+			return a.ExitError(step)
+		}
+		switch e := act(step); {
+		case step.Action == Ask:
+			a.Responded(Response{Peers: e.peers})
+		case step.Action == Wait:
+			a.Waited(ctx)
+		case step.Action == Force:
+			a.Settings.Force = false
+		case step.Action == Restore:
+			defer a.Restored(e.survivor)
+			return inspect()
+		case step.Action == Replace && e.err != nil:
+			return e.err
+		case step.Action == Replace:
+			defer a.Replaced()
+			return inspect()
+		default:
+			isOpen = e.err == nil
+			return a.FailedToOpen(step, e.err)
+		}
+		return nil
+	}
+	for ; err == nil && !isOpen; a.Unlock() {
+		err = a.RetryOrFail(ctx, advance())
+	}
+	return err
+}
+
 func (s *script) run(settings Settings, want error, steps ...expected) {
 	s.Helper()
 	s.steps = steps
-	act := func(_ context.Context, step Step) error { return s.next(step).err }
-	err := Execute(s.Context(), vfs.OS(), s.dir, settings, Actions{
-		AskPeers: func(_ context.Context, step Step) (Response, error) {
-			if step.State.Kind == datadir.Usable && step.Settings.Mode != ModeJoin { // it has no rival
-				return Response{Peers: Silent}, nil
-			}
-			return Response{Peers: s.next(step).peers}, nil
-		},
-		Wait:    func(ctx context.Context, step Step, _ error) error { return act(ctx, step) },
-		Restore: func(_ context.Context, step Step) (*Survivor, error) { return s.next(step).survivor, nil },
-		Force:   act, Replace: act, Open: act,
+	err := drive(s.Context(), vfs.OS(), s.dir, settings, nil, func(step Step) expected {
+		if step.Action == Ask && step.State.Kind == datadir.Usable && step.Settings.Mode != ModeJoin {
+			return expected{peers: Silent} // it has no rival
+		}
+		return s.next(step)
 	})
 	if !errors.Is(err, want) || len(s.steps) > 0 || s.isLocked() {
 		s.Errorf("got %v, want %v; steps left: %+v; locked: %v", err, want, s.steps, s.isLocked())
@@ -177,15 +227,16 @@ func TestWaitsForAnOperatorsCommand(t *testing.T) {
 func TestMemberKeepsTheLock(t *testing.T) {
 	s := newScript(t)
 	var release func() error
-	open := func(_ context.Context, step Step) error {
-		lock, err := datadir.Lock(step.Locked, s.dir)
-		s.must(err)
-		release = lock.Close
-		return nil
+	open := func(step Step) expected {
+		if step.Action == Bootstrap {
+			lock, err := datadir.Lock(step.Locked, s.dir)
+			s.must(err)
+			release = lock.Close
+		}
+		return expected{peers: None}
 	}
-	s.must(Execute(t.Context(), vfs.OS(), s.dir, replacing, Actions{Open: open}))
-	ask := func(_ context.Context, step Step) (Response, error) { return Response{}, s.next(step).err }
-	if err := Execute(t.Context(), vfs.OS(), s.dir, replacing, Actions{AskPeers: ask}); !errors.Is(err, vfs.ErrLocked) {
+	s.must(drive(t.Context(), vfs.OS(), s.dir, replacing, nil, open))
+	if err := drive(t.Context(), vfs.OS(), s.dir, replacing, nil, s.next); !errors.Is(err, vfs.ErrLocked) {
 		t.Errorf("second start: %v", err)
 	}
 	s.must(release())
@@ -194,46 +245,23 @@ func TestMemberKeepsTheLock(t *testing.T) {
 	}
 }
 
-func TestEtcdFilesAreRejectedWithoutMigrate(t *testing.T) {
-	for _, paths := range []string{
-		"member/snap/db", "member/wal/0000000000000000-0000000000000000.wal",
-		"member.pre-balsa/snap/db migration/committed/identity",
-	} {
-		s := newScript(t)
-		for name := range strings.FieldsSeq(paths) {
-			name = filepath.Join(s.dir, name)
-			s.must(errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, nil, 0o600)))
-		}
-		open := func(context.Context, Step) error { return nil }
-		err := Execute(t.Context(), vfs.OS(), s.dir, replacing, Actions{Open: open})
-		if condition.Of(err) != condition.Invalid || datadir.HasLockFile(vfs.OS(), s.dir) {
-			t.Errorf("%s: %v; lock file: %v", paths, err, datadir.HasLockFile(vfs.OS(), s.dir))
-		}
+// TestFilesAppearBesideTheLock: another process fills a flat directory after this one has decided to lock member/.
+func TestFilesAppearBesideTheLock(t *testing.T) {
+	disk := memfs.New()
+	a, s := NewAttempt(disk, Settings{Mode: ModeNew}), newScript(t)
+	decide := func(lock string, state datadir.State) Step {
+		defer a.Unlock()
+		s.must(a.Lock(lock))
+		a.Inspected(state)
+		a.Responded(Response{Peers: None})
+		return a.Decide()
 	}
-}
-
-// etcdOwns is a file system on which the directories of etcd whose paths contain part are another user's.
-type etcdOwns struct {
-	vfs.FS
-	part string
-}
-
-func (f etcdOwns) List(dir string) ([]string, error) {
-	if strings.Contains(dir, f.part) {
-		return nil, os.ErrPermission
+	flat := datadir.State{Dir: "data", Kind: datadir.Usable}
+	decide("data/member", datadir.State{Dir: "data/member", Kind: datadir.Empty})
+	if step := decide("data/member", flat); !step.LacksLock() {
+		t.Errorf("%s with the lock of %s", step.Action, step.Locked.Dir)
 	}
-	return f.FS.List(dir)
-}
-
-func TestUnreadableEtcdFilesAreRejected(t *testing.T) {
-	for _, part := range []string{"/member", "/member/snap", "/member/wal"} {
-		s := newScript(t)
-		s.must(os.MkdirAll(filepath.Join(s.dir, "member"), 0o700))
-		open := func(context.Context, Step) error { return nil }
-		err := Execute(t.Context(), etcdOwns{vfs.OS(), part}, s.dir, replacing, Actions{Open: open})
-		// The files may be Balsa's.
-		if condition.Of(err) != condition.Invalid || !strings.Contains(err.Error(), "may have a member's data") {
-			t.Errorf("%s: %v", part, err)
-		}
+	if step := decide("data", flat); step.Action != Run || step.LacksLock() {
+		t.Errorf("got %+v", step)
 	}
 }

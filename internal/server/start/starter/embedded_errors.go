@@ -1,4 +1,4 @@
-package embedded
+package starter
 
 import (
 	"fmt"
@@ -18,8 +18,8 @@ var sentinels = map[condition.Kind]error{
 	condition.Corrupt: balsa.ErrCorrupt,
 }
 
-// explain gives an application the advice that the binary prints, and a sentinel in place of its exit code.
-func explain(err error) error {
+// explainToApplication adds the advice that the binary prints, and a sentinel in place of its exit code.
+func explainToApplication(err error) error {
 	switch kind := condition.Of(err); {
 	case err == nil:
 		return nil
