@@ -83,8 +83,9 @@ func TestCorruptEntries(t *testing.T) {
 				corruptEntry(t, filepath.Join(dir, datadir.MirrorDir, e.Name))
 				corruptEntry(t, filepath.Join(dir, e.Name+".copy"))
 			}
-			// These settings have the initial members, and no backup policy. A sole member has no peer to repair from.
-			mustFail := e.IfCorrupt == datadir.Fatal || e.Name == datadir.BackupPolicyFile.Name
+			isNeeded := e.IfCorrupt == datadir.FatalIfNeeded && e.Name != datadir.AppliedPlanName
+			mustFail := e.IfCorrupt == datadir.Fatal || isNeeded
+			// A sole member has no peer from which to repair its data.
 			mayFail := mustFail || e.IfCorrupt == datadir.Repaired && e.Replaced == datadir.Discardable
 			if err := startError(t, c); err == nil && mustFail || err != nil && !mayFail {
 				t.Errorf("the start returns %v", err)
