@@ -185,18 +185,22 @@ func (c *cluster) replaceArgs(m *member) remedy.Args {
 // isAddressTaken reports whether another member runs at the peer URL of m.
 func (c *cluster) isAddressTaken(m *member) bool { return c.condition(m) == condition.OtherMember }
 
-// joinStep prints no server command, which would lack the member's settings for TLS and backups.
-func (c *cluster) joinStep(m *member) remedy.Remedy {
-	var urls []string
+// joinURLs returns the client URLs for the --join of a member.
+func (c *cluster) joinURLs(m *member) (urls []string) {
 	for _, o := range c.filter(func(o *member) bool { return o != m && !o.Learner && c.follows(o) }) {
 		urls = append(urls, o.ClientURLs...)
 	}
+	return urls
+}
+
+// joinStep prints no server command, which would lack the member's settings for TLS and backups.
+func (c *cluster) joinStep(m *member) remedy.Remedy {
 	end := "." + keepReplica(m.Replica)
 	if (c.newest.Auth || c.newest.Partial) && !c.newest.AdmitsByCertificate(m.PeerURLs) {
 		end += " " + condition.JoinLogin + "."
 	}
 	return remedy.Join(remedy.Text("Start it with its usual configuration, and with "),
-		condition.JoinFlags(strings.Join(urls, ",")), remedy.Text(end))
+		condition.JoinFlags(strings.Join(c.joinURLs(m), ",")), remedy.Text(end))
 }
 
 // AdmitsByCertificate reports whether a server with these peer URLs is known to join r's cluster without a login.

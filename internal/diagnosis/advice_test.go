@@ -127,7 +127,7 @@ func TestAdviceWithoutReports(t *testing.T) {
 		switch kind {
 		case condition.Restarting, condition.OtherDirectory, condition.SecondCluster: // it waits for no other member
 			continue
-		case condition.NoLogin: // it has found a quorum
+		case condition.NoLogin, condition.NoClientCert, condition.NoPeer: // its settings are the cause
 			continue
 		case condition.Restoring, condition.Archived: // it has no data to recover
 			command = `"balsa backup restore"`

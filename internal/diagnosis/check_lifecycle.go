@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
@@ -20,6 +21,8 @@ var problems = map[condition.Kind]string{
 	condition.Replacing:      "has no usable data directory, and waits for a quorum to replace it",
 	condition.Lost:           "has lost its data directory, and waits for it to return; a restart would start empty",
 	condition.NoLogin:        "has no usable data directory, and cannot log in to replace it",
+	condition.NoClientCert:   "has no usable data directory, and lacks a client certificate that the others accept",
+	condition.NoPeer:         "has no usable data directory, and its settings name no member that can admit a new one",
 	condition.Unlisted:       "has no usable data directory, and the members that it reaches do not list it",
 	condition.Reverted:       "has an older copy of its data directory, and waits to compare it with the others",
 	condition.Recovering:     "has left its cluster for a takeover, and waits for the new cluster to start",
@@ -47,7 +50,7 @@ func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
 	if c.leader == nil && !m.Replica || kind == condition.NoWALSource {
 		f.Severity = Critical
 	}
-	f.advice = remedy.Join(kind.Hint(condition.Member{}), remedy.Text("."))
+	f.advice = remedy.Join(c.hintFor(kind, m), remedy.Text("."))
 	if kind.MayNeedReplacement() {
 		giveUp := remedy.Do(remedy.GiveUpDirectory, "To continue without this directory")
 		f.advise(remedy.Text("\n"), c.adviseReplacement(m, giveUp))
@@ -72,6 +75,18 @@ func (c *cluster) findingOf(kind condition.Kind, members ...*member) Finding {
 		}
 	}
 	return f
+}
+
+// hintFor adds to the hint of a condition what only the other members show.
+func (c *cluster) hintFor(kind condition.Kind, m *member) remedy.Remedy {
+	hint := kind.Hint(condition.Member{})
+	switch hasOneQuorum := c.leader != nil && len(c.histories) == 1; {
+	case kind == condition.NoPeer:
+		return kind.Hint(condition.Member{Endpoints: strings.Join(c.joinURLs(m), ",")})
+	case hasOneQuorum && (kind == condition.Joining || kind == condition.Replacing):
+		return slices.DeleteFunc(hint, func(s remedy.Step) bool { return s.Action == remedy.PlanRecovery })
+	}
+	return hint
 }
 
 func checkDirectories(c *cluster) (found []Finding) {

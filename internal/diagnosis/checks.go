@@ -138,6 +138,7 @@ var Checks = []Check{
 	{"membership-change", "a-membership-change-is-pending", checkMembership},
 	{"mixed-versions", "mixed-versions", checkVersions},
 	{"settings", "a-setting-is-ambiguous-or-invalid", checkOwnSettings},
+	{"auto-replace", "automatic-replacement-would-not-work", checkAutoReplace},
 	{"mixed-settings", "mixed-settings", checkSettings},
 	{"endpoint", "an-endpoint-is-unreachable", checkEndpoints},
 	{"insecure", "open-ports-without-tls-or-authentication", checkSecurity},

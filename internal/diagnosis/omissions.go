@@ -53,6 +53,7 @@ func (c *cluster) serverOmissions() (all []Omission) {
 		func(m *member) bool { return isPartial(m) && m.seen.Report.Version == "" })
 	all = append(all, c.oldReportOmissions()...)
 	all = append(all, c.restartOmissions()...)
+	all = append(all, c.autoReplaceOmissions()...)
 	all = append(all, c.tokenKeyOmissions()...)
 	all = append(all, c.clientURLOmissions()...)
 	return all

@@ -113,6 +113,8 @@ type Report struct {
 	Listeners    []Listener    `json:"listeners,omitzero"`
 	Certificates []Certificate `json:"certificates,omitzero"`
 	Restart      *Restart      `json:"restart,omitzero"`
+	// AutoReplace is nil without --auto-replace, and for a sole member.
+	AutoReplace *AutoReplace `json:"autoReplace,omitzero"`
 	// Settings are those that should be equal on all members, by flag name.
 	Settings map[string]string `json:"settings,omitzero"`
 	// TokenKeys must stay out of the JSON, which reaches clients and bundles.

@@ -63,3 +63,9 @@ func replace(ctx context.Context, config Config, locking vfs.FS, others datadir.
 	}
 	return err
 }
+
+// TryReplace is a dry run of ReplaceLocked: see process.TryReplacement. config needs Join and PeerKeys.
+func TryReplace(ctx context.Context, config Config) error {
+	id := host.Identity{ClusterID: config.Cluster(), Member: config.ID}
+	return process.TryReplacement(ctx, config.withDefaults().process(), id)
+}

@@ -54,10 +54,9 @@ func (m Member) hintWhileWaiting(k Kind) remedy.Remedy {
 	case Replacing, Unlisted:
 		return remedy.Join(m.do(remedy.MountVolume, "If its volume is not mounted, stop it and mount that. "),
 			startOthers())
-	case NoLogin:
+	case NoLogin, NoClientCert, NoPeer:
 		return remedy.Join(m.do(remedy.MountVolume, "If its volume is not mounted, stop it and mount that. "),
-			m.do(remedy.FixSettings, "Otherwise restart it with root's login in BALSA_USER and BALSA_PASSWORD, and "+
-				"with the client URLs of the other members in --join"))
+			k.SupplyMissing(m))
 	case Recovering:
 		return remedy.Join(
 			m.do(remedy.StartMembers, "If the old cluster is lost, start the survivor that the plan has chosen. "),
@@ -72,6 +71,27 @@ func (m Member) hintWhileWaiting(k Kind) remedy.Remedy {
 			m.do(remedy.MountAllVolumes, "or mount their volumes if those still have data. "),
 			m.do(remedy.FixNetwork, "Check that this host reaches them. "),
 			m.do(remedy.RestoreBackup, `If one cannot come back, and only the archive has your data, run "{command}"`))
+	}
+	return nil
+}
+
+// SupplyMissing returns the step for a server whose replacement would end in this condition, because of its settings.
+func (k Kind) SupplyMissing(m Member) remedy.Remedy {
+	switch k {
+	case NoLogin:
+		return m.do(remedy.FixSettings, "Restart it with the login of a user with the root role in BALSA_USER and "+
+			"BALSA_PASSWORD (in package embed, Config.JoinUser and JoinPassword)")
+	case NoClientCert:
+		return m.do(remedy.FixCertificates, "Restart it with a client certificate that the other members accept in "+
+			"--client-cert-file and --client-key-file, and with their CA in --trusted-ca-file")
+	case NoPeer:
+		return remedy.Do(remedy.UseJoin, "Restart it with --join %s in place of --initial-cluster (with "+
+			"--backup-auto-restore, set both)", shell.Quote(m.endpoints()))
+	case Unlisted:
+		return m.do(remedy.FixSettings, `Restart it with the peer URL that "balsa members" shows in `+
+			`--initial-advertise-peer-urls, or correct that URL with "balsa members update"`)
+	case Invalid:
+		return m.do(remedy.FixSettings, "Correct its cluster settings, and restart it")
 	}
 	return nil
 }

@@ -20,10 +20,14 @@ const (
 	Replacing   Kind = "replacing"   // it waits for a quorum to replace its data directory
 	Recovering  Kind = "recovering"  // it waits for the chosen survivor of a takeover to start
 	Restarting  Kind = "restarting"
-	Restoring   Kind = "restoring"     // it restores the backup archive, or waits for the others to do so
-	Unlisted    Kind = "unlisted"      // as Replacing, but the members that respond do not list it: see Refine
-	NoLogin     Kind = "login-missing" // as Replacing, but the cluster does not admit its new directory
-	Namesake    Kind = "namesake"      // as Joining, but it waits for a member that has another's name, and is down
+	Restoring   Kind = "restoring" // it restores the backup archive, or waits for the others to do so
+	Unlisted    Kind = "unlisted"  // as Replacing, but the members that respond do not list it: see Refine
+	Namesake    Kind = "namesake"  // as Joining, but it waits for a member that has another's name, and is down
+
+	// These are as Replacing, but its settings lack something without which the cluster admits no new directory.
+	NoLogin      Kind = "login-missing"
+	NoClientCert Kind = "client-certificate-missing"
+	NoPeer       Kind = "peer-missing"
 
 	NoWALSource Kind = "wal-source-missing" // as NoWAL, but the members that respond are from another bootstrap
 
@@ -31,14 +35,16 @@ const (
 	Archived      Kind = "archived"      // as Bootstrapping, but its backup archive has data, or cannot be read
 )
 
-// The cause of a wait wraps one of these to report Unlisted, NoLogin, NoWALSource, Namesake or Archived. The member's
-// probes still say Replacing, NoWAL, Joining or Bootstrapping, which scripts match.
+// The cause of a wait wraps one of these to report a more specific kind. The member's probes still say Replacing,
+// NoWAL, Joining or Bootstrapping, which scripts match.
 var (
-	ErrUnlisted    = errors.New("not listed by its peers")
-	ErrNoLogin     = errors.New("only root can admit a new data directory")
-	ErrNoWALSource = errors.New("its peers may have bootstrapped a second cluster")
-	ErrNamesake    = errors.New("its name is in use")
-	ErrArchived    = errors.New("its cluster may have run before")
+	ErrUnlisted     = errors.New("not listed by its peers")
+	ErrNoLogin      = errors.New("only root can admit a new data directory")
+	ErrNoClientCert = errors.New("the members do not accept its client certificate, or it does not accept theirs")
+	ErrNoPeer       = errors.New("its settings lead to no other member")
+	ErrNoWALSource  = errors.New("its peers may have bootstrapped a second cluster")
+	ErrNamesake     = errors.New("its name is in use")
+	ErrArchived     = errors.New("its cluster may have run before")
 )
 
 var refinements = []struct {
@@ -48,6 +54,9 @@ var refinements = []struct {
 }{
 	{Replacing, ErrUnlisted, Unlisted},
 	{Replacing, ErrNoLogin, NoLogin},
+	{Replacing, ErrNoClientCert, NoClientCert},
+	{Replacing, ErrNoPeer, NoPeer},
+	{Joining, ErrNoClientCert, NoClientCert},
 	{NoWAL, ErrNoWALSource, NoWALSource},
 	{Joining, ErrNamesake, Namesake},
 	{Bootstrapping, ErrArchived, Archived},

@@ -52,6 +52,9 @@ type Settings struct {
 	MayAuthBeOn func() bool
 	// IsDemanded means that a peer has reported that it requires keys. An empty member has no other sign.
 	IsDemanded bool
-	// Authorize, if not nil, asks the cluster to pin a new key for this member. peers has addresses of members.
-	Authorize func(ctx context.Context, member raft.NodeID, key Key, peers []string) error
+	// Authorize may be nil.
+	Authorize Authorizer
 }
+
+// Authorizer asks the cluster to pin a new key for a member. peers has the keys of other members, by their addresses.
+type Authorizer func(ctx context.Context, member raft.NodeID, own *Secret, peers map[string]Key) error

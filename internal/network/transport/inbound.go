@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
@@ -236,7 +237,9 @@ func (t *Transport) readHello(conn net.Conn, accepted *unidentifiedConn) (wire.H
 
 // acceptHello returns nil if the connection goes on. If the hello is rejected, it notifies the dialer.
 func (t *Transport) acceptHello(conn net.Conn, h wire.Hello) error {
-	switch {
+	switch proved, hasKey := conn.(*peerkey.Conn); {
+	case peerquery.IsJoiner(h) && hasKey:
+		return t.serveKeyRequest(proved)
 	case peerquery.IsJoiner(h):
 		return nil
 	case h.Question():

@@ -164,6 +164,7 @@ type Transport struct {
 	rejected       atomic.Uint64
 	queues         acceptQueues                             // for peer streams
 	get            atomic.Pointer[func(path string) []byte] // see HandleGet
+	keyHandler     atomic.Pointer[KeyHandler]
 
 	mu           sync.Mutex
 	closed       bool

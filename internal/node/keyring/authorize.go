@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/balsa-raft/balsa/internal/network/peerkey"
 )
 
 var errNoLogin = errors.New("this server has no way to log in: replace the member with \"balsa members replace\"")
@@ -16,25 +18,25 @@ func (r *Keyring) Authorize(ctx context.Context, peers []string) error {
 		return nil
 	}
 	_, self, _ := r.config.Member.Self()
-	own := r.config.Secret.Key
-	all := r.askAll(ctx, peers, own)
+	all := r.askAll(ctx, peers, r.config.Secret.Key)
 	isMissing := func(w witness) bool { return w.pin.IsRequired && w.pin.Member != self }
 	if !slices.ContainsFunc(all, isMissing) {
 		return nil
 	}
 	err := errNoLogin
 	if r.config.Authorize != nil {
-		err = r.config.Authorize(ctx, self, own, r.confirmedAddresses(ctx, all))
+		err = r.config.Authorize(ctx, self, r.config.Secret, r.confirmedKeys(ctx, all))
 	}
 	if err != nil {
-		return fmt.Errorf("clients must authenticate, so only root can admit a new data directory: %w", err)
+		return fmt.Errorf("the cluster has not admitted a new peer key: %w", err)
 	}
 	return nil
 }
 
-// confirmedAddresses returns those of the witnesses whose keys most of the others pin. Any process can listen at the
+// confirmedKeys returns those of the witnesses that most of the others pin, by address. Any process can listen at the
 // address of a member that is down, and must not get the login.
-func (r *Keyring) confirmedAddresses(ctx context.Context, all []witness) (confirmed []string) {
+func (r *Keyring) confirmedKeys(ctx context.Context, all []witness) map[string]peerkey.Key {
+	confirmed := map[string]peerkey.Key{}
 	for _, w := range all {
 		var others []string
 		for _, o := range all {
@@ -44,7 +46,7 @@ func (r *Keyring) confirmedAddresses(ctx context.Context, all []witness) (confir
 		}
 		//mutant:true login-goes-to-any-responder
 		if majorityOf(r.askAll(ctx, others, w.key)).Member != 0 {
-			confirmed = append(confirmed, w.address)
+			confirmed[w.address] = w.key
 		}
 	}
 	return confirmed

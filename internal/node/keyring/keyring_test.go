@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"testing"
@@ -66,8 +67,8 @@ func newWorld(own raft.ConfigurationAt) *world {
 	w := &world{own: own, isAuthOn: true, isCaughtUp: true, servers: map[string]server{}}
 	w.Keyring = New(Config{Member: w, Dialer: w, Settings: peerkey.Settings{
 		Secret: secrets[1], IsAuthOn: func() bool { return w.isAuthOn }, MayAuthBeOn: func() bool { return false },
-		Authorize: func(_ context.Context, _ raft.NodeID, _ peerkey.Key, peers []string) error {
-			w.authorized = slices.Sorted(slices.Values(peers))
+		Authorize: func(_ context.Context, _ raft.NodeID, _ *peerkey.Secret, peers map[string]peerkey.Key) error {
+			w.authorized = slices.Sorted(maps.Keys(peers))
 			return nil
 		},
 	}})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -317,9 +318,11 @@ func TestAuthorize(t *testing.T) {
 		onMesh(t, name, raft.ConfigurationAt{}, test.peers, func(t *testing.T, m *mesh) {
 			var got string
 			m.config.IsCertified = test.isCertified
-			m.config.Authorize = func(_ context.Context, id raft.NodeID, key peerkey.Key, at []string) error {
-				if got = fmt.Sprint(slices.Sorted(slices.Values(at))); id != 1 || key != keyOf(1) {
-					t.Errorf("it asks for member %d with key %s", id, key)
+			m.config.Authorize = func(
+				_ context.Context, id raft.NodeID, s *peerkey.Secret, at map[string]peerkey.Key,
+			) error {
+				if got = fmt.Sprint(slices.Sorted(maps.Keys(at))); id != 1 || s.Key != keyOf(1) {
+					t.Errorf("it asks for member %d with key %s", id, s.Key)
 				}
 				return errRejected
 			}

@@ -1,19 +1,18 @@
 package instance
 
 import (
-	"context"
+	"crypto/tls"
 
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/raft"
 )
 
 // PeerKeys is what the start has found out about peer keys: see peerkey.Settings. It may be zero.
 type PeerKeys struct {
 	Secret     *peerkey.Secret
 	IsDemanded bool
-	Authorize  func(ctx context.Context, member raft.NodeID, key peerkey.Key, peers []string) error
+	Authorize  peerkey.Authorizer
 }
 
 // WithoutStore returns the settings of a member that does not run.
@@ -32,10 +31,21 @@ func (r *run) peerKeySettings(st raftnode.Store) *peerkey.Settings {
 	changed := make(chan struct{}, 1)
 	st.NotifyAuth(changed)
 	settings := r.peerKeys.WithoutStore()
-	settings.NeedsClientCert = r.ClientTLS != nil && r.requiresClientCert()
+	settings.NeedsClientCert = r.verifyingClientTLS() != nil
 	settings.IsAuthOn = func() bool { return st.Auth().Enabled() }
 	settings.AuthChanged, settings.MayAuthBeOn = changed, r.Preview.ShowsAuth
 	isCertified := (*transport.TLS)(r.PeerTLS).IsStrict()
 	r.IsPeerKeyDue = func() bool { return !isCertified && (settings.NeedsClientCert || settings.IsAuthOn()) }
 	return settings
 }
+
+// verifyingClientTLS returns nil unless clients need a certificate.
+func (r *run) verifyingClientTLS() *tls.Config {
+	if r.ClientTLS == nil || !r.requiresClientCert() {
+		return nil
+	}
+	return r.ClientTLS
+}
+
+// NeedsPeerKey reports whether clients must authenticate, and peers need no certificate.
+func (s *Server) NeedsPeerKey() bool { return s.run.IsPeerKeyDue != nil && s.run.IsPeerKeyDue() }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/asynclog"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/gateway"
 	"github.com/balsa-raft/balsa/internal/server/api/httpapi"
@@ -23,6 +24,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/member"
 	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
 	"github.com/balsa-raft/balsa/internal/server/observe/surveyor"
+	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
 // closeGrace is how long Close waits for calls in flight. Without a quorum they would block Close for the whole request
@@ -111,6 +113,7 @@ func (s *Server) serve(ds listener.Set) *Server {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
 	s.member.StartLoops(ctx, s.start, s.ready)
+	rpc.ServeKeyRequests(s.member, s.run.verifyingClientTLS())
 	s.start(func() { s.watchNode(ctx) })
 	s.start(func() { s.member.Forwarder.HedgeWhileDegraded(ctx) })
 	if events := s.run.events; events != nil {
@@ -185,6 +188,20 @@ func (s *Server) Ready() <-chan struct{} { return s.ready }
 
 // Status returns this member's view of the cluster.
 func (s *Server) Status() node.Status { return s.member.Node.Status() }
+
+// Connections returns the state of the connections to the other members.
+func (s *Server) Connections() []node.Connection { return s.member.Node.Connections() }
+
+// Auth returns the users and roles, from this member's local state.
+func (s *Server) Auth() *auth.State { return s.member.Store.Auth() }
+
+// ClientURLs returns those that this member advertises.
+func (s *Server) ClientURLs() []string { return s.run.ClientURLs }
+
+// ReportAutoReplace adds the result of a function to all later reports.
+func (s *Server) ReportAutoReplace(result func(context.Context) *diagnosis.AutoReplace) {
+	s.member.Reports.SetAutoReplace(result)
+}
 
 // Others returns the client URLs of the other members, from this member's local state.
 func (s *Server) Others() (urls []string) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -348,12 +349,17 @@ func (d *drill) emptyForRestore(a advice) bool {
 	return len(named) > 0
 }
 
+// useJoin also updates a --join that names former members.
 func (d *drill) useJoin(a advice) bool {
-	if len(a.about) != 1 || a.about[0].joins || !a.hasLeader {
+	if len(a.about) != 1 || !a.hasLeader {
 		return false
 	}
-	a.about[0].joins = true
-	d.restart(a.about[0])
+	h := a.about[0]
+	if h.joins && !strings.Contains(a.text, condition.ErrNoPeer.Error()) {
+		return false
+	}
+	h.joins, h.joinsAt = true, nil
+	d.restart(h)
 	return true
 }
 

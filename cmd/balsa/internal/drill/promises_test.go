@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/vfs"
@@ -189,7 +190,7 @@ func (d *drill) followAdvice() {
 			}
 			return
 		case d.isRecoveringFromCrash(): // the member may have returned since the doctor ran
-		case !d.faulty && !found.Healthy && !d.hasCorrupted():
+		case !d.faulty && !found.Healthy && !d.hasCorrupted() && !d.hasOutdatedFlags(found):
 			d.fail(quiet, "the doctor reports:%s", summarize(found))
 		case remedies == remediesMax:
 			d.fail(adviceWorks, "after %d remedies, the doctor reports:%s", remedies, summarize(found))
@@ -199,6 +200,13 @@ func (d *drill) followAdvice() {
 			d.fail(adviceWorks, "no advice applies, and the doctor reports:%s", summarize(found))
 		}
 	}
+}
+
+// hasOutdatedFlags reports whether all that the doctor finds is that a server's flags name no current member.
+func (d *drill) hasOutdatedFlags(found diagnosis.Diagnosis) bool {
+	return d.reconfigured && !slices.ContainsFunc(found.Findings, func(f diagnosis.Finding) bool {
+		return f.Severity != diagnosis.Notice && (f.Check != "auto-replace" || !advises(f.Remedy, remedy.UseJoin))
+	})
 }
 
 func isVoter(m diagnosis.MemberState) bool { return m.State == "leader" || m.State == "follower" }

@@ -58,6 +58,6 @@ func (c *Server) Configure(warnings []string) (storeHeapBytes int64, _ error) {
 	if err := c.ConfigureBackup(); err != nil {
 		return 0, err
 	}
-	c.JoinOptions = c.joinUser.DialOptions()
+	c.JoinLogin = c.joinUser
 	return storeHeapBytes, c.Validate()
 }

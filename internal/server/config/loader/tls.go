@@ -302,7 +302,7 @@ func (c *Server) ConfigureTLS() error {
 		c.ClientTLS, c.ClientCertAuth = files.Accept(), c.client.files.DemandCert
 		c.Certificates["client"] = files.Certificates
 	}
-	// Without --join, a replacement logs in at the client URLs of the other members.
+	// Without --join, a replacement presents its client certificate to the other members.
 	mayLogIn := c.AutoReplace && c.ClientTLS != nil && !c.client.files.TrustAnybody
 	if mayLogIn || slices.ContainsFunc(c.JoinEndpoints, endpoint.IsSecure) {
 		if err := c.configureJoinTLS(); err != nil {

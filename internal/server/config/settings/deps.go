@@ -9,14 +9,13 @@ import (
 	"net/http"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/api/application"
+	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
 	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
 	"github.com/balsa-raft/balsa/internal/server/observe/rehearsal"
@@ -33,7 +32,7 @@ type Deps struct {
 	PeerTLS      *node.TLS
 	Certificates map[string]func() []*x509.Certificate // by side, "client" or "peer"; only to report their expiry
 	JoinTLS      func(host string) *tls.Config         // for JoinEndpoints; by default the system's trust store
-	JoinOptions  []grpc.DialOption                     // for JoinEndpoints, such as credentials
+	JoinLogin    *dial.Login                           // for JoinEndpoints, and for the replacement of a lost peer key
 	Seek         func(ctx context.Context) []string    // see balsa.Config.Seek
 
 	OpenStore func() (kv.Disk, error) // the server closes the store; if nil, the keys are in memory

@@ -35,8 +35,7 @@ func (s *Manager) AwaitPeerKeys(ctx context.Context) {
 	}
 }
 
-// updatePeerKey serves a MemberUpdate that has peerkey.Metadata. It pins the key of a server that is about to replace
-// the member's lost data directory, and so shuts out the old one.
+// updatePeerKey serves a MemberUpdate that has peerkey.Metadata.
 func (s *Manager) updatePeerKey(ctx context.Context, r *pb.MemberUpdateRequest, text string) error {
 	key := peerkey.Parse(text)
 	switch {
@@ -45,23 +44,49 @@ func (s *Manager) updatePeerKey(ctx context.Context, r *pb.MemberUpdateRequest, 
 	case len(r.PeerURLs) > 0:
 		return status.Error(codes.InvalidArgument, "balsa: update the peer key and the peer URLs in separate calls")
 	}
-	isPinned := func(m node.Member) bool { return uint64(m.ID) == r.ID && peerkey.PinOf(m.Name).Key == key }
-	isConnected := func(c node.Connection) bool { return uint64(c.ID) == r.ID && c.Connected }
+	return s.PinKey(ctx, r.ID, key)
+}
+
+// PinKey pins the key of a server that is about to replace a lost data directory, and so shuts out the old one.
+func (s *Manager) PinKey(ctx context.Context, id uint64, key peerkey.Key) error {
 	err := s.ChangeMembers(ctx, func(now Roster, _ bool) (node.Change, error) {
-		switch {
-		case now.Find(r.ID) == nil:
-			return node.Change{}, rpctypes.ErrGRPCMemberNotFound
-		case slices.ContainsFunc(now.status.Members, isPinned):
-			return node.Change{}, nil
-		//mutant:false running-member-loses-its-key
-		case r.ID == s.ID || slices.ContainsFunc(s.Node.Connections(), isConnected):
-			return node.Change{}, status.Errorf(codes.FailedPrecondition,
-				"balsa: member %x is running with its data directory: stop it before you replace that", r.ID)
+		if isPinned, err := s.checkKey(now, id, key); isPinned || err != nil {
+			return node.Change{}, err
 		}
-		return node.Change{Members: now.With(r.ID, func(m *node.Member) { m.Name = string(key) })}, nil
+		return node.Change{Members: now.With(id, func(m *node.Member) { m.Name = string(key) })}, nil
 	})
 	if err != nil {
 		return err
 	}
-	return s.awaitMember(ctx, r.ID, isPinned)
+	return s.awaitMember(ctx, id, hasKey(id, key))
+}
+
+// CheckKeyRequest fails unless the holder of a key has a reason to ask for its pin, according to the local membership:
+// the member is down, or has that key already. A dry run needs the second.
+func (s *Manager) CheckKeyRequest(id uint64, key peerkey.Key, isDryRun bool) error {
+	isPinned, err := s.checkKey(s.Roster(), id, key)
+	if err == nil && isDryRun && !isPinned {
+		return status.Errorf(codes.FailedPrecondition, "balsa: member %x does not have this peer key", id)
+	}
+	return err
+}
+
+// checkKey reports whether a member has a key, and fails if it may not get it.
+func (s *Manager) checkKey(now Roster, id uint64, key peerkey.Key) (isPinned bool, _ error) {
+	isConnected := func(c node.Connection) bool { return uint64(c.ID) == id && c.Connected }
+	switch {
+	case now.Find(id) == nil:
+		return false, rpctypes.ErrGRPCMemberNotFound
+	case slices.ContainsFunc(now.status.Members, hasKey(id, key)):
+		return true, nil
+	//mutant:false running-member-loses-its-key
+	case id == s.ID || slices.ContainsFunc(s.Node.Connections(), isConnected):
+		return false, status.Errorf(codes.FailedPrecondition,
+			"balsa: member %x is running with its data directory: stop it before you replace that", id)
+	}
+	return false, nil
+}
+
+func hasKey(id uint64, key peerkey.Key) func(node.Member) bool {
+	return func(m node.Member) bool { return uint64(m.ID) == id && peerkey.PinOf(m.Name).Key == key }
 }

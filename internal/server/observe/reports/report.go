@@ -30,6 +30,12 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 	defer cancel()
 	restart := make(chan *diagnosis.Restart, 1)
 	go func() { restart <- s.rehearsal.Result(ctx) }() // in sequence, it would use up the time of the test fsync
+	autoReplace := make(chan *diagnosis.AutoReplace, 1)
+	if result := s.autoReplace.Load(); result != nil {
+		go func() { autoReplace <- (*result)(ctx) }()
+	} else {
+		close(autoReplace)
+	}
 	st := s.state()
 	n := st.node
 	r := raftreport.Of(n, st.connections)
@@ -79,7 +85,7 @@ func (s *Reporter) Report(ctx context.Context) *diagnosis.Report {
 	if r.NeedsOldBytes() {
 		r.Store.OldBytes = s.sampler.old.get(ctx, r.Store.Compacted)
 	}
-	r.Restart = <-restart
+	r.Restart, r.AutoReplace = <-restart, <-autoReplace
 	if r.Restart != nil && s.hasAlwaysBeenAlone(n) {
 		r.NeverAdded = r.Restart.InitialPeers
 	}

@@ -95,10 +95,11 @@ type Config struct {
 type Reporter struct {
 	Config
 
-	sampler   *sampler
-	rehearsal *rehearsal.Monitor
-	shutdown  atomic.Value // of string
-	volatile  diagnosis.Volatile
+	sampler     *sampler
+	rehearsal   *rehearsal.Monitor
+	shutdown    atomic.Value // of string
+	volatile    diagnosis.Volatile
+	autoReplace atomic.Pointer[func(context.Context) *diagnosis.AutoReplace]
 }
 
 // New returns a Reporter. start runs a goroutine that the caller waits for at shutdown.
@@ -113,6 +114,11 @@ func New(c Config, start func(func())) *Reporter {
 
 // SetShutdown sets Shutdown in all later reports.
 func (s *Reporter) SetShutdown(state string) { s.shutdown.Store(state) }
+
+// SetAutoReplace sets the source of AutoReplace in all later reports.
+func (s *Reporter) SetAutoReplace(result func(context.Context) *diagnosis.AutoReplace) {
+	s.autoReplace.Store(&result)
+}
 
 // Collector returns the metrics that are read at scrape time.
 func (s *Reporter) Collector() prometheus.Collector { return collector{s} }

@@ -58,6 +58,10 @@ type starter struct {
 	secret     *peerkey.Secret // see peerKeys
 	// isEmptyJoiner means that the directory was empty at the last step, and Settings.Joins. The peer port reads it.
 	isEmptyJoiner atomic.Bool
+	// rejection is why the cluster has not admitted this server's key in this attempt, if a setting is the cause.
+	rejection error
+	// isDryRun means that the member runs, and this starter only checks that it could replace it.
+	isDryRun bool
 	// isDuplicate means that another server has responded at this one's peer URL, as its member.
 	isDuplicate bool
 }

@@ -193,7 +193,7 @@ func (s *starter) add(ctx context.Context) (response, error) {
 // failedCall converts the error of a call to a response. It also returns an error if the failure is permanent.
 func (s *starter) failedCall(err error) (response, error) {
 	if errors.As(err, new(*unreachableError)) {
-		return response{peers: startup.Silent, cause: err}, nil
+		return response{peers: startup.Silent, cause: withCertificateCause(err)}, nil
 	}
 	err = adviseOnLogin(err)
 	r := negative(startup.NoQuorum, "cannot join the cluster at %s: %w", strings.Join(s.JoinEndpoints, ","), err)

@@ -41,7 +41,7 @@ type cluster struct {
 
 // toJoin returns the cluster that this server joins.
 func (s *starter) toJoin(timeout time.Duration) cluster {
-	return cluster{s.JoinEndpoints, timeout, s.RTT(), s.JoinTLS, s.JoinOptions, s.Env, s.certifiedDialer()}
+	return cluster{s.JoinEndpoints, timeout, s.RTT(), s.JoinTLS, s.JoinLogin.DialOptions(), s.Env, s.certifiedDialer()}
 }
 
 const dialTimeout = 2 * time.Second
@@ -78,13 +78,13 @@ func (c cluster) members(ctx context.Context) (_ Roster, endpoint string, _ erro
 		results[i] = make(chan listing, 1)
 		queries.Go(func() { results[i] <- c.membersAt(ctx, endpoint) })
 	}
-	var failures []string
+	var none unreachableError
 	var transient, notSupported error
 	for i, result := range results {
 		l := <-result
 		switch failed, isUnreachable := errors.AsType[*unreachableError](l.err); {
 		case isUnreachable:
-			failures = append(failures, failed.failures...)
+			none.failures = append(none.failures, failed.failures...)
 		case isTransient(l.err):
 			transient = l.err
 		case rpcerr.IsOrExtends(l.err, rpctypes.ErrGRPCNotSupportedForLearner):
@@ -96,10 +96,10 @@ func (c cluster) members(ctx context.Context) (_ Roster, endpoint string, _ erro
 	switch {
 	case transient != nil:
 		return Roster{}, "", transient
-	case notSupported != nil && len(failures) == 0: // this error ends the retries
+	case notSupported != nil && len(none.failures) == 0: // this error ends the retries
 		return Roster{}, "", notSupported
 	}
-	return Roster{}, "", &unreachableError{failures}
+	return Roster{}, "", &none
 }
 
 // anyMembers is members for a restart. The first list of the expected cluster ends it, so that an endpoint that is
@@ -176,11 +176,19 @@ func (c cluster) peerAddresses(ctx context.Context) (all []string) {
 }
 
 // unreachableError is the error if none of the servers could be reached.
-type unreachableError struct{ failures []string }
+type unreachableError struct{ failures []error }
 
 func (e *unreachableError) Error() string {
 	return fmt.Sprintf("cannot reach %s (--join needs the client URLs of running voters)",
-		strings.Join(e.failures, "; "))
+		strings.ReplaceAll(fmt.Sprint(errors.Join(e.failures...)), "\n", "; "))
+}
+
+// isAboutCertificate reports whether a server has rejected this one's certificate, or the reverse.
+func (e *unreachableError) isAboutCertificate() bool {
+	return slices.ContainsFunc(e.failures, func(err error) bool {
+		failed, isTLS := errors.AsType[*dial.TLSError](err)
+		return isTLS && strings.Contains(failed.Error(), "certificate") // a handshake may also time out
+	})
 }
 
 // request makes one call on a connection.
@@ -201,7 +209,7 @@ func (c cluster) callAsClient(ctx context.Context, endpoint string, do request) 
 	dialer := dial.Dialer{Timeout: min(c.rtt.Timeout(dialTimeout, rtt.Query), c.timeout), TLS: c.tls, Env: c.env}
 	conn, err := dialer.Endpoint(ctx, endpoint, c.options...)
 	if err != nil {
-		return &unreachableError{[]string{err.Error()}}
+		return &unreachableError{[]error{err}}
 	}
 	defer conn.Close()
 	return do(ctx, conn)

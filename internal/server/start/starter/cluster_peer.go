@@ -71,7 +71,7 @@ func (c cluster) callAsPeer(ctx context.Context, endpoint string, do request, re
 	defer cancel()
 	stream, err := peerquery.DialAsJoiner(ctx, c.certified, address)
 	if err != nil {
-		return &unreachableError{[]string{fmt.Sprintf("the peer port of %s, %s, at which a server joins without "+
+		return &unreachableError{[]error{fmt.Errorf("the peer port of %s, %s, at which a server joins without "+
 			"root's login: %v", endpoint, address, err)}}
 	}
 	defer stream.Close()

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
@@ -116,9 +117,10 @@ func TestAuthorizeKey(t *testing.T) {
 			port := &scriptedPort{peerAddress: "b:2380", listErr: test.listErr, updateErr: test.updateErr}
 			a.servePort(port, a.listenAtB("2379"))
 			a.s.JoinEndpoints, a.s.PeerTLS = []string{"http://b:2379"}, &node.TLS{}
-			err := a.s.authorizeKey(a.Context(), 5, "new", nil)
-			if (err == nil) != (name == "root") || errors.Is(err, errLoginRejected) != test.isRejected ||
-				strings.Contains(fmt.Sprint(err), "BALSA_PASSWORD") != test.isRejected {
+			err := a.s.authorizeKey(a.Context(), 5, &peerkey.Secret{Key: "new"}, nil)
+			advice := missingIn(err).SupplyMissing(condition.Member{}).String()
+			if (err == nil) != (name == "root") || errors.Is(err, condition.ErrNoLogin) != test.isRejected ||
+				strings.Contains(advice, "BALSA_PASSWORD") != test.isRejected {
 				a.Errorf("got %v", err)
 			}
 			if calls := port.recorded(); !slices.Equal(calls, test.calls) {

@@ -99,7 +99,8 @@ func (d *distant) survey(at string) (survey diagnosis.Survey) {
 	if c.Env.Network = d.network.Host(at); d.token != "" {
 		c = withLogin(c)
 	}
-	conn, err := dial.Dialer{Timeout: time.Second, Env: c.Env}.Endpoint(d.Context(), at+":2379", c.JoinOptions...)
+	conn, err := dial.Dialer{Timeout: time.Second, Env: c.Env}.Endpoint(d.Context(), at+":2379",
+		c.JoinLogin.DialOptions()...)
 	d.must(err)
 	defer conn.Close()
 	d.must(grpcjson.Call(d.Context(), conn, diagnosis.MethodSurvey, struct{}{}, &survey))

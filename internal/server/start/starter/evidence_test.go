@@ -377,29 +377,37 @@ func TestPeersRequireKeys(t *testing.T) {
 	}
 }
 
-// TestLoginEndpoints: b and d both list these members. The settings name only b.
+// TestLoginEndpoints: b and d run 0.8.0, and both list these members. The settings name only b.
 func TestLoginEndpoints(t *testing.T) {
 	const members = `[{"peerURLs":["http://c:2380"],"clientURLs":["https://c:2379"]},
 		{"peerURLs":["http://b:2380"],"clientURLs":["http://x:2379","http://b:2379","https://x:2379"]},
 		{"peerURLs":["http://d:2380"],"clientURLs":["http://d:2379","https://d:2379"]}]`
 	whileAsking(t, "listed", nil, func(a asking) {
+		own, theirs := peerkey.NewSecret(peerkey.NewSeed()), peerkey.NewSecret(peerkey.NewSeed())
 		for _, host := range []string{"b", "d"} {
 			a.serveAt(host, func(conn net.Conn) {
 				defer conn.Close()
-				conn.Read(make([]byte, 1024))
-				fmt.Fprint(conn, "HTTP/1.0 200 OK\r\n\r\n", members)
+				head := make([]byte, 1024)
+				if conn.Read(head); strings.HasPrefix(string(head), "GET") {
+					fmt.Fprint(conn, "HTTP/1.0 200 OK\r\n\r\n", members)
+					return
+				}
+				proved, _, _ := theirs.Challenge(conn)
+				proved.Write(wire.AppendAnswer(nil, wire.Answer{Verdict: wire.UnknownSender}))
 			})
 		}
+		at := func(address string) map[string]peerkey.Key { return map[string]peerkey.Key{address: theirs.Key} }
 		got := a.s.loginEndpoints(a.Context(), []string{"d:2380", "c:2380", "b:2380"})
 		if !slices.Equal(got, []string{"http://b:2379", "https://x:2379"}) {
 			a.Errorf("the password goes to %q", got)
 		}
-		if err := a.s.authorizeKey(a.Context(), 1, "", []string{"d:2380"}); !errors.Is(err, errNoEndpoint) {
+		if err := a.s.authorizeKey(a.Context(), 1, own, at("d:2380")); !errors.Is(err, errNoEndpoint) {
 			a.Errorf("without a named peer: %v", err)
 		}
 		port := &scriptedPort{}
 		a.servePort(port, a.listenAtB("2379"))
-		if err := a.s.authorizeKey(a.Context(), 1, "new", []string{"b:2380"}); err != nil || len(port.recorded()) != 2 {
+		err := a.s.authorizeKey(a.Context(), 1, own, at("b:2380"))
+		if err != nil || len(port.recorded()) != 2 {
 			a.Errorf("with a named peer: %v, after %q", err, port.recorded())
 		}
 	})

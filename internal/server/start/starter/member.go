@@ -35,6 +35,11 @@ func newWatchedMember(s *starter) *Member {
 			close(m.removed)
 		}
 	})
+	if s.AutoReplace {
+		check := newReplaceCheck(m)
+		m.ReportAutoReplace(check.report)
+		m.watched.Go(func() { check.run(ctx) })
+	}
 	if s.Replica {
 		m.watched.Go(func() { m.warnWhileLeftBehind(ctx) })
 	}

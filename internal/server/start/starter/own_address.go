@@ -36,7 +36,7 @@ func (s *starter) checkOwnAddress(ctx context.Context, dir datadir.Kind) error {
 	own := addressesOf(s.PeerURLs)
 	isMember := func(r survey.Reply) bool { return r.IsRunning() && r.Cluster == s.Join && uint64(r.Member) == s.ID }
 	switch {
-	case slices.ContainsFunc(s.describeAt(ctx, own).Replies, isMember):
+	case !s.isDryRun && slices.ContainsFunc(s.describeAt(ctx, own).Replies, isMember):
 		s.isDuplicate = true
 	case dir != datadir.Empty && !s.isDuplicate: // it has the member's volume, perhaps at a new address
 		return nil

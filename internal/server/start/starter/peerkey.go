@@ -1,23 +1,27 @@
 package starter
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
+	"maps"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
-	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/api/keyrequest"
+	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
 	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -44,83 +48,144 @@ func (s *starter) peersRequireKeys(ctx context.Context, addresses []string) bool
 	return isRequired
 }
 
-var errLoginRejected = errors.New("the cluster has rejected this server")
-
-var errNoEndpoint = errors.New("no member of --initial-cluster has a client URL that is safe for a login: set --join " +
-	"to the client URLs of the members")
-
-// authorizeKey implements peerkey.Settings.Authorize, with the login of --join.
-func (s *starter) authorizeKey(ctx context.Context, member raft.NodeID, key peerkey.Key, peers []string) error {
-	c := s.toJoin(s.joinTimeout())
-	c.certified = nil // a peer that had accepted this server's certificate would ask for no key
-	if len(c.endpoints) == 0 {
-		c.endpoints = s.loginEndpoints(ctx, peers)
+// authorizeKey implements peerkey.Authorizer. If the server's settings are the cause of an error, that wraps
+// condition.ErrNoLogin, ErrNoClientCert or ErrNoPeer.
+func (s *starter) authorizeKey(
+	ctx context.Context, member raft.NodeID, own *peerkey.Secret, peers map[string]peerkey.Key,
+) (err error) {
+	if len(s.JoinEndpoints) > 0 {
+		err = s.requestKeyAsClient(ctx, s.JoinEndpoints, member, own.Key)
+	} else {
+		err = s.requestKeyOfPeers(ctx, member, own, peers)
 	}
-	if len(c.endpoints) == 0 {
-		return errNoEndpoint
-	}
-	_, at, err := c.members(ctx)
-	if err == nil {
-		ctx = metadata.AppendToOutgoingContext(ctx, peerkey.Metadata, string(key))
-		err = c.call(ctx, at, func(ctx context.Context, conn *grpc.ClientConn) error {
-			_, err := pb.NewClusterClient(conn).MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: uint64(member)})
-			return err
-		})
-	}
-	if needsRoot(err) {
-		return fmt.Errorf("%w: %w", errLoginRejected, adviseOnLogin(err))
+	switch err = withCertificateCause(err); {
+	case errors.Is(err, condition.ErrNoClientCert):
+	case errors.As(err, new(*unreachableError)):
+		return fmt.Errorf("%w: %w", condition.ErrNoPeer, err)
+	case isLoginRejected(err):
+		return noLogin(err)
 	}
 	return err
 }
 
-// loginEndpoints returns the client URLs of the members at some peer addresses, as far as a password may go there: the
-// settings must name the peer, and the URL must have TLS or the same host.
-func (s *starter) loginEndpoints(ctx context.Context, peers []string) (endpoints []string) {
-	for _, peer := range peers {
-		if !slices.Contains(addressesOf(s.OtherPeerURLs()), peer) {
-			continue
-		}
-		for _, u := range s.clientURLsAt(ctx, peer) {
-			//mutant:true login-goes-to-an-advertised-host
-			if endpoint.IsSecure(u) || hostOf(addressOf(u)) == hostOf(peer) {
-				endpoints = append(endpoints, u)
-			}
-		}
-	}
-	return endpoints
+func isLoginRejected(err error) bool {
+	return needsRoot(err) || rpcerr.Is(err, etcdapi.ErrPasswordForNone)
 }
 
-// hostOf returns "" for a socket file.
-func hostOf(address string) string {
-	if endpoint.IsSocket(address) {
-		return ""
-	}
-	host, _, _ := net.SplitHostPort(address)
-	return host
+func noLogin(rejection error) error {
+	return fmt.Errorf("%w: %s", condition.ErrNoLogin, status.Convert(rejection).Message())
 }
 
-// membersBytesMax bounds the response to GET /members. A longer one counts as none.
-const membersBytesMax = 1 << 20
+// statusIn returns the error of a call that err wraps, or nil.
+func statusIn(err error) error {
+	found, _ := errors.AsType[interface {
+		error
+		GRPCStatus() *status.Status
+	}](err)
+	return found
+}
 
-// clientURLsAt returns the client URLs of the member at a peer address, or none after an error.
-func (s *starter) clientURLsAt(ctx context.Context, peer string) []string {
-	ctx, cancel := context.WithTimeout(ctx, s.askTimeout())
-	defer cancel()
-	dial := func(context.Context, string, string) (net.Conn, error) {
-		return s.PeerDialer(s.RTT()).Connect(ctx, peer)
+// withCertificateCause wraps condition.ErrNoClientCert around an error that a certificate has caused.
+func withCertificateCause(err error) error {
+	none, isUnreachable := errors.AsType[*unreachableError](err)
+	switch {
+	case isUnreachable && none.isAboutCertificate():
+		return fmt.Errorf("%w: %w", condition.ErrNoClientCert, err)
+	case rpcerr.IsOrExtends(err, keyrequest.ErrCertificate):
+		return fmt.Errorf("%w: %s", condition.ErrNoClientCert, status.Convert(err).Message())
 	}
-	request, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://balsa/members", nil) // the URL is valid
-	response, err := (&http.Transport{DialContext: dial, DisableKeepAlives: true}).RoundTrip(request)
+	return err
+}
+
+// requestKeyAsClient asks at the first of some client URLs that responds.
+func (s *starter) requestKeyAsClient(
+	ctx context.Context, endpoints []string, member raft.NodeID, key peerkey.Key,
+) error {
+	c := s.toJoin(s.joinTimeout())
+	c.endpoints, c.certified = endpoints, nil // a peer that had accepted this server's certificate would ask for no key
+	_, at, err := c.members(ctx)
 	if err != nil {
-		return nil
+		return err
 	}
-	defer response.Body.Close()
-	var members []struct{ PeerURLs, ClientURLs []string }
-	json.NewDecoder(io.LimitReader(response.Body, membersBytesMax)).Decode(&members) // an error leaves it empty
-	for _, m := range members {
-		if slices.Contains(addressesOf(m.PeerURLs), peer) {
-			return m.ClientURLs
+	return c.call(ctx, at, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		if s.isDryRun { // it needs the same permission, and changes nothing
+			_, err = pb.NewAuthClient(conn).UserList(ctx, &pb.AuthUserListRequest{})
+			return err
+		}
+		ctx = metadata.AppendToOutgoingContext(ctx, peerkey.Metadata, string(key))
+		_, err = pb.NewClusterClient(conn).MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: uint64(member)})
+		return err
+	})
+}
+
+var errNoNamedPeer = fmt.Errorf("%w: a login goes only to a member of --initial-cluster that the others confirm",
+	condition.ErrNoPeer)
+
+// requestKeyOfPeers asks at the peer ports. A certificate is no secret, so any member may get that.
+func (s *starter) requestKeyOfPeers(
+	ctx context.Context, member raft.NodeID, own *peerkey.Secret, peers map[string]peerkey.Key,
+) error {
+	request := keyrequest.Request{Member: uint64(member), IsDryRun: s.isDryRun}
+	if s.JoinTLS != nil {
+		if err := request.Sign(s.JoinTLS(""), own.Key); err != nil {
+			return fmt.Errorf("%w: %w", condition.ErrNoClientCert, err)
 		}
 	}
-	return nil
+	all := slices.Sorted(maps.Keys(peers))
+	named := slices.DeleteFunc(slices.Clone(all), func(address string) bool { return !s.namesPeer(address) })
+	switch {
+	case len(named) > 0:
+		if l := s.JoinLogin; l != nil {
+			request.User, request.Password = l.User, l.Password
+		}
+		return s.requestKeyInTurn(ctx, named, peers, own, request)
+	case len(all) == 0:
+		return errNoNamedPeer
+	}
+	err := s.requestKeyInTurn(ctx, all, peers, own, request)
+	if needsRoot(err) && s.JoinLogin.DialOptions() != nil {
+		return errNoNamedPeer
+	}
+	return err
+}
+
+func (s *starter) namesPeer(address string) bool {
+	//mutant:true login-goes-to-an-unnamed-peer
+	return slices.Contains(addressesOf(s.OtherPeerURLs()), address)
+}
+
+// requestKeyInTurn tries one member after another. It returns a rejection rather than a temporary error.
+func (s *starter) requestKeyInTurn(
+	ctx context.Context, addresses []string, keys map[string]peerkey.Key, own *peerkey.Secret, r keyrequest.Request,
+) (failure error) {
+	var old []string
+	for _, address := range addresses {
+		switch err := s.requestKeyAt(ctx, address, keys[address], own, r); {
+		case err == nil, isLoginRejected(err): // all members have the same users
+			return err
+		case err == peerquery.ErrNoKeyRequests:
+			old = append(old, address)
+		case failure == nil || isTransient(failure):
+			failure = err
+		}
+	}
+	if endpoints := s.loginEndpoints(ctx, old); len(endpoints) > 0 {
+		return s.requestKeyAsClient(ctx, endpoints, raft.NodeID(r.Member), own.Key)
+	}
+	return cmp.Or(failure, errNoEndpoint)
+}
+
+func (s *starter) requestKeyAt(
+	ctx context.Context, address string, confirmed peerkey.Key, own *peerkey.Secret, r keyrequest.Request,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, s.joinTimeout())
+	defer cancel()
+	conn, err := peerquery.DialWithKey(ctx, s.PeerDialer(s.RTT()), own, address, confirmed)
+	if err == peerquery.ErrNoKeyRequests {
+		return err
+	} else if err != nil {
+		return status.Errorf(codes.Unavailable, "%s: %v", address, err)
+	}
+	defer conn.Close()
+	return keyrequest.Send(ctx, conn, r)
 }

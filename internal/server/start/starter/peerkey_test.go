@@ -61,12 +61,17 @@ func (s *secured) call(at, path, body string) string {
 	return response.Body.String()
 }
 
-func (s *secured) enableAuth(at string) {
-	s.Helper()
-	hash, err := bcrypt.GenerateFromPassword([]byte("secret"), bcrypt.MinCost)
+// hashOf returns a JSON value.
+func (s *secured) hashOf(password string) string {
+	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
 	s.must(err)
 	encoded, _ := json.Marshal(hash)
-	s.call(at, "auth/user/add", `{"name":"root","hashedPassword":`+string(encoded)+`}`)
+	return string(encoded)
+}
+
+func (s *secured) enableAuth(at string) {
+	s.Helper()
+	s.call(at, "auth/user/add", `{"name":"root","hashedPassword":`+s.hashOf("secret")+`}`)
 	s.call(at, "auth/role/add", `{"name":"root"}`)
 	s.call(at, "auth/user/grant", `{"user":"root","role":"root"}`)
 	s.call(at, "auth/enable", `{}`)
@@ -77,7 +82,7 @@ func (s *secured) enableAuth(at string) {
 }
 
 func withLogin(c Config) Config {
-	c.JoinOptions = (&dial.Login{User: "root", Password: "secret"}).DialOptions()
+	c.JoinLogin = &dial.Login{User: "root", Password: "secret"}
 	return c
 }
 
@@ -329,7 +334,9 @@ func TestLoginStaysAtTheNamedHosts(t *testing.T) {
 		c := withLogin(s.config("c", "c"))
 		c.AutoReplace = true
 		s.must(os.RemoveAll(c.Dir))
-		s.startOpening(c).expectWaiting(10*time.Second, "only root can admit")
+		_, err = s.openAll(c)
+		s.must(err)
+		s.expectDryRun("c", works)
 	})
 }
 

@@ -28,7 +28,7 @@ const (
 	obsoleteInterval = time.Second
 )
 
-const waitsForReplacement = "waiting for a quorum to replace this member's data directory"
+var errNoQuorumYet = errors.New("waiting for a quorum to replace this member's data directory")
 
 // replace makes one attempt to have the cluster replace the data directory.
 func (s *starter) replace(ctx context.Context, step startup.Step) error {
@@ -42,7 +42,9 @@ func (s *starter) replace(ctx context.Context, step startup.Step) error {
 		s.Logger.Error("the data directory is unusable; replacing it", "error", s.explain(cause, nil))
 	}
 	s.waiter.ClosePeers() // balsa.Replace serves that port
-	s.waiter.Wait(condition.Replacing, waitsForReplacement)
+	// Without the last rejection, the probes would blame the quorum at the start of each attempt.
+	s.waiter.WaitFor(condition.Replacing, cmp.Or(s.rejection, errNoQuorumYet))
+	s.rejection = nil
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	attempt, cancel := context.WithTimeout(ctx, s.RTT().Timeout(replaceTimeout, replaceTrips))
@@ -82,14 +84,24 @@ func (s *starter) replaceConfig(dir *datadir.Locked) node.Config {
 		config.Advertise = addressOf(s.PeerURLs[0])
 	}
 	keys := s.peerKeys(dir)
-	keys.Authorize = func(ctx context.Context, member balsa.NodeID, key peerkey.Key, peers []string) error {
-		err := s.authorizeKey(ctx, member, key, peers)
-		// Without this, the probes and the doctor would blame the quorum.
-		if errors.Is(err, errNoEndpoint) || errors.Is(err, errLoginRejected) {
-			s.waiter.WaitFor(condition.Replacing, fmt.Errorf("%w: %w", condition.ErrNoLogin, err))
-		}
-		return err
-	}
+	keys.Authorize = s.authorizeWhileWaiting
 	config.PeerKeys = keys.WithoutStore()
 	return config
+}
+
+// authorizeWhileWaiting is authorizeKey, and publishes its error. It is called only while the members have a quorum.
+func (s *starter) authorizeWhileWaiting(
+	ctx context.Context, member balsa.NodeID, own *peerkey.Secret, peers map[string]peerkey.Key,
+) error {
+	err := s.authorizeKey(ctx, member, own, peers)
+	if ctx.Err() != nil {
+		return err
+	}
+	s.rejection = nil
+	if advice := condition.Replacing.Refine(err).SupplyMissing(condition.Member{}); advice != nil {
+		err = fmt.Errorf("%w. %w", err, advice.Err())
+		s.rejection = err
+	}
+	s.waiter.WaitFor(condition.Replacing, cmp.Or(err, errNoQuorumYet))
+	return err
 }
