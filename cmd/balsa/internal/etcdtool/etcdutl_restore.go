@@ -17,9 +17,9 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
+	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 )
 
 // restoreCommand calls snapshot.Restore with etcdutl's defaults.
@@ -155,7 +155,7 @@ func (u *etcdutl) noteRestore(dataDir, dir string) {
 	if u.namesDir {
 		return
 	}
-	if err := loader.NoteRestore(dataDir, dir); err != nil {
+	if err := memberdir.NoteRestore(dataDir, dir); err != nil {
 		u.app.ToolLog("warn", "failed to leave a note for the server, which may start empty in "+dataDir, err)
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/base/escape"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
 // Command returns "balsa migrate".
@@ -98,7 +98,7 @@ func (r *report) checkSettings(a *cli.App, args []string, cluster clusterState) 
 		return
 	}
 	exportCloudVariables(in.Environ)
-	server, warnings, err := loader.Load(in)
+	server, warnings, err := starter.Load(in)
 	if err != nil {
 		r.block("settings", "Balsa would not start: %v", err)
 		return

@@ -99,7 +99,7 @@ func nearestExisting(path string) string {
 // checkDecision reports whether the start would migrate.
 func (c startCheck) checkDecision() bool {
 	dir := c.server.Dir
-	state, err := c.server.InspectDataDir()
+	state, err := c.server.Place.InspectFor(&c.server.Settings)
 	if err != nil {
 		c.block("data-dir", "%s cannot read %s: %v; run this command as root or as etcd's user, who must own that "+
 			"directory", c.user, dir, err)
@@ -123,7 +123,7 @@ func (c startCheck) checkDecision() bool {
 // checkEtcdFiles verifies that the files are complete and readable, and are those of the running cluster.
 func (c startCheck) checkEtcdFiles() {
 	dir := c.server.Dir
-	etcd, err := etcddata.ReadRunning(dir, c.server.EtcdWALDir())
+	etcd, err := etcddata.ReadRunning(dir, c.server.Place.EtcdWAL)
 	switch id := c.cluster.id(); {
 	case errors.Is(err, etcddata.ErrNotRunning):
 		c.block("data-dir", "Balsa would convert %s, but %v, so it may be an old copy: %s", dir, err, whereToRun)

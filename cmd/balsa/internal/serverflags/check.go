@@ -8,6 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -48,7 +49,7 @@ Exit codes: 0 the settings are valid, 3 the server would not start.`,
 			if len(args) > 0 {
 				in.Flags["config-file"] = args[0]
 			}
-			return printReport(a, loader.Check(in), write)
+			return printReport(a, starter.Check(in), write)
 		},
 	}
 	cmd.Flags().StringVarP(&write, "write-out", "w", write, "output format: simple or json")

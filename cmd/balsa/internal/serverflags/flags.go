@@ -11,6 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -192,9 +193,9 @@ func InputOf(a *cli.App, flags map[string]string) loader.Input {
 	}
 }
 
-// Load is loader.Load for a command with the server's flags.
+// Load is starter.Load for a command with the server's flags.
 func Load(a *cli.App, cmd *cobra.Command) (*loader.Server, []string, error) {
-	c, warnings, err := loader.Load(Input(a, cmd))
+	c, warnings, err := starter.Load(Input(a, cmd))
 	return c, warnings, cli.WithExitCode(err)
 }
 

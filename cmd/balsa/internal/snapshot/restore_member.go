@@ -18,6 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -42,7 +43,7 @@ func loadNewMember(a *cli.App, request RestoreRequest) (*newMember, error) {
 		return nil, err
 	}
 	dir := settings.Dir
-	if settings.HasDataDir() { // an existing data directory changes what some settings mean
+	if settings.Place.HasData { // an existing data directory changes what some settings mean
 		cause := fmt.Errorf("%s is already the data directory of a server, and was not changed", dir)
 		return nil, dirInUse(dir, &restore.TargetError{Err: cause})
 	}
@@ -77,11 +78,11 @@ func loadNewMember(a *cli.App, request RestoreRequest) (*newMember, error) {
 func loadSettings(a *cli.App, request RestoreRequest) (*loader.Server, error) {
 	input := serverflags.InputOf(a, request.ServerFlags)
 	input.Offline = true
-	settings, warnings, err := loader.Load(input)
+	settings, warnings, err := starter.Load(input)
 	if err != nil {
 		return nil, cli.WithExitCode(err)
 	}
-	if err := settings.CheckServiceDir(); err != nil {
+	if err := settings.Place.CheckServiceDir(); err != nil {
 		return nil, cli.WithExitCode(err)
 	}
 	for _, text := range warnings {

@@ -26,7 +26,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/offline"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 	"github.com/balsa-raft/balsa/internal/server/start/migration"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -113,7 +115,7 @@ func (r *rollback) loadSettings(args []string) error {
 		return err
 	}
 	in.Offline = true // or commandFrom would need the certificates
-	r.server, _, err = loader.Load(in)
+	r.server, _, err = starter.Load(in)
 	if err != nil {
 		return cli.WithExitCode(err)
 	}
@@ -125,7 +127,7 @@ func (r *rollback) loadSettings(args []string) error {
 
 func (r *rollback) run(ctx context.Context) error {
 	dir := r.server.Dir
-	state, err := migration.Inspect(dir, r.server.EtcdWALDir())
+	state, err := memberdir.Inspect(dir, r.server.Place.EtcdWAL)
 	switch {
 	case err != nil:
 		return err
@@ -136,7 +138,7 @@ func (r *rollback) run(ctx context.Context) error {
 	case r.bump <= 0:
 		return cli.InputError("--bump-revision must be positive")
 	case state.Kind == datadir.Empty, state.Kind == datadir.Etcd, state.Kind == datadir.RollingBack:
-		if etcd, err := etcddata.OpenDir(dir, r.server.EtcdWALDir()); err == nil {
+		if etcd, err := etcddata.OpenDir(dir, r.server.Place.EtcdWAL); err == nil {
 			r.reached = etcd.Revision
 			etcd.Close()
 		}
@@ -173,9 +175,9 @@ func (r *rollback) install(ctx context.Context, d *offline.Dir, state datadir.St
 		return errors.Join(err, cli.InputError("%s may lack acknowledged writes: save another member's data with "+
 			`"balsa data salvage", and pass that file in --from on all hosts`, state.Dir))
 	}
-	result, err := migration.RollBack(r.server.Dir, r.server.EtcdWALDir(), build)
+	result, err := migration.RollBack(r.server.Dir, r.server.Place.EtcdWAL, build)
 	if err == nil {
-		err = offline.RestoreOwner(r.server.Dir, r.server.EtcdWALDir())
+		err = offline.RestoreOwner(r.server.Dir, r.server.Place.EtcdWAL)
 	}
 	if err == nil {
 		fmt.Fprintf(r.Stdout, "%s\nStart etcd once all hosts are rolled back.\n", escape.Lines(result))
@@ -227,7 +229,7 @@ func (r *rollback) commandFrom(file string, self etcdMember, all []etcdMember) s
 		r.Program, "migrate rollback --from", file, "--keep-leases", "--bump-revision", fmt.Sprint(2 * r.bump),
 		"--etcdutl", shell.Quote(r.etcdutl), "--data-dir", shell.Path(r.server.Dir),
 	}
-	if wal := r.server.EtcdWALDir(); wal != "" {
+	if wal := r.server.Place.EtcdWAL; wal != "" {
 		words = append(words, "--wal-dir", shell.Path(wal))
 	}
 	return strings.Join(append(words, "-- --name", shell.Quote(self.name),

@@ -9,13 +9,14 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 	"github.com/balsa-raft/balsa/internal/server/config/textfile"
+	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 )
 
 // Input that may not mean what the server would take it to mean is an error. A wrong guess could delete backups, or
 // start a member in an empty directory.
 
 // checkMeaning rejects a valid value that has a second reading. The setting must have been applied, and g is as given.
-func (r *loadResult) checkMeaning(s Setting, g sourcedValue) error {
+func (r *Draft) checkMeaning(s Setting, g sourcedValue) error {
 	if err := r.checkUnit(s.Name, unquoted(g.value)); err != nil {
 		return Invalid("%s %q %w", g.where, g.value, err)
 	}
@@ -36,7 +37,7 @@ var (
 	decidesDeletion = lazyregexp.New(`^(auto-compaction-.*|backup-retention|audit-log-bytes)$`)
 )
 
-func (r *loadResult) checkUnit(name, value string) error {
+func (r *Draft) checkUnit(name, value string) error {
 	b := r.settings.Backup
 	mayBeMonths := strings.HasSuffix(name, "-retention") || name == "backup-interval" || name == "scrub-interval"
 	isImplausible := name == "backup-retention" && b.retention < b.interval && b.interval >= 10*time.Minute
@@ -75,13 +76,13 @@ func checkText(s Setting, g sourcedValue) error {
 }
 
 // caution says how to correct a value without losing the member's files, or its cluster.
-func (r *loadResult) caution(name, value string) string {
+func (r *Draft) caution(name, value string) string {
 	const first = ". If this member has run with that value, it would then start without its data: first "
 	switch {
 	case name == "data-dir", name == "wal-dir":
 		return first + "move the files in " + strconv.Quote(absPath(value)) + " to the intended directory"
 	case name == "name" && r.values["data-dir"].value == "":
-		return first + "set data-dir to " + strconv.Quote(absPath(value+defaultDirSuffix))
+		return first + "set data-dir to " + strconv.Quote(absPath(value+memberdir.DefaultSuffix))
 	case name == "initial-cluster-token":
 		return ". If the cluster has run with that value, keep it as it is, and move it to --initial-cluster-token"
 	}
@@ -101,7 +102,7 @@ var defaultDeletes = map[string]func(*Server) bool{
 }
 
 // checkLostLimits rejects a default that would delete data, if the setting may have been meant to keep more.
-func (r *loadResult) checkLostLimits() {
+func (r *Draft) checkLostLimits() {
 	for _, l := range r.lostLimits {
 		hasData := defaultDeletes[l.setting]
 		if hasData != nil && hasData(r.settings) && r.values[l.setting].origin == fromDefault {
@@ -111,7 +112,7 @@ func (r *loadResult) checkLostLimits() {
 }
 
 // checkVariables looks for settings that the environment would lose.
-func (r *loadResult) checkVariables(environ []string) {
+func (r *Draft) checkVariables(environ []string) {
 	for _, assignment := range environ {
 		given, value, _ := strings.Cut(assignment, "=")
 		variable := strings.TrimLeft(given, "\ufeff")

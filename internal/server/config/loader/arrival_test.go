@@ -67,7 +67,7 @@ func fieldsAfterLoad(t *testing.T, change string) map[string]string {
 			fields[path] = fmt.Sprint(v)
 		}
 	}
-	r := loadWith(input(t, sharedArgs(change), nil), func(*loadResult) {})
+	r := loadWith(input(t, sharedArgs(change), nil), func(*Draft) {})
 	if len(r.errs) > 0 {
 		t.Fatalf("%s: %v", change, r.errs)
 	}

@@ -2,61 +2,16 @@ package loader
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
-	"io/fs"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 )
 
-// Report is the result of Check.
+// Report is the result of starter.Check.
 type Report struct {
 	Settings []UsedSetting
 	Warnings []string
 	Errors   []error // each is a reason why the server would not start
-}
-
-// Check validates the settings as a start would, but writes nothing.
-func Check(in Input) Report {
-	r := load(in)
-	r.checkDataDirState()
-	if len(r.errs) == 0 {
-		r.fail(r.settings.ConfigureBackup())
-	}
-	return Report{r.used(), r.warnings, r.errs}
-}
-
-// checkDataDirState reports the problems with the data directory that a start would have.
-func (r *loadResult) checkDataDirState() {
-	c := r.settings
-	if len(r.errs) > 0 {
-		return // invalid settings may point to the wrong directory
-	}
-	r.warnings = append(r.warnings, c.DataDirWarnings()...)
-	if err := c.CheckServiceDir(); err != nil { // the service's start would differ
-		r.warnings = append(r.warnings, err.Error())
-		return
-	}
-	state, err := c.InspectDataDir()
-	if state.Kind == datadir.Unreadable {
-		err = state.Err
-	}
-	switch {
-	case errors.Is(err, fs.ErrPermission): // the server may have another user
-		r.warnings = append(r.warnings, fmt.Sprintf("the data directory was not checked (%v): run this command as the "+
-			"server's user", err))
-		return
-	case err != nil:
-		r.fail(Invalid("cannot check the data directory: %w", err))
-	case state.Kind == datadir.Mixed || state.Kind == datadir.StrayEtcd:
-		r.fail(state.Condition())
-	}
-	if c.ForceNew && !c.HasDataDir() {
-		r.fail(Invalid("--force-new-cluster needs the data of a surviving member, and there is none in %s",
-			c.Dir))
-	}
 }
 
 // UsedSetting is a line in the output of "balsa config check".
@@ -66,8 +21,9 @@ type UsedSetting struct {
 	From  string `json:"from"`
 }
 
-// used returns the settings as the server would use them.
-func (r *loadResult) used() (all []UsedSetting) {
+// Used returns the settings as the server would use them, after Complete. It leaves out the defaults that depend on
+// other settings, unless the server would start.
+func (r *Draft) Used(wouldStart bool) (all []UsedSetting) {
 	for _, s := range All {
 		g := r.values[s.Name]
 		from := g.where
@@ -77,13 +33,13 @@ func (r *loadResult) used() (all []UsedSetting) {
 		case fromFile:
 			from = from[:strings.LastIndex(from, ": ")]
 		}
-		all = append(all, UsedSetting{s.Name, r.valueOf(s.Name), from})
+		all = append(all, UsedSetting{s.Name, r.valueOf(s.Name, wouldStart), from})
 	}
 	return all
 }
 
 // valueOf returns the value of a setting. Some defaults depend on other settings.
-func (r *loadResult) valueOf(name string) string {
+func (r *Draft) valueOf(name string, wouldStart bool) string {
 	c, value := r.settings, r.values[name].value
 	switch {
 	case r.hidden[name]:
@@ -92,7 +48,7 @@ func (r *loadResult) valueOf(name string) string {
 		return "(hidden)"
 	case name == "backup-url":
 		return cmp.Or(archiveurl.Redact(c.Backup.URL), c.Backup.flags.URL)
-	case value != "" || len(r.errs) > 0:
+	case value != "" || !wouldStart:
 		return value
 	case name == "data-dir":
 		return c.Dir

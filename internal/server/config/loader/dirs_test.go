@@ -17,7 +17,7 @@ func TestWALWithoutItsMember(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(c.WALDir, "wal-1"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if s, err := c.InspectDataDir(); s.Kind != datadir.Unidentified {
+	if s, err := c.Place.InspectFor(&c.Settings); s.Kind != datadir.Unidentified {
 		t.Errorf("got %s, %v", s.Kind, err)
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/transport"
-	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 )
@@ -38,7 +37,7 @@ func (in Input) checkNames() error {
 }
 
 // disableListeners applies the listen URLs that are set, but empty.
-func (r *loadResult) disableListeners(flags map[string]string) {
+func (r *Draft) disableListeners(flags map[string]string) {
 	for name, none := range map[string]string{"listen-client-urls": "", "listen-peer-urls": endpoint.Nowhere} {
 		if value, isSet := flags[name]; isSet && value == "" {
 			r.values[name] = sourcedValue{none, fromFlag, "--" + name}
@@ -47,7 +46,7 @@ func (r *loadResult) disableListeners(flags map[string]string) {
 }
 
 // keepPlaceholderDB changes a default, because applications detect a first start by member/snap/db.
-func (r *loadResult) keepPlaceholderDB() {
+func (r *Draft) keepPlaceholderDB() {
 	if g := r.values["placeholder-db"]; g.origin == fromDefault {
 		g.value = "true"
 		r.values["placeholder-db"] = g
@@ -55,7 +54,7 @@ func (r *loadResult) keepPlaceholderDB() {
 }
 
 // anchorFiles makes the paths of files absolute, because an application may change its working directory.
-func (r *loadResult) anchorFiles() {
+func (r *Draft) anchorFiles() {
 	for name, g := range r.values {
 		isFile := strings.HasSuffix(name, "-file") || name == "audit-log" && g.value != "-"
 		if isFile && g.value != "" {
@@ -96,8 +95,8 @@ func (c *Server) anchorDirs() {
 	if c.WALDir != "" {
 		c.WALDir = anchor(c.WALDir)
 	}
-	if c.etcdDirs.wal != "" {
-		c.etcdDirs.wal = anchor(c.etcdDirs.wal)
+	if c.Place.EtcdWAL != "" {
+		c.Place.EtcdWAL = anchor(c.Place.EtcdWAL)
 	}
 	if c.Backup.URL != "" && archiveurl.IsRelative(c.Backup.URL) {
 		c.Backup.URL = anchor(c.Backup.URL)
@@ -117,9 +116,9 @@ func (c *Server) checkNoPeerListener() error {
 	if c.ListenPeer != endpoint.Nowhere {
 		return nil
 	}
-	hasPeers := len(c.InitialCluster) > 1 || c.JoinEndpoints != nil || c.Existing && !c.HasDataDir()
-	if dir, err := node.InspectDataDir(node.Config{Dir: c.Dir}); err == nil && len(dir.Members) > 0 {
-		hasPeers = len(dir.Members) > 1 && !c.ForceNew // the supervisor checks that the flag has removed them
+	hasPeers := len(c.InitialCluster) > 1 || c.JoinEndpoints != nil || c.Existing && !c.Place.HasData
+	if c.Place.Members > 0 {
+		hasPeers = c.Place.Members > 1 && !c.ForceNew // the start checks that the flag has removed them
 	}
 	if hasPeers {
 		return Invalid("--listen-peer-urls is empty, but this cluster has other members: set it to a URL that they " +

@@ -7,7 +7,7 @@ import "fmt"
 
 // findEmptyValue describes a setting that is empty and decides where a server finds its data or its cluster, or
 // returns "". An empty wal-dir does not count: kubeasz and etcd's sample file mean the default by it.
-func (r *loadResult) findEmptyValue(f *configFile) string {
+func (r *Draft) findEmptyValue(f *configFile) string {
 	isSet := func(name string) bool { return r.values[name].value != "" && r.values[name].origin != fromDefault }
 	hasKeys := len(f.emptyKeys)+len(f.unknowns) > 0
 	if f.path != "" && len(f.values) == 0 && (!hasKeys || !isSet("data-dir")) {
@@ -38,7 +38,7 @@ func (r *loadResult) findEmptyValue(f *configFile) string {
 }
 
 // meansDefault reports whether an empty value is how a template for etcd describes a single member.
-func (r *loadResult) meansDefault(name string, g sourcedValue) bool {
+func (r *Draft) meansDefault(name string, g sourcedValue) bool {
 	isPassed := func(name string) bool { return r.values[name].origin > fromFile }
 	switch {
 	case g.where == "ETCD_INITIAL_CLUSTER":

@@ -12,11 +12,16 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 )
 
-// loadResult is the result of reading all settings, from flags, environment and file.
-type loadResult struct {
-	in Input
+// Draft has the settings from flags, environment and file, before they are validated.
+type Draft struct {
+	// Search says where the member's data may be.
+	Search memberdir.Search
+
+	in   Input
+	file map[string]sourcedValue // by setting name
 
 	settings *Server
 	values   map[string]sourcedValue // by setting name, in canonical form
@@ -28,7 +33,7 @@ type loadResult struct {
 	hidden     map[string]bool         // the settings whose invalid value may be a secret
 }
 
-func (r *loadResult) fail(err error) {
+func (r *Draft) fail(err error) {
 	if err != nil {
 		r.errs = append(r.errs, err)
 	}
@@ -39,25 +44,13 @@ func Invalid(format string, args ...any) error {
 	return condition.Invalidf(format, args...)
 }
 
-// Load reads the configuration from flags, environment and file. If it is invalid, Load returns the first error.
-func Load(in Input) (_ *Server, warnings []string, _ error) {
-	r := load(in)
-	if len(r.errs) > 0 {
-		return nil, nil, r.errs[0]
-	}
-	r.settings.LoadRestart = r.settings.restartLoader(in)
-	return r.settings, r.warnings, nil
-}
-
-// load reads all settings, and collects all errors.
-func load(in Input) *loadResult { return loadWith(in, (*loadResult).checkTogether) }
-
-// loadWith is load with another comparison of the settings with each other.
-func loadWith(in Input, compare func(*loadResult)) *loadResult {
+// Parse reads the flags, the environment and the file. Pass the result's Search to memberdir.Locate, and then call
+// Complete.
+func Parse(in Input) *Draft {
 	f, fileErr := readConfigFile(in.configFile())
-	r := &loadResult{
+	r := &Draft{
 		settings: &Server{
-			Settings: settings.Settings{Version: in.Version}, joinUser: in.JoinLogin, asEtcd: in.AsEtcd,
+			Settings: settings.Settings{Version: in.Version}, joinUser: in.JoinLogin,
 		},
 		in: in, lostLimits: f.lostLimits, emptyKeys: f.emptyKeys, hidden: map[string]bool{},
 	}
@@ -68,9 +61,7 @@ func loadWith(in Input, compare func(*loadResult)) *loadResult {
 	r.checkSwallowedFlags(in.Flags)
 	r.resolve(in, file, path != "" && !in.Embedded)
 	r.checkUnknownNames(append(f.unknowns, unknownVariables(in)...))
-	r.settings.etcdDirs = findEtcdDirs(r.values, file, in.getenv, path != "")
-	if in.Embedded { // etcd's embed uses the merged values, as its binary uses a file's
-		r.settings.etcdDirs = findEtcdDirs(r.values, r.values, in.getenv, true)
+	if in.Embedded {
 		r.disableListeners(in.Flags)
 		r.anchorFiles()
 		r.keepPlaceholderDB()
@@ -78,28 +69,37 @@ func loadWith(in Input, compare func(*loadResult)) *loadResult {
 	if path != "" && len(file) == 0 && len(r.errs) == 0 { // a failed export leaves an empty file
 		r.warnings = append(r.warnings, fmt.Sprintf("--config-file %s sets nothing", path))
 	}
-	if !in.Temporary {
-		r.settings.otherDirs = findOtherDirs(in, r.values, file)
-	}
-	r.settings.emptyValue = r.findEmptyValue(f)
-	r.fail(r.chooseDataDir(in, file))
+	r.file, r.Search = file, r.newSearch(f)
+	return r
+}
+
+// Complete validates the settings, some of which mean something else once the member has data. The Server is valid only
+// if there are no errors. Call it once.
+func (r *Draft) Complete(p memberdir.Place) (_ *Server, warnings []string, errs []error) {
+	r.complete(p, (*Draft).checkTogether)
+	return r.settings, r.warnings, r.errs
+}
+
+// complete collects all errors. compare compares the settings with each other.
+func (r *Draft) complete(p memberdir.Place, compare func(*Draft)) {
+	r.usePlace(p)
 	r.apply()
+	r.settings.Dir = cmp.Or(r.settings.Dir, p.Dir)
 	r.checkLostLimits()
-	warnings, errs := checkEtcdFlags(r.values, r.settings.isBootstrapped())
+	warnings, errs := checkEtcdFlags(r.values, r.settings.Place.HasData)
 	r.warnings, r.errs = append(r.warnings, warnings...), append(errs, r.errs...)
 	if len(r.errs) == 0 { // otherwise the settings cannot be compared with each other
 		compare(r)
 	}
 	r.warnings = slices.Concat(r.warnings, r.settings.concerns, r.settings.risks)
-	if in.Embedded {
+	if r.in.Embedded {
 		r.settings.anchorDirs()
 		r.settings.advertiseActualPorts()
 	}
-	return r
 }
 
 // apply parses each setting, and stores it in r.settings.
-func (r *loadResult) apply() {
+func (r *Draft) apply() {
 	for _, s := range All {
 		g := r.values[s.Name]
 		err := r.parse(s, g)
@@ -119,7 +119,7 @@ func (r *loadResult) apply() {
 }
 
 // parse applies one setting, and returns an error that says where it is set.
-func (r *loadResult) parse(s Setting, g sourcedValue) error {
+func (r *Draft) parse(s Setting, g sourcedValue) error {
 	if problem := misplacedSecret(s, g.value); problem != "" {
 		r.hidden[s.Name] = true
 		return Invalid("%s %s", g.where, problem)
@@ -135,7 +135,7 @@ func (r *loadResult) parse(s Setting, g sourcedValue) error {
 	return Invalid("%s: %w", g.where, err)
 }
 
-func (r *loadResult) set(s Setting, g sourcedValue) error {
+func (r *Draft) set(s Setting, g sourcedValue) error {
 	value, err := s.kind.parse(g.value)
 	if err == nil {
 		err = s.apply(r.settings, value)
@@ -147,7 +147,7 @@ func (r *loadResult) set(s Setting, g sourcedValue) error {
 }
 
 // checkTogether validates the settings against each other.
-func (r *loadResult) checkTogether() {
+func (r *Draft) checkTogether() {
 	c := r.settings
 	r.checkProtection()
 	if len(r.errs) > 0 {
@@ -158,7 +158,7 @@ func (r *loadResult) checkTogether() {
 		return
 	}
 	r.fail(c.checkBackup(r.values))
-	again := c.HasDataDir()
+	again := c.Place.HasData
 	err := c.readCluster(r.values)
 	c.adoptListedURLs(r.values["initial-advertise-peer-urls"].origin != fromDefault, net.DefaultResolver.LookupHost)
 	c.checkUndialable(again)
@@ -177,18 +177,6 @@ func (r *loadResult) checkTogether() {
 	r.warnings = append(r.warnings, c.warnings()...)
 }
 
-// HasDataDir reports whether the data directory is initialized, by Balsa or by etcd. If so, the bootstrap settings
-// cannot keep the server from starting.
-func (c *Server) HasDataDir() bool {
-	return hasData(c.Dir, c.etcdDirs.wal)
-}
-
-// isBootstrapped reports whether the data directory has a member's data, Balsa's or etcd's.
-func (c *Server) isBootstrapped() bool {
-	c.defaultDataDir()
-	return c.HasDataDir()
-}
-
 // MissingListenPeerURLs returns the advertised peer URLs if they are set and the listen URLs are not, or else "".
 func (c *Server) MissingListenPeerURLs() string {
 	if !c.onlyAdvertised {
@@ -197,10 +185,9 @@ func (c *Server) MissingListenPeerURLs() string {
 	return strings.Join(c.PeerURLs, ",")
 }
 
-// mayIgnore reports whether an invalid value of a setting is harmless. It needs name and data-dir, which are applied
-// first.
+// mayIgnore reports whether an invalid value of a setting is harmless.
 func (c *Server) mayIgnore(name string) bool {
-	return strings.HasPrefix(name, "initial-") && c.isBootstrapped()
+	return strings.HasPrefix(name, "initial-") && c.Place.HasData
 }
 
 func ignoredAtRestart(err error) string {
@@ -219,7 +206,7 @@ func (c *Server) warnings() (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("the advertised client address %s is a wildcard address, which "+
 			"clients cannot dial: set --advertise-client-urls", address))
 	}
-	if n := len(c.InitialCluster); n%2 == 0 && n > 0 && !c.Existing && !c.HasDataDir() {
+	if n := len(c.InitialCluster); n%2 == 0 && n > 0 && !c.Existing && !c.Place.HasData {
 		warnings = append(warnings, fmt.Sprintf("a cluster of %d tolerates no more failures than one of %d", n, n-1))
 	}
 	return warnings
@@ -230,7 +217,6 @@ func (c *Server) finishMember(values map[string]sourcedValue) error {
 	if c.Name == "" {
 		return Invalid("%s must not be empty", values["name"].where)
 	}
-	c.defaultDataDir()
 	if err := c.checkWALDir(values["wal-dir"].where); err != nil {
 		return err
 	}
@@ -267,7 +253,7 @@ func (c *Server) finish(values map[string]sourcedValue) error {
 	case values["initial-advertise-peer-urls"].origin != fromDefault:
 		c.onlyAdvertised = values["listen-peer-urls"].origin == fromDefault
 	case c.ListenPeer == endpoint.Nowhere: // without the default URL, it would advertise that address
-	case c.HasDataDir():
+	case c.Place.HasData:
 		c.PeerURLs = nil // the cluster knows where this member is, or finds it
 	case c.JoinEndpoints != nil && (len(c.wildcardAddresses(c.listenPeer)) > 0 ||
 		values["listen-peer-urls"].origin == fromDefault):

@@ -135,7 +135,7 @@ func (u unknownName) checkWords() error {
 }
 
 // checkUnknownNames rejects the unknown names that would drop protection, and warns of the others.
-func (r *loadResult) checkUnknownNames(names []unknownName) {
+func (r *Draft) checkUnknownNames(names []unknownName) {
 	for _, u := range names {
 		lost, err := checkMisspelling(u.name, u.where, u.origin)
 		r.lostLimits = append(r.lostLimits, lost...)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -70,7 +71,7 @@ func TestWhichDirectoryStarts(t *testing.T) {
 		s, _, err := read(t, strings.Fields(c.args), strings.Fields(c.env), c.file)
 		got := fmt.Sprint(err)
 		if err == nil {
-			state, _ := s.InspectDataDir()
+			state, _ := s.Place.InspectFor(&s.Settings)
 			got = fmt.Sprintf("%s is %s %s %v", s.Dir, state.Kind, s.concerns, state.Condition())
 		}
 		if !strings.Contains(got, c.want) {
@@ -129,7 +130,7 @@ func TestUnreadablePlaceStopsBootstrap(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			found, _ := s.findOtherData(deniedFS{vfs.OS(), c.hidden, cause})
+			found, _ := s.Place.FindOtherData(deniedFS{vfs.OS(), c.hidden, cause}, &s.Settings)
 			if (found != "") != c.stops {
 				t.Errorf("%+v with %v: got %q", c, cause, found)
 			}
@@ -139,11 +140,12 @@ func TestUnreadablePlaceStopsBootstrap(t *testing.T) {
 
 func TestContainerWithAnotherUser(t *testing.T) {
 	putMembers(t, "")
-	s, _, err := read(t, nil, []string{"ETCD_DATA_DIR=" + packageDataDir, "BALSA_DATA_DIR=new"}, "")
+	s, _, err := read(t, nil, []string{"ETCD_DATA_DIR=" + memberdir.PackageDataDir, "BALSA_DATA_DIR=new"}, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if found, _ := s.findOtherData(deniedFS{vfs.OS(), packageDataDir, fs.ErrPermission}); found != "" {
+	denied := deniedFS{vfs.OS(), memberdir.PackageDataDir, fs.ErrPermission}
+	if found, _ := s.Place.FindOtherData(denied, &s.Settings); found != "" {
 		t.Error(found)
 	}
 }
@@ -199,7 +201,7 @@ func TestEmptySettingStopsBootstrap(t *testing.T) {
 		putMembers(t, c.members)
 		s, _, err := read(t, strings.Fields(c.args), strings.Fields(c.env), c.file)
 		if err == nil {
-			state, _ := s.InspectDataDir()
+			state, _ := s.Place.InspectFor(&s.Settings)
 			err = state.Condition()
 		}
 		if !strings.Contains(fmt.Sprint(err), c.want) {
@@ -210,14 +212,15 @@ func TestEmptySettingStopsBootstrap(t *testing.T) {
 
 func TestPackageFileWithoutDataDir(t *testing.T) {
 	putMembers(t, "var/lib/balsa")
-	if err := errors.Join(os.MkdirAll("etc/balsa", 0o700), os.WriteFile("."+packageFile, nil, 0o600)); err != nil {
+	const file = "." + memberdir.PackageFile
+	if err := errors.Join(os.MkdirAll("etc/balsa", 0o700), os.WriteFile(file, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	s, _, err := read(t, []string{"--config-file", "." + packageFile}, nil, "")
+	s, _, err := read(t, []string{"--config-file", file}, nil, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if state, _ := s.InspectDataDir(); s.CheckServiceDir() == nil || state.Condition() == nil {
+	if state, _ := s.Place.InspectFor(&s.Settings); s.Place.CheckServiceDir() == nil || state.Condition() == nil {
 		t.Errorf("a restore or a server may use %s", s.Dir)
 	}
 }

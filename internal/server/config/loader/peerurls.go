@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 )
 
@@ -84,11 +83,7 @@ func (c *Server) checkUndialable(restart bool) {
 
 // isSoleMember reports whether both the settings and the data directory have no other member.
 func (c *Server) isSoleMember() bool {
-	if len(c.InitialCluster) > 1 || c.Existing || c.JoinEndpoints != nil {
-		return false
-	}
-	dir, err := node.InspectDataDir(node.Config{Dir: c.Dir})
-	return err == nil && len(dir.Members) == 1
+	return len(c.InitialCluster) <= 1 && !c.Existing && c.JoinEndpoints == nil && c.Place.Members == 1
 }
 
 // checkPeerScheme rejects a TLS peer URL of a member without peer TLS, which etcd allows behind a TLS proxy.

@@ -22,7 +22,7 @@ type protection struct {
 }
 
 // precondition returns "" if it holds. Otherwise it returns the reason and the edit, to follow "because".
-type precondition func(*loadResult) string
+type precondition func(*Draft) string
 
 // protections has a row for each protective setting. A row also makes it an error to misspell the setting, or to
 // override it with a weaker value.
@@ -87,7 +87,7 @@ func (c *Server) listensForPeerTLS() bool { return anyHasTLS(c.listenPeer) }
 func (c *Server) hasTLS() bool            { return c.hasClientTLS() || c.listensForPeerTLS() }
 
 // checkProtection reports each protective setting that would not be in force. The settings must have been applied.
-func (r *loadResult) checkProtection() {
+func (r *Draft) checkProtection() {
 	if r.in.Offline {
 		return
 	}
@@ -119,7 +119,7 @@ func notInForce(where, reason string) error {
 	return Invalid("%s would not be in force, because %s", where, reason)
 }
 
-func (p protection) unmet(r *loadResult) (reason string) {
+func (p protection) unmet(r *Draft) (reason string) {
 	for _, need := range p.needs {
 		if reason := need(r); reason != "" {
 			return reason
@@ -140,7 +140,7 @@ const isEmptyReason = "it is empty, as from an unset shell variable: give it a v
 // checkEmpty rejects an empty value that leaves something unprotected. Empty keys and ETCD_ variables are accepted:
 // etcd's sample file has them, and Bitnami's image always exports ETCD_TRUSTED_CA_FILE. No such template has
 // backup-recipients.
-func (r *loadResult) checkEmpty(s Setting, p protection) error {
+func (r *Draft) checkEmpty(s Setting, p protection) error {
 	used := r.values[s.Name]
 	if used.value != "" || p.emptyMatters == nil || !p.emptyMatters(r.settings) {
 		return nil
@@ -157,7 +157,7 @@ func (r *loadResult) checkEmpty(s Setting, p protection) error {
 
 // checkOverridden rejects a flag or variable that another one replaces with a weaker value. guardFile does that for the
 // values of a file.
-func (r *loadResult) checkOverridden(s Setting) error {
+func (r *Draft) checkOverridden(s Setting) error {
 	used := r.values[s.Name]
 	if used.origin <= fromFile {
 		return nil
@@ -180,7 +180,7 @@ func (r *loadResult) checkOverridden(s Setting) error {
 }
 
 // checkSwallowedFlags rejects "--name $UNSET --client-cert-auth", where one flag has become the value of another.
-func (r *loadResult) checkSwallowedFlags(flags map[string]string) {
+func (r *Draft) checkSwallowedFlags(flags map[string]string) {
 	for _, f := range Flags() {
 		text, isFlag := strings.CutPrefix(flags[f.Name], "-")
 		next, _, _ := strings.Cut(strings.TrimPrefix(text, "-"), "=")
@@ -191,7 +191,7 @@ func (r *loadResult) checkSwallowedFlags(flags map[string]string) {
 	}
 }
 
-func clientsUseTLS(r *loadResult) string {
+func clientsUseTLS(r *Draft) string {
 	c := r.settings
 	if urls := slices.Concat(c.listenClient, c.clientHTTP); len(urls) > 0 && !c.hasClientTLS() {
 		return r.lacksClientTLS(urls[0])
@@ -199,21 +199,21 @@ func clientsUseTLS(r *loadResult) string {
 	return ""
 }
 
-func clientsCannotBypass(r *loadResult) string {
+func clientsCannotBypass(r *Draft) string {
 	if bypass := certificateBypass(r.settings.listenClient, r.settings.clientHTTP); bypass != "" {
 		return r.lacksClientTLS(bypass)
 	}
 	return ""
 }
 
-func (r *loadResult) lacksClientTLS(url string) string {
+func (r *Draft) lacksClientTLS(url string) string {
 	if slices.Contains(r.settings.listenClient, url) {
 		return r.lacksTLS("listen-client-urls", url)
 	}
 	return r.lacksTLS("listen-client-http-urls", url) + ". For probes without TLS, use --listen-metrics-urls"
 }
 
-func (r *loadResult) lacksTLS(name, url string) string {
+func (r *Draft) lacksTLS(name, url string) string {
 	where := r.values[name].where
 	if g, isSet := environment(r.in, IsSetting)[name]; isSet && r.values[name].origin <= fromFile {
 		where = fmt.Sprintf("the configuration file's %s, which overrides %s", name, g.where)
@@ -223,7 +223,7 @@ func (r *loadResult) lacksTLS(name, url string) string {
 		"server without TLS, remove the TLS settings", url, secure, where)
 }
 
-func peersUseTLS(r *loadResult) string {
+func peersUseTLS(r *Draft) string {
 	c := r.settings
 	if c.listensForPeerTLS() || c.listenPeer[0] == endpoint.Nowhere {
 		return ""
@@ -233,23 +233,23 @@ func peersUseTLS(r *loadResult) string {
 
 // peersMayUseTLS also holds during etcd's procedure for enabling peer TLS: the members of a running cluster get
 // certificates, and then change to https:// one at a time. And it holds if peer keys protect the http:// URLs.
-func peersMayUseTLS(r *loadResult) string {
+func peersMayUseTLS(r *Draft) string {
 	c := r.settings
 	isComplete := c.peer.auto || c.peer.files.Cert != "" && c.peer.files.CA != ""
-	if isComplete && !anyHasTLS(c.PeerURLs) && (c.isBootstrapped() || c.requiresPeerKeys()) {
+	if isComplete && !anyHasTLS(c.PeerURLs) && (c.Place.HasData || c.requiresPeerKeys()) {
 		return ""
 	}
 	return peersUseTLS(r)
 }
 
-func hasClientCA(r *loadResult) string {
+func hasClientCA(r *Draft) string {
 	if r.settings.client.files.CA != "" || len(r.settings.clientURLs()) == 0 {
 		return ""
 	}
 	return "no CA is set to verify clients with: set --trusted-ca-file to the CA that signs their certificates"
 }
 
-func hasPeerCA(r *loadResult) string {
+func hasPeerCA(r *Draft) string {
 	if r.settings.peer.files.CA != "" {
 		return ""
 	}
@@ -260,7 +260,7 @@ func hasPeerCA(r *loadResult) string {
 	return "no CA is set to verify peers with: set --peer-trusted-ca-file to the CA that signs their certificates"
 }
 
-func archiveIsEncrypted(r *loadResult) string {
+func archiveIsEncrypted(r *Draft) string {
 	if b := r.settings.Backup; b.URL == "" || len(b.Keys.Recipients) > 0 {
 		return ""
 	}
@@ -268,7 +268,7 @@ func archiveIsEncrypted(r *loadResult) string {
 		`"age-keygen -y FILE" prints, or remove it`
 }
 
-func hasAuditLog(r *loadResult) string {
+func hasAuditLog(r *Draft) string {
 	if r.settings.AuditLog != "" {
 		return ""
 	}

@@ -11,11 +11,12 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/observe/rehearsal"
+	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 )
 
-// restartLoader returns a function that reads the files as a restart would. It must be called before the Configure
-// methods, so that the function writes no self-signed certificate.
-func (c *Server) restartLoader(in Input) rehearsal.Loader {
+// RestartLoader returns a function that reads the files as a restart would. locate is memberdir.Locate. It must be
+// called before the Configure methods, so that the function writes no self-signed certificate.
+func (c *Server) RestartLoader(in Input, locate func(memberdir.Search) memberdir.Place) rehearsal.Loader {
 	started, startedSides := *c, c.readSides()
 	// A pipe cannot be read twice, and an application may rewrite its file for each start.
 	info, err := os.Stat(in.configFile())
@@ -25,10 +26,11 @@ func (c *Server) restartLoader(in Input) rehearsal.Loader {
 		next.notes, next.peer.optional = nil, false
 		l.Ambiguous, l.Risks, l.Issuers = started.concerns, started.risks, map[string]*x509.Certificate{}
 		l.InUse, l.Plaintext = started.shared(), !started.hasPeerTLS()
-		l.ForeignFiles = started.foreignFiles()
 		var invalid error
 		if rereads {
-			if r := loadWith(in, (*loadResult).checkRestart); len(r.errs) > 0 {
+			r := Parse(in)
+			r.Search.CountsMembers = false // checkRestart does not need them
+			if r.complete(locate(r.Search), (*Draft).checkRestart); len(r.errs) > 0 {
 				invalid = r.errs[0]
 			} else {
 				next, invalid = *r.settings, started.checkChange(r.settings)
@@ -107,7 +109,7 @@ func (c *Server) rehearseBackup() error {
 
 // checkRestart is checkTogether without the bootstrap settings, which a restart ignores, and whose check resolves
 // names. It leaves TLS to rehearseTLS.
-func (r *loadResult) checkRestart() {
+func (r *Draft) checkRestart() {
 	r.checkProtection()
 	r.fail(r.settings.finishMember(r.values))
 	r.fail(r.settings.checkBackup(r.values))

@@ -5,6 +5,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/server/api/dial"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 )
 
 // Server is a server's configuration, as flags, the environment and a file give it. The rows of the table fill the
@@ -13,6 +14,7 @@ type Server struct {
 	settings.Settings
 	settings.Deps
 	Backup Backup
+	Place  memberdir.Place // what the data directory had when the settings were loaded
 
 	storeCache     int64    // bytes; 0: see configureStore
 	listenClient   []string // URLs, as in the next fields
@@ -29,12 +31,7 @@ type Server struct {
 	cipherSuites   []uint16
 	selfSigned     time.Duration // validity of the --auto-tls certificates
 	joinUser       *dial.Login   // credentials for the JoinEndpoints
-	asEtcd         bool          // see Input
 
-	etcdDirs         etcdDirs
-	otherDirs        otherDirs
-	serviceDir       string // see CheckServiceDir
-	emptyValue       string // see findEmptyValue
 	compactionMode   string
 	compactHashCheck time.Duration // interval, if CompactHashCheck is on
 	notes            []string      // warnings about settings that are allowed

@@ -398,7 +398,7 @@ func TestCheckDataDir(t *testing.T) {
 	} {
 		c := &Server{}
 		c.Dir = test.dir
-		state, _ := c.InspectDataDir()
+		state, _ := c.Place.InspectFor(&c.Settings)
 		err := state.Condition()
 		if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v", test.dir, err)

@@ -44,7 +44,7 @@ var unsetIfEmpty = strings.Fields(`listen-client-urls listen-peer-urls initial-a
 
 // resolve finds the value of each setting. As far as guardFile allows, the order of precedence is flag, environment,
 // file, default. file has the file's values by name. The warnings name values that are not used.
-func (r *loadResult) resolve(in Input, file map[string]sourcedValue, isGuarded bool) {
+func (r *Draft) resolve(in Input, file map[string]sourcedValue, isGuarded bool) {
 	values := defaults()
 	warn := func(format string, args ...any) { r.warnings = append(r.warnings, fmt.Sprintf(format, args...)) }
 	maps.Copy(values, file)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 )
 
@@ -26,11 +25,8 @@ func (c *Server) logStartup() {
 
 // knownID returns this member's ID, or zero if the cluster has yet to assign it.
 func (c *Server) knownID() uint64 {
-	if _, id, err := balsa.DataDirOwner(c.Dir); err == nil {
-		return uint64(id)
-	}
-	if c.Joins() {
-		return 0
+	if c.Place.Member != 0 || c.Joins() {
+		return c.Place.Member
 	}
 	return c.InitialIdentity().ID
 }

@@ -3,9 +3,7 @@ package loader
 import (
 	"path/filepath"
 
-	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -69,18 +67,3 @@ const (
 	memtableMax = 32 << 20
 	memtableMin = 1 << 20
 )
-
-// ExplainStore adds advice to a startup error if the keys are on disk but --store is memory.
-func (c *Server) ExplainStore(err error) error {
-	if c.OnDisk {
-		return err
-	}
-	dataDir, readErr := node.InspectDataDir(node.Config{Dir: c.Dir})
-	if readErr != nil || !dataDir.StateElsewhere {
-		return err
-	}
-	return Invalid(`--store memory cannot open %s, whose keys are only in the disk store: start it with `+
-		`--store disk. Or use a new data directory: "balsa snapshot restore %[1]s --data-dir NEW --store memory" `+
-		`for a new cluster. If other members have a quorum, "balsa doctor" says how to replace this one instead`,
-		shell.Path(c.Dir))
-}

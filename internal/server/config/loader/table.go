@@ -1,5 +1,8 @@
 // Package loader reads the settings of a server from flags, the environment and a configuration file, and
 // validates them. One table defines all settings, their help and docs/reference/settings.md.
+//
+// It reads no data directory. starter.Load calls Parse, lets package memberdir locate the directory, and passes the
+// result to Draft.Complete.
 package loader
 
 import (

@@ -1,7 +1,10 @@
-// Package memberdir keeps a server's files in the subdirectory member of its data directory: it moves them there, links
-// to those on other disks, and sets aside the files of a member that a restore has displaced. See docs/adr/0039.
+// Package memberdir finds a server's files, and keeps them in the subdirectory member of its data directory.
 //
-// The caller holds the lock of datadir.MemberDir. Every function can be repeated after a crash.
+// Locate chooses the data directory, and Place.InspectFor says what a start finds there. Neither changes a file.
+//
+// The methods of Dirs move the files into member/, link to those on other disks, and set aside the files of a member
+// that a restore has displaced. See docs/adr/0039. Their caller holds the lock of datadir.MemberDir, and each can be
+// repeated after a crash.
 package memberdir
 
 import (

@@ -141,10 +141,10 @@ func (l layout) finish() error {
 	return memberdir.Dirs{FS: vfs.OS(), Data: l.dir, WAL: l.ownWAL}.InstallMigration()
 }
 
-// moveWAL moves etcd's segments, but not the fence, whose name starts with a letter.
-func moveWAL(from, to string) error { return datadir.MoveFiles(vfs.OS(), from, to, segmentPattern) }
-
-const segmentPattern = "[0-9]*.wal"
+// moveWAL moves etcd's segments, but not the fence.
+func moveWAL(from, to string) error {
+	return datadir.MoveFiles(vfs.OS(), from, to, memberdir.EtcdSegments)
+}
 
 // moveDir renames a directory of files, also if member/ is a mount point. Neither name ever has only some files.
 func moveDir(from, to string) error {

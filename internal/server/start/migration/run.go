@@ -14,6 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
@@ -46,16 +47,6 @@ func (m *member) report(message, members string) {
 	}
 }
 
-// Inspect is datadir.InspectWithEtcd, except that files which etcdutl has restored beside Balsa's count as Etcd. Any
-// others stay Mixed: an etcd that was started there by mistake must not replace Balsa's data.
-func Inspect(dir, walDir string) (datadir.State, error) {
-	s, err := datadir.InspectWithEtcd(vfs.OS(), dir)
-	if s.Kind == datadir.Mixed && (layout{dir: dir, walDir: walDir}).withRestoredWAL().isRestored() {
-		s.Kind = datadir.Etcd
-	}
-	return s, err
-}
-
 // Run makes c.Dir a Balsa data directory. It waits for the other members as long as it takes. Until a majority of them
 // is swapped, it modifies none of etcd's files. The caller holds the directory's lock.
 //
@@ -63,7 +54,8 @@ func Inspect(dir, walDir string) (datadir.State, error) {
 // holds the wrong lock for a migration, and has to inspect the directory again.
 func Run(ctx context.Context, c Config) error {
 	given := layout{dir: c.Dir, walDir: c.EtcdWALDir, ownWAL: c.WALDir}
-	files := given.withRestoredWAL()
+	files := given
+	files.walDir = memberdir.EtcdWALDir(c.Dir, c.EtcdWALDir)
 	c.EtcdWALDir = files.walDir
 	lock, err := files.lock()
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -45,7 +46,7 @@ func killedEtcd(t *testing.T, version string) Config {
 }
 
 func isPending(dir string) bool {
-	s, _ := Inspect(dir, "")
+	s, _ := memberdir.Inspect(dir, "")
 	return s.Kind == datadir.Etcd
 }
 
@@ -244,7 +245,7 @@ func TestRollBackResumes(t *testing.T) {
 			return "token " + FormerFiles, errors.Join(os.Rename(other+"/member", dir+"/member"),
 				os.MkdirAll(filepath.Dir(staged), 0o700), os.WriteFile(staged, nil, 0o600))
 		})
-		if s, _ := Inspect(c.Dir, ""); err != nil || interrupted == nil || s.Kind != datadir.RollingBack ||
+		if s, _ := memberdir.Inspect(c.Dir, ""); err != nil || interrupted == nil || s.Kind != datadir.RollingBack ||
 			!l.isFenced() {
 			t.Fatalf("%s: %v, %v, %s", obstacle, err, interrupted, s.Kind)
 		}

@@ -69,7 +69,7 @@ func (o Embedded) configure() (_ *loader.Server, closeLog func(), _ error) {
 }
 
 func (o Embedded) load() (_ *loader.Server, warnings []string, _ error) {
-	return loader.Load(loader.Input{
+	return Load(loader.Input{
 		Flags: o.Flags, JoinLogin: o.JoinLogin, Version: buildinfo.Version(buildinfo.DevVersion),
 		Embedded: true, Temporary: o.tempDir != "",
 	})

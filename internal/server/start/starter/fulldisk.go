@@ -34,7 +34,7 @@ func (s *supervisor) awaitSpace(ctx context.Context, cause error) error {
 
 // discard deletes the data of a replica whose disk is full, or returns why not.
 func (s *supervisor) discard(ctx context.Context) error {
-	dir, err := s.InspectDataDir()
+	dir, err := s.Place.InspectFor(&s.Settings)
 	if err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 // inspect reads the state of the directory, and records it for the next decision. It makes a flat directory move once
 // that is usable. Commands that only read one do not see it as Moving.
 func (s *starter) inspect() (datadir.State, error) {
-	state, err := s.config.InspectDataDir()
+	state, err := s.config.Place.InspectFor(s.Settings)
 	if err == nil && state.Member != 0 && s.isFlat(state.Dir) {
 		err = s.checkNotApplications(state.Dir)
 	}

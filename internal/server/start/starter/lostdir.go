@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/start/migration"
+	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 	"github.com/balsa-raft/balsa/internal/server/start/waiting"
 )
 
@@ -28,7 +28,7 @@ func (s *supervisor) hasLostDirectory(cause error) bool {
 
 // hasMember is also true for a directory that cannot be inspected: a start reports that.
 func (s *supervisor) hasMember() bool {
-	state, err := migration.Inspect(s.Dir, "")
+	state, err := memberdir.Inspect(s.Dir, "")
 	isIncomplete := state.Kind == datadir.Empty || state.Kind == datadir.Restoring ||
 		state.Kind == datadir.Unidentified && state.LacksIdentity()
 	return err != nil || !isIncomplete
@@ -57,7 +57,7 @@ type treeSize struct{ files, bytes int64 }
 
 // sizeOf measures the member directory. An audit log beside it may keep growing.
 func sizeOf(dataDir string) (size treeSize) {
-	state, _ := migration.Inspect(dataDir, "")
+	state, _ := memberdir.Inspect(dataDir, "")
 	_ = fs.WalkDir(os.DirFS(state.Dir), ".", func(_ string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return nil

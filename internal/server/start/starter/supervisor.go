@@ -28,7 +28,7 @@ type supervisor struct {
 
 // run runs the member until ctx is done, or until it needs an operator.
 func (s *supervisor) run(ctx context.Context) error {
-	for _, w := range s.DataDirWarnings() {
+	for _, w := range s.Place.Warnings(&s.Settings) {
 		s.Logger.Warn(w)
 	}
 	for {

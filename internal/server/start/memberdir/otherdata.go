@@ -1,4 +1,4 @@
-package loader
+package memberdir
 
 import (
 	"cmp"
@@ -14,102 +14,75 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
-	"github.com/balsa-raft/balsa/internal/server/start/migration"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// otherDirs are the places where a member's data may be, although the data directory is empty.
-type otherDirs struct {
-	data, wal []sourcedValue // from the file and the variables, also if they are overridden
-	restores  []string       // where a restore without --data-dir puts the member
-	// imageDir is set in the Dockerfile's image, whose variable names it. Only the image's own user can read it.
-	imageDir string
-}
-
-func findOtherDirs(in Input, values, file map[string]sourcedValue) otherDirs {
-	sources := func(name, variable string) []sourcedValue {
-		all := []sourcedValue{file[name]}
-		for _, prefix := range []string{"ETCD_", "BALSA_"} {
-			all = append(all, sourcedValue{in.getenv(prefix + variable), fromEnvironment, prefix + variable})
-		}
-		return slices.DeleteFunc(all, func(v sourcedValue) bool { return v.value == "" })
-	}
-	d := otherDirs{data: sources("data-dir", "DATA_DIR"), wal: sources("wal-dir", "WAL_DIR")}
-	if fallback := values["fallback-data-dir"]; fallback.value != "" {
-		d.data = append(d.data, fallback)
-	}
-	for _, name := range []string{values["name"].value, "default"} { // etcdutl does not know the server's name
-		d.restores = append(d.restores, name+".etcd", name+defaultDirSuffix)
-	}
-	if in.getenv("ETCD_DATA_DIR") == packageDataDir {
-		d.imageDir = packageDataDir
-	}
-	return d
-}
-
-// place is a directory whose data would keep a server from bootstrapping.
-type place struct {
+// candidate is a directory whose data would keep a server from bootstrapping.
+type candidate struct {
 	dir           string
 	has           func(fsys vfs.FS, dir string) (bool, error)
 	found, remedy string // what it has, and what to do then
 }
 
-// places lists where a server looks before it bootstraps.
-func (c *Server) places(fsys vfs.FS) (all []place, _ error) {
+// candidates lists where a server looks before it bootstraps.
+func (p Place) candidates(fsys vfs.FS, c *settings.Settings) (all []candidate, _ error) {
 	const override = "remove the setting that overrides it"
 	moveIn := "make its member directory " + datadir.Nested(c.Dir)
-	for _, dir := range c.etcdDirs.data {
-		all = append(all, place{dir, hasEtcdDB, dir + " is etcd's data directory",
+	for _, dir := range p.EtcdData {
+		all = append(all, candidate{dir, hasEtcdDB, dir + " is etcd's data directory",
 			"convert it with --data-dir " + shell.Path(dir)})
 	}
-	if dir := c.etcdDirs.wal; dir != "" {
-		all = append(all, place{dir, hasEtcdWAL, dir + " contains etcd's WAL",
+	if dir := p.EtcdWAL; dir != "" {
+		all = append(all, candidate{dir, hasEtcdWAL, dir + " contains etcd's WAL",
 			"set --data-dir to the data directory that belongs to it"})
 	}
-	for _, dir := range c.otherDirs.data {
-		if !datadir.IsSameDir(dir.value, c.Dir) {
-			found := fmt.Sprintf("%s names %s, which has a member's data", dir.where, dir.value)
-			all = append(all, place{dir.value, hasMemberFiles, found, override})
+	for _, dir := range p.OtherData {
+		if !datadir.IsSameDir(dir.Path, c.Dir) {
+			found := fmt.Sprintf("%s names %s, which has a member's data", dir.Where, dir.Path)
+			all = append(all, candidate{dir.Path, hasMemberFiles, found, override})
 		}
 	}
-	if dir := c.serviceDir; dir != "" {
-		all = append(all, place{dir, hasMemberFiles, dir + " has the data of balsa.service",
+	if dir := p.serviceDir; dir != "" {
+		all = append(all, candidate{dir, hasMemberFiles, dir + " has the data of balsa.service",
 			"set data-dir in the configuration file"})
 	}
-	for _, dir := range c.otherDirs.wal {
-		if !datadir.IsSameDir(dir.value, c.WALDir) {
-			found := fmt.Sprintf("%s names %s, which has a WAL", dir.where, dir.value)
-			all = append(all, place{dir.value, datadir.HasWAL, found, override})
+	for _, dir := range p.OtherWAL {
+		if !datadir.IsSameDir(dir.Path, c.WALDir) {
+			found := fmt.Sprintf("%s names %s, which has a WAL", dir.Where, dir.Path)
+			all = append(all, candidate{dir.Path, datadir.HasWAL, found, override})
 		}
 	}
 	noted, errNote := notedRestores(c.Dir)
 	inside, err := subdirectories(fsys, c.Dir)
-	for _, dir := range slices.Concat(noted, c.otherDirs.restores, inside) {
+	for _, dir := range slices.Concat(noted, p.Restores, inside) {
 		if !datadir.IsSameDir(dir, c.Dir) {
-			all = append(all, place{dir, isUnusedRestore, dir + " has a restored snapshot that has never run", moveIn})
+			found := dir + " has a restored snapshot that has never run"
+			all = append(all, candidate{dir, isUnusedRestore, found, moveIn})
 		}
 	}
 	for _, dir := range inside {
-		all = append(all, place{dir, isWholeDataDir, dir + " has a member's data", moveIn})
+		all = append(all, candidate{dir, isWholeDataDir, dir + " has a member's data", moveIn})
 	}
 	return all, errors.Join(errNote, err)
 }
 
-// findOtherData describes the first directory that has, or may have, data which an empty member would ignore, and what
+// FindOtherData describes the first directory that has, or may have, data which an empty member would ignore, and what
 // to do.
-func (c *Server) findOtherData(fsys vfs.FS) (found, remedy string) {
+func (p Place) FindOtherData(fsys vfs.FS, c *settings.Settings) (found, remedy string) {
 	const unreadable = "give this user access to it"
-	places, err := c.places(fsys)
-	for _, p := range places {
-		has, err := p.has(fsys, p.dir)
+	candidates, err := p.candidates(fsys, c)
+	for _, at := range candidates {
+		has, err := at.has(fsys, at.dir)
 		// Debian's package starts a member in /var/lib/etcd/default, before its user has chosen a data directory.
-		if has && !c.isPeersDir(p.dir) && !backup.IsUnwritten(p.dir) {
-			return p.found, p.remedy
+		if has && !isPeersDir(c, at.dir) && !backup.IsUnwritten(at.dir) {
+			return at.found, at.remedy
 		}
 		//mutant:false unreadable-place-taken-for-empty
-		if !has && c.mayHideData(p.dir, err) {
-			return fmt.Sprintf("%s may have a member's data%s (%v)", p.dir, noteAbout(c.Dir, p.dir), err), unreadable
+		if !has && p.mayHideData(at.dir, err) {
+			note := noteAbout(c.Dir, at.dir)
+			return fmt.Sprintf("%s may have a member's data%s (%v)", at.dir, note, err), unreadable
 		}
 	}
 	if err != nil {
@@ -119,7 +92,7 @@ func (c *Server) findOtherData(fsys vfs.FS) (found, remedy string) {
 }
 
 // mayHideData reports whether the error of a look into dir leaves open what it has.
-func (c *Server) mayHideData(dir string, err error) bool {
+func (p Place) mayHideData(dir string, err error) bool {
 	switch {
 	case err == nil, errors.Is(err, oserr.NotDir):
 		return false
@@ -131,12 +104,12 @@ func (c *Server) mayHideData(dir string, err error) bool {
 	// A container or a service with another user inherits a working directory that was never meant for it.
 	_, errWork := os.Stat(".")
 	isOutOfReach := !filepath.IsAbs(dir) && errors.Is(errWork, fs.ErrPermission)
-	return !isOutOfReach && dir != c.otherDirs.imageDir
+	return !isOutOfReach && dir != p.ImageDir
 }
 
 // findNearbyData describes a member directory that is no reason to stop: to wipe a member, runbooks rename member/.
-func (c *Server) findNearbyData() string {
-	dirs, _ := subdirectories(vfs.OS(), c.Dir) // findOtherData reports the error
+func findNearbyData(dataDir string) string {
+	dirs, _ := subdirectories(vfs.OS(), dataDir) // FindOtherData reports the error
 	for _, dir := range dirs {
 		if hasData(dir, "") {
 			return dir + " has a member's data"
@@ -157,7 +130,7 @@ func hasMemberFiles(fsys vfs.FS, dataDir string) (bool, error) {
 }
 
 // isPeersDir reports whether a directory belongs to another initial member. Members on one host may share a file.
-func (c *Server) isPeersDir(dir string) bool {
+func isPeersDir(c *settings.Settings, dir string) bool {
 	_, owner, err := balsa.DataDirOwner(dir)
 	if err != nil {
 		return false
@@ -196,5 +169,5 @@ func isUnusedRestore(fsys vfs.FS, dir string) (bool, error) {
 	if isUnused || err != nil {
 		return isUnused, err
 	}
-	return migration.IsRestored(fsys, dir)
+	return isRestoredByEtcd(fsys, dir)
 }

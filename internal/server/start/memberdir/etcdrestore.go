@@ -1,9 +1,11 @@
-package migration
+package memberdir
 
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -11,14 +13,14 @@ import (
 	"github.com/balsa-raft/balsa/vfs"
 )
 
-// IsRestored reports whether etcd's own etcdutl has restored a directory, and no server has run on it.
+// isRestoredByEtcd reports whether etcd's own etcdutl has restored a directory, and no server has run on it.
 // It fails if a file cannot be read, but not if one is missing or corrupt.
-func IsRestored(fsys vfs.FS, dir string) (bool, error) {
+func isRestoredByEtcd(fsys vfs.FS, dir string) (bool, error) {
 	isEtcds, err := datadir.Checked(fsys, func(fsys vfs.FS) bool { return datadir.HasEtcdDB(fsys, dir) })
 	if !isEtcds {
 		return false, err
 	}
-	isRestored, err := layout{dir: dir}.readRestored()
+	isRestored, err := etcdFiles{dir: dir}.readRestored()
 	failed, isIOError := errors.AsType[*fs.PathError](err)
 	if !isIOError || errors.Is(err, fs.ErrNotExist) || failed.Op == "write" { // bbolt writes to a db that is empty
 		return isRestored, nil
@@ -26,14 +28,23 @@ func IsRestored(fsys vfs.FS, dir string) (bool, error) {
 	return false, err
 }
 
+// etcdFiles are etcd's --data-dir and --wal-dir.
+type etcdFiles struct{ dir, walDir string }
+
+// isFenced reports whether a migration has begun, and keeps etcd from starting.
+func (l etcdFiles) isFenced() bool {
+	_, err := os.Lstat(filepath.Join(etcddata.WALDir(l.dir, l.walDir), etcddata.FenceName))
+	return err == nil
+}
+
 // isRestored reports whether etcdutl has restored etcd's files, and etcd has not run on them since. It is false after
 // an error, so that such files displace nothing.
-func (l layout) isRestored() bool {
+func (l etcdFiles) isRestored() bool {
 	isRestored, err := l.readRestored()
 	return isRestored && err == nil
 }
 
-func (l layout) readRestored() (bool, error) {
+func (l etcdFiles) readRestored() (bool, error) {
 	if !etcddata.IsDir(l.dir) || l.isFenced() {
 		return false, nil
 	}
@@ -46,20 +57,24 @@ func (l layout) readRestored() (bool, error) {
 	return err == nil && log.Restored, err
 }
 
-// withRestoredWAL ignores an unused --wal-dir if etcdutl was called without it, and has put the WAL into member/.
-func (l layout) withRestoredWAL() layout {
-	if l.walDir == "" {
-		return l
+// EtcdSegments matches the segments of etcd's WAL, but not a migration's fence, whose name starts with a letter.
+const EtcdSegments = "[0-9]*.wal"
+
+// EtcdWALDir returns etcd's --wal-dir, or "" if that is unused because etcdutl was called without it, and has put the
+// WAL into member/.
+func EtcdWALDir(dir, walDir string) string {
+	if walDir == "" {
+		return ""
 	}
-	inside := layout{dir: l.dir, ownWAL: l.ownWAL}
+	l, inside := etcdFiles{dir, walDir}, etcdFiles{dir: dir}
 	names, err := datadir.List(vfs.OS(), l.walDir)
 	isSegment := func(name string) bool {
-		matches, _ := path.Match(segmentPattern, name) // the pattern is valid
+		matches, _ := path.Match(EtcdSegments, name) // the pattern is valid
 		return matches
 	}
 	isUnused := err == nil && !slices.ContainsFunc(names, isSegment)
 	if isUnused && !l.isFenced() && (inside.isFenced() || inside.isRestored()) {
-		return inside
+		return ""
 	}
-	return l
+	return walDir
 }
