@@ -68,10 +68,9 @@ const (
 	Ask       Action = "ask"       // query the peers, and decide again
 	Wait      Action = "wait"      // wait a moment, and start over
 	Migrate   Action = "migrate"   // convert etcd's files
-	Move      Action = "move"      // move files into or out of the way of member/
+	Move      Action = "move"      // move files into member/, or out of its way
 	Force     Action = "force"     // force a new cluster
 	Restore   Action = "restore"   // restore the backup archive, unless a peer has data
-	Install   Action = "install"   // install the files that a restore has committed
 	Add       Action = "add"       // add this server to the cluster, and decide again
 	Replace   Action = "replace"   // replace the directory, once a quorum has committed that, and join
 	Fence     Action = "fence"     // fence the directory
@@ -101,55 +100,65 @@ const (
 	originalLimit = 10 * time.Second
 )
 
-// stops maps the states in which no member may run to their conditions.
+// blocked has the states that only an operator can resolve, whatever the settings, with their conditions.
+var blocked = map[datadir.Kind]condition.Kind{
+	datadir.Unreadable: "", datadir.Mixed: condition.Invalid, datadir.StrayEtcd: condition.Invalid,
+	datadir.RollingBack: condition.Invalid, datadir.Recovering: condition.RecoveryInterrupted,
+	datadir.Canceled: condition.RecoveryCanceled,
+}
+
+// stops has the other states in which no member may run, with their conditions. A setting may offer a way out.
 var stops = map[datadir.Kind]condition.Kind{
-	datadir.Forked: condition.LostWrite, datadir.Diverged: condition.Diverged,
+	datadir.Restoring: condition.Invalid, datadir.Forked: condition.LostWrite, datadir.Diverged: condition.Diverged,
 	datadir.Fenced: condition.Fenced, datadir.BootstrappedTwice: condition.BootstrappedTwice,
+	datadir.ForeignFiles: condition.ForeignFiles,
+	// The conditions of these are Replaceable.
 	datadir.Reverted: condition.Reverted, datadir.Superseded: condition.Superseded,
 	datadir.Discarding: condition.HalfReplaced, datadir.Unidentified: condition.Unusable,
 	datadir.ForeignStore: condition.Unusable, datadir.Unusable: condition.Unusable,
-	datadir.ForeignFiles: condition.ForeignFiles, datadir.Canceled: condition.RecoveryCanceled,
 }
 
 // Decide returns the next step for a data directory. It does no I/O.
 func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
-	switch stop, stopped := stops[dir]; {
+	if kind, isBlocked := blocked[dir]; isBlocked {
+		return exit(kind)
+	}
+	stop, isStopped := stops[dir]
+	// A reverted directory may be a copy beside its original, or one of a set of volume snapshots.
+	hasWayOut := dir == datadir.Reverted || dir == datadir.Fenced && s.RejoinsIfFenced() ||
+		s.AutoReplace && (dir == datadir.BootstrappedTwice || stop.Replaceable())
+
+	// These need no peer.
+	switch {
 	case dir == datadir.Etcd:
 		return Decision{Action: Migrate}
-	case dir == datadir.Moving, dir == datadir.Swapped:
+	case dir == datadir.Moving, dir == datadir.Swapped, dir == datadir.Restored:
 		return Decision{Action: Move}
-	case dir == datadir.Restored:
-		return Decision{Action: Install}
-	case dir == datadir.Unreadable:
-		return exit("")
-	case dir == datadir.Recovering:
-		return exit(condition.RecoveryInterrupted)
-	case conflictsWithEtcd(dir), dir == datadir.Restoring && !s.AutoRestore:
-		return exit(condition.Invalid)
-	case s.Force && dir != datadir.Pending && dir != datadir.Canceled:
+	case s.Force && dir != datadir.Pending:
 		return Decision{Action: Force}
 	case s.AutoRestore && (dir == datadir.Empty || dir == datadir.Restoring):
 		return Decision{Action: Restore}
 	case s.ManyGroups && (dir == datadir.Forked || dir == datadir.Diverged):
 		return Decision{Action: Run}
-	case dir == datadir.Reverted:
-		return decideReverted(s, peers)
-	case dir == datadir.Fenced && s.RejoinsIfFenced():
-		return decideFenced(peers)
-	case dir == datadir.BootstrappedTwice && s.AutoReplace:
-		return decideDuplicate(peers)
-	case stopped && !(stop.Replaceable() && s.AutoReplace):
+	case isStopped && !hasWayOut:
 		return exit(stop)
+	}
+
+	switch {
 	case peers == Unasked:
 		return Decision{Action: Ask}
-	case stopped:
-		return decideReplace(stop, peers)
-	case dir == datadir.Pending:
-		return decidePending(s, peers)
 	case dir == datadir.Empty:
 		return decideEmpty(s, peers)
+	case dir == datadir.Pending:
+		return decidePending(s, peers)
+	case dir == datadir.Fenced:
+		return decideFenced(peers)
+	case dir == datadir.BootstrappedTwice:
+		return decideDuplicate(peers)
 	case peers == Successor:
 		return Decision{Action: Fence}
+	case isStopped:
+		return decideReplace(stop, s, peers)
 	//mutant:false missing-wal-taken-for-lost
 	case dir == datadir.NoWAL && peers == Silent: // a repair needs a peer, and the disk may yet be mounted
 		return Decision{Wait, condition.NoWAL, 0}
@@ -161,34 +170,9 @@ func Decide(dir datadir.Kind, s Settings, peers Peers) Decision {
 	return Decision{Action: Run}
 }
 
-// conflictsWithEtcd reports whether only an operator can say if etcd's files or Balsa's have the member's data.
-func conflictsWithEtcd(dir datadir.Kind) bool {
-	return dir == datadir.Mixed || dir == datadir.StrayEtcd || dir == datadir.RollingBack
-}
-
-// decideReverted always asks: the directory may be a copy beside its original, or one of a set of volume snapshots.
-func decideReverted(s Settings, peers Peers) Decision {
-	switch {
-	case peers == Unasked:
-		return Decision{Action: Ask}
-	case peers == Forked:
-		return exit(condition.LostWrite)
-	case peers == Stranded:
-		return Decision{Action: Resume}
-	case peers == NoQuorum:
-		return Decision{Wait, condition.Reverted, 0}
-	case s.AutoReplace, peers == Unlisted, peers == Successor:
-		return decideReplace(condition.Reverted, peers)
-	}
-	return exit(condition.Reverted)
-}
-
 // decideFenced leaves the files in place until the new cluster serves. Another recovery may need them.
 func decideFenced(peers Peers) Decision {
-	switch peers {
-	case Unasked:
-		return Decision{Action: Ask}
-	case Successor:
+	if peers == Successor {
 		return Decision{Action: SetAside}
 	}
 	return Decision{Wait, condition.Replacing, 0}
@@ -211,8 +195,6 @@ func decidePending(s Settings, peers Peers) Decision {
 // decideDuplicate leaves the files of a second bootstrap in place unless the original cluster has a quorum.
 func decideDuplicate(peers Peers) Decision {
 	switch peers {
-	case Unasked:
-		return Decision{Action: Ask}
 	case Known:
 		return Decision{Action: SetAside}
 	case OtherCluster:
@@ -221,16 +203,22 @@ func decideDuplicate(peers Peers) Decision {
 	return Decision{Wait, condition.BootstrappedTwice, originalLimit}
 }
 
-// decideReplace decides what to do with an unusable directory, given AutoReplace.
-func decideReplace(cause condition.Kind, peers Peers) Decision {
-	switch peers {
-	case Known, Expected:
-		return Decision{Action: Replace}
-	case Unlisted: // otherwise a copy of a member's directory would evict that member at its next reboot
+// decideReplace decides on a directory that is reverted, or that is replaceable and has AutoReplace.
+func decideReplace(cause condition.Kind, s Settings, peers Peers) Decision {
+	switch {
+	case peers == Unlisted: // otherwise a copy of a member's directory would evict that member at its next reboot
 		return exit(condition.Clone)
-	case Successor:
-		return Decision{Action: Fence}
-	case None:
+	case peers == Forked:
+		return exit(condition.LostWrite)
+	case cause == condition.Reverted && peers == Stranded:
+		return Decision{Action: Resume}
+	case cause == condition.Reverted && peers == NoQuorum:
+		return Decision{Wait, condition.Reverted, 0}
+	case !s.AutoReplace:
+		return exit(cause)
+	case peers == Known, peers == Expected:
+		return Decision{Action: Replace}
+	case peers == None:
 		return Decision{Wait, cause, dialLimit}
 	}
 	return Decision{Wait, condition.Replacing, 0}

@@ -7,11 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
-// table returns the rows of a section of the manual's page, without the header.
+// table returns the rows of a section of the manual's page, without the headers.
 func table(t *testing.T, heading string) (rows [][]string) {
 	page, err := os.ReadFile("../../../docs/internals/startup.md")
 	if err != nil {
@@ -27,7 +28,7 @@ func table(t *testing.T, heading string) (rows [][]string) {
 			rows = append(rows, cells[1:])
 		}
 	}
-	return rows[1:]
+	return slices.DeleteFunc(rows[1:], func(row []string) bool { return row[0] == "State" })
 }
 
 func firstColumn(rows [][]string) (all []string) {
@@ -47,6 +48,8 @@ func allSettings() map[Settings][]string {
 				"restarted", "OpenHost", "placeholder", "--replica", "--unsafe-bootstrap"} {
 				if bits>>i&1 == 1 {
 					words = append(words, flag)
+				} else {
+					words = append(words, "no "+flag)
 				}
 			}
 			is := func(bit int) bool { return bits>>bit&1 == 1 }
@@ -61,7 +64,7 @@ func (d Decision) cells() string {
 	if d.Action == Exit || d.Limit > 0 {
 		action = fmt.Sprint("exit ", d.Condition.ExitCode())
 	}
-	if d.Limit > 0 && d.Limit != dialLimit { // the page has that one below the table
+	if d.Limit > 0 {
 		action += fmt.Sprint(" after ", d.Limit)
 	}
 	return action + " | " + string(d.Condition)
@@ -70,36 +73,36 @@ func (d Decision) cells() string {
 // TestDecisionTable compares Decide with the manual, for every input.
 func TestDecisionTable(t *testing.T) {
 	long.Sweep(t)
-	rows, states := table(t, "Decision table"), firstColumn(table(t, "Directories"))
-	split := slices.Index(states, "replaceable")
-	for kind := range stops {
-		if !slices.Contains(states, string(kind)) {
-			t.Errorf("the page lacks the state %q", kind)
+	rows, states := table(t, "Decision table"), table(t, "Directories")
+	for _, kinds := range []map[datadir.Kind]condition.Kind{blocked, stops} {
+		for kind := range kinds {
+			if !slices.Contains(firstColumn(states), string(kind)) {
+				t.Errorf("the page lacks the state %q", kind)
+			}
 		}
 	}
 	has := func(cell, word string) bool { return cell == "" || slices.Contains(strings.Split(cell, ", "), word) }
-	used := map[int]bool{}
-	for n, state := range states {
+	used, responses := map[int]bool{}, firstColumn(table(t, "Peers"))
+	for _, state := range states { // its name and, if no member runs in it, its group, exit code and condition
 		for settings, words := range allSettings() {
-			for _, peers := range firstColumn(table(t, "Peers")) {
+			for _, peers := range responses {
 				i := slices.IndexFunc(rows, func(row []string) bool {
 					lacks := func(word string) bool { return !slices.Contains(words, word) }
-					return (has(row[0], state) || n > split && row[0] == "replaceable") && has(row[2], peers) &&
+					return (has(row[0], state[0]) || has(row[0], state[1])) && has(row[2], peers) &&
 						!slices.ContainsFunc(strings.Split(row[1], ", "), lacks)
 				})
-				if n == split {
-					continue
-				}
-				d := Decide(datadir.Kind(state), settings, Unasked)
+				d := Decide(datadir.Kind(state[0]), settings, Unasked)
 				if d.Action == Ask {
-					d = Decide(datadir.Kind(state), settings, Peers(peers))
+					d = Decide(datadir.Kind(state[0]), settings, Peers(peers))
 				}
 				want := "no row"
-				if used[i] = true; i >= 0 {
+				if used[i] = true; i >= 0 && rows[i][4] == "its own" {
+					want = strings.Replace(rows[i][3], "exit", "exit "+state[2], 1) + " | " + state[3]
+				} else if i >= 0 {
 					want = rows[i][3] + " | " + rows[i][4]
 				}
 				if d.cells() != want {
-					t.Errorf("%s, %+v, %s: got %q, the manual has %q", state, settings, peers, d.cells(), want)
+					t.Errorf("%s, %+v, %s: got %q, the manual has %q", state[0], settings, peers, d.cells(), want)
 				}
 			}
 		}

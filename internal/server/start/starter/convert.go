@@ -46,10 +46,6 @@ func (s *starter) checkArchive(ctx context.Context) error {
 	return autorestore.CheckEmpty(ctx, s.Archive, s.config.Backup.URL)
 }
 
-func install(step startup.Step) error {
-	return datadir.Install{FS: step.Locked, Dir: step.Locked.Dir, Layout: datadir.Restore}.Finish()
-}
-
 func (s *starter) force(ctx context.Context, step startup.Step) error {
 	if err := forceNewCluster(ctx, s.config, s.ports, step.Locked); err != nil {
 		return err

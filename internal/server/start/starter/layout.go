@@ -91,8 +91,13 @@ func (s *starter) setAsideOldWAL(dir string) error {
 	return err
 }
 
+// move puts the member's files into member/: those of an interrupted restore, or of a flat directory. If member/ has a
+// new restore already, it moves the old member aside.
 func (s *starter) move(ctx context.Context, step startup.Step) error {
 	log := s.Logger
+	if step.State.Kind == datadir.Restored {
+		return datadir.Install{FS: step.Locked, Dir: step.Locked.Dir, Layout: datadir.Restore}.Finish()
+	}
 	if step.State.Kind == datadir.Swapped {
 		name, err := s.config.Dirs().SetAsideSwapped(step.State)
 		if err == nil {

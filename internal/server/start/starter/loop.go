@@ -86,8 +86,6 @@ func (s *starter) act(ctx context.Context, step startup.Step) error {
 		return s.move(ctx, step)
 	case startup.Restore:
 		return s.restore(ctx)
-	case startup.Install:
-		return install(step)
 	case startup.Force:
 		return s.force(ctx, step)
 	case startup.Fence:
