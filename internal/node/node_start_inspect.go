@@ -1,8 +1,6 @@
 package node
 
 import (
-	"fmt"
-
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/vfs"
@@ -48,7 +46,7 @@ func inspectBesideEtcd(fsys vfs.FS, dataDir string, mode startup.Mode) (_ datadi
 	})
 	isExplained := own.Kind == datadir.StrayEtcd || own.Kind == datadir.Unreadable
 	if err != nil && !isExplained {
-		return own, false, fmt.Errorf("balsa: cannot tell whether %s has etcd's data: %w", dataDir, err)
+		return own, false, errorf("balsa: cannot tell whether %s has etcd's data: %w", dataDir, err)
 	}
 	return own, own.HasEtcdDir && !needsEtcdsPlace, nil
 }

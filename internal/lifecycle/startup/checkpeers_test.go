@@ -19,12 +19,14 @@ func TestPeersAreCheckedFirst(t *testing.T) {
 		checkErr          error
 		want              string
 	}{
-		"an upgrade":       {hasMember: true, want: "check ask open"},
-		"an old peer":      {hasMember: true, checkErr: errTooOld, want: "check"},
-		"a restart":        {hasMember: true, hasRun: true, checkErr: errTooOld, want: "ask open"},
-		"a second attempt": {hasMember: true, settings: Settings{WasMember: true}, checkErr: errTooOld, want: "ask open"},
-		"a new member":     {responses: []Peers{Expected}, want: "check ask open"},
-		"one that waits":   {responses: []Peers{Unconfirmed, Expected}, want: "check ask wait check ask open"},
+		"an upgrade":  {hasMember: true, want: "check ask open"},
+		"an old peer": {hasMember: true, checkErr: errTooOld, want: "check"},
+		"a restart":   {hasMember: true, hasRun: true, checkErr: errTooOld, want: "ask open"},
+		"a second attempt": {
+			hasMember: true, settings: Settings{WasMember: true}, checkErr: errTooOld, want: "ask open",
+		},
+		"a new member":   {responses: []Peers{Expected}, want: "check ask open"},
+		"one that waits": {responses: []Peers{Unconfirmed, Expected}, want: "check ask wait check ask open"},
 		"an unsafe one": {
 			settings: Settings{UnsafeBootstrap: true}, responses: []Peers{Unconfirmed}, want: "check ask open",
 		},

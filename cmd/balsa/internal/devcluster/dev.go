@@ -31,6 +31,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
+	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 )
 
 const (
@@ -246,6 +247,7 @@ func (d *Cluster) Configs(logger *slog.Logger) (configs []*loader.Server) {
 		if i >= d.Nodes {
 			c.InitialCluster, c.Existing, c.Replica = members, true, true
 		}
+		c.Place = memberdir.Locate(memberdir.Search{Named: memberdir.NamedDir{Path: c.Dir}})
 		loader.UseDiskStore(&c.Settings, &c.Deps, cacheBytes, memtableBytes)
 		configs = append(configs, c)
 	}

@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
-	"github.com/balsa-raft/balsa/vfs"
 )
 
 const (
@@ -27,11 +25,8 @@ func (d *Cluster) peerAddresses(context.Context) (all []string) {
 	return all
 }
 
-// isNewReplica reports whether a replica has never started.
-func isNewReplica(c *loader.Server) bool {
-	state, err := datadir.InspectWithEtcd(vfs.OS(), c.Dir)
-	return c.Replica && err == nil && state.Kind == datadir.Empty // the start reports an error
-}
+// isNewReplica reports whether a replica had never started when the command began.
+func isNewReplica(c *loader.Server) bool { return c.Replica && !c.Place.HasData }
 
 // addReplica retries, because the cluster may still be starting, or electing a leader.
 func (r *running) addReplica(ctx context.Context, c *loader.Server) error {

@@ -99,7 +99,7 @@ func ForeignFiles(dataDir string) []string {
 
 // unusedData returns a warning if a new member starts although it ignores other data.
 func (p Place) unusedData(c *settings.Settings) (warnings []string) {
-	if p.HasData {
+	if hasData(c.Dir, p.EtcdWAL) {
 		return nil
 	}
 	if found, _ := p.FindOtherData(vfs.OS(), c); found != "" && c.Joins() {

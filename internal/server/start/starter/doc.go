@@ -9,6 +9,6 @@
 //   - A starter (loop.go) is one start. It locates, locks and inspects the directory, lets package startup decide, and
 //     carries out the action, until the member runs.
 //
-// The other files have the actions, and the queries to the peers. Ports and the data directory are checked first, and
-// the membership is changed last. So a failed start does not leave behind a member that never runs.
+// The actions are in ask.go, wait.go, open.go, actions.go, layout.go and replace.go. Ports and the data directory are
+// checked first, and the membership is changed last. So a failed start does not leave behind a member that never runs.
 package starter

@@ -59,7 +59,8 @@ func (s *starter) link(state datadir.State) (hasChanged bool, _ error) {
 	if dir == nil || slices.Contains(unsettled, state.Kind) {
 		return false, nil
 	}
-	if s.attempt.Settings.Force && !s.config.Dirs().IgnoresWAL(dir.Dir) { // a copy would rewrite the log of its original
+	// A forced copy would rewrite the log of its original.
+	if s.attempt.Settings.Force && !s.config.Dirs().IgnoresWAL(dir.Dir) {
 		if err := memberdir.CheckOwnWAL(dir.Dir); err != nil {
 			return false, err
 		}

@@ -30,7 +30,8 @@ const (
 // previousPeerWait returns how long this server listens for previous peers. It depends on the peer URLs, because those
 // are what peers dial: a server that listens on 0.0.0.0 or behind a proxy may be reached from anywhere.
 func (s *starter) previousPeerWait() (wait time.Duration) {
-	if s.UnsafeNoFsync || transport.AnyPort(s.ListenPeer) {
+	// Only "balsa dev" has Moved. It starts all members together, so none has been dialing.
+	if s.Moved || s.UnsafeNoFsync || transport.AnyPort(s.ListenPeer) {
 		return 0
 	}
 	for _, address := range addressesOf(s.PeerURLs) {

@@ -1,4 +1,4 @@
-package server
+package instance
 
 import "net/http"
 
