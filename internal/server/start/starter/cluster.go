@@ -183,14 +183,6 @@ func (e *unreachableError) Error() string {
 		strings.ReplaceAll(fmt.Sprint(errors.Join(e.failures...)), "\n", "; "))
 }
 
-// isAboutCertificate reports whether a server has rejected this one's certificate, or the reverse.
-func (e *unreachableError) isAboutCertificate() bool {
-	return slices.ContainsFunc(e.failures, func(err error) bool {
-		failed, isTLS := errors.AsType[*dial.TLSError](err)
-		return isTLS && strings.Contains(failed.Error(), "certificate") // a handshake may also time out
-	})
-}
-
 // request makes one call on a connection.
 type request func(context.Context, *grpc.ClientConn) error
 
