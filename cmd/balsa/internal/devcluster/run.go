@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/instance"
@@ -114,7 +114,7 @@ func (r *running) await(ctx context.Context, until <-chan struct{}) error {
 }
 
 func (r *running) handleExit(e memberExit) error {
-	if r.remaining--; !errors.Is(e.err, balsa.ErrRemoved) || r.remaining == 0 {
+	if r.remaining--; condition.Of(e.err) != condition.Removed || r.remaining == 0 {
 		return fmt.Errorf("member %s has stopped: %v", e.name, e.err) // %v drops the server's exit code
 	}
 	fmt.Fprintf(r.out, "Member %s was removed. The others keep running.\n", e.name)
