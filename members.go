@@ -153,8 +153,8 @@ const (
 // OnDiskStateMachine. The operating system's own files, such as lost+found, stay. Of what an earlier replacement has
 // left there, Replace deletes only Balsa's files. The others move to corrupt/replaced-N, until you delete them.
 //
-// A Config with only Listen needs Join if the server has also moved to another address, or if its directory has no
-// readable identity file. AutoReplace needs no Join for an empty directory at the same address.
+// With only Listen in its Config, a member that has lost its identity file is replaced in the first cluster that dials
+// it, as with AutoReplace. It needs Join if the server has also moved to another address.
 //
 // A member that is down during the replacement still knows the old directory. It ignores the new one until the replaced
 // member leads, and another voter confirms its directory. Until then the cluster needs one more running member than

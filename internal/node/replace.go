@@ -36,12 +36,9 @@ func replace(ctx context.Context, config Config, locking vfs.FS, others datadir.
 	}
 	config.Dir = dir
 	if config.anyCluster() {
-		stored, err := host.ReadIdentity(config.FS, config.Dir)
-		if err != nil {
-			return errorf("balsa: the cluster of %s is unknown: set Config.Join, or open an empty directory with "+
-				"Config.AutoReplace: %w", config.Dir, err)
+		if config.Join, err = findCluster(ctx, config); err != nil {
+			return err
 		}
-		config.Join = stored.ClusterID
 	}
 	id := host.Identity{ClusterID: config.Cluster(), Member: config.ID, Incarnation: newRand().Uint64() | 1}
 	wasRenamed, err := datadir.Checked(config.FS, func(files vfs.FS) bool {
@@ -68,4 +65,17 @@ func replace(ctx context.Context, config Config, locking vfs.FS, others datadir.
 func TryReplace(ctx context.Context, config Config) error {
 	id := host.Identity{ClusterID: config.Cluster(), Member: config.ID}
 	return process.TryReplacement(ctx, config.withDefaults().process(), id)
+}
+
+// findCluster returns the cluster of a member whose Config names none: that of its directory or, if the identity is
+// lost, the first one that dials it.
+func findCluster(ctx context.Context, config Config) (uint64, error) {
+	stored, err := host.ReadIdentity(config.FS, config.Dir)
+	switch {
+	case err == nil:
+		return stored.ClusterID, nil
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, datadir.ErrCorrupt):
+		return process.AwaitCluster(ctx, config.process())
+	}
+	return 0, errorf("balsa: %s was not replaced: make it readable, or use an empty directory: %w", config.Dir, err)
 }

@@ -206,11 +206,36 @@ func TestWaitingAfterDiskLoss(t *testing.T) {
 		w.nodes[3].expectVoter(t, 5)
 
 		w.wipe(2)
-		if err := balsa.Replace(t.Context(), w.config(2)); err == nil || !strings.Contains(err.Error(), "Config.Join") {
-			t.Fatalf("Replace without a cluster ID: %v", err)
-		}
 		w.start(2)
 		w.nodes[2].expectVoter(t, 5)
+	})
+}
+
+// TestReplaceFindsTheCluster: without an identity file, it is the cluster that dials the member.
+func TestReplaceFindsTheCluster(t *testing.T) {
+	withWipeable(t, 3, func(t *testing.T, w *wipeable) {
+		w.bootstrap()
+		w.change = func(c *balsa.Config) { unbound(c); c.AutoReplace = false }
+		w.wipe(3)
+		w.must(balsa.Replace(simulatedMinute(t), w.config(3)))
+		w.start(3)
+		w.nodes[3].expectVoter(t, 5)
+
+		w.must(w.nodes[2].Close())
+		for _, name := range []string{"data/identity", "data/mirror/identity"} {
+			w.must(w.disks[2].Remove(name))
+			f, err := w.disks[2].Create(name)
+			w.must(err)
+			w.must(f.Close())
+		}
+		w.must(balsa.Replace(simulatedMinute(t), w.config(2)))
+		w.start(2)
+		w.nodes[2].expectVoter(t, 5)
+
+		err := balsa.Replace(simulatedMinute(t), w.config(4))
+		if !errors.Is(err, balsa.ErrNoLeader) || !strings.Contains(err.Error(), "Config.Join") {
+			t.Fatalf("a server that no cluster lists: %v", err)
+		}
 	})
 }
 

@@ -189,17 +189,13 @@ const inboundTimeout = 5 * time.Second
 func RequestReplacement(ctx context.Context, c Config, self host.Identity) error {
 	c, keys := c.withKeyring(stoppedHolder{self})
 	r := newReplacer(c, self, keys)
-	t, err := transport.Listen(transport.Config{
-		ID: c.ID, ClusterID: r.self.ClusterID, Incarnation: r.self.Incarnation, Logger: slog.New(slog.DiscardHandler),
-		Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise, Network: c.Network, TLS: c.TLS, RTT: c.RTT,
-		Serve: func(form string) (wire.Answer, bool) {
-			return peerquery.ServeWaiting(lineage.Description{Phase: lineage.PhaseWaiting}, form)
-		},
-		Vet: func(m transport.Meeting) error {
-			r.recordInbound(m)
-			return errors.New("it has lost its data directory, and waits to be replaced")
-		},
-	}, noHandler{})
+	listening := c.whileStopped()
+	listening.ClusterID, listening.Incarnation = self.ClusterID, self.Incarnation
+	listening.Vet = func(m transport.Meeting) error {
+		r.recordInbound(m)
+		return errAwaitsReplacement
+	}
+	t, err := transport.Listen(listening, noHandler{})
 	if err != nil {
 		return err
 	}
@@ -215,6 +211,47 @@ func RequestReplacement(ctx context.Context, c Config, self host.Identity) error
 			return errprefix.Errorf("balsa: the data directory was not replaced: %w: %s", ctx.Err(),
 				cmp.Or(r.waitsFor, waitsForQuorum))
 		}
+	}
+}
+
+// AwaitCluster returns the ID of the first cluster that dials a stopped member. The transport checks that dial as it
+// does for a server that waits to be added.
+func AwaitCluster(ctx context.Context, c Config) (uint64, error) {
+	found, listening := make(chan uint64, 1), c.whileStopped()
+	listening.Bind = func(cluster uint64, _ raft.NodeID) error {
+		select {
+		case found <- cluster:
+		default:
+		}
+		return errAwaitsReplacement
+	}
+	t, err := transport.Listen(listening, noHandler{})
+	if err != nil {
+		return 0, err
+	}
+	defer t.Close()
+	select {
+	case cluster := <-found:
+		return cluster, nil
+	case <-time.After(c.RTT.Timeout(inboundTimeout, rtt.Query)):
+		return 0, errprefix.Errorf("%w: this member was not replaced, because no other member has dialed it: start "+
+			"them or, if this server has a new address, set Config.Join and Config.Addresses", host.ErrNoLeader)
+	case <-ctx.Done():
+		return 0, errprefix.Errorf("balsa: the data directory was not replaced: %w: no other member has dialed this "+
+			"one", ctx.Err())
+	}
+}
+
+var errAwaitsReplacement = errors.New("it has lost its data directory, and waits to be replaced")
+
+// whileStopped returns the configuration of a transport that only listens at the member's address.
+func (c Config) whileStopped() transport.Config {
+	return transport.Config{
+		ID: c.ID, Listen: c.Listen, ListenAlso: c.ListenAlso, Advertise: c.Advertise, Network: c.Network, TLS: c.TLS,
+		RTT: c.RTT, Logger: slog.New(slog.DiscardHandler),
+		Serve: func(form string) (wire.Answer, bool) {
+			return peerquery.ServeWaiting(lineage.Description{Phase: lineage.PhaseWaiting}, form)
+		},
 	}
 }
 
