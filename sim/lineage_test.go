@@ -45,6 +45,8 @@ func (g *guarded) State() handshake.State {
 	return s
 }
 
+func (g *guarded) HasOtherKey(transport.Meeting, raft.Index) bool { return false }
+
 func (g *guarded) IsRejectedBy(raft.NodeID) bool { return true }
 func (g *guarded) BegunTwice(raft.NodeID)        { g.stops = true }
 func (g *guarded) Supersede(raft.NodeID)         { g.stops = true }

@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -251,6 +252,35 @@ func TestReplaceKeepsData(t *testing.T) {
 		if names, err := configs[0].FS.List("data/corrupt/replaced/wal"); len(names) == 0 {
 			t.Errorf("the old WAL is gone: %v", err)
 		}
+	})
+}
+
+// TestRestoredTooLate: a member is restored again from the backup with which the others have already started.
+func TestRestoredTooLate(t *testing.T) {
+	withWipeable(t, 3, func(t *testing.T, w *wipeable) {
+		w.bootstrap()
+		var backup bytes.Buffer
+		_, err := w.nodes[1].Backup(t.Context(), &backup, balsa.Linearizable)
+		w.must(err)
+		restore := func(ids ...balsa.NodeID) {
+			w.wipe(ids...)
+			for _, id := range ids {
+				_, err := balsa.Restore(w.config(id), bytes.NewReader(backup.Bytes()))
+				w.must(err)
+			}
+			w.start(ids...)
+		}
+		restore(1, 2, 3)
+		w.nodes[3].add(t, 1, 6)
+		time.Sleep(2 * time.Second)
+		restore(3)
+		if time.Sleep(10 * time.Second); !errors.Is(w.nodes[3].Err(), balsa.ErrDataDirLost) {
+			t.Fatalf("the member has the error %v", w.nodes[3].Err())
+		}
+		w.nodes[3].Close()
+		w.change = func(c *balsa.Config) { joining(c); c.Join = w.nodes[1].Status().Cluster }
+		w.start(3)
+		w.nodes[3].expectVoter(t, 6)
 	})
 }
 

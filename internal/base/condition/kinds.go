@@ -80,7 +80,7 @@ const (
 	Fenced            Kind = "fenced"             // a recovery has replaced its cluster
 	Lost              Kind = "directory-lost"     // its directory is empty, and the cluster lists another
 	Reverted          Kind = "reverted"           // its directory is an older copy
-	Superseded        Kind = "superseded"         // its directory was replaced while it was not mounted
+	Superseded        Kind = "superseded"         // the cluster lists another directory or peer key for it
 	HalfReplaced      Kind = "half-replaced"      // the replacement of its directory was interrupted
 	Clone             Kind = "clone"              // its directory is a copy of another member's
 	BootstrappedTwice Kind = "bootstrapped-twice" // it has started a second cluster in an empty directory

@@ -153,9 +153,9 @@ func (r Revert) Err(dir string, member raft.NodeID) error {
 		"copy, or its disk has lost synced writes. This member may have forgotten votes and acknowledged writes",
 		dir, r.Position, uint64(r.Peer))
 	if r.Position == 0 {
-		kind, cause = condition.Superseded, fmt.Errorf("the data directory %s is superseded: member %x lists a newer "+
-			"one for this member. It was replaced while this volume was not mounted, or by another server while this "+
-			"one was down", dir, uint64(r.Peer))
+		kind, cause = condition.Superseded, fmt.Errorf("the data directory %s is superseded: member %x lists another "+
+			"one, or another peer key, for this member. It was replaced while this volume was not mounted or this "+
+			"server was down, it was restored after the others had started, or it has lost its key", dir, uint64(r.Peer))
 	}
 	return condition.New(kind, cause, remedy.Join(
 		remedy.Do(remedy.PutBackDirectory, "Put the current directory back "),

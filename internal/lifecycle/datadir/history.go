@@ -62,7 +62,7 @@ type Divergence struct {
 }
 
 // Revert records that Peer has seen the WAL at Position, and that the data directory is missing that batch. Position
-// zero records that Peer lists a newer directory for this member.
+// zero records that Peer lists another directory or key for this member.
 type Revert struct {
 	Peer     raft.NodeID
 	Position uint64

@@ -46,7 +46,7 @@ const (
 	Fenced Kind = "fenced"
 	// BootstrappedTwice has started a second cluster with the ID of an existing one.
 	BootstrappedTwice Kind = "bootstrapped twice"
-	// Superseded was replaced by another directory.
+	// Superseded is not the directory, or lacks the peer key, that the cluster lists for its member.
 	Superseded Kind = "superseded"
 	// Reverted is an older copy of the member's directory.
 	Reverted Kind = "reverted"

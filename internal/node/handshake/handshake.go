@@ -28,6 +28,9 @@ import (
 type Member interface {
 	State() State
 	IsRejectedBy(peer raft.NodeID) bool
+	// HasOtherKey reports whether a peer that has a leader rejects this member, because its configuration with this
+	// index pins another key.
+	HasOtherKey(m transport.Meeting, at raft.Index) bool
 	// BegunTwice and Supersede stop it, now and at all later starts.
 	BegunTwice(witness raft.NodeID)
 	Supersede(witness raft.NodeID)
@@ -128,7 +131,7 @@ func (g *Guard) state() State {
 func (g *Guard) gather(m transport.Meeting) (own State, peer lineage.Record, err error) {
 	peer, err = peerquery.Peer(m.Ask).RecordFor(g.member.State().Record)
 	//mutant:earlier handshake-reads-own-state-first
-	own = g.member.State()
+	own = g.state()
 	return own, peer, err
 }
 
@@ -204,8 +207,8 @@ func (g *Guard) vetInitialVoter(m transport.Meeting) error {
 	return errOtherBootstrap(own.Member, m.Peer)
 }
 
-// vetRejection finds out why a peer rejects this member, which has a log but no leader. The data directory may have
-// been replaced while its volume was not mounted, or the peer may have bootstrapped a second cluster.
+// vetRejection finds out why a peer rejects this member, which has a log but no leader. The cluster may list another
+// directory for it, or the peer may have bootstrapped a second cluster.
 func (g *Guard) vetRejection(m transport.Meeting) error {
 	s := g.member.State()
 	isStranded := s.HasLog && !s.HasLeader
@@ -217,16 +220,24 @@ func (g *Guard) vetRejection(m transport.Meeting) error {
 	case err != nil || !isExpected(m, own, peer):
 	case result.Is(lineage.OtherBootstrap):
 		return errOtherBootstrap(own.Member, m.Peer)
-	case result.Is(lineage.Superseded) && !own.IsReplacing && confirmsReplacement(m, own, peer) && isMember(m):
+	case !own.IsReplacing && g.isSuperseded(m, own, peer) && isMember(m):
 		//mutant:skip superseded-directory-waits
 		g.member.Supersede(m.Peer)
 	}
 	return nil
 }
 
-// confirmsReplacement asks whether the peer has a leader. Without one, its configuration may never be committed.
-func confirmsReplacement(m transport.Meeting, own State, peer lineage.Record) bool {
+// isSuperseded reports whether the cluster lists this member, but with another incarnation or another key. The peer
+// needs a leader, without which its configuration may never be committed.
+func (g *Guard) isSuperseded(m transport.Meeting, own State, peer lineage.Record) bool {
 	listed, _ := peer.Membership.Member(own.Member)
+	if listed.Incarnation == own.Incarnation {
+		//mutant:true 1 outdated-peer-supersedes-a-key
+		return peer.Membership.Index >= own.Membership.Index && g.member.HasOtherKey(m, peer.Membership.Index)
+	}
+	if !lineage.Compare(own.Record, peer).Is(lineage.Superseded) && !own.HasStartedTooLate(peer) {
+		return false
+	}
 	a, _ := peerquery.Peer(m.Ask).Replace(peerquery.Replace{Member: own.Member, Cluster: own.Cluster})
 	return a.Incarnation == listed.Incarnation && a.State.HasQuorum()
 }

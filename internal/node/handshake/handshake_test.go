@@ -44,6 +44,9 @@ func newPair(facts, own, theirs string) *pair {
 	if p.has("initial") {
 		p.own.Index = 0
 	}
+	if p.has("peer-outdated") {
+		p.theirs.Index = 4
+	}
 	start := lineage.Record{Membership: p.own, Alone: p.has("alone")}
 	if p.has("migrated") {
 		start.Migration.Index = 1
@@ -66,6 +69,8 @@ func (p *pair) State() State {
 		HasLog: !p.has("empty"), IsReplacing: p.has("replacing"), WasLost: p.has("lost"),
 	}
 }
+
+func (p *pair) HasOtherKey(transport.Meeting, raft.Index) bool { return p.has("other-key") }
 
 func (p *pair) IsRejectedBy(raft.NodeID) bool { return p.has("rejected") }
 func (p *pair) BegunTwice(raft.NodeID)        { p.stoppedAs = ", stops as a duplicate" }
@@ -166,6 +171,23 @@ func TestVet(t *testing.T) {
 		{"rejected replacing", "abc", "xbc", "connects"},
 		{"rejected peer-leaderless", "abc", "xbc", "connects"},
 		{"rejected rolled-back", "abc", "xbc", "connects"},
+		{"rejected peer-outdated", "abc", "xbc", "connects"},
+
+		{"rejected other-key", "abc", "abc", "connects, stops as superseded"},
+		{"rejected other-key", "abc", "0bc", "connects"},
+		{"rejected other-key", "abc", "-bc", "connects"},
+		{"rejected other-key peer-outdated", "abc", "abc", "connects"},
+		{"rejected other-key leader", "abc", "abc", "connects"},
+		{"rejected other-key replacing", "abc", "abc", "connects"},
+
+		{"rejected restored", "000", "xbc", "connects, stops as superseded"},
+		{"rejected migrated", "000", "xbc", "connects, stops as superseded"},
+		{"rejected", "000", "xbc", "connects"}, // the start of the log, on a member that was added again
+		{"rejected restored", "a0c", "xby", "connects"},
+		{"rejected restored", "000", "0bc", "connects"},
+		{"rejected restored peer-leaderless", "000", "xbc", "connects"},
+		{"rejected restored peer-outdated", "000", "xbc", "connects"},
+		{"rejected restored other-cluster", "000", "xbc", "connects"},
 	} {
 		newPair(test[0], test[1], test[2]).expect(t, test[3])
 	}

@@ -20,6 +20,7 @@ func TestOnlyAMemberStopsAMember(t *testing.T) {
 		{"", "a0c", "xby"},
 		{"leader", "a0c", "-by"},
 		{"rejected", "abc", "xbc"},
+		{"rejected other-key", "abc", "abc"},
 		{"called leader", "a-cd", "xbyz"},
 		{"called empty initial", "0-00", "xbyz"},
 		{"called empty initial", "0-00", "-b--x"},

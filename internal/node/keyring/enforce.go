@@ -6,6 +6,8 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
+	"github.com/balsa-raft/balsa/internal/network/peerquery"
+	"github.com/balsa-raft/balsa/raft"
 )
 
 // pollInterval is how often a member checks what no event announces: the end of removalGrace, and its own removal.
@@ -83,4 +85,13 @@ func (r *Keyring) isRemoved(ctx context.Context) bool {
 	var responder peerkey.Key
 	listed, err := r.peerAt(ctx, w.address, &responder).FindID(self) // it may have been replaced instead
 	return err == nil && responder == w.key && listed.Version == w.pin.Version && listed.Member == 0
+}
+
+// IsUnpinnedAt reports whether a peer has a leader, requires keys, and does not pin this member's in its configuration
+// with the given index.
+func (r *Keyring) IsUnpinnedAt(peer peerquery.Peer, at raft.Index) bool {
+	cluster, _, _ := r.config.Member.Self()
+	pin, _ := peer.FindKey(r.config.Secret.Key) // zero after an error
+	//mutant:true 3 peer-without-a-leader-supersedes-a-key
+	return pin.Cluster == cluster && pin.Version == at && pin.HasLeader && pin.IsRequired && pin.Member == 0
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/transport"
@@ -24,9 +25,23 @@ func (p guarded) State() handshake.State {
 }
 
 func (p guarded) IsRejectedBy(id raft.NodeID) bool {
-	return slices.ContainsFunc(p.Transport.Stats().Peers, func(peer transport.PeerStats) bool {
-		return peer.ID == id && errors.Is(peer.LastErr, transport.ErrRejected)
-	})
+	return errors.Is(p.lastErrorOf(id), transport.ErrRejected)
+}
+
+func (p guarded) HasOtherKey(m transport.Meeting, at raft.Index) bool {
+	// A member whose key is only not pinned yet gets another rejection.
+	rejectsDirectory := condition.Of(p.lastErrorOf(m.Peer)) == condition.RejectsDirectory
+	return p.keys != nil && rejectsDirectory && p.keys.IsUnpinnedAt(m.Ask, at)
+}
+
+// lastErrorOf returns why the last dial of a peer has failed, or why its last connection has ended.
+func (p *Process) lastErrorOf(id raft.NodeID) error {
+	for _, peer := range p.Transport.Stats().Peers {
+		if peer.ID == id {
+			return peer.LastErr
+		}
+	}
+	return nil
 }
 
 func (p guarded) BegunTwice(witness raft.NodeID) { p.Host.BegunTwice(witness) }

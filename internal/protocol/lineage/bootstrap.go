@@ -94,6 +94,16 @@ func isSuperseded(own, other Record) bool {
 	return own.listing(other) == thisDirectory && other.listing(own) == otherDirectory && isLater
 }
 
+// HasStartedTooLate reports whether r was restored or migrated, and has never had a leader, while the cluster that
+// began with the same data has recorded another directory for r's member. Such an r knows no peer's directory, so
+// Compare cannot find that it is Superseded.
+func (r Record) HasStartedTooLate(other Record) bool {
+	//mutant:true 2 restored-member-yields-to-a-second-restore
+	isUnstarted := r.hasInheritedData() && r.listing(r) == unrecorded
+	isLater := other.Membership.Index > r.Membership.Index
+	return isUnstarted && other.Cluster == r.Cluster && other.listing(r) == otherDirectory && isLater
+}
+
 // IsSecondBootstrap reports whether r was created empty, and has bootstrapped the cluster of first again. That then has
 // another directory for r's member, while r has no other for first's.
 func (r Record) IsSecondBootstrap(first Record) bool {

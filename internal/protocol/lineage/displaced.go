@@ -8,11 +8,12 @@ import "github.com/balsa-raft/balsa/raft"
 // IsInitialCluster reports whether r's directory has bootstrapped its cluster from nothing, or is about to, and that
 // cluster still has its initial voters. Any other cluster has a history of its own, and no unknown peer displaces it.
 func (r Record) IsInitialCluster() bool {
-	hasInheritedData := len(r.Previous) > 0 || r.Migration.Index != 0
 	isUnchanged := r.Membership.Change == 0 || r.Alone
 	isAboutToBootstrap := r.Membership.Index == 0 && r.listing(r) == unrecorded
-	return !hasInheritedData && isUnchanged && (r.listing(r) == thisDirectory || isAboutToBootstrap)
+	return !r.hasInheritedData() && isUnchanged && (r.listing(r) == thisDirectory || isAboutToBootstrap)
 }
+
+func (r Record) hasInheritedData() bool { return len(r.Previous) > 0 || r.Migration.Index != 0 }
 
 // Lists reports whether r's configuration has a member.
 func (r Record) Lists(member raft.NodeID) bool { return r.Membership.find(member).ID != 0 }

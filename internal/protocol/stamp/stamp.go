@@ -36,7 +36,7 @@ type Tracker interface {
 
 // Directories is a host's record of unusable data directories.
 type Directories interface {
-	// Supersede stops the host, now and at all later starts, because peer lists a newer directory for this member.
+	// Supersede stops the host, now and at all later starts, because peer lists another directory for this member.
 	Supersede(peer raft.NodeID)
 	// HasDiverged reports whether a majority has decided against the state in a peer's directory.
 	HasDiverged(peer raft.NodeID, incarnation uint64) bool

@@ -67,6 +67,8 @@ func (s *starter) ask(ctx context.Context) (response, error) {
 		return s.askForRepair(ctx), nil
 	case kind == datadir.Reverted:
 		return s.askAsReverted(ctx), nil
+	case kind == datadir.Superseded:
+		return s.askAsSuperseded(ctx), nil
 	case kind == datadir.Fenced:
 		return s.askAsFenced(ctx)
 	case kind == datadir.Pending:
