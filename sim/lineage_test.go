@@ -48,7 +48,7 @@ func (g *guarded) State() handshake.State {
 func (g *guarded) HasOtherKey(transport.Meeting, raft.Index) bool { return false }
 
 func (g *guarded) IsRejectedBy(raft.NodeID) bool { return true }
-func (g *guarded) BegunTwice(raft.NodeID)        { g.stops = true }
+func (g *guarded) BegunTwice(raft.NodeID, bool)  { g.stops = true }
 func (g *guarded) Supersede(raft.NodeID)         { g.stops = true }
 
 func (g *guarded) Lost(raft.NodeID) { g.stops = g.stops || !g.State().IsReplacing }

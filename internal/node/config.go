@@ -68,6 +68,8 @@ type Config struct {
 	PeerKeys *peerkey.Settings
 	// List is a server's initial cluster, which need not be that of the directory. By default it is Members.
 	List *survey.List
+	// HeedsOtherClusters is as datadir.Youth.HeedsOtherClusters, for a directory that this start creates.
+	HeedsOtherClusters bool
 	// SetsArchive prepares for Node.SetArchive.
 	SetsArchive bool
 

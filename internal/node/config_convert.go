@@ -123,7 +123,7 @@ func (c Config) process() process.Config {
 		Config: c.transport(), FS: c.FS, Dir: c.Dir, InitialMembers: c.memberIDs(), Addresses: c.Addresses,
 		ElectionTimeout: c.ElectionTimeout, AutoReplace: c.AutoReplace, ManyGroups: c.manyGroups,
 		IsTraced: c.Tracer != nil, Progress: c.Progress,
-		PeerKeys: c.PeerKeys, List: c.list(),
+		PeerKeys: c.PeerKeys, HeedsOtherClusters: c.HeedsOtherClusters, List: c.list(),
 	}
 }
 

@@ -255,7 +255,7 @@ func testDoctorStrayMember(t *testing.T) {
 	c.doctor(t).awaitHealthy()
 	m.Kill()
 	noError(t, os.RemoveAll(m.Dir))
-	m.restart(t, "--initial-cluster", "m2="+peer)
+	m.restart(t, "--initial-cluster", "m2="+peer, "--unsafe-bootstrap")
 	c.doctor(t).first("split-cluster", "2 different clusters")
 	m.Kill()
 	runPrinted(t, newDoctor(t, c.processes[:2]...).replacement())

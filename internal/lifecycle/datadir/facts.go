@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/vfs"
@@ -20,6 +21,12 @@ import (
 //
 // A field has a JSON name, which is permanent, and the option omitzero.
 type Facts struct {
+	// Youth is zero unless this directory has recently bootstrapped a server's cluster.
+	Youth Youth `json:"youth,omitzero"`
+	// HasUnverifiedWitness means that a server without a known peer key has stopped this member as a duplicate
+	// bootstrap. The member must not join that server's cluster by itself.
+	HasUnverifiedWitness bool `json:"unverifiedWitness,omitzero"`
+
 	// ThisStart is void once the next start has written its epoch, whatever its release. Until then, a starting process
 	// reads that of its predecessor here.
 	ThisStart StartFacts `json:"start,omitzero"`
@@ -27,6 +34,13 @@ type Facts struct {
 	// BackedUp has, for each group, a hash of the location of an archive that has had a backup of it. The group is
 	// zero, except in a host.
 	BackedUp map[raft.GroupID]uint64 `json:"backedUp,omitzero"`
+}
+
+// Youth is the time in which a cluster yields to an earlier one that it cannot verify.
+type Youth struct {
+	Left time.Duration `json:"left,omitzero"` // of running time
+	// HeedsOtherClusters means that the earlier cluster may have another ID, as after a restore.
+	HeedsOtherClusters bool `json:"heedsOtherClusters,omitzero"`
 }
 
 // StartFacts hold only until the member starts again.

@@ -31,8 +31,9 @@ type Member interface {
 	// HasOtherKey reports whether a peer that has a leader rejects this member, because its configuration with this
 	// index pins another key.
 	HasOtherKey(m transport.Meeting, at raft.Index) bool
-	// BegunTwice and Supersede stop it, now and at all later starts.
-	BegunTwice(witness raft.NodeID)
+	// BegunTwice and Supersede stop it, now and at all later starts. A witness is verified unless it lacks a key that
+	// this member requires.
+	BegunTwice(witness raft.NodeID, isVerified bool)
 	Supersede(witness raft.NodeID)
 	// Lost reports that the cluster lists another data directory. An empty member stops, or asks to replace that.
 	Lost(witness raft.NodeID)
@@ -45,9 +46,10 @@ type State struct {
 	HasLog      bool
 	IsReplacing bool // it waits to replace a lost data directory
 	WasLost     bool // this process is or was replacing one
+	IsYoung     bool // it has bootstrapped its cluster, and has not run for long since
 }
 
-// StateOf returns the state of a host, except for WasLost. members is the group that lists the cluster's members.
+// StateOf returns the state of a host, except for WasLost and its age. members is the group that lists the cluster's members.
 func StateOf(h *host.Host, members *host.Group) State {
 	s, id := members.Status(), h.Identity()
 	return State{
@@ -138,6 +140,19 @@ func (g *Guard) gather(m transport.Meeting) (own State, peer lineage.Record, err
 // isMember reports whether a peer's responses may stop this member. With authentication, those of any process must not.
 func isMember(m transport.Meeting) bool { return m.IsMember == nil || m.IsMember() }
 
+// yield stops this member, because the peer is from an earlier bootstrap. A second bootstrap knows no key of the first.
+// So a cluster believes any server while it is young, and has its initial members.
+func (g *Guard) yield(m transport.Meeting, own State) {
+	//mutant:true 1 stranger-stops-an-established-cluster
+	//mutant:true 3 stranger-stops-a-grown-cluster
+	needsNoKey := own.IsYoung && own.HasLog && own.IsInitialCluster()
+	isVerified := isMember(m)
+	//mutant:true 1 any-server-stops-a-sole-member
+	if isVerified || needsNoKey {
+		g.member.BegunTwice(m.Peer, isVerified)
+	}
+}
+
 func isExpected(m transport.Meeting, own State, peer lineage.Record) bool {
 	return peer.Cluster == own.Cluster && peer.Member == m.Peer
 }
@@ -159,9 +174,8 @@ func (g *Guard) vetAlone(m transport.Meeting) error {
 		return nil // that server rejects the handshake, and gives the reason
 	case !lineage.Compare(own.Record, peer).Proves(lineage.OtherBootstrap):
 		return nil
-	//mutant:true 3 any-server-stops-a-sole-member
-	case m.Called && g.alone.Load() && isMember(m):
-		g.member.BegunTwice(m.Peer)
+	case m.Called && g.alone.Load():
+		g.yield(m, own)
 	}
 	return errOtherBootstrap(own.Member, m.Peer)
 }
@@ -201,8 +215,8 @@ func (g *Guard) vetInitialVoter(m transport.Meeting) error {
 	case !hasBootstrapped || own.WasLost:
 		return nil
 	case g.migration.Index != 0: // this cluster was not bootstrapped empty: the peer has missed a restore
-	case lineage.Compare(own.Record, peer).Proves(lineage.OtherBootstrap) && isMember(m):
-		g.member.BegunTwice(m.Peer)
+	case lineage.Compare(own.Record, peer).Proves(lineage.OtherBootstrap):
+		g.yield(m, own)
 	}
 	return errOtherBootstrap(own.Member, m.Peer)
 }

@@ -64,16 +64,17 @@ func (p *pair) State() State {
 	return State{
 		Record: lineage.Record{
 			Cluster: 7, Member: 1, Incarnation: 'a' - '0', Membership: p.own, HasLeader: p.has("leader"),
+			HeedsOtherClusters: p.has("heeds"),
 		},
 		Err:    map[bool]error{true: host.ErrFailed}[p.has("failed")],
-		HasLog: !p.has("empty"), IsReplacing: p.has("replacing"), WasLost: p.has("lost"),
+		HasLog: !p.has("empty"), IsReplacing: p.has("replacing"), WasLost: p.has("lost"), IsYoung: p.has("young"),
 	}
 }
 
 func (p *pair) HasOtherKey(transport.Meeting, raft.Index) bool { return p.has("other-key") }
 
 func (p *pair) IsRejectedBy(raft.NodeID) bool { return p.has("rejected") }
-func (p *pair) BegunTwice(raft.NodeID)        { p.stoppedAs = ", stops as a duplicate" }
+func (p *pair) BegunTwice(raft.NodeID, bool)  { p.stoppedAs = ", stops as a duplicate" }
 func (p *pair) Lost(raft.NodeID)              { p.stoppedAs = ", stops as lost" }
 func (p *pair) Supersede(raft.NodeID)         { p.stoppedAs = ", stops as superseded" }
 

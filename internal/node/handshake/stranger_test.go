@@ -47,3 +47,30 @@ func TestStrangerVerifiesNoVoter(t *testing.T) {
 		p.expect(t, want)
 	}
 }
+
+// TestYoungClusterYieldsWithoutAKey: only while it has its initial members, and only as a duplicate bootstrap.
+func TestYoungClusterYieldsWithoutAKey(t *testing.T) {
+	for _, test := range []struct {
+		facts, own, theirs string
+		change             uint64
+		stops              bool
+	}{
+		{"alone called", "a", "xb", 0, true},
+		{"alone called", "a", "xb", 1, true}, // it has only added a learner
+		{"", "a0c", "xby", 0, true},
+		{"called leader", "a-cd", "xbyz", 0, true},
+
+		{"alone", "a", "xb", 0, false},
+		{"", "a0c", "xby", 1, false},
+		{"called leader", "a-cd", "xbyz", 1, false},
+		{"called leader restored", "a-cd", "xbyz", 0, false},
+		{"called empty initial", "0-00", "-b--x", 0, false},
+		{"rejected", "abc", "xbc", 0, false},
+	} {
+		p := newPair("young "+test.facts, test.own, test.theirs)
+		p.own.Change = test.change
+		if p.meet(false); (p.stoppedAs != "") != test.stops {
+			t.Errorf("%+v: it connects or rejects%s", test, p.stoppedAs)
+		}
+	}
+}

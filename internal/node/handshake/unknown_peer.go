@@ -49,16 +49,15 @@ func (g *Guard) vetUnknownPeer(m transport.Meeting) error {
 	own = g.state() // after the queries, as in gather
 	rival := own.Rival(peer)
 	switch {
-	case rival.ID == own.Member && !own.HasLog && isMember(m):
+	case rival.ID == own.Member && peer.Cluster == own.Cluster && !own.HasLog && isMember(m):
 		g.isLost.Store(true)
 		g.member.Lost(m.Peer)
 		return nil
 	// The start of the real log does not tell a replacement from a bootstrap.
 	case !own.IsDisplacedBy(peer), own.HasLog && own.Membership.Index == 0:
 		return nil
-	case !isMember(m):
 	case g.isNew(own), g.serves(own) && isAwaitedByLeader(m, peer, rival):
-		g.member.BegunTwice(m.Peer)
+		g.yield(m, own)
 	}
 	return errOtherBootstrap(own.Member, m.Peer)
 }

@@ -31,6 +31,11 @@ func TestUnknownPeer(t *testing.T) {
 		{"called leader migrated", "a-cd", "xbyz", "connects"},
 		{"called leader other-member", "a-cd", "xbyz", "connects"},
 		{"called leader other-cluster", "a-cd", "xbyz", "connects"},
+		{"called leader other-cluster heeds", "a-cd", "xbyz", "rejects, stops as a duplicate"},
+		{"called leader other-cluster heeds", "a-cd", "0byz", "connects"},
+		{"called leader other-cluster heeds", "a-cd", "-b--x", "connects"},
+		{"called leader other-cluster heeds peer-leaderless", "a-cd", "xbyz", "rejects"},
+		{"called empty initial other-cluster heeds", "0-00", "xbyz", "connects"}, // no replacement would help
 		{"called leader silent", "a-cd", "xbyz", "connects"},
 		{"called leader hangs-up", "a-cd", "xbyz", "connects"},
 

@@ -39,6 +39,8 @@ type Config struct {
 	IsTraced        bool
 	Progress        func(host.Progress) // may be nil
 	PeerKeys        *peerkey.Settings   // nil for a library
+	// HeedsOtherClusters is as datadir.Youth.HeedsOtherClusters, for a directory that this start creates.
+	HeedsOtherClusters bool
 	// Bootstrap is nil if any majority of the initial members may bootstrap.
 	Bootstrap *BootstrapConfig
 	// OnPeer is called when a peer is down, and with a nil error when it is back.

@@ -20,7 +20,8 @@ type guarded struct{ *Process }
 
 func (p guarded) State() handshake.State {
 	s := handshake.StateOf(p.Host, p.Members)
-	s.WasLost = p.replacer.lost.Load()
+	s.WasLost, s.IsYoung = p.replacer.lost.Load(), p.youth.left.Load() > 0
+	s.HeedsOtherClusters = s.IsYoung && p.youth.heedsOtherClusters
 	return s
 }
 
@@ -44,8 +45,15 @@ func (p *Process) lastErrorOf(id raft.NodeID) error {
 	return nil
 }
 
-func (p guarded) BegunTwice(witness raft.NodeID) { p.Host.BegunTwice(witness) }
-func (p guarded) Supersede(witness raft.NodeID)  { p.Directories().Supersede(witness) }
+func (p guarded) BegunTwice(witness raft.NodeID, isVerified bool) {
+	// First, or a crash could leave a directory that joins a stranger's cluster by itself.
+	if !isVerified {
+		p.recordOrWarn(func(f *datadir.Facts) { f.HasUnverifiedWitness = true })
+	}
+	p.Host.BegunTwice(witness)
+}
+
+func (p guarded) Supersede(witness raft.NodeID) { p.Directories().Supersede(witness) }
 
 func (p guarded) Lost(witness raft.NodeID) {
 	p.Host.Refused(witness, wire.WrongIncarnation, "it lists another data directory")
@@ -75,6 +83,14 @@ func (p *Process) vet(m transport.Meeting) error {
 		return nil
 	}
 	return p.guard.Vet(m)
+}
+
+// vetStranger implements transport.Config.Stranger.
+func (p *Process) vetStranger(m transport.Meeting) {
+	p.noteWitness(m)
+	if (guarded{p}).State().HeedsOtherClusters {
+		p.guard.VetMisdirected(m)
+	}
 }
 
 // signalChange wakes reviewBootstrap, awaitVoter and the keyring.

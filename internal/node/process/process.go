@@ -52,6 +52,7 @@ type Process struct {
 	reviewDue      chan struct{} // capacity 1: signals that too, and a change of a leader
 
 	bootstrap  bootstrap
+	youth      youth
 	sessionIDs sessionIDs
 	replacer   *replacer
 	keys       *keyring.Keyring // nil for a library
@@ -134,6 +135,9 @@ func (p *Process) Start(members *host.Group, editor AddressEditor) error {
 	if err := p.recordSessionSupport(); err != nil { // it also repairs the facts from their copy
 		return errprefix.Errorf("balsa: write to the data directory: %w", err)
 	}
+	if err := p.loadYouth(members); err != nil {
+		return errprefix.Errorf("balsa: write to the data directory: %w", err)
+	}
 	// The member's identity must be durable before any peer learns of it.
 	if !p.IsWaiting() {
 		if err := p.stage.Commit(); err != nil {
@@ -166,6 +170,9 @@ func (p *Process) Start(members *host.Group, editor AddressEditor) error {
 	p.Go(func() { p.publishAddress(p.Ctx, editor) })
 	p.Go(p.reviewBootstrap)
 	p.runKeys()
+	if p.keys != nil {
+		p.Go(p.countYouth)
+	}
 	if p.beganAlone {
 		p.Go(p.awaitVoter)
 	}
@@ -184,7 +191,7 @@ func (p *Process) listen() (err error) {
 	t.Admit, t.Vet, t.Bind = p.admit, p.vet, p.bindCluster
 	t.MeetCluster = p.meetCluster
 	t.Misdirected, t.CheckRelease = p.guard.VetMisdirected, p.checkRelease
-	t.Stranger = p.noteWitness
+	t.Stranger = p.vetStranger
 	listening := make(chan struct{})
 	t.Serve = func(query string) (wire.Answer, bool) {
 		// A query may arrive before Listen has returned.

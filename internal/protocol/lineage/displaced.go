@@ -23,7 +23,7 @@ func (r Record) Address() string { return r.Membership.find(r.Member).Address }
 
 // Rival returns the member that the other cluster has at r's address, if that is not r's directory, or zero. The other
 // record must have that member. It counts only if r is an initial cluster that has never had the other's member, and
-// the other cluster has r's ID, or was recovered from it.
+// the other cluster continues r's.
 func (r Record) Rival(other Record) raft.Member {
 	var none raft.Member
 	if !r.IsInitialCluster() || r.listing(other) != absent {
@@ -37,6 +37,10 @@ func (r Record) Rival(other Record) raft.Member {
 		return rival
 	// A cluster that was recovered from a copy, as for a rehearsal, lists the original members at their addresses.
 	case compareClusters(r, other).Is(Fenced) && isOtherMember && hasOtherDirectory:
+		return rival
+	// After a restore, only the member's ID and its address show that the cluster had the same settings.
+	//mutant:true 1 any-cluster-displaces-an-established-one
+	case r.HeedsOtherClusters && !IsDrill(other.Cluster) && !isOtherMember && hasOtherDirectory:
 		return rival
 	}
 	return none

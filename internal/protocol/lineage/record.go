@@ -23,6 +23,8 @@ type Record struct {
 	Alone        bool // it has bootstrapped the cluster, and has been its only voter ever since
 	FirstMeeting bool // it started without a record of the other side's directory, and has not checked it since
 	HasLeader    bool
+	// HeedsOtherClusters means that a cluster with any ID may be the one that it has bootstrapped again.
+	HeedsOtherClusters bool
 }
 
 // Migration is where etcd's history ends, in a cluster that was migrated from etcd.

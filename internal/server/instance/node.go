@@ -69,6 +69,9 @@ func (r *run) nodeConfig(st raftnode.Store) node.Config {
 		Logger:          r.Logger, Progress: r.progress, Meter: r.Metrics, OnTransfer: r.Metrics.ObserveTransfer,
 		AutoReplace: r.AutoReplace, AutoTransfer: true, Archive: r.BackupPolicy.Archive(),
 		MaySnapshot: r.Disk.MaySnapshot, ScrubInterval: r.ScrubInterval, List: new(r.MemberList()),
+		// Another cluster may still dial the address: one that the operator has overridden, or that of another test.
+		HeedsOtherClusters: !r.UnsafeBootstrap && !r.UnsafeNoFsync,
+
 		UnsafeBootstrap:  true, // package starter has decided
 		SnapshotLogBytes: r.Env.LogBytes, LogTailBytes: r.Env.LogBytes,
 	}

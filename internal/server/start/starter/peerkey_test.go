@@ -13,13 +13,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
@@ -466,32 +464,6 @@ func TestMajorityWithAnUnknownMember(t *testing.T) {
 		s.members["b"].Close()
 		s.start("c")
 		s.expectServing("c", "d")
-	})
-}
-
-// TestSecondBootstrapWithKeys: the peers of the first cluster cannot prove who they are. With passwords, they must not
-// stop the second, because any process could then stop a cluster.
-func TestSecondBootstrapWithKeys(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		p := &platform{T: t, network: memnet.New(), root: t.TempDir(), members: map[string]*Member{}}
-		s, alone := &secured{platform: p}, p.config("a", "a")
-		alone.InitialCluster = alone.InitialCluster[:1]
-		_, err := s.openAll(alone)
-		s.must(err)
-		s.join("a", "b")
-		s.members["a"].Close()
-		s.members["b"].Close()
-		s.must(os.RemoveAll(alone.Dir))
-		var log proctest.Buffer
-		alone.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		_, err = s.openAll(alone)
-		s.must(err)
-		s.enableAuth("a")
-		s.openWithin(10*time.Second, s.config("b", "b"))
-		if err := s.members["a"].Err(); err != nil || !strings.Contains(log.String(), "there are two clusters") {
-			s.Errorf("the error is %v, and the log:\n%s", err, &log)
-		}
 	})
 }
 
