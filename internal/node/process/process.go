@@ -172,6 +172,7 @@ func (p *Process) Start(members *host.Group, editor AddressEditor) error {
 	p.runKeys()
 	if p.keys != nil {
 		p.Go(p.countYouth)
+		p.Go(p.watchForOtherCluster)
 	}
 	if p.beganAlone {
 		p.Go(p.awaitVoter)
