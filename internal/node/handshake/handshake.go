@@ -100,7 +100,8 @@ func NewGuard(m Member, start lineage.Record) *Guard {
 func (g *Guard) NotAlone() { g.alone.Store(false) }
 
 // Vet implements transport.Config.Vet.
-func (g *Guard) Vet(m transport.Meeting) error {
+func (g *Guard) Vet(pending transport.Meeting) error {
+	m := g.meet(pending)
 	if g.alone.Load() {
 		return g.vetAlone(m)
 	}
@@ -121,6 +122,33 @@ func (g *Guard) Vet(m transport.Meeting) error {
 	return g.vetRejection(m)
 }
 
+// meeting is one check of a peer.
+type meeting struct {
+	transport.Meeting
+	// describe asks the peer at its first call. It fails for a server whose member does not run.
+	describe func() (lineage.Description, error)
+}
+
+func (g *Guard) meet(m transport.Meeting) meeting {
+	return meeting{m, sync.OnceValues(func() (lineage.Description, error) {
+		d, err := peerquery.Peer(m.Ask).Describe(g.member.State().Record)
+		if err == nil && !d.IsRunning() {
+			return lineage.Description{}, peerquery.ErrWaiting
+		}
+		return d, err
+	})}
+}
+
+// stateOf asks whether the peer has a leader, and a connection to a member's directory. It returns zero if the peer no
+// longer lists that directory, or is catching up. A description shows neither that nor the connection.
+func (m meeting) stateOf(listed raft.Member, cluster uint64) peerquery.ReplacementState {
+	a, _ := peerquery.Peer(m.Ask).Replace(peerquery.Replace{Member: listed.ID, Cluster: cluster})
+	if a.Incarnation != listed.Incarnation {
+		return peerquery.NotListed
+	}
+	return a.State
+}
+
 // state adds what the guard knows to the member's state.
 func (g *Guard) state() State {
 	s := g.member.State()
@@ -130,19 +158,19 @@ func (g *Guard) state() State {
 
 // gather returns both sides' records. It reads its own last: an earlier state could lack a configuration that the peer
 // has received from this very member.
-func (g *Guard) gather(m transport.Meeting) (own State, peer lineage.Record, err error) {
-	peer, err = peerquery.Peer(m.Ask).RecordFor(g.member.State().Record)
+func (g *Guard) gather(m meeting) (own State, peer lineage.Record, err error) {
+	d, err := m.describe()
 	//mutant:earlier handshake-reads-own-state-first
 	own = g.state()
-	return own, peer, err
+	return own, d.RecordFor(own.Record), err
 }
 
 // isMember reports whether a peer's responses may stop this member. With authentication, those of any process must not.
-func isMember(m transport.Meeting) bool { return m.IsMember == nil || m.IsMember() }
+func isMember(m meeting) bool { return m.IsMember == nil || m.IsMember() }
 
 // yield stops this member, because the peer is from an earlier bootstrap. A second bootstrap knows no key of the first.
 // So a cluster believes any server while it is young, and has its initial members.
-func (g *Guard) yield(m transport.Meeting, own State) {
+func (g *Guard) yield(m meeting, own State) {
 	//mutant:true 1 stranger-stops-an-established-cluster
 	//mutant:true 3 stranger-stops-a-grown-cluster
 	needsNoKey := own.IsYoung && own.HasLog && own.IsInitialCluster()
@@ -153,13 +181,13 @@ func (g *Guard) yield(m transport.Meeting, own State) {
 	}
 }
 
-func isExpected(m transport.Meeting, own State, peer lineage.Record) bool {
+func isExpected(m meeting, own State, peer lineage.Record) bool {
 	return peer.Cluster == own.Cluster && peer.Member == m.Peer
 }
 
 // vetAlone stops this member if a peer from another bootstrap has dialed, and so considers it a member. If this member
 // has dialed, the address may just be wrong.
-func (g *Guard) vetAlone(m transport.Meeting) error {
+func (g *Guard) vetAlone(m meeting) error {
 	if err := g.member.State().Err; err != nil {
 		return err
 	}
@@ -182,12 +210,12 @@ func (g *Guard) vetAlone(m transport.Meeting) error {
 
 // vetMigration rejects a peer from another migration of the same etcd cluster. A member that has no state yet would
 // otherwise take that peer's.
-func (g *Guard) vetMigration(m transport.Meeting) error {
+func (g *Guard) vetMigration(m meeting) error {
 	if g.migration.Index == 0 {
 		return nil
 	}
-	theirs, _, err := peerquery.Peer(m.Ask).Migration()
-	result := lineage.Compare(lineage.Record{Migration: g.migration}, lineage.Record{Migration: theirs})
+	peer, err := m.describe()
+	result := lineage.Compare(lineage.Record{Migration: g.migration}, lineage.Record{Migration: peer.Migration})
 	switch own := g.member.State(); {
 	case err != nil && !own.HasLog:
 		return err
@@ -198,7 +226,7 @@ func (g *Guard) vetMigration(m transport.Meeting) error {
 }
 
 // vetInitialVoter stops this member if the peer is a survivor of an earlier bootstrap.
-func (g *Guard) vetInitialVoter(m transport.Meeting) error {
+func (g *Guard) vetInitialVoter(m meeting) error {
 	own, peer, err := g.gather(m)
 	own.FirstMeeting = true
 	hasBootstrapped := own.HasBootstrappedWithout(lineage.Record{Member: m.Peer, Incarnation: peer.Incarnation})
@@ -223,7 +251,7 @@ func (g *Guard) vetInitialVoter(m transport.Meeting) error {
 
 // vetRejection finds out why a peer rejects this member, which has a log but no leader. The cluster may list another
 // directory for it, or the peer may have bootstrapped a second cluster.
-func (g *Guard) vetRejection(m transport.Meeting) error {
+func (g *Guard) vetRejection(m meeting) error {
 	s := g.member.State()
 	isStranded := s.HasLog && !s.HasLeader
 	if m.Called || !isStranded || !g.member.IsRejectedBy(m.Peer) {
@@ -243,17 +271,14 @@ func (g *Guard) vetRejection(m transport.Meeting) error {
 
 // isSuperseded reports whether the cluster lists this member, but with another incarnation or another key. The peer
 // needs a leader, without which its configuration may never be committed.
-func (g *Guard) isSuperseded(m transport.Meeting, own State, peer lineage.Record) bool {
+func (g *Guard) isSuperseded(m meeting, own State, peer lineage.Record) bool {
 	listed, _ := peer.Membership.Member(own.Member)
 	if listed.Incarnation == own.Incarnation {
 		//mutant:true 1 outdated-peer-supersedes-a-key
-		return peer.Membership.Index >= own.Membership.Index && g.member.HasOtherKey(m, peer.Membership.Index)
+		return peer.Membership.Index >= own.Membership.Index && g.member.HasOtherKey(m.Meeting, peer.Membership.Index)
 	}
-	if !lineage.Compare(own.Record, peer).Is(lineage.Superseded) && !own.HasStartedTooLate(peer) {
-		return false
-	}
-	a, _ := peerquery.Peer(m.Ask).Replace(peerquery.Replace{Member: own.Member, Cluster: own.Cluster})
-	return a.Incarnation == listed.Incarnation && a.State.HasQuorum()
+	hasOtherDirectory := lineage.Compare(own.Record, peer).Is(lineage.Superseded) || own.HasStartedTooLate(peer)
+	return hasOtherDirectory && m.stateOf(listed, own.Cluster).HasQuorum()
 }
 
 var errAwaitsReplacement = errors.New("this member has lost its data directory, and waits for a cluster that lists it")

@@ -5,8 +5,6 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
-	"github.com/balsa-raft/balsa/internal/protocol/lineage"
-	"github.com/balsa-raft/balsa/raft"
 )
 
 // An initial cluster that is dialed by a server that it has never had may be a second bootstrap: see lineage.Rival.
@@ -22,7 +20,7 @@ import (
 const newDirectoryTime = 10 * time.Second
 
 // VetMisdirected handles a hello that the transport has rejected, because it is for another member or cluster.
-func (g *Guard) VetMisdirected(m transport.Meeting) { _ = g.vetUnknownPeer(m) }
+func (g *Guard) VetMisdirected(m transport.Meeting) { _ = g.vetUnknownPeer(g.meet(m)) }
 
 // Review is called after each change of the leader or the members. It checks the last unknown peer again, or this
 // member would serve until that peer's next dial.
@@ -31,22 +29,21 @@ func (g *Guard) Review() {
 		g.hasHadLeader.Store(true)
 	}
 	if m := g.unknownPeer.Load(); m != nil {
-		_ = g.vetUnknownPeer(*m) // there is no connection to reject
+		_ = g.vetUnknownPeer(g.meet(*m)) // there is no connection to reject
 	}
 }
 
 // vetUnknownPeer stops this member if a peer that is not in its configuration has dialed it, and has the real cluster.
-func (g *Guard) vetUnknownPeer(m transport.Meeting) error {
+func (g *Guard) vetUnknownPeer(m meeting) error {
 	own := g.state()
 	if !m.Called || own.Err != nil || !own.IsInitialCluster() || own.Lists(m.Peer) {
 		return nil
 	}
-	g.unknownPeer.Store(&m)
-	peer, err := peerquery.Peer(m.Ask).RecordFor(own.Record)
+	g.unknownPeer.Store(&m.Meeting)
+	own, peer, err := g.gather(m)
 	if err != nil || peer.Member != m.Peer {
 		return nil // a peer that lists another directory closes the connection, and dials again
 	}
-	own = g.state() // after the queries, as in gather
 	rival := own.Rival(peer)
 	switch {
 	case rival.ID == own.Member && peer.Cluster == own.Cluster && !own.HasLog && isMember(m):
@@ -56,7 +53,7 @@ func (g *Guard) vetUnknownPeer(m transport.Meeting) error {
 	// The start of the real log does not tell a replacement from a bootstrap.
 	case !own.IsDisplacedBy(peer), own.HasLog && own.Membership.Index == 0:
 		return nil
-	case g.isNew(own), g.serves(own) && isAwaitedByLeader(m, peer, rival):
+	case g.isNew(own), g.serves(own) && m.stateOf(rival, peer.Cluster) == peerquery.Pending:
 		g.yield(m, own)
 	}
 	return errOtherBootstrap(own.Member, m.Peer)
@@ -66,21 +63,14 @@ func (g *Guard) isNew(own State) bool { return !own.HasLog || time.Now().Before(
 
 func (g *Guard) serves(own State) bool { return own.HasLeader || g.hasHadLeader.Load() }
 
-// isAwaitedByLeader asks whether the peer has a leader, and no connection to its own member of this address.
-func isAwaitedByLeader(m transport.Meeting, peer lineage.Record, rival raft.Member) bool {
-	a, _ := peerquery.Peer(m.Ask).Replace(peerquery.Replace{Member: rival.ID, Cluster: peer.Cluster})
-	return a.State == peerquery.Pending && a.Incarnation == rival.Incarnation
-}
-
 // vetWhileLost keeps an empty member that waits for its replacement from other empty initial members. They may yet
 // bootstrap, and would send it their log.
-func (g *Guard) vetWhileLost(m transport.Meeting) error {
+func (g *Guard) vetWhileLost(m meeting) error {
 	own := g.state()
 	if !g.isLost.Load() || own.HasLog || !own.Lists(m.Peer) {
 		return nil
 	}
-	listed, err := peerquery.Peer(m.Ask).FindID(own.Member)
-	if err == nil && listed.Incarnation == 0 {
+	if peer, err := m.describe(); err == nil && peer.FindID(own.Member).Incarnation == 0 {
 		return errAwaitsReplacement
 	}
 	return nil
