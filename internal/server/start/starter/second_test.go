@@ -69,7 +69,7 @@ func (r *reinstalled) startFirstCluster() {
 }
 
 func (r *reinstalled) youth() time.Duration {
-	facts, err := datadir.ReadFacts(vfs.OS(), r.alone.Dir)
+	facts, err := datadir.ReadFacts(vfs.OS(), datadir.Nested(r.alone.Dir))
 	r.must(err)
 	return facts.Youth.Left
 }
@@ -101,7 +101,8 @@ func TestYoungSecondClusterStops(t *testing.T) {
 func TestEstablishedSecondClusterServes(t *testing.T) {
 	onReinstalled(t, false, func(*Config) {}, func(r *reinstalled) {
 		r.members["a"].Close()
-		r.must(datadir.UpdateFacts(vfs.OS(), r.alone.Dir, func(f *datadir.Facts) { f.Youth.Left = time.Minute }))
+		age := func(f *datadir.Facts) { f.Youth.Left = time.Minute }
+		r.must(datadir.UpdateFacts(vfs.OS(), datadir.Nested(r.alone.Dir), age))
 		r.startAlone()
 		time.Sleep(time.Minute)
 		r.members["a"].Close()

@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
 func (p *platform) deleteKey(host string) {
-	dir := filepath.Join(p.root, host)
+	dir := datadir.Nested(filepath.Join(p.root, host))
 	p.must(errors.Join(os.Remove(filepath.Join(dir, "peer-key")), os.Remove(filepath.Join(dir, "mirror", "peer-key"))))
 }
 
