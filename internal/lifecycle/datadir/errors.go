@@ -155,7 +155,8 @@ func (r Revert) Err(dir string, member raft.NodeID) error {
 	if r.Position == 0 {
 		kind, cause = condition.Superseded, fmt.Errorf("the data directory %s is superseded: member %x lists another "+
 			"one, or another peer key, for this member. It was replaced while this volume was not mounted or this "+
-			"server was down, it was restored after the others had started, or it has lost its key", dir, uint64(r.Peer))
+			"server was down, it was restored after the others had started, or it has lost its key",
+			dir, uint64(r.Peer))
 	}
 	return condition.New(kind, cause, remedy.Join(
 		remedy.Do(remedy.PutBackDirectory, "Put the current directory back "),

@@ -38,6 +38,6 @@ func (v Verdict) LeaderlessError(own Own, dir string) error {
 	return fmt.Errorf("%s has a member of cluster %x, but its peers, such as %s, serve cluster %x: not all members "+
 		"were restored from the same backup, or forced into a new cluster. If you are restoring all, do that, and "+
 		"then start this server again. Otherwise %w", dir, own.Cluster, v.By.Address, v.By.Cluster,
-		remedy.Do(remedy.Rejoin, "move this directory aside, and start the server with --join and --auto-replace. "+
-			"Keep the directory: it may have writes that the others lack").Err())
+		remedy.Do(remedy.Rejoin, "move its data directory aside, and start it with --join and --auto-replace. "+
+			"Keep that directory: it may have writes that the others lack").Err())
 }

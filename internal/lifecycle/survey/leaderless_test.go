@@ -26,7 +26,7 @@ func TestJudgeLeaderless(t *testing.T) {
 		"one peer waits":        {func(_ *Own, r []Reply) { r[1].Phase = lineage.PhaseWaiting }, false},
 		"one peer is its own":   {func(_ *Own, r []Reply) { r[1].Cluster = 7 }, false},
 		"it has a leader":       {func(own *Own, _ []Reply) { own.HasLeader = true }, false},
-		"it is a replica":       {func(own *Own, _ []Reply) { own.Membership.Members[0].Suffrage = raft.Learner }, false},
+		"it is a replica":       {func(o *Own, _ []Reply) { o.Membership.Members[0].Suffrage = raft.Learner }, false},
 		"they have no leader":   {both(func(r *Reply) { r.HasLeader = false }), false},
 		"they are unrelated":    {both(func(r *Reply) { r.Member, r.Members = r.Member+10, nil }), false},
 		"they are a drill":      {both(func(r *Reply) { r.Cluster = lineage.Drill(7) }), false},

@@ -49,7 +49,8 @@ type State struct {
 	IsYoung     bool // it has bootstrapped its cluster, and has not run for long since
 }
 
-// StateOf returns the state of a host, except for WasLost and its age. members is the group that lists the cluster's members.
+// StateOf returns the state of a host, without what only its process knows. members is the group that lists the
+// cluster's members.
 func StateOf(h *host.Host, members *host.Group) State {
 	s, id := members.Status(), h.Identity()
 	return State{
