@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"context"
 	"io"
 	"time"
 
@@ -47,6 +48,9 @@ type Settings struct {
 	Ready <-chan struct{}
 	// Schedule, if not nil, replaces the FullInterval and the Retention of Options. It must not block.
 	Schedule func() Schedule
+	// OnLoss, if not nil, gets an archived end that the leader's log lacks. The leader uploads nothing until it returns
+	// nil, so a crash does not lose the evidence. It may be called again for the same end.
+	OnLoss func(ctx context.Context, end Point) error
 }
 
 // Schedule says when a leader takes full backups, and which it keeps.

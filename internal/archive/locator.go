@@ -96,6 +96,12 @@ func (l *locator) findCursor(ctx context.Context, cat *catalog, term raft.Term) 
 	if term != 0 && !l.confirm(ctx, term) {
 		return cursor{}, errNoQuorum
 	}
+	//mutant:false older-state-becomes-the-current-history
+	if term != 0 {
+		if err := l.reportLoss(ctx, cat, own); err != nil {
+			return cursor{}, err
+		}
+	}
 	was := l.shipper.current()
 	if term != 0 && was.term == term && l.holdsUnreadable(cat, own, was.full.History) {
 		return was, nil // the audit has a full backup taken

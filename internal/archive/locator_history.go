@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
@@ -87,7 +88,7 @@ func (l *locator) predecessors(all []*history, reverted []candidate) (ids []stri
 	for _, h := range reverted {
 		ids = append(ids, h.id)
 	}
-	o, previousIDs := l.options.Origin, l.options.Former
+	o, previousIDs := cmp.Or(l.options.Restore, l.options.Origin), l.options.Former
 	if o.Kind == datadir.Migrated { // etcdutl and a second migration keep the cluster ID
 		previousIDs = append(slices.Clone(previousIDs), l.options.Cluster)
 	}

@@ -98,6 +98,12 @@ func (o *owner) takeoverOf(ctx context.Context, c *catalog, h *history, m header
 		return t, err
 	}
 	origin := o.options.Origin
+	// A force inherits the takeover that its restored cluster had yet to make. If that cluster has written h after all,
+	// the force may lack its writes.
+	//mutant:true 2 force-replaces-its-own-source
+	if o.options.Restore.Kind != 0 && !slices.Contains(end.Incarnations, o.options.Incarnation) {
+		origin = o.options.Restore
+	}
 	source := c.find(hexID(origin.History))
 	t.copied = h.isFrom(m.writtenBy(), end)
 	t.continues = t.copied && isEndKnown && o.continues(c.records, candidate{history: h, head: end.Last})

@@ -16,6 +16,9 @@ type Options struct {
 	Advertise string   // the member's own address, if it is set
 	Former    []uint64 // previous cluster IDs, from before a restore or a recovery
 	Origin    datadir.Origin
+	// Restore is datadir.Facts.Restore. Incarnation is that of this member's directory, and is needed with it.
+	Restore     datadir.Origin
+	Incarnation uint64
 	// Quiet is for one of many groups. It does not poll while it is idle, and so does not object to a clone.
 	Quiet bool
 	// IsWrite is as node.StateMachine.IsClientWrite. If it is nil, the archive does not record which entries are

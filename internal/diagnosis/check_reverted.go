@@ -21,9 +21,8 @@ func checkBackupRevert(c *cluster) []Finding {
 			remedy.Do(remedy.ListBackups, "The cluster lacks any writes that came after those copies. List the "+
 				"backups, and compare the ends of the old histories with the start of the newest. "),
 			remedy.Do(remedy.RestoreBackup, `To get the later writes back, pass their history to "balsa backup `+
-				`restore --history", as in %s. That loses the writes since the revert. `,
-				manual.URL("docs/operate/restore.md")),
-			remedy.Do(remedy.RestartClients, "If you keep the reverted data, restart clients that cache revisions.")),
+				`restore --history", as in %s. That loses the writes since the revert.`,
+				manual.URL("docs/operate/restore.md"))),
 	}
 	for _, m := range c.running() {
 		r := m.seen.Report
@@ -54,7 +53,8 @@ func checkResumed(c *cluster, archiveReported bool) (found []Finding) {
 		case !r.Resumed.IsZero():
 			f.Evidence = []string{"it resumed at " + moment(r.Resumed)}
 			f.advice = remedy.Do(remedy.RestartClients, "The cluster has continued from its newest log. If all "+
-				"members were reverted, later writes are lost: restart clients that cache revisions.")
+				`members were reverted, later writes are lost. Unless a member has then logged "started a new `+
+				`history", restart clients that cache revisions.`)
 			f.commands = c.command(remedy.ShowStatus)
 			if r.Backup != nil && !archiveReported { // a leader with a compacted log cannot detect the revert
 				f.advise(remedy.Do(remedy.ListBackups,

@@ -59,6 +59,8 @@ func (n *Node[C, R]) startArchive(a *Archive, group GroupID) {
 		Logger: n.config.Logger, IsWrite: n.machine.isClientWrite, AskLeader: n.askArchived,
 		ScrubInterval: cmp.Or(n.config.ScrubInterval, datadir.DefaultScrubInterval),
 	}
+	facts, _ := datadir.ReadFacts(n.config.FS, n.config.Dir) // without them, the history may need a promotion
+	o.Restore, o.Incarnation = facts.Restore, n.runtime.Host.Identity().Incarnation
 	if group != 0 {
 		o.Logger = o.Logger.With("group", uint64(group))
 	}
@@ -124,6 +126,18 @@ func (n *Node[C, R]) ArchiveNow(ctx context.Context) error {
 		return host.ErrNotLeader
 	}
 	return archiveError(err)
+}
+
+// LostArchiveEnd is archive.Runner.LostEnd. It returns zero without an archive.
+func (n *Node[C, R]) LostArchiveEnd(ctx context.Context, silence, limit time.Duration) (archive.Point, error) {
+	if err := awaitDone(ctx, n.archiving.started); err != nil {
+		return archive.Point{}, err
+	}
+	u := n.uploader.Load()
+	if u == nil {
+		return archive.Point{}, nil
+	}
+	return u.LostEnd(ctx, silence, limit)
 }
 
 func awaitDone(ctx context.Context, done <-chan struct{}) error {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/dev/released"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 )
@@ -298,5 +299,33 @@ func TestReplacedFlatDirectory(t *testing.T) {
 		After: []released.Marker{"/member/identity", "/member/corrupt/replaced/wal/wal-0*", "!/[^m]*", "!/mirror"}})
 	if got.Exit != cli.ExitOK || len(got.Lost) > 0 {
 		t.Errorf("%+v", got)
+	}
+}
+
+// TestMarkMoved: only a copy that the operator has marked keeps the revision.
+func TestMarkMoved(t *testing.T) {
+	r := newRunbook(t)
+	if osfile.IDOf(r.path(".")) == (osfile.FileID{}) {
+		t.Skip("this file system cannot prove a copy")
+	}
+	r.run("", "a")
+	for _, step := range []struct {
+		script, says string // of the command, if it is run
+		raises       bool
+	}{
+		{"mv m0 new; mv new m0", "needs no mark", false},
+		{"cp -a m0 new; rm -r m0; mv new m0", "Marked", false},
+		{"tar -cf all.tar m0; rm -r m0; tar -xf all.tar", "", true},
+		{`chown -R "$(id -u)" m0`, "", false},
+	} {
+		if r.sh(step.script); step.says != "" {
+			if got := r.balsa("data", "mark-moved", r.path("m0")); !strings.Contains(got, step.says) {
+				t.Errorf("%s: the command says %q", step.script, got)
+			}
+		}
+		r.run("a", "a")
+		if strings.Contains(r.Log.String(), "started a new history") != step.raises {
+			t.Errorf("%s:\n%s", step.script, r.Log.Tail())
+		}
 	}
 }

@@ -70,10 +70,10 @@ func TestReleasedRevisionAges(t *testing.T) {
 	})
 }
 
-// TestReleasedOriginal: an unpacked directory is a copy.
+// TestReleasedOriginal: an unpacked directory is not the original. Its record is too old to prove a copy.
 func TestReleasedOriginal(t *testing.T) {
 	forFixturesSince(t, "0.8.0", "revision-ages", func(t *testing.T, u unpacked) {
-		if got := datadir.ProvenanceOf(vfs.OS(), u.path("m0/member")); got != datadir.IsCopy {
+		if got := datadir.ProvenanceOf(vfs.OS(), u.path("m0/member")); got != datadir.MayBeCopy {
 			t.Errorf("the provenance is %v", got)
 		}
 	})

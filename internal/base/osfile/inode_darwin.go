@@ -8,3 +8,8 @@ func Inode(path string) (inode uint64, changed int64, ok bool) {
 	err := syscall.Stat(path, &info)
 	return info.Ino, info.Ctimespec.Nano(), err == nil
 }
+
+func durableFields(path string) (keepsInode, keepsBirth bool) {
+	var info syscall.Statfs_t
+	return syscall.Statfs(path, &info) == nil && info.Fstypename == [16]int8{'a', 'p', 'f', 's'}, false
+}

@@ -25,9 +25,10 @@ var (
 		* .copy / /ckpt-* /db /placeholder /snap-* /store-* [0-9a-f] ffffffffffffffff-0000000000000000.wal fixtures
 		lost+found member member-dir member.pre-balsa move-to-member placeholder.wal probe recovery.tmp replaced-
 		restore.tmp wal-`)
+	// OG3 describes its own file, and so cannot be written atomically as a field of another.
 	closedMagics = strings.Fields(`
-		AL1 BP1 EP1 FA1 FC1 FE1 FL1 FO1 HI1 ID1 ID2 MG1 OG1 OG2 OR1 OW1 PK1 PR1 PS1 RA1 REC RL1 RM1 RP1 SR1 ST1 SU1 SV1
-		TK1 TL1`)
+		AL1 BP1 EP1 FA1 FC1 FE1 FL1 FO1 HI1 ID1 ID2 MG1 OG1 OG2 OG3 OR1 OW1 PK1 PR1 PS1 RA1 REC RL1 RM1 RP1 SR1 ST1 SU1
+		SV1 TK1 TL1`)
 )
 
 const addAField = "add a field to Facts, in package datadir, instead"

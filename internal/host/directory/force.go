@@ -72,7 +72,7 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(DataD
 	if err := f.recordForced(fsys, dir); err != nil {
 		return false, errorf("balsa: make %s a new cluster: %w", dir, err)
 	}
-	origin := datadir.Origin{Kind: datadir.Recovered}
+	restore, origin := known.restore, datadir.Origin{Kind: datadir.Recovered}
 	if len(f.Groups) == 1 {
 		origin.Index, origin.Term = uint64(f.Groups[0].Log.Last), uint64(f.Groups[0].LastTerm())
 	}
@@ -84,6 +84,9 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(DataD
 	o.Unfinished, o.Forced = true, true
 	if err := o.Write(fsys, dir); err != nil {
 		return false, errorf("balsa: make %s a new cluster: %w", dir, err)
+	}
+	if restore.Kind != 0 { // without it, the new cluster's history in the archive only needs a promotion
+		_ = datadir.UpdateFacts(fsys, dir, func(f *datadir.Facts) { f.Restore = restore })
 	}
 	return true, FinishNewCluster(fsys, dir, &o)
 }

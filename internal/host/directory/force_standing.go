@@ -15,6 +15,7 @@ import (
 type standing struct {
 	provenance datadir.Provenance
 	earlier    datadir.Forced // of an earlier force, or attempt
+	restore    datadir.Origin // see datadir.Facts.Restore
 	// isIntact means that nothing marks the directory as reverted, fenced, diverged or left behind.
 	isIntact bool
 }
@@ -24,7 +25,7 @@ func standingIn(fsys vfs.FS, dir string) (standing, error) {
 	if errors.Is(state.RecordErr, datadir.ErrCorrupt) {
 		return standing{}, err
 	}
-	s := standing{provenance: state.LastStart.Provenance, earlier: state.Force}
+	s := standing{provenance: state.LastStart.Provenance, earlier: state.Force, restore: state.UnarchivedRestore()}
 	// After a force whose history has never started, the log has a sole voter, and no longer shows what it may lack.
 	//mutant:true 2 second-force-forgets-the-loss
 	s.isIntact = state.Kind == datadir.Usable && !s.earlier.MayLackWrites()
@@ -39,22 +40,14 @@ func (f DataDir) hasEveryWrite(s standing) bool {
 }
 
 // mayForceAgain reports whether a repeated request is both safe and of use. A sole voter has a quorum. It gains only if
-// it loses a learner that is not a replica, or if its directory is a copy, which needs a new history.
+// it loses a learner that is not a replica.
 func (f DataDir) mayForceAgain(s standing) bool {
-	isOther := func(m raft.Member) bool { return m.ID != f.Member }
 	isPartner := func(m raft.Member) bool {
 		isReplica := m.Target != raft.Voter && m.Suffrage != raft.Voter && m.Data == health.ReplicaLabel
-		return isOther(m) && !isReplica
+		return m.ID != f.Member && !isReplica
 	}
-	has := func(which func(raft.Member) bool) bool {
-		return slices.ContainsFunc(f.Groups, func(g GroupData) bool {
-			return slices.ContainsFunc(g.Configuration.Members, which)
-		})
-	}
-	if !has(isOther) {
-		return s.isIntact && s.provenance == datadir.IsCopy
-	}
-	return has(isPartner) && f.hasEveryWrite(s)
+	hasPartner := func(g GroupData) bool { return slices.ContainsFunc(g.Configuration.Members, isPartner) }
+	return slices.ContainsFunc(f.Groups, hasPartner) && f.hasEveryWrite(s)
 }
 
 // isInEveryQuorum reports whether the other members can neither commit nor elect without this one, as with two voters.

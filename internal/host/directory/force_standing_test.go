@@ -42,7 +42,7 @@ func TestWhenAForceIsRepeated(t *testing.T) {
 		hasEveryWrite, want bool
 	}{
 		{[]string{"v"}, original, true, false},
-		{[]string{"v"}, copied, false, true},
+		{[]string{"v"}, copied, false, false}, // a server starts a new history without a force
 		{[]string{"v"}, unknown, false, false},
 		{[]string{"vv"}, unknown, false, false},
 		{[]string{"vl"}, original, true, true},

@@ -90,7 +90,7 @@ func TestRepeatedForce(t *testing.T) {
 		want  bool
 	}{
 		"sole":               {survivor(t, 1), nil, false},
-		"a copy of a sole":   {copyOf(t, survivor(t, 1)), nil, true},
+		"a copy of a sole":   {copyOf(t, survivor(t, 1)), nil, false},
 		"one of two":         {survivor(t, 1, 2), nil, true},
 		"the other responds": {survivor(t, 1, 2), errors.New("it is running"), false},
 		"one of three":       {survivor(t, 1, 2, 3), nil, false},
@@ -133,6 +133,27 @@ func TestIsInEveryQuorum(t *testing.T) {
 		f := DataDir{Identity: Identity{Member: 1}, Groups: []GroupData{g}}
 		if got := f.isInEveryQuorum(); got != test.want {
 			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
+// TestForceKeepsAnUnarchivedRestore: with that origin, the forced cluster takes over the archive as the restore would.
+func TestForceKeepsAnUnarchivedRestore(t *testing.T) {
+	restore := datadir.Origin{Kind: datadir.FromBackup, Revision: 5}
+	for backupsBefore, want := range map[uint64]datadir.Origin{0: restore, 8: {}, 9: {}} {
+		dir := survivor(t, 1, 2, 3)
+		m, err := datadir.ReadManifest(vfs.OS(), dir)
+		noError(t, errors.Join(err, restore.Write(vfs.OS(), dir, m.ClusterID)))
+		for cluster := uint64(8); cluster <= 9; cluster++ {
+			if cluster == backupsBefore {
+				backUp := func(f *datadir.Facts) { f.BackedUp = map[raft.GroupID]uint64{0: 1} }
+				noError(t, datadir.UpdateFacts(vfs.OS(), dir, backUp))
+			}
+			noError(t, ForgetNewCluster(vfs.OS(), dir))
+			forceInto(t, dir, cluster, nil)
+		}
+		if facts, err := datadir.ReadFacts(vfs.OS(), dir); err != nil || facts.Restore != want {
+			t.Errorf("with a backup before cluster %d: %+v, %v", backupsBefore, facts, err)
 		}
 	}
 }

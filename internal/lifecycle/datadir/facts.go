@@ -34,6 +34,18 @@ type Facts struct {
 	// BackedUp has, for each group, a hash of the location of an archive that has had a backup of it. The group is
 	// zero, except in a host.
 	BackedUp map[raft.GroupID]uint64 `json:"backedUp,omitzero"`
+	// LostWrites is kept until the cluster has started a new history, or has found that it needs none.
+	LostWrites LossFacts `json:"lostWrites,omitzero"`
+	// Restore is the origin of a restored cluster that was forced into this one before it had a backup.
+	Restore Origin `json:"restore,omitzero"`
+}
+
+// LossFacts are a server's evidence that its cluster may have lost writes.
+type LossFacts struct {
+	// WasReverted means that the member has resumed with a reverted directory.
+	WasReverted bool `json:"wasReverted,omitzero"`
+	// DueIn is the term in which a member has found that a new history is due.
+	DueIn uint64 `json:"dueIn,omitzero"`
 }
 
 // Youth is the time in which a cluster yields to an earlier one that it cannot verify.

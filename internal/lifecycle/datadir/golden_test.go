@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"github.com/balsa-raft/balsa/internal/base/osfile"
 )
 
 // u64 is the body of a file that has a single number.
@@ -25,8 +27,12 @@ func TestGoldenFiles(t *testing.T) {
 			manifestFile.Encode(Manifest{Identity: identity, Former: []uint64{7}, Unfinished: true}.body()),
 			"42414c5341494432887766554433221103000000000000001032547698badcfe01000000010000000700000000000000aa6414b6"},
 		{"promise", promiseFile.Encode(u64(uint64(time.Second))), "42414c534150523100ca9a3b00000000896696ba"},
-		{"original", originalFile.Encode(fingerprint{1, 2, 3, 4, 5}.body()), "42414c53414f4732" + "0100000000000000" +
-			"0200000000000000" + "0300000000000000" + "0400000000000000" + "0500000000000000" + "6b0d81d4"},
+		{"original", originalFile.Encode(fingerprint{1, 2, 3, 4, 5, osfile.FileID{Inode: 6, Born: 7}}.body()),
+			"42414c53414f4733" + "0100000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000" +
+				"0500000000000000" + "0600000000000000" + "0700000000000000" + "198200dc"},
+		{"original of 0.8.1", originalFileV2.Encode(fingerprint{1, 2, 3, 4, 5, osfile.FileID{}}.body()[:40]),
+			"42414c53414f4732" + "0100000000000000" +
+				"0200000000000000" + "0300000000000000" + "0400000000000000" + "0500000000000000" + "6b0d81d4"},
 		{"epoch", epochFile.Encode(u64(1_700_000_000_000_000_000)), "42414c534145503100002a36fe9c97178ccaaa32"},
 	} {
 		if got := hex.EncodeToString(c.got); got != c.want {

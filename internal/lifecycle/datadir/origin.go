@@ -13,9 +13,11 @@ import (
 // After a migration it is where etcd's history ends: etcd cannot have committed an entry after Index, elected a leader
 // after Term, or passed Revision. An uploader uses it to determine whether the cluster is missing archived writes.
 type Origin struct {
-	Kind                  OriginKind
-	History               uint64 // the history in the backup archive
-	Index, Term, Revision uint64 // before the revision was bumped
+	Kind     OriginKind `json:"kind,omitzero"`
+	History  uint64     `json:"history,omitzero"` // the history in the backup archive
+	Index    uint64     `json:"index,omitzero"`
+	Term     uint64     `json:"term,omitzero"`
+	Revision uint64     `json:"revision,omitzero"` // before it was bumped
 }
 
 // OriginKind is how a cluster was made from old data.
@@ -59,4 +61,16 @@ func ReadOrigin(fsys vfs.FS, dir string, cluster uint64) Origin {
 		return Origin{Kind: FromBackup, History: history}
 	}
 	return Origin{}
+}
+
+// UnarchivedRestore returns the origin of the restore that the cluster has come from, unless that cluster or one in
+// between has had a backup. It returns zero if that is not known.
+func (s State) UnarchivedRestore() Origin {
+	switch {
+	case s.RecordErr != nil || len(s.Facts.BackedUp) > 0:
+		return Origin{}
+	case s.Origin.Kind == Recovered:
+		return s.Facts.Restore
+	}
+	return s.Origin
 }

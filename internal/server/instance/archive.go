@@ -2,8 +2,10 @@ package instance
 
 import (
 	"cmp"
+	"context"
 	"path/filepath"
 
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
@@ -35,6 +37,7 @@ func (r *run) loadBackupPolicy() (err error) {
 func (r *run) completeArchive(a node.Archive) *node.Archive {
 	a.LogInterval = r.BackupLogInterval()
 	a.LogBytesMax = cmp.Or(a.LogBytesMax, r.Disk.Tightest(0).ArchiveLogBytes())
+	a.Settings.OnLoss = func(ctx context.Context, end archive.Point) error { return r.newHistory.OnLoss(ctx, end) }
 	return &a
 }
 

@@ -44,6 +44,7 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.No
 	if r.BackupPolicy.MayInherit() {
 		r.BackupPolicy.SetArchive = n.SetArchive
 	}
+	r.LostArchiveEnd = n.LostArchiveEnd
 	r.events, r.public = n, (*balsa.Node[kv.Command, kv.Response])(n)
 	return storedNode{n, sm, r.repair}, st, nil
 }

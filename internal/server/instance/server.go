@@ -73,6 +73,7 @@ func newServer(r *run, n raftnode.Node, st raftnode.Store) *Server {
 	r.StoreDisk = r.repair.disk
 	r.Application.Stopped = s.cutOff
 	s.member = member.New(r.Config, n, st, s.peerTransport, s.start)
+	r.newHistory = s.member.NewHistory
 	s.gateway = gateway.New(s.member.Budget, s.member.Clients, r.MaxRequestBytes)
 	rpc.RegisterPeerServices(s.peerTransport, s.member)
 	s.peerTransport.RegisterService(s.repairServiceDesc(), nil)

@@ -1,15 +1,19 @@
 package member
 
 import (
+	"context"
+	"time"
+
+	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/server/api/authn"
 	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
 	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/backups"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
 	"github.com/balsa-raft/balsa/internal/server/member/logpreview"
+	"github.com/balsa-raft/balsa/internal/server/member/newhistory"
 	"github.com/balsa-raft/balsa/internal/server/member/resources"
 	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
 	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
@@ -43,8 +47,10 @@ type Config struct {
 	LeaseBacklog *renewal.Backlog
 	// HasServedState means that the store has all that this member had served before its start.
 	HasServedState bool
-	// Forced is set if the member was forced into a new cluster, whose history may not have started yet.
-	Forced datadir.Forced
+	// Found is what MemberDir showed of lost writes before the start.
+	Found newhistory.Directory
+	// LostArchiveEnd is the node's method. It may be nil.
+	LostArchiveEnd func(ctx context.Context, silence, limit time.Duration) (archive.Point, error)
 	// BackupPolicy is nil for a server that has no archive, and cannot inherit one.
 	BackupPolicy *backups.Policy
 	// Preview was filled by the node at its start. It may be nil.

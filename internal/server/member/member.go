@@ -133,6 +133,7 @@ func newHistory(c Config) *timeline.Recorder {
 
 // StartLoops starts the background loops, which run until ctx ends. It closes ready once the member is published.
 func (s *Member) StartLoops(ctx context.Context, start func(func()), ready chan struct{}) {
+	start(func() { s.NewHistory.Run(ctx) })
 	s.Membership.Start(ctx, start, ready)
 	s.Leases.Start(ctx, start)
 	s.Compaction.Start(ctx, start, ready)

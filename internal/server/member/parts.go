@@ -30,8 +30,8 @@ import (
 
 func (s *Member) addReadPath(c Config) {
 	s.NewHistory = newhistory.New(newhistory.Config{
-		Logger: c.Logger, Cluster: s.Node.Status().Cluster, Forced: c.Forced,
-		FS: c.Env.DataFiles(c.UnsafeNoFsync), Dir: c.MemberDir, Node: s.Node, Store: s.Store,
+		Logger: c.Logger, Cluster: s.Node.Status().Cluster, Found: c.Found, LostEnd: c.LostArchiveEnd,
+		FS: c.Env.DataFiles(c.UnsafeNoFsync), Dir: c.MemberDir, Node: s.Node, Store: s.Store, Peers: s.Peers,
 	})
 	s.Reads = reads.New(reads.Config{
 		Settings: c.Settings, LeaseBacklog: c.LeaseBacklog, HasServedState: c.HasServedState,

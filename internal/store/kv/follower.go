@@ -12,8 +12,8 @@ type Follower interface {
 	// Next calls visit with the changes since the last call, as Store.EventsIn does, and returns the store's
 	// revision. A nil visit skips the changes, at no cost.
 	//
-	// Next fails with ErrCompacted if the store was restored from a snapshot that does not have all of the changes. It
-	// still returns the revision, and the next call continues from there.
+	// Next fails with ErrCompacted if the store was restored from a snapshot that does not have all of the changes, or
+	// has started a new history. It still returns the revision, and the next call continues from there.
 	Next(previous Previous, visit func(*Event)) (revision int64, err error)
 	// NextLazily is Next, but reads no previous value from the disk. unread is the length of a value that the event
 	// lacks for that reason. If there is one, values can read it, and the caller must close values.
@@ -39,6 +39,8 @@ type follower struct {
 	s    *Store
 	at   int64  // the revision up to which it has read
 	keys *index // identifies the state that it has read; a Restore replaces the index
+
+	history History
 }
 
 // Follow returns a Follower that starts after the store's current revision.
@@ -46,7 +48,7 @@ func (s *Store) Follow() Follower {
 	v := s.begin()
 	defer v.end()
 	s.pins.add(v.current)
-	return &follower{s, v.current, v.keys}
+	return &follower{s, v.current, v.keys, s.History()}
 }
 
 func (f *follower) Next(previous Previous, visit func(*Event)) (int64, error) {
@@ -87,8 +89,12 @@ func (f *follower) advance(read func(*view, eventQuery)) (int64, error) {
 	}
 	var err error
 	unread := eventQuery{from: f.at + 1, to: v.current, compacted: -1}
+	history := f.s.History()
 	switch {
 	case read == nil:
+	//mutant:false watch-outlives-its-history
+	case history != f.history: // a watcher may have seen writes that are lost
+		err = ErrCompacted
 	case f.keys == v.keys:
 		read(&v, unread)
 	case f.at+1 < v.compacted:
@@ -99,7 +105,7 @@ func (f *follower) advance(read func(*view, eventQuery)) (int64, error) {
 	}
 	f.s.pins.add(v.current)
 	f.s.pins.remove(f.at)
-	if f.at, f.keys = v.current, v.keys; v.disk != nil {
+	if f.at, f.keys, f.history = v.current, v.keys, history; v.disk != nil {
 		v.disk.backlog.followed.Store(f.at)
 	}
 	return f.at, cmp.Or(err, v.err)

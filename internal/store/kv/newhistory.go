@@ -11,17 +11,17 @@ import (
 
 // History is what a store records of a restore or a recovery. At most one field is set.
 type History struct {
-	Cluster uint64 // the cluster that has started a new history with this store
+	Cluster uint64 // NewHistoryRequest.Cluster of the last history that has started with this store
 	DueFrom int64  // the revision of the old data, until a new history has started
 }
 
 // IsDue reports whether the store waits for a new history.
 func (h History) IsDue() bool { return h.DueFrom != 0 }
 
-// NewHistoryRequest raises the revision, and compacts all earlier ones. It has an effect only once per cluster, so each
-// member may propose it.
+// NewHistoryRequest raises the revision, and compacts all earlier ones. It has no effect if it repeats the last one's
+// Cluster, so each member may propose it.
 type NewHistoryRequest struct {
-	Cluster   uint64 // the ID of the new cluster; not zero
+	Cluster   uint64 // the ID of the new cluster or, in one that keeps its ID, of the history; not zero
 	Revision  int64  // the first revision of the new history; the store's revision grows by at least one
 	EndLeases bool   // end the leases that exist now
 }

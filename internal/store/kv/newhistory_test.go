@@ -280,3 +280,16 @@ func TestEncodingOfAHistory(t *testing.T) {
 		}
 	}
 }
+
+// TestNewHistoryInterruptsAFollower: an ordinary compaction would not, because it keeps the unread changes.
+func TestNewHistoryInterruptsAFollower(t *testing.T) {
+	onEachDisk(t, func(t *testing.T, s *restartable) {
+		f := s.Follow()
+		for _, want := range []error{ErrCompacted, nil} {
+			s.expect(nil, historyOf(8, 1000, true), leased("k", 0))
+			if _, err := f.Next(nil, func(*Event) {}); err != want {
+				t.Errorf("got %v, want %v", err, want)
+			}
+		}
+	})
+}

@@ -26,12 +26,12 @@ import (
 func DataCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "data",
-		Short: "Check or salvage the data directory of a stopped member",
-		Long:  "Check or salvage the data directory of a stopped member, without changing it.",
+		Short: "Check, salvage or mark the data directory of a stopped member",
+		Long:  "Check, salvage or mark the data directory of a stopped member.",
 		Args:  cli.UnknownCommand,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(dataCheckCommand(a), dataSalvageCommand(a))
+	cmd.AddCommand(dataCheckCommand(a), dataSalvageCommand(a), dataMarkMovedCommand(a))
 	return cmd
 }
 

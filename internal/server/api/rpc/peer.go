@@ -13,6 +13,7 @@ import (
 // RegisterPeerServices registers the services that other members call. They are served in any state, also by a learner.
 func RegisterPeerServices(g grpc.ServiceRegistrar, m *member.Member) {
 	g.RegisterService(m.Levels.PeerService(), nil)
+	g.RegisterService(m.NewHistory.PeerService(), nil)
 	g.RegisterService(m.Leases.PeerService(), nil)
 	g.RegisterService(m.Access.PeerService(), nil)
 	g.RegisterService(m.TokenKeys.PeerService(), nil)

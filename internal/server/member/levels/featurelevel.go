@@ -38,8 +38,8 @@ import (
 //
 // So a cluster can roll back to the previous release until its last member is upgraded.
 
-// LevelUsual is the level that members raise a cluster to. Only a restore or a recovery records a higher one, in a new
-// cluster that has no members of an earlier release.
+// LevelUsual is the level that members raise a cluster to. Only a new history records a higher one, which
+// every release that can share a cluster with this one supports.
 const LevelUsual = 3
 
 const (

@@ -15,7 +15,10 @@ import (
 )
 
 // soleNode applies each proposal at once.
-type soleNode struct{ *kv.Store }
+type soleNode struct {
+	alone
+	*kv.Store
+}
 
 func (n soleNode) Propose(_ context.Context, c kv.Command) (result node.Result[kv.Response], err error) {
 	entry := balsa.NewEntry(0, 0, c, func(r kv.Response) { result.Value = r })
@@ -43,7 +46,7 @@ func TestStart(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			node, files := soleNode{kv.New()}, memfs.New()
+			node, files := soleNode{Store: kv.New()}, memfs.New()
 			_, err := node.Propose(t.Context(), kv.Command{LeaseGrant: &kv.LeaseGrantRequest{ID: 1, TTL: 60}})
 			check(err)
 			if test.isRestored {
@@ -52,8 +55,8 @@ func TestStart(t *testing.T) {
 			check(files.MkdirAll("member"))
 			check(test.forced.Write(files, "member"))
 			config := Config{
-				Logger: slog.New(slog.DiscardHandler), Cluster: cluster, Forced: test.forced, FS: files, Dir: "member",
-				Node: node, Store: node.Store,
+				Logger: slog.New(slog.DiscardHandler), Cluster: cluster, Found: Directory{Forced: test.forced},
+				FS: files, Dir: "member", Node: node, Store: node.Store,
 			}
 			if got := New(config).IsDue(); got != test.raises {
 				t.Errorf("a new history is due: %v", got)

@@ -21,6 +21,7 @@ import (
 
 // fixedMember applies nothing, and records the proposals.
 type fixedMember struct {
+	alone
 	revision        int64
 	history         kv.History
 	raftErr, cmdErr error
@@ -42,7 +43,8 @@ func (m *fixedMember) starter(t *testing.T, forced datadir.Forced) *Starter {
 		t.Fatal(err)
 	}
 	return New(Config{
-		Logger: slog.New(slog.DiscardHandler), Cluster: 8, Forced: forced, FS: files, Dir: "member", Node: m, Store: m,
+		Logger: slog.New(slog.DiscardHandler), Cluster: 8, Found: Directory{Forced: forced}, FS: files, Dir: "member",
+		Node: m, Store: m,
 	})
 }
 

@@ -39,7 +39,8 @@ func TestReadsWaitForTheNewHistory(t *testing.T) {
 		for _, serializable := range []bool{false, true} {
 			n := &forcedNode{store: kv.New(), applied: 2}
 			history := newhistory.New(newhistory.Config{
-				Logger: slog.New(slog.DiscardHandler), Cluster: 8, Forced: datadir.Forced{From: 7}, Store: n.store,
+				Logger: slog.New(slog.DiscardHandler), Cluster: 8, Store: n.store,
+				Found: newhistory.Directory{Forced: datadir.Forced{From: 7}},
 			})
 			b := New(Config{
 				Settings: &settings.Settings{Timeout: time.Minute}, HasServedState: hasServedState,

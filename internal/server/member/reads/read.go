@@ -84,13 +84,13 @@ func (s *Barrier) AwaitMonotonic(ctx context.Context) error {
 // IsMonotonic reports whether the local state is as new as anything that this member has served.
 func (s *Barrier) IsMonotonic() bool {
 	isCaughtUp := s.HasServedState || s.Node.CheckCaughtUp() == nil
-	return isCaughtUp && !s.IsBehindClients() && !s.History.IsDue()
+	return isCaughtUp && !s.IsBehindClients() && !s.History.HasEvidence()
 }
 
 // awaitServedState waits until this member has the state that it served before its restart. Even if it has that, it
 // first waits for a moment: with a leader, it is about to have newer state.
 func (s *Barrier) awaitServedState(ctx context.Context) error {
-	if !s.HasServedState || s.History.IsDue() {
+	if !s.HasServedState || s.History.HasEvidence() {
 		return s.AwaitCaughtUp(ctx)
 	}
 	timeout, _ := s.catchUpTimeout(ctx)
@@ -99,6 +99,9 @@ func (s *Barrier) awaitServedState(ctx context.Context) error {
 		waiting, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		_, _ = s.Node.Read(waiting, balsa.Monotonic)
+	}
+	if s.History.IsStarting() && s.Node.CheckCaughtUp() == nil { // its leader may be starting a new history
+		return s.AwaitHistory(ctx)
 	}
 	return nil
 }
@@ -140,13 +143,13 @@ func (s *Barrier) AwaitStart(ctx context.Context) error {
 		_ = s.catchUp(ctx, s.ElectionTimeout/2) // Status responds without a quorum too
 	}
 	remaining := time.Until(s.Metrics.Start.Add(StatusWait))
-	if remaining <= 0 || s.Node.CheckCaughtUp() == nil && !s.History.IsDue() {
+	if remaining <= 0 || s.Node.CheckCaughtUp() == nil && !s.History.IsStarting() {
 		return nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, remaining)
 	defer cancel()
 	_, _ = s.Node.Read(waiting, balsa.Monotonic) // if this fails, the status gives the reason
-	_ = s.AwaitHistory(waiting)
+	_ = s.awaitLocalHistory(waiting)
 	if ctx.Err() != nil {
 		return etcdapi.ContextError(ctx)
 	}
@@ -158,7 +161,7 @@ func (s *Barrier) AwaitStart(ctx context.Context) error {
 // exceeded".
 func (s *Barrier) AwaitCaughtUp(ctx context.Context) error {
 	if s.Node.CheckCaughtUp() == nil {
-		return s.AwaitHistory(ctx)
+		return s.awaitLocalHistory(ctx)
 	}
 	timeout, code := s.catchUpTimeout(ctx)
 	waiting, cancel := context.WithTimeout(ctx, timeout)
@@ -170,7 +173,7 @@ func (s *Barrier) AwaitCaughtUp(ctx context.Context) error {
 	if reason := s.Node.CheckCaughtUp(); err != nil && reason != nil { // otherwise it has caught up at the last moment
 		return status.Error(code, reason.Error())
 	}
-	return s.AwaitHistory(ctx)
+	return s.awaitLocalHistory(ctx)
 }
 
 // catchUpTimeout returns how long a client waits for this member to catch up, and the error code after that. etcd's

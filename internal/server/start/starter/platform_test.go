@@ -29,6 +29,7 @@ type platform struct {
 	members map[string]*Member
 
 	startAfter map[string]time.Duration
+	onOpen     func(*Member) // may be nil
 }
 
 func onPlatform(t *testing.T, test func(*platform)) {
@@ -73,6 +74,9 @@ func (p *platform) openWithin(timeout time.Duration, c Config) (*Member, error) 
 		m, err := c.open(ctx)
 		if err != nil {
 			return nil, err
+		}
+		if p.onOpen != nil {
+			p.onOpen(m)
 		}
 		select {
 		case <-m.Ready():

@@ -29,6 +29,15 @@ func Covers(now time.Time, revision int64) bool {
 	return revision < clock && clock <= FloorMax
 }
 
+// Bound returns a revision that a cluster with this revision at that time does not soon exceed by writes, and that a
+// later new history does exceed.
+func Bound(then time.Time, revision int64) int64 {
+	if Covers(then, revision) {
+		return at(then)
+	}
+	return revision
+}
+
 // First returns the first revision of a new history, which is at least floor. source is the revision of the old data.
 // A later call with the same arguments returns a higher result. If the clock is wrong or behind the source, that holds
 // only within each period of 2.7 hours. isSure means that the result is the clock, which any later call will exceed.
