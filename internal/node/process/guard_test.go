@@ -55,7 +55,7 @@ func TestGuardStopsTheMember(t *testing.T) {
 		report func(guarded, raft.NodeID)
 		want   error
 	}{
-		"a duplicate": {guarded.BegunTwice, host.ErrDuplicateBootstrap},
+		"a duplicate": {func(g guarded, id raft.NodeID) { g.BegunTwice(id, true) }, host.ErrDuplicateBootstrap},
 		"superseded":  {guarded.Supersede, host.ErrFailed},
 	} {
 		withRecovered(t, name, func(t *testing.T, p *Process, _ *memnet.Network) {
