@@ -88,8 +88,9 @@ func (own Own) authorityIn(s Survey) (Reply, bool) {
 		return r.HasLog() && (own.isRelated(r.Cluster) || own.isInitialAddress(r.Address) || isForThisMember)
 	}
 	isOwn := func(r Reply) bool { return r.Cluster == own.Cluster }
-	misses := func(r Reply) bool { return r.HasLeader && own.listingBy(r).Incarnation != 0 }
-	for _, is := range []func(Reply) bool{func(r Reply) bool { return isOwn(r) && r.HasLeader }, misses, isOwn, anyPeer} {
+	isOwnWithLeader := func(r Reply) bool { return isOwn(r) && r.HasLeader }
+	servesWithDirectory := func(r Reply) bool { return r.HasLeader && own.listingBy(r).Incarnation != 0 }
+	for _, is := range []func(Reply) bool{isOwnWithLeader, servesWithDirectory, isOwn, anyPeer} {
 		if first, ok := s.Newest(func(r Reply) bool { return counts(r) && is(r) }); ok {
 			return s.Newest(func(r Reply) bool { return r.Cluster == first.Cluster })
 		}

@@ -88,7 +88,8 @@ func TestEmptyInitialMember(t *testing.T) {
 		"all confirm":   {[]Reply{confirming(2), confirming(3)}, "none", true},
 		"one is silent": {[]Reply{confirming(2), silent(3)}, "unconfirmed, awaited", true},
 		"one has a phase of a later release": {
-			[]Reply{confirming(2), confirming(3).with(func(r *Reply) { r.Phase = "later" })}, "unconfirmed, awaited", true,
+			[]Reply{confirming(2), confirming(3).with(func(r *Reply) { r.Phase = "later" })},
+			"unconfirmed, awaited", true,
 		},
 		"it has lost its disk":           {[]Reply{running(listedCluster, 2, 1, 2, 3), confirming(3)}, "known", false},
 		"it has lost it after a restore": {[]Reply{restored, silent(3)}, "known", false},
@@ -184,8 +185,8 @@ func TestOneOfTwoRivalsYields(t *testing.T) {
 		list.Addresses = []string{addressOf(own.Member)}
 		peer := Reply{Address: addressOf(other.Member), Description: other.Description()}.with(sameList)
 		peer.Process = uint64(other.Member)
-		v := Judge(Own{Dir: datadir.Usable, Record: own, List: list, Process: uint64(own.Member)}, Survey{Replies: []Reply{peer}})
-		return v.Peers == startup.OtherCluster
+		self := Own{Dir: datadir.Usable, Record: own, List: list, Process: uint64(own.Member)}
+		return Judge(self, Survey{Replies: []Reply{peer}}).Peers == startup.OtherCluster
 	}
 	for _, a := range ours {
 		for _, b := range theirs {
@@ -236,6 +237,7 @@ func TestUnusableDirectory(t *testing.T) {
 	} {
 		own := Own{Dir: test.dir, Record: recordOf(listedCluster, 1, 1, 2, 3), List: listOf(3)}
 		own.Previous = []uint64{6}
-		expect(t, fmt.Sprintf("%s beside %+v", test.dir, test.peer), own, Survey{Replies: []Reply{test.peer}}, test.want)
+		name := fmt.Sprintf("%s beside %+v", test.dir, test.peer)
+		expect(t, name, own, Survey{Replies: []Reply{test.peer}}, test.want)
 	}
 }

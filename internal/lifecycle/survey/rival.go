@@ -39,8 +39,8 @@ func (own Own) IsAcceptedBy(r Reply) bool {
 	return isOtherMember && r.FindID(own.Member).Incarnation == own.Incarnation
 }
 
-// MayHaveRival reports whether a member with a usable directory may have to yield, whoever its peers are. A cluster that
-// this list has bootstrapped ranks highest, and a drill runs beside its original on purpose.
+// MayHaveRival reports whether a member with a usable directory may have to yield, whoever its peers are. A cluster
+// that this list has bootstrapped ranks highest, and a drill runs beside its original on purpose.
 func (own Own) MayHaveRival() bool {
 	return len(own.Initial) > 1 && !own.isOfList(own.Cluster) && !lineage.IsDrill(own.Cluster)
 }

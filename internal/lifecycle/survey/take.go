@@ -78,7 +78,7 @@ func Take(ctx context.Context, c Config, own Own, addresses []string) Survey {
 		peer := peerquery.Peer(func(form string) (wire.Answer, error) {
 			ctx, cancel := context.WithTimeout(ctx, c.Patience.timeout(c.RTT))
 			defer cancel()
-			return c.Transport.Ask(ctx, address, form)
+			return peerquery.At(ctx, c.Transport, address)(form)
 		})
 		queries.Go(func() {
 			d, err := peer.Describe(own.Record, own.Addresses...)

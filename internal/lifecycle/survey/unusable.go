@@ -52,7 +52,8 @@ func judgeRepair(own Own, s Survey) Verdict {
 	}
 	canRepair := func(r Reply) bool {
 		hasRemovedIt := r.FindID(own.Member).Member == 0 // no leader will ever report to it
-		return r.HasLog() && r.Cluster == own.Cluster && !isSecond(r) && (own.KnowsLogEnd || r.HasLeader || hasRemovedIt)
+		isMember := r.HasLog() && r.Cluster == own.Cluster && !isSecond(r)
+		return isMember && (own.KnowsLogEnd || r.HasLeader || hasRemovedIt)
 	}
 	if r, ok := own.successorIn(s); ok {
 		return own.verdictBy(r, startup.Successor, "")

@@ -38,9 +38,9 @@ var (
 		version, isStarted := r.CommandVersion(g)
 		return commandVersion{version, isStarted}
 	}}
-	nextGroupMethod = method[inGroup[raft.NodeID], Group]{"next-group", func(r Responder, q inGroup[raft.NodeID]) Group {
-		return r.NextGroup(q.Query, q.Group)
-	}}
+	nextGroupMethod = method[inGroup[raft.NodeID], Group]{
+		"next-group", func(r Responder, q inGroup[raft.NodeID]) Group { return r.NextGroup(q.Query, q.Group) },
+	}
 	archivedMethod = method[inGroup[ArchivedQuery], Archived]{
 		"archived", func(r Responder, q inGroup[ArchivedQuery]) Archived { return r.Archived(q.Group, q.Query) },
 	}

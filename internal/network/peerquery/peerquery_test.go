@@ -177,10 +177,11 @@ func TestFormsAndMethods(t *testing.T) {
 	var got strings.Builder
 	for _, call := range calls {
 		a, _ := current(call)
-		fmt.Fprintf(&got, "%s\n\t%s", call, strings.Replace(a.Body, withRelease(lineage.Description{}).Release, "X.Y", 1))
+		release := withRelease(lineage.Description{}).Release
+		fmt.Fprintf(&got, "%s\n\t%s", call, strings.Replace(a.Body, release, "X.Y", 1))
 	}
 	if golden, _ := os.ReadFile("testdata/calls.txt"); got.String() != string(golden) || len(calls) != len(methods) {
-		t.Errorf("%d methods: a new fact is a field, and released fields keep their names. Got:\n%s", len(methods), &got)
+		t.Errorf("a new fact is a field, and released fields keep their names. Got:\n%s", &got)
 	}
 }
 
@@ -219,7 +220,8 @@ func TestWaitingServer(t *testing.T) {
 			}
 			_, errSelf := peer.Identify()
 			_, errKey := peer.FindKey("")
-			if _, errOld := release08(peer).identify(); !IsWaiting(errSelf) || !IsWaiting(errKey) || !IsWaiting(errOld) {
+			_, errOld := release08(peer).identify()
+			if !IsWaiting(errSelf) || !IsWaiting(errKey) || !IsWaiting(errOld) {
 				t.Errorf("%s, old: %t: got %v, %v, %v", want.Phase, isOld, errSelf, errKey, errOld)
 			}
 		}

@@ -61,7 +61,7 @@ func (q ReleaseQuery) Run(ctx context.Context, address string) (Release, error) 
 	peer := Peer(func(form string) (wire.Answer, error) {
 		ctx, cancel := context.WithTimeout(ctx, q.Timeout)
 		defer cancel()
-		return q.Dialer.Ask(ctx, address, form)
+		return At(ctx, q.Dialer, address)(form)
 	})
 	d, err := peer.describeRunning()
 	if err == errRelease08 {

@@ -77,6 +77,7 @@ func TestAskInVain(t *testing.T) {
 // describes returns the Config.Serve of a member that responds only to Describe.
 func describes(id raft.NodeID) func(string) (wire.Answer, bool) {
 	return func(form string) (wire.Answer, bool) {
-		return peerquery.ServeWaiting(lineage.Description{Phase: lineage.PhaseRunning, Cluster: cluster, Member: id}, form)
+		d := lineage.Description{Phase: lineage.PhaseRunning, Cluster: cluster, Member: id}
+		return peerquery.ServeWaiting(d, form)
 	}
 }

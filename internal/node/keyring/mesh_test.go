@@ -111,7 +111,8 @@ func (p fakePeer) logReport() []byte {
 }
 
 func (p fakePeer) Describe() lineage.Description {
-	r := lineage.Record{Cluster: 9, Member: p.key, Incarnation: uint64(p.key), Membership: lineage.MembershipOf(p.knows)}
+	r := lineage.Record{Cluster: 9, Member: p.key, Incarnation: uint64(p.key)}
+	r.Membership = lineage.MembershipOf(p.knows)
 	if p.self != (peerquery.Lookup{}) {
 		r.Member, r.Incarnation = p.self.Member, p.self.Incarnation
 	}

@@ -148,7 +148,8 @@ func (p *Process) judgeBootstrap(own *survey.Own, s survey.Survey) error {
 	isOwnCluster := v.By.Cluster == own.Cluster
 	isLost := v.Peers == startup.Known && isOwnCluster
 	switch {
-	case p.Host.Replacing(), isLost && p.config.AutoReplace, v.HasOtherMembers: // a peer's rejection may have been first
+	// A peer's rejection may have started the replacement already.
+	case p.Host.Replacing(), isLost && p.config.AutoReplace, v.HasOtherMembers:
 		p.rejoin()
 	case isLost:
 		p.Host.Refused(v.By.Member, wire.WrongIncarnation, "it lists another data directory")

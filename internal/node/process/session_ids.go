@@ -101,7 +101,9 @@ func (p *Process) WatchSessionSupport() {
 // checkSessionSupport asks all other members. isCurrent says that this member's configuration is up to date.
 func (p *Process) checkSessionSupport(isCurrent bool) {
 	members, connectedAt := p.Members.Configuration().Members, p.Transport.ConnectedAt()
-	check := sessionSurvey{cluster: p.Host.Identity().ClusterID, self: p.config.ID, members: members, isCurrent: isCurrent}
+	check := sessionSurvey{
+		cluster: p.Host.Identity().ClusterID, self: p.config.ID, members: members, isCurrent: isCurrent,
+	}
 	addresses := make([]string, len(members))
 	for i, m := range members {
 		if m.ID != p.config.ID {

@@ -130,8 +130,8 @@ func (s *starter) explainInitial(v survey.Verdict) response {
 			"this server at %s. To run this server as that member, start it with --initial-cluster-state existing",
 			uint64(v.Listed.Member), urls)
 	case v.Peers == startup.Unlisted:
-		return negative(v.Peers, "the cluster of --initial-cluster already exists and has no member at %s: this server "+
-			"was removed or never added", urls)
+		return negative(v.Peers, "the cluster of --initial-cluster already exists and has no member at %s: this "+
+			"server was removed or never added", urls)
 	}
 	return response{peers: v.Peers}
 }

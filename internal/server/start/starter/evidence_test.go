@@ -181,7 +181,8 @@ func (a asking) expectPeers(want startup.Peers, confirms bool) {
 	if got != want || (confirmation != nil) != confirms {
 		a.Errorf("got %s (%v), and the confirmation %+v; want %s", r.peers, r.cause, confirmation, want)
 	}
-	if c := confirmation; c != nil && (c.Member != a.idOf("a") || c.Cluster != a.s.Cluster() || c.Phase != lineage.PhaseEmpty) {
+	c := confirmation
+	if c != nil && (c.Member != a.idOf("a") || c.Cluster != a.s.Cluster() || c.Phase != lineage.PhaseEmpty) {
 		a.Errorf("the confirmation is %+v", c)
 	}
 }

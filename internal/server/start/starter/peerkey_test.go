@@ -148,7 +148,8 @@ func (s *secured) impersonate(host string, cluster uint64, self node.Member, pee
 		c.Peers[s.members[name].Status().ID] = name + ":2380"
 	}
 	c.Serve = func(form string) (wire.Answer, bool) {
-		a := wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: self.ID, Incarnation: self.Incarnation, At: 1 << 20}
+		a := wire.Answer{Verdict: wire.Told, ClusterID: cluster, Member: self.ID, At: 1 << 20}
+		a.Incarnation = self.Incarnation
 		if strings.HasPrefix(form, "+key:") { // it claims to be pinned, and to have a leader
 			a.Incarnation = 0b1111
 		}
