@@ -132,15 +132,15 @@ func (p *Process) Start(members *host.Group, editor AddressEditor) error {
 	if err := datadir.RecordRelease(p.stage, p.config.Dir); err != nil {
 		return errprefix.Errorf("balsa: write to the data directory: %w", err)
 	}
-	if err := p.recordSessionSupport(); err != nil { // it also repairs the facts from their copy
-		return errprefix.Errorf("balsa: write to the data directory: %w", err)
-	}
-	if err := p.loadYouth(members); err != nil {
-		return errprefix.Errorf("balsa: write to the data directory: %w", err)
-	}
-	// The member's identity must be durable before any peer learns of it.
-	if !p.IsWaiting() {
-		if err := p.stage.Commit(); err != nil {
+	if !p.IsWaiting() { // otherwise it has no identity yet, to which facts could belong
+		err := p.recordSessionSupport() // it also repairs the facts from their copy
+		if err == nil {
+			err = p.loadYouth(members)
+		}
+		if err == nil { // the member's identity must be durable before any peer learns of it
+			err = p.stage.Commit()
+		}
+		if err != nil {
 			return errprefix.Errorf("balsa: write to the data directory: %w", err)
 		}
 	}
