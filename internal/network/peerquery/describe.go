@@ -32,7 +32,7 @@ func (p Peer) Describe(own lineage.Record, addresses ...string) (lineage.Descrip
 	d, err := p.describe()
 	switch {
 	case err == errRelease08:
-		return release08(p).describe(own, addresses, true)
+		return release08(p).describe(own, addresses)
 	case IsWaiting(err):
 		return release08(p).describeWaiting(err)
 	}
@@ -62,15 +62,6 @@ func (p Peer) describeRunning() (lineage.Description, error) {
 }
 
 // These methods return a part of a running member's description. They spare a peer of 0.8.0 the other queries.
-
-// RecordFor returns lineage.Description.RecordFor.
-func (p Peer) RecordFor(own lineage.Record) (lineage.Record, error) {
-	d, err := p.describeRunning()
-	if err == errRelease08 {
-		d, err = release08(p).describe(own, nil, false)
-	}
-	return d.RecordFor(own), err
-}
 
 // Identify returns the peer itself, with the incarnation of its directory.
 func (p Peer) Identify() (Lookup, error) {

@@ -299,7 +299,9 @@ func TestDescribe(t *testing.T) {
 	} {
 		own := lineage.Record{Cluster: cluster, Member: test.self.ID, Incarnation: test.self.Incarnation}
 		own.Membership.Members = []raft.Member{test.self}
-		if r, err := test.peer.RecordFor(own); err != nil && err != errChanged || r.Disowns(own) != test.disowns {
+		d, err := test.peer.Describe(own)
+		isExpected := err == nil || err == errChanged || err == ErrTooOld
+		if r := d.RecordFor(own); !isExpected || r.Disowns(own) != test.disowns {
 			t.Errorf("%s: %+v, %v", name, r, err)
 		}
 	}

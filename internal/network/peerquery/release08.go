@@ -158,8 +158,7 @@ const queriesMax = 8
 var errChanged = errors.New("the peer's configuration has changed between two queries")
 
 // describe assembles a description. Its queries are concurrent, or a slow link would outlast the caller's deadline.
-// Unless isWhole, it has only the identity and the members.
-func (p release08) describe(own lineage.Record, addresses []string, isWhole bool) (lineage.Description, error) {
+func (p release08) describe(own lineage.Record, addresses []string) (lineage.Description, error) {
 	d := lineage.Description{Phase: lineage.PhaseRunning, IsPartial: true}
 	addresses = slices.DeleteFunc(append([]string{own.Address()}, addresses...), func(a string) bool { return a == "" })
 	forms := append(slices.Clone(addresses), selfForm, memberForm+own.Member.Hex())
@@ -175,12 +174,10 @@ func (p release08) describe(own lineage.Record, addresses []string, isWhole bool
 	}
 	var doubt Lookup
 	var pin Pin
-	if isWhole {
-		queries = append(queries,
-			func() (err error) { doubt, err = p.lookup(doubtForm); return err },
-			func() (err error) { pin, err = p.findKey(""); return err },
-			func() (err error) { d.Migration, d.IsMigrated, err = p.migration(); return err })
-	}
+	queries = append(queries,
+		func() (err error) { doubt, err = p.lookup(doubtForm); return err },
+		func() (err error) { pin, err = p.findKey(""); return err },
+		func() (err error) { d.Migration, d.IsMigrated, err = p.migration(); return err })
 	if err := concurrently(queries); err != nil {
 		return lineage.Description{}, err
 	}
@@ -188,7 +185,7 @@ func (p release08) describe(own lineage.Record, addresses []string, isWhole bool
 	d.Cluster, d.Member, d.Incarnation, d.Index = self.Cluster, self.Member, self.Incarnation, self.Version
 	d.HasLeader, d.RequiresKeys = pin.HasLeader, pin.IsRequired
 	// A member that has got its log between two queries must not count as one without.
-	if isWhole && (doubt.Cluster != d.Cluster || doubt.Version != d.Index) {
+	if doubt.Cluster != d.Cluster || doubt.Version != d.Index {
 		return lineage.Description{}, errChanged
 	}
 	if doubt.Member != 0 {
@@ -196,7 +193,7 @@ func (p release08) describe(own lineage.Record, addresses []string, isWhole bool
 	}
 	for i, l := range found {
 		switch {
-		case d.Member == 0 && d.Index > 0 && isWhole: // 0.1.0 would seem not to list any member
+		case d.Member == 0 && d.Index > 0: // 0.1.0 would seem not to list any member
 			return lineage.Description{}, ErrTooOld
 		case l.Cluster != d.Cluster || l.Version != d.Index:
 			return lineage.Description{}, errChanged

@@ -139,7 +139,7 @@ func (d Description) lookup(m Listed) Lookup {
 // address, and those of its configuration. The record of a peer without a log has no members.
 func (d Description) RecordFor(own Record) Record {
 	r := Record{Cluster: d.Cluster, Member: d.Member, Incarnation: d.Incarnation, HasLeader: d.HasLeader}
-	if !d.HasLog() || d.Member == 0 { // 0.1.0 finds no member by its ID, which must not stop this one
+	if !d.HasLog() {
 		return r
 	}
 	r.Membership.Index = d.Index
