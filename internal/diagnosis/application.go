@@ -18,7 +18,7 @@ const ApplicationDocs = "docs/embed/admin.md#findings"
 var serverChecks = []string{
 	"rehearsal", "certificate", "reverted-disk", "migration", "overloaded", "process-pauses", "slow-network", "backup",
 	"misplaced-files", "no-compaction", "refused-calls", "memory-share", "heavy-client", "settings", "mixed-settings",
-	"insecure",
+	"insecure", "auto-replace",
 }
 
 // applicationCommands are the commands that work for any application.

@@ -85,8 +85,10 @@ func ForceNewCluster(fsys vfs.FS, dir string, clusterID uint64, check func(DataD
 	if err := o.Write(fsys, dir); err != nil {
 		return false, errorf("balsa: make %s a new cluster: %w", dir, err)
 	}
-	if restore.Kind != 0 { // without it, the new cluster's history in the archive only needs a promotion
-		_ = datadir.UpdateFacts(fsys, dir, func(f *datadir.Facts) { f.Restore = restore })
+	if restore.Kind != 0 { // without it, the new cluster's history in the archive needs a promotion
+		if err := datadir.UpdateFacts(fsys, dir, func(f *datadir.Facts) { f.Restore = restore }); err != nil {
+			return true, errorf("balsa: make %s a new cluster: %w", dir, err)
+		}
 	}
 	return true, FinishNewCluster(fsys, dir, &o)
 }

@@ -22,6 +22,9 @@ type standing struct {
 
 func standingIn(fsys vfs.FS, dir string) (standing, error) {
 	state, err := datadir.Inspect(fsys, dir)
+	if state.Kind == datadir.Unreadable {
+		return standing{}, state.Err
+	}
 	if errors.Is(state.RecordErr, datadir.ErrCorrupt) {
 		return standing{}, err
 	}

@@ -26,6 +26,8 @@ type Facts struct {
 	// HasUnverifiedWitness means that a server without a known peer key has stopped this member as a duplicate
 	// bootstrap. The member must not join that server's cluster by itself.
 	HasUnverifiedWitness bool `json:"unverifiedWitness,omitzero"`
+	// Yielded is set once the member has stopped for another cluster in its member list, until that list changes.
+	Yielded Yielded `json:"yielded,omitzero"`
 
 	// ThisStart is void once the next start has written its epoch, whatever its release. Until then, a starting process
 	// reads that of its predecessor here.
@@ -53,6 +55,14 @@ type Youth struct {
 	Left time.Duration `json:"left,omitzero"` // of running time
 	// HeedsOtherClusters means that the earlier cluster may have another ID, as after a restore.
 	HeedsOtherClusters bool `json:"heedsOtherClusters,omitzero"`
+}
+
+// Yielded names the cluster for which a member has stopped. Without it, a service manager would restart the member until
+// that cluster restarts too, and clients would then see the other data.
+type Yielded struct {
+	List    uint64 `json:"list,omitzero"` // a hash of the addresses in the member list
+	Cluster uint64 `json:"cluster,omitzero"`
+	Address string `json:"address,omitzero"`
 }
 
 // StartFacts hold only until the member starts again.

@@ -44,12 +44,16 @@ type List struct {
 // Hash returns lineage.Description.MemberList. It is zero for a server that is not in its own list, such as a copy that
 // runs with its original's settings.
 func (l List) Hash() uint64 {
+	if len(l.Addresses) > 0 && !slices.ContainsFunc(l.Addresses, l.isInitialAddress) {
+		return 0
+	}
+	return l.hashOfAddresses()
+}
+
+func (l List) hashOfAddresses() uint64 {
 	var all []string
 	for _, m := range l.Initial {
 		all = append(all, m.Addresses...)
-	}
-	if len(l.Addresses) > 0 && !slices.ContainsFunc(l.Addresses, l.isInitialAddress) {
-		return 0
 	}
 	return lineage.HashOfAddresses(all)
 }

@@ -2,10 +2,11 @@ package survey
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/raft"
@@ -18,11 +19,11 @@ import (
 // A rival is a member of another cluster, at a listed address at which this cluster has no member. That alone proves
 // nothing: a list outlives the members that were removed, and their hosts get other uses. So a member yields only if
 //
-//   - both have the same list, and the rival's cluster ranks higher; or
+//   - both have the same list, and the rival's cluster has a leader, and ranks higher; or
 //   - it is about to start, and has been its cluster's only voter ever since it bootstrapped that. Its list cannot be
 //     outdated then.
 //
-// Yielding leaves no mark in the directory, so whoever responds at a listed address can stop nothing permanently.
+// It stays stopped only until its list changes, so whoever responds at a listed address can stop nothing permanently.
 func judgeUsable(own Own, s Survey) Verdict {
 	if r, ok := s.Find(func(r Reply) bool { return own.isRival(r) && own.yieldsTo(r) }); ok {
 		return own.verdictBy(r, startup.OtherCluster, "")
@@ -89,6 +90,10 @@ func (own Own) yieldsTo(r Reply) bool {
 	if r.MemberList == 0 || r.MemberList != own.Hash() {
 		return false
 	}
+	//mutant:false leftover-member-stops-a-cluster
+	if !r.HasLeader {
+		return false
+	}
 	ours, theirs := len(own.Membership.Voters()), 0
 	for _, m := range r.Members {
 		if m.IsVoter {
@@ -111,14 +116,23 @@ func directoriesOf(d lineage.Description) (sum uint64) {
 	return sum
 }
 
-// RivalError is the error of a member that yields.
-func (v Verdict) RivalError(own Own, dir string) error {
-	setting := "--initial-cluster"
-	if len(own.Addresses) == 0 {
-		setting = "Config.Members"
+// Yielded returns the fact that a member stores when it yields.
+func (v Verdict) Yielded(own Own) datadir.Yielded {
+	return datadir.Yielded{List: own.hashOfAddresses(), Cluster: v.By.Cluster, Address: v.By.Address}
+}
+
+// CheckYielded fails if the member in dir has yielded, and still has the same list.
+func (l List) CheckYielded(y datadir.Yielded, dir string) error {
+	//mutant:true 1 yielded-member-returns
+	if y.List == 0 || y.List != l.hashOfAddresses() {
+		return nil
 	}
-	return fmt.Errorf("there are two clusters in %s: %s has a member of cluster %x, but the server at %s is in a "+
-		"separate cluster, %x, and their clients would see different data. To add this member to that cluster, move "+
-		"its data directory aside, and join with an empty one. To keep this member's data instead, stop that server, "+
-		"or remove it from %[1]s", setting, dir, own.Cluster, v.By.Address, v.By.Cluster)
+	setting, join := "--initial-cluster", "--join URL"
+	if len(l.Addresses) == 0 {
+		setting, join = "Config.Members", "Config.Join"
+	}
+	return condition.Invalidf("there are two clusters in %s: the server at %s has run in cluster %x, and %s has other "+
+		"data. This member stays stopped until that list changes. Choose which data to keep. For this member's, stop "+
+		"the other cluster, and remove its members from %[1]s. For the other cluster's, move this data directory "+
+		"aside, keep it, and start with %[5]s in place of %[1]s", setting, y.Address, y.Cluster, dir, join)
 }

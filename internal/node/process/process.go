@@ -113,6 +113,9 @@ func (p *Process) Prepare(ctx context.Context, given raft.Configuration) (initia
 	if err := p.checkKind(); err != nil {
 		return initial, err
 	}
+	if err := p.checkYielded(); err != nil {
+		return initial, err
+	}
 	if err := p.openKeys(); err != nil {
 		return initial, err
 	}

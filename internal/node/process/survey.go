@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
@@ -54,7 +53,8 @@ func (p *Process) watchForRivals() {
 		}
 		if own.Membership.Index > 0 || len(own.Membership.Members) > 0 { // a joiner knows no member yet
 			if v := survey.Judge(own, p.survey(own, own.RivalAddresses())); v.Peers == startup.OtherCluster {
-				p.Members.Fail(condition.New(condition.Invalid, v.RivalError(own, p.config.Dir), nil))
+				p.recordOrWarn(func(f *datadir.Facts) { f.Yielded = v.Yielded(own) })
+				p.Members.Fail(own.CheckYielded(v.Yielded(own), p.config.Dir))
 				return
 			}
 		}
@@ -62,4 +62,13 @@ func (p *Process) watchForRivals() {
 			return
 		}
 	}
+}
+
+// checkYielded fails for a member that has yielded under its current list, and forgets any earlier list.
+func (p *Process) checkYielded() error {
+	facts, _ := datadir.ReadFacts(p.stage, p.config.Dir) // Start reports an error
+	if err := p.config.List.CheckYielded(facts.Yielded, p.config.Dir); err != nil || facts.Yielded.List == 0 {
+		return err
+	}
+	return datadir.UpdateFacts(p.stage, p.config.Dir, func(f *datadir.Facts) { f.Yielded = datadir.Yielded{} })
 }

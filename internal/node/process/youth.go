@@ -32,7 +32,8 @@ func (p *Process) loadYouth(members *host.Group) error {
 	}
 	_, isInitial := members.Configuration().Member(p.config.ID)
 	// A member that starts late is not young if its cluster already requires keys.
-	bootstraps := isInitial && members.Status().LastIndex == 0 && !p.Host.Replacing() && !p.config.PeerKeys.IsDemanded
+	isNew := !p.hasRun && members.Status().LastIndex == 0 // a log that is being repaired is empty too
+	bootstraps := isInitial && isNew && !p.Host.Replacing() && !p.config.PeerKeys.IsDemanded
 	return datadir.UpdateFacts(p.stage, p.config.Dir, func(f *datadir.Facts) {
 		//mutant:true restart-makes-a-cluster-young
 		if bootstraps {

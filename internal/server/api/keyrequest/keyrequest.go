@@ -76,7 +76,7 @@ func decode(from io.Reader, message any) error {
 
 // signedText names the key, so a signature is useless to any server that lacks its private half.
 func signedText(member uint64, key peerkey.Key) []byte {
-	return fmt.Appendf(nil, "balsa: pin the peer key %s for member %x", key, member)
+	return fmt.Appendf(nil, "balsa-key-request: pin the peer key %s for member %x", key, member)
 }
 
 // schemeOf returns how a certificate's key signs.

@@ -43,10 +43,22 @@ func (s *starter) askForRival(ctx context.Context) response {
 		}
 		own.Record = own.WithMembers(log.Members())
 		if v := survey.Judge(own, taken); v.Peers == startup.OtherCluster {
-			return response{peers: v.Peers, cause: v.RivalError(own, s.Dir)}
+			s.recordYielded(v.Yielded(own))
+			return response{peers: v.Peers, cause: own.CheckYielded(v.Yielded(own), s.Dir)}
 		}
 	}
 	return response{peers: startup.Silent}
+}
+
+func (s *starter) recordYielded(y datadir.Yielded) {
+	dir, err := datadir.Acquire(vfs.OS(), s.step.State.Dir)
+	if err == nil {
+		defer dir.Release()
+		err = datadir.UpdateFacts(dir, dir.Dir, func(f *datadir.Facts) { f.Yielded = y })
+	}
+	if err != nil {
+		s.Logger.Warn("failed to write to the data directory", "error", err)
+	}
 }
 
 // askClusterToJoin compares a usable data directory with the cluster to join.

@@ -77,7 +77,7 @@ func (s *starter) askBeforeBootstrap(ctx context.Context) response {
 	mayBeNew := !s.step.Settings.WasMember && !s.step.Settings.HasPlaceholder
 	v := survey.Judge(own, taken)
 	var archiveErr error
-	if v.Reason == survey.Archived && mayBeNew { // only then, because an object store bills each request
+	if v.Reason == survey.Archived && mayBeNew { // an object store bills each request
 		archiveErr = s.bootstrap.readArchive(ctx)
 		own.IsArchiveEmpty = archiveErr == nil
 		v = survey.Judge(own, taken)

@@ -52,15 +52,17 @@ func (s *starter) advance(ctx context.Context) error {
 		return err
 	}
 	if s.attempt.ShouldCheckPeers() {
-		if err := s.checkPeers(ctx, s.attempt.Files(), state); err != nil {
+		if err := s.checkPeerReleases(ctx, s.attempt.Files(), state); err != nil {
 			return err
 		}
 	}
+	// A new link to --wal-dir leads to files that the inspection has not seen.
 	if hasChanged, err := s.link(state); hasChanged || err != nil {
 		return err
 	}
 
-	// Decide, and act. If the decision depends on the peers, the action is Ask, and the next step has their response.
+	// Survey, decide and act. The survey is the action Ask, because it runs without the lock: the next step has its
+	// verdict. An action that needs the lock is likewise decided again under it.
 	step := s.attempt.Decide()
 	if step.LacksLock() || ctx.Err() != nil {
 		return nil

@@ -33,7 +33,7 @@ func (m *Member) dryRun(
 	ctx context.Context, st node.Status, connected []node.Member,
 ) (missing condition.Kind, _ error) {
 	s := m.start.asEmpty(ctx, st, connected)
-	if missing, err := s.dropOwnEndpoints(ctx, st.ID, m.ClientURLs()); err != nil {
+	if missing, err := s.keepUsefulEndpoints(ctx, st, m.ClientURLs()); err != nil {
 		return missing, err
 	}
 	r, err := s.ask(ctx)
@@ -98,27 +98,34 @@ func (s *starter) asEmpty(ctx context.Context, st node.Status, connected []node.
 	return dry
 }
 
-// dropOwnEndpoints removes the URLs of --join at which this member responds. It fails if none is left.
-func (s *starter) dropOwnEndpoints(ctx context.Context, self raft.NodeID, ownURLs []string) (condition.Kind, error) {
+// keepUsefulEndpoints removes the URLs of --join at which this member responds, or another cluster, which must not get
+// the login. It fails if none is left.
+func (s *starter) keepUsefulEndpoints(ctx context.Context, st node.Status, ownURLs []string) (condition.Kind, error) {
 	c := s.toJoin(s.joinTimeout())
 	c.options = nil
-	var own, others []string
+	var own, foreign, others []string
 	for _, url := range c.endpoints {
-		var responder uint64
+		var responder *pb.ResponseHeader
 		_ = c.callAsClient(ctx, url, func(ctx context.Context, conn *grpc.ClientConn) error {
 			r, err := pb.NewAuthClient(conn).AuthStatus(ctx, &pb.AuthStatusRequest{}) // it needs no login
-			responder = r.GetHeader().GetMemberId()
+			responder = r.GetHeader()
 			return err // the next step reports it
 		})
+		switch {
+		case responder != nil && responder.ClusterId != st.Cluster:
+			foreign = append(foreign, url)
 		//mutant:false member-replaces-itself-through-itself
-		if responder == uint64(self) {
+		case responder.GetMemberId() == uint64(st.ID):
 			own = append(own, url)
-		} else {
+		default:
 			others = append(others, url)
 		}
 	}
-	if s.JoinEndpoints = others; len(others) > 0 || len(own) == 0 {
+	if s.JoinEndpoints = others; len(others) > 0 || len(own)+len(foreign) == 0 {
 		return "", nil
+	}
+	if len(foreign) > 0 {
+		return condition.NoPeer, fmt.Errorf("%w: --join %s is another cluster", condition.ErrNoPeer, foreign[0])
 	}
 	mayBeBalancer := func(url string) bool {
 		isOwn := func(own string) bool { return addressOf(own) == addressOf(url) }

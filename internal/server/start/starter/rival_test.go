@@ -33,12 +33,31 @@ func TestSoleMembersGetOneList(t *testing.T) {
 		if _, err := p.open(p.config("b", "b")); !isRivalError(err) {
 			t.Fatalf("the second cluster: %v", err)
 		}
+		p.must(p.members["a"].Close())
+		if _, err := p.open(p.config("b", "b")); !isRivalError(err) {
+			t.Fatalf("the second cluster, while the first restarts: %v", err)
+		}
+		p.start("a")
 		joiner := p.config("c", "c")
 		joiner.JoinEndpoints = []string{"a:2379"}
 		_, err := p.open(joiner)
 		p.must(err)
 		time.Sleep(time.Minute)
 		p.put("a")
+	})
+}
+
+// TestYieldedMemberGetsAnotherList: that is how an operator keeps its data. The old list then no longer stops it.
+func TestYieldedMemberGetsAnotherList(t *testing.T) {
+	onEmptyPlatform(t, func(p *platform) {
+		p.runEachAlone("a", "b")
+		p.start("a")
+		if _, err := p.open(p.config("b", "b")); !isRivalError(err) {
+			t.Fatalf("the second cluster: %v", err)
+		}
+		p.must(p.members["a"].Close())
+		p.runEachAlone("b")
+		p.start("b")
 	})
 }
 
@@ -60,9 +79,13 @@ func TestSoleMembersMeetLater(t *testing.T) {
 			} else if stopped = append(stopped, name); !isRivalError(err) {
 				t.Errorf("%s: %v", name, err)
 			}
+			m.Close()
 		}
 		if len(stopped) != 1 {
-			t.Errorf("%q have stopped", stopped)
+			t.Fatalf("%q have stopped", stopped)
+		}
+		if _, err := p.open(p.config(stopped[0], stopped[0])); !isRivalError(err) {
+			t.Errorf("while the other is down: %v", err)
 		}
 	})
 }

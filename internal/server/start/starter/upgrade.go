@@ -14,8 +14,8 @@ import (
 
 // These checks precede every change to the data directory, so that the previous release can still start in it.
 
-// checkPeers fails if a peer is too old. askByClient checks the members of a cluster in --join.
-func (s *starter) checkPeers(ctx context.Context, files vfs.FS, dir datadir.State) error {
+// checkPeerReleases fails if a peer is too old. askByClient checks the members of a cluster in --join.
+func (s *starter) checkPeerReleases(ctx context.Context, files vfs.FS, dir datadir.State) error {
 	if err := s.checkPeersAt(ctx, files, dir, 0, s.others()); err != nil {
 		return err
 	}
