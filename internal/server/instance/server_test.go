@@ -227,6 +227,9 @@ func openRun(t testing.TB, r *run, over func(raftnode.Store) raftnode.Store) *te
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := r.readLastStart(); err != nil {
+		t.Fatal(err)
+	}
 	inner, st := openTestNode(t, r)
 	r.events = nil
 	n := &faultyNode{Node: inner, close: once(inner.Close)}
