@@ -57,8 +57,8 @@ type Youth struct {
 	HeedsOtherClusters bool `json:"heedsOtherClusters,omitzero"`
 }
 
-// Yielded names the cluster for which a member has stopped. Without it, a service manager would restart the member until
-// that cluster restarts too, and clients would then see the other data.
+// Yielded names the cluster for which a member has stopped. Without it, a service manager would restart the member
+// until that cluster restarts too, and clients would then see the other data.
 type Yielded struct {
 	List    uint64 `json:"list,omitzero"` // a hash of the addresses in the member list
 	Cluster uint64 `json:"cluster,omitzero"`
