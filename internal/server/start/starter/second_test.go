@@ -3,6 +3,7 @@ package starter
 import (
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -122,5 +123,23 @@ func TestAddressPassedToAnotherCluster(t *testing.T) {
 		r.startAlone()
 		r.startFirstCluster()
 		r.must(r.members["a"].Err())
+	})
+}
+
+// TestRepairMakesNoClusterYoung: a member whose WAL is being repaired has an empty log, as at a bootstrap.
+func TestRepairMakesNoClusterYoung(t *testing.T) {
+	onPlatform(t, func(p *platform) {
+		p.must(p.members["c"].Close())
+		dir, err := datadir.Find(vfs.OS(), p.config("c", "c").Dir)
+		p.must(err)
+		p.must(datadir.UpdateFacts(vfs.OS(), dir, func(f *datadir.Facts) { f.Youth = datadir.Youth{} }))
+		segments, _ := filepath.Glob(filepath.Join(dir, datadir.Segments))
+		for _, name := range segments {
+			p.must(os.Remove(name))
+		}
+		p.start("c")
+		if facts, err := datadir.ReadFacts(vfs.OS(), dir); err != nil || len(segments) == 0 || facts.Youth.Left != 0 {
+			p.Errorf("after the loss of %q: %+v, %v", segments, facts.Youth, err)
+		}
 	})
 }
