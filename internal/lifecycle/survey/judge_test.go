@@ -143,21 +143,21 @@ func TestRivals(t *testing.T) {
 	sole, pair := recordOf(ownCluster, 1, 1), recordOf(ownCluster, 1, 1, 3)
 	alone, forced, ofList := sole, sole, recordOf(listedCluster, 1, 1)
 	alone.Alone, forced.Previous = true, []uint64{otherCluster}
-	stranger, large := running(otherCluster, 2, 2), running(otherCluster, 2, 2, 4, 5)
+	foreign, large := running(otherCluster, 2, 2), running(otherCluster, 2, 2, 4, 5)
 	for name, test := range map[string]struct {
 		own                   lineage.Record
 		peer                  Reply
 		atStart, whileRunning string
 	}{
-		"both have run on their own":      {alone, stranger.with(sameList), yields, runs},
-		"the other has only its own list": {alone, stranger, yields, runs},
+		"both have run on their own":      {alone, foreign.with(sameList), yields, runs},
+		"the other has only its own list": {alone, foreign, yields, runs},
 		"the other has yet to join":       {alone, silent(2), runs, runs},
-		"the other waits to join":         {alone, stranger.with(withoutLog), runs, runs},
+		"the other waits to join":         {alone, foreign.with(withoutLog), runs, runs},
 		"both have the default settings":  {alone, running(ownCluster, 2, 2).with(sameList), yields, yields},
-		"both were restored on their own": {sole, stranger.with(sameList), yields, runs},
+		"both were restored on their own": {sole, foreign.with(sameList), yields, runs},
 		"a removed host has another use":  {sole, large, runs, runs},
 		"the other has more voters":       {pair, large.with(sameList), yields, yields},
-		"the other has fewer voters":      {pair, stranger.with(sameList), runs, runs},
+		"the other has fewer voters":      {pair, foreign.with(sameList), runs, runs},
 		"the list has created the other":  {pair, running(listedCluster, 2, 2).with(sameList), yields, yields},
 		"a member of that is left over": {
 			sole, running(listedCluster, 2, 1, 2, 3).with(sameList, leaderless), runs, runs,

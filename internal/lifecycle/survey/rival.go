@@ -23,7 +23,7 @@ import (
 //   - it is about to start, and has been its cluster's only voter ever since it bootstrapped that. Its list cannot be
 //     outdated then.
 //
-// It stays stopped only until its list changes, so whoever responds at a listed address can stop nothing permanently.
+// It stays stopped only until its list changes, so a process at a listed address can stop nothing permanently.
 func judgeUsable(own Own, s Survey) Verdict {
 	if r, ok := s.Find(func(r Reply) bool { return own.isRival(r) && own.yieldsTo(r) }); ok {
 		return own.verdictBy(r, startup.OtherCluster, "")
@@ -40,7 +40,7 @@ func (own Own) IsAcceptedBy(r Reply) bool {
 	return isOtherMember && r.FindID(own.Member).Incarnation == own.Incarnation
 }
 
-// MayHaveRival reports whether a member with a usable directory may have to yield, whoever its peers are. A cluster
+// MayHaveRival reports whether a member with a usable directory may have to yield, regardless of its peers. A cluster
 // that this list has bootstrapped ranks highest, and a drill runs beside its original on purpose.
 func (own Own) MayHaveRival() bool {
 	return len(own.Initial) > 1 && !own.isOfList(own.Cluster) && !lineage.IsDrill(own.Cluster)

@@ -20,15 +20,15 @@ func judgeReplacement(own Own, s Survey) Verdict {
 	if r, ok := own.successorIn(s); ok {
 		return own.verdictBy(r, startup.Successor, "")
 	}
-	stranger, _ := s.Newest(anyPeer)
+	foreign, _ := s.Newest(anyPeer)
 	r, ok := s.Newest(func(r Reply) bool { return r.HasLog() && r.Cluster == cmp.Or(own.Cluster, r.Cluster) })
 	switch listed := own.listingBy(r); {
 	case len(s.Replies) == 0:
 		return Verdict{Peers: startup.None}
-	case !ok && own.relationTo(stranger).Is(lineage.Successor):
-		return own.verdictBy(stranger, startup.Silent, Predecessor)
-	case !ok && stranger.HasLog():
-		return own.verdictBy(stranger, startup.Silent, Unrelated)
+	case !ok && own.relationTo(foreign).Is(lineage.Successor):
+		return own.verdictBy(foreign, startup.Silent, Predecessor)
+	case !ok && foreign.HasLog():
+		return own.verdictBy(foreign, startup.Silent, Unrelated)
 	case !ok:
 		return Verdict{Peers: startup.Silent}
 	//mutant:true clone-replaces-its-original

@@ -45,7 +45,7 @@ type KeyHandler func(ctx context.Context, conn *peerkey.Conn)
 // HandleKeyRequests makes the peer port accept peerquery.DialWithKey.
 func (l *Listener) HandleKeyRequests(serve KeyHandler) { l.t.keyHandler.Store(&serve) }
 
-// serveKeyRequest runs within the handshake, so the limit on unidentified connections applies, and strangers cannot
+// serveKeyRequest runs within the handshake, so the limit on unidentified connections applies, and peers cannot
 // fill the queue of the members' streams.
 func (t *Transport) serveKeyRequest(conn *peerkey.Conn) error {
 	_, err := conn.Write(wire.AppendAnswer(nil, peerquery.AcceptsKeyRequest))

@@ -291,10 +291,10 @@ func TestOnlyAVerifiedCertificateReplacesAKey(t *testing.T) {
 func TestRejectedHellosAreReported(t *testing.T) {
 	for h, want := range map[wire.Hello]string{
 		{ClusterID: cluster, To: 1}:                         "",
-		{ClusterID: cluster + 1, To: 1}:                     "stranger",
-		{ClusterID: cluster + 1, To: 3}:                     "stranger",
-		{ClusterID: cluster, To: 3}:                         "misdirected,stranger",
-		{ClusterID: lineage.RecoveredID(cluster, 1), To: 3}: "misdirected,stranger",
+		{ClusterID: cluster + 1, To: 1}:                     "foreign",
+		{ClusterID: cluster + 1, To: 3}:                     "foreign",
+		{ClusterID: cluster, To: 3}:                         "misdirected,foreign",
+		{ClusterID: lineage.RecoveredID(cluster, 1), To: 3}: "misdirected,foreign",
 	} {
 		inMemory(t, func(t *testing.T, n *memory) {
 			reports := make(chan string, 2)
@@ -306,7 +306,7 @@ func TestRejectedHellosAreReported(t *testing.T) {
 				}
 			}
 			m := n.start(t, 1, "n1:1", func(c *Config) {
-				c.Stranger, c.Misdirected = report("stranger"), report("misdirected,")
+				c.Foreign, c.Misdirected = report("foreign"), report("misdirected,")
 			})
 			h.From, h.Address = 2, "n2:1"
 			n.dialAs(t, m, h).readResponse()

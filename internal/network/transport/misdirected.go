@@ -22,10 +22,10 @@ func (t *Transport) vetMisdirected(conn net.Conn, h wire.Hello) {
 	vet(t.meeting(t.ctx, h.From, h.Address, true))
 }
 
-// reportStranger reports a rejected hello for another cluster or member. That may be for this member's own earlier
+// reportForeign reports a rejected hello for another cluster or member. That may be for this member's own earlier
 // self: its cluster may have been restored, or it may have drawn a new ID when it lost its disk.
-func (t *Transport) reportStranger(conn net.Conn, h wire.Hello) {
-	report := t.config.Stranger
+func (t *Transport) reportForeign(conn net.Conn, h wire.Hello) {
+	report := t.config.Foreign
 	isForAnother := h.To != t.config.ID || h.ClusterID != t.cluster.Load()
 	//mutant:false 2 founder-with-a-new-id-bootstraps
 	if report != nil && isForAnother && t.verify(conn, h.From) == nil {

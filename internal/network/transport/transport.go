@@ -77,8 +77,8 @@ type Config struct {
 	// Misdirected, if it is set, is called for a rejected hello to another member of this cluster, or of one that was
 	// recovered from it.
 	Misdirected func(Meeting)
-	// Stranger, if it is set, is called for a rejected hello to another member or cluster.
-	Stranger func(Meeting)
+	// Foreign, if it is set, is called for a rejected hello to another member or cluster.
+	Foreign func(Meeting)
 	// CheckRelease, if it is set, returns the result of peerquery.Release.Check for the member that is expected at an
 	// address.
 	CheckRelease func(_ context.Context, cluster uint64, member raft.NodeID, address string) error

@@ -14,7 +14,7 @@ type Meeting struct {
 	Peer raft.NodeID
 	// Called is true for an inbound connection: the peer dialed this member.
 	Called bool
-	// IsOtherCluster can be true only for Config.Stranger.
+	// IsOtherCluster can be true only for Config.Foreign.
 	IsOtherCluster bool
 	// Address is the peer's presumed address. It is empty if the peer dialed and advertises none.
 	Address string

@@ -172,8 +172,8 @@ func isMember(m meeting) bool { return m.IsMember == nil || m.IsMember() }
 // yield stops this member, because the peer is from an earlier bootstrap. A second bootstrap knows no key of the first.
 // So a cluster believes any server while it is young, and has its initial members.
 func (g *Guard) yield(m meeting, own State) {
-	//mutant:true 1 stranger-stops-an-established-cluster
-	//mutant:true 3 stranger-stops-a-grown-cluster
+	//mutant:true 1 unknown-peer-stops-an-established-cluster
+	//mutant:true 3 unknown-peer-stops-a-grown-cluster
 	needsNoKey := own.IsYoung && own.HasLog && own.IsInitialCluster()
 	isVerified := isMember(m)
 	//mutant:true 1 any-server-stops-a-sole-member

@@ -46,7 +46,7 @@ func (p *Process) lastErrorOf(id raft.NodeID) error {
 }
 
 func (p guarded) BegunTwice(witness raft.NodeID, isVerified bool) {
-	// First, or a crash could leave a directory that joins a stranger's cluster by itself.
+	// First, or a crash could leave a directory that joins another cluster by itself.
 	if !isVerified {
 		p.recordOrWarn(func(f *datadir.Facts) { f.HasUnverifiedWitness = true })
 	}
@@ -85,8 +85,8 @@ func (p *Process) vet(m transport.Meeting) error {
 	return p.guard.Vet(m)
 }
 
-// vetStranger implements transport.Config.Stranger.
-func (p *Process) vetStranger(m transport.Meeting) {
+// vetForeign implements transport.Config.Foreign.
+func (p *Process) vetForeign(m transport.Meeting) {
 	p.noteWitness(m)
 	if (guarded{p}).State().HeedsOtherClusters {
 		p.guard.VetMisdirected(m)

@@ -195,7 +195,7 @@ func (p *Process) listen() (err error) {
 	t.Admit, t.Vet, t.Bind = p.admit, p.vet, p.bindCluster
 	t.MeetCluster = p.meetCluster
 	t.Misdirected, t.CheckRelease = p.guard.VetMisdirected, p.checkRelease
-	t.Stranger = p.vetStranger
+	t.Foreign = p.vetForeign
 	listening := make(chan struct{})
 	t.Serve = func(query string) (wire.Answer, bool) {
 		// A query may arrive before Listen has returned.

@@ -11,7 +11,7 @@ import (
 
 // A server's cluster is young during the first hour after its bootstrap. It then yields to an earlier cluster that it
 // cannot verify (ADR 49). Only running time counts: a clock that is set back would expose an established cluster to
-// strangers, and one that is set forward would let a second cluster serve.
+// any peer, and one that is set forward would let a second cluster serve.
 
 const (
 	youthTime = time.Hour

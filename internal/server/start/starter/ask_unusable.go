@@ -64,7 +64,7 @@ func (s *starter) listedElsewhere() response {
 // none of its members, but they keep dialing this server.
 func (s *starter) askAsDuplicate(ctx context.Context) response {
 	s.original = nil
-	//mutant:false 2 stranger-takes-over-a-young-cluster
+	//mutant:false 2 unknown-peer-takes-over-a-young-cluster
 	if facts, err := datadir.ReadFacts(vfs.OS(), s.step.State.Dir); err != nil || facts.HasUnverifiedWitness {
 		return response{peers: startup.Silent}
 	}

@@ -91,7 +91,7 @@ func (s *starter) askBeforeBootstrap(ctx context.Context) response {
 	r := s.explainInitial(v)
 	if v.Peers == startup.Unconfirmed && mayBeNew {
 		r.cause, r.failures = s.explainDoubt(v, archiveErr), failuresOf(v.Missing, taken)
-	} else if v.Peers == startup.Unconfirmed { // the directory rules out a bootstrap, whoever confirms
+	} else if v.Peers == startup.Unconfirmed { // the directory rules out a bootstrap, even if confirmed
 		r.peers = startup.None
 	}
 	if v.By.Address != "" || v.Witness.Address != "" {

@@ -28,7 +28,7 @@ func (s *starter) run(ctx context.Context) (*Member, error) {
 	return newWatchedMember(s), nil
 }
 
-// advance takes one step. Each step begins anew, because an action or an operator may have changed the directory.
+// advance takes one step. Each step starts over, because an action or an operator may have changed the directory.
 func (s *starter) advance(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -315,8 +315,8 @@ func TestWaitingMemberNamesWhatItLacks(t *testing.T) {
 	})
 }
 
-// TestKeyRequestOfAStranger: the peer port reveals nothing about a password, unless a member is down.
-func TestKeyRequestOfAStranger(t *testing.T) {
+// TestKeyRequestOfAnUnknownPeer: the peer port reveals nothing about a password, unless a member is down.
+func TestKeyRequestOfAnUnknownPeer(t *testing.T) {
 	onSecured(t, func(s *secured) {
 		_, before := s.listing("c")
 		_, a := s.listing("a")
