@@ -1,0 +1,46 @@
+// Package teststore opens stores for tests: the product's store, on Pebble, with its files in memory.
+package teststore
+
+import (
+	"testing"
+
+	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/store/disk"
+	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/vfs/memfs"
+)
+
+// cacheBytes is the size of each of the store's caches. They allocate only what they hold.
+const cacheBytes = 16 << 20
+
+// New returns an empty store, and closes it when the test ends. Closing waits for all reads and snapshots. The store
+// works only while it is called, so it needs no clock. In a testing/synctest bubble, pass the bubble's t.
+func New(t testing.TB) *kv.Store {
+	t.Helper()
+	s, err := kv.Open(NewDisk(t), cacheBytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.Close() }) // a test may have closed the store, or made it fail
+	return s.Store
+}
+
+// NewDisk returns an empty disk, for kv.Open or a kv.Loader. The caller closes it, or the store on it.
+func NewDisk(t testing.TB) kv.Disk {
+	t.Helper()
+	d, err := disk.Open(disk.Options{
+		Dir: "store", FS: memfs.New(), CacheBytes: cacheBytes, MemtableBytes: 4 << 20, Deterministic: true,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+// Volatile hides the methods by which a store resumes from its disk. A node then keeps the state in snapshots and the
+// log, so a test can restart it with a new, empty store.
+func Volatile(s *kv.Store) balsa.StateMachine[kv.Command, kv.Response] {
+	return struct {
+		balsa.StateMachine[kv.Command, kv.Response]
+	}{s}
+}
