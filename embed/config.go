@@ -7,10 +7,10 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/internal/server/api/application"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
 	"github.com/balsa-raft/balsa/internal/server/instance"
+	"github.com/balsa-raft/balsa/internal/server/loader"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
@@ -72,7 +72,7 @@ func (c Config) options() (starter.Embedded, error) {
 
 // addServices adds the application's endpoints to the member's settings.
 func (c Config) addServices(s *loader.Server) error {
-	s.Application = application.Services{Register: c.ServiceRegister, Handlers: maps.Clone(c.UserHandlers)}
+	s.Application = settings.Application{Register: c.ServiceRegister, Handlers: maps.Clone(c.UserHandlers)}
 	if err := instance.CheckApplication(&s.Settings, s.Application); err != nil {
 		return loader.Invalid("%w", err)
 	}

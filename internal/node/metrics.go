@@ -67,7 +67,7 @@ func (m metric) counter() metric { m.Counter = true; return m }
 func (m metric) shared() metric { m.Shared = true; return m }
 
 // metrics are ordered by their importance to an operator. Each counts problems or amounts, so that its sum over many
-// groups is meaningful. A metric that the server also exports (internal/server/observe/metrics) has the same name.
+// groups is meaningful. A metric that the server also exports (internal/server/metrics) has the same name.
 var metrics = []metric{
 	gauge("balsa_groups", "Raft groups on this member: 1 for each node.",
 		func(*sample) float64 { return 1 }),

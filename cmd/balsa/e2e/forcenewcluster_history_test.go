@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
+	"github.com/balsa-raft/balsa/internal/store/revclock"
 )
 
 // oldHistory is what a client knows of a cluster before it is restored or forced.

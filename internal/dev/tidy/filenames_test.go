@@ -13,7 +13,7 @@ import (
 
 // ownFileNames are the trees that have directories of their own, or examine those of other programs and releases.
 var ownFileNames = []string{
-	"internal/lifecycle/datadir", "internal/base/condition", "internal/server/offline/etcddata", "internal/store/disk",
+	"internal/lifecycle/datadir", "internal/base/condition", "internal/server/etcddata", "internal/store/disk",
 	"internal/dev/released", "internal/dev/testkit", "internal/sim", "sim", "examples",
 }
 

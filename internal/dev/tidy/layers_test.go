@@ -24,7 +24,7 @@ type layer struct {
 
 // layers is the import order, lowest first. It is policy: do not change it to fix a build. It keeps I/O out of the
 // core, third-party code out of the library, and test support out of the products.
-var layers = slices.Concat(library, aboveLibrary)
+var layers = slices.Concat(library, belowServer, server, aboveServer)
 
 // library is the layers that link only the standard library.
 var library = []layer{
@@ -53,15 +53,43 @@ var library = []layer{
 	{trees: []string{"sim"}, modules: []string{"testing"}},
 }
 
-// aboveLibrary is the server, the command and what supports their development.
-var aboveLibrary = []layer{
+// belowServer is the store, and what else the server needs and the library does not.
+var belowServer = []layer{
 	{trees: []string{"internal/page"}, only: []string{base, "internal/sim"}},
+	{trees: []string{"internal/textfile"}, only: []string{base}, modules: []string{yaml, "golang.org/x/text"}},
+	{trees: []string{"internal/archive/archiveurl"}, modules: archiveModules,
+		tests: []string{"internal/store", "internal/server/platform"}},
+	{trees: []string{"internal/budget"}, only: []string{}},
 	{trees: []string{"internal/store"}, modules: []string{btree},
-		only:  []string{base, "internal/health", "internal/storage", root},
+		only:  []string{base, "internal/budget", "internal/health", "internal/storage", root},
 		tests: append([]string{"internal/store/disk", "internal/server/member/leases/renewal"}, etcdModules...)},
 	{trees: []string{"internal/store/disk"}, modules: []string{pebble, s2},
-		only: []string{base, "vfs", "internal/storage", "internal/health", root, "internal/store"}},
-	{trees: []string{"internal/server"}, modules: serverModules},
+		only: []string{base, "vfs", "internal/storage", "internal/health", root, "internal/budget", "internal/store"}},
+}
+
+// server has a layer for each directory of internal/server, and for each part of a member.
+var server = serverLayers(
+	"platform", "etcdapi", "call", "authn", "serverlog", "audit", "settings", "admit", "metrics", "listener",
+	"storemachine", "etcddata", "memberdir", "offline",
+	"member/callctx", "member/part", "member/newhistory", "member/levels", "member/leases", "member/reads",
+	"member/access", "member/alarms", "member/writes", "member/forward", "member/compaction", "member/membership",
+	"member/backups", "member/reports", "member",
+	"httpapi", "rpc", "instance", "loader", "start",
+)
+
+func serverLayers(dirs ...string) (all []layer) {
+	for _, dir := range dirs {
+		l := layer{trees: []string{"internal/server/" + dir}, modules: serverModules}
+		if dir == "loader" {
+			l.tests = []string{"internal/server/start"} // which joins the steps of a load
+		}
+		all = append(all, l)
+	}
+	return all
+}
+
+// aboveServer is the programs that start a server, and what supports their development.
+var aboveServer = []layer{
 	{trees: []string{"embed"}, modules: etcdModules},
 	{trees: []string{"etcdtest"}, modules: []string{"testing"}, tests: serverModules},
 	{trees: []string{"cmd"}, modules: commandModules},
@@ -80,6 +108,7 @@ const (
 
 	bbolt  = "go.etcd.io/bbolt"
 	btree  = "github.com/tidwall/btree"
+	yaml   = "go.yaml.in/yaml"
 	pebble = "github.com/cockroachdb/pebble/v2"
 	s2     = "github.com/klauspost/compress/s2" // Pebble links it anyway
 )
@@ -87,15 +116,17 @@ const (
 var (
 	testSupport = []string{"internal/dev", "cmd/balsa/internal/clitest"}
 
-	etcdModules   = []string{"google.golang.org", "go.etcd.io/etcd/api/v3"} // gRPC, protobuf and etcd's messages
+	etcdModules    = []string{"google.golang.org", "go.etcd.io/etcd/api/v3"} // gRPC, protobuf and etcd's messages
+	archiveModules = []string{
+		"filippo.io/age", "github.com/klauspost/compress/zstd", "github.com/minio/minio-go/v7", "gopkg.in/ini.v1",
+	}
 	serverModules = slices.Concat(etcdModules, []string{
-		"filippo.io/age", "github.com/KimMachineGun/automemlimit", "github.com/dustin/go-humanize",
-		"github.com/golang-jwt/jwt/v5", "github.com/google/pprof/profile", "github.com/gorilla/websocket",
-		"github.com/grpc-ecosystem/grpc-gateway", "github.com/klauspost/compress/zstd", "github.com/minio/minio-go/v7",
-		"github.com/prometheus", "go.yaml.in/yaml", "golang.org/x/crypto/bcrypt", "golang.org/x/net/http2",
-		"golang.org/x/text", "gopkg.in/ini.v1", bbolt,
+		"github.com/KimMachineGun/automemlimit", "github.com/dustin/go-humanize", "github.com/golang-jwt/jwt/v5",
+		"github.com/google/pprof/profile", "github.com/gorilla/websocket", "github.com/grpc-ecosystem/grpc-gateway",
+		"github.com/prometheus", "golang.org/x/crypto/bcrypt", "golang.org/x/net/http2", "golang.org/x/text",
+		yaml, bbolt,
 	})
-	commandModules = slices.Concat(serverModules, []string{
+	commandModules = slices.Concat(archiveModules, serverModules, []string{
 		"github.com/coreos/go-systemd/v22", "github.com/spf13", "golang.org/x/term",
 	})
 	testModules = []string{"testing", "filippo.io/age", "github.com/anishathalye/porcupine", "pgregory.net/rapid"}

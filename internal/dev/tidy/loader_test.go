@@ -20,7 +20,7 @@ func TestLoaderReadsNoDataDirectory(t *testing.T) {
 		"datadir.MemberDir", // in Deps.OpenStore, which a start calls
 	}
 	placeMethods := []string{"InspectFor", "Warnings", "FindOtherData"}
-	files := filesOf(src, "internal/server/config/loader")
+	files := filesOf(src, "internal/server/loader")
 	if len(files) == 0 {
 		t.Fatal("found no loader")
 	}

@@ -28,9 +28,9 @@ var (
 	// haveOtherPaths lists the files whose paths are those of URLs, objects, gRPC methods or cgroups.
 	haveOtherPaths = []string{
 		"internal/archive/segment.go", "internal/network/endpoint/endpoint.go",
-		"internal/server/config/archiveurl/s3_config.go", "internal/server/observe/serverlog/serverlog.go",
-		"internal/server/config/archiveurl/opener.go", "internal/server/observe/auditpolicy/auditor.go",
-		"internal/server/member/resources/cgroup.go", "internal/server/observe/usage/slowlog.go",
+		"internal/archive/archiveurl/s3_config.go", "internal/server/serverlog/serverlog.go",
+		"internal/archive/archiveurl/opener.go", "internal/server/audit/auditor.go",
+		"internal/server/platform/cgroup.go", "internal/server/metrics/usage/slowlog.go",
 	}
 	// sameOnWindows lists the errors that need no translation. Windows has no limit like ENFILE, and osfile returns
 	// EISDIR itself.

@@ -15,7 +15,7 @@ import (
 const routesTest = "test/server/released_routes_test.go"
 
 // routeDirs are the packages that register HTTP paths.
-var routeDirs = []string{"internal/server/instance", "internal/server/api/httpapi"}
+var routeDirs = []string{"internal/server/instance", "internal/server/httpapi"}
 
 // TestRoutes: a path that is not in that list could disappear unnoticed in the next release.
 func TestRoutes(t *testing.T) {

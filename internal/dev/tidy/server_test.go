@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-const settingsDir = "internal/server/config/settings"
+const settingsDir = "internal/server/settings"
 
 // TestEverySettingIsUsed finds a field of Settings or Deps that flags and the public Config fill in vain. It goes by
 // names, so it misses one whose name another struct has too.

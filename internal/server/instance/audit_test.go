@@ -11,9 +11,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
-	"github.com/balsa-raft/balsa/internal/server/observe/audit"
-	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
+	"github.com/balsa-raft/balsa/internal/server/audit"
+	"github.com/balsa-raft/balsa/internal/server/call/rpcinfo"
 )
 
 // startAudited starts a member that logs calls of these kinds. close stops it, and returns the log without the fields
@@ -52,7 +51,7 @@ var varying = regexp.MustCompile(`"time":"[0-9TZ:.-]{27}","member":"8e9e05c52164
 func TestAuditLog(t *testing.T) { simulate(t, testAuditLog) }
 
 func testAuditLog(t *testing.T) {
-	s, end := startAudited(t, auditpolicy.AuditAll)
+	s, end := startAudited(t, audit.KindAll)
 	c := caller{t, s.conn}
 	const lease = "7777777"
 	c.call("LeaseGrant", `ID: `+lease+` TTL: 100`)
@@ -130,7 +129,7 @@ func testAuditLog(t *testing.T) {
 func TestAuditedWatches(t *testing.T) { simulate(t, testAuditedWatches) }
 
 func testAuditedWatches(t *testing.T) {
-	s, end := startAudited(t, auditpolicy.AuditAll)
+	s, end := startAudited(t, audit.KindAll)
 	w := newWatcher(t, pb.NewWatchClient(s.conn))
 	w.create(&pb.WatchCreateRequest{Key: []byte("a"), RangeEnd: []byte("b")})
 	w.next()
@@ -161,11 +160,11 @@ func TestAuditCalls(t *testing.T) {
 		kinds []string
 		want  string
 	}{
-		{[]string{auditpolicy.AuditAll}, "Put Range Put Txn Txn MoveLeader Snapshot Snapshot AuthStatus RangeStream"},
-		{[]string{auditpolicy.AuditWrites}, "Put Put Txn MoveLeader"},
-		{[]string{auditpolicy.AuditRefusals}, "Put MoveLeader"},
-		{[]string{auditpolicy.AuditAdmin}, "MoveLeader Snapshot Snapshot"},
-		{[]string{auditpolicy.AuditRefusals, auditpolicy.AuditAdmin}, "Put MoveLeader Snapshot Snapshot"},
+		{[]string{audit.KindAll}, "Put Range Put Txn Txn MoveLeader Snapshot Snapshot AuthStatus RangeStream"},
+		{[]string{audit.KindWrites}, "Put Put Txn MoveLeader"},
+		{[]string{audit.KindRefusals}, "Put MoveLeader"},
+		{[]string{audit.KindAdmin}, "MoveLeader Snapshot Snapshot"},
+		{[]string{audit.KindRefusals, audit.KindAdmin}, "Put MoveLeader Snapshot Snapshot"},
 	} {
 		t.Run(strings.Join(test.kinds, ","), func(t *testing.T) {
 			simulate(t, func(t *testing.T) {
@@ -204,7 +203,7 @@ func TestAuditCalls(t *testing.T) {
 func TestAuditedRejections(t *testing.T) { simulate(t, testAuditedRejections) }
 
 func testAuditedRejections(t *testing.T) {
-	s, end := startAudited(t, auditpolicy.AuditRefusals)
+	s, end := startAudited(t, audit.KindRefusals)
 	c, root, ann := s.withUsers(t)
 	c.mustCall("UserAdd", `name:"bob" options:{no_password:true}`, "token", root)
 	c.call("Lock", `name:"z"`, "token", ann)

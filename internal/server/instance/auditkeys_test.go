@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
+	"github.com/balsa-raft/balsa/internal/server/audit"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -18,7 +18,7 @@ import (
 func TestAuditNamesTheWrittenKey(t *testing.T) { simulate(t, testAuditNamesTheWrittenKey) }
 
 func testAuditNamesTheWrittenKey(t *testing.T) {
-	s, end := startAudited(t, auditpolicy.AuditAll)
+	s, end := startAudited(t, audit.KindAll)
 	c := caller{t, s.conn}
 	const lease = "lease:0xdeadbeef"
 	c.mustCall("LeaseGrant", `ID:0xdeadbeef TTL:600`)
@@ -61,7 +61,7 @@ func testAuditNamesTheWrittenKey(t *testing.T) {
 func TestAuditOfPaddedTxn(t *testing.T) { simulate(t, testAuditOfPaddedTxn) }
 
 func testAuditOfPaddedTxn(t *testing.T) {
-	s, end := startAudited(t, auditpolicy.AuditWrites)
+	s, end := startAudited(t, audit.KindWrites)
 	padding := strings.Repeat(fmt.Sprintf("compare:{key:%q} ", strings.Repeat("p", 1000)), 100)
 	caller{t, s.conn}.mustCall("Txn", padding+`success:{request_txn:{success:{request_put:{key:"/app/mode"}}}}`)
 	if !strings.Contains(end(), `{"operation":"put","key":"/app/mode"}`) {
@@ -77,9 +77,9 @@ func TestAuditedUserAtAMemberThatLags(t *testing.T) {
 
 func testAuditedUserAtAMemberThatLags(t *testing.T) {
 	config := testConfig(t)
-	read := auditTo(t, &config, auditpolicy.AuditWrites)
+	read := auditTo(t, &config, audit.KindWrites)
 	store := &staleAuthStore{}
-	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {
+	s := openOver(t, config, func(st part.Store) part.Store {
 		store.Store = st
 		return store
 	})

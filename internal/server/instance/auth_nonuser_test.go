@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/call/rpcinfo"
 )
 
 const noSuchUser = "etcdserver: user name not found"

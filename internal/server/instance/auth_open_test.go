@@ -7,12 +7,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/balsa-raft/balsa/internal/server/api/requests"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
 // TestOpenCalls: each name opens its own call to anonymous clients and to stale tokens, and nothing else.
 func TestOpenCalls(t *testing.T) {
-	for _, name := range requests.OpenCalls {
+	for _, name := range etcdapi.OpenCalls {
 		t.Run(name, func(t *testing.T) { simulate(t, func(t *testing.T) { testOpenCall(t, name) }) })
 	}
 }
@@ -68,7 +68,7 @@ func renewOn(stream pb.Lease_LeaseKeepAliveClient, id int64) error {
 // TestOpenMemberListConfirmsNoClient: a stalled member, which has missed that authentication is on, asks its proxy.
 func TestOpenMemberListConfirmsNoClient(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		c := newProxyCluster(t, func(c *Config) { c.AuthOpenCalls = requests.OpenCalls })
+		c := newProxyCluster(t, func(c *Config) { c.AuthOpenCalls = etcdapi.OpenCalls })
 		c.origin.stallWALSyncs(t)
 		c.proxy.withUsers(t) // it takes a second, in which the member would replace a route that the test has set
 		c.origin.forwardTo(t, c.proxy)

@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/call/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -74,7 +74,7 @@ func testAnonymousClientsAfterAStart(t *testing.T) {
 
 // staleAuthStore is the store of a lagging member that does not know yet that authentication is on.
 type staleAuthStore struct {
-	raftnode.Store
+	part.Store
 	late atomic.Bool
 }
 
@@ -93,7 +93,7 @@ func TestAnonymousClientsAtALaggingMember(t *testing.T) {
 func testAnonymousClientsAtALaggingMember(t *testing.T) {
 	config := testConfig(t)
 	store := &staleAuthStore{}
-	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {
+	s := openOver(t, config, func(st part.Store) part.Store {
 		store.Store = st
 		return store
 	})
@@ -129,7 +129,7 @@ func testAnonymousClientsAtALaggingMember(t *testing.T) {
 
 // staleLeaseStore is the store of a member that knows a lease's keys only from the second query on.
 type staleLeaseStore struct {
-	raftnode.Store
+	part.Store
 	looked atomic.Bool
 }
 
@@ -145,7 +145,7 @@ func TestLeaseKeysAreForReaders(t *testing.T) { simulate(t, testLeaseKeysAreForR
 func testLeaseKeysAreForReaders(t *testing.T) {
 	config := testConfig(t)
 	keys := &staleLeaseStore{}
-	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {
+	s := openOver(t, config, func(st part.Store) part.Store {
 		keys.Store = st
 		return keys
 	})
@@ -175,7 +175,7 @@ func testRenewalsThroughAMemberThatLags(t *testing.T) {
 	var stores [2]*staleAuthStore
 	for i, config := range pairOf(t) {
 		stores[i] = &staleAuthStore{}
-		all[i] = openOver(t, config, func(st raftnode.Store) raftnode.Store {
+		all[i] = openOver(t, config, func(st part.Store) part.Store {
 			stores[i].Store = st
 			return stores[i]
 		})

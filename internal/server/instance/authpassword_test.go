@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
+	"github.com/balsa-raft/balsa/internal/server/audit"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -153,7 +153,7 @@ func testStoredEmptyPasswords(t *testing.T) {
 func TestUnknownNamesAreNotLogged(t *testing.T) { simulate(t, testUnknownNamesAreNotLogged) }
 
 func testUnknownNamesAreNotLogged(t *testing.T) {
-	s, end := startAudited(t, auditpolicy.AuditAll)
+	s, end := startAudited(t, audit.KindAll)
 	c, root, ann := s.withUsers(t)
 	for _, method := range []string{"Authenticate", "UserChangePassword"} {
 		c.call(method, `name:"root:s3cr3t" password:"p"`, "token", root)

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/call/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
 // callsWithoutQuorum returns the methods that need a login, and that a member otherwise serves in any state.
@@ -145,7 +145,7 @@ func testLoginWhileCopying(t *testing.T) {
 	config.Replica = true
 	store := &staleAuthStore{}
 	store.late.Store(true)
-	s := openOver(t, config, func(st raftnode.Store) raftnode.Store {
+	s := openOver(t, config, func(st part.Store) part.Store {
 		store.Store = st
 		return store
 	})

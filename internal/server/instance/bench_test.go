@@ -8,8 +8,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/rpc"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/call/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/rpc"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 

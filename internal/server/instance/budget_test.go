@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/balsa-raft/balsa/internal/server/member/membudget"
+	"github.com/balsa-raft/balsa/internal/server/admit"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -17,8 +17,8 @@ func TestSheddingOverGRPC(t *testing.T) { simulate(t, testSheddingOverGRPC) }
 func testSheddingOverGRPC(t *testing.T) {
 	s := start(t, nil)
 	client := pb.NewKVClient(s.conn)
-	synctest.Wait()                                      // for a measurement that is due now
-	s.Budget.Shedding.Store(int32(membudget.ShedWrites)) // until the next measurement
+	synctest.Wait()                                  // for a measurement that is due now
+	s.Budget.Shedding.Store(int32(admit.ShedWrites)) // until the next measurement
 	_, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 1<<20)})
 	if status.Code(err) != codes.ResourceExhausted || !strings.Contains(err.Error(), "memory is nearly full") {
 		t.Error(err)

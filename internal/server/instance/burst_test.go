@@ -26,11 +26,11 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa"
+	"github.com/balsa-raft/balsa/internal/budget"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
+	"github.com/balsa-raft/balsa/internal/server/admit"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 const (
@@ -308,10 +308,10 @@ func TestBurstEndsWithoutProgress(t *testing.T) {
 	t.Run("the memory is exhausted", func(t *testing.T) {
 		simulate(t, func(t *testing.T) {
 			b := startBurstTest(t)
-			client := &b.Clients.Find(clientlimit.Name{Address: localHost}).Ledger
+			client := &b.Clients.Find(admit.ClientName{Address: localHost}).Ledger
 			b.Budget.Force(client, burstCapacity*7/8)
 			defer b.Budget.Give(client, burstCapacity*7/8)
-			b.expectAllFail("memory limit", memory.WriteWait)
+			b.expectAllFail("memory limit", budget.WriteWait)
 		})
 	})
 }

@@ -14,8 +14,8 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
-	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
-	"github.com/balsa-raft/balsa/internal/server/api/rpc"
+	"github.com/balsa-raft/balsa/internal/server/admit"
+	"github.com/balsa-raft/balsa/internal/server/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -36,9 +36,9 @@ func dialLazy(t *testing.T, s *testServer) *grpc.ClientConn {
 }
 
 // expectRejected checks that a client was rejected with an error that names the setting.
-func expectRejected(t *testing.T, s *testServer, resource clientlimit.Resource, err error) {
+func expectRejected(t *testing.T, s *testServer, resource admit.Resource, err error) {
 	t.Helper()
-	text, setting := fmt.Sprint(err), "--"+clientlimit.ResourceInfo[resource].Setting
+	text, setting := fmt.Sprint(err), "--"+admit.ResourceInfo[resource].Setting
 	if !strings.Contains(text, "etcdserver: too many requests: this client, 127.0.0.1, ") ||
 		!strings.HasSuffix(text, setting) {
 		t.Errorf("want etcd's error and %s, got %v", setting, err)
@@ -60,8 +60,8 @@ func testClientConnections(t *testing.T) {
 		open = append(open, c)
 	}
 	eventually(t, "two connections", func() bool {
-		return s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"},
-			clientlimit.Streams).Held[clientlimit.Connections].Load() == 2
+		return s.Clients.Get(admit.ClientName{Address: "127.0.0.1"},
+			admit.Streams).Held[admit.Connections].Load() == 2
 	})
 	_, err := pb.NewKVClient(s.conn).Range(t.Context(), &pb.RangeRequest{Key: []byte("a")})
 	if err == nil || !strings.Contains(err.Error(), "this client, 127.0.0.1, would have more than 2 connections: see "+
@@ -100,11 +100,11 @@ func testClientConnectionsWithTLS(t *testing.T) {
 		c.ListenClients, c.ClientTLS = []string{"https://127.0.0.1:0"}, files.Accept()
 		c.MaxClientConnections, c.Logger = 1, slog.New(slog.NewTextHandler(log, nil))
 	})
-	s.Clients.Reject(clientlimit.Name{Address: "10.0.0.1"}, clientlimit.Watches, 1)
+	s.Clients.Reject(admit.ClientName{Address: "10.0.0.1"}, admit.Watches, 1)
 	dialTCP(t, s.address())
 	eventually(t, "the first connection", func() bool {
-		return s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"},
-			clientlimit.Streams).Held[clientlimit.Connections].Load() == 1
+		return s.Clients.Get(admit.ClientName{Address: "127.0.0.1"},
+			admit.Streams).Held[admit.Connections].Load() == 1
 	})
 	web := httpsClient(t, client.Dial("127.0.0.1"))
 	r, err := web.Get("https://" + s.address() + "/version")
@@ -114,7 +114,7 @@ func testClientConnectionsWithTLS(t *testing.T) {
 	if r.Body.Close(); r.StatusCode != http.StatusTooManyRequests {
 		t.Errorf("a second connection: %s", r.Status)
 	}
-	if n := s.Clients.Rejected[clientlimit.Connections].Load(); n != 1 ||
+	if n := s.Clients.Rejected[admit.Connections].Load(); n != 1 ||
 		!strings.Contains(log.String(), "would have more than 1 connections") {
 		t.Errorf("%d are counted, and the log has\n%s", n, log)
 	}
@@ -138,7 +138,7 @@ func testClientStreams(t *testing.T) {
 		return err
 	}
 	err := put(s.conn)
-	expectRejected(t, s, clientlimit.Streams, err)
+	expectRejected(t, s, admit.Streams, err)
 	if status.Code(err) != codes.ResourceExhausted {
 		t.Errorf("the code is %v", status.Code(err))
 	}
@@ -178,7 +178,7 @@ func testClientWatches(t *testing.T) {
 	if !rejected.Canceled {
 		t.Fatal("a fourth watch")
 	}
-	expectRejected(t, s, clientlimit.Watches, fmt.Errorf("%s", rejected.CancelReason))
+	expectRejected(t, s, admit.Watches, fmt.Errorf("%s", rejected.CancelReason))
 	other, err := pb.NewWatchClient(dialFrom(t, s, "127.0.0.2")).Watch(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -222,7 +222,7 @@ func create(t *testing.T, w pb.Watch_WatchClient, key string) *pb.WatchResponse 
 func TestClientRequestRate(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := &clientlimit.Client{}
+		c := &admit.Client{}
 		ask := func() (n int) {
 			for c.AllowRequest(100) {
 				n++
@@ -255,7 +255,7 @@ func testClientRequestRateIsEnforced(t *testing.T) {
 	if err := get(s.conn); err != nil {
 		t.Error(err)
 	}
-	expectRejected(t, s, clientlimit.RequestRate, get(s.conn))
+	expectRejected(t, s, admit.RequestRate, get(s.conn))
 	if err := get(dialFrom(t, s, "127.0.0.2")); err != nil {
 		t.Errorf("another client: %v", err)
 	}
@@ -284,8 +284,8 @@ func testClientResponses(t *testing.T) {
 		t.Errorf("a single response that is larger than the limit: %v", err)
 	}
 	s.expectNothingHeld(t)
-	me := s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"}, clientlimit.Watches)
-	eventually(t, "the response to be released", func() bool { return me.Held[clientlimit.ResponseBytes].Load() == 0 })
+	me := s.Clients.Get(admit.ClientName{Address: "127.0.0.1"}, admit.Watches)
+	eventually(t, "the response to be released", func() bool { return me.Held[admit.ResponseBytes].Load() == 0 })
 
 	// The windows of an ordinary connection grow until it buffers whole ranges that nobody reads.
 	narrow := pb.NewKVClient(dialLazy(t, s))
@@ -295,14 +295,14 @@ func testClientResponses(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "queued parts", func() bool { return me.Held[clientlimit.ResponseBytes].Load() >= 4*size })
+	eventually(t, "queued parts", func() bool { return me.Held[admit.ResponseBytes].Load() >= 4*size })
 	parts, err := kv.RangeStream(t.Context(), everything)
 	if err == nil {
 		_, err = parts.Recv()
 	}
-	expectRejected(t, s, clientlimit.ResponseBytes, err)
+	expectRejected(t, s, admit.ResponseBytes, err)
 	cancel()
-	eventually(t, "the streams to be released", func() bool { return me.Held[clientlimit.ResponseBytes].Load() == 0 })
+	eventually(t, "the streams to be released", func() bool { return me.Held[admit.ResponseBytes].Load() == 0 })
 
 	lazy := dialLazy(t, s)
 	for range 6 {
@@ -315,8 +315,8 @@ func testClientResponses(t *testing.T) {
 		}
 		stream.CloseSend() // and nobody reads
 	}
-	eventually(t, "queued responses", func() bool { return me.Held[clientlimit.ResponseBytes].Load() > 4*size })
-	expectRejected(t, s, clientlimit.ResponseBytes, get(s.conn))
+	eventually(t, "queued responses", func() bool { return me.Held[admit.ResponseBytes].Load() > 4*size })
+	expectRejected(t, s, admit.ResponseBytes, get(s.conn))
 	if _, err := kv.Put(t.Context(), &pb.PutRequest{Key: []byte("a")}); err != nil {
 		t.Errorf("a write: %v", err)
 	}
@@ -355,8 +355,8 @@ func testSmallReadsBesideALargeResponse(t *testing.T) {
 		t.Fatal(err)
 	}
 	large.CloseSend() // and nobody reads
-	me := s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"}, clientlimit.Watches)
-	eventually(t, "a queued response", func() bool { return me.Held[clientlimit.ResponseBytes].Load() > 4*size })
+	me := s.Clients.Get(admit.ClientName{Address: "127.0.0.1"}, admit.Watches)
+	eventually(t, "a queued response", func() bool { return me.Held[admit.ResponseBytes].Load() > 4*size })
 
 	one := &pb.RangeRequest{Key: []byte("0")}
 	count := &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, CountOnly: true}
@@ -366,11 +366,11 @@ func testSmallReadsBesideALargeResponse(t *testing.T) {
 		}
 	}
 	_, err = kv.Range(t.Context(), everything)
-	expectRejected(t, s, clientlimit.ResponseBytes, err)
+	expectRejected(t, s, admit.ResponseBytes, err)
 
-	me.Held[clientlimit.ResponseBytes].Add(1 << 50) // more than any single response, so this stands for many
+	me.Held[admit.ResponseBytes].Add(1 << 50) // more than any single response, so this stands for many
 	_, err = kv.Range(t.Context(), one)
-	expectRejected(t, s, clientlimit.ResponseBytes, err)
+	expectRejected(t, s, admit.ResponseBytes, err)
 	if _, err := kv.Range(t.Context(), count); err != nil {
 		t.Errorf("a count takes no memory: %v", err)
 	}

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // Config has all that a test chooses. A copy shares no settings with its original.
@@ -52,7 +52,7 @@ func newTestRun(t testing.TB, c Config) *run {
 }
 
 // openTestNode locks the data directory, as package starter would.
-func openTestNode(t testing.TB, r *run) (raftnode.Node, raftnode.Store) {
+func openTestNode(t testing.TB, r *run) (part.Node, part.Store) {
 	t.Helper()
 	dir, err := datadir.Find(r.files, r.filesDir)
 	if err != nil {

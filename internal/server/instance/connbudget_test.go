@@ -16,7 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/ratelog"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/proctest"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
+	"github.com/balsa-raft/balsa/internal/server/listener"
 )
 
 // TestAllListenersShareTheBudget: whichever listener a client floods, and with any protocol, the number of connections

@@ -10,7 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/member/corruption"
+	"github.com/balsa-raft/balsa/internal/server/member/alarms"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -168,7 +168,7 @@ func testComparedAtStart(t *testing.T) {
 		other.Close()
 		t.Fatal("a member serves data that differs from the others'")
 	}
-	if !errors.Is(err, corruption.ErrCorrupt) || !strings.Contains(err.Error(), all[0].config.Name) ||
+	if !errors.Is(err, alarms.ErrCorrupt) || !strings.Contains(err.Error(), all[0].config.Name) ||
 		!strings.Contains(err.Error(), all[1].config.Name) {
 		t.Errorf("%v", err)
 	}

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/store/memory"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // TestApplicationHeap: the heap and GOMEMLIMIT count only after LimitMemory. It changes the process, so it is not
@@ -30,7 +30,7 @@ func TestApplicationHeap(t *testing.T) {
 	c.mustCall("Put", `key:"a" value:"`+strings.Repeat("v", 1<<20)+`"`)
 	c.mustCall("Range", `key:"a" count_only:true`)
 
-	defer memory.OwnsProcess.Store(false)
+	defer budget.OwnsProcess.Store(false)
 	if err := (settings.Settings{}).WithDefaults().LimitMemory(); err != nil {
 		t.Fatal(err)
 	}

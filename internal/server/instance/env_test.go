@@ -19,9 +19,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
-	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/member/resources"
+	"github.com/balsa-raft/balsa/internal/server/platform"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -66,7 +65,7 @@ func simulationOf(t testing.TB) *simulation {
 func useRealFiles(t *testing.T) { simulationOf(t).realFiles = true }
 
 // newEnv returns the environment and the empty data directory of a new member.
-func newEnv(t testing.TB) (env serverenv.Env, dir string) {
+func newEnv(t testing.TB) (env platform.Env, dir string) {
 	sim := simulationOf(t)
 	if sim != nil {
 		env.Network = sim.network.Host(localHost)
@@ -190,7 +189,7 @@ func testAwaitFreeSpaceOnSimulatedEnv(t *testing.T) {
 	}
 	ended := make(chan error, 1)
 	ports := newPorts(t, c)
-	go func() { ended <- ports.AwaitSpace(t.Context(), resources.ErrDiskFull, time.Minute) }()
+	go func() { ended <- ports.AwaitSpace(t.Context(), platform.ErrDiskFull, time.Minute) }()
 	synctest.Wait()
 	if code, body := httpGetAt(t, c.ListenClients[0], "/livez"); code != http.StatusOK {
 		t.Errorf("/livez: %d %s", code, body)

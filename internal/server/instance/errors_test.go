@@ -14,8 +14,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -112,7 +112,7 @@ func testRequireLeader(t *testing.T) {
 		}
 	}
 	s.node.loseLeader()
-	time.Sleep(2 * view.AgeMax)
+	time.Sleep(2 * part.ViewAgeMax)
 	for _, call := range calls {
 		got, want := c.call(call[0], call[1], "hasleader", "true"), "Unavailable: etcdserver: no leader"
 		if got != want {

@@ -13,11 +13,11 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/balsa-raft/balsa/internal/budget/fair"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
-	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
-	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/server/admit"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/usagepb"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -188,7 +188,7 @@ func testImportLeavesMemoryToOthers(t *testing.T) {
 	if rest < 0 || rest > s.Budget.Capacity()/2 {
 		t.Fatalf("the import holds %d bytes", s.Budget.Held())
 	}
-	greedy := &s.Clients.Find(clientlimit.Name{Address: greedyHost}).Ledger
+	greedy := &s.Clients.Find(admit.ClientName{Address: greedyHost}).Ledger
 	s.Budget.Force(greedy, rest)
 	defer s.Budget.Give(greedy, rest)
 	started := time.Now()
@@ -262,7 +262,7 @@ func TestScansOfDeletedKeysAndOfWritesAreCounted(t *testing.T) {
 		func(t *testing.T, store func(*Config)) {
 			s := start(t, store)
 			putKeys(t, s, "/q/", 2000, 1)
-			c, client := caller{t, s.conn}, s.Clients.Find(clientlimit.Name{Address: "127.0.0.1"})
+			c, client := caller{t, s.conn}, s.Clients.Find(admit.ClientName{Address: "127.0.0.1"})
 			c.mustCall("Txn", `compare:{`+all+` result:GREATER version:0} success:{request_put:{key:"a"}}`)
 			if got := client.KeysPerWrite.Load(); got < 2000 {
 				t.Errorf("a compare has scanned %d keys", got)
@@ -289,13 +289,13 @@ func testOversizedCallBlamesItsSender(t *testing.T) {
 	s := start(t, nil)
 	putKeys(t, s, "/q/", 500, 10_000)
 	s.setCapacity(4 << 20)
-	s.Budget.Force(&s.Clients.Find(clientlimit.Name{Address: "127.0.0.2"}).Ledger, 1<<20)
+	s.Budget.Force(&s.Clients.Find(admit.ClientName{Address: "127.0.0.2"}).Ledger, 1<<20)
 	expectText(t, caller{t, dialFrom(t, s, greedyHost)}.call("Range", `key:"/q/" range_end:"/q0"`), "memory limit")
 	expectText(t, findingsOf(t.Context(), t, s, "refused-calls"), "The client "+greedyHost+" sent")
 }
 
 func takeAllSlots(t *testing.T, s *testServer) (release func()) {
-	client := &s.Clients.Find(clientlimit.Name{Address: greedyHost}).Ledger
+	client := &s.Clients.Find(admit.ClientName{Address: greedyHost}).Ledger
 	var held []*fair.Scan
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()

@@ -15,7 +15,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
@@ -52,7 +52,7 @@ func (s *testServer) mustReject(t *testing.T, want string) {
 // atLevel1 gives the initial members the data of a cluster that has run at level 1, and leaves them stopped.
 func atLevel1(t *testing.T, configs ...Config) []Config {
 	t.Helper()
-	var nodes []raftnode.Node
+	var nodes []part.Node
 	for _, c := range configs {
 		n, _ := openTestNode(t, newTestRun(t, c))
 		defer n.Close()
@@ -114,14 +114,14 @@ func (s *testServer) mustHaveAllFeatures(t *testing.T) {
 // crashBeforePublish runs the initial members until each is known to have started, and stops them before any has
 // published.
 func crashBeforePublish(t *testing.T, configs []Config) []Config {
-	var nodes []raftnode.Node
+	var nodes []part.Node
 	for _, c := range configs {
 		n, _ := openTestNode(t, newTestRun(t, c))
 		defer n.Close()
 		nodes = append(nodes, n)
 	}
 	eventually(t, "initial members to be known", func() bool {
-		return !slices.ContainsFunc(nodes, func(n raftnode.Node) bool {
+		return !slices.ContainsFunc(nodes, func(n part.Node) bool {
 			return slices.ContainsFunc(n.Status().Members, func(m node.Member) bool { return m.Incarnation == 0 })
 		})
 	})

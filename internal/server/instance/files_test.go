@@ -3,7 +3,7 @@ package instance
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -11,7 +11,7 @@ import (
 func TestFsyncIsOffOnlyOnRequest(t *testing.T) {
 	filesOf := func(noFsync bool) vfs.FS {
 		c := testConfig(t)
-		c.Env, c.Dir, c.UnsafeNoFsync = serverenv.Env{}, t.TempDir(), noFsync
+		c.Env, c.Dir, c.UnsafeNoFsync = platform.Env{}, t.TempDir(), noFsync
 		return newTestRun(t, c).files
 	}
 	if files := filesOf(false); files != vfs.OS() {

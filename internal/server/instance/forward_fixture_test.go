@@ -9,7 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
+	"github.com/balsa-raft/balsa/internal/server/listener"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 

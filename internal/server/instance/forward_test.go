@@ -21,10 +21,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/health"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
-	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
+	"github.com/balsa-raft/balsa/internal/server/audit"
+	"github.com/balsa-raft/balsa/internal/server/call/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/listener"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -60,7 +60,7 @@ func testForwardedMethods(t *testing.T) {
 // at the lock.
 func TestForwardWithLockedStore(t *testing.T) {
 	t.Parallel()
-	c := newProxyCluster(t, func(c *Config) { auditTo(t, c, auditpolicy.AuditAll) })
+	c := newProxyCluster(t, func(c *Config) { auditTo(t, c, audit.KindAll) })
 	_, root, _ := c.origin.withUsers(t)
 	c.mustCall("Put", `key:"a" value:"1"`, "token", root)
 	locked, unlock := make(chan struct{}), make(chan struct{})
@@ -200,7 +200,7 @@ func TestForwardedIdentity(t *testing.T) { simulate(t, testForwardedIdentity) }
 func testForwardedIdentity(t *testing.T) {
 	logs := map[uint64]func() string{}
 	c := newProxyCluster(t, func(c *Config) {
-		c.ClientCertAuth, logs[c.ID] = true, auditTo(t, c, auditpolicy.AuditAll)
+		c.ClientCertAuth, logs[c.ID] = true, auditTo(t, c, audit.KindAll)
 	})
 	resume := c.origin.stallWALSyncs(t)
 	c.origin.forwardTo(t, c.proxy)

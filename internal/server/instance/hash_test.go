@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/server/api/rpc"
+	"github.com/balsa-raft/balsa/internal/server/rpc"
 )
 
 // TestHashesWait: a hash call waits for the hash in progress, and gives up when its client cancels.

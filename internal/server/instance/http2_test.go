@@ -16,8 +16,8 @@ import (
 	"golang.org/x/net/http2"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/listener"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // proxyConn is one connection of a proxy.

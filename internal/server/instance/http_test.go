@@ -11,9 +11,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/listener"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -115,7 +114,7 @@ func testHeaderBytes(t *testing.T) {
 func TestReadyzWaitsForPublication(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		store := &unpublishedStore{}
-		s := openOver(t, testConfig(t), func(st raftnode.Store) raftnode.Store {
+		s := openOver(t, testConfig(t), func(st part.Store) part.Store {
 			store.Store = st
 			return store
 		})
@@ -132,7 +131,7 @@ func TestReadyzWaitsForPublication(t *testing.T) {
 
 // unpublishedStore hides the members' attributes until published is set.
 type unpublishedStore struct {
-	raftnode.Store
+	part.Store
 	published atomic.Bool
 }
 
@@ -162,7 +161,7 @@ func testUnhealthy(t *testing.T) {
 		t.Errorf("livez: %d", code)
 	}
 	s.node.loseLeader()
-	time.Sleep(2 * view.AgeMax)
+	time.Sleep(2 * part.ViewAgeMax)
 	if code, body := httpGet(t, s, "/health"); code != 503 || body != `{"health":"false","reason":"RAFT NO LEADER"}` {
 		t.Errorf("no leader: %d %s", code, body)
 	}

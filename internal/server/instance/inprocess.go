@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
+	"github.com/balsa-raft/balsa/internal/server/listener"
 )
 
 // serveInProcess serves gRPC to the application that embeds the member. The gRPC server closes the listener.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
 // interruptCase is how TestInterruptedCalls calls a method. Requests are in protobuf's text format.

@@ -31,13 +31,13 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/authn"
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
-	"github.com/balsa-raft/balsa/internal/server/observe/usage"
+	"github.com/balsa-raft/balsa/internal/server/admit"
+	"github.com/balsa-raft/balsa/internal/server/audit"
+	"github.com/balsa-raft/balsa/internal/server/authn"
+	"github.com/balsa-raft/balsa/internal/server/call/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/metrics/usage"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -146,7 +146,7 @@ func (x *interruptTest) hook() {
 }
 
 type hookedStore struct {
-	raftnode.Store
+	part.Store
 	hook func()
 }
 
@@ -172,8 +172,8 @@ func newInterruptTest(t *testing.T, method string, c interruptCase) *interruptTe
 	x.random = rand.New(rand.NewPCG(*interruptSeed, uint64(crc32.ChecksumIEEE([]byte(method)))))
 	config := testConfig(t)
 	config.HeartbeatInterval, config.ElectionTimeout = 100*time.Millisecond, time.Second
-	auditTo(t, &config, auditpolicy.AuditAll)
-	x.s = openOver(t, config, func(st raftnode.Store) raftnode.Store { return hookedStore{st, x.hook} })
+	auditTo(t, &config, audit.KindAll)
+	x.s = openOver(t, config, func(st part.Store) part.Store { return hookedStore{st, x.hook} })
 	<-x.s.Ready()
 	caller{t, x.s.conn}.mustCall("LeaseGrant", "ID:1 TTL:9999")
 	caller{t, x.s.conn}.mustCall("Campaign", `name:"held" lease:1`+largeValue)
@@ -403,8 +403,8 @@ func (x *interruptTest) heldByClient() (n int64) {
 	root := &callctx.Unary{Context: anonymous, Identity: x.root}
 	for _, ctx := range []context.Context{anonymous, root} {
 		held := &x.s.Clients.Of(ctx).Held
-		n += held[clientlimit.Streams].Load() + held[clientlimit.Watches].Load()
-		n += held[clientlimit.ResponseBytes].Load()
+		n += held[admit.Streams].Load() + held[admit.Watches].Load()
+		n += held[admit.ResponseBytes].Load()
 	}
 	return n
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
 )
 
 // TestDiagnosisOfAWrongMTU: the cluster is idle, so only the diagnosis itself sends a large packet.

@@ -17,7 +17,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
@@ -49,7 +49,7 @@ func unusedWANCluster(t *testing.T, size int) (members []wanMember) {
 	for _, c := range initialMembersOf(t, size) {
 		m := wanMember{firewall: &firewall{Network: c.Env.Network}, leases: &alteredLeases{}}
 		c.Env.Network, c.ElectionTimeout, c.HeartbeatInterval = m.firewall, time.Second, 100*time.Millisecond
-		m.testServer = openOver(t, c, func(st raftnode.Store) raftnode.Store {
+		m.testServer = openOver(t, c, func(st part.Store) part.Store {
 			m.leases.Store = st
 			return m.leases
 		})
@@ -141,7 +141,7 @@ func (c *droppableConn) Read(b []byte) (int, error) {
 
 // alteredLeases is a store that can name another lessor, or lack its leases.
 type alteredLeases struct {
-	raftnode.Store
+	part.Store
 	deposed, revoked atomic.Bool
 }
 

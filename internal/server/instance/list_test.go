@@ -16,8 +16,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
-	"github.com/balsa-raft/balsa/internal/server/api/ranges"
+	"github.com/balsa-raft/balsa/internal/server/call/grpcmem"
+	"github.com/balsa-raft/balsa/internal/server/call/ranges"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 

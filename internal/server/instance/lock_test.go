@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/server/api/concurrencypb"
-	"github.com/balsa-raft/balsa/internal/server/api/rpc"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/concurrencypb"
+	"github.com/balsa-raft/balsa/internal/server/rpc"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"

@@ -15,8 +15,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -162,7 +162,7 @@ func TestLearner(t *testing.T) { simulate(t, testLearner) }
 func testLearner(t *testing.T) {
 	one := startInitialMember(t, nil)
 	learner := one.join(t, true)
-	time.Sleep(2 * view.AgeMax)
+	time.Sleep(2 * part.ViewAgeMax)
 	c := caller{t, learner.conn}
 	const rejected = "FailedPrecondition: etcdserver: rpc not supported for learner"
 	for _, call := range []struct{ method, request string }{

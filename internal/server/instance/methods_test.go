@@ -21,10 +21,10 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/concurrencypb"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/call/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/concurrencypb"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
 // validRequests are for the methods that reject an empty request whatever state the member is in.
@@ -119,7 +119,7 @@ func TestMethods(t *testing.T) {
 			simulate(t, func(t *testing.T) {
 				s := start(t, nil)
 				test.enter(s)
-				time.Sleep(2 * view.AgeMax)
+				time.Sleep(2 * part.ViewAgeMax)
 				rejection := regexp.MustCompile(test.rejection)
 				for name, m := range rpcinfo.Methods {
 					want := test.rejects(m)

@@ -10,14 +10,14 @@ import (
 	"github.com/balsa-raft/balsa/internal/host"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/internal/server/member/resources"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // openNode starts the replicated store.
-func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.Node, raftnode.Store, error) {
+func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (part.Node, part.Store, error) {
 	if err := r.loadBackupPolicy(); err != nil {
 		return nil, nil, err
 	}
@@ -29,7 +29,7 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.No
 	st.Observe(r.Metrics.ObserveApply)
 	r.Disk.NextSnapshotBytes = sm.nextSnapshotBytes
 	if r.OpenStore != nil {
-		r.Disk.MergeBytes = func() int64 { return min(st.Size(), resources.MergeBytesMax) }
+		r.Disk.MergeBytes = func() int64 { return min(st.Size(), platform.MergeBytesMax) }
 		r.Disk.FullSnapshotBytes = st.Size
 	}
 	config := r.nodeConfig(st)
@@ -50,7 +50,7 @@ func (r *run) openNode(ctx context.Context, locked *datadir.Locked) (raftnode.No
 }
 
 // nodeConfig returns the configuration of the node that replicates st.
-func (r *run) nodeConfig(st raftnode.Store) node.Config {
+func (r *run) nodeConfig(st part.Store) node.Config {
 	var moved map[balsa.NodeID]string
 	if r.Moved {
 		moved = map[balsa.NodeID]string{}
@@ -88,7 +88,7 @@ func (r *run) progress(p balsa.Progress) {
 
 // seek returns the peer discovery callback. It yields all peer URLs of the other members (Raft knows only one each),
 // and the results of Deps.Seek.
-func (r *run) seek(st raftnode.Store) func(context.Context) []string {
+func (r *run) seek(st part.Store) func(context.Context) []string {
 	return func(ctx context.Context) (addresses []string) {
 		for _, m := range st.Members() {
 			if m.ID != r.ID {
@@ -110,7 +110,7 @@ func (r *run) seek(st raftnode.Store) func(context.Context) []string {
 
 // pendingBytes bounds uncommitted proposals. They outlive canceled calls, so no call's memory account covers them.
 func (r *run) pendingBytes() int {
-	return int(min(max(resources.GoLimit(r.GoMemoryBytes())/8, 16<<20), int64(host.DefaultPendingBytesMax)))
+	return int(min(max(platform.GoLimit(r.GoMemoryBytes())/8, 16<<20), int64(host.DefaultPendingBytesMax)))
 }
 
 // storedNode is a node whose Close also closes its store.
@@ -124,7 +124,7 @@ func (n storedNode) Close() error { return errors.Join(n.Node.Close(), n.sm.Clos
 
 // closedOnce is a node with an idempotent Close. A member that stops itself closes it, and so does the server.
 type closedOnce struct {
-	raftnode.Node
+	part.Node
 	close func() error
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/transport"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
 // PeerKeys is what the start has found out about peer keys: see peerkey.Settings. It may be zero.
@@ -27,7 +27,7 @@ func (k PeerKeys) WithoutStore() *peerkey.Settings {
 }
 
 // peerKeySettings returns the settings of the member that replicates st.
-func (r *run) peerKeySettings(st raftnode.Store) *peerkey.Settings {
+func (r *run) peerKeySettings(st part.Store) *peerkey.Settings {
 	changed := make(chan struct{}, 1)
 	st.NotifyAuth(changed)
 	settings := r.peerKeys.WithoutStore()

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/server/member/membership"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -38,7 +38,7 @@ func testServersCallEachOther(t *testing.T) {
 		}
 		var level wrapperspb.UInt32Value
 		if err := c.Invoke(ctx, "/balsa.Levels/Understood", &emptypb.Empty{}, &level, options...); err != nil {
-			return c.(*raftnode.PeerConn).Explain(err)
+			return c.(*part.PeerConn).Explain(err)
 		}
 		if level.Value != kv.LevelMax {
 			t.Errorf("it understands level %d", level.Value)

@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -45,7 +45,7 @@ func testServersSpeakTLS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		warnings := strings.Join(header.Get(rpcerr.MetadataWarnings), "\n")
+		warnings := strings.Join(header.Get(etcdapi.MetadataWarnings), "\n")
 		if strings.Contains(warnings, "unsafe") != orClear || len(status.Errors) > 0 {
 			t.Errorf("OrClear: %v, errors: %q, warnings: %q", orClear, status.Errors, warnings)
 		}

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/base/osfile"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
-	"github.com/balsa-raft/balsa/internal/server/member/resources"
+	"github.com/balsa-raft/balsa/internal/server/listener"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 )
 
 // preflight checks what the member needs before it changes a file, and returns the client listeners.
@@ -51,7 +51,7 @@ func checkPeerTLS(p Params) error {
 func (r *run) checkDisk() error {
 	if disk := r.Disk.Tightest(0); disk.IsFull() {
 		return fmt.Errorf("server: %w: the disk of %s has %d MiB free, and a start needs %d MiB",
-			resources.ErrDiskFull, disk.Dir, disk.Free>>20, disk.FullBytes()>>20)
+			platform.ErrDiskFull, disk.Dir, disk.Free>>20, disk.FullBytes()>>20)
 	}
 	return nil
 }

@@ -10,8 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
 func TestLeaderPriority(t *testing.T) { simulate(t, testLeaderPriority) }
@@ -36,7 +35,7 @@ func testLeaderPriority(t *testing.T) {
 	expect("the first start", 5)
 	c.mustCall("MemberPromote", id)
 	eventually(t, "the preferred member to lead", three.isLeading)
-	c.mustCall("MemberUpdate", id, priority.Metadata, "0")
+	c.mustCall("MemberUpdate", id, etcdapi.MetadataPriority, "0")
 	expect("a change", 0)
 
 	for _, config.LeaderPriority = range []uint8{5, 0} {
@@ -67,7 +66,7 @@ func testPriorityRejected(t *testing.T) {
 		{"ID: 1", "0", root, "NotFound"},
 		{id, "255", root, "header"},
 	} {
-		got := c.call("MemberUpdate", test.request, priority.Metadata, test.priority, "token", test.token)
+		got := c.call("MemberUpdate", test.request, etcdapi.MetadataPriority, test.priority, "token", test.token)
 		if !strings.HasPrefix(got, test.want) {
 			t.Errorf("%+v: %s", test, got)
 		}
@@ -85,10 +84,10 @@ func testPriorityAtDegradedMember(t *testing.T) {
 	caller{t, one.conn}.mustCall("Put", `key: "k"`)
 	eventually(t, "forwarding", func() bool { return three.Routing.Route() != nil })
 
-	caller{t, three.conn}.mustCall("MemberUpdate", fmt.Sprint("ID: ", one.config.ID), priority.Metadata, "7")
+	caller{t, three.conn}.mustCall("MemberUpdate", fmt.Sprint("ID: ", one.config.ID), etcdapi.MetadataPriority, "7")
 	var header metadata.MD
 	_, err := pb.NewClusterClient(three.conn).MemberList(t.Context(), &pb.MemberListRequest{}, grpc.Header(&header))
-	if strings.Join(header[priority.Metadata], " ") != priority.Entry(one.config.ID, 7) {
+	if strings.Join(header[etcdapi.MetadataPriority], " ") != etcdapi.PriorityEntry(one.config.ID, 7) {
 		t.Errorf("the header is %v: %v", header, err)
 	}
 }

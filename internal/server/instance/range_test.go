@@ -19,9 +19,9 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/long"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
-	"github.com/balsa-raft/balsa/internal/server/api/rpc"
+	"github.com/balsa-raft/balsa/internal/server/call/grpcmem"
 	"github.com/balsa-raft/balsa/internal/server/member/writes"
+	"github.com/balsa-raft/balsa/internal/server/rpc"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 

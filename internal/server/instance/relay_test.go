@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
-	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
+	"github.com/balsa-raft/balsa/internal/server/admit"
 	"github.com/gorilla/websocket"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -60,11 +60,11 @@ func testGRPCOfferingBothProtocols(t *testing.T) {
 	}
 	create(t, second, "k")
 	_, err = kv.Range(ctx, &pb.RangeRequest{Key: []byte("a")})
-	expectRejected(t, s, clientlimit.Streams, err) // which names the client's address
+	expectRejected(t, s, admit.Streams, err) // which names the client's address
 	cancel()
 	eventually(t, "the cancelled watches to end", func() bool {
-		return s.Clients.Get(clientlimit.Name{Address: "127.0.0.1"},
-			clientlimit.ResponseBytes).Held[clientlimit.Streams].Load() == 0
+		return s.Clients.Get(admit.ClientName{Address: "127.0.0.1"},
+			admit.ResponseBytes).Held[admit.Streams].Load() == 0
 	})
 	s.withUsers(t)
 	if got := (caller{t, conn}).call("Range", `key:"a"`); got != denied { // without the certificate: unknown

@@ -5,8 +5,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/node"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/membership"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
 )
 
 // AddReplica adds a replica through s, unless it is a member. It is for "balsa dev", which chooses its members' IDs,
@@ -16,7 +16,7 @@ func (s *Server) AddReplica(ctx context.Context, id uint64, address string) erro
 		if now.Find(id) != nil {
 			return node.Change{}, nil
 		}
-		joining := node.Member{ID: balsa.NodeID(id), Address: address, Learner: true, Data: replica.Label}
+		joining := node.Member{ID: balsa.NodeID(id), Address: address, Learner: true, Data: etcdapi.ReplicaLabel}
 		return node.Change{Members: append(now.Without(id), joining)}, nil
 	})
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/diagnosis/diskprobe"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/internal/server/member/resources"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 )
 
 func TestReplicaLag(t *testing.T) { simulate(t, testReplicaLag) }
@@ -59,10 +59,10 @@ func testReplicaWithNearlyFullDisk(t *testing.T) {
 	prepared := newTestRun(t, config)
 	var used atomic.Int64
 	prepared.Disk.Dir = t.TempDir()
-	prepared.Disk.Measure = func(string) (resources.DiskSpace, error) {
-		return resources.DiskSpace{Free: total - used.Load(), Total: total}, nil
+	prepared.Disk.Measure = func(string) (platform.DiskSpace, error) {
+		return platform.DiskSpace{Free: total - used.Load(), Total: total}, nil
 	}
-	s := openRun(t, prepared, func(st raftnode.Store) raftnode.Store { return st })
+	s := openRun(t, prepared, func(st part.Store) part.Store { return st })
 	isReady := func() bool { return strings.HasPrefix(s.readiness(t), "200") }
 	eventually(t, "the replica", isReady)
 

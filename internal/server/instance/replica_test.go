@@ -9,8 +9,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -25,7 +24,7 @@ func (s *testServer) joinReplica(t *testing.T) *testServer {
 }
 
 func (s *testServer) listsReplica(id uint64) bool {
-	isIt := func(m node.Member) bool { return uint64(m.ID) == id && replica.Is(m) }
+	isIt := func(m node.Member) bool { return uint64(m.ID) == id && etcdapi.IsReplica(m) }
 	return slices.ContainsFunc(s.node.Status().Members, isIt)
 }
 
@@ -127,7 +126,7 @@ func testReplicasBesideALearner(t *testing.T) {
 	c := caller{t, voter.conn}
 	request := func() string { return fmt.Sprintf(`peerURLs: "http://%s" isLearner: true`, freeAddress(t)) }
 	expectText(t, c.call("MemberAdd", request()), "too many learner")
-	c.mustCall("MemberAdd", request(), replica.Metadata, "true")
+	c.mustCall("MemberAdd", request(), etcdapi.MetadataReplica, "true")
 	c.mustCall("MemberAdd", request(), etcdapi.MetadataReplaces, fmt.Sprintf("%x", down.config.ID))
 	if n := voter.Membership.Roster().PlainLearners(); n != 1 {
 		t.Errorf("there are %d plain learners", n)

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
+	"github.com/balsa-raft/balsa/internal/server/listener"
 )
 
 // exposedListeners returns the listeners that other hosts may be able to reach.

@@ -12,13 +12,12 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/server/api/rpc"
-	"github.com/balsa-raft/balsa/internal/server/member/membudget"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/internal/server/member/responses"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/server/admit"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/member/writes"
+	"github.com/balsa-raft/balsa/internal/server/rpc"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 func rangeRequestOp(r *pb.RangeRequest) *pb.RequestOp {
@@ -42,16 +41,16 @@ func (s *testServer) withCapacity(t *testing.T, capacity int64) (*rpc.KVService,
 
 // withCapacityOver is withCapacity with the store that measures the responses.
 func (s *testServer) withCapacityOver(
-	t *testing.T, capacity int64, st responses.Store,
+	t *testing.T, capacity int64, st admit.Store,
 ) (*rpc.KVService, context.Context) {
-	m, account := *s.Member, &memory.Account{}
-	m.Budget = &membudget.Budget{Clients: m.Clients}
-	m.Responses, m.Writes = responses.New(m.Responses.Config), writes.New(m.Writes.Config)
+	m, account := *s.Member, &budget.Account{}
+	m.Budget = &admit.Budget{Clients: m.Clients}
+	m.Responses, m.Writes = admit.NewReserver(m.Responses.ReserverConfig), writes.New(m.Writes.Config)
 	m.Responses.Budget, m.Responses.Store = m.Budget, st
 	m.Writes.Budget, m.Writes.Responses = m.Budget, m.Responses
 	m.Budget.SetCapacity(capacity)
 	account.Open(&m.Budget.Budget, nil)
-	return rpc.NewKVService(&m), memory.With(t.Context(), account)
+	return rpc.NewKVService(&m), budget.With(t.Context(), account)
 }
 
 // TestLargeResponseOfASmallWrite: it is rejected before it has any effect, whether the value is stored or in the
@@ -80,7 +79,7 @@ func testLargeResponseOfASmallWrite(t *testing.T) {
 }
 
 // unmeasured is a store whose keys are all written between the dry run and the command.
-type unmeasured struct{ raftnode.Store }
+type unmeasured struct{ part.Store }
 
 func (unmeasured) Measure(context.Context, kv.Op, int64) (built, encoded int64) { return 0, 0 }
 
@@ -103,7 +102,7 @@ func TestKeptValuesCountForTheQuota(t *testing.T) { simulate(t, testKeptValuesCo
 func testKeptValuesCountForTheQuota(t *testing.T) {
 	config := testConfig(t)
 	config.QuotaBackendBytes = 150 << 10
-	client := pb.NewKVClient(openOver(t, config, func(st raftnode.Store) raftnode.Store { return st }).conn)
+	client := pb.NewKVClient(openOver(t, config, func(st part.Store) part.Store { return st }).conn)
 	if _, err := client.Put(t.Context(), &pb.PutRequest{Key: []byte("k"), Value: make([]byte, 100<<10)}); err != nil {
 		t.Fatal(err)
 	}

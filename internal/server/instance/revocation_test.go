@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
+	"github.com/balsa-raft/balsa/internal/server/listener"
 )
 
 // TestUntrustedLater: each kind of listener closes the connections of a client whose CA is no longer trusted, whatever

@@ -2,14 +2,14 @@ package instance
 
 import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
 // A serializable read is never older than what its member has served, so a restarted member waits for a leader. A
 // replica may be cut off for long. So at a clean stop it records what it has served, and its next start need not wait.
 
 // hasServedState reports whether a store that has just been opened has all that the last process has served.
-func (r *run) hasServedState(n raftnode.Node, st raftnode.Store) bool {
+func (r *run) hasServedState(n part.Node, st part.Store) bool {
 	if r.served.Revision == 0 || n.Status().Repair != "" {
 		return false
 	}

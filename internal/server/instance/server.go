@@ -17,13 +17,13 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/asynclog"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/gateway"
-	"github.com/balsa-raft/balsa/internal/server/api/httpapi"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
-	"github.com/balsa-raft/balsa/internal/server/api/rpc"
+	"github.com/balsa-raft/balsa/internal/server/httpapi"
+	"github.com/balsa-raft/balsa/internal/server/httpapi/gateway"
+	"github.com/balsa-raft/balsa/internal/server/listener"
 	"github.com/balsa-raft/balsa/internal/server/member"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/internal/server/observe/surveyor"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/rpc"
+	"github.com/balsa-raft/balsa/internal/server/rpc/surveyor"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 
@@ -38,7 +38,7 @@ type Server struct {
 	member        *member.Member
 	grpc          *grpc.Server
 	proxy         *grpc.Server // for the calls that other members forward
-	peerTransport *raftnode.PeerTransport
+	peerTransport *part.PeerTransport
 	health        *health.Server
 	gateway       *gateway.Gateway
 	http          *http.Server // for clients
@@ -58,13 +58,13 @@ type Server struct {
 }
 
 // newServer starts the peer services for a running node. It takes ownership of the node.
-func newServer(r *run, n raftnode.Node, st raftnode.Store) *Server {
+func newServer(r *run, n part.Node, st part.Store) *Server {
 	if err := rpc.RemoveTempSnapshot(r.Env.Files(), r.MemberDir); err != nil {
 		r.Logger.Warn("failed to remove temporary snapshot file", "error", err)
 	}
 	n = closedOnce{n, once(n.Close)}
 	s := &Server{
-		run: r, peerTransport: raftnode.NewPeerTransport(n, r.RTT()), health: health.NewServer(),
+		run: r, peerTransport: part.NewPeerTransport(n, r.RTT()), health: health.NewServer(),
 		ready: make(chan struct{}), done: make(chan struct{}), cutOff: make(chan struct{}),
 		rejections: &listener.Rejections{Logger: r.Logger, Total: r.Metrics.RejectedConns},
 	}

@@ -21,11 +21,11 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/listener"
 	"github.com/balsa-raft/balsa/internal/server/member"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -83,7 +83,7 @@ func (l testLog) Write(b []byte) (int, error) {
 
 // faultyNode is a node whose calls a test can replace.
 type faultyNode struct {
-	raftnode.Node
+	part.Node
 	propose atomic.Pointer[func(context.Context, kv.Command) (node.Result[kv.Response], error)]
 	read    atomic.Pointer[func(context.Context) error]
 	change  atomic.Pointer[func(context.Context, node.Change) error]
@@ -210,17 +210,17 @@ func start(t testing.TB, change func(*Config)) *testServer {
 // open starts a member and does not wait.
 func open(t testing.TB, config Config) *testServer {
 	t.Helper()
-	return openOver(t, config, func(st raftnode.Store) raftnode.Store { return st })
+	return openOver(t, config, func(st part.Store) part.Store { return st })
 }
 
 // openOver is open with the member's store wrapped by over.
-func openOver(t testing.TB, config Config, over func(raftnode.Store) raftnode.Store) *testServer {
+func openOver(t testing.TB, config Config, over func(part.Store) part.Store) *testServer {
 	t.Helper()
 	return openRun(t, newTestRun(t, config), over)
 }
 
 // openRun is openOver for a run that the test has prepared.
-func openRun(t testing.TB, r *run, over func(raftnode.Store) raftnode.Store) *testServer {
+func openRun(t testing.TB, r *run, over func(part.Store) part.Store) *testServer {
 	t.Helper()
 	validated := fmt.Sprintf("%+v", *r.Settings)
 	clients, err := listener.Listen(r.Env.Listen, r.ListenClients, r.ClientTLS)

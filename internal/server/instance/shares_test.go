@@ -10,7 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/internal/server/member/membudget"
+	"github.com/balsa-raft/balsa/internal/server/admit"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -48,7 +48,7 @@ func testLeakedLeases(t *testing.T) {
 	s := start(t, smallMemory)
 	greedy := dialFrom(t, s, greedyHost)
 	leaked := leakUntilRefused(t, func() error { return grantAt(t, greedy) })
-	if bytes := int64(leaked) * membudget.LeaseBytes; bytes < s.Budget.Limit()/5 || bytes > s.Budget.Limit()*2/5 {
+	if bytes := int64(leaked) * admit.LeaseBytes; bytes < s.Budget.Limit()/5 || bytes > s.Budget.Limit()*2/5 {
 		t.Errorf("%d leases were granted", leaked)
 	}
 	expectText(t, fmt.Sprint(grantAt(t, greedy)), "of them to this client, "+greedyHost)
@@ -80,7 +80,7 @@ func TestTooManyLeases(t *testing.T) { simulate(t, testTooManyLeases) }
 
 func testTooManyLeases(t *testing.T) {
 	s := start(t, func(c *Config) { c.MemoryBytes = 1 << 20 })
-	leases := s.Budget.Limit() / membudget.LeaseBytes
+	leases := s.Budget.Limit() / admit.LeaseBytes
 	for id := range leases {
 		grant := &kv.LeaseGrantRequest{ID: -1 - id, TTL: 86400}
 		if r, err := s.node.Propose(t.Context(), kv.Command{LeaseGrant: grant}); err != nil || r.Value.Err != nil {

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/server/api/rpc"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/call/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
+	"github.com/balsa-raft/balsa/internal/server/rpc"
 )
 
 func TestSlowRequestBlamesDisk(t *testing.T) {

@@ -19,10 +19,10 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/server/api/rpc"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
-	"github.com/balsa-raft/balsa/internal/server/observe/usage"
+	"github.com/balsa-raft/balsa/internal/server/call/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
+	"github.com/balsa-raft/balsa/internal/server/metrics/usage"
+	"github.com/balsa-raft/balsa/internal/server/rpc"
 )
 
 // lockedBuffer is written by a server and read by its test.

@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
 )
 
 // TestProbesDuringStall stalls the WALs of followers.

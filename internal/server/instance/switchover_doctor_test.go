@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
-	"github.com/balsa-raft/balsa/internal/server/observe/surveyor"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/rpc/surveyor"
 )
 
 func (s *testServer) diagnose(t *testing.T) diagnosis.Diagnosis {
@@ -43,7 +43,7 @@ func TestSwitchoverWaitsForReports(t *testing.T) {
 				slow.node.delay.Store(int64(test.delay))
 				ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 				defer cancel()
-				ctx = metadata.AppendToOutgoingContext(ctx, replica.MetadataVoters, standby.ids())
+				ctx = metadata.AppendToOutgoingContext(ctx, etcdapi.MetadataVoters, standby.ids())
 				_, err := pb.NewClusterClient(main[1].conn).MemberUpdate(ctx, &pb.MemberUpdateRequest{})
 				slow.node.delay.Store(0)
 				time.Sleep(test.delay)

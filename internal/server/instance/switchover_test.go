@@ -14,10 +14,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
 type site []*testServer
@@ -27,7 +25,7 @@ func twoSites(t *testing.T) (main, standby site) {
 	for _, m := range unusedWANCluster(t, 6) {
 		main = append(main, m.testServer)
 		// The server of a faultyNode does not follow its events.
-		go m.Membership.CancelStuckSwitchovers(t.Context(), m.node.Node.(raftnode.EventSource))
+		go m.Membership.CancelStuckSwitchovers(t.Context(), m.node.Node.(part.EventSource))
 	}
 	main, standby = main[:3], main[3:]
 	expectText(t, main[0].setVoters(t, main), "header")
@@ -43,7 +41,7 @@ func (s site) ids() string {
 }
 
 func (s *testServer) setVoters(t *testing.T, voters site, md ...string) string {
-	return caller{t, s.conn}.call("MemberUpdate", "", append(md, replica.MetadataVoters, voters.ids())...)
+	return caller{t, s.conn}.call("MemberUpdate", "", append(md, etcdapi.MetadataVoters, voters.ids())...)
 }
 
 func expectRoles(t *testing.T, voters, replicas site) {
@@ -121,7 +119,8 @@ func TestSwitchoverUnderLoad(t *testing.T) { simulate(t, testSwitchoverUnderLoad
 
 func testSwitchoverUnderLoad(t *testing.T) {
 	main, standby := twoSites(t)
-	caller{t, main[0].conn}.mustCall("MemberUpdate", fmt.Sprint("ID: ", main[0].config.ID), priority.Metadata, "9")
+	caller{t, main[0].conn}.mustCall("MemberUpdate", fmt.Sprint("ID: ", main[0].config.ID),
+		etcdapi.MetadataPriority, "9")
 	ctx, stop := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	defer clients.Wait()
@@ -152,7 +151,7 @@ func startStuckSwitchover(t *testing.T, at *testServer, to site) (result <-chan 
 		stalled <- to[2].stallWALSyncs(t)
 		return nil
 	}))
-	result = caller{t, at.conn}.callAsync("MemberUpdate", "", replica.MetadataVoters, to.ids())
+	result = caller{t, at.conn}.callAsync("MemberUpdate", "", etcdapi.MetadataVoters, to.ids())
 	resume = <-stalled
 	eventually(t, "the switchover to start", func() bool { return at.node.Status().MembersPending != "" })
 	return result, resume
@@ -183,11 +182,11 @@ func TestStuckSwitchover(t *testing.T) {
 			result, resume := startStuckSwitchover(t, main[1], standby)
 			defer resume()
 			id := fmt.Sprint("ID: ", standby[0].config.ID)
-			caller{t, main[2].conn}.mustCall("MemberUpdate", id, priority.Metadata, "3")
+			caller{t, main[2].conn}.mustCall("MemberUpdate", id, etcdapi.MetadataPriority, "3")
 			expectText(t, <-result, "was canceled")
 		},
 		"the new voters stop in the joint configuration": func(t *testing.T, main, standby site) {
-			result := caller{t, main[1].conn}.callAsync("MemberUpdate", "", replica.MetadataVoters, standby.ids())
+			result := caller{t, main[1].conn}.callAsync("MemberUpdate", "", etcdapi.MetadataVoters, standby.ids())
 			eventually(t, "the joint configuration", func() bool { return main[0].listsReplica(main[0].config.ID) })
 			for _, m := range standby {
 				go m.node.Close()
@@ -223,7 +222,7 @@ func testSwitchoverRejected(t *testing.T) {
 		{"", id + ",1", root, "true", "NotFound"},
 		{"", site{old, s, down}.ids(), root, "true", "is unreachable"},
 	} {
-		expectText(t, c.call("MemberUpdate", test.request, replica.MetadataVoters, test.voters, "token", test.token,
+		expectText(t, c.call("MemberUpdate", test.request, etcdapi.MetadataVoters, test.voters, "token", test.token,
 			etcdapi.MetadataForce, test.force), test.want)
 	}
 	if old.node.Status().MembersVersion != version {

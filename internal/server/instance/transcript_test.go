@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/script"
-	"github.com/balsa-raft/balsa/internal/server/api/gateway"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/call/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/httpapi/gateway"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"

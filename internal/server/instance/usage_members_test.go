@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/usagepb"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 

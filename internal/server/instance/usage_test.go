@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/server/api/rpc"
-	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
-	"github.com/balsa-raft/balsa/internal/server/observe/reports"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/usagepb"
+	"github.com/balsa-raft/balsa/internal/server/member/reports"
+	"github.com/balsa-raft/balsa/internal/server/rpc"
 )
 
 // askSpace calls Space as a client does.

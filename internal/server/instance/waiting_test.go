@@ -17,9 +17,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/internal/server/start/waiting"
+	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
+	"github.com/balsa-raft/balsa/internal/server/platform"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // newPorts returns the ports of a member, which are closed when the test ends.
@@ -33,7 +33,7 @@ func newPorts(t *testing.T, c Config) *waiting.Ports {
 // waitForSpace serves the probes of a member whose disk is full.
 func waitForSpace(t *testing.T, c Config) *waiting.Ports {
 	ports := newPorts(t, c)
-	ports.ServeProbes(func() error { return resources.ErrDiskFull })
+	ports.ServeProbes(func() error { return platform.ErrDiskFull })
 	return ports
 }
 
@@ -94,11 +94,11 @@ func testDiskWaitWithTLS(t *testing.T) {
 
 // TestOpenOnAFullDisk: a member whose disk is full is not opened, and the error says how much free space it needs.
 func TestOpenOnAFullDisk(t *testing.T) {
-	space := resources.DiskSpace{Free: 15 << 20, Total: 512 << 20}
+	space := platform.DiskSpace{Free: 15 << 20, Total: 512 << 20}
 	c := &run{}
-	c.Disk = &resources.Disk{Dir: "data", Measure: func(string) (resources.DiskSpace, error) { return space, nil }}
+	c.Disk = &platform.Disk{Dir: "data", Measure: func(string) (platform.DiskSpace, error) { return space, nil }}
 	err := c.checkDisk()
-	if !resources.IsDiskFull(err) || !strings.Contains(err.Error(), "data has 15 MiB free, and a start needs 16 MiB") {
+	if !platform.IsDiskFull(err) || !strings.Contains(err.Error(), "data has 15 MiB free, and a start needs 16 MiB") {
 		t.Errorf("on a full disk: %v", err)
 	}
 	space.Free = 16 << 20
@@ -106,7 +106,7 @@ func TestOpenOnAFullDisk(t *testing.T) {
 		t.Errorf("with little free space: %v", err)
 	}
 	failed := fmt.Errorf("%w: %w", balsa.ErrFailed, &fs.PathError{Err: syscall.ENOSPC})
-	if !resources.IsDiskFull(failed) || resources.IsDiskFull(balsa.ErrClosed) || resources.IsDiskFull(nil) {
+	if !platform.IsDiskFull(failed) || platform.IsDiskFull(balsa.ErrClosed) || platform.IsDiskFull(nil) {
 		t.Error("a failed write on a full disk is not recognised")
 	}
 }

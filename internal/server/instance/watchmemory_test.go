@@ -12,11 +12,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/server/api/rpc"
-	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/usagepb"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
+	"github.com/balsa-raft/balsa/internal/server/rpc"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // TestWatchWaitsForMemory: while other calls hold the budget, small events flow and a large one waits. In the end
@@ -112,13 +112,13 @@ func testListsAreCharged(t *testing.T) {
 			return users.RoleGet(ctx, &pb.AuthRoleGetRequest{Role: "r"})
 		},
 	} {
-		var account memory.Account
+		var account budget.Account
 		account.Open(&s.Budget.Budget, nil)
-		if _, err := call(memory.With(ctx, &account)); err != nil || account.Used() == 0 {
+		if _, err := call(budget.With(ctx, &account)); err != nil || account.Used() == 0 {
 			t.Errorf("%s has charged %d bytes: %v", name, account.Used(), err)
 		}
 		account.Close()
-		if _, err := call(memory.With(ctx, &account)); err != memory.ErrClosed {
+		if _, err := call(budget.With(ctx, &account)); err != budget.ErrClosed {
 			t.Errorf("%s without memory: %v", name, err)
 		}
 	}

@@ -7,17 +7,17 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/health"
-	"github.com/balsa-raft/balsa/internal/server/api/authn"
-	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/admit"
+	"github.com/balsa-raft/balsa/internal/server/audit"
+	"github.com/balsa-raft/balsa/internal/server/authn"
+	"github.com/balsa-raft/balsa/internal/server/member/access"
 	"github.com/balsa-raft/balsa/internal/server/member/backups"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
-	"github.com/balsa-raft/balsa/internal/server/member/logpreview"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory"
-	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
-	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
-	"github.com/balsa-raft/balsa/internal/server/observe/serverlog/logtail"
+	"github.com/balsa-raft/balsa/internal/server/metrics"
+	"github.com/balsa-raft/balsa/internal/server/platform"
+	"github.com/balsa-raft/balsa/internal/server/serverlog"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -36,12 +36,12 @@ type Config struct {
 	// These exist before the node, which reports to them.
 	Metrics   *metrics.Metrics
 	Health    *health.Signal // says whether this member or another one is degraded
-	Disk      *resources.Disk
-	RecentLog *logtail.Tail
+	Disk      *platform.Disk
+	RecentLog *serverlog.Tail
 
-	Signer    authn.Signer         // for AuthToken
-	Audit     *auditpolicy.Auditor // nil without an audit log
-	StoreDisk kv.RepairableDisk    // nil if the keys are in memory
+	Signer    authn.Signer      // for AuthToken
+	Audit     *audit.Auditor    // nil without an audit log
+	StoreDisk kv.RepairableDisk // nil if the keys are in memory
 
 	// LeaseBacklog is filled by the node. If it is nil, renewals wait for the applier.
 	LeaseBacklog *renewal.Backlog
@@ -54,17 +54,17 @@ type Config struct {
 	// BackupPolicy is nil for a server that has no archive, and cannot inherit one.
 	BackupPolicy *backups.Policy
 	// Preview was filled by the node at its start. It may be nil.
-	Preview *logpreview.Preview
+	Preview *access.LogPreview
 	// IsPeerKeyDue, if not nil, reports whether clients must authenticate, and peers need no certificate.
 	IsPeerKeyDue func() bool
 }
 
-func (c *Config) clientLimits() clientlimit.Limits {
-	return clientlimit.Limits{
-		clientlimit.Connections:   int64(c.MaxClientConnections),
-		clientlimit.Streams:       int64(c.MaxClientStreams),
-		clientlimit.Watches:       int64(c.MaxClientWatches),
-		clientlimit.RequestRate:   int64(c.MaxClientRequestRate),
-		clientlimit.ResponseBytes: c.MaxClientAnswerBytes,
+func (c *Config) clientLimits() admit.ClientLimits {
+	return admit.ClientLimits{
+		admit.Connections:   int64(c.MaxClientConnections),
+		admit.Streams:       int64(c.MaxClientStreams),
+		admit.Watches:       int64(c.MaxClientWatches),
+		admit.RequestRate:   int64(c.MaxClientRequestRate),
+		admit.ResponseBytes: c.MaxClientAnswerBytes,
 	}
 }

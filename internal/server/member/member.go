@@ -6,37 +6,27 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa/internal/base/semaphore"
+	"github.com/balsa-raft/balsa/internal/budget/fair"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/authn"
-	"github.com/balsa-raft/balsa/internal/server/api/clientlimit"
-	"github.com/balsa-raft/balsa/internal/server/api/forward"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
+	"github.com/balsa-raft/balsa/internal/server/admit"
+	"github.com/balsa-raft/balsa/internal/server/authn"
+	"github.com/balsa-raft/balsa/internal/server/listener"
 	"github.com/balsa-raft/balsa/internal/server/member/access"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
 	"github.com/balsa-raft/balsa/internal/server/member/backups"
 	"github.com/balsa-raft/balsa/internal/server/member/compaction"
-	"github.com/balsa-raft/balsa/internal/server/member/corruption"
-	"github.com/balsa-raft/balsa/internal/server/member/faults"
+	"github.com/balsa-raft/balsa/internal/server/member/forward"
 	"github.com/balsa-raft/balsa/internal/server/member/leases"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
 	"github.com/balsa-raft/balsa/internal/server/member/membership"
-	"github.com/balsa-raft/balsa/internal/server/member/membudget"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory"
-	"github.com/balsa-raft/balsa/internal/server/member/quota"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
-	"github.com/balsa-raft/balsa/internal/server/member/responses"
-	"github.com/balsa-raft/balsa/internal/server/member/revisions"
-	"github.com/balsa-raft/balsa/internal/server/member/routing"
-	"github.com/balsa-raft/balsa/internal/server/member/streams"
-	"github.com/balsa-raft/balsa/internal/server/member/tokenkeys"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/member/reports"
 	"github.com/balsa-raft/balsa/internal/server/member/writes"
-	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
-	"github.com/balsa-raft/balsa/internal/server/observe/reports"
-	"github.com/balsa-raft/balsa/internal/server/observe/timeline"
-	"github.com/balsa-raft/balsa/internal/server/observe/usage"
-	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/server/metrics"
+	"github.com/balsa-raft/balsa/internal/server/metrics/timeline"
+	"github.com/balsa-raft/balsa/internal/server/metrics/usage"
 	"github.com/balsa-raft/balsa/internal/store/watch"
 )
 
@@ -44,17 +34,17 @@ import (
 // it points to is safe for concurrent use.
 type Member struct {
 	Config      Config
-	Node        raftnode.Node
-	Store       raftnode.Store
-	View        *view.View
+	Node        part.Node
+	Store       part.Store
+	View        *part.View
 	Metrics     *metrics.Metrics
 	Watches     *watch.Hub
-	Peers       raftnode.Peers
-	Budget      *membudget.Budget
-	Clients     *clientlimit.Tracker
+	Peers       part.Peers
+	Budget      *admit.Budget
+	Clients     *admit.Tracker
 	Conns       *listener.ConnBudget
-	Hashes      semaphore.Semaphore    // concurrent hashes of all keys could exhaust the memory
-	WatchMemory *membudget.WatchMemory // the watches' share of the budget
+	Hashes      semaphore.Semaphore // concurrent hashes of all keys could exhaust the memory
+	WatchMemory *admit.WatchMemory  // the watches' share of the budget
 	Tokens      *authn.Tokens
 	Passwords   *authn.Passwords
 	RecentKeys  *usage.RecentKeys
@@ -63,21 +53,21 @@ type Member struct {
 
 	NewHistory *newhistory.Starter
 	Reads      *reads.Barrier
-	Routing    *routing.Router
-	Streams    *streams.Registry
-	Faults     *faults.Detector
-	TokenKeys  *tokenkeys.Ring
+	Routing    *forward.Router
+	Streams    *Streams
+	Faults     *FaultDetector
+	TokenKeys  *access.Ring
 	Access     *access.Checker
-	Responses  *responses.Reserver
+	Responses  *admit.Reserver
 	Levels     *levels.Gate
 	Alarms     *alarms.Setter
-	Quota      *quota.Enforcer
+	Quota      *alarms.Quota
 	Writes     *writes.Proposer
 	Leases     *leases.Manager
-	Corruption *corruption.Checker
+	Corruption *alarms.CorruptionChecker
 	Compaction *compaction.Manager
 	Membership *membership.Manager
-	Revisions  *revisions.Sampler
+	Revisions  *reads.Sampler
 	Backups    *backups.Manager
 	Reports    *reports.Reporter
 	Forwarder  *forward.Forwarder
@@ -85,14 +75,14 @@ type Member struct {
 
 // New returns the member that runs on a node and its store. start runs a goroutine that the caller waits for at
 // shutdown.
-func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peers, start func(func())) *Member {
+func New(config Config, n part.Node, st part.Store, others part.Peers, start func(func())) *Member {
 	s := &Member{
 		Config: config, Node: n, Store: st, Peers: others,
-		View:        view.New(n, config.Replica),
+		View:        part.NewView(n, config.Replica),
 		Metrics:     config.Metrics,
 		Watches:     watch.NewHub(st),
-		WatchMemory: &membudget.WatchMemory{},
-		Clients:     clientlimit.NewTracker(config.clientLimits(), newScanSlots(st), config.Logger),
+		WatchMemory: &admit.WatchMemory{},
+		Clients:     admit.NewTracker(config.clientLimits(), newScanSlots(st), config.Logger),
 		Conns:       listener.NewConnBudget(config.MemoryBytes, config.Logger),
 		Hashes:      semaphore.New(1),
 		Passwords:   authn.NewPasswords(config.BcryptCost),
@@ -117,7 +107,7 @@ func New(config Config, n raftnode.Node, st raftnode.Store, others raftnode.Peer
 	return s
 }
 
-func newScanSlots(st raftnode.Store) *fair.Slots {
+func newScanSlots(st part.Store) *fair.Slots {
 	return fair.NewSlots(func() int64 {
 		revision, _ := st.Revision()
 		return revision

@@ -1,25 +1,25 @@
 package member
 
 import (
-	"github.com/balsa-raft/balsa/internal/server/member/membudget"
-	"github.com/balsa-raft/balsa/internal/store/memory"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/server/admit"
 )
 
 // Cached tokens may take 1/tokenCacheShare of the memory.
 const tokenCacheShare = 16
 
 // newBudget needs the member's store, connections and watch memory.
-func (s *Member) newBudget() *membudget.Budget {
-	c := membudget.Config{
+func (s *Member) newBudget() *admit.Budget {
+	c := admit.BudgetConfig{
 		TotalBytes: s.Config.MemoryBytes, GoBytes: s.Config.GoMemoryBytes(),
 		MaxRequestBytes: s.Config.MaxRequestBytes,
 		Received:        s.Metrics.Calls.ReceivedBytes, Sent: s.Metrics.Calls.SentBytes, Logger: s.Config.Logger,
 		Clients: s.Clients, OnDisk: s.Config.OnDisk, LeaseBytes: s.leaseBytes, UserBytes: s.Store.AuthBytes,
 	}
-	if !memory.OwnsProcess.Load() {
+	if !budget.OwnsProcess.Load() {
 		c.Estimate = s.estimateMemory
 	}
-	return membudget.New(c)
+	return admit.NewBudget(c)
 }
 
 // estimateMemory is membudget.Config.Estimate. It must not lock the store, or a stalled disk would stall the budget.
@@ -33,7 +33,7 @@ func (s *Member) estimateMemory() int64 {
 	return store + s.leaseBytes() + s.Store.AuthBytes() + conns + httpStreams + s.WatchMemory.Watchers.Held()
 }
 
-func (s *Member) leaseBytes() int64 { return s.Store.CountLeases() * membudget.LeaseBytes }
+func (s *Member) leaseBytes() int64 { return s.Store.CountLeases() * admit.LeaseBytes }
 
 func (s *Member) hasLease(id int64) bool {
 	_, exists := s.Store.Lease(id)

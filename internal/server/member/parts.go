@@ -2,27 +2,20 @@ package member
 
 import (
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
-	"github.com/balsa-raft/balsa/internal/server/api/authn"
-	"github.com/balsa-raft/balsa/internal/server/api/forward"
+	"github.com/balsa-raft/balsa/internal/server/admit"
+	"github.com/balsa-raft/balsa/internal/server/authn"
 	"github.com/balsa-raft/balsa/internal/server/member/access"
 	"github.com/balsa-raft/balsa/internal/server/member/alarms"
 	"github.com/balsa-raft/balsa/internal/server/member/backups"
 	"github.com/balsa-raft/balsa/internal/server/member/compaction"
-	"github.com/balsa-raft/balsa/internal/server/member/corruption"
-	"github.com/balsa-raft/balsa/internal/server/member/faults"
+	"github.com/balsa-raft/balsa/internal/server/member/forward"
 	"github.com/balsa-raft/balsa/internal/server/member/leases"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
 	"github.com/balsa-raft/balsa/internal/server/member/membership"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory"
-	"github.com/balsa-raft/balsa/internal/server/member/quota"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
-	"github.com/balsa-raft/balsa/internal/server/member/responses"
-	"github.com/balsa-raft/balsa/internal/server/member/revisions"
-	"github.com/balsa-raft/balsa/internal/server/member/routing"
-	"github.com/balsa-raft/balsa/internal/server/member/streams"
-	"github.com/balsa-raft/balsa/internal/server/member/tokenkeys"
+	"github.com/balsa-raft/balsa/internal/server/member/reports"
 	"github.com/balsa-raft/balsa/internal/server/member/writes"
-	"github.com/balsa-raft/balsa/internal/server/observe/reports"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -37,13 +30,13 @@ func (s *Member) addReadPath(c Config) {
 		Settings: c.Settings, LeaseBacklog: c.LeaseBacklog, HasServedState: c.HasServedState,
 		Node: s.Node, Store: s.Store, View: s.View, Metrics: s.Metrics, History: s.NewHistory,
 	})
-	s.Routing = routing.New(routing.Config{
+	s.Routing = forward.NewRouter(forward.RouterConfig{
 		Settings: c.Settings, Logger: c.Logger,
 		View: s.View, Metrics: s.Metrics, Health: c.Health, Peers: s.Peers, Reads: s.Reads,
 	})
-	s.Streams = streams.New(streams.Config{Settings: c.Settings, View: s.View, Routing: s.Routing})
-	s.Faults = faults.New(faults.Config{Settings: c.Settings, Node: s.Node, Health: c.Health})
-	s.TokenKeys = tokenkeys.New(tokenkeys.Config{
+	s.Streams = newStreams(streamsConfig{Settings: c.Settings, View: s.View, Routing: s.Routing})
+	s.Faults = newFaultDetector(faultsConfig{Settings: c.Settings, Node: s.Node, Health: c.Health})
+	s.TokenKeys = access.NewRing(access.RingConfig{
 		Logger: c.Logger, FS: c.Env.DataFiles(c.UnsafeNoFsync), MemberDir: c.MemberDir, AdvertisePeer: c.AdvertisePeer,
 		Node: s.Node, Store: s.Store, Peers: s.Peers, Reads: s.Reads,
 	})
@@ -52,7 +45,7 @@ func (s *Member) addReadPath(c Config) {
 		Settings: c.Settings, ID: c.ID, Preview: c.Preview,
 		Node: s.Node, Store: s.Store, Peers: s.Peers, Tokens: s.Tokens, Reads: s.Reads,
 	})
-	s.Responses = responses.New(responses.Config{
+	s.Responses = admit.NewReserver(admit.ReserverConfig{
 		Logger: c.Logger, Store: s.Store, Budget: s.Budget, Clients: s.Clients,
 	})
 }
@@ -64,7 +57,7 @@ func (s *Member) addWritePath(c Config, start func(func())) {
 		Node: s.Node, Store: s.Store,
 	})
 	s.Alarms = alarms.New(alarms.Config{Settings: c.Settings, Node: s.Node, Store: s.Store, Levels: s.Levels})
-	s.Quota = quota.New(quota.Config{
+	s.Quota = alarms.NewQuota(alarms.QuotaConfig{
 		Settings: c.Settings, ID: c.ID, Logger: c.Logger, Disk: c.Disk,
 		Node: s.Node, Store: s.Store, View: s.View, Peers: s.Peers, Metrics: s.Metrics, Health: c.Health,
 		Alarms: s.Alarms,
@@ -86,7 +79,7 @@ func (s *Member) addWritePath(c Config, start func(func())) {
 }
 
 func (s *Member) addMaintenance(c Config) {
-	s.Corruption = corruption.New(corruption.Config{
+	s.Corruption = alarms.NewCorruptionChecker(alarms.CorruptionConfig{
 		Settings: c.Settings, ID: c.ID, Logger: c.Logger,
 		Node: s.Node, Store: s.Store, View: s.View, Peers: s.Peers, Hashes: s.Hashes, Alarms: s.Alarms,
 	})
@@ -103,7 +96,7 @@ func (s *Member) addMaintenance(c Config) {
 		InitialPeerURLs: initialPeerURLs, PeerTLS: c.PeerTLS,
 		Node: s.Node, Store: s.Store, Levels: s.Levels, History: s.NewHistory,
 	})
-	s.Revisions = revisions.New(revisions.Config{Node: s.Node, Store: s.Store, View: s.View, Reads: s.Reads})
+	s.Revisions = reads.NewSampler(reads.SamplerConfig{Node: s.Node, Store: s.Store, View: s.View, Reads: s.Reads})
 }
 
 func (s *Member) addReports(c Config, start func(func())) {

@@ -3,7 +3,7 @@ package kv
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/store/memory"
+	"github.com/balsa-raft/balsa/internal/budget"
 )
 
 // meter charges the memory of one response to the budget of the waiting request. The zero value has no limit.
@@ -36,7 +36,7 @@ func (m *meter) fits(n int64) bool {
 		m.err = ErrNotSmall
 	}
 	if due := m.held + n - m.charged; due > chargeStep && m.ctx != nil && m.building() {
-		m.err = memory.Of(m.ctx).Take(due)
+		m.err = budget.Of(m.ctx).Take(due)
 		m.charged += due
 	}
 	return m.building()

@@ -11,21 +11,21 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/store/fair"
-	"github.com/balsa-raft/balsa/internal/store/memory"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/budget/fair"
 )
 
 // accountOf returns an account with the given limit, and a context that has it. Small accounts may exceed their limit,
 // so this one starts with a charge that is not small.
 func accountOf(t *testing.T, capacity int64) (context.Context, func() (charged int64)) {
 	const first = 1 << 20
-	budget, account := &memory.Budget{}, &memory.Account{}
-	budget.SetCapacity(first + capacity)
-	account.Open(budget, nil)
+	memory, account := &budget.Budget{}, &budget.Account{}
+	memory.SetCapacity(first + capacity)
+	account.Open(memory, nil)
 	if err := account.Take(first); err != nil {
 		t.Fatal(err)
 	}
-	return memory.With(t.Context(), account), func() int64 { return account.Used() - first }
+	return budget.With(t.Context(), account), func() int64 { return account.Used() - first }
 }
 
 func applyMetered(s *Store, c Command, m meter) (r Response, dropped error) {
@@ -130,7 +130,7 @@ func TestResponsesAreCharged(t *testing.T) {
 					t.Errorf("measured %d and %d bytes, and read %d values", built, encoded, disk.valuesFound)
 				}
 				ctx, charged := accountOf(t, capacity)
-				_, short := errors.AsType[*memory.Error](runOp(ctx, s.Store, c.op))
+				_, short := errors.AsType[*budget.Error](runOp(ctx, s.Store, c.op))
 				if short != (capacity < built) || charged() > built || !short && charged() < built-2*chargeStep {
 					t.Errorf("short of memory: %v, charged %d of %d bytes", short, charged(), built)
 				}
@@ -155,7 +155,7 @@ func TestFewOfManyKeys(t *testing.T) {
 	}
 	ctx, _ = accountOf(t, limit*largeBytes-2*chargeStep)
 	_, err = s.RangeContext(ctx, r)
-	if _, short := errors.AsType[*memory.Error](err); !short {
+	if _, short := errors.AsType[*budget.Error](err); !short {
 		t.Errorf("with too little memory: %v", err)
 	}
 }
@@ -185,7 +185,7 @@ func TestLeaseKeysAreCharged(t *testing.T) {
 	}
 	ctx, _ = accountOf(t, bytes/2)
 	found, err := s.LeaseKeysContext(ctx, 1)
-	if _, short := errors.AsType[*memory.Error](err); !short || found != nil {
+	if _, short := errors.AsType[*budget.Error](err); !short || found != nil {
 		t.Errorf("with half the memory: %d keys, %v", len(found), err)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/budget/fair"
 )
 
 // onDisk is the key storage of an on-disk store: the Disk, and the caches and write buffers in front of it.

@@ -9,7 +9,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/budget/fair"
 )
 
 // pending describes the changes since the last commit. The changes themselves are in recent.

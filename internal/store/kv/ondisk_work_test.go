@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/budget/fair"
 	"github.com/balsa-raft/balsa/internal/store/auth"
-	"github.com/balsa-raft/balsa/internal/store/fair"
-	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // putsOf returns the puts of n keys.
@@ -37,7 +37,7 @@ func TestLimitedReadInCommandCostsLittle(t *testing.T) {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}
-	if scanned := memory.Of(ctx).Scanned(); scanned > 20 {
+	if scanned := budget.Of(ctx).Scanned(); scanned > 20 {
 		t.Errorf("two reads of one key have scanned %d", scanned)
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/store/fair"
-	"github.com/balsa-raft/balsa/internal/store/memory"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/budget/fair"
 )
 
 // pacer makes a server's long read wait for scan slots, and counts its keys: see package fair. The zero value is for a
@@ -53,7 +53,7 @@ func (v *view) awaitTurn() bool {
 	}
 	v.closeReader()
 	ctx := v.meter.ctx
-	account := memory.Of(ctx)
+	account := budget.Of(ctx)
 	account.CountScanned(v.pacer.uncounted)
 	v.pacer.uncounted = 0
 	if v.pacer.turn == nil {
@@ -89,7 +89,7 @@ func (v *view) sortInTurns(r *RangeRequest, kvs []KeyValue) {
 // endPacing counts the last keys, and gives up the slot.
 func (v *view) endPacing() {
 	if v.pacer.uncounted > 0 && v.meter.ctx != nil {
-		memory.Of(v.meter.ctx).CountScanned(v.pacer.uncounted)
+		budget.Of(v.meter.ctx).CountScanned(v.pacer.uncounted)
 	}
 	if v.pacer.turn != nil {
 		v.pacer.turn.End()

@@ -3,8 +3,8 @@ package kv
 import (
 	"cmp"
 
-	"github.com/balsa-raft/balsa/internal/store/fair"
-	"github.com/balsa-raft/balsa/internal/store/memory"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/budget/fair"
 )
 
 // A server checks a transaction against the scan limit before it proposes it, but the store may grow until it is
@@ -33,7 +33,7 @@ func (v *view) rangeInTxn(r *RangeRequest) RangeResponse {
 	work, w := v.work()-before+int64(len(found.KVs)), &v.reads
 	w.total, w.longest = w.total+work, max(w.longest, work)
 	rescans := w.total - fair.FreeScans*max(w.longest, int64(v.s.keys.present))
-	if rescans > readRescansMax && v.meter.ctx != nil && memory.Of(v.meter.ctx) != nil { // only a server has the limit
+	if rescans > readRescansMax && v.meter.ctx != nil && budget.Of(v.meter.ctx) != nil { // only a server has the limit
 		v.meter.err = cmp.Or(v.meter.err, fair.ErrScanLimit)
 	}
 	return found

@@ -15,8 +15,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/base/shell"
-	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
-	"github.com/balsa-raft/balsa/internal/server/config/suggest"
+	"github.com/balsa-raft/balsa/internal/base/suggest"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 )
 
 // The exit codes. Those below 20 are etcdctl's.
@@ -56,7 +56,7 @@ func WithHint(err error) error {
 	if errors.As(err, new(*ExitError)) {
 		return err // it already has advice
 	}
-	return suggest.Remedy(err)
+	return platform.Remedy(err)
 }
 
 // InputError returns an error for an invalid flag, argument or input.
@@ -86,7 +86,7 @@ type App struct {
 	// OnAdvice, if set, gets the remedies in a command's output and in its error. The drills act on them.
 	OnAdvice func(remedy.Remedy)
 	// Env is the network of commands and servers. The drills simulate it.
-	Env serverenv.Env
+	Env platform.Env
 }
 
 // Advise returns the text of a remedy that is being printed.

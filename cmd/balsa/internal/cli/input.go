@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/base/bounded"
-	"github.com/balsa-raft/balsa/internal/server/config/textfile"
+	"github.com/balsa-raft/balsa/internal/textfile"
 )
 
 // ErrInterrupted is the error of a command that was stopped, for example with Ctrl-C, before it did anything.

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/balsa-raft/balsa/internal/base/escape"
-	"github.com/balsa-raft/balsa/internal/server/config/textfile"
+	"github.com/balsa-raft/balsa/internal/textfile"
 )
 
 // AskPassword prompts on the terminal with echo off.

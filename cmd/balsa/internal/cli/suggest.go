@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/balsa-raft/balsa/internal/server/config/suggest"
+	"github.com/balsa-raft/balsa/internal/base/suggest"
 )
 
 // flagHints are hints for commands whose arguments can look like flags.

@@ -22,7 +22,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/diagnosis/adminapi"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
 )
 
 // An endpoint may be the handler of package admin in an application, such as http://HOST:PORT/balsa. A path alone does

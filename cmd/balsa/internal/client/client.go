@@ -16,9 +16,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
-	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -51,7 +51,7 @@ type Client struct {
 	// given are the normalized --endpoints. Commands point copies of a Client at other servers, which get no login
 	// unless TLS verifies them.
 	given     []string
-	env       serverenv.Env // has the network
+	env       platform.Env // has the network
 	asEtcdctl bool
 	limits    grpc.DialOption // of message sizes, as etcdctl
 
@@ -311,19 +311,19 @@ func (c *Client) HintFor(failures []error) string {
 // tryNext reports whether a request that failed with err should be retried at another endpoint.
 func tryNext(err error, repeatable bool) bool {
 	s := status.Convert(err)
-	if rpcerr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner) {
+	if etcdapi.IsError(err, rpctypes.ErrGRPCNotSupportedForLearner) {
 		return true
 	}
 	if s.Code() != codes.Unavailable {
 		return false
 	}
-	return repeatable || rpcerr.Is(err, rpctypes.ErrGRPCNoLeader)
+	return repeatable || etcdapi.IsError(err, rpctypes.ErrGRPCNoLeader)
 }
 
 // FailedWith reports whether err has a CallFailure with one of etcd's errors.
 func FailedWith(err error, known ...error) bool {
 	f, ok := errors.AsType[*CallFailure](err)
-	return ok && rpcerr.Is(f.cause, known...)
+	return ok && etcdapi.IsError(f.cause, known...)
 }
 
 // TimedOut reports whether err has a CallFailure of a request that has reached its deadline.
@@ -365,14 +365,14 @@ func (e *CallFailure) advice() string {
 	var change *ChangeError
 	var other *checkedError
 	switch err := e.cause; {
-	case rpcerr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner):
+	case etcdapi.IsError(err, rpctypes.ErrGRPCNotSupportedForLearner):
 		return "this member is a learner and does not serve this request: pass a voting member in --endpoints"
-	case rpcerr.Is(err, rpctypes.ErrGRPCStopped):
+	case etcdapi.IsError(err, rpctypes.ErrGRPCStopped):
 		return "this member has stopped, possibly because it was removed: see its log, and pass another member in " +
 			"--endpoints"
-	case rpcerr.Is(err, rpctypes.ErrGRPCLeaseNotFound):
+	case etcdapi.IsError(err, rpctypes.ErrGRPCLeaseNotFound):
 		return `it has expired or never existed; "balsa lease list" lists the leases`
-	case rpcerr.Is(err, rpctypes.ErrGRPCUserEmpty):
+	case etcdapi.IsError(err, rpctypes.ErrGRPCUserEmpty):
 		return "authentication is enabled, log in with --user NAME"
 	case isFromWebServer(err):
 		return "this is no server; for an application, add the path of its admin handler to --endpoints"
@@ -401,7 +401,7 @@ func (e *checkedError) GRPCStatus() *status.Status { return status.Convert(e.err
 
 // rejected reports whether a write was certainly not applied, although its code is Unavailable.
 func rejected(err error) bool {
-	return rpcerr.Is(err, rpctypes.ErrGRPCNoLeader, rpctypes.ErrGRPCStopped, rpctypes.ErrGRPCLeaderChanged,
+	return etcdapi.IsError(err, rpctypes.ErrGRPCNoLeader, rpctypes.ErrGRPCStopped, rpctypes.ErrGRPCLeaderChanged,
 		rpctypes.ErrGRPCUnhealthy)
 }
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/balsa-raft/balsa/internal/server/api/concurrency"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/concurrency"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/status"
 )
@@ -41,7 +41,7 @@ func probeCondition(header http.Header, text []byte) error {
 
 // isFromServer reports whether a server has worded the error, and not gRPC.
 func isFromServer(err error) bool {
-	return rpcerr.IsBalsaOnly(err) || strings.HasPrefix(status.Convert(err).Message(), "etcdserver: ")
+	return etcdapi.IsBalsaOnly(err) || strings.HasPrefix(status.Convert(err).Message(), "etcdserver: ")
 }
 
 // isFromWebServer matches gRPC's error for a response of an HTTP/2 server that does not have the method's path.
@@ -51,6 +51,6 @@ func isFromWebServer(err error) bool {
 
 // isAuthenticationFailure also matches the error for a user without a password, which package rpctypes lacks.
 func isAuthenticationFailure(err error) bool {
-	return rpcerr.Is(err, rpctypes.ErrGRPCAuthFailed) ||
+	return etcdapi.IsError(err, rpctypes.ErrGRPCAuthFailed) ||
 		strings.HasPrefix(status.Convert(err).Message(), "auth: authentication failed")
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/spf13/pflag"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -86,7 +86,7 @@ func EtcdText(err error) string {
 	switch {
 	case !isStatus:
 		return f.cause.Error()
-	case s.Code() == codes.DeadlineExceeded && !rpcerr.IsBalsaOnly(f.cause):
+	case s.Code() == codes.DeadlineExceeded && !etcdapi.IsBalsaOnly(f.cause):
 		return context.DeadlineExceeded.Error()
 	}
 	return rpctypes.Error(s.Err()).Error()

@@ -10,7 +10,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -144,9 +144,9 @@ func isRetryable(err error) bool {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Canceled, codes.Internal:
 		return true
 	case codes.ResourceExhausted:
-		return !rpcerr.Is(err, rpctypes.ErrGRPCNoSpace)
+		return !etcdapi.IsError(err, rpctypes.ErrGRPCNoSpace)
 	}
-	return rpcerr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner)
+	return etcdapi.IsError(err, rpctypes.ErrGRPCNotSupportedForLearner)
 }
 
 // Call sends an idempotent request, and retries until it succeeds, ctx is done, or the error is not retryable. timeout

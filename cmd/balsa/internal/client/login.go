@@ -8,8 +8,8 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
 	"github.com/spf13/pflag"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -72,7 +72,7 @@ func (c *Client) loginOptions(address string) []grpc.DialOption {
 func explainWithheldLogin(ctx context.Context, method string, request, response any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	err := invoke(ctx, method, request, response, conn, options...)
-	if rpcerr.Is(err, rpctypes.ErrGRPCUserEmpty) {
+	if etcdapi.IsError(err, rpctypes.ErrGRPCUserEmpty) {
 		return status.Error(codes.Unauthenticated, ErrLoginWithheld.Error())
 	}
 	return err

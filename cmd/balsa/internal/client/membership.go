@@ -7,8 +7,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -52,26 +51,26 @@ func (e *ChangeError) advice(unknown bool) string {
 	switch {
 	case unknown:
 		return `the change may or may not have been applied; check "balsa members" before you retry`
-	case rpcerr.Is(e, rpctypes.ErrGRPCUnhealthy):
+	case etcdapi.IsError(e, rpctypes.ErrGRPCUnhealthy):
 		return "membership change rejected: " + reasonOr("the reachable voters would not form a quorum") +
 			`. Start those members, or first remove the ones that are permanently lost (see "balsa status"). --force ` +
 			`applies the change anyway, and writes then fail until there is a quorum`
-	case rpcerr.Is(e, rpctypes.ErrGRPCMemberNotEnoughStarted):
+	case etcdapi.IsError(e, rpctypes.ErrGRPCMemberNotEnoughStarted):
 		if e.leavesNoVoter() {
 			return "membership change rejected: " + e.Reason
 		}
 		return "membership change rejected: " + reasonOr("too few voters would have started") +
 			`. Start them first, or remove them with "balsa members remove"; --force applies the change ` +
 			`anyway`
-	case rpcerr.Is(e, rpctypes.ErrGRPCLearnerNotReady):
+	case etcdapi.IsError(e, rpctypes.ErrGRPCLearnerNotReady):
 		return "the learner has not caught up yet" + strings.TrimSuffix(" ("+e.Reason+")", " ()") +
 			`: try again later; "balsa status" shows its progress`
-	case rpcerr.Is(e, rpctypes.ErrGRPCPeerURLExist):
+	case etcdapi.IsError(e, rpctypes.ErrGRPCPeerURLExist):
 		return `a member already has that peer URL: see "balsa members"; if it has lost its data directory, use ` +
 			`"balsa members replace"`
-	case rpcerr.Is(e, rpctypes.ErrGRPCTooManyLearners):
+	case etcdapi.IsError(e, rpctypes.ErrGRPCTooManyLearners):
 		return "too many learners: promote or remove one first, or restart the servers with a larger --max-learners"
-	case rpcerr.Is(e, rpctypes.ErrGRPCMemberNotLearner):
+	case etcdapi.IsError(e, rpctypes.ErrGRPCMemberNotLearner):
 		return "this member is already a voter, or will be promoted automatically once it has caught up"
 	}
 	return e.Reason

@@ -6,8 +6,8 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
+	"github.com/balsa-raft/balsa/internal/base/suggest"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 	"github.com/spf13/pflag"
 )
 

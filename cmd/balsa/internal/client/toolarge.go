@@ -7,8 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -43,7 +42,7 @@ func explainTooLarge(ctx context.Context, method string, request, response any, 
 	s, reason := status.Convert(err), ""
 	if size, limit, ok := exceededGRPCLimit(err); ok {
 		reason = fmt.Sprintf(etcdapi.TooLarge, strconv.Itoa(size), strconv.Itoa(limit-grpcOverheadBytes))
-	} else if rpcerr.Is(err, rpctypes.ErrGRPCRequestTooLarge) {
+	} else if etcdapi.IsError(err, rpctypes.ErrGRPCRequestTooLarge) {
 		reason = strings.Join(trailer.Get(etcdapi.MetadataReason), "; ") // etcd gives no reason
 	} else {
 		return err

@@ -6,7 +6,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -82,7 +82,7 @@ func printAlarms(p *client.Printer, r *pb.AlarmResponse) error {
 	for _, alarm := range r.Alarms {
 		rows = append(rows, []string{fmt.Sprintf("%x", alarm.MemberID), alarm.Alarm.String()})
 		if p.AsTool {
-			fmt.Fprintln(p.W, rpcerr.Alarm{Member: alarm.MemberID, Type: alarm.Alarm.String()})
+			fmt.Fprintln(p.W, etcdapi.StatusAlarm{Member: alarm.MemberID, Type: alarm.Alarm.String()})
 		} else if p.Format == "simple" {
 			fmt.Fprintf(p.W, "memberID:%d alarm:%s \n", alarm.MemberID, alarm.Alarm)
 		}

@@ -19,8 +19,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
 )
 
 // examination is what "balsa doctor" and "balsa status" collect about a cluster.
@@ -156,7 +156,7 @@ func partialReport(m *memberStatus, members []*memberStatus) *diagnosis.Report {
 		Commit: s.RaftIndex, Applied: s.RaftAppliedIndex, Pending: m.Pending,
 		Store: diagnosis.Store{Revision: s.GetHeader().GetRevision(), Bytes: s.DbSize},
 	}
-	alarms, others := rpcerr.SplitStatus(s.Errors)
+	alarms, others := etcdapi.SplitStatus(s.Errors)
 	r.Errors = others
 	for _, a := range alarms {
 		r.Alarms = append(r.Alarms, diagnosis.Alarm{Member: diagnosis.ID(a.Member), Type: a.Type})

@@ -12,8 +12,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
 	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/internal/base/shell"
+	"github.com/balsa-raft/balsa/internal/base/suggest"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/server/config/suggest"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )

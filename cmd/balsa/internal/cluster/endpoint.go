@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -265,7 +265,7 @@ func checkHealth(ctx context.Context, a *cli.App, c *client.Client, all []target
 	errs := callEach(ctx, c, all, func(ctx context.Context, i int, conn *grpc.ClientConn) error {
 		start := time.Now()
 		_, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("health")})
-		if a.Tool != "" && rpcerr.Is(err, rpctypes.ErrGRPCPermissionDenied) {
+		if a.Tool != "" && etcdapi.IsError(err, rpctypes.ErrGRPCPermissionDenied) {
 			err = nil // a probe's user often has no roles
 		}
 		health[i].Took, health[i].readFailed = time.Since(start).String(), err != nil

@@ -10,8 +10,8 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
 )
 
 // An advertised URL that gets no login is still tested, because the cluster's clients may depend on it. If it works,
@@ -31,7 +31,7 @@ func probeURL(ctx context.Context, c *client.Client, m *memberStatus) {
 		var header metadata.MD
 		r, err := pb.NewAuthClient(conn).AuthStatus(ctx, &pb.AuthStatusRequest{}, grpc.Header(&header))
 		m.incarnations, m.failure = header.Get(dial.MetadataIncarnations), callFailure(err)
-		hasFailed := m.failure == diagnosis.Connected && !rpcerr.Is(err, rpctypes.ErrGRPCNoLeader)
+		hasFailed := m.failure == diagnosis.Connected && !etcdapi.IsError(err, rpctypes.ErrGRPCNoLeader)
 		m.probe = &probe{header: r.GetHeader(), hasFailed: hasFailed}
 		return err
 	})

@@ -16,8 +16,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/diagnosis/adminapi"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -175,7 +174,7 @@ member's Config.ID in hexadecimal. With --group, it is only the ID of a host.`, 
 				request := &pb.MemberAddRequest{PeerURLs: urls, IsLearner: learner || asReplica}
 				r, err = cluster.MemberAdd(ctx, request, reason)
 				return err
-			}, replica.Metadata, strconv.FormatBool(asReplica))
+			}, etcdapi.MetadataReplica, strconv.FormatBool(asReplica))
 			if err != nil {
 				return err
 			}

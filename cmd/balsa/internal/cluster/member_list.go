@@ -7,9 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/start/starter"
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -79,8 +77,8 @@ func fetchMemberList(ctx context.Context, c *client.Client, linearizable bool) (
 		}
 		list = client.MemberList{MemberListResponse: r, CatchingUp: header.Get(etcdapi.MetadataCatchingUp),
 			Pending: strings.Join(header.Get(etcdapi.MetadataPending), "; ")}
-		list.Priorities = priority.ParseEntries(header.Get(priority.Metadata))
-		list.Replicas = unmeasuredReplicas(header.Get(replica.Metadata))
+		list.Priorities = etcdapi.ParsePriorityEntries(header.Get(etcdapi.MetadataPriority))
+		list.Replicas = unmeasuredReplicas(header.Get(etcdapi.MetadataReplica))
 		if s, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}); err == nil {
 			list.Leader = s.Leader
 		}

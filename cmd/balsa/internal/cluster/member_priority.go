@@ -13,8 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
 func memberPriorityCommand(a *cli.App) *cobra.Command {
@@ -23,7 +22,7 @@ func memberPriorityCommand(a *cli.App) *cobra.Command {
 to the healthy voter with the highest priority. A member that has the setting
 --leader-priority returns to that value at its next start.`,
 		2, func(ctx context.Context, c *memberChange, args []string) error {
-			wanted, err := priority.Parse(args[1])
+			wanted, err := etcdapi.ParsePriority(args[1])
 			if err != nil {
 				return cli.InputError("PRIORITY %q %w", args[1], err)
 			}
@@ -31,11 +30,11 @@ to the healthy voter with the highest priority. A member that has the setting
 			if err != nil {
 				return err
 			}
-			ctx = metadata.AppendToOutgoingContext(ctx, priority.Metadata, args[1])
+			ctx = metadata.AppendToOutgoingContext(ctx, etcdapi.MetadataPriority, args[1])
 			return applyChange(ctx, a, c, fmt.Sprintf("Member %s now has priority %d.", memberText(m), wanted),
 				func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (any, error) {
 					r, err := cluster.MemberUpdate(ctx, &pb.MemberUpdateRequest{ID: m.ID}, reason)
-					if rpcerr.Is(err, rpctypes.ErrGRPCMemberBadURLs) {
+					if etcdapi.IsError(err, rpctypes.ErrGRPCMemberBadURLs) {
 						return nil, fmt.Errorf("%s: %w", rpctypes.ErrorDesc(err), errNoPriorities)
 					}
 					return r, err

@@ -17,8 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
 func memberVotersCommand(a *cli.App) *cobra.Command {
@@ -48,11 +47,11 @@ func setVoters(ctx context.Context, a *cli.App, c *memberChange, args []string) 
 	for _, m := range voters {
 		ids = append(ids, strconv.FormatUint(m.ID, 16))
 	}
-	ctx = metadata.AppendToOutgoingContext(ctx, replica.MetadataVoters, strings.Join(ids, ","))
+	ctx = metadata.AppendToOutgoingContext(ctx, etcdapi.MetadataVoters, strings.Join(ids, ","))
 	return applyChange(ctx, a, c, all.switchoverText(voters),
 		func(ctx context.Context, cluster pb.ClusterClient, reason grpc.CallOption) (any, error) {
 			r, err := cluster.MemberUpdate(ctx, &pb.MemberUpdateRequest{}, reason)
-			if rpcerr.Is(err, rpctypes.ErrGRPCMemberBadURLs) {
+			if etcdapi.IsError(err, rpctypes.ErrGRPCMemberBadURLs) {
 				return nil, errNoSwitchover
 			}
 			return r, err

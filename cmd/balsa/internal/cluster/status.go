@@ -27,9 +27,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/base/oserr"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
 	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
@@ -212,7 +211,7 @@ func anyMemberList(ctx context.Context, c *client.Client) (starter.Roster, error
 		lists[i] = starter.Roster{Cluster: r.GetHeader().GetClusterId(), Members: r.GetMembers()}
 		code := status.Code(err)
 		responses[i] = err == nil || code == codes.Unavailable || code == codes.FailedPrecondition ||
-			rpcerr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner)
+			etcdapi.IsError(err, rpctypes.ErrGRPCNotSupportedForLearner)
 		return err
 	})
 	for _, list := range lists {
@@ -251,7 +250,7 @@ func fetchStatus(ctx context.Context, c *client.Client, m *memberStatus) {
 			strings.Join(header.Get(etcdapi.MetadataPending), "; ")
 		m.Level, _ = strconv.Atoi(strings.Join(header.Get(etcdapi.MetadataLevel), "")) // etcd sends neither
 		m.LevelInUse, _ = strconv.Atoi(strings.Join(header.Get(etcdapi.MetadataLevelInUse), ""))
-		m.warnings = header.Get(rpcerr.MetadataWarnings)
+		m.warnings = header.Get(etcdapi.MetadataWarnings)
 		m.incarnations = header.Get(dial.MetadataIncarnations)
 		m.failure = callFailure(err)
 		m.version = strings.Join(header.Get(etcdapi.MetadataVersion), "")
@@ -282,10 +281,10 @@ func callFailure(err error) diagnosis.Failure {
 	switch {
 	case err == nil:
 		return ""
-	case rpcerr.Is(err, rpctypes.ErrGRPCAuthFailed, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound,
+	case etcdapi.IsError(err, rpctypes.ErrGRPCAuthFailed, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound,
 		rpctypes.ErrGRPCInvalidAuthToken):
 		return diagnosis.Denied
-	case rpcerr.Is(err, rpctypes.ErrGRPCNotSupportedForLearner):
+	case etcdapi.IsError(err, rpctypes.ErrGRPCNotSupportedForLearner):
 		return diagnosis.Learner
 	case status.Code(err) == codes.ResourceExhausted:
 		return diagnosis.Throttled

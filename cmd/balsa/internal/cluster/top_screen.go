@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
-	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/usagepb"
 	"golang.org/x/term"
 )
 

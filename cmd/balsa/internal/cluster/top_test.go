@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/usagepb"
 )
 
 // usageOf turns lines of the form "PREFIX KEYS BYTES OLD READS WRITES" into members' responses. A prefix with one key

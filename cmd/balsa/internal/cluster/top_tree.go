@@ -14,7 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/base/escape"
-	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/usagepb"
 )
 
 // topRow is a table row: a prefix and the usage of its keys.

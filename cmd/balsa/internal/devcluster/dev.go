@@ -26,12 +26,11 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
-	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
-	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/loader"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
+	"github.com/balsa-raft/balsa/internal/server/serverlog"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 const (
@@ -395,7 +394,7 @@ func roleMark(status node.Status, id balsa.NodeID) string {
 	switch {
 	case status.Leader == id:
 		return "   leader"
-	case slices.ContainsFunc(status.Members, func(m node.Member) bool { return m.ID == id && replica.Is(m) }):
+	case slices.ContainsFunc(status.Members, func(m node.Member) bool { return m.ID == id && etcdapi.IsReplica(m) }):
 		return "   replica"
 	}
 	return ""

@@ -11,8 +11,8 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/instance"
+	"github.com/balsa-raft/balsa/internal/server/loader"
 	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/page/live"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
+	"github.com/balsa-raft/balsa/internal/server/listener"
 )
 
 // serveWebUI serves the web UI on the port below the first member's, or on any other if that is in use, and returns its

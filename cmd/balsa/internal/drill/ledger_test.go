@@ -17,8 +17,8 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/health/grpc_health_v1"
 
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 )
 
 // Each write creates a key of its own, and replaces the value of headKey with its number. The previous value names the
@@ -128,7 +128,7 @@ func (d *drill) connect(h *host) pb.KVClient {
 }
 
 func (d *drill) dialFrom(from, to *host) (*grpc.ClientConn, error) {
-	env := serverenv.Env{Network: d.network.Host(from.ip)}
+	env := platform.Env{Network: d.network.Host(from.ip)}
 	dialer := dial.Dialer{Timeout: tick, TLS: d.pki.clientConfig, Env: env}
 	return dialer.Endpoint(context.Background(), strings.TrimPrefix(to.clientURL(), "http://"))
 }

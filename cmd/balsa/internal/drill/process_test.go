@@ -19,7 +19,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
 	"github.com/balsa-raft/balsa/internal/network/transport"
-	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 )
 
 // process is one run of the program. Goroutines cannot be killed, so a kill disconnects them from the network and the
@@ -69,7 +69,7 @@ func (d *drill) spawn(h *host, args ...string) *process {
 		Stdout: &p.stdout, Stderr: slowLog{p},
 		Getenv: func(name string) string { return env[name] }, Environ: func() []string { return nil },
 		IsTerminal: func(io.Writer) bool { return false }, OnAdvice: p.record,
-		Env: serverenv.Env{Network: p, LogBytes: d.LogBytes},
+		Env: platform.Env{Network: p, LogBytes: d.LogBytes},
 	}
 	var own []string
 	for _, arg := range args {

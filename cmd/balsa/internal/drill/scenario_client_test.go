@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 )
 
 // caller is a client in a scenario.
@@ -33,7 +33,7 @@ func (d *drill) newCaller(r *scenarioRun, member int, hasPassword bool) *caller 
 	if hasPassword {
 		c.user = h.name
 	}
-	ctx, env := context.Background(), serverenv.Env{Network: d.network.Host(d.laptop.ip)}
+	ctx, env := context.Background(), platform.Env{Network: d.network.Host(d.laptop.ip)}
 	address := strings.TrimPrefix(h.clientURL(), "http://")
 	conn, err := dial.Dialer{Timeout: tick, Env: env}.Endpoint(ctx, address, grpc.WithPerRPCCredentials(c))
 	must(err)

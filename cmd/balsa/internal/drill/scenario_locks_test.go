@@ -8,7 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa/internal/server/api/concurrencypb"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/concurrencypb"
 )
 
 // waiters is the number of a client's calls of Lock and Campaign. Each waits for a holder of its own.

@@ -17,9 +17,9 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
-	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
 )
 
 // restoreCommand calls snapshot.Restore with etcdutl's defaults.

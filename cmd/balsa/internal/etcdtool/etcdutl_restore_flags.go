@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/snapshot"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/internal/server/loader"
 )
 
 // completeFlags checks the flags, and sets those whose defaults differ from balsa's.

@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
 	"github.com/balsa-raft/balsa/internal/base/asynclog"
 	"github.com/balsa-raft/balsa/internal/base/condition"
-	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
+	"github.com/balsa-raft/balsa/internal/server/serverlog"
 )
 
 // loggedError is an error that Exit has logged.

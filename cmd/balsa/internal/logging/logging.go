@@ -9,8 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
-	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
-	"github.com/balsa-raft/balsa/internal/server/observe/serverlog/reopen"
+	"github.com/balsa-raft/balsa/internal/server/serverlog"
 )
 
 // Open returns a logger that never waits for its outputs. closeLog writes the queued lines, and closes the files.
@@ -38,7 +37,7 @@ func ReopenOnSIGHUP() (stop func()) {
 		for {
 			select {
 			case <-hangups:
-				reopen.All()
+				serverlog.ReopenAll()
 			case <-stopped:
 				return
 			}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -91,7 +91,7 @@ func authEnabled(ctx context.Context, conn *grpc.ClientConn) (bool, error) {
 	r, err := auth.AuthStatus(ctx, &pb.AuthStatusRequest{})
 	if status.Code(err) == codes.Unimplemented { // etcd 3.4
 		_, err = auth.Authenticate(ctx, &pb.AuthenticateRequest{})
-		return !rpcerr.Is(err, rpctypes.ErrGRPCAuthNotEnabled), nil
+		return !etcdapi.IsError(err, rpctypes.ErrGRPCAuthNotEnabled), nil
 	}
 	return r.GetEnabled(), err
 }

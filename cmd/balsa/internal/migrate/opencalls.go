@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
 // openCalls are the values of --auth-open-calls that some member serves without a token, although authentication is on.
@@ -90,7 +90,7 @@ func probeOpenCalls(ctx context.Context, c *client.Client, endpoint string) (ope
 
 // isTokenRejected includes the error of etcd's package auth, which some handlers return without a gRPC code.
 func isTokenRejected(err error) bool {
-	return rpcerr.Is(err, rpctypes.ErrGRPCInvalidAuthToken) || status.Code(err) == codes.Unknown
+	return etcdapi.IsError(err, rpctypes.ErrGRPCInvalidAuthToken) || status.Code(err) == codes.Unknown
 }
 
 // checkOpenCalls compares what etcd leaves open with --auth-open-calls. kept is nil if that is not set.

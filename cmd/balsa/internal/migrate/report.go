@@ -7,7 +7,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cluster"
 	"github.com/balsa-raft/balsa/internal/base/escape"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
 // The inputs of the estimates. The times are from BenchmarkMigratePause in test/conformance, and the rates are per
@@ -110,11 +110,11 @@ func (r *report) checkCluster(members []cluster.Member) {
 	if downgrade {
 		r.block("downgrade", `a downgrade is in progress: finish it, or run "etcdctl downgrade cancel"`)
 	}
-	if rpcerr.HasAlarm(problems, "CORRUPT") {
+	if etcdapi.HasAlarm(problems, "CORRUPT") {
 		r.block("corrupt", `the CORRUPT alarm is active: replace the member that "etcdctl alarm list" names, and `+
 			"disarm the alarm")
 	}
-	if rpcerr.HasAlarm(problems, "NOSPACE") {
+	if etcdapi.HasAlarm(problems, "NOSPACE") {
 		r.block("nospace", "the NOSPACE alarm is active, and Balsa may reject writes too: compact and defragment, "+
 			`or raise --quota-backend-bytes, and run "etcdctl alarm disarm"`)
 	}

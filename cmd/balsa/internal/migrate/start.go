@@ -12,8 +12,9 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/loader"
+	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 
 const whereToRun = "run this command on the member's host, in etcd's working directory, with all of its settings"
@@ -144,7 +145,7 @@ func (c startCheck) checkEtcdFiles() {
 
 // checkDirs verifies that the migration can write its files, and move etcd's.
 func (c startCheck) checkDirs() {
-	dir, migration := c.server.Dir, c.server.Migration()
+	dir, migration := c.server.Dir, starter.Migration(c.server)
 	if err := migration.CheckPaths(); err != nil {
 		c.block("data-dir", "%v", err)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/certs"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/network/tlserr"
-	"github.com/balsa-raft/balsa/internal/server/observe/rehearsal"
+	"github.com/balsa-raft/balsa/internal/server/settings/rehearsal"
 )
 
 // certFile is a file with at least one certificate.

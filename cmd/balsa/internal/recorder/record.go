@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/escape"
 	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/recording"
-	"github.com/balsa-raft/balsa/internal/server/api/usagepb"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/usagepb"
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc"

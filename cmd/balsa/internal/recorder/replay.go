@@ -18,7 +18,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/incident"
 	"github.com/balsa-raft/balsa/internal/page"
 	"github.com/balsa-raft/balsa/internal/recording"
-	"github.com/balsa-raft/balsa/internal/server/api/listener"
+	"github.com/balsa-raft/balsa/internal/server/listener"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/spf13/cobra"

@@ -18,8 +18,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serve"
 	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
-	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
-	"github.com/balsa-raft/balsa/internal/store/memory"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/server/serverlog"
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/grpclog"
 )
@@ -113,7 +113,7 @@ func Main(version string) int {
 	// Silence gRPC's own log. Commands report connection errors themselves, or fail over silently. A server returns
 	// request errors to the client: if it logged them, any client could fill the disk.
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
-	memory.OwnsProcess.Store(true) // also for balsa dev, whose members would otherwise each use all memory
+	budget.OwnsProcess.Store(true) // also for balsa dev, whose members would otherwise each use all memory
 	ctx, stop := context.WithCancelCause(context.Background())
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)

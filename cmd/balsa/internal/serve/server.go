@@ -15,7 +15,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/systemd"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/manual"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/internal/server/loader"
 	"github.com/balsa-raft/balsa/internal/server/start/starter"
 )
 

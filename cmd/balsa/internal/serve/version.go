@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/spf13/cobra"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
-	"github.com/balsa-raft/balsa/internal/server/config/textfile"
+	"github.com/balsa-raft/balsa/internal/textfile"
 )
 
 // The syntax is that of EnvironmentFile= in systemd.exec(5). Unlike a shell, systemd expands nothing, and keeps a "#"

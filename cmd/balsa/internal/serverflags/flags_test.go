@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/clitest"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/internal/server/loader"
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 )

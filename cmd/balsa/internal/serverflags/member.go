@@ -10,8 +10,8 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/base/lazyregexp"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
-	"github.com/balsa-raft/balsa/internal/server/config/textfile"
+	"github.com/balsa-raft/balsa/internal/server/loader"
+	"github.com/balsa-raft/balsa/internal/textfile"
 )
 
 // daemonArgs is the variable that Debian's etcd.service puts on the command line.

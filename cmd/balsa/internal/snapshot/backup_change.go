@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
 )
 
 func backupNowCommand(a *cli.App) *cobra.Command {

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/offline/backup"
 )
 
@@ -40,7 +40,7 @@ func confirm(ctx context.Context, conn grpc.ClientConnInterface, timeout time.Du
 // or that of the CORRUPT alarm, the server may still confirm the file itself.
 func (c confirmation) checkQuorum() error {
 	code := status.Code(c.err)
-	isLearner := rpcerr.Is(c.err, rpctypes.ErrGRPCNotSupportedForLearner) // Unavailable before etcd 3.6
+	isLearner := etcdapi.IsError(c.err, rpctypes.ErrGRPCNotSupportedForLearner) // Unavailable before etcd 3.6
 	if code == codes.DeadlineExceeded || code == codes.Unavailable && !isLearner {
 		return fmt.Errorf("%w: it reaches no leader, or lags behind", errUnconfirmed)
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/base/shell"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/offline"
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
 )
 
 // DataCommand returns "balsa data".

@@ -14,9 +14,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/internal/base/shell"
 	"github.com/balsa-raft/balsa/internal/recovery"
-	"github.com/balsa-raft/balsa/internal/server/config/textfile"
-	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
 	"github.com/balsa-raft/balsa/internal/server/offline"
+	"github.com/balsa-raft/balsa/internal/store/revclock"
+	"github.com/balsa-raft/balsa/internal/textfile"
 )
 
 var recoverHelp = `Recover a cluster that has permanently lost its quorum. Stop all members first.

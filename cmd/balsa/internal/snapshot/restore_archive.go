@@ -8,8 +8,8 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/archive/archiveurl"
 	"github.com/balsa-raft/balsa/internal/base/escape"
-	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 )
 
 // archiveCheckMax bounds the wait for an archive that is only consulted. It may have been lost with the cluster.

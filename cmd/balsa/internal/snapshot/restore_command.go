@@ -12,7 +12,7 @@ import (
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/serverflags"
 	"github.com/balsa-raft/balsa/internal/base/remedy"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/internal/server/loader"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore/detach"
 )
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/osfile"
-	"github.com/balsa-raft/balsa/internal/server/member/resources"
 	"github.com/balsa-raft/balsa/internal/server/offline/restore"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 	"github.com/balsa-raft/balsa/internal/store/disk"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -56,7 +56,7 @@ func interruptible(ctx context.Context, do func() error) error {
 func withTempDir(ctx context.Context, s *tempDir, do func() error) error {
 	err := interruptible(ctx, do)
 	dir, removed := s.remove()
-	if dir != "" && resources.IsDiskFull(err) {
+	if dir != "" && platform.IsDiskFull(err) {
 		err = fmt.Errorf("%w: free some space, or set TMPDIR to a directory with more: temporary files were in %s",
 			err, filepath.Dir(dir))
 	}
@@ -68,7 +68,7 @@ func withTempDir(ctx context.Context, s *tempDir, do func() error) error {
 
 // openDisk is a backup.OpenDisk.
 func (s *tempDir) openDisk(source string, bytes int64) (kv.Disk, error) {
-	share, fitsMemory := resources.MemoryBytes()/memoryShare, source == "" && bytes <= memoryBytesMax
+	share, fitsMemory := platform.MemoryBytes()/memoryShare, source == "" && bytes <= memoryBytesMax
 	if fitsMemory && bytes <= share {
 		return nil, nil
 	}

@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/balsa-raft/balsa/internal/server/member/revisions/revtime"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/revtime"
 )
 
 const (

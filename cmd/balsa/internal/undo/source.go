@@ -14,7 +14,7 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/cli"
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
-	"github.com/balsa-raft/balsa/internal/server/member/revisions/revtime"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/revtime"
 )
 
 const backupAdvice = "add --from with an archive URL (the servers' --backup-url), a snapshot file or a data directory"

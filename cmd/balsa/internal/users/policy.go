@@ -11,8 +11,8 @@ import (
 
 	"github.com/balsa-raft/balsa/cmd/balsa/internal/client"
 	"github.com/balsa-raft/balsa/internal/base/bounded"
-	"github.com/balsa-raft/balsa/internal/server/config/textfile"
-	"github.com/balsa-raft/balsa/internal/server/config/yamlfile"
+	"github.com/balsa-raft/balsa/internal/textfile"
+	"github.com/balsa-raft/balsa/internal/textfile/yamlfile"
 	"go.etcd.io/etcd/api/v3/authpb"
 	"go.yaml.in/yaml/v3"
 )

@@ -5,7 +5,7 @@ package main
 import (
 	"fmt"
 
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
+	"github.com/balsa-raft/balsa/internal/server/loader"
 )
 
 func main() {

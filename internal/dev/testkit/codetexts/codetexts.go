@@ -34,12 +34,12 @@ type Sentinel struct{ Name, Text string }
 
 var (
 	// servingTrees are the packages whose errors reach clients.
-	servingTrees = []string{"internal/server/api", "internal/server/member", "internal/server/observe/surveyor"}
+	servingTrees = []string{"internal/server/api", "internal/server/member", "internal/server/rpc/surveyor"}
 
 	// relayedFiles have errors without a prefix, whose texts the server passes on.
 	relayedFiles = []string{
-		"internal/server/api/concurrency/queue.go", "internal/server/api/rpc/election.go",
-		"internal/server/api/rpc/lock.go", "internal/store/watch/stream.go",
+		"internal/server/etcdapi/concurrency/queue.go", "internal/server/rpc/election.go",
+		"internal/server/rpc/lock.go", "internal/store/watch/stream.go",
 	}
 	// catchUpFile is the library's file with the error for a read at a member that has not caught up.
 	catchUpFile = "internal/host/read_monotonic.go"
@@ -154,7 +154,7 @@ func (s Source) Conditions() []string {
 // Metrics returns the names of the server's metrics, without those that are always zero.
 func (s Source) Metrics() []string {
 	var names []string
-	for _, file := range s.trees("internal/server/observe/metrics", "internal/server/observe/reports") {
+	for _, file := range s.trees("internal/server/metrics", "internal/server/member/reports") {
 		ast.Inspect(file, func(n ast.Node) bool {
 			if literal, ok := n.(*ast.BasicLit); ok && metricName.MatchString(textOf(literal)) {
 				names = append(names, textOf(literal))

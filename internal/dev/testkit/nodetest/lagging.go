@@ -7,15 +7,15 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 // Lagging is a node, and its store, that has not applied the newest commands. Only a linearizable read makes it catch
 // up.
 type Lagging struct {
-	raftnode.Node
-	raftnode.Store
+	part.Node
+	part.Store
 	Before, Now Cluster       // its state before and after it catches up
 	Changes     []node.Change // the requested changes
 	Reject      func() error  // if set, rejects the next change

@@ -8,7 +8,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/server/api/concurrencypb"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/concurrencypb"
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"

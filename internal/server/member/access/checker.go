@@ -1,15 +1,15 @@
-// Package access identifies the client of a call, and checks its permissions.
+// Package access identifies the client of a call, and checks its permissions (Checker). It keeps the keys that sign
+// tokens (Ring).
 package access
 
 import (
 	"sync/atomic"
 
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/authn"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/member/logpreview"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/authn"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -32,11 +32,11 @@ type Store interface {
 type Config struct {
 	*settings.Settings
 	ID      uint64
-	Preview *logpreview.Preview
+	Preview *LogPreview
 
 	Node   Node
 	Store  Store
-	Peers  raftnode.Peers
+	Peers  part.Peers
 	Tokens *authn.Tokens
 	Reads  *reads.Barrier
 }

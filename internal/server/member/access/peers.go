@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/api/authn"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/authn"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
 // TokenRemainingAtPeers returns a token's longest remaining lifetime at the other members.

@@ -5,11 +5,10 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"github.com/balsa-raft/balsa/internal/server/api/authn"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/requests"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcinfo"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/authn"
+	"github.com/balsa-raft/balsa/internal/server/call/rpcinfo"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -141,14 +140,14 @@ func (s *Checker) permitsMessage(a *auth.State, c *auth.Caller, request any) err
 	case *pb.WatchCreateRequest:
 		return a.MayRead(*c, r.Key, r.RangeEnd)
 	case *pb.PutRequest:
-		return kv.Permits(a, &kv.Command{Put: requests.Put(r), Caller: c})
+		return kv.Permits(a, &kv.Command{Put: etcdapi.PutRequest(r), Caller: c})
 	case *pb.DeleteRangeRequest:
-		return kv.Permits(a, &kv.Command{DeleteRange: requests.DeleteRange(r), Caller: c})
+		return kv.Permits(a, &kv.Command{DeleteRange: etcdapi.DeleteRangeRequest(r), Caller: c})
 	case *pb.TxnRequest:
 		if len(r.Compare)+len(r.Success)+len(r.Failure) == 0 {
 			return nil // as in etcd
 		}
-		return kv.Permits(a, &kv.Command{Txn: requests.Txn(r), Caller: c})
+		return kv.Permits(a, &kv.Command{Txn: etcdapi.TxnRequest(r), Caller: c})
 	case *pb.LeaseKeepAliveRequest:
 		return s.permitsRenewal(a, c, r.ID)
 	case *pb.LeaseTimeToLiveRequest:
@@ -194,14 +193,14 @@ func (s *Checker) permitsAllLeases(a *auth.State, c *auth.Caller) error {
 		return err
 	}
 	for last := uint64(0); ; {
-		some := s.Store.LeasesAfter(last, raftnode.LeasesPerRead)
+		some := s.Store.LeasesAfter(last, part.LeasesPerRead)
 		for _, l := range some {
 			if err := s.permitsLease(a, c, l.ID, a.MayRead); err != nil {
 				return err
 			}
 			last = l.Grant
 		}
-		if len(some) < raftnode.LeasesPerRead {
+		if len(some) < part.LeasesPerRead {
 			return nil
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/server/api/authn"
+	"github.com/balsa-raft/balsa/internal/server/authn"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 )
 

@@ -1,4 +1,8 @@
-// Package alarms lists, raises and disarms the cluster's alarms.
+// Package alarms has the cluster's two alarms, and the checks that raise them.
+//
+//   - The Quota rejects the writes for which the store or the disk has no space, and raises NOSPACE.
+//   - The CorruptionChecker compares the members' data, and raises CORRUPT if it differs.
+//   - The Setter proposes the commands that raise and disarm them.
 package alarms
 
 import (
@@ -6,8 +10,8 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 

@@ -17,9 +17,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
 )
 
 var processStart = time.Now()
@@ -106,7 +105,7 @@ func (s *Manager) Report(a node.ArchiveStatus) *diagnosis.Backup {
 	}
 	for _, m := range s.Store.Members() {
 		isUnlisted := settings.Listed != nil && m.Name != "" && !slices.Contains(settings.Listed, m.Name)
-		needsListing := func(o node.Member) bool { return uint64(o.ID) == m.ID && !replica.Is(o) }
+		needsListing := func(o node.Member) bool { return uint64(o.ID) == m.ID && !etcdapi.IsReplica(o) }
 		if isUnlisted && slices.ContainsFunc(s.Node.Status().Members, needsListing) {
 			b.Unlisted = append(b.Unlisted, m.Name)
 		}

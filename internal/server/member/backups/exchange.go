@@ -15,10 +15,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
-	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/settings/backuppolicy"
 )
 
 // Two members exchange their policies whenever they connect, and whenever one of the policies changes. The log has
@@ -200,7 +200,7 @@ func (s *Manager) follow(ctx context.Context, st node.Status, uptime time.Durati
 	p.own.Store(&own)
 	p.save(false)
 	hasStarted := func(m node.Member) bool {
-		return m.Incarnation != 0 || raftnode.IsPublished(s.Store.Members(), m.ID)
+		return m.Incarnation != 0 || part.IsPublished(s.Store.Members(), m.ID)
 	}
 	p.setSchedule(own, v.all, !slices.ContainsFunc(v.silent, hasStarted))
 	if t := targetOf(own, v.votes); t != p.target && p.MayInherit() {

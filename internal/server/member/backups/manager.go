@@ -11,7 +11,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -37,7 +37,7 @@ type Config struct {
 
 	Node  Node
 	Store Store
-	Peers raftnode.Peers
+	Peers part.Peers
 	RTT   rtt.Estimate
 	Reads *reads.Barrier
 }

@@ -19,9 +19,9 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
-	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/settings/backuppolicy"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
@@ -33,7 +33,7 @@ func policyOf(f flags) backuppolicy.Policy { return backuppolicy.Policy{}.WithFl
 // site is member 1 of the voters 1 to 3 and the learner 4, with all that it depends on.
 type site struct {
 	Node
-	raftnode.Peers
+	part.Peers
 	backuppolicy.Archives
 	t       *testing.T
 	disk    *memfs.FS

@@ -8,7 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/config/backuppolicy"
+	"github.com/balsa-raft/balsa/internal/server/settings/backuppolicy"
 	"github.com/balsa-raft/balsa/vfs/memfs"
 )
 

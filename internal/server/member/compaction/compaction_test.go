@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // TestCompactorKeepsItsWindow: with a retention of one hour, a leader compacts hourly, starting after one hour, at the

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
 )
@@ -33,7 +33,7 @@ type Config struct {
 
 	Node  Node
 	Store Store
-	View  *view.View
+	View  *part.View
 }
 
 // Manager runs the compactor, and trims the store. It is safe for concurrent use.

@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/call/roundtrip"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
-	"github.com/balsa-raft/balsa/internal/server/member/roundtrip"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
 // A follower can confirm renewals itself, with a read that runs while they travel to the leader and back (ADR 10).
@@ -25,14 +25,14 @@ import (
 const leasesService, unconfirmedMethod = "balsa.Leases", "Unconfirmed"
 
 // confirmsSooner reports whether confirmAtFollower can save a round trip that is worth its CPU time.
-func (s *Manager) confirmsSooner(leader *view.Leadership) bool {
+func (s *Manager) confirmsSooner(leader *part.Leadership) bool {
 	return s.View.IsQuorumWithLeader() && s.Metrics.RoundTrips.To(leader.ID()) >= roundtrip.Distant
 }
 
 // confirmAtFollower returns the leader's results if this member can confirm all of them. It waits while this member
 // lags, so the caller also requests the leader's confirmation, and cancels ctx when that arrives.
 func (s *Manager) confirmAtFollower(
-	ctx context.Context, leader *view.Leadership, r *renewals,
+	ctx context.Context, leader *part.Leadership, r *renewals,
 ) ([]renewal.Result, bool) {
 	read := make(chan error, 1)
 	go func() {
@@ -55,7 +55,7 @@ func (s *Manager) confirmAtFollower(
 }
 
 func (s *Manager) requestUnconfirmed(
-	ctx context.Context, leader *view.Leadership, r *renewals,
+	ctx context.Context, leader *part.Leadership, r *renewals,
 ) ([]renewal.Result, error) {
 	conn, err := s.leaseConn(leader)
 	if err != nil {

@@ -6,10 +6,9 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/balsa-raft/balsa/internal/server/call/roundtrip"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/internal/server/member/roundtrip"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
 // forwarder forwards batches of renewals to the leader on a stream of etcd's LeaseKeepAlive messages. The leader
@@ -28,8 +27,8 @@ type forwarder struct {
 // forwardStream is a stream to one leader. forwarder.run sends on it, and forwarder.receive receives.
 type forwardStream struct {
 	pb.Lease_LeaseKeepAliveClient
-	leader  *view.Leadership
-	conn    *raftnode.PeerConn
+	leader  *part.Leadership
+	conn    *part.PeerConn
 	authOff bool            // the leader was informed that this member believes authentication is off
 	ctx     context.Context // ends when the stream fails, or the leader changes
 	cancel  context.CancelFunc
@@ -185,7 +184,7 @@ func (s *Manager) stayConnected(ctx context.Context) {
 }
 
 // leaseConn returns the connection for lease requests to a leader.
-func (s *Manager) leaseConn(leader *view.Leadership) (*raftnode.PeerConn, error) {
+func (s *Manager) leaseConn(leader *part.Leadership) (*part.PeerConn, error) {
 	if leader.ID() == 0 || uint64(leader.ID()) == s.View.SelfID || leader.IsOutOfContact() {
 		return nil, errNoLeader
 	}

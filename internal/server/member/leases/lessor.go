@@ -11,8 +11,8 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
-	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/metrics"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/internal/store/lease"
 )
@@ -31,7 +31,7 @@ const applyWait = 50 * time.Millisecond
 // its caller's goroutine, because each switch to another costs more CPU than the renewal does. The node batches the
 // reads.
 type lessor struct {
-	view      *view.View
+	view      *part.View
 	node      Node
 	store     Store
 	metrics   *metrics.Metrics

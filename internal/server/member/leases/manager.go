@@ -6,11 +6,10 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
-	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/metrics"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -35,9 +34,9 @@ type Config struct {
 
 	Node    Node
 	Store   Store
-	View    *view.View
+	View    *part.View
 	Metrics *metrics.Metrics
-	Peers   raftnode.Peers
+	Peers   part.Peers
 }
 
 // Manager owns the lessor and the forwarder. It is safe for concurrent use.

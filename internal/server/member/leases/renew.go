@@ -7,10 +7,10 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
 // Leases are renewed by the active lessor: the leader's or, until that has taken over, the previous leader's. The other
@@ -86,7 +86,7 @@ func (s *Manager) RenewLocally(ctx context.Context, ids []int64) ([]int64, error
 // attempt has the events that end the backoff after a request to the lessor. They are taken before the request, or one
 // that occurs during it would be missed.
 type attempt struct {
-	leader    *view.Leadership
+	leader    *part.Leadership
 	activated <-chan struct{}
 }
 

@@ -10,10 +10,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/lease"
 )
 
@@ -31,7 +30,7 @@ func (s *Manager) TimeToLive(ctx context.Context, id int64) (Remaining, error) {
 	for pause := retryPauseMin; ; {
 		tried := s.startAttempt()
 		response, err := s.askTimeToLive(waiting, tried.leader, id)
-		if err == nil || raftnode.IsPermanent(err) {
+		if err == nil || part.IsPermanent(err) {
 			return response, err
 		}
 		pause, err = s.backOff(ctx, waiting, tried, pause)
@@ -56,7 +55,7 @@ func (s *Manager) WithKeys(
 }
 
 // askTimeToLive queries the leader, which may be this member.
-func (s *Manager) askTimeToLive(ctx context.Context, leader *view.Leadership, id int64) (Remaining, error) {
+func (s *Manager) askTimeToLive(ctx context.Context, leader *part.Leadership, id int64) (Remaining, error) {
 	if s.View.IsLeader() {
 		return s.LocalTimeToLive(ctx, id)
 	}

@@ -18,9 +18,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -96,7 +96,7 @@ func (s *Gate) RaiseAtStart(ctx context.Context) error {
 // that, and a restore drops what they have published. It needs a linearizable read first: a member that joins starts
 // with an empty store, too.
 func (s *Gate) clusterIsNew() bool {
-	return !slices.ContainsFunc(s.Store.Members(), raftnode.HasPublished)
+	return !slices.ContainsFunc(s.Store.Members(), part.HasPublished)
 }
 
 // Run tries to raise the level until it is recorded. Every member does so, because the leader may run a
@@ -200,7 +200,7 @@ func (s *Gate) survey(ctx context.Context) survey {
 	for i, m := range st.Members {
 		members[i] = support{Member: m, level: kv.LevelMax}
 		if m.ID != st.ID {
-			asked.Go(func() { members[i].level, members[i].err = raftnode.LevelOf(ctx, s.Node, m.ID) })
+			asked.Go(func() { members[i].level, members[i].err = part.LevelOf(ctx, s.Node, m.ID) })
 		}
 	}
 	asked.Wait()
@@ -240,7 +240,7 @@ func (s *Gate) checkSurvey(members survey, level int) error {
 
 // hasStarted is false for a member that was added and has most likely never run.
 func (s *Gate) hasStarted(m node.Member) bool {
-	return m.Incarnation != 0 || raftnode.IsPublished(s.Store.Members(), m.ID)
+	return m.Incarnation != 0 || part.IsPublished(s.Store.Members(), m.ID)
 }
 
 // PeerService reports to other members the highest feature level that this member supports.

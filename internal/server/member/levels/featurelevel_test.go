@@ -19,9 +19,9 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -62,8 +62,8 @@ func TestSurveyAdmitsLevel(t *testing.T) {
 
 // oldPeer is a node with an empty store and another member that reports a level.
 type oldPeer struct {
-	raftnode.Node
-	raftnode.Store
+	part.Node
+	part.Store
 	published []kv.MemberAttributes
 	dialled   atomic.Int64
 	listener  *bufconn.Listener
@@ -126,7 +126,7 @@ func TestRejectionIsRemembered(t *testing.T) {
 }
 
 // inUse is a store that has had a lease.
-type inUse struct{ raftnode.Store }
+type inUse struct{ part.Store }
 
 func (inUse) Level() int { return 2 }
 

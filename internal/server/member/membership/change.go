@@ -14,10 +14,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
 )
 
 // Add returns as soon as the new server is a member, and any member that it replaces is removed. It does not wait
@@ -34,7 +32,7 @@ func (s *Manager) Add(ctx context.Context, r *pb.MemberAddRequest) (*pb.Member, 
 	address := etcdapi.PeerAddress(urls[0])
 	slices.Sort(urls) // as etcd does here, and nowhere else
 	id := etcdapi.NewMemberID(urls, time.Now())
-	isReplica := r.IsLearner && isSet(ctx, replica.Metadata)
+	isReplica := r.IsLearner && isSet(ctx, etcdapi.MetadataReplica)
 	err = s.ChangeMembers(ctx, func(now Roster, retry bool) (node.Change, error) {
 		voter := !r.IsLearner
 		switch {
@@ -54,7 +52,7 @@ func (s *Manager) Add(ctx context.Context, r *pb.MemberAddRequest) (*pb.Member, 
 			if err := s.notEnoughStarted(ctx, now); err != nil {
 				return node.Change{}, err
 			}
-		case !voter && !isReplica && !replica.Is(now.member(old)) && now.PlainLearners() >= s.MaxLearners:
+		case !voter && !isReplica && !etcdapi.IsReplica(now.member(old)) && now.PlainLearners() >= s.MaxLearners:
 			return node.Change{}, rpctypes.ErrGRPCTooManyLearners
 		}
 		joining := node.Member{ID: balsa.NodeID(id), Address: address, Learner: r.IsLearner}
@@ -116,7 +114,7 @@ func (s *Manager) awaitRemoved(ctx context.Context, id uint64) error {
 }
 
 func (s *Manager) Promote(ctx context.Context, id uint64) error {
-	wasReplica := replica.Is(s.Roster().member(id))
+	wasReplica := etcdapi.IsReplica(s.Roster().member(id))
 	err := s.ChangeMembers(ctx, func(now Roster, retry bool) (node.Change, error) {
 		m := now.Find(id)
 		switch {
@@ -144,7 +142,7 @@ func (s *Manager) Promote(ctx context.Context, id uint64) error {
 }
 
 func (s *Manager) Update(ctx context.Context, r *pb.MemberUpdateRequest) error {
-	priorities := metadata.ValueFromIncomingContext(ctx, priority.Metadata)
+	priorities := metadata.ValueFromIncomingContext(ctx, etcdapi.MetadataPriority)
 	if len(priorities) > 0 {
 		return s.updatePriority(ctx, r, priorities[0])
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -26,7 +26,7 @@ func (l *lagging) member() *Manager {
 	return newManager(Config{Settings: &settings.Settings{Name: "one", MaxLearners: 1}, ID: 1}, l, l)
 }
 
-func newManager(c Config, n raftnode.Node, st raftnode.Store) *Manager {
+func newManager(c Config, n part.Node, st part.Store) *Manager {
 	c.Node, c.Store, c.Logger, c.Timeout = n, st, slog.New(slog.DiscardHandler), testTimeout
 	m := New(c)
 	m.Levels = levels.New(levels.Config{

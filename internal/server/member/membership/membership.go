@@ -13,9 +13,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -41,14 +41,14 @@ func (s *Manager) Roster() Roster {
 	r := Roster{status: st}
 	for _, m := range st.Members {
 		id := uint64(m.ID)
-		if m.Leaving && !view.IsSwitching(st) {
+		if m.Leaving && !part.IsSwitching(st) {
 			r.leaving = append(r.leaving, id)
 			continue
 		}
 		m.Name = "" // keeps the peer key, which the leader may pin while a change is on its way
 		r.want = append(r.want, m)
 		r.Members = append(r.Members, &pb.Member{
-			ID: id, Name: known[id].Name, IsLearner: view.IsLearner(m),
+			ID: id, Name: known[id].Name, IsLearner: part.IsLearner(m),
 			ClientURLs: known[id].ClientURLs, PeerURLs: s.PeerURLsOf(m, known[id].PeerURLs),
 		})
 	}
@@ -191,7 +191,7 @@ func (r Roster) With(id uint64, set func(*node.Member)) []node.Member {
 // by then. ChangeMembers returns errors for the client.
 func (s *Manager) ChangeMembers(ctx context.Context, decide func(r Roster, retry bool) (node.Change, error)) error {
 	return s.startChange(ctx, func(now Roster, retry bool) (node.Change, error) {
-		if view.IsSwitching(now.status) { // Apart would split it
+		if part.IsSwitching(now.status) { // Apart would split it
 			return node.Change{}, errSwitching
 		}
 		change, err := decide(now, retry)

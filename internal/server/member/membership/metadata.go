@@ -12,9 +12,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -46,10 +44,10 @@ func (s *Manager) SetHeader(ctx context.Context) {
 	md := s.ownHeader()
 	for _, m := range st.Members {
 		if m.Priority != 0 {
-			md.Append(priority.Metadata, priority.Entry(uint64(m.ID), m.Priority))
+			md.Append(etcdapi.MetadataPriority, etcdapi.PriorityEntry(uint64(m.ID), m.Priority))
 		}
-		if replica.Is(m) {
-			md.Append(replica.Metadata, etcdapi.HexID(uint64(m.ID)))
+		if etcdapi.IsReplica(m) {
+			md.Append(etcdapi.MetadataReplica, etcdapi.HexID(uint64(m.ID)))
 		}
 		if m.Promoting {
 			md.Append(etcdapi.MetadataCatchingUp, etcdapi.HexID(uint64(m.ID)))
@@ -84,8 +82,8 @@ func (s *Manager) RelayHeader(ctx context.Context, ofProxy metadata.MD) {
 	}
 	md := s.ownHeader()
 	for _, key := range []string{
-		etcdapi.MetadataCatchingUp, etcdapi.MetadataPending, etcdapi.MetadataLevelInUse, priority.Metadata,
-		replica.Metadata,
+		etcdapi.MetadataCatchingUp, etcdapi.MetadataPending, etcdapi.MetadataLevelInUse, etcdapi.MetadataPriority,
+		etcdapi.MetadataReplica,
 	} {
 		md.Set(key, ofProxy[key]...)
 	}

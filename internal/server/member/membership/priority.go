@@ -9,15 +9,15 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/priority"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
 // updatePriority serves a MemberUpdate that has priority.Metadata.
 func (s *Manager) updatePriority(ctx context.Context, r *pb.MemberUpdateRequest, text string) error {
-	wanted, err := priority.Parse(text)
+	wanted, err := etcdapi.ParsePriority(text)
 	switch {
 	case err != nil:
-		return status.Errorf(codes.InvalidArgument, "balsa: %s is %q: it %v", priority.Metadata, text, err)
+		return status.Errorf(codes.InvalidArgument, "balsa: %s is %q: it %v", etcdapi.MetadataPriority, text, err)
 	case len(r.PeerURLs) > 0:
 		return status.Error(codes.InvalidArgument, "balsa: update the priority and the peer URLs in separate calls")
 	}

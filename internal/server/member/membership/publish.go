@@ -10,9 +10,9 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -79,7 +79,7 @@ func (s *Manager) attributes() *kv.MemberAttributes {
 
 // IsUnpublished reports whether the member list still shows this member as unstarted.
 func (s *Manager) IsUnpublished() bool {
-	return raftnode.HasPublished(*s.attributes()) && !raftnode.IsPublished(s.Store.Members(), balsa.NodeID(s.ID))
+	return part.HasPublished(*s.attributes()) && !part.IsPublished(s.Store.Members(), balsa.NodeID(s.ID))
 }
 
 func (s *Manager) PublishOnce(ctx context.Context, self *kv.MemberAttributes) error {

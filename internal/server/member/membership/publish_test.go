@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/nodetest"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/server/storemachine"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -37,7 +37,7 @@ func TestPublishedAnew(t *testing.T) {
 
 // flakyNode rejects the first proposals.
 type flakyNode struct {
-	raftnode.Node
+	part.Node
 	rejectsLeft atomic.Int32
 	calls       atomic.Int32
 }
@@ -52,7 +52,7 @@ func (n *flakyNode) Propose(ctx context.Context, c kv.Command) (node.Result[kv.R
 
 // staleStore shows old members until the node has caught up.
 type staleStore struct {
-	raftnode.Store
+	part.Store
 	members  []kv.MemberAttributes
 	caughtUp bool
 }
@@ -65,7 +65,7 @@ func (s *staleStore) Members() []kv.MemberAttributes {
 }
 
 type catchUpNode struct {
-	raftnode.Node
+	part.Node
 	store *staleStore
 }
 

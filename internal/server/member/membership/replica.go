@@ -6,11 +6,11 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
-func isPlainLearner(m node.Member) bool { return view.IsLearner(m) && !replica.Is(m) }
+func isPlainLearner(m node.Member) bool { return part.IsLearner(m) && !etcdapi.IsReplica(m) }
 
 // PlainLearners counts the members that Config.MaxLearners limits.
 func (r Roster) PlainLearners() (n int) {
@@ -32,7 +32,7 @@ func (s *Manager) labelReplica(ctx context.Context, id uint64) error {
 		case !isPlainLearner(now.member(id)):
 			return node.Change{}, nil
 		}
-		return node.Change{Members: now.With(id, func(m *node.Member) { m.Data = replica.Label })}, nil
+		return node.Change{Members: now.With(id, func(m *node.Member) { m.Data = etcdapi.ReplicaLabel })}, nil
 	})
 }
 

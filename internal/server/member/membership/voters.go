@@ -16,10 +16,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
 // A switchover changes all voters at once (ADR 43).
@@ -60,7 +59,7 @@ func parseVoters(list string) (voters []balsa.NodeID, _ error) {
 		i, isDuplicate := slices.BinarySearch(voters, balsa.NodeID(id))
 		if err != nil || isDuplicate {
 			return nil, status.Errorf(codes.InvalidArgument,
-				"balsa: %s has %.20q: it must list distinct member IDs in hexadecimal", replica.MetadataVoters, text)
+				"balsa: %s has %.20q: it must list distinct member IDs in hexadecimal", etcdapi.MetadataVoters, text)
 		}
 		voters = slices.Insert(voters, i, balsa.NodeID(id))
 	}
@@ -75,7 +74,7 @@ func (s *Manager) planSwitchover(
 		return none, rpctypes.ErrGRPCMemberNotFound
 	case slices.Equal(voters, now.status.VotersBefore):
 		return switchTo(now.status, voters), nil // a cancellation must not depend on the checks
-	case view.IsSwitching(now.status):
+	case part.IsSwitching(now.status):
 		return none, errSwitching
 	case now.status.MembersPending != "":
 		return none, rejectVoters(`another membership change is pending: see "balsa status", and let it complete, or ` +
@@ -95,8 +94,8 @@ func switchTo(st node.Status, voters []balsa.NodeID) node.Change {
 	change := node.Change{Base: st.MembersVersion, Begin: true, Ready: true}
 	for _, m := range st.Members {
 		votes := slices.Contains(voters, m.ID)
-		if !m.Learner && !votes && !view.IsSwitching(st) { // a cancellation leaves a plain learner as it was
-			m.Data = replica.Label
+		if !m.Learner && !votes && !part.IsSwitching(st) { // a cancellation leaves a plain learner as it was
+			m.Data = etcdapi.ReplicaLabel
 		}
 		m.Learner, m.Promoting, m.Leaving = !votes, false, false
 		change.Members = append(change.Members, m)
@@ -121,7 +120,7 @@ func (s *Manager) awaitVoters(ctx context.Context, voters []balsa.NodeID) error 
 	for s.Node.Err() == nil {
 		_, err := s.Node.Read(waiting, balsa.Linearizable)
 		switch st := s.Node.Status(); {
-		case err != nil, view.IsSwitching(st):
+		case err != nil, part.IsSwitching(st):
 		case !slices.Equal(voters, votersOf(st)):
 			return errSwitchCanceled
 		case slices.Contains(voters, st.Leader):

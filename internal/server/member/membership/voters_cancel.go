@@ -8,9 +8,8 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 )
 
 // How long each step of a switchover may take. By the clock, a member that was paused would act on an old status, and
@@ -29,9 +28,9 @@ func (s *Manager) switchTick() time.Duration { return s.ElectionTimeout / ticksP
 
 // CancelStuckSwitchovers runs until ctx ends. Without it, a switchover to a site that has just failed would take effect
 // whenever that site returns. The leader cancels, because the member that took the request may have failed too.
-func (s *Manager) CancelStuckSwitchovers(ctx context.Context, node raftnode.EventSource) {
+func (s *Manager) CancelStuckSwitchovers(ctx context.Context, node part.EventSource) {
 	for _, st := range node.Events(ctx) {
-		for view.IsSwitching(st) && ctx.Err() == nil && s.Node.Err() == nil {
+		for part.IsSwitching(st) && ctx.Err() == nil && s.Node.Err() == nil {
 			s.superviseStep(ctx, st)
 			st = s.Node.Status()
 		}
@@ -62,7 +61,7 @@ func isJoint(switching node.Status) bool {
 
 func (s *Manager) isAtStep(first node.Status) bool {
 	st := s.Node.Status()
-	return view.IsSwitching(st) && st.Stopped == "" && st.MembersVersion == first.MembersVersion &&
+	return part.IsSwitching(st) && st.Stopped == "" && st.MembersVersion == first.MembersVersion &&
 		st.Leader == first.Leader && isJoint(st) == isJoint(first)
 }
 

@@ -16,8 +16,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/archive"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 	"github.com/balsa-raft/balsa/vfs"
 	"github.com/balsa-raft/balsa/vfs/memfs"
@@ -74,7 +74,7 @@ func TestEvidenceOutlastsACrash(t *testing.T) {
 // trio is member 1 of three. Member 3 is down, and member 2 responds with peer or, if nil, as an earlier release.
 type trio struct {
 	fixedMember
-	raftnode.Peers
+	part.Peers
 	leader balsa.NodeID
 	peer   func() report
 }

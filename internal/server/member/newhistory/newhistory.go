@@ -23,9 +23,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/manual"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
-	"github.com/balsa-raft/balsa/internal/server/member/raftnode"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
 	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/store/revclock"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -58,7 +58,7 @@ type Config struct {
 
 	Node  Node
 	Store Store
-	Peers raftnode.Peers
+	Peers part.Peers
 	// LostEnd, if not nil, is node.Node.LostArchiveEnd.
 	LostEnd func(ctx context.Context, silence, limit time.Duration) (archive.Point, error)
 }

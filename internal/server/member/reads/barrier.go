@@ -1,15 +1,16 @@
-// Package reads makes a read wait until the local store is as new as its consistency requires.
+// Package reads makes a read wait until the local store is as new as its consistency requires (Barrier), and records
+// when this member had which revision (Sampler).
 package reads
 
 import (
 	"context"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/member/leases/renewal"
 	"github.com/balsa-raft/balsa/internal/server/member/newhistory"
-	"github.com/balsa-raft/balsa/internal/server/member/view"
-	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
+	"github.com/balsa-raft/balsa/internal/server/member/part"
+	"github.com/balsa-raft/balsa/internal/server/metrics"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // Node is what the package needs of the Raft node.
@@ -31,7 +32,7 @@ type Config struct {
 
 	Node    Node
 	Store   Store
-	View    *view.View
+	View    *part.View
 	Metrics *metrics.Metrics
 	History *newhistory.Starter
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
 )
 
 // AwaitHistory waits until a cluster that may have lost writes has started its new history. Before that, a client would

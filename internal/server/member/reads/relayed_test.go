@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // laggingNode applies entries only when a read waits for them. Every second entry adds a revision.

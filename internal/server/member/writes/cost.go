@@ -3,8 +3,8 @@ package writes
 import (
 	"slices"
 
+	"github.com/balsa-raft/balsa/internal/budget"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // A write's cost in the window is its size, plus the keys that the applier scans for it. Those are known only
@@ -20,11 +20,11 @@ const (
 // cost predicts the cost of one write, and learns from its result.
 type cost struct {
 	bytes         int64
-	account       *memory.Account // nil unless the write has a range
+	account       *budget.Account // nil unless the write has a range
 	scannedBefore int64
 }
 
-func costOf(account *memory.Account, c *kv.Command, size int64) cost {
+func costOf(account *budget.Account, c *kv.Command, size int64) cost {
 	bytes := size + writeCostBytes
 	if account == nil || !hasRange(kv.Op{DeleteRange: c.DeleteRange, Txn: c.Txn}) {
 		return cost{bytes: bytes}

@@ -3,7 +3,7 @@ package writes
 import (
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/budget/fair"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/server/member/membudget"
+	"github.com/balsa-raft/balsa/internal/server/admit"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
@@ -68,7 +68,7 @@ func (s *Proposer) checkLeaseSizeOf(lease int64) error {
 	if keys == 0 {
 		return nil
 	}
-	s.Budget.Rejected[membudget.RejectedWrite].Add(1)
+	s.Budget.Rejected[admit.RejectedWrite].Add(1)
 	return status.Errorf(codes.ResourceExhausted, "balsa: lease %016x has %d keys, and deleting them when it ends "+
 		"needs %d MiB of memory on each member: nothing was written, use another lease, or delete keys of this one",
 		uint64(lease), keys, keys*tombstoneBytes>>20+1)

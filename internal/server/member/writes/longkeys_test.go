@@ -7,17 +7,17 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/member/membudget"
-	"github.com/balsa-raft/balsa/internal/server/member/resources"
+	"github.com/balsa-raft/balsa/internal/server/admit"
+	"github.com/balsa-raft/balsa/internal/server/platform"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 
 func TestLongKeysAreRejected(t *testing.T) {
 	used := int64(8<<20 - 1)
 	s := New(Config{
-		Settings: &settings.Settings{MemoryBytes: 256 << 20}, Budget: &membudget.Budget{},
-		Disk: &resources.Disk{KeyMemory: func() int64 { return used }},
+		Settings: &settings.Settings{MemoryBytes: 256 << 20}, Budget: &admit.Budget{},
+		Disk: &platform.Disk{KeyMemory: func() int64 { return used }},
 	})
 	put := func(n int) kv.Op { return kv.Op{Put: &kv.PutRequest{Key: make([]byte, n)}} }
 	txn := func(op kv.Op) kv.Op { return kv.Op{Txn: &kv.TxnRequest{Failure: []kv.Op{op, put(1)}}} }

@@ -15,16 +15,16 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/budget/fair"
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
-	"github.com/balsa-raft/balsa/internal/server/api/callctx"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/membudget"
-	"github.com/balsa-raft/balsa/internal/server/observe/auditpolicy"
+	"github.com/balsa-raft/balsa/internal/server/admit"
+	"github.com/balsa-raft/balsa/internal/server/audit"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/member/callctx"
 	"github.com/balsa-raft/balsa/internal/store/auth"
-	"github.com/balsa-raft/balsa/internal/store/fair"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 var errRehearsal = status.Error(codes.FailedPrecondition, "balsa: this cluster only rehearses a takeover, and "+
@@ -121,10 +121,10 @@ const responseWaitMax = time.Minute
 
 // reserveResponse waits for as long as other writes are applied, because those release their responses.
 func (s *Proposer) reserveResponse(ctx context.Context, op kv.Op) (done func(), err error) {
-	for waited := memory.Wait; ; waited += memory.Wait {
+	for waited := budget.Wait; ; waited += budget.Wait {
 		before := s.window.completed.Load()
 		done, err = s.Responses.Reserve(ctx, op)
-		isMoving := memory.Temporary(err) && s.window.completed.Load() != before
+		isMoving := budget.Temporary(err) && s.window.completed.Load() != before
 		if !isMoving || ctx.Err() != nil || waited >= responseWaitMax {
 			return done, err
 		}
@@ -137,11 +137,11 @@ func (s *Proposer) TxnLimits() kv.Limits { return kv.Limits{TxnOpsMax: s.MaxTxnO
 func (s *Proposer) proposeInTurn(
 	ctx context.Context, c kv.Command, size int, tag *proposaltag.Tag,
 ) (result node.Result[kv.Response], err error) {
-	account := memory.Of(ctx)
+	account := budget.Of(ctx)
 	cost := costOf(account, &c, int64(size))
 	admitted, err := s.window.enter(ctx, account, int64(size), cost.bytes)
 	if err == errQueueFull {
-		s.Budget.CountRefusal(membudget.RejectedWrite, fair.Proposals, account.Client())
+		s.Budget.CountRefusal(admit.RejectedWrite, fair.Proposals, account.Client())
 		return result, balsa.ErrOverloaded
 	}
 	if err != nil {
@@ -152,7 +152,7 @@ func (s *Proposer) proposeInTurn(
 	defer cancel()
 	result, err = s.proposeWhenAccepted(waiting, c, tag)
 	if errors.Is(err, balsa.ErrOverloaded) {
-		s.Budget.CountRefusal(membudget.RejectedWrite, fair.Proposals, account.Client())
+		s.Budget.CountRefusal(admit.RejectedWrite, fair.Proposals, account.Client())
 	}
 	if err != nil {
 		s.window.abandon(admitted)
@@ -206,7 +206,7 @@ func (s *Proposer) proposeForCaller(
 	if who.Caller.User == "" {
 		return result, nil
 	}
-	c.Caller, auditpolicy.NoteOf(ctx).User = &who.Caller, who.Caller.User
+	c.Caller, audit.NoteOf(ctx).User = &who.Caller, who.Caller.User
 	return s.Node.Propose(ctx, c)
 }
 

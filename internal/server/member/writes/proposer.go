@@ -6,15 +6,14 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/proposaltag"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/admit"
 	"github.com/balsa-raft/balsa/internal/server/member/access"
+	"github.com/balsa-raft/balsa/internal/server/member/alarms"
 	"github.com/balsa-raft/balsa/internal/server/member/levels"
-	"github.com/balsa-raft/balsa/internal/server/member/membudget"
-	"github.com/balsa-raft/balsa/internal/server/member/quota"
 	"github.com/balsa-raft/balsa/internal/server/member/reads"
-	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/internal/server/member/responses"
-	"github.com/balsa-raft/balsa/internal/server/observe/metrics"
+	"github.com/balsa-raft/balsa/internal/server/metrics"
+	"github.com/balsa-raft/balsa/internal/server/platform"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
@@ -39,18 +38,18 @@ type Store interface {
 // Config has the settings and the dependencies. member.Config and member.Member document them.
 type Config struct {
 	*settings.Settings
-	Disk        *resources.Disk
+	Disk        *platform.Disk
 	IsRehearsal bool // the cluster rehearses a takeover
 
 	Node      Node
 	Store     Store
 	Metrics   *metrics.Metrics
-	Budget    *membudget.Budget
+	Budget    *admit.Budget
 	Reads     *reads.Barrier
 	Access    *access.Checker
-	Responses *responses.Reserver
+	Responses *admit.Reserver
 	Levels    *levels.Gate
-	Quota     *quota.Enforcer
+	Quota     *alarms.Quota
 }
 
 // Proposer is the write path. It is safe for concurrent use.

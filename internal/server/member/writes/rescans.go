@@ -8,11 +8,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/ranges"
-	"github.com/balsa-raft/balsa/internal/store/fair"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/budget/fair"
+	"github.com/balsa-raft/balsa/internal/server/call/ranges"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // The scan limit (fair.RescansMax) is checked with a sweep line over the ranges of a transaction. An operation is one
@@ -192,7 +192,7 @@ func (w *weighing) addPage(from, end string, keys int64) {
 // step visits the next keys of a range, and returns where it continues, or "".
 func (w *weighing) step(from, end string, visit func(kv.Weight)) (next string) {
 	if w.keys >= fair.FreeKeys {
-		account := memory.Of(w.ctx)
+		account := budget.Of(w.ctx)
 		w.slot.Client = account.Client()
 		if w.slot.Next(w.ctx, account.Scanned()) != nil {
 			return ""

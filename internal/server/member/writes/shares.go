@@ -3,9 +3,9 @@ package writes
 import (
 	"context"
 
+	"github.com/balsa-raft/balsa/internal/budget"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // checkShares rejects a command that adds a lease, a user, a role or a permission beyond the memory for them.
@@ -18,7 +18,7 @@ func (s *Proposer) checkShares(ctx context.Context, c *kv.Command, size int) err
 	}
 	switch c.Auth.Op {
 	case auth.UserAdd, auth.UserGrantRole, auth.RoleAdd, auth.RoleGrantPermission:
-		return s.Budget.AdmitUsers(memory.Of(ctx).Client(), int64(size))
+		return s.Budget.AdmitUsers(budget.Of(ctx).Client(), int64(size))
 	}
 	return nil
 }

@@ -3,10 +3,10 @@ package writes
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/member/membudget"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/server/admit"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 	"github.com/balsa-raft/balsa/internal/store/kv"
-	"github.com/balsa-raft/balsa/internal/store/memory"
 )
 
 // A store in memory grows by a tombstone for each deleted key, on every member and again after a restart. So a delete
@@ -30,10 +30,10 @@ func (s *Proposer) chargeTombstones(ctx context.Context, op kv.Op) error {
 	}
 	// Ranges of a transaction may overlap, and a key is deleted once.
 	keys = min(keys, int64(s.Store.Counts().Keys))
-	if err = memory.Of(ctx).Await(ctx, keys*tombstoneBytes); !etcdapi.IsShortOfMemory(err) {
+	if err = budget.Of(ctx).Await(ctx, keys*tombstoneBytes); !etcdapi.IsShortOfMemory(err) {
 		return etcdapi.ClientError(err)
 	}
-	s.Budget.CountShortOfMemory(membudget.RejectedWrite, err)
+	s.Budget.CountShortOfMemory(admit.RejectedWrite, err)
 	return etcdapi.MemoryLimitError(": to delete %d keys at once, %v: nothing was "+
 		"deleted, delete the range in parts, or raise --memory", keys, err)
 }

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcmem"
-	"github.com/balsa-raft/balsa/internal/store/fair"
-	"github.com/balsa-raft/balsa/internal/store/memory"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/budget/fair"
+	"github.com/balsa-raft/balsa/internal/server/call/grpcmem"
 )
 
 // Raft applies writes in order, so each write and each linearizable read waits for all writes that were proposed before
@@ -44,7 +44,7 @@ const (
 
 // window is safe for concurrent use.
 type window struct {
-	budget         *memory.Budget
+	budget         *budget.Budget
 	timeout        time.Duration // the request timeout
 	start          time.Time
 	queue          fair.Queue
@@ -62,7 +62,7 @@ type window struct {
 	completedBefore int64
 }
 
-func newWindow(budget *memory.Budget, timeout time.Duration) *window {
+func newWindow(budget *budget.Budget, timeout time.Duration) *window {
 	w := &window{budget: budget, timeout: timeout, start: time.Now(), periodStart: time.Now()}
 	w.queue.AdmitOneOfEachFlow(math.MaxInt64)
 	w.resize(windowMin)
@@ -83,7 +83,7 @@ var errQueueFull = errors.New("too many writes are queued")
 
 // enter waits until a write may be proposed. size is that of its request. Unless it fails, the caller must call leave
 // or abandon.
-func (w *window) enter(ctx context.Context, account *memory.Account, size, cost int64) (admission, error) {
+func (w *window) enter(ctx context.Context, account *budget.Account, size, cost int64) (admission, error) {
 	client := w.budget.LedgerOf(account.Client())
 	t := fair.Ticket{Flows: &client.Writes, Class: fair.ClassOf(cost, smallWriteBytes), Size: cost}
 	ahead, ok := w.queue.TryAcquire(t)
@@ -128,7 +128,7 @@ const waitingCopies = 2
 
 // wait lends the memory of the copies that do not exist yet to other calls. Otherwise an import would leave
 // little for reads. It takes them back even if they are not free, because the waiters may hold all.
-func (w *window) wait(ctx context.Context, t fair.Ticket, account *memory.Account, size int64) (int64, error) {
+func (w *window) wait(ctx context.Context, t fair.Ticket, account *budget.Account, size int64) (int64, error) {
 	if size > smallWriteBytes && account != nil {
 		lent := min((grpcmem.RequestCopies-waitingCopies)*size, account.Used())
 		account.Give(lent)

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/store/fair"
-	"github.com/balsa-raft/balsa/internal/store/memory"
+	"github.com/balsa-raft/balsa/internal/budget"
+	"github.com/balsa-raft/balsa/internal/budget/fair"
 )
 
 // simulatedLog applies writes in order, at a rate, and completes each a delay later.
@@ -20,7 +20,7 @@ type simulatedLog struct {
 	freeAt time.Time
 }
 
-func (l *simulatedLog) write(ctx context.Context, w *window, account *memory.Account, size int64) error {
+func (l *simulatedLog) write(ctx context.Context, w *window, account *budget.Account, size int64) error {
 	a, err := w.enter(ctx, account, size, size)
 	if err != nil {
 		return err
@@ -39,12 +39,12 @@ func (l *simulatedLog) write(ctx context.Context, w *window, account *memory.Acc
 
 const testTimeout = 7 * time.Second
 
-func newTestWindow() (w *window, open func(*fair.Ledger) *memory.Account) {
-	budget := &memory.Budget{}
-	budget.SetCapacity(1 << 30)
-	return newWindow(budget, testTimeout), func(client *fair.Ledger) *memory.Account {
-		a := &memory.Account{}
-		a.Open(budget, client)
+func newTestWindow() (w *window, open func(*fair.Ledger) *budget.Account) {
+	b := &budget.Budget{}
+	b.SetCapacity(1 << 30)
+	return newWindow(b, testTimeout), func(client *fair.Ledger) *budget.Account {
+		a := &budget.Account{}
+		a.Open(b, client)
 		return a
 	}
 }

@@ -3,7 +3,7 @@ package backup
 import (
 	"context"
 
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 

@@ -8,7 +8,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 

@@ -1,7 +1,7 @@
 package backup
 
 import (
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
 )
 
 // packedFormats are the compression and archive formats that backup jobs commonly use. A db file starts with zeros.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	"github.com/balsa-raft/balsa/internal/server/offline/appdata"
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
 	"github.com/balsa-raft/balsa/internal/store/kv"
 )
 

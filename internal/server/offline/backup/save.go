@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/balsa-raft/balsa/internal/base/osfile"
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 )

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
 )
 
 // unwrittenBytesMax bounds the files beside the WAL that IsUnwritten loads into memory. A larger member counts as

@@ -8,7 +8,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/readfaults"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
 	"github.com/balsa-raft/balsa/internal/storage/nosyncfs"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
+	"github.com/balsa-raft/balsa/internal/archive/archiveurl"
 	"github.com/balsa-raft/balsa/internal/archive/objstore"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
 )
 
 // CheckEmpty fails unless the archive at a URL has never had a backup. It is for a server that does not restore.

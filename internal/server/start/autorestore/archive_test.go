@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/balsa-raft/balsa/internal/server/config/archiveurl"
+	"github.com/balsa-raft/balsa/internal/archive/archiveurl"
 )
 
 func TestCheckEmpty(t *testing.T) {

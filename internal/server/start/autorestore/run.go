@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/start/waiting"
+	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // Config configures Run.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // TestRunningMemberGetsOnlyQueries: it would log each request of the migration protocol as an error.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
 )
 
 // ModifiedDirs returns the directories that Run creates or renames, or in which it creates or renames files.

@@ -14,7 +14,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
-	"github.com/balsa-raft/balsa/internal/server/offline/etcddata"
+	"github.com/balsa-raft/balsa/internal/server/etcddata"
 )
 
 // Swapped members talk at their peer URLs, with the TLS of Balsa's transport. A connection carries the magic, one

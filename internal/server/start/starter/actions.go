@@ -8,6 +8,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/startup"
+	"github.com/balsa-raft/balsa/internal/server/loader"
 	"github.com/balsa-raft/balsa/internal/server/start/autorestore"
 	"github.com/balsa-raft/balsa/internal/server/start/migration"
 )
@@ -16,7 +17,7 @@ import (
 
 func (s *starter) migrate(ctx context.Context) error {
 	s.notifier.Waiting(errors.New("converting etcd's data directory"))
-	config := s.config.Migration()
+	config := Migration(s.config)
 	config.Ports = s.ports
 	err := migration.Run(ctx, config)
 	if err != nil && condition.Of(err) == "" {
@@ -90,4 +91,11 @@ func (s *starter) replaceOnce(ctx context.Context, step startup.Step) error {
 	_, err := s.inspect()
 	s.attempt.Replaced()
 	return err
+}
+
+// Migration returns how to convert etcd's data directory. Call c.ConfigureStore and c.ConfigureTLS first.
+func Migration(c *loader.Server) migration.Config {
+	return migration.Config{
+		Settings: &c.Settings, Deps: c.Deps, EtcdWALDir: c.Place.EtcdWAL, OpenStoreAt: c.OpenStoreAt,
+	}
 }

@@ -15,14 +15,14 @@ import (
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
-// onEmptyPlatform is onPlatform before any member has started.
-func onEmptyPlatform(t *testing.T, test func(*platform)) {
+// onEmptyTestbed is onTestbed before any member has started.
+func onEmptyTestbed(t *testing.T, test func(*testbed)) {
 	synctest.Test(t, func(t *testing.T) {
-		test(&platform{T: t, network: memnet.New(), root: t.TempDir(), members: map[string]*Member{}})
+		test(&testbed{T: t, network: memnet.New(), root: t.TempDir(), members: map[string]*Member{}})
 	})
 }
 
-func (p *platform) wipe(names ...string) {
+func (p *testbed) wipe(names ...string) {
 	for _, name := range names {
 		p.members[name].Close()
 		p.must(os.RemoveAll(filepath.Join(p.root, name)))
@@ -30,7 +30,7 @@ func (p *platform) wipe(names ...string) {
 }
 
 // unsafely returns the configuration of a member with --unsafe-bootstrap.
-func (p *platform) unsafely(name string) Config {
+func (p *testbed) unsafely(name string) Config {
 	c := p.config(name, name)
 	c.UnsafeBootstrap = true
 	return c
@@ -56,7 +56,7 @@ func (o *opening) expectBootstrapping(reason string) {
 }
 
 func TestBootstrapNeedsEveryMember(t *testing.T) {
-	onEmptyPlatform(t, func(p *platform) {
+	onEmptyTestbed(t, func(p *testbed) {
 		a := p.startOpening(p.config("a", "a"))
 		a.expectBootstrapping("waiting for b (http://b:2380), c (http://c:2380). ")
 		b := p.startOpening(p.config("b", "b"))
@@ -71,7 +71,7 @@ func TestBootstrapNeedsEveryMember(t *testing.T) {
 }
 
 func TestWipedMajorityDoesNotBootstrap(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		p.members["c"].Close()
 		p.wipe("a", "b")
 		a, b := p.startOpening(p.config("a", "a")), p.startOpening(p.config("b", "b"))
@@ -88,7 +88,7 @@ func TestWipedMajorityDoesNotBootstrap(t *testing.T) {
 
 // TestBootstrapSurvivesRestarts: c has passed the check, and then all stop before there is a leader.
 func TestBootstrapSurvivesRestarts(t *testing.T) {
-	onEmptyPlatform(t, func(p *platform) {
+	onEmptyTestbed(t, func(p *testbed) {
 		for _, c := range []Config{p.unsafely("c"), p.config("a", "a")} {
 			if _, err := p.openWithin(5*time.Second, c); !errors.Is(err, context.DeadlineExceeded) {
 				t.Fatalf("%s: got %v", c.Name, err)
@@ -104,7 +104,7 @@ func TestBootstrapSurvivesRestarts(t *testing.T) {
 
 // TestLateMemberNeedsAMajorityOfLogs: to c, this is no different from a lost disk whose record only b has.
 func TestLateMemberNeedsAMajorityOfLogs(t *testing.T) {
-	onEmptyPlatform(t, func(p *platform) {
+	onEmptyTestbed(t, func(p *testbed) {
 		_, err := p.openAll(p.unsafely("a"), p.unsafely("b"))
 		p.must(err)
 		p.members["b"].Close()
@@ -117,7 +117,7 @@ func TestLateMemberNeedsAMajorityOfLogs(t *testing.T) {
 
 // TestArchivePreventsBootstrap: the others wait too, although only a sees the archive.
 func TestArchivePreventsBootstrap(t *testing.T) {
-	onEmptyPlatform(t, func(p *platform) {
+	onEmptyTestbed(t, func(p *testbed) {
 		var hasData atomic.Bool
 		hasData.Store(true)
 		a := p.startOpening(withArchive(p.config("a", "a"), &hasData))
@@ -132,7 +132,7 @@ func TestArchivePreventsBootstrap(t *testing.T) {
 }
 
 func TestLateMemberIgnoresTheArchive(t *testing.T) {
-	onEmptyPlatform(t, func(p *platform) {
+	onEmptyTestbed(t, func(p *testbed) {
 		var hasData atomic.Bool
 		hasData.Store(true)
 		c := p.startOpening(withArchive(p.config("c", "c"), &hasData))
@@ -145,7 +145,7 @@ func TestLateMemberIgnoresTheArchive(t *testing.T) {
 
 // TestUnsafeBootstrapYieldsToData: the setting may have been left in place.
 func TestUnsafeBootstrapYieldsToData(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		p.wipe("a")
 		if _, err := p.open(p.unsafely("a")); condition.Of(err) != condition.Lost {
 			t.Errorf("got %v", err)
@@ -155,7 +155,7 @@ func TestUnsafeBootstrapYieldsToData(t *testing.T) {
 
 // TestBootstrapWithAnExistingMember: a member that waits to join confirms that it is empty.
 func TestBootstrapWithAnExistingMember(t *testing.T) {
-	onEmptyPlatform(t, func(p *platform) {
+	onEmptyTestbed(t, func(p *testbed) {
 		c := p.config("c", "c")
 		c.Existing = true
 		_, err := p.openAll(p.config("a", "a"), p.config("b", "b"), c)
@@ -165,7 +165,7 @@ func TestBootstrapWithAnExistingMember(t *testing.T) {
 
 // TestBootstrapWithAnotherToken: the server that starts later exits, and the other one keeps waiting.
 func TestBootstrapWithAnotherToken(t *testing.T) {
-	onEmptyPlatform(t, func(p *platform) {
+	onEmptyTestbed(t, func(p *testbed) {
 		a := p.startOpening(p.config("a", "a"))
 		a.expectBootstrapping("waiting for b")
 		b := p.config("b", "b")

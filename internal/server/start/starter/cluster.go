@@ -20,12 +20,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
-	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
-	"github.com/balsa-raft/balsa/internal/server/observe/surveyor"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
+	"github.com/balsa-raft/balsa/internal/server/platform"
+	"github.com/balsa-raft/balsa/internal/server/rpc/surveyor"
 )
 
 // cluster is an existing cluster. It is queried at the client addresses of its servers.
@@ -35,7 +33,7 @@ type cluster struct {
 	rtt       rtt.Estimate
 	tls       func(host string) *tls.Config
 	options   []grpc.DialOption
-	env       serverenv.Env
+	env       platform.Env
 	certified *transport.Config // nil without a peer certificate
 }
 
@@ -87,7 +85,7 @@ func (c cluster) members(ctx context.Context) (_ Roster, endpoint string, _ erro
 			none.failures = append(none.failures, failed.failures...)
 		case isTransient(l.err):
 			transient = l.err
-		case rpcerr.IsOrExtends(l.err, rpctypes.ErrGRPCNotSupportedForLearner):
+		case etcdapi.IsOrExtendsError(l.err, rpctypes.ErrGRPCNotSupportedForLearner):
 			notSupported = l.err
 		default:
 			return l.Roster, c.endpoints[i], l.err
@@ -145,7 +143,7 @@ func (c cluster) add(
 	ctx context.Context, endpoint string, peerURLs []string, asReplica bool,
 ) (added *pb.MemberAddResponse, err error) {
 	if asReplica {
-		ctx = metadata.AppendToOutgoingContext(ctx, replica.Metadata, "true")
+		ctx = metadata.AppendToOutgoingContext(ctx, etcdapi.MetadataReplica, "true")
 	}
 	err = c.call(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
 		var trailer metadata.MD
@@ -215,7 +213,7 @@ func isTransient(err error) bool {
 	}
 	code := status.Code(err)
 	return code == codes.Unavailable || code == codes.DeadlineExceeded ||
-		rpcerr.IsOrExtends(err, rpctypes.ErrGRPCMemberNotEnoughStarted, rpctypes.ErrGRPCUnhealthy,
+		etcdapi.IsOrExtendsError(err, rpctypes.ErrGRPCMemberNotEnoughStarted, rpctypes.ErrGRPCUnhealthy,
 			rpctypes.ErrGRPCPeerURLExist)
 }
 

@@ -13,8 +13,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
 // A server with a peer certificate needs no login to join. If a client port asks for one, the server repeats its call
@@ -22,7 +21,7 @@ import (
 
 // needsRoot reports whether a call has failed for the lack of root's login.
 func needsRoot(err error) bool {
-	return rpcerr.IsOrExtends(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound,
+	return etcdapi.IsOrExtendsError(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCUserNotFound,
 		rpctypes.ErrGRPCPermissionDenied, rpctypes.ErrGRPCAuthFailed)
 }
 

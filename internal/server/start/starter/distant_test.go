@@ -12,12 +12,12 @@ import (
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/diagnosis"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
-// distant is a platform with one round-trip time between all hosts, and the timers that the manual gives for it.
+// distant is a testbed with one round-trip time between all hosts, and the timers that the manual gives for it.
 type distant struct {
 	secured
 	roundTrip time.Duration
@@ -28,8 +28,8 @@ type distant struct {
 const peerKeys, mutualTLS, keysInTLS = "peer keys", "mTLS", "peer keys in TLS"
 
 func onDistant(t *testing.T, roundTrip time.Duration, protection string, test func(*distant)) {
-	onEmptyPlatform(t, func(p *platform) {
-		d := &distant{secured: secured{platform: p}, roundTrip: roundTrip}
+	onEmptyTestbed(t, func(p *testbed) {
+		d := &distant{secured: secured{testbed: p}, roundTrip: roundTrip}
 		hosts := []string{"a", "b", "c", "d"}
 		for i, from := range hosts {
 			for _, to := range hosts[:i] {
@@ -46,7 +46,7 @@ func onDistant(t *testing.T, roundTrip time.Duration, protection string, test fu
 	})
 }
 
-// tuned returns c with the platform's timers and TLS.
+// tuned returns c with the testbed's timers and TLS.
 func (d *distant) tuned(c Config) Config {
 	if d.roundTrip > 300*time.Millisecond {
 		c.HeartbeatInterval, c.ElectionTimeout = d.roundTrip, 10*d.roundTrip

@@ -10,9 +10,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/asynclog"
 	"github.com/balsa-raft/balsa/internal/base/buildinfo"
 	"github.com/balsa-raft/balsa/internal/base/osfile"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
-	"github.com/balsa-raft/balsa/internal/server/observe/serverlog"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
+	"github.com/balsa-raft/balsa/internal/server/loader"
+	"github.com/balsa-raft/balsa/internal/server/serverlog"
 )
 
 // Embedded configures a member inside an application, for the packages embed and etcdtest.

@@ -7,7 +7,7 @@ import (
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/oserr"
-	"github.com/balsa-raft/balsa/internal/server/config/suggest"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 )
 
 // sentinels are the library's errors for the conditions that a start can also find without it, such as from a peer.
@@ -26,7 +26,7 @@ func explainToApplication(err error) error {
 	case oserr.Is(err, syscall.EADDRINUSE): // programs written for etcd look for the text of that error
 		return fmt.Errorf("%w: stop the server that uses it, or choose another port", err)
 	case kind == "":
-		return condition.New(kind, suggest.Remedy(err), nil, err)
+		return condition.New(kind, platform.Remedy(err), nil, err)
 	case sentinels[kind] != nil:
 		return condition.New(kind, err, nil, sentinels[kind])
 	}

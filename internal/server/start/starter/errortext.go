@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
 )
 
 // isAboutCertificate reports whether a server has rejected this one's certificate, or the reverse. The errors of

@@ -19,19 +19,19 @@ import (
 	"github.com/balsa-raft/balsa/internal/node"
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
-	"github.com/balsa-raft/balsa/internal/server/start/waiting"
+	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
 	"github.com/balsa-raft/balsa/raft"
 )
 
 // asking is the empty server a, before its first query. Its peers are scripted.
 type asking struct {
-	*platform
+	*testbed
 	s *starter
 }
 
 func whileAsking(t *testing.T, name string, edit func(*Config), test func(asking)) {
 	t.Run(name, func(t *testing.T) {
-		onEmptyPlatform(t, func(p *platform) {
+		onEmptyTestbed(t, func(p *testbed) {
 			c := p.config("a", "a")
 			c.Env.Network = p.network.Host("a")
 			if edit != nil {

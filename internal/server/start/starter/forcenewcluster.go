@@ -12,11 +12,11 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
 	"github.com/balsa-raft/balsa/internal/server/instance"
-	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/internal/server/start/waiting"
+	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
+	"github.com/balsa-raft/balsa/internal/server/loader"
+	"github.com/balsa-raft/balsa/internal/server/platform"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/internal/storage/cancelfs"
 	"github.com/balsa-raft/balsa/internal/storage/checkpoint"
 	"github.com/balsa-raft/balsa/internal/storage/stagefs"
@@ -141,7 +141,7 @@ func dryRunPreflight(c *loader.Server, ports *waiting.Ports, dir *datadir.Locked
 	err := instance.Preflight(instance.Params{
 		Settings: &c.Settings, Identity: anyMember, Deps: c.Deps, Locked: dir, Listen: ports.Lend,
 	})
-	if err != nil && !resources.IsDiskFull(err) {
+	if err != nil && !platform.IsDiskFull(err) {
 		return err
 	}
 	return ports.Bind()

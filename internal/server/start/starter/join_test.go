@@ -12,14 +12,14 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
 // TestJoinBehindUnusableEndpoints: the first endpoints must not use up the timeout of every attempt.
 func TestJoinBehindUnusableEndpoints(t *testing.T) {
 	t.Run("hosts that are down", func(t *testing.T) {
-		onPlatform(t, func(p *platform) {
+		onTestbed(t, func(p *testbed) {
 			p.members["a"].Close()
 			p.network.Host("new")
 			for _, host := range []string{"x", "y", "z"} {
@@ -33,7 +33,7 @@ func TestJoinBehindUnusableEndpoints(t *testing.T) {
 		})
 	})
 	t.Run("a member without a quorum", func(t *testing.T) {
-		onPlatform(t, func(p *platform) {
+		onTestbed(t, func(p *testbed) {
 			p.network.BothWays("a", "b", memnet.Link{Down: true})
 			p.network.BothWays("a", "c", memnet.Link{Down: true})
 			time.Sleep(10 * time.Second)
@@ -47,7 +47,7 @@ func TestJoinBehindUnusableEndpoints(t *testing.T) {
 
 // TestRestartBehindAHostThatIsDown: the check of the directory's cluster must not depend on the first endpoint.
 func TestRestartBehindAHostThatIsDown(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		alone := p.config("x", "x")
 		alone.InitialCluster = []settings.Member{{Name: "x", PeerURLs: alone.PeerURLs}}
 		m, err := p.open(alone)
@@ -107,7 +107,7 @@ func TestJoinWithBadCredentials(t *testing.T) {
 // TestJoinListsItself: all members may have the same --join. The server's own port, which it has bound, must not hold
 // its query until the timeout.
 func TestJoinListsItself(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		c := p.joining("new")
 		c.Name, c.JoinEndpoints = "new", []string{"new:2379", "a:2379"}
 		started := time.Now()

@@ -6,9 +6,9 @@ import (
 	"io/fs"
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
-	"github.com/balsa-raft/balsa/internal/server/observe/rehearsal"
-	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
+	"github.com/balsa-raft/balsa/internal/server/loader"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
+	"github.com/balsa-raft/balsa/internal/server/settings/rehearsal"
 )
 
 // Load reads a server's settings, and locates its data directory. If the settings are invalid, it returns the first

@@ -20,10 +20,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/loopback"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 const testTimeout = 30 * time.Second
@@ -125,7 +124,7 @@ func call(t *testing.T, c Config, do func(context.Context, pb.ClusterClient) err
 			return
 		}
 		isTransient := status.Code(err) == codes.Unavailable || status.Code(err) == codes.DeadlineExceeded ||
-			rpcerr.IsOrExtends(err, rpctypes.ErrGRPCMemberNotEnoughStarted, rpctypes.ErrGRPCPeerURLExist)
+			etcdapi.IsOrExtendsError(err, rpctypes.ErrGRPCMemberNotEnoughStarted, rpctypes.ErrGRPCPeerURLExist)
 		if !isTransient || ctx.Err() != nil {
 			t.Fatal(err)
 		}

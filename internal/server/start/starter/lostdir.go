@@ -10,8 +10,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/start/memberdir"
-	"github.com/balsa-raft/balsa/internal/server/start/waiting"
+	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
+	"github.com/balsa-raft/balsa/internal/server/memberdir"
 )
 
 // settleTime is how long a directory that has returned must stay unchanged. A copy may still be filling it.

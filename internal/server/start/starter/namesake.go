@@ -13,7 +13,7 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/rtt"
 	"github.com/balsa-raft/balsa/internal/network/transport"
-	"github.com/balsa-raft/balsa/internal/server/observe/surveyor"
+	"github.com/balsa-raft/balsa/internal/server/rpc/surveyor"
 )
 
 // A namesake is a member that has the name of a joining server, at another peer URL (ADR 25).

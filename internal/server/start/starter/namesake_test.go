@@ -20,14 +20,14 @@ import (
 )
 
 // joining returns the configuration of a server named a, with --join and --auto-replace.
-func (p *platform) joining(host string) Config {
+func (p *testbed) joining(host string) Config {
 	c := p.config("a", host)
 	c.InitialCluster, c.JoinEndpoints, c.AutoReplace = nil, []string{"b:2379", "c:2379"}, true
 	return c
 }
 
 // impatient is joining, for a server that takes three seconds of silence for the loss of a host.
-func (p *platform) impatient(host string) Config {
+func (p *testbed) impatient(host string) Config {
 	c := p.joining(host)
 	c.lostAfter = 3 * time.Second
 	return c
@@ -35,16 +35,16 @@ func (p *platform) impatient(host string) Config {
 
 // opening is a server that starts in the background.
 type opening struct {
-	*platform
+	*testbed
 	host   string
 	done   chan struct{}
 	member *Member
 	err    error
 }
 
-func (p *platform) startOpening(c Config) *opening {
+func (p *testbed) startOpening(c Config) *opening {
 	host, _, _ := strings.Cut(c.ListenPeer, ":")
-	o := &opening{platform: p, host: host, done: make(chan struct{})}
+	o := &opening{testbed: p, host: host, done: make(chan struct{})}
 	go func() {
 		defer close(o.done)
 		o.member, o.err = p.openWithin(24*time.Hour, c)
@@ -92,7 +92,7 @@ func (o *opening) expectReady() *Member {
 }
 
 // listenSilently accepts connections at a host's peer port, and sends no response.
-func (p *platform) listenSilently(host string) io.Closer {
+func (p *testbed) listenSilently(host string) io.Closer {
 	l, err := p.network.Host(host).Listen(p.Context(), "tcp", host+":2380")
 	p.must(err)
 	go func() {
@@ -107,7 +107,7 @@ func (p *platform) listenSilently(host string) io.Closer {
 }
 
 // remove removes a member, as an operator does.
-func (p *platform) remove(id balsa.NodeID) {
+func (p *testbed) remove(id balsa.NodeID) {
 	r, body := httptest.NewRecorder(), strings.NewReader(fmt.Sprintf(`{"ID":"%d"}`, uint64(id)))
 	p.members["b"].Calls().ServeHTTP(r, httptest.NewRequest("POST", "/v3/cluster/member/remove", body))
 	if r.Code != http.StatusOK {
@@ -116,7 +116,7 @@ func (p *platform) remove(id balsa.NodeID) {
 }
 
 // expectVoters fails unless m is one of n voters, and has all that the cluster has committed.
-func (p *platform) expectVoters(m *Member, n int) {
+func (p *testbed) expectVoters(m *Member, n int) {
 	p.Helper()
 	committed := p.members["b"].Status().CommitIndex
 	time.Sleep(5 * time.Second)
@@ -130,7 +130,7 @@ func (p *platform) expectVoters(m *Member, n int) {
 // TestSuccessorOfALiveMember: a host moves by adding its successor, and both stay members of their own.
 func TestSuccessorOfALiveMember(t *testing.T) {
 	for _, autoReplace := range []bool{false, true} {
-		onPlatform(t, func(p *platform) {
+		onTestbed(t, func(p *testbed) {
 			c := p.impatient("new")
 			c.AutoReplace = autoReplace
 			successor, err := p.open(c)
@@ -158,7 +158,7 @@ func TestSuccessorOfALiveMember(t *testing.T) {
 func TestNamesakeOfARebootingMember(t *testing.T) {
 	for _, autoReplace := range []bool{false, true} {
 		for _, reboot := range []time.Duration{5 * time.Second, 3 * time.Minute} {
-			onPlatform(t, func(p *platform) {
+			onTestbed(t, func(p *testbed) {
 				p.members["a"].Close()
 				c := p.joining("new")
 				c.AutoReplace = autoReplace
@@ -181,7 +181,7 @@ func TestNamesakeOfALostMember(t *testing.T) {
 }
 
 func testLostMember(t *testing.T, lostAfter, want time.Duration) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		id := p.members["a"].Status().ID
 		p.members["a"].Close()
 		c := p.joining("new")
@@ -200,7 +200,7 @@ func testLostMember(t *testing.T, lostAfter, want time.Duration) {
 
 // TestNamesakeOfARemovedMember: an operator ends the wait, which must survive an election too.
 func TestNamesakeOfARemovedMember(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		id := p.members["a"].Status().ID
 		p.members["a"].Close()
 		c := p.impatient("new")
@@ -219,30 +219,30 @@ func TestNamesakeOfARemovedMember(t *testing.T) {
 func TestSilenceIsNotEnough(t *testing.T) {
 	long.Sweep(t)
 	const limit = 2 * time.Minute
-	cutOff := func(p *platform, down bool, hosts ...string) {
+	cutOff := func(p *testbed, down bool, hosts ...string) {
 		for _, host := range hosts {
 			p.network.BothWays("a", host, memnet.Link{Down: down})
 		}
 	}
-	for name, test := range map[string]func(p *platform, wait func(time.Duration)){
-		"only the successor reaches it": func(p *platform, wait func(time.Duration)) {
+	for name, test := range map[string]func(p *testbed, wait func(time.Duration)){
+		"only the successor reaches it": func(p *testbed, wait func(time.Duration)) {
 			cutOff(p, true, "b", "c")
 			go p.openWithin(2*limit, p.config("a", "a")) // it gets no leader
 			wait(2*limit + time.Second)
 			cutOff(p, false, "b", "c")
 		},
-		"its port is open": func(p *platform, wait func(time.Duration)) {
+		"its port is open": func(p *testbed, wait func(time.Duration)) {
 			defer p.listenSilently("a").Close()
 			wait(2 * limit)
 		},
-		"it has shown a sign of life": func(p *platform, wait func(time.Duration)) {
+		"it has shown a sign of life": func(p *testbed, wait func(time.Duration)) {
 			wait(limit * 3 / 4)
 			l := p.listenSilently("a")
 			wait(10 * time.Second)
 			l.Close()
 			wait(limit * 3 / 4)
 		},
-		"the others had no quorum meanwhile": func(p *platform, wait func(time.Duration)) {
+		"the others had no quorum meanwhile": func(p *testbed, wait func(time.Duration)) {
 			wait(10 * time.Second)
 			p.members["c"].Close()
 			time.Sleep(limit)
@@ -251,7 +251,7 @@ func TestSilenceIsNotEnough(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			onPlatform(t, func(p *platform) {
+			onTestbed(t, func(p *testbed) {
 				p.members["a"].Close()
 				c := p.joining("new")
 				c.lostAfter = limit
@@ -284,7 +284,7 @@ func TestSilenceStartsAgain(t *testing.T) {
 
 // TestTwoNamesakes: nothing says which of the two the server succeeds.
 func TestTwoNamesakes(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		second, err := p.open(p.joining("second"))
 		p.must(err)
 		p.expectVoters(second, 4)
@@ -299,7 +299,7 @@ func TestTwoNamesakes(t *testing.T) {
 
 // TestUnfinishedMove: a rollout that stops each original without removing it would lose the quorum at the third.
 func TestUnfinishedMove(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		first, err := p.open(p.joining("new-a"))
 		p.must(err)
 		p.expectVoters(first, 4)
@@ -316,7 +316,7 @@ func TestUnfinishedMove(t *testing.T) {
 
 // TestNamesakeAtTheListedAddress: the member's host is back without its disk, and advertises another URL.
 func TestNamesakeAtTheListedAddress(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		p.members["a"].Close()
 		c := p.joining("a")
 		c.PeerURLs, c.ListenPeerAlso = []string{"http://a:2381"}, []string{"a:2381"}
@@ -329,7 +329,7 @@ func TestNamesakeAtTheListedAddress(t *testing.T) {
 
 // TestDuplicateOfARebootingMember: a server has a copy of a member's settings, with its peer URL.
 func TestDuplicateOfARebootingMember(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		c := p.joining("duplicate")
 		c.PeerURLs = []string{"http://a:2380"}
 		duplicate := p.startOpening(c)
@@ -343,7 +343,7 @@ func TestDuplicateOfARebootingMember(t *testing.T) {
 
 // TestDuplicateStartsDuringAReboot: it has never seen the member run, and its peer URL still does not lead to it.
 func TestDuplicateStartsDuringAReboot(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		p.members["a"].Close()
 		c := p.joining("duplicate")
 		c.PeerURLs = []string{"http://a:2380"}
@@ -355,7 +355,7 @@ func TestDuplicateStartsDuringAReboot(t *testing.T) {
 
 // TestReplacementThatCannotDialItself: as behind a NAT, only the other members reach its peer URL.
 func TestReplacementThatCannotDialItself(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		p.members["a"].Close()
 		c := p.joining("a")
 		p.must(os.RemoveAll(c.Dir))
@@ -371,7 +371,7 @@ func TestOriginalReturnsAfterNamesake(t *testing.T) {
 	// An IP address never replaces a host name, so with that one the cluster still lists the original's peer URL.
 	for _, host := range []string{"new", "192.0.2.9"} {
 		t.Run(host, func(t *testing.T) {
-			onPlatform(t, func(p *platform) {
+			onTestbed(t, func(p *testbed) {
 				p.members["a"].Close()
 				namesake, err := p.open(p.impatient(host))
 				p.must(err)
@@ -400,7 +400,7 @@ func TestOriginalReturnsAfterNamesake(t *testing.T) {
 
 // TestNamesakeNeedsAQuorum: a and c may have the only copies of a write, so b alone must not replace a.
 func TestNamesakeNeedsAQuorum(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		p.members["a"].Close()
 		p.members["c"].Close()
 		if _, err := p.open(p.impatient("new")); err == nil {
@@ -413,7 +413,7 @@ func TestNamesakeNeedsAQuorum(t *testing.T) {
 
 // TestNamesakeOfAServingMember: only the namesake cannot reach the original.
 func TestNamesakeOfAServingMember(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		p.network.Host("new")
 		p.network.OneWay("new", "a", memnet.Link{Down: true})
 		successor := p.startOpening(p.impatient("new"))
@@ -428,7 +428,7 @@ func TestNamesakeOfAServingMember(t *testing.T) {
 func TestOriginalRacesNamesake(t *testing.T) {
 	long.Sweep(t)
 	for reboot := 3 * time.Second; reboot <= 12*time.Second; reboot += 1500 * time.Millisecond {
-		onPlatform(t, func(p *platform) {
+		onTestbed(t, func(p *testbed) {
 			id := p.members["a"].Status().ID
 			p.members["a"].Close()
 			successor := p.startOpening(p.impatient("new"))

@@ -18,14 +18,14 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/osfile"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
+	"github.com/balsa-raft/balsa/internal/store/revclock"
 	"github.com/balsa-raft/balsa/transport/memnet"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
 // lossScene is a cluster whose directories are copied and put back. Names are single letters.
 type lossScene struct {
-	*platform
+	*testbed
 	all     string
 	archive *silentStore // may be nil
 
@@ -57,8 +57,8 @@ func inLossScene(t *testing.T, all string, hasArchive bool, test func(*lossScene
 		t.Skip("this file system cannot prove a copy")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		p := &platform{T: t, network: memnet.New(), root: t.TempDir(), members: map[string]*Member{}}
-		s := &lossScene{platform: p, all: all}
+		p := &testbed{T: t, network: memnet.New(), root: t.TempDir(), members: map[string]*Member{}}
+		s := &lossScene{testbed: p, all: all}
 		if hasArchive {
 			s.archive = &silentStore{ObjectStore: node.DirStore(t.TempDir())}
 		}

@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
-	"github.com/balsa-raft/balsa/internal/server/config/serverenv"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/start/waiting"
+	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
+	"github.com/balsa-raft/balsa/internal/server/loader"
+	"github.com/balsa-raft/balsa/internal/server/platform"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
@@ -52,7 +52,7 @@ func testConfig(t *testing.T, name string) Config {
 			PeerURLs: []string{"http://127.0.0.1:2380"},
 		},
 		Deps: settings.Deps{
-			Env: serverenv.Env{Network: memnet.New().Host(name)}, Logger: slog.New(slog.DiscardHandler),
+			Env: platform.Env{Network: memnet.New().Host(name)}, Logger: slog.New(slog.DiscardHandler),
 		},
 	}
 }

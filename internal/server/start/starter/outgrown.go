@@ -14,8 +14,8 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 	"github.com/balsa-raft/balsa/internal/lifecycle/resume"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
-	"github.com/balsa-raft/balsa/internal/server/member/resources"
+	"github.com/balsa-raft/balsa/internal/server/platform"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -64,7 +64,7 @@ func (s *starter) askStoreBytes(ctx context.Context) (bytes int64, _ error) {
 
 // checkCopyFits fails unless the member's own files are what fills its disk, and a new copy leaves that ample space.
 func checkCopyFits(dir string, storeBytes int64) error {
-	disk := resources.NewDisk(dir).Tightest(0)
+	disk := platform.NewDisk(dir).Tightest(0)
 	switch {
 	case disk.Dir != dir:
 		return errors.New("the data directory spans several disks")

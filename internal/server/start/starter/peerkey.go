@@ -19,9 +19,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/survey"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
-	"github.com/balsa-raft/balsa/internal/server/api/etcdapi"
-	"github.com/balsa-raft/balsa/internal/server/api/keyrequest"
-	"github.com/balsa-raft/balsa/internal/server/api/rpcerr"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/keyrequest"
 	"github.com/balsa-raft/balsa/internal/server/instance"
 	"github.com/balsa-raft/balsa/raft"
 )
@@ -69,7 +68,7 @@ func (s *starter) authorizeKey(
 }
 
 func isLoginRejected(err error) bool {
-	return needsRoot(err) || rpcerr.Is(err, etcdapi.ErrPasswordForNone)
+	return needsRoot(err) || etcdapi.IsError(err, etcdapi.ErrPasswordForNone)
 }
 
 func noLogin(rejection error) error {
@@ -91,7 +90,7 @@ func withCertificateCause(err error) error {
 	switch {
 	case isUnreachable && none.isAboutCertificate():
 		return fmt.Errorf("%w: %w", condition.ErrNoClientCert, err)
-	case rpcerr.IsOrExtends(err, keyrequest.ErrCertificate):
+	case etcdapi.IsOrExtendsError(err, keyrequest.ErrCertificate):
 		return fmt.Errorf("%w: %s", condition.ErrNoClientCert, status.Convert(err).Message())
 	}
 	return err

@@ -25,22 +25,22 @@ import (
 	"github.com/balsa-raft/balsa/internal/protocol/lineage"
 	"github.com/balsa-raft/balsa/internal/protocol/stamp"
 	"github.com/balsa-raft/balsa/internal/protocol/wire"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/raft"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
-// secured is a platform whose clients must log in, and whose peers have no certificates.
+// secured is a testbed whose clients must log in, and whose peers have no certificates.
 type secured struct {
-	*platform
+	*testbed
 	token string
 }
 
 func onSecured(t *testing.T, test func(*secured)) {
 	t.Parallel()
-	onPlatform(t, func(p *platform) {
-		s := &secured{platform: p}
+	onTestbed(t, func(p *testbed) {
+		s := &secured{testbed: p}
 		s.enableAuth("a")
 		test(s)
 	})
@@ -203,8 +203,8 @@ func TestImpostorOfAStoppedMember(t *testing.T) {
 // TestImpostorBeforeAuthEnable: its connections are open, and the member that it imitates misses the command.
 func TestImpostorBeforeAuthEnable(t *testing.T) {
 	t.Parallel()
-	onPlatform(t, func(p *platform) {
-		s := &secured{platform: p}
+	onTestbed(t, func(p *testbed) {
+		s := &secured{testbed: p}
 		cluster, c := s.listing("c")
 		s.members["c"].Close()
 		i := s.impersonate("c", cluster, c, "a", "b")
@@ -434,8 +434,8 @@ func TestMemberMissesItsLeadersAddition(t *testing.T) {
 // TestRemovalOfAMemberThatMissedAuthEnable: only its own dials show it that keys are required.
 func TestRemovalOfAMemberThatMissedAuthEnable(t *testing.T) {
 	t.Parallel()
-	onPlatform(t, func(p *platform) {
-		s := &secured{platform: p}
+	onTestbed(t, func(p *testbed) {
+		s := &secured{testbed: p}
 		s.members["c"].Close()
 		time.Sleep(3 * time.Second)
 		s.enableAuth("a")

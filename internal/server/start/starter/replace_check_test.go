@@ -28,10 +28,10 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/peerquery"
 	"github.com/balsa-raft/balsa/internal/network/transport"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/api/grpcjson"
-	"github.com/balsa-raft/balsa/internal/server/api/keyrequest"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/grpcjson"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/keyrequest"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 	"github.com/balsa-raft/balsa/transport/memnet"
 )
 
@@ -92,7 +92,7 @@ func serverCertificate(pki *testcerts.PKI, name, host string) certs.Config {
 	return certs.Config{Cert: pki.Path(host + ".crt"), Key: pki.Path(host + ".key"), CA: pki.Path("ca.crt")}
 }
 
-func (p *platform) withCertificate(c Config, config certs.Config) Config {
+func (p *testbed) withCertificate(c Config, config certs.Config) Config {
 	files, err := certs.Load(config)
 	p.must(err)
 	c.ClientTLS, c.JoinTLS, c.ClientCertAuth = files.Accept(), files.Dial, true
@@ -161,8 +161,8 @@ func TestDryRunPredictsTheReplacement(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			onEmptyPlatform(t, func(p *platform) {
-				s, pki := &secured{platform: p}, testcerts.NewPKI(p.T)
+			onEmptyTestbed(t, func(p *testbed) {
+				s, pki := &secured{testbed: p}, testcerts.NewPKI(p.T)
 				p.network.Host("x")
 				configure := func(c Config) Config {
 					if test.certificate == "" {
@@ -215,8 +215,8 @@ func TestDryRunPredictsTheReplacement(t *testing.T) {
 // TestDryRunFollowsItsInputs also counts what the checks cost.
 func TestDryRunFollowsItsInputs(t *testing.T) {
 	t.Parallel()
-	onPlatform(t, func(p *platform) {
-		s, audit := &secured{platform: p}, filepath.Join(p.root, "audit.log")
+	onTestbed(t, func(p *testbed) {
+		s, audit := &secured{testbed: p}, filepath.Join(p.root, "audit.log")
 		a, c := p.config("a", "a"), p.config("c", "c")
 		a.AuditLog, a.AuditCalls, a.AuditLogBytes = audit, []string{"all"}, 1<<30
 		var log proctest.Buffer
@@ -285,8 +285,8 @@ func TestDryRunWithAStoppedPeer(t *testing.T) {
 
 func TestDryRunInASmallCluster(t *testing.T) {
 	t.Parallel()
-	onEmptyPlatform(t, func(p *platform) {
-		s, a := &secured{platform: p}, p.config("a", "a")
+	onEmptyTestbed(t, func(p *testbed) {
+		s, a := &secured{testbed: p}, p.config("a", "a")
 		a.AutoReplace, a.InitialCluster = true, initialCluster("a")
 		_, err := p.openAll(a)
 		p.must(err)

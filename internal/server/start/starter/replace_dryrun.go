@@ -21,8 +21,8 @@ import (
 	"github.com/balsa-raft/balsa/internal/network/endpoint"
 	"github.com/balsa-raft/balsa/internal/network/peerkey"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/api/dial"
-	"github.com/balsa-raft/balsa/internal/server/start/waiting"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi/dial"
+	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
 	"github.com/balsa-raft/balsa/raft"
 )
 

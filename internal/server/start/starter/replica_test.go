@@ -8,31 +8,31 @@ import (
 	"time"
 
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/member/membership/replica"
+	"github.com/balsa-raft/balsa/internal/server/etcdapi"
 )
 
 // openReplica starts a server, and fails unless it is and stays a replica, in a cluster of n members.
-func (p *platform) openReplica(c Config, n int) *Member {
+func (p *testbed) openReplica(c Config, n int) *Member {
 	p.Helper()
 	m, err := p.openWithin(time.Minute, c)
 	p.must(err)
 	time.Sleep(5 * time.Second)
 	s := m.Status()
-	isSelf := func(o node.Member) bool { return o.ID == s.ID && replica.Is(o) && !o.Promoting }
+	isSelf := func(o node.Member) bool { return o.ID == s.ID && etcdapi.IsReplica(o) && !o.Promoting }
 	if len(s.Members) != n || !slices.ContainsFunc(s.Members, isSelf) {
 		p.Fatalf("member %x has the members %+v", s.ID, s.Members)
 	}
 	return m
 }
 
-func (p *platform) replicaConfig(name, host string) Config {
+func (p *testbed) replicaConfig(name, host string) Config {
 	c := p.impatient(host)
 	c.Name, c.Replica = name, true
 	return c
 }
 
 func TestReplacedReplicaStaysAReplica(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		c := p.replicaConfig("r", "r")
 		p.openReplica(c, 4).Close()
 		p.must(os.RemoveAll(c.Dir))
@@ -43,7 +43,7 @@ func TestReplacedReplicaStaysAReplica(t *testing.T) {
 }
 
 func TestJoinThroughAReplica(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		p.openReplica(p.replicaConfig("r", "r"), 4)
 		c := p.replicaConfig("s", "s")
 		c.JoinEndpoints = []string{"r:2379"}
@@ -52,7 +52,7 @@ func TestJoinThroughAReplica(t *testing.T) {
 }
 
 func TestReplicaDoesNotReplaceAVoter(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		p.members["a"].Close()
 		waiting := p.startOpening(p.replicaConfig("a", "new"))
 		waiting.expectWaiting(30*time.Second, "it is a voter")
@@ -62,7 +62,7 @@ func TestReplicaDoesNotReplaceAVoter(t *testing.T) {
 }
 
 func TestReplicaWithoutACluster(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		c := p.replicaConfig("r", "r")
 		c.JoinEndpoints = nil
 		if _, err := p.open(c); err == nil || !strings.Contains(err.Error(), "needs a cluster to join") {

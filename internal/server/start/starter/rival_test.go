@@ -11,7 +11,7 @@ import (
 )
 
 // runEachAlone leaves each server stopped, with a cluster of its own.
-func (p *platform) runEachAlone(names ...string) {
+func (p *testbed) runEachAlone(names ...string) {
 	for _, name := range names {
 		c := p.config(name, name)
 		c.InitialCluster = nil
@@ -27,7 +27,7 @@ func isRivalError(err error) bool {
 
 // TestSoleMembersGetOneList: the first to start goes on, and the others can then join it.
 func TestSoleMembersGetOneList(t *testing.T) {
-	onEmptyPlatform(t, func(p *platform) {
+	onEmptyTestbed(t, func(p *testbed) {
 		p.runEachAlone("a", "b")
 		p.start("a")
 		if _, err := p.open(p.config("b", "b")); !isRivalError(err) {
@@ -49,7 +49,7 @@ func TestSoleMembersGetOneList(t *testing.T) {
 
 // TestYieldedMemberGetsAnotherList: that is how an operator keeps its data. The old list then no longer stops it.
 func TestYieldedMemberGetsAnotherList(t *testing.T) {
-	onEmptyPlatform(t, func(p *platform) {
+	onEmptyTestbed(t, func(p *testbed) {
 		p.runEachAlone("a", "b")
 		p.start("a")
 		if _, err := p.open(p.config("b", "b")); !isRivalError(err) {
@@ -63,7 +63,7 @@ func TestYieldedMemberGetsAnotherList(t *testing.T) {
 
 // TestSoleMembersMeetLater: they start while they cannot reach each other.
 func TestSoleMembersMeetLater(t *testing.T) {
-	onEmptyPlatform(t, func(p *platform) {
+	onEmptyTestbed(t, func(p *testbed) {
 		p.runEachAlone("a", "b")
 		p.network.BothWays("a", "b", memnet.Link{Down: true})
 		p.start("a", "b")
@@ -92,7 +92,7 @@ func TestSoleMembersMeetLater(t *testing.T) {
 
 // TestListedHostRunsOnItsOwn: a running member does not stop for a server that has not been given its list.
 func TestListedHostRunsOnItsOwn(t *testing.T) {
-	onEmptyPlatform(t, func(p *platform) {
+	onEmptyTestbed(t, func(p *testbed) {
 		p.runEachAlone("a", "b")
 		p.start("a")
 		c := p.config("b", "b")
@@ -111,7 +111,7 @@ func TestSilentPeerDelaysNoRestart(t *testing.T) {
 		"another token": func(c *Config) { c.Token = "other" },
 		"--join":        func(c *Config) { c.JoinEndpoints = []string{"b:2379", "c:2379"} },
 	} {
-		onPlatform(t, func(p *platform) {
+		onTestbed(t, func(p *testbed) {
 			p.must(p.members["a"].Close())
 			time.Sleep(5 * time.Second)
 			p.network.BothWays("a", "b", memnet.Link{Down: true})

@@ -28,8 +28,8 @@ type reinstalled struct {
 func onReinstalled(t *testing.T, isRestored bool, change func(*Config), test func(*reinstalled)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := &platform{T: t, network: memnet.New(), root: t.TempDir(), members: map[string]*Member{}}
-		r := &reinstalled{secured: &secured{platform: p}, alone: p.config("a", "a")}
+		p := &testbed{T: t, network: memnet.New(), root: t.TempDir(), members: map[string]*Member{}}
+		r := &reinstalled{secured: &secured{testbed: p}, alone: p.config("a", "a")}
 		r.alone.InitialCluster = r.alone.InitialCluster[:1]
 		r.alone.Logger = slog.New(slog.NewTextHandler(&r.log, nil))
 		r.startAlone()
@@ -128,7 +128,7 @@ func TestAddressPassedToAnotherCluster(t *testing.T) {
 
 // TestRepairMakesNoClusterYoung: a member whose WAL is being repaired has an empty log, as at a bootstrap.
 func TestRepairMakesNoClusterYoung(t *testing.T) {
-	onPlatform(t, func(p *platform) {
+	onTestbed(t, func(p *testbed) {
 		p.must(p.members["c"].Close())
 		dir, err := datadir.Find(vfs.OS(), p.config("c", "c").Dir)
 		p.must(err)

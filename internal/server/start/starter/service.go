@@ -10,9 +10,9 @@ import (
 
 	"github.com/balsa-raft/balsa"
 	"github.com/balsa-raft/balsa/internal/archive"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
 	"github.com/balsa-raft/balsa/internal/server/instance"
-	"github.com/balsa-raft/balsa/internal/server/start/waiting"
+	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
+	"github.com/balsa-raft/balsa/internal/server/loader"
 )
 
 // Options are the arguments of Start.

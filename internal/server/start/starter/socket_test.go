@@ -11,7 +11,7 @@ import (
 
 	"github.com/balsa-raft/balsa/internal/dev/testkit/testcerts"
 	"github.com/balsa-raft/balsa/internal/node"
-	"github.com/balsa-raft/balsa/internal/server/config/settings"
+	"github.com/balsa-raft/balsa/internal/server/settings"
 )
 
 // TestUnix: members bootstrap and join a cluster over Unix sockets, despite stale socket files from killed servers.

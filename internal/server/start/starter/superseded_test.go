@@ -11,12 +11,12 @@ import (
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
 )
 
-func (p *platform) deleteKey(host string) {
+func (p *testbed) deleteKey(host string) {
 	dir := datadir.Nested(filepath.Join(p.root, host))
 	p.must(errors.Join(os.Remove(filepath.Join(dir, "peer-key")), os.Remove(filepath.Join(dir, "mirror", "peer-key"))))
 }
 
-func (p *platform) expectStop(c Config, want condition.Kind) {
+func (p *testbed) expectStop(c Config, want condition.Kind) {
 	p.Helper()
 	if _, err := p.open(c); condition.Of(err) != want {
 		p.Fatalf("got %v; want the condition %s", err, want)

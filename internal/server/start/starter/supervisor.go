@@ -8,9 +8,9 @@ import (
 	"github.com/balsa-raft/balsa/internal/base/condition"
 	"github.com/balsa-raft/balsa/internal/base/wakeup"
 	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
-	"github.com/balsa-raft/balsa/internal/server/member/resources"
-	"github.com/balsa-raft/balsa/internal/server/start/waiting"
+	"github.com/balsa-raft/balsa/internal/server/listener/waiting"
+	"github.com/balsa-raft/balsa/internal/server/loader"
+	"github.com/balsa-raft/balsa/internal/server/platform"
 	"github.com/balsa-raft/balsa/vfs"
 )
 
@@ -49,7 +49,7 @@ func (s *supervisor) run(ctx context.Context) error {
 func (s *supervisor) runOnce(ctx context.Context) (restarts bool, _ error) {
 	m, err := newStarter(ctx, s.Server, s.ports, s.notifier, &s.earlier).run(ctx)
 	if err != nil {
-		restarts = ctx.Err() == nil && resources.IsDiskFull(err)
+		restarts = ctx.Err() == nil && platform.IsDiskFull(err)
 		s.notifier.Stopping(err, restarts)
 		if ctx.Err() != nil {
 			err = nil // stopped before it was open
@@ -77,7 +77,7 @@ func (s *supervisor) takeOverPorts(cause error, restarts bool) {
 		return
 	}
 	reason := condition.Waiting(condition.Restarting, errors.New(restartsToRepair))
-	if resources.IsDiskFull(cause) {
+	if platform.IsDiskFull(cause) {
 		reason = condition.Waiting(condition.DiskFull, errors.New(waitsForSpace))
 	}
 	s.ports.ServeProbes(func() error { return reason })
@@ -100,7 +100,7 @@ func (s *supervisor) mayRestart(err error) bool {
 		return s.rejoinsIfFenced()
 	case kind == condition.BootstrappedTwice:
 		return s.AutoReplace
-	case resources.IsDiskFull(err), kind == condition.Corrupt, kind == condition.Unusable:
+	case platform.IsDiskFull(err), kind == condition.Corrupt, kind == condition.Unusable:
 		return true
 	default:
 		return kind.Replaceable() && s.AutoReplace
@@ -127,7 +127,7 @@ func (s *supervisor) await(ctx context.Context, cause error) error {
 	waiter := s.ports.NewWaiter(ctx)
 	defer waiter.ClosePeers()
 	_ = waiter.ServePeers(waiter.Reject) // the start reports a port that is in use
-	if resources.IsDiskFull(cause) {
+	if platform.IsDiskFull(cause) {
 		s.Logger.Error("member stopped: the disk is full", "cause", cause.Error())
 		waiter.Wait(condition.DiskFull, waitsForSpace)
 		return s.awaitSpace(ctx, cause)

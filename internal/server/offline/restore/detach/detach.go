@@ -9,9 +9,9 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/balsa-raft/balsa/internal/server/member/newhistory/revclock"
 	"github.com/balsa-raft/balsa/internal/store/auth"
 	"github.com/balsa-raft/balsa/internal/store/kv"
+	"github.com/balsa-raft/balsa/internal/store/revclock"
 )
 
 // Content describes a state.

@@ -1,8 +1,0 @@
-package loader_test
-
-import (
-	"github.com/balsa-raft/balsa/internal/server/config/loader"
-	"github.com/balsa-raft/balsa/internal/server/start/starter"
-)
-
-func init() { loader.Load, loader.Check = starter.Load, starter.Check }

@@ -1,0 +1,296 @@
+package platform
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+
+	"github.com/balsa-raft/balsa/internal/base/condition"
+	"github.com/balsa-raft/balsa/internal/base/oserr"
+	"github.com/balsa-raft/balsa/internal/base/simdisk"
+	"github.com/balsa-raft/balsa/internal/diagnosis"
+	"github.com/balsa-raft/balsa/internal/diagnosis/diskprobe"
+	"github.com/balsa-raft/balsa/internal/lifecycle/datadir"
+)
+
+// A WAL write that finds the disk full stops the member. So the member keeps a reserve free, and acts early:
+//
+//	free bytes                      the member
+//	---------------------------------------------------------------------------------------------
+//	below Needs plus two reserves   warns, and compacts its log early
+//	below Needs                     transfers leadership, and raises the NOSPACE alarm if the quorum needs it
+//	below FullBytes                 stops voluntarily, if the others are a quorum with space
+//	none, and the WAL must grow     stops, as after any failed write
+//
+// Needs is the reserve plus the next snapshot. Only a new snapshot lets the log and the old snapshot be deleted, and so
+// frees space after clients have deleted keys. The reserve is for what is written while the alarm is active: writes in
+// flight, deletes, compactions, elections, and the store's own files.
+//
+// A stopped member starts again once space is available: see waiting.Ports.AwaitSpace.
+
+// MergeBytesMax is the most that a store on disk rewrites at a time, before it removes the old files.
+const MergeBytesMax = 256 << 20
+
+// DiskSpace is the free and total space of a file system.
+type DiskSpace = diskprobe.Space
+
+const snapshotsDir = datadir.SnapshotsDir
+
+// diskDirs are the data directory and those of its subdirectories that may be separate mounts.
+var diskDirs = []string{"", snapshotsDir, datadir.WALDir, datadir.StoreDir}
+
+// DiskStatus describes the member's disk with the least surplus.
+type DiskStatus struct {
+	DiskSpace
+	Dir       string
+	Needs     int64 // bytes that must be free
+	Known     bool  // false if the system does not report disk space; then nothing is rejected
+	transient int64 // bytes of a snapshot that is being written, or is about to be removed
+
+	fullSnapshots bool // snapshots contain the store
+
+	// Inodes are those of the disk where they are scarcest. They cause warnings, but reject no write and no start: some
+	// file systems report made-up counts.
+	Inodes diagnosis.Inodes
+}
+
+// Surplus is the free space beyond what is needed. A snapshot in progress has used part of the space reserved for it.
+func (r DiskStatus) Surplus() int64 { return r.Free + r.transient - r.Needs }
+
+func (r DiskStatus) IsLow() bool          { return r.Known && r.Surplus() < 2*r.Reserve() }
+func (r DiskStatus) IsInsufficient() bool { return r.Known && r.Surplus() < 0 }
+func (r DiskStatus) IsFull() bool         { return r.Known && r.Free < r.FullBytes() }
+
+// IsAmple is the condition for recovering from IsInsufficient. Without this hysteresis the alarm would flap with each
+// write.
+func (r DiskStatus) IsAmple() bool { return !r.Known || r.Surplus() >= r.Reserve()/4 }
+
+func (r DiskStatus) String() string {
+	return fmt.Sprintf("the disk of %s has %d MiB free, and this member needs %d MiB there: %d MiB in reserve, and "+
+		"the rest for upcoming writes", r.Dir, r.Free>>20, r.Needs>>20, r.Reserve()>>20)
+}
+
+// Disk monitors the file systems of a data directory. The zero value measures nothing and rejects nothing.
+type Disk struct {
+	Dir               string
+	Measure           func(dir string) (DiskSpace, error)
+	NextSnapshotBytes func() int64 // estimates the size of the next snapshot
+	MergeBytes        func() int64 // estimates how much the store rewrites before it frees space; may be nil
+	// FullSnapshotBytes estimates a snapshot for another member. If it is nil, NextSnapshotBytes applies.
+	FullSnapshotBytes func() int64
+
+	KeyMemory func() int64 // bytes of keys that an on-disk store keeps in memory; nil without one
+
+	last    atomic.Pointer[DiskStatus]
+	Stopped atomic.Pointer[DiskFullError] // why this member stopped voluntarily, or nil
+}
+
+func NewDisk(dir string) *Disk {
+	if simdisk.Installed != nil {
+		return &Disk{Dir: dir, Measure: measureSimulated}
+	}
+	return &Disk{Dir: dir, Measure: diskprobe.Measure}
+}
+
+func measureSimulated(dir string) (s DiskSpace, _ error) {
+	s.Free, s.Total = simdisk.Installed.Space(dir)
+	return s, nil
+}
+
+// NoDisk is the Disk of a member whose data is not in real files. It rejects nothing.
+func NoDisk() *Disk {
+	return &Disk{Measure: func(string) (DiskSpace, error) { return DiskSpace{}, errors.ErrUnsupported }}
+}
+
+// Refresh measures all disks, and caches the result for Status.
+func (d *Disk) Refresh() DiskStatus {
+	if d.Measure == nil {
+		return DiskStatus{}
+	}
+	r := d.Tightest(d.NextSnapshotBytes())
+	d.last.Store(&r)
+	return r
+}
+
+// Tightest measures all disks, and returns the one with the least surplus given a snapshot of about next bytes.
+func (d *Disk) Tightest(next int64) (tightest DiskStatus) {
+	var own DiskSpace // of the data directory itself
+	var scarcest diagnosis.Inodes
+	for _, name := range diskDirs {
+		dir := filepath.Join(d.Dir, name)
+		space, err := d.Measure(dir)
+		for name == "" && errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
+			dir = filepath.Dir(dir) // the data directory will be created here
+			space, err = d.Measure(dir)
+		}
+		if err != nil {
+			continue // it does not exist, or the system does not report it
+		}
+		r := DiskStatus{DiskSpace: space, Dir: dir, Needs: space.Reserve(), Known: true, fullSnapshots: next > 0}
+		switch {
+		case name == "":
+			own = space
+		case space.Total == own.Total:
+			r.Dir = d.Dir // probably the same disk, which operators know by this name
+		}
+		if name == datadir.StoreDir && d.MergeBytes != nil {
+			r.Needs += d.MergeBytes()
+		}
+		if name == snapshotsDir && next > 0 {
+			r.Needs += next
+			r.transient = min(transientBytes(dir), next)
+		}
+		if !tightest.Known || r.Surplus() < tightest.Surplus() {
+			tightest = r
+		}
+		inodes := diagnosis.Inodes{Dir: dir, Total: space.TotalInodes, Free: space.FreeInodes}
+		if inodes.AreScarcerThan(scarcest) {
+			scarcest = inodes
+		}
+	}
+	if datadir.IsLink(scarcest.Dir) { // operators know --wal-dir, and not the link to it
+		target, _ := filepath.EvalSymlinks(scarcest.Dir)
+		scarcest.Dir = cmp.Or(target, scarcest.Dir)
+	}
+	tightest.Inodes = scarcest
+	return tightest
+}
+
+// transientBytes returns the size of all files in the snapshot directory except the largest. There are such files only
+// while a snapshot is written or received, and until its predecessor is removed.
+func transientBytes(dir string) int64 {
+	files, _ := os.ReadDir(dir)
+	var all, largest int64
+	for _, f := range files {
+		if at, err := f.Info(); err == nil { // otherwise it is gone
+			all, largest = all+at.Size(), max(largest, at.Size())
+		}
+	}
+	return all - largest
+}
+
+// Status returns the result of the last Refresh.
+func (d *Disk) Status() DiskStatus {
+	if r := d.last.Load(); r != nil {
+		return *r
+	}
+	return DiskStatus{}
+}
+
+// Headroom estimates how much the store can grow before the disk has no surplus. It reaches 0 with the surplus, but
+// cannot foresee compression, the WAL, or other users of the disk.
+func (d *Disk) Headroom() (bytes int64, known bool) {
+	r := d.Status()
+	if !r.Known {
+		r = d.Refresh() // the member has only just started
+	}
+	if !r.Known {
+		return 0, false
+	}
+	surplus := max(r.Surplus(), 0)
+	switch {
+	case d.MergeBytes == nil: // each byte is in the last snapshot and the next
+		return surplus / 2, true
+	case r.fullSnapshots: // and in the store's files
+		return surplus / 3, true
+	}
+	// The space for merges grows with the store's files, up to its maximum.
+	return max(surplus/2, surplus-MergeBytesMax+d.MergeBytes()), true
+}
+
+// errNoSnapshotSpace reports a snapshot that was skipped for lack of disk space.
+var errNoSnapshotSpace = errors.New("not enough disk space for a snapshot")
+
+// Fits reports whether bytes can be written without making the disk full.
+func (d *Disk) Fits(bytes int64) bool {
+	if d.Measure == nil {
+		return true
+	}
+	space, err := d.Measure(filepath.Join(d.Dir, snapshotsDir))
+	return err != nil || space.Free-bytes >= space.FullBytes()
+}
+
+// MaySnapshot implements balsa.Config.MaySnapshot. A snapshot never takes the last free space, which the WAL needs.
+func (d *Disk) MaySnapshot(written int64) error {
+	next := d.NextSnapshotBytes()
+	if next == 0 && d.FullSnapshotBytes != nil {
+		return d.checkOutgoingSnapshot(max(d.FullSnapshotBytes()-written, 0))
+	}
+	if !d.Fits(max(next-written, 0)) {
+		return errNoSnapshotSpace
+	}
+	return nil
+}
+
+// checkOutgoingSnapshot is MaySnapshot for the remaining bytes of a snapshot that only another member needs. No space
+// is reserved for it, and it frees none. So it must leave what this member needs, or the alarm might stop all writes.
+func (d *Disk) checkOutgoingSnapshot(bytes int64) error {
+	if d.Measure == nil {
+		return nil
+	}
+	space, err := d.Measure(d.Dir)
+	needs := bytes + space.Reserve() + space.Reserve()/4 + d.MergeBytes()
+	if err != nil || space.Free >= needs {
+		return nil
+	}
+	return fmt.Errorf("%w for another member: %s has %d MiB free, and needs %d MiB. Free disk space, or transfer "+
+		"leadership to a member that has enough", errNoSnapshotSpace, d.Dir, space.Free>>20, needs>>20)
+}
+
+// DiskGauge is a metric of the disk.
+type DiskGauge struct {
+	Name, Help string
+	Value      func(DiskStatus) (_ int64, known bool)
+}
+
+var (
+	DiskFreeGauge = DiskGauge{"balsa_disk_free_bytes", "Free space on the disk of the data directory.",
+		func(r DiskStatus) (int64, bool) { return r.Free, r.Known }}
+	DiskNeededGauge = DiskGauge{"balsa_disk_needed_bytes",
+		"Free space that the disk of the data directory needs. With less, the member raises NOSPACE " +
+			"if the quorum needs it.",
+		func(r DiskStatus) (int64, bool) { return r.Needs, r.Known }}
+	FreeInodesGauge = DiskGauge{"balsa_disk_free_inodes",
+		"Free inodes on the member's disk where they are scarcest; absent if no disk reports a limit.",
+		func(r DiskStatus) (int64, bool) { return r.Inodes.Free, r.Inodes.Total > 0 }}
+	InodesGauge = DiskGauge{"balsa_disk_inodes", "Free and used inodes on the disk of balsa_disk_free_inodes.",
+		func(r DiskStatus) (int64, bool) { return r.Inodes.Total, r.Inodes.Total > 0 }}
+)
+
+var errAuditSpace = errors.New("the remaining disk space is reserved for this member's data")
+
+// AuditSpaceCheck returns the function that decides whether the audit log may write. On the data disk, the audit log
+// must not be what causes the NOSPACE alarm.
+func (d *Disk) AuditSpaceCheck(file string) func(int64) error {
+	return func(bytes int64) error {
+		own := d.Status()
+		if !own.Known {
+			return nil
+		}
+		there, err := d.Measure(filepath.Dir(file))
+		if err == nil && there.Total == own.Total && there.Free-bytes < own.Needs-own.transient+own.Reserve() {
+			return errAuditSpace
+		}
+		return nil
+	}
+}
+
+// ErrDiskFull is server.ErrDiskFull.
+var ErrDiskFull = condition.Sentinel(condition.DiskFull, "the disk is full")
+
+// DiskFullError reports that a member stopped voluntarily because its disk is full.
+type DiskFullError struct{ Status DiskStatus }
+
+func (e *DiskFullError) Error() string { return fmt.Sprintf("%v: %v", ErrDiskFull, e.Status) }
+func (e *DiskFullError) Unwrap() error { return ErrDiskFull }
+
+func (r DiskStatus) LogAttrs() []any {
+	return []any{"folder", r.Dir, "free-bytes", r.Free, "needed-bytes", r.Needs}
+}
+
+// IsDiskFull reports whether a full disk has kept a member from starting, or has stopped it.
+func IsDiskFull(err error) bool { return errors.Is(err, ErrDiskFull) || oserr.IsDiskFull(err) }
